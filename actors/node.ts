@@ -1,11 +1,11 @@
 // Node. Owns one node's shards: starts and ends them as the ledger says, hands them the log, and gathers what they answer.
-// It decides nothing about data: shards do. Parts: `node/reconcile` (ledger → shards), `node/heartbeat` (leases), `node/exec` (batches), `node/sampling` (what
-// was asked of it).
+// It decides nothing about data: shards do. Parts: `node/reconcile` (ledger → shards), `node/heartbeat` (leases), `node/exec` (batches), `node/log`
+// (deliveries, shared subjects), `node/sampling` (what was asked of it).
 
 import { limits } from "../src/config/limits.js";
 import type { Context } from "../src/kernel/context.js";
 import { dispatch, type Handlers } from "../src/kernel/dispatch.js";
-import type { Actor, Effect, Effects, Request } from "../src/kernel/effect.js";
+import type { Actor, Effects, Request } from "../src/kernel/effect.js";
 import { fault } from "../src/kernel/fault.js";
 import { IdMap } from "../src/kernel/id-map.js";
 import { countingTickets } from "../src/kernel/tickets.js";
@@ -13,7 +13,8 @@ import type { LedgerEvent } from "../src/ledger/event.js";
 import { createTail } from "../src/ledger/tail.js";
 import { createCapacityMeter } from "../src/load/capacity.js";
 import { createRate } from "../src/load/rate.js";
-import { fragmentOfSubject, streams, subjects } from "../src/names/subjects.js";
+import { SharedReader } from "../src/log/shared-reader.js";
+import { subjects } from "../src/names/subjects.js";
 import { decodePeerRequest, type PeerAnswer } from "../src/protocol/peer.js";
 import { type Access, onExec } from "./node/exec.js";
 import { createGate, gateTimer, openGate } from "./node/gate.js";
@@ -21,12 +22,13 @@ import { armUrgent, beat, beatTimer, onBeatAnswer, takeLease, urgentBeat, urgent
 import { answerHeld } from "./node/held-rows.js";
 import { answerHot } from "./node/hot.js";
 import { onDone } from "./node/jobs.js";
+import { onDelivery, onNews, onSharedAnswer, sharedWriterOf } from "./node/log.js";
 import { noteMixes } from "./node/mixes.js";
 import { answerPause } from "./node/pause.js";
 import { askDisk, noPositions, onDisk } from "./node/positions.js";
 import { onReshaped, onShardFailed, reconcile, respawn } from "./node/reconcile.js";
 import { createSampling, sampleTimer } from "./node/sampling.js";
-import { onScrubDone, scrubTick, scrubTimer } from "./node/scrub.js";
+import { createScrubRound, onScrubDone, onScrubRead, scrubTick, scrubTimer } from "./node/scrub.js";
 import type { NodeConfig, NodeMessage, NodeState, NodeWiring } from "./node/state.js";
 import { createVerifyRound, onVerifyDone, verifyTick, verifyTimer } from "./node/verify.js";
 import { createSharedState } from "./shard/shared-state.js";
@@ -56,6 +58,8 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
     })),
     shards: new Map(),
     groups: new Set(),
+    sharedWriters: new Map(),
+    sharedReader: new SharedReader(tickets, wiring.hash),
     jobs: new IdMap(),
     nextJob: 1,
     opsUnderWay: 0,
@@ -67,7 +71,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
     urgentArmed: false,
     beatAtMs: Number.NEGATIVE_INFINITY,
     positions: noPositions(),
-    scrub: { done: new Set(), current: undefined, currentTicks: 0, roundTicks: 0 },
+    scrub: createScrubRound(),
     verifying: createVerifyRound(),
     sampling:
       intervalMs > 0
@@ -99,15 +103,18 @@ const handlers: Handlers<NodeState, NodeMessage> = {
   reshaped: (state, { fragment, gone }) => onReshaped(state, fragment, gone),
   scrubDone: (state, { fragment }) => onScrubDone(state, fragment),
   verifyDone: (state, { fragment }) => onVerifyDone(state, fragment),
-  followed: (state, message, context) => onTail(state, message, context) ?? onRecord(state, message, context),
+  followed: (state, message, context) => onTail(state, message, context) ?? onDelivery(state, message, context),
   followNews: (state, message, context) => onTail(state, message, context) ?? onNews(state, message),
-  logRead: (state, message, context) => onTail(state, message, context) ?? [],
+  flushShared: (state, { group }) => sharedWriterOf(state, group).flush(),
+  findShared: (state, { query }) => state.sharedReader.find(query),
+  logRead: (state, message, context) =>
+    onTail(state, message, context) ?? onSharedAnswer(state, message) ?? onScrubRead(state, message),
   streamRead: (state, message, context) => onTail(state, message, context) ?? [],
   answered: (state, { ticket, outcome }, context) =>
     state.sampling?.answered(ticket, outcome) ?? onBeatAnswer(state, ticket, outcome, context) ?? leaveIfDrained(state),
   woke: (state, message, context) => onWoke(state, message, context),
   childFailed: (state, { id, error }) => onShardFailed(state, id, error),
-  appended: () => [],
+  appended: (state, message) => onSharedAnswer(state, message) ?? [],
   committed: (state, { ticket, fault: why }) => (why === undefined ? onDisk(state, ticket) : []),
   computed: () => [],
 };
@@ -135,37 +142,6 @@ function onTail(
     return [...step.effects, ...reconcile(state, partition), ...urgent];
   }
   return undefined;
-}
-
-/** A record of a log group: to its shard, if it is here. */
-function onRecord(
-  { shards, shared }: NodeState,
-  { subject, record }: Extract<NodeMessage, { kind: "followed" }>,
-  { nowMs }: Context,
-): Effects {
-  const fragment = fragmentOfSubject(subject);
-  const slot = shards.get(fragment);
-  if (slot === undefined) return [];
-  const heard = shared.listeners.get(fragment)?.(record, nowMs);
-  return heard ?? [{ kind: "tell", to: slot.actor, message: { kind: "record", record } }];
-}
-
-/** A log group is not what it was: every shard in it looks again. */
-function onNews(state: NodeState, message: Extract<NodeMessage, { kind: "followNews" }>): Effects {
-  if (message.news === "idle") return [];
-  const effects: Effect[] = [
-    {
-      kind: "log",
-      level: "warn",
-      event: "logShaken",
-      fields: { stream: message.stream, news: message.news, lastSeq: message.lastSeq },
-    },
-  ];
-  for (const slot of state.shards.values()) {
-    if (streams.log(slot.group) === message.stream)
-      effects.push({ kind: "tell", to: slot.actor, message: { kind: "logShaken" } });
-  }
-  return effects;
 }
 
 function onRequest(state: NodeState, request: Request, context: Context): Effects {
@@ -213,7 +189,7 @@ function onWoke(state: NodeState, message: Extract<NodeMessage, { kind: "woke" }
   if (message.name === sampleTimer) return onSampleTimer(state, context);
   if (message.name === leaveTimer) return [{ kind: "stop", id: self }];
   if (message.name.startsWith("respawn/")) return respawn(state, Number(message.name.slice("respawn/".length)));
-  return onTail(state, message, context) ?? [];
+  return onTail(state, message, context) ?? onSharedAnswer(state, message) ?? [];
 }
 
 function onSampleTimer(state: NodeState, context: Context): Effects {

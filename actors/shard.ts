@@ -13,6 +13,7 @@ import type { Context } from "../src/kernel/context.js";
 import { dispatch, type Handlers } from "../src/kernel/dispatch.js";
 import { type Actor, type Effect, type Effects, none, type Ticket } from "../src/kernel/effect.js";
 import { countingTickets } from "../src/kernel/tickets.js";
+import { FragmentReader, type ReadStep } from "../src/log/fragment-reader.js";
 import { streams, subjects } from "../src/names/subjects.js";
 import type { PeerAnswer } from "../src/protocol/peer.js";
 import type { Op } from "../src/query/exec.js";
@@ -104,7 +105,16 @@ import {
   onOwnDigest,
   wantComparison,
 } from "./shard/verify.js";
-import { demote, expireWrites, onFlightDone, onLogFull, pump, takeWrite } from "./shard/write.js";
+import {
+  demote,
+  expireWrites,
+  onConfirmRead,
+  onFlightDone,
+  onLogFull,
+  onSharedAppended,
+  pump,
+  takeWrite,
+} from "./shard/write.js";
 
 const expiryTimer = "expiry";
 const expiryMs = 50;
@@ -126,6 +136,8 @@ export function createShard(
     log,
     tickets,
     appender: createAppender(log, tickets, "append"),
+    logReader: new FragmentReader(config, log, wiring.hash),
+    anchor: undefined,
     replica: found ?? emptyReplica(config.fragment, prefix, range),
     window: emptyWindow({ config, wiring }),
     assignment: { epoch: 0, primary: "", activatedLsn: 0, livePeers: [], peers: [] },
@@ -255,7 +267,10 @@ const handlers: Handlers<ShardState, ShardMessage> = {
   resume: (state, _message, context) => onResume(state, context),
   durable: (state, { seq }) => onDurable(state, seq),
   appended: (state, message, context) => onAppenderMessage(state, message, context),
-  logRead: (state, message, context) => onLogRead(state, message, context),
+  sharedAppended: onSharedAppended,
+  logRead: (state, { ticket, outcome }, context) =>
+    onLogRead(state, ticket, state.logReader.onRead(ticket, outcome), context),
+  sharedFound: (state, found, context) => onLogRead(state, found.query.ticket, state.logReader.onFound(found), context),
   answered: (state, message, context) => onAnswered(state, message, context),
   committed: (state, message, context) =>
     message.fault === undefined ? onCommitted(state, message.ticket, context) : [],
@@ -348,7 +363,7 @@ function onRecord(
   context: Context,
 ): Effects {
   if (state.mode.kind !== "serving" && state.mode.kind !== "opening") return onTailRecord(state, record);
-  const progress = state.appender.seen(record);
+  const progress = record.isShared === true ? undefined : state.appender.seen(record);
   if (progress?.result !== undefined) return [...progress.effects, ...onFlightDone(state, progress.result, context)];
   return state.mode.kind === "opening" ? onOpenRecord(state, state.mode, record, context) : [];
 }
@@ -425,21 +440,20 @@ function onAppenderMessage(
     : [...progress.effects, ...onFlightDone(state, progress.result, context)];
 }
 
-function onLogRead(state: ShardState, message: Extract<ShardMessage, { kind: "logRead" }>, context: Context): Effects {
-  const watched = onWatcherRead(state, message.ticket, message.outcome);
+function onLogRead(state: ShardState, ticket: Ticket, outcome: ReadStep, context: Context): Effects {
+  if (outcome.kind === "more") return outcome.effects;
+  if (ticket === state.flight?.confirmTicket) return onConfirmRead(state, outcome, context);
+  const watched = onWatcherRead(state, ticket, outcome);
   if (watched !== undefined) return watched;
   const { mode, scrub } = state;
-  if (message.ticket === scrub?.ticket) return onScrubRead(state, scrub, message.outcome);
-  if (mode.kind === "opening" && message.ticket === mode.tailTicket)
-    return onOpenTail(state, mode, message.outcome, context);
-  if (mode.kind === "opening" && message.ticket === mode.catchUp?.ticket)
-    return onOpenRead(state, mode, message.outcome, context);
-  if (mode.kind === "behind" && message.ticket === mode.tailTicket) return onFollowTail(state, mode, message.outcome);
-  if (mode.kind === "behind" && message.ticket === mode.firstTicket) return onFollowFirst(state, mode, message.outcome);
-  if (mode.kind === "behind" && message.ticket === mode.placeTicket) return onFollowPlace(state, mode, message.outcome);
-  if (mode.kind === "behind" && message.ticket === mode.catchUp?.ticket)
-    return onFollowRead(state, mode, message.outcome);
-  return onAppenderMessage(state, message, context);
+  if (ticket === scrub?.ticket) return onScrubRead(state, scrub, outcome);
+  if (mode.kind === "opening" && ticket === mode.tailTicket) return onOpenTail(state, mode, outcome, context);
+  if (mode.kind === "opening" && ticket === mode.catchUp?.ticket) return onOpenRead(state, mode, outcome, context);
+  if (mode.kind === "behind" && ticket === mode.tailTicket) return onFollowTail(state, mode, outcome);
+  if (mode.kind === "behind" && ticket === mode.firstTicket) return onFollowFirst(state, mode, outcome);
+  if (mode.kind === "behind" && ticket === mode.placeTicket) return onFollowPlace(state, mode, outcome);
+  if (mode.kind === "behind" && ticket === mode.catchUp?.ticket) return onFollowRead(state, mode, outcome);
+  return onAppenderMessage(state, { kind: "logRead", ticket, outcome }, context);
 }
 
 function onAnswered(

@@ -44,9 +44,13 @@ export function makeTable(state: LeaderState, draft: Draft, request: Create): Re
   const first = draft.view.nextFragment;
   const ids = ranges.value.map((_, at) => (first + at) * limits.controlPartitions + partition);
   const placed = placeFragments(ring, ids, table.replicas, countsOf(draft.view));
+  // Fragments share messages of the log where they have the same primary and the same stream.
+  const members = [...draft.view.nodes.keys()].sort();
+  const groupOf = ([primary = ""]: readonly string[]): number =>
+    groups[members.indexOf(primary) % groups.length] ?? partition;
   const fragments = placed.map(({ fragment, nodes }, at) => {
     const { from, to } = ranges.value[at] ?? { from: new Uint8Array(0), to: undefined };
-    return { id: fragment, from, to, group: groups[(first + at) % groups.length] ?? partition, replicas: nodes };
+    return { id: fragment, from, to, group: groupOf(nodes), replicas: nodes };
   });
   const settings = table.ttlMs === undefined ? undefined : { ttlMs: table.ttlMs, nextIndex: 1 };
   const events: LedgerEvent[] = [

@@ -68,9 +68,12 @@ interface Look {
 }
 
 function trim(config: LeaderConfig, look: Look): Effects {
-  const wantSeq = wantedSeq(look.stream, config.logRetainBytes, config.logTailKept);
+  if (look.stream.bytes <= config.logRetainBytes) return none;
+  const shares = sharesOf(config, look);
+  const retainBytes = shares * config.logRetainBytes;
+  const wantSeq = wantedSeq(look.stream, retainBytes, config.logTailKept);
   if (wantSeq <= look.stream.firstSeq) return none;
-  const crowded = look.stream.bytes > patience * config.logRetainBytes;
+  const crowded = look.stream.bytes > patience * retainBytes;
   if (!crowded && look.view.taken.some((taken) => taken.group === look.group && isAwaited(look, taken))) return none;
   let belowSeq = wantSeq;
   let checkpoints = 0;
@@ -79,11 +82,18 @@ function trim(config: LeaderConfig, look: Look): Effects {
     const held = heldSeq(config, look, fragment, crowded);
     if (held >= wantSeq) continue;
     belowSeq = Math.min(belowSeq, held);
-    if (checkpoints < checkpointsAtOnce && askCheckpoint(look, fragment, wantSeq)) checkpoints++;
+    if (checkpoints < shares * checkpointsAtOnce && askCheckpoint(look, fragment, wantSeq)) checkpoints++;
   }
   if (belowSeq <= look.stream.firstSeq) return none;
   const effects: Effect[] = [{ kind: "trimStream", stream: streams.log(look.group), belowSeq }];
   return effects;
+}
+
+/** For how many streams this one stands: its fragments keep as long a history as if all were spread evenly over the streams. */
+function sharesOf(config: LeaderConfig, { view, group }: Look): number {
+  let here = 0;
+  for (const fragment of view.fragments.values()) if (fragment.group === group) here++;
+  return Math.max(1, here * Math.min(1, ownGroups(config).length / view.fragments.size));
 }
 
 /** A replica that counts has not come to the merge yet. */

@@ -26,12 +26,14 @@ import { pack, unpack } from "../../src/kernel/msgpack.js";
 import { numberOf } from "../../src/ledger/fold.js";
 import { replicasOn } from "../../src/ledger/lookup.js";
 import type { MovePhase } from "../../src/ledger/move.js";
-import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
+import type { ClusterView, FragmentView, NodeView } from "../../src/ledger/view.js";
 import { type FragmentId, partitionOfFragment, streams } from "../../src/names/subjects.js";
+import { knowsSharing } from "../../src/protocol/support.js";
 import { noteStrays } from "../shard/indexes.js";
 import type { Assignment } from "../shard/state.js";
 import { createShard } from "../shard.js";
 import { failPartsOf } from "./jobs.js";
+import { sharedWriterOf } from "./log.js";
 import { takeQuotas } from "./quotas.js";
 import type { NodeState, Seen, ShardSlot } from "./state.js";
 
@@ -54,7 +56,9 @@ export function reconcile(state: NodeState, partition: number): Effects {
   const removal = removeOthers(state, view, new Set(own.map(({ id }) => id)));
   const prefixes = localPrefixes(state, removal.removed);
   const effects: Effect[] = [remember(state, view), ...quotas, ...removal.effects];
-  for (const fragment of own) effects.push(...settle(state, view, fragment, prefixes));
+  const older = [...view.nodes.values()].filter(({ incarnation }) => !knowsSharing(incarnation));
+  for (const fragment of own)
+    effects.push(...settle(state, view, fragment, assignmentOf(state, view, fragment, older), prefixes));
   effects.push(...followGroups(state));
   return effects;
 }
@@ -112,8 +116,13 @@ function foreignLedger(seen: Seen, { partition, createdMs, seq }: ClusterView): 
   return [{ kind: "log", level: "error", event: "ledgerForeign", fields }];
 }
 
-function settle(state: NodeState, view: ClusterView, fragment: FragmentView, prefixes: Prefixes): Effects {
-  const assignment = assignmentOf(state, view, fragment);
+function settle(
+  state: NodeState,
+  view: ClusterView,
+  fragment: FragmentView,
+  assignment: Assignment,
+  prefixes: Prefixes,
+): Effects {
   const slot = state.shards.get(fragment.id);
   if (slot === undefined)
     return mayStart(state, view, fragment, prefixes) ? start(state, view, fragment, assignment) : [];
@@ -130,7 +139,13 @@ function mayStart(state: NodeState, view: ClusterView, fragment: FragmentView, p
   );
 }
 
-function assignmentOf(state: NodeState, view: ClusterView, fragment: FragmentView): Assignment {
+/** `older`: the nodes that know no shared subjects. */
+function assignmentOf(
+  state: NodeState,
+  view: ClusterView,
+  fragment: FragmentView,
+  older: readonly NodeView[],
+): Assignment {
   const peers = fragment.replicas.map(({ node }) => node).filter((node) => node !== state.config.id);
   return {
     epoch: fragment.epoch,
@@ -145,6 +160,7 @@ function assignmentOf(state: NodeState, view: ClusterView, fragment: FragmentVie
     split: view.splits.get(fragment.id),
     absorb: view.merges.get(fragment.id)?.right,
     seal: view.merging.has(fragment.id),
+    mayShare: older.every((node) => node.state === "down" && !peers.includes(node.id)),
     indexes: view.tables.get(fragment.table)?.indexes,
   };
 }
@@ -176,6 +192,7 @@ function sameAssignment(a: Assignment, b: Assignment): boolean {
     a.reshaped === b.reshaped &&
     a.split?.child === b.split?.child &&
     a.absorb === b.absorb &&
+    a.mayShare === b.mayShare &&
     a.seal === b.seal &&
     a.indexes === b.indexes
   );
@@ -213,7 +230,7 @@ function spawn(state: NodeState, slot: ShardSlot, view: ClusterView, fragment: F
       timing: config.timing,
       copyBounds: config.copyBounds ?? defaultCopyBounds,
     },
-    { store: wiring.store, hash: wiring.hash, shared },
+    { store: wiring.store, hash: wiring.hash, shared, sharedWriter: sharedWriterOf(state, fragment.group) },
     slot.prefix,
     { from: fragment.from, to: fragment.to },
   );

@@ -1,14 +1,25 @@
 // Scrubbing. Owns the rounds in which this node has the logs of the fragments that it leads read from end to end: one at a time, each once a round.
+// Shards read their own subjects. The shared subjects of this node are read here, each message once for all fragments in it.
 
-import type { Effects } from "../../src/kernel/effect.js";
+import { limits } from "../../src/config/limits.js";
+import { decodeRecord } from "../../src/fragment/record.js";
+import type { Effects, LogRecord, WorldMessage } from "../../src/kernel/effect.js";
+import { decodeShared, released } from "../../src/log/shared-message.js";
 import type { FragmentId } from "../../src/names/subjects.js";
-import type { NodeState } from "./state.js";
+import type { NodeState, ScrubRound, SharedScrub } from "./state.js";
 
 export const scrubTimer = "scrub";
 const tickMs = 2000;
 const roundTicks = 450;
 /** A shard that was stopped in its turn does not answer: the round goes on without it. */
 const patienceTicks = 30;
+
+export function createScrubRound(): ScrubRound {
+  return {
+    ...{ done: new Set(), current: undefined, currentTicks: 0, roundTicks: 0 },
+    ...{ groupsDone: new Set(), shared: undefined, reported: new Set() },
+  };
+}
 
 export function scrubTick(state: NodeState): Effects {
   const { scrub } = state;
@@ -17,6 +28,7 @@ export function scrubTick(state: NodeState): Effects {
   if (scrub.roundTicks >= roundTicks) {
     scrub.roundTicks = 0;
     scrub.done.clear();
+    scrub.groupsDone.clear();
   }
   if (scrub.current !== undefined && scrub.currentTicks >= patienceTicks) scrub.current = undefined;
   return [{ kind: "wake", name: scrubTimer, afterMs: tickMs }, ...scrubNext(state)];
@@ -25,7 +37,7 @@ export function scrubTick(state: NodeState): Effects {
 /** The next fragment that serves and has not had its turn. */
 function scrubNext(state: NodeState): Effects {
   const { scrub, shared } = state;
-  if (scrub.current !== undefined) return [];
+  if (scrub.current !== undefined || scrub.shared !== undefined) return [];
   for (const { fragment, state: doing } of shared.statuses.values()) {
     const slot = state.shards.get(fragment);
     if (doing !== "serving" || scrub.done.has(fragment) || slot === undefined) continue;
@@ -34,6 +46,12 @@ function scrubNext(state: NodeState): Effects {
     scrub.done.add(fragment);
     return [{ kind: "tell", to: slot.actor, message: { kind: "scrubLog" } }];
   }
+  for (const [group, { log }] of state.sharedWriters) {
+    if (scrub.groupsDone.has(group)) continue;
+    scrub.groupsDone.add(group);
+    scrub.shared = { group, log, ticket: 0, seq: 0, untilSeq: 0, behindGap: undefined };
+    return read(state, scrub.shared, "last", 0);
+  }
   return [];
 }
 
@@ -41,4 +59,58 @@ export function onScrubDone(state: NodeState, fragment: FragmentId): Effects {
   if (state.scrub.current !== fragment) return [];
   state.scrub.current = undefined;
   return scrubNext(state);
+}
+
+export function onScrubRead(
+  state: NodeState,
+  { ticket, outcome }: Extract<WorldMessage, { kind: "logRead" }>,
+): Effects {
+  const run = state.scrub.shared;
+  if (run?.ticket !== ticket) return [];
+  if (run.behindGap !== undefined) {
+    if (outcome.kind === "record") report(state, run, "logGap", `messages after sequence ${run.seq} are missing`);
+    return readAfter(state, run, run.behindGap);
+  }
+  if (outcome.kind !== "record") return readAfter(state, run, run.untilSeq);
+  if (run.untilSeq > 0) return onMessage(state, run, outcome.record);
+  run.untilSeq = outcome.record.seq;
+  return readAfter(state, run, 0);
+}
+
+function onMessage(state: NodeState, run: SharedScrub, { seq, bytes }: LogRecord): Effects {
+  const { hash } = state.wiring;
+  const message = decodeShared(bytes, hash);
+  if (!message.ok || message.value.entries.some((one) => one.lsn !== released && !decodeRecord(one.bytes, hash).ok))
+    report(state, run, "recordCorrupt", `the message at sequence ${seq} is damaged`);
+  if (!message.ok || run.seq === 0 || message.value.previousSeq === run.seq) return readAfter(state, run, seq);
+  run.behindGap = seq;
+  return read(state, run, "exact", run.seq);
+}
+
+function readAfter(state: NodeState, run: SharedScrub, seq: number): Effects {
+  run.seq = seq;
+  run.behindGap = undefined;
+  if (seq < run.untilSeq) return read(state, run, "next", seq + 1);
+  state.scrub.shared = undefined;
+  return scrubNext(state);
+}
+
+function read({ tickets }: NodeState, run: SharedScrub, at: "last" | "exact" | "next", seq: number): Effects {
+  run.ticket = tickets.next();
+  return [{ kind: "readLog", log: run.log, at, seq, ticket: run.ticket }];
+}
+
+function report(state: NodeState, { group, log }: SharedScrub, what: "logGap" | "recordCorrupt", found: string): void {
+  const { scrub, shared, shards, config } = state;
+  const note = `${found} in ${log.stream}, of several fragments that ${config.id} led; the replicas hold what was in it`;
+  if (scrub.reported.has(note) || shared.incidents.length >= limits.tables) return;
+  scrub.reported.add(note);
+  const here = [...shards.values()].filter((slot) => slot.group === group).slice(0, limits.fragmentsPerTable);
+  shared.incidents.push({
+    node: config.id,
+    what,
+    outcome: "healed",
+    fragments: here.map((slot) => slot.fragment),
+    note,
+  });
 }

@@ -3,7 +3,7 @@
 import type { Timing } from "../../src/config/limits.js";
 import type { CopyBounds } from "../../src/fragment/copy-rate.js";
 import type { Store } from "../../src/fragment/store.js";
-import type { ActorId, ReplyTo, Request, Ticket, WorldMessage } from "../../src/kernel/effect.js";
+import type { ActorId, LogSubject, ReplyTo, Request, Ticket, WorldMessage } from "../../src/kernel/effect.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import type { IdMap } from "../../src/kernel/id-map.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
@@ -16,6 +16,8 @@ import type { ClientGroups } from "../../src/load/group.js";
 import type { MixMeter } from "../../src/load/mix.js";
 import type { Rate } from "../../src/load/rate.js";
 import type { Tally } from "../../src/load/tally.js";
+import type { SharedReader } from "../../src/log/shared-reader.js";
+import type { SharedWriter, Sharing } from "../../src/log/shared-writer.js";
 import type { FragmentId, MemberId, NodeId } from "../../src/names/subjects.js";
 import type { QuotaReport } from "../../src/protocol/quota-shares.js";
 import type { FragmentOps, Op, OpResult } from "../../src/query/exec.js";
@@ -38,6 +40,8 @@ export interface NodeConfig {
   readonly timing: Timing;
   /** Between which bounds copies to this node go; absent: the defaults. */
   readonly copyBounds?: CopyBounds;
+  /** When fragments share messages of the log; absent: the defaults. */
+  readonly sharing?: Sharing;
   /** Absent or 0: no load is sampled. */
   readonly sampleIntervalMs?: number;
   /** Absent: each user is a group. */
@@ -144,6 +148,21 @@ export interface ScrubRound {
   /** How long the present fragment, and the round, have taken. */
   currentTicks: number;
   roundTicks: number;
+  /** Log groups whose shared subject has had its turn, the one that has it, and the findings that were reported. */
+  readonly groupsDone: Set<number>;
+  shared: SharedScrub | undefined;
+  readonly reported: Set<string>;
+}
+
+export interface SharedScrub {
+  readonly group: number;
+  readonly log: LogSubject;
+  ticket: Ticket;
+  seq: number;
+  /** Where the subject ended when the turn began; 0: not known yet. */
+  untilSeq: number;
+  /** A message is missing behind `seq`, unless the log was trimmed meanwhile: where to go on after a look at that. */
+  behindGap: number | undefined;
 }
 
 /** Copies are compared all the time, at a low rate: one fragment that this node leads after the other. */
@@ -166,6 +185,9 @@ export interface NodeState {
   readonly shards: Map<FragmentId, ShardSlot>;
   /** Log groups that are followed. */
   readonly groups: Set<number>;
+  /** By log group. */
+  readonly sharedWriters: Map<number, SharedWriter>;
+  readonly sharedReader: SharedReader;
   readonly jobs: IdMap<Job>;
   nextJob: number;
   opsUnderWay: number;

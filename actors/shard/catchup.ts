@@ -25,12 +25,12 @@ export function startCatchUp(
   targetLsn: number,
 ): { readonly catchUp: CatchUp; readonly effects: Effects } {
   const catchUp: CatchUp = { ticket: 0, fromStart: false, targetLsn };
-  return { catchUp, effects: readNext(state, catchUp, state.replica.seq + 1) };
+  return { catchUp, effects: readNext(state, catchUp, state.replica.seq) };
 }
 
-function readNext(state: ShardState, catchUp: CatchUp, seq: number): Effects {
+function readNext(state: ShardState, catchUp: CatchUp, afterSeq: number): Effects {
   catchUp.ticket = state.tickets.next();
-  return [{ kind: "readLog", log: state.log, at: "next", seq, ticket: catchUp.ticket }];
+  return state.logReader.next(catchUp.ticket, afterSeq, state.replica.lsn);
 }
 
 export function onCatchUpRead(state: ShardState, catchUp: CatchUp, outcome: ReadOutcome): CatchUpStep {
@@ -56,7 +56,7 @@ function onNext(state: ShardState, catchUp: CatchUp, log: LogRecord): CatchUpSte
     case "staleEpoch":
       // The log delivered on its own what was asked for.
       if (state.replica.lsn >= catchUp.targetLsn) return { kind: "reached", effects: [] };
-      return { kind: "more", effects: readNext(state, catchUp, Math.max(log.seq, state.replica.seq) + 1) };
+      return { kind: "more", effects: readNext(state, catchUp, Math.max(log.seq, state.replica.seq)) };
     case "gap":
     case "diverged":
       return fromStartOrGap(state, catchUp);
@@ -69,13 +69,13 @@ function goOn(state: ShardState, catchUp: CatchUp, record: FragmentRecord, log: 
   if (ready !== "yes") return { kind: ready === "wait" ? "later" : "gap", effects: [] };
   const effects = apply(state, record, log.seq);
   if (state.replica.lsn >= catchUp.targetLsn) return { kind: "reached", effects };
-  return { kind: "more", effects: [...effects, ...readNext(state, catchUp, log.seq + 1)] };
+  return { kind: "more", effects: [...effects, ...readNext(state, catchUp, log.seq)] };
 }
 
 function fromStartOrGap(state: ShardState, catchUp: CatchUp): CatchUpStep {
   if (catchUp.fromStart) return { kind: "gap", effects: [] };
   catchUp.fromStart = true;
-  return { kind: "more", effects: readNext(state, catchUp, 1) };
+  return { kind: "more", effects: readNext(state, catchUp, 0) };
 }
 
 function isWithin({ replica }: ShardState, { changes }: FragmentRecord): boolean {

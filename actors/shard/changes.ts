@@ -123,7 +123,7 @@ function changesOf(record: FragmentRecord, table: KeyedTable, filter: Watcher["f
 
 function readOlder(state: ShardState, watcher: Watcher): Effects {
   watcher.ticket = state.tickets.next();
-  return [{ kind: "readLog", log: state.log, at: "next", seq: watcher.afterSeq + 1, ticket: watcher.ticket }];
+  return state.logReader.next(watcher.ticket, watcher.afterSeq, watcher.afterLsn);
 }
 
 /** A read of the log for a watcher; undefined when the ticket is none's. */

@@ -13,6 +13,7 @@ export interface ScrubRun {
   lsn: number;
   hash: Bytes | undefined;
   readonly untilLsn: number;
+  readonly untilSeq: number;
   unanswered: number;
 }
 

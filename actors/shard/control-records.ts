@@ -38,5 +38,6 @@ export function submitMark(
   const encoded = encodeRecord(body, state.wiring.hash);
   const record: FragmentRecord = { ...body, hash: encoded.hash };
   state.flight = { record, bytes: encoded.bytes, answers: [], jobs: [] };
+  state.anchor = undefined;
   return state.appender.submit(encoded.bytes, expectedSeq);
 }

@@ -64,14 +64,11 @@ function copyInstead(state: ShardState, mode: Behind): Effects {
 
 function readTail(state: ShardState, mode: Behind): Effects {
   mode.tailTicket = state.tickets.next();
-  return askLog(state, "last", 0, mode.tailTicket);
+  return withTimeout(state.logReader.last(mode.tailTicket, "last"));
 }
 
-function askLog({ log }: ShardState, at: "last" | "next", seq: number, ticket: Ticket): Effects {
-  return [
-    { kind: "readLog", log, at, seq, ticket },
-    { kind: "wake", name: followTimer, afterMs: retryMs * 10 },
-  ];
+function withTimeout(read: Effects): Effects {
+  return [...read, { kind: "wake", name: followTimer, afterMs: retryMs * 10 }];
 }
 
 export function onFollowTail(state: ShardState, mode: Behind, outcome: ReadOutcome): Effects {
@@ -197,7 +194,8 @@ function isInterrupted({ replica: { place }, held, assignment }: ShardState): bo
 /** Does the log still have what follows the copy? */
 function readPlace(state: ShardState, mode: Behind): Effects {
   mode.placeTicket = state.tickets.next();
-  return askLog(state, "next", (state.replica.place?.seq ?? 0) + 1, mode.placeTicket);
+  const { seq = 0, lsn = 0 } = state.replica.place ?? {};
+  return withTimeout(state.logReader.next(mode.placeTicket, seq, lsn));
 }
 
 export function onFollowPlace(state: ShardState, mode: Behind, outcome: ReadOutcome): Effects {
@@ -261,7 +259,7 @@ function mayReadAll(state: ShardState): boolean {
 function readFirst(state: ShardState, mode: Behind): Effects {
   mode.copyTries = 0;
   mode.firstTicket = state.tickets.next();
-  return askLog(state, "next", 1, mode.firstTicket);
+  return withTimeout(state.logReader.next(mode.firstTicket, 0, 0));
 }
 
 /** What was copied so far goes only when the log is known to have it too. */

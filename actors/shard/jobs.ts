@@ -4,6 +4,7 @@ import type { FragmentRecord } from "../../src/fragment/record.js";
 import type { Lookup } from "../../src/indexes/plan.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
 import type { Ticket } from "../../src/kernel/effect.js";
+import type { Grant } from "../../src/log/shared-writer.js";
 import type { FragmentId } from "../../src/names/subjects.js";
 import type { Groups } from "../../src/query/aggregate.js";
 import type { Change, Op, OpResult } from "../../src/query/exec.js";
@@ -82,6 +83,13 @@ export interface Watcher {
   foundBytes: number;
 }
 
+/** The last record of the own subject, where it lets the next ones share messages: see `sharing.ts`. */
+export interface OwnAnchor {
+  readonly grant: Grant;
+  readonly seq: number;
+  readonly lsn: number;
+}
+
 export interface Flight {
   readonly record: FragmentRecord;
   readonly bytes: Bytes;
@@ -89,6 +97,12 @@ export interface Flight {
   readonly jobs: readonly WriteJob[];
   /** What it adds to the rows of client groups with a quota. */
   readonly growth?: GrowthGuard | undefined;
+  /** It is to become an anchor. */
+  readonly grant?: Grant | undefined;
+  /** It was offered to the shared subject. */
+  readonly behind?: OwnAnchor | undefined;
+  /** It is stored there, and the log is asked whether its anchor still stands. */
+  confirmTicket?: Ticket;
 }
 
 export interface Done {

@@ -20,6 +20,7 @@ import { type CatchUpStep, onCatchUpRead, startCatchUp } from "./catchup.js";
 import { submitMark } from "./control-records.js";
 import { type CopyStep, startCopy } from "./copy.js";
 import { isReady } from "./reshape.js";
+import { releaseAnchor } from "./sharing.js";
 import type { Mode, ShardState, Tail } from "./state.js";
 import { incident, publishStatus } from "./status.js";
 import { endComparison } from "./verify.js";
@@ -49,6 +50,7 @@ export function promote(state: ShardState): Effects {
   publishStatus(state);
   return [
     ...ended,
+    ...releaseAnchor(state),
     { kind: "unwake", name: "follow" },
     ...readTail(state, mode),
     ...askPeers(state, mode),
@@ -69,7 +71,7 @@ function retire(state: ShardState): Effects {
 
 function readTail(state: ShardState, mode: Opening): Effects {
   mode.tailTicket = state.tickets.next();
-  return [{ kind: "readLog", log: state.log, at: "last", seq: 0, ticket: mode.tailTicket }];
+  return state.logReader.last(mode.tailTicket, "final");
 }
 
 function askPeers(state: ShardState, mode: Opening): Effects {
@@ -165,7 +167,7 @@ function extend(state: ShardState, mode: Opening, record: FragmentRecord, log: L
   const { replica } = state;
   if (replica.copying || record.epoch > mode.epoch || classify(replica, record) !== "apply") return false;
   if (isReady(state, record) !== "yes") return false;
-  mode.delivered = tailAt(record, log);
+  mode.delivered = { ...tailAt(record, log), mayContinue: log.isShared === true || record.continuation !== undefined };
   if (mode.tail !== undefined && record.lsn > mode.tail.lsn) mode.tail = mode.delivered;
   return true;
 }
@@ -179,6 +181,7 @@ function decide(state: ShardState, mode: Opening, context: Context): Effects {
   if (tail === undefined || state.flight !== undefined || mode.catchUp !== undefined || mode.copy !== undefined)
     return [];
   if (state.replica.sealed) return retire(state);
+  if (tail.mayContinue === true) return readFinal(state, mode);
   if (state.assignment.livePeers.some((peer) => !mode.positions.has(peer)) && !isNewborn(state, mode, tail)) return [];
   const newest = newestEpoch(state, mode, tail);
   if (newest > mode.epoch) return waitForLedger(state, mode, newest);
@@ -191,6 +194,13 @@ function decide(state: ShardState, mode: Opening, context: Context): Effects {
   if (tail.lsn > state.replica.lsn && !state.replica.copying) return catchUp(state, mode, tail.lsn);
   if (own < 0) return best === undefined ? waitForPeers(state, mode) : copyFrom(state, mode, best.peer);
   return openAt(state, mode, tail, best?.peer, context);
+}
+
+/** The predecessor wrote another anchor since the tail was read: that one has to be ended, too. */
+function readFinal(state: ShardState, mode: Opening): Effects {
+  mode.tail = undefined;
+  mode.delivered = undefined;
+  return readTail(state, mode);
 }
 
 /** Just split off, and nobody served it before: no peer can hold more, or has to be silent. */

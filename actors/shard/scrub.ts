@@ -15,7 +15,8 @@ const unansweredAtMost = 3;
 
 export function startScrub(state: ShardState): Effects {
   if (state.mode.kind !== "serving") return finished(state);
-  state.scrub = { ticket: 0, seq: 0, lsn: 0, hash: undefined, untilLsn: state.replica.lsn, unanswered: 0 };
+  const { lsn: untilLsn, seq: untilSeq } = state.replica;
+  state.scrub = { ticket: 0, seq: 0, lsn: 0, hash: undefined, untilLsn, untilSeq, unanswered: 0 };
   return readOn(state, state.scrub);
 }
 
@@ -65,8 +66,10 @@ function onRecord(state: ShardState, run: ScrubRun, log: LogRecord): Effects {
     report(state, log.seq, "logGap", what);
   }
   run.lsn = lsn;
-  run.hash = hash;
-  return lsn >= run.untilLsn ? finished(state) : goOn(state, run);
+  // What lies between an anchor and the next record here is scrubbed by the node, for all fragments at once.
+  run.hash = decoded.value.continuation === undefined ? hash : undefined;
+  const isLastAnchor = run.hash === undefined && log.seq === run.untilSeq;
+  return lsn >= run.untilLsn || isLastAnchor ? finished(state) : goOn(state, run);
 }
 
 function follows(hash: Bytes, lsn: number, before: number, previousHash: Bytes): boolean {

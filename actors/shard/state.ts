@@ -27,6 +27,9 @@ import type { Incident } from "../../src/ledger/event.js";
 import type { Base, Split } from "../../src/ledger/reshape.js";
 import type { KeyLoad } from "../../src/load/keys.js";
 import type { Mix } from "../../src/load/mix.js";
+import type { FindShared, FragmentReader } from "../../src/log/fragment-reader.js";
+import type { SharedFound } from "../../src/log/shared-reader.js";
+import type { SharedAppended, SharedWriter } from "../../src/log/shared-writer.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import type { ReplicaStatus } from "../../src/protocol/control.js";
 import type { Verified } from "../../src/protocol/fields.js";
@@ -38,7 +41,7 @@ import type { Comparison, DigestRun, Mending, ScrubRun } from "./check-runs.js";
 import type { Claims, ClaimTurns } from "./claim-runs.js";
 import type { AttachRun, CopyRun, CopySession, Pulls, SourceSearch } from "./copy-runs.js";
 import type { OwnedRows } from "./growth.js";
-import type { Done, Flight, ReadJob, SliceJob, Watcher, WriteJob } from "./jobs.js";
+import type { Done, Flight, OwnAnchor, ReadJob, SliceJob, Watcher, WriteJob } from "./jobs.js";
 import type { Holders, Locks } from "./lock-table.js";
 
 /** What a node and its shards share on one host: written by one side, read by the other, never awaited. */
@@ -115,6 +118,8 @@ export interface ShardWiring {
   readonly store: Store;
   readonly hash: Hash;
   readonly shared: SharedState;
+  /** The node's, for the fragment's log group; absent: every record is a message of its own. */
+  readonly sharedWriter?: SharedWriter;
 }
 
 /** What the ledger says of the fragment, as far as its replica must know. */
@@ -140,6 +145,8 @@ export interface Assignment {
   readonly absorb?: FragmentId | undefined;
   /** The left neighbour is to take this fragment over: it is to be sealed. */
   readonly seal?: boolean;
+  /** Whoever may have to read the log knows shared subjects. */
+  readonly mayShare?: boolean;
   /** Of the table: compared by identity, read from the shared state. */
   readonly indexes?: readonly IndexDef[] | undefined;
 }
@@ -149,6 +156,8 @@ export interface Tail {
   readonly epoch: number;
   readonly seq: number;
   readonly hash: Bytes;
+  /** Shared records may still follow it, which the fence of the own subject would not notice. */
+  readonly mayContinue?: boolean;
 }
 
 /** Reads the log record by record until `lsn` is reached. */
@@ -244,6 +253,8 @@ export interface ShardState {
   readonly log: LogSubject;
   readonly tickets: Tickets;
   readonly appender: Appender;
+  readonly logReader: FragmentReader;
+  anchor: OwnAnchor | undefined;
   readonly replica: Replica;
   window: RequestWindow;
   assignment: Assignment;
@@ -375,6 +386,8 @@ export type ShardMessage =
   | { readonly kind: "pulled" }
   /** What was applied up to this stream sequence is on disk. */
   | { readonly kind: "durable"; readonly seq: number }
+  | SharedAppended
+  | SharedFound
   | WorldMessage;
 
 /** What a shard tells its node. */
@@ -382,6 +395,9 @@ export type ShardReport =
   | { readonly kind: "execDone"; readonly done: readonly Done[] }
   | { readonly kind: "scrubDone"; readonly fragment: FragmentId }
   | { readonly kind: "verifyDone"; readonly fragment: FragmentId }
+  /** Records wait for the shared subject of this log group. */
+  | { readonly kind: "flushShared"; readonly group: number }
+  | FindShared
   /** A status on the board should be told at once. */
   | { readonly kind: "statusUrgent" }
   /** Its bounds changed; the replicas of `gone` here are its own now. */

@@ -8,12 +8,13 @@
 import { limits } from "../../src/config/limits.js";
 import { createBatch } from "../../src/fragment/batch.js";
 import { contains } from "../../src/fragment/range.js";
-import { encodeRecord, type FragmentRecord } from "../../src/fragment/record.js";
+import type { FragmentRecord } from "../../src/fragment/record.js";
 import { classify } from "../../src/fragment/replica.js";
 import type { AppendResult } from "../../src/kernel/appender.js";
 import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects } from "../../src/kernel/effect.js";
+import type { Effect, Effects, ReadOutcome } from "../../src/kernel/effect.js";
 import { type Fault, type FaultCode, fault } from "../../src/kernel/fault.js";
+import type { SharedAppended } from "../../src/log/shared-writer.js";
 import { checkPosition } from "../../src/table/key.js";
 import {
   deadlinePassed,
@@ -37,6 +38,7 @@ import { countFlight, growthGuard, settleFlight } from "./owned-rows.js";
 import { onMarkerOvertaken, openTimer, promote } from "./promote.js";
 import { mayRead, resumeReads } from "./read.js";
 import { isReady, nextMark, prepare } from "./reshape.js";
+import { isUnrivalled, mustEndAnchor, releaseAnchor, submitAlone, submitWrites, takeAnchor } from "./sharing.js";
 import type { ShardState } from "./state.js";
 import { incident, publishStatus } from "./status.js";
 import { rowTime } from "./time.js";
@@ -92,7 +94,9 @@ export function pump(state: ShardState, context: Context): Effects {
   if (state.wantVerify) return verify(state, state.mode.epoch, context);
   const mark = nextMark(state, state.mode.epoch, context);
   if (mark !== undefined) return mark;
-  if (state.writes.length === 0 && state.wantCheckpoint) return checkpoint(state, state.mode.epoch, context);
+  // Writes make a checkpoint needless, unless they leave the anchor where it is.
+  const wantsCheckpoint = state.wantCheckpoint && (state.writes.length === 0 || state.anchor !== undefined);
+  if (wantsCheckpoint || mustEndAnchor(state)) return checkpoint(state, state.mode.epoch, context);
   if (state.writes.length === 0 && !hasEnded(state, context.nowMs)) return [];
   return gather(state, state.mode.epoch, context);
 }
@@ -190,15 +194,46 @@ function send(
     requests: batch.requests,
     changes: batch.changes,
   };
-  const encoded = encodeRecord(body, state.wiring.hash);
-  const flight: Flight = { record: { ...body, hash: encoded.hash }, bytes: encoded.bytes, ...asked };
-  state.flight = flight;
-  if (flight.growth !== undefined) countFlight(flight.growth);
-  return state.appender.submit(encoded.bytes, state.replica.seq);
+  if (asked.growth !== undefined) countFlight(asked.growth);
+  return submitWrites(state, body, asked);
+}
+
+/** What the shared subject made of the record in flight. */
+export function onSharedAppended(state: ShardState, { bytes, outcome }: SharedAppended, context: Context): Effects {
+  const { flight } = state;
+  if (flight?.bytes !== bytes || flight.behind === undefined) return [];
+  const { seq, lsn } = flight.behind;
+  switch (outcome) {
+    case "stored":
+      if (isUnrivalled(state)) return onFlightDone(state, { kind: "stored", seq }, context);
+      // Had the log lost the anchor or a barrier, a successor might have passed this record over.
+      flight.confirmTicket = state.tickets.next();
+      return [{ kind: "readLog", log: state.log, at: "last", seq: 0, ticket: flight.confirmTicket }];
+    case "returned":
+      return submitAlone(state, flight, seq);
+    case "regressed":
+      // A subject that had nothing of this anchor may simply have been trimmed.
+      if (flight.record.lsn === lsn + 1) return submitAlone(state, flight, seq);
+      return onFlightDone(state, { kind: "regressed", lastSeq: seq }, context);
+    case "unknown":
+      return onFlightDone(state, { kind: "unknown" }, context);
+    case "full":
+      return onLogFull(state);
+  }
+}
+
+/** While the anchor is the last record of the own subject, no successor has opened, and each will find what is behind it. */
+export function onConfirmRead(state: ShardState, outcome: ReadOutcome, context: Context): Effects {
+  const stands = outcome.kind === "record" && outcome.record.seq === state.flight?.behind?.seq;
+  return onFlightDone(state, stands ? { kind: "stored", seq: outcome.record.seq } : { kind: "unknown" }, context);
 }
 
 /** What became of the record in flight. */
-export function onFlightDone(state: ShardState, result: AppendResult, context: Context): Effects {
+export function onFlightDone(
+  state: ShardState,
+  result: AppendResult | { readonly kind: "unknown" },
+  context: Context,
+): Effects {
   const { flight } = state;
   if (flight === undefined) return [];
   state.flight = undefined;
@@ -214,7 +249,16 @@ export function onFlightDone(state: ShardState, result: AppendResult, context: C
     case "regressed":
     case "gone":
       return reopen(state, flight);
+    case "unknown":
+      return onUnknown(state, flight);
   }
+}
+
+/** Whoever is primary next knows by the request ids whether the record counts. */
+function onUnknown(state: ShardState, flight: Flight): Effects {
+  const note = `the primary of fragment ${state.config.fragment} may have changed; retry with the same request id`;
+  const refused = refuseAll(state, flight.jobs, fault("UNKNOWN_OUTCOME", note));
+  return state.mode.kind === "serving" || state.mode.kind === "opening" ? [...refused, ...promote(state)] : refused;
 }
 
 /**
@@ -251,6 +295,7 @@ function onStored(state: ShardState, flight: Flight, seq: number): Effects {
     if (isReady(state, record) !== "yes") return reopen(state, flight);
     effects.push(...apply(state, record, seq));
   }
+  effects.push(...takeAnchor(state, flight, seq));
   if (flight.answers.length > 0) effects.push(report(state, flight.answers));
   const { mode } = state;
   if (mode.kind === "opening" && record.epoch === mode.epoch) effects.push(...startServing(state, record));
@@ -311,6 +356,7 @@ export function demote(state: ShardState): Effects {
   const ended = endComparison(state);
   return [
     ...ended,
+    ...releaseAnchor(state),
     { kind: "unwake", name: openTimer },
     ...refuseAll(state, jobs, notPrimary(state)),
     ...resync(state),

@@ -7,7 +7,7 @@ import { randomBytes } from "node:crypto";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { withTransactions } from "../../src/protocol/support.js";
+import { withSupport } from "../../src/protocol/support.js";
 import { createBoundary } from "../boundary.js";
 import { createPublications } from "../changes/publications.js";
 import type { EngineAccess } from "../engine/access.js";
@@ -273,7 +273,7 @@ function supervisorOf(
       if (event === "hostRestarted") watcher.onNotice?.(`${fields?.host} runs again`);
       if (event === "hostRestartFailed") watcher.onNotice?.(`${fields?.host} does not start: ${fields?.why}`);
     },
-    drawIncarnation: () => withTransactions(randomBytes(8).toString("hex")),
+    drawIncarnation: () => withSupport(randomBytes(8).toString("hex")),
     began: () => record.note(supervisor.hosts()),
     died(plan, incarnation) {
       watcher.onNotice?.(`${plan.id} died`);

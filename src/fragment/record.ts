@@ -5,7 +5,7 @@
 // Row versions are `lsn * limits.recordWrites + index`: they grow for ever and are never used twice.
 
 import { limits } from "../config/limits.js";
-import type { Bytes } from "../kernel/bytes.js";
+import { allocate, type Bytes } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
 import type { FragmentId } from "../names/subjects.js";
@@ -38,6 +38,12 @@ export interface RequestMark {
   readonly lsn?: number;
 }
 
+/** Where the records behind an anchor may be: in the shared subject of its writer, behind this sequence and up to the message of this number. */
+export interface Continuation {
+  readonly afterSeq: number;
+  readonly untilNumber: number;
+}
+
 export interface FragmentRecord {
   readonly kind: RecordKind;
   readonly fragment: FragmentId;
@@ -55,11 +61,18 @@ export interface FragmentRecord {
   readonly changes: readonly RowChange[];
   /** Of a record that changes the fragment's bounds. */
   readonly mark?: Mark | undefined;
+  /** Of an anchor: the next records may share messages with those of other fragments. */
+  readonly continuation?: Continuation | undefined;
   /** This record's own hash. */
   readonly hash: Bytes;
 }
 
+export type RecordBody = Omit<FragmentRecord, "hash">;
+
 const magic = 0x46535231; // "FSR1"
+/** Added to the kind: a version that knows no anchors refuses the record, and so never takes it for the end of the log. */
+const anchorFlag = 0x80;
+const continuationBytes = 16;
 const hashBytes = 8;
 const headBytes = 4 + 1 + 1 + 2 + 8 + 4 + 8 + 8 + hashBytes + 4 + 8;
 export const zeroHash: Bytes = new Uint8Array(hashBytes);
@@ -82,17 +95,19 @@ export function lsnBefore({ lsn, mark }: Pick<FragmentRecord, "lsn" | "mark">): 
   return mark?.kind === "absorb" ? mark.after : lsn - 1;
 }
 
-export function encodeRecord(
-  record: Omit<FragmentRecord, "hash">,
-  hash: Hash,
-): { readonly bytes: Bytes; readonly hash: Bytes } {
-  let size = headBytes + 1 + record.writer.length + 4 + hashBytes + markBytes(record.mark);
+export function recordSize(record: RecordBody): number {
+  let size = headBytes + record.writer.length + 4 + hashBytes + markBytes(record.mark);
+  if (record.continuation !== undefined) size += continuationBytes;
   for (const request of record.requests) size += requestBytes(request.requestId);
   for (const change of record.changes) size += changeBytes(change);
-  const bytes = new Uint8Array(size);
-  const view = new DataView(bytes.buffer);
+  return size;
+}
+
+export function encodeRecord(record: RecordBody, hash: Hash): { readonly bytes: Bytes; readonly hash: Bytes } {
+  const bytes = allocate(recordSize(record));
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   view.setUint32(0, magic);
-  view.setUint8(4, kinds.indexOf(record.kind));
+  view.setUint8(4, kinds.indexOf(record.kind) | (record.continuation === undefined ? 0 : anchorFlag));
   view.setUint8(5, record.writer.length);
   view.setUint16(6, record.requests.length);
   view.setFloat64(8, record.fragment);
@@ -124,10 +139,15 @@ export function encodeRecord(
       at += change.document.length;
     }
   }
+  if (record.continuation !== undefined) {
+    view.setFloat64(at, record.continuation.afterSeq);
+    view.setFloat64(at + 8, record.continuation.untilNumber);
+    at += continuationBytes;
+  }
   if (record.mark !== undefined) writeMark(bytes, at, record.mark);
   at += markBytes(record.mark);
   view.setBigUint64(at, hash.h64(bytes.subarray(0, at)));
-  return { bytes: bytes.subarray(0, at + hashBytes), hash: bytes.slice(at, at + hashBytes) };
+  return { bytes, hash: bytes.slice(at, at + hashBytes) };
 }
 
 /** Documents and positions are views of `bytes`. Any damage is a fault, never an exception. */
@@ -137,7 +157,7 @@ export function decodeRecord(bytes: Bytes, hash: Hash): Result<FragmentRecord> {
   if (end < headBytes + 1 || view.getUint32(0) !== magic) return fail("UNDECODABLE", "not a log record");
   if (view.getBigUint64(end) !== hash.h64(bytes.subarray(0, end)))
     return fail("UNDECODABLE", "the record's checksum does not fit its bytes");
-  const kind = kinds[view.getUint8(4)];
+  const kind = kinds[view.getUint8(4) & ~anchorFlag];
   if (kind === undefined) return fail("UNDECODABLE", "a record kind of another version");
   try {
     return ok(readBody(bytes, view, kind, end));
@@ -171,9 +191,12 @@ function readBody(bytes: Bytes, view: DataView, kind: RecordKind, end: number): 
     changes.push({ position, document: deleted ? undefined : bytes.subarray(at, at + documentLength) });
     at += documentLength;
   }
+  const isAnchor = (view.getUint8(4) & anchorFlag) !== 0;
+  const continuation = isAnchor ? { afterSeq: view.getFloat64(at), untilNumber: view.getFloat64(at + 8) } : undefined;
+  if (isAnchor) at += continuationBytes;
   const mark = kind === "split" || kind === "absorb" ? readMark(kind, bytes.subarray(0, end), at) : undefined;
   if (at + markBytes(mark) !== end) throw new RangeError("record length");
-  return {
+  const record: FragmentRecord = {
     kind,
     fragment: view.getFloat64(8),
     epoch: view.getUint32(16),
@@ -185,9 +208,28 @@ function readBody(bytes: Bytes, view: DataView, kind: RecordKind, end: number): 
     bytesDelta: view.getFloat64(48),
     requests,
     changes,
-    ...(mark === undefined ? {} : { mark }),
     hash: bytes.slice(end, end + hashBytes),
   };
+  return withRareParts(record, mark, continuation);
+}
+
+/** Field by field: records of one shape are several times quicker to make and to read than copies of whatever was given. */
+export function withHash(body: RecordBody, hash: Bytes): FragmentRecord {
+  const { kind, fragment, epoch, lsn, stampMs, writer, previousHash, rowsDelta, bytesDelta, requests, changes } = body;
+  return withRareParts(
+    { kind, fragment, epoch, lsn, stampMs, writer, previousHash, rowsDelta, bytesDelta, requests, changes, hash },
+    body.mark,
+    body.continuation,
+  );
+}
+
+function withRareParts(
+  record: FragmentRecord,
+  mark: Mark | undefined,
+  continuation: Continuation | undefined,
+): FragmentRecord {
+  const marked = mark === undefined ? record : { ...record, mark };
+  return continuation === undefined ? marked : { ...marked, continuation };
 }
 
 function writeAscii(bytes: Bytes, at: number, text: string): number {

@@ -37,3 +37,21 @@ export function toHex(bytes: Bytes): string {
   for (const byte of bytes) hex += byte.toString(16).padStart(2, "0");
   return hex;
 }
+
+const slabBytes = 64 * 1024;
+let slab = new ArrayBuffer(0);
+let slabUsed = 0;
+
+/**
+ * Zeroed bytes for what lives a short while. Memory of its own costs as much as copying some kilobytes, so small pieces are cut from a slab, which lives as long
+ * as any of them. No piece is given twice.
+ */
+export function allocate(size: number): Bytes {
+  if (size > slabBytes / 4) return new Uint8Array(size);
+  if (slabUsed + size > slab.byteLength) {
+    slab = new ArrayBuffer(slabBytes);
+    slabUsed = 0;
+  }
+  slabUsed += size;
+  return new Uint8Array(slab, slabUsed - size, size);
+}

@@ -23,7 +23,7 @@ export interface OnBehalf {
   readonly place?: readonly [part: number, index: number];
 }
 
-/** One NATS stream subject. For data logs one subject is one fragment. */
+/** One NATS stream subject. For data logs one subject is one fragment, or shared by those that one node leads. */
 export interface LogSubject {
   readonly stream: string;
   readonly subject: string;
@@ -49,6 +49,8 @@ export interface LogRecord {
   readonly bytes: Uint8Array;
   /** When the server stored it, milliseconds since 1970, the server's clock. */
   readonly timeMs: number;
+  /** It came in a message of several fragments, and `seq` is that of its anchor (see `log/fragment-reader`). */
+  readonly isShared?: true;
 }
 
 export type ReadOutcome =

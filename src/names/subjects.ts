@@ -40,6 +40,8 @@ export const subjects = {
   lease: (partition: number) => `foreshard.lease.${index(partition)}`,
   leases: "foreshard.lease.*",
   log: (group: number, fragment: FragmentId) => `foreshard.log.${index(group)}.${index(fragment)}`,
+  /** Records of several fragments that this node leads. A name begins with a letter, so it is no fragment. */
+  sharedLog: (group: number, node: NodeId) => `foreshard.log.${index(group)}.${token(node)}`,
   logs: (group: number) => `foreshard.log.${index(group)}.*`,
   /** Node → load stream: what was asked of it in one interval. */
   load: (node: NodeId) => `foreshard.load.${token(node)}`,
@@ -100,4 +102,9 @@ export function partitionOfFragment(fragment: FragmentId): number {
 
 export function fragmentOfSubject(subject: string): FragmentId {
   return Number(subject.slice(subject.lastIndexOf(".") + 1));
+}
+
+/** Of a subject of a log stream. */
+export function isSharedLog(subject: string): boolean {
+  return subject.charAt(subject.lastIndexOf(".") + 1) > "9";
 }

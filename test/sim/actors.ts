@@ -5,6 +5,7 @@ import { createNode } from "../../actors/node.js";
 import { createRouter } from "../../actors/router.js";
 import { type DigestWish, digestJob, digestTree } from "../../src/fragment/digest.js";
 import type { Hash } from "../../src/kernel/hash.js";
+import { defaultSharing } from "../../src/log/shared-writer.js";
 import type { Cast } from "./cast.js";
 
 /** Short, so that every fragment has several turns in a run. */
@@ -14,7 +15,7 @@ export function realCast(hash: Hash): Cast {
   return {
     node: (
       { id, zone, incarnation, storeId, bootCount, store },
-      { partitions, logGroups, timing, copyBounds, ceilingQps },
+      { partitions, logGroups, timing, copyBounds, ceilingQps, sharing = defaultSharing },
     ) =>
       createNode(
         {
@@ -28,6 +29,7 @@ export function realCast(hash: Hash): Cast {
           logGroups,
           timing,
           copyBounds,
+          sharing,
           verify: verifyPace,
           ...(ceilingQps === undefined ? {} : { capacityLimit: { kind: "queries", perSecond: ceilingQps } }),
         },

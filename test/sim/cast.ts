@@ -4,6 +4,7 @@ import type { Timing } from "../../src/config/limits.js";
 import type { CopyBounds } from "../../src/fragment/copy-rate.js";
 import type { Store } from "../../src/fragment/store.js";
 import type { Actor } from "../../src/kernel/effect.js";
+import type { Sharing } from "../../src/log/shared-writer.js";
 import type { Jobs, StoreJobs } from "./compute.js";
 
 export interface Shape {
@@ -15,6 +16,8 @@ export interface Shape {
   readonly timing: Timing;
   /** Small, so that a copy takes many chunks and is often interrupted. */
   readonly copyBounds: CopyBounds;
+  /** Soon and briefly, so that few clients make shared messages, and anchors often end; absent: as in the product. */
+  readonly sharing?: Sharing;
   readonly snapshotEvery: number;
   readonly logRetainBytes: number;
   /** Small, so that the trimmer works in short runs. */

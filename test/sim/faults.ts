@@ -9,7 +9,7 @@ import type { Random } from "../../src/kernel/random.js";
 import type { LedgerEvent } from "../../src/ledger/event.js";
 import { decodeLedgerRecord } from "../../src/ledger/record.js";
 import type { ClusterView } from "../../src/ledger/view.js";
-import { fragmentOfSubject, streams, subjects } from "../../src/names/subjects.js";
+import { fragmentOfSubject, isSharedLog, streams, subjects } from "../../src/names/subjects.js";
 import { damageLeft } from "./check/damage.js";
 import { calmHost } from "./host.js";
 import { logServer } from "./log.js";
@@ -597,6 +597,7 @@ export class Faults {
     const lastOf = new Map(world.log.records(name).map(({ subject, seq }) => [subject, seq]));
     let belowSeq = Number.POSITIVE_INFINITY;
     for (const [subject, lastSeq] of lastOf) {
+      if (isSharedLog(subject)) continue;
       const fragment = fragmentOfSubject(subject);
       belowSeq = Math.min(belowSeq, lastSeq);
       for (const store of stores) {

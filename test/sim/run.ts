@@ -9,6 +9,7 @@ import { defaultTiming } from "../../src/config/limits.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { seededRandom } from "../../src/kernel/random.js";
 import type { ClusterView } from "../../src/ledger/view.js";
+import { defaultSharing, type Sharing } from "../../src/log/shared-writer.js";
 import { subjects } from "../../src/names/subjects.js";
 import type { Cast, Shape } from "./cast.js";
 import { damageLeft } from "./check/damage.js";
@@ -256,6 +257,13 @@ export function waitFor(world: World, withinMs: number, met: () => boolean): boo
   return met();
 }
 
+const sharings: readonly Sharing[] = [
+  defaultSharing,
+  { burstRecords: 1, anchorMessages: 6 },
+  { burstRecords: 1, anchorMessages: 40 },
+  { burstRecords: 2, anchorMessages: 256 },
+];
+
 function shapeOf({ nodes, wild }: RunOptions, draw: number, { copy }: Profile): Shape {
   return {
     nodes,
@@ -265,6 +273,7 @@ function shapeOf({ nodes, wild }: RunOptions, draw: number, { copy }: Profile): 
     logGroups: 2,
     timing: defaultTiming,
     copyBounds: copy,
+    sharing: sharings[Math.floor(draw * 1000) % sharings.length] ?? defaultSharing,
     snapshotEvery: 12,
     logRetainBytes: 24 * 1024,
     logTailKept: 20,

@@ -4,7 +4,7 @@
 
 import type { Context, Message } from "../../src/kernel/context.js";
 import type { Actor, ActorId, Effect, Effects, WorldMessage } from "../../src/kernel/effect.js";
-import { fragmentOfSubject } from "../../src/names/subjects.js";
+import { fragmentOfSubject, isSharedLog } from "../../src/names/subjects.js";
 
 const logSubjects = "foreshard.log.";
 
@@ -61,7 +61,8 @@ export function tapped(host: string, id: ActorId, actor: Actor, taps: Taps): Act
 function whoseIs(id: ActorId, message: Message): ActorId {
   if (id !== "node" || message.kind !== "followed") return id;
   const { subject } = message as Extract<WorldMessage, { kind: "followed" }>;
-  return subject.startsWith(logSubjects) ? `shard/${fragmentOfSubject(subject)}` : id;
+  if (!subject.startsWith(logSubjects)) return id;
+  return `shard/${isSharedLog(subject) ? "several" : fragmentOfSubject(subject)}`;
 }
 
 /** A spawned child gets its own skin. */

@@ -1,0 +1,82 @@
+// Log. Owns what passes between the log streams and the shards of a node: deliveries, and the shared subjects that it writes and reads for them.
+
+import type { Context } from "../../src/kernel/context.js";
+import { type Effect, type Effects, type LogRecord, none, type WorldMessage } from "../../src/kernel/effect.js";
+import { decodeShared, released } from "../../src/log/shared-message.js";
+import { defaultSharing, SharedWriter } from "../../src/log/shared-writer.js";
+import { type FragmentId, fragmentOfSubject, isSharedLog, streams, subjects } from "../../src/names/subjects.js";
+import type { ShardReport } from "../shard/state.js";
+import type { NodeState } from "./state.js";
+
+type Followed = Extract<WorldMessage, { kind: "followed" }>;
+
+export function sharedWriterOf({ sharedWriters, config, tickets, wiring }: NodeState, group: number): SharedWriter {
+  const known = sharedWriters.get(group);
+  if (known !== undefined) return known;
+  const log = { stream: streams.log(group), subject: subjects.sharedLog(group, config.id) };
+  const writer = new SharedWriter(log, tickets, wiring.hash, config.sharing ?? defaultSharing);
+  sharedWriters.set(group, writer);
+  return writer;
+}
+
+/** A message of a log group: each record goes to its shard, if that is here. */
+export function onDelivery(state: NodeState, message: Followed, { nowMs }: Context): Effects {
+  const { subject, record } = message;
+  return isSharedLog(subject)
+    ? onShared(state, message, nowMs)
+    : hand(state, fragmentOfSubject(subject), record, nowMs);
+}
+
+function onShared(state: NodeState, { stream, subject, record }: Followed, nowMs: number): Effects {
+  const decoded = decodeShared(record.bytes, state.wiring.hash);
+  // Nobody can tell whose records it held.
+  if (!decoded.ok) return lookAgain(state, stream);
+  state.sharedReader.note(subject, record.seq, decoded.value);
+  const effects: Effect[] = [];
+  for (const [group, writer] of state.sharedWriters)
+    if (writer.log.subject === subject) effects.push(...writer.seen(record), ...flushSoon(writer, group));
+  const { timeMs } = record;
+  for (const { fragment, anchorSeq, lsn, bytes } of decoded.value.entries) {
+    if (lsn === released) continue;
+    for (const effect of hand(state, fragment, { seq: anchorSeq, bytes, timeMs, isShared: true }, nowMs))
+      effects.push(effect);
+  }
+  return effects;
+}
+
+function hand({ shards, shared }: NodeState, fragment: FragmentId, record: LogRecord, nowMs: number): Effects {
+  const heard = shared.listeners.get(fragment)?.(record, nowMs);
+  if (heard !== undefined) return heard;
+  const slot = shards.get(fragment);
+  return slot === undefined ? none : [{ kind: "tell", to: slot.actor, message: { kind: "record", record } }];
+}
+
+/** An answer or a timer of a shared subject; undefined: it is none. */
+export function onSharedAnswer(state: NodeState, message: WorldMessage): Effects | undefined {
+  for (const [group, writer] of state.sharedWriters) {
+    const effects = writer.on(message);
+    if (effects !== undefined) return [...effects, ...flushSoon(writer, group)];
+  }
+  return state.sharedReader.on(message);
+}
+
+function flushSoon(writer: SharedWriter, group: number): Effects {
+  const message: ShardReport = { kind: "flushShared", group };
+  return writer.claimFlush() ? [{ kind: "tell", to: "node", message }] : none;
+}
+
+/** A log group is not what it was. */
+export function onNews(state: NodeState, message: Extract<WorldMessage, { kind: "followNews" }>): Effects {
+  const { stream, news, lastSeq } = message;
+  if (news === "idle") return none;
+  state.sharedReader.forget();
+  for (const writer of state.sharedWriters.values()) if (writer.log.stream === stream) writer.close();
+  const line: Effect = { kind: "log", level: "warn", event: "logShaken", fields: { stream, news, lastSeq } };
+  return [line, ...lookAgain(state, stream)];
+}
+
+function lookAgain({ shards }: NodeState, stream: string): Effects {
+  return [...shards.values()]
+    .filter(({ group }) => streams.log(group) === stream)
+    .map(({ actor }) => ({ kind: "tell", to: actor, message: { kind: "logShaken" } }));
+}

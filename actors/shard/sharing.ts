@@ -1,0 +1,77 @@
+// Sharing. Owns where a primary's record of writes goes: to the fragment's own subject, or with those of other fragments to the node's shared one.
+// - Shared records follow an anchor, which is the last record of the own subject: whoever takes the fragment over finds it, and ends it before appending (I3).
+// - Any other record on the own subject ends the anchor.
+// - Only who may answer strong reads shares, so that a successor does not have to race for its barrier.
+
+import { encodeRecord, type RecordBody, recordSize, withHash } from "../../src/fragment/record.js";
+import { emptyBytes } from "../../src/kernel/bytes.js";
+import { type Effects, none } from "../../src/kernel/effect.js";
+import { released } from "../../src/log/shared-message.js";
+import { largestSharedRecordBytes, type SharedWriter } from "../../src/log/shared-writer.js";
+import type { Flight } from "./jobs.js";
+import { mayRead } from "./read.js";
+import type { ShardReport, ShardState } from "./state.js";
+
+const strong = { level: "strong" } as const;
+
+/** No successor can have opened (I7). */
+export function isUnrivalled(state: ShardState): boolean {
+  return mayRead(state, strong, state.stepAtMs) === "now";
+}
+
+/** Puts the record in flight. */
+export function submitWrites(
+  state: ShardState,
+  plain: RecordBody,
+  { answers, jobs, growth }: Pick<Flight, "answers" | "jobs" | "growth">,
+): Effects {
+  const { anchor, config, wiring, stepAtMs } = state;
+  const writer = mayShare(state, plain) ? wiring.sharedWriter : undefined;
+  const isShared = anchor !== undefined && writer?.accepts(anchor.grant) === true;
+  const grant = isShared ? undefined : writer?.grant(stepAtMs);
+  const body = grant === undefined ? plain : { ...plain, continuation: grant };
+  const { bytes, hash } = encodeRecord(body, wiring.hash);
+  const behind = isShared ? anchor : undefined;
+  state.flight = { record: withHash(body, hash), bytes, answers, jobs, growth, grant, behind, confirmTicket: 0 };
+  if (!isShared) return [...submitAlone(state, state.flight, state.replica.seq), ...flushSoon(state, writer)];
+  const { fragment, self: from } = config;
+  writer.offer({ fragment, anchorSeq: anchor.seq, lsn: body.lsn, bytes, from, grant: anchor.grant }, stepAtMs);
+  return flushSoon(state, writer);
+}
+
+export function submitAlone(state: ShardState, { bytes }: Flight, expectedSeq: number): Effects {
+  state.anchor = undefined;
+  return state.appender.submit(bytes, expectedSeq);
+}
+
+/** The record in flight is stored: it may be an anchor. */
+export function takeAnchor(state: ShardState, { grant, record }: Flight, seq: number): Effects {
+  if (grant === undefined) return none;
+  state.anchor = { grant, seq, lsn: record.lsn };
+  return state.mode.kind === "serving" ? none : releaseAnchor(state);
+}
+
+/** Says that nothing more follows the anchor. That spares the successor a barrier, which would end the anchors of all other fragments, too. */
+export function releaseAnchor(state: ShardState): Effects {
+  const { anchor, config, wiring } = state;
+  if (anchor === undefined) return none;
+  state.anchor = undefined;
+  const entry = { fragment: config.fragment, anchorSeq: anchor.seq, lsn: released, bytes: emptyBytes };
+  wiring.sharedWriter?.offer({ ...entry, from: config.self, grant: anchor.grant }, state.stepAtMs);
+  return flushSoon(state, wiring.sharedWriter);
+}
+
+/** A node of an earlier version has come, which cannot read an anchor: the log is to end with a record that it can. */
+export function mustEndAnchor({ anchor, assignment }: ShardState): boolean {
+  return anchor !== undefined && assignment.mayShare !== true;
+}
+
+function mayShare(state: ShardState, body: RecordBody): boolean {
+  return state.assignment.mayShare === true && isUnrivalled(state) && recordSize(body) <= largestSharedRecordBytes;
+}
+
+function flushSoon({ config }: ShardState, writer: SharedWriter | undefined): Effects {
+  if (writer?.claimFlush() !== true) return none;
+  const message: ShardReport = { kind: "flushShared", group: config.group };
+  return [{ kind: "tell", to: config.parent, message }];
+}

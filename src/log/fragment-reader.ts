@@ -1,0 +1,114 @@
+// Fragment reader. Owns the reading of one fragment's log as if it were one subject: its own records, and behind each anchor those in shared messages.
+// - A shared record has the sequence of its anchor. So a place in the log is a sequence and an LSN, and what is said of sequences holds for the own subject.
+// - A read keeps its ticket through all of its steps, and is answered once.
+
+import { decodeRecord, type FragmentRecord, lsnBefore } from "../fragment/record.js";
+import type { ActorId, Effects, LogRecord, LogSubject, ReadOutcome, Ticket } from "../kernel/effect.js";
+import type { Hash } from "../kernel/hash.js";
+import { type FragmentId, subjects } from "../names/subjects.js";
+import type { Anchor, Query, SharedFound } from "./shared-reader.js";
+
+export interface ReaderConfig {
+  readonly fragment: FragmentId;
+  readonly group: number;
+  readonly self: ActorId;
+  /** Has the `SharedReader`. */
+  readonly parent: ActorId;
+}
+
+export interface FindShared {
+  readonly kind: "findShared";
+  readonly query: Query;
+}
+
+/** The answer of the read, or what has to be done first. */
+export type ReadStep = ReadOutcome | { readonly kind: "more"; readonly effects: Effects };
+
+interface Read {
+  readonly ticket: Ticket;
+  readonly want: Query["want"];
+  readonly afterSeq: number;
+  readonly afterLsn: number;
+  /** What the own subject answered: it stands unless a shared record is found. */
+  own: ReadOutcome | undefined;
+  query: Query | undefined;
+}
+
+export class FragmentReader {
+  private readonly reads = new Map<Ticket, Read>();
+  /** The one that was met last: whoever reads record by record comes back to it. */
+  private anchor: Anchor | undefined;
+
+  constructor(
+    private readonly config: ReaderConfig,
+    private readonly log: LogSubject,
+    private readonly hash: Hash,
+  ) {}
+
+  /** With `final` no shared record can follow the answer any more: an append that expects its sequence is as safe as on a log of one subject. */
+  last(ticket: Ticket, want: "last" | "final"): Effects {
+    this.reads.set(ticket, { ticket, want, afterSeq: 0, afterLsn: 0, own: undefined, query: undefined });
+    return [{ kind: "readLog", log: this.log, at: "last", seq: 0, ticket }];
+  }
+
+  /** The first record behind this place. */
+  next(ticket: Ticket, afterSeq: number, afterLsn: number): Effects {
+    const read: Read = { ticket, want: "next", afterSeq, afterLsn, own: undefined, query: undefined };
+    this.reads.set(ticket, read);
+    return this.anchor?.seq === afterSeq ? this.search(read, this.anchor) : this.nextOwn(read);
+  }
+
+  /** Answers to reads of others pass through. */
+  onRead(ticket: Ticket, outcome: ReadOutcome): ReadStep {
+    const read = this.reads.get(ticket);
+    if (read === undefined) return outcome;
+    if (outcome.kind === "unknown" || outcome.kind === "gone") return this.end(read, outcome);
+    const { record, anchor } = outcome.kind === "record" ? this.examine(outcome.record) : {};
+    const isFirst = read.own === undefined;
+    read.own ??= outcome;
+    if (read.want !== "next" || !isFirst)
+      return anchor === undefined ? this.end(read, read.own) : more(this.search(read, anchor));
+    const skipsNothing = read.afterSeq === 0 || (record !== undefined && lsnBefore(record) <= read.afterLsn);
+    if (skipsNothing) return this.end(read, outcome);
+    return more([{ kind: "readLog", log: this.log, at: "exact", seq: read.afterSeq, ticket }]);
+  }
+
+  onFound({ query, outcome }: SharedFound): ReadStep {
+    const read = this.reads.get(query.ticket);
+    // A shard of the same name asked, and has ended.
+    if (read?.query !== query) return more([]);
+    if (outcome.kind !== "none") return this.end(read, outcome);
+    return read.own === undefined ? more(this.nextOwn(read)) : this.end(read, read.own);
+  }
+
+  private examine({ seq, bytes, timeMs }: LogRecord): { record?: FragmentRecord; anchor?: Anchor } {
+    const decoded = decodeRecord(bytes, this.hash);
+    if (!decoded.ok) return {};
+    const record = decoded.value;
+    if (record.continuation === undefined) return { record };
+    const [node = ""] = record.writer.split("/");
+    const log = { stream: this.log.stream, subject: subjects.sharedLog(this.config.group, node) };
+    this.anchor = { ...record.continuation, seq, timeMs, log };
+    return { record, anchor: this.anchor };
+  }
+
+  private nextOwn({ afterSeq, ticket }: Read): Effects {
+    return [{ kind: "readLog", log: this.log, at: "next", seq: afterSeq + 1, ticket }];
+  }
+
+  private search(read: Read, anchor: Anchor): Effects {
+    const { self, parent, fragment } = this.config;
+    read.query = { from: self, ticket: read.ticket, fragment, anchor, want: read.want, afterLsn: read.afterLsn };
+    const message: FindShared = { kind: "findShared", query: read.query };
+    return [{ kind: "tell", to: parent, message }];
+  }
+
+  private end({ ticket }: Read, outcome: ReadOutcome): ReadStep {
+    this.reads.delete(ticket);
+    return outcome;
+  }
+}
+
+function more(effects: Effects): ReadStep {
+  return { kind: "more", effects };
+}

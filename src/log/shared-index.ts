@@ -1,0 +1,72 @@
+// Shared index. Owns what a node remembers of shared messages, so that a search need not read each of them: their directories, and those that were read of late.
+// - A directory is found by the sequence of the message before it, so whoever goes from one to the next skips none.
+// - It is a cache: the oldest go, and the log has what is not here.
+
+import { entryBytes, type SharedMessage } from "./shared-message.js";
+
+export interface Directory {
+  readonly seq: number;
+  readonly number: number;
+  /** Fragment, anchor and LSN of each entry, one behind the other: an object for each would live long and be many. */
+  readonly lines: readonly number[];
+}
+
+export const lineWidth = 3;
+/** Of both halves of each cache. */
+const directoriesBytes = 4 * 1024 * 1024;
+const messagesBytes = 8 * 1024 * 1024;
+const overheadBytes = 200;
+
+function directoryOf(seq: number, { number, entries }: SharedMessage): Directory {
+  const lines: number[] = [];
+  for (const { fragment, anchorSeq, lsn } of entries) lines.push(fragment, anchorSeq, lsn);
+  return { seq, number, lines };
+}
+
+export class SharedIndex {
+  private readonly directories = new Cache<Directory>(directoriesBytes);
+  private readonly messages = new Cache<SharedMessage>(messagesBytes);
+
+  note(subject: string, seq: number, message: SharedMessage): Directory {
+    const directory = directoryOf(seq, message);
+    this.directories.set(subject, message.previousSeq, directory, directory.lines.length * 8);
+    return directory;
+  }
+
+  after(subject: string, seq: number): Directory | undefined {
+    return this.directories.get(subject, seq);
+  }
+
+  /** Other fragments will want their records of it, too. */
+  keep(subject: string, seq: number, message: SharedMessage): void {
+    const size = message.entries.reduce((sum, entry) => sum + entryBytes(entry), 0);
+    this.messages.set(subject, seq, message, size);
+  }
+
+  kept(subject: string, seq: number): SharedMessage | undefined {
+    return this.messages.get(subject, seq);
+  }
+}
+
+/** Two generations: when the young one is full, the old one goes as a whole. */
+class Cache<T> {
+  private young = new Map<string, Map<number, T>>();
+  private old = new Map<string, Map<number, T>>();
+  private youngBytes = 0;
+
+  constructor(private readonly mostBytes: number) {}
+
+  get(subject: string, seq: number): T | undefined {
+    return this.young.get(subject)?.get(seq) ?? this.old.get(subject)?.get(seq);
+  }
+
+  set(subject: string, seq: number, value: T, sizeBytes: number): void {
+    if (this.youngBytes > this.mostBytes / 2) {
+      this.old = this.young;
+      this.young = new Map();
+      this.youngBytes = 0;
+    }
+    this.youngBytes += sizeBytes + overheadBytes;
+    this.young.set(subject, (this.young.get(subject) ?? new Map<number, T>()).set(seq, value));
+  }
+}

@@ -1,0 +1,87 @@
+// Shared message. Owns the bytes of a message on a node's shared subject: records of several fragments, each as it would stand alone.
+// - Messages are numbered from the last barrier on, which is number 0 and holds nothing, and each names the sequence of the one before it.
+// - The directory has a checksum of its own. Records have theirs, so no byte is hashed twice, and none of a fragment that the reader does not hold.
+
+import { allocate, type Bytes } from "../kernel/bytes.js";
+import { fail, ok, type Result } from "../kernel/fault.js";
+import type { Hash } from "../kernel/hash.js";
+import type { FragmentId } from "../names/subjects.js";
+
+export interface SharedEntry {
+  readonly fragment: FragmentId;
+  /** Sequence of the anchor: the record on the fragment's own subject that leads here. */
+  readonly anchorSeq: number;
+  /** Of the record, or `released`. */
+  readonly lsn: number;
+  readonly bytes: Bytes;
+}
+
+/** In place of an LSN: an entry without a record, behind which nothing more follows its anchor. */
+export const released = 0;
+
+export interface SharedMessage {
+  readonly number: number;
+  readonly previousSeq: number;
+  readonly entries: readonly SharedEntry[];
+}
+
+const magic = 0x46535331; // "FSS1"
+const headBytes = 4 + 4 + 8 + 8;
+const lineBytes = 8 + 8 + 8 + 4;
+const checksumBytes = 4;
+
+/** Bytes that an entry adds to a message. */
+export function entryBytes({ bytes }: SharedEntry): number {
+  return lineBytes + bytes.length;
+}
+
+/** Fails the next append of whoever wrote before it. */
+export function encodeBarrier(previousSeq: number, hash: Hash): Bytes {
+  return encodeShared({ number: 0, previousSeq, entries: [] }, hash);
+}
+
+export function encodeShared({ number, previousSeq, entries }: SharedMessage, hash: Hash): Bytes {
+  const bytes = allocate(entries.reduce((sum, entry) => sum + entryBytes(entry), headBytes + checksumBytes));
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  view.setUint32(0, magic);
+  view.setUint32(4, entries.length);
+  view.setFloat64(8, number);
+  view.setFloat64(16, previousSeq);
+  let line = headBytes;
+  let at = headBytes + entries.length * lineBytes + checksumBytes;
+  for (const entry of entries) {
+    view.setFloat64(line, entry.fragment);
+    view.setFloat64(line + 8, entry.anchorSeq);
+    view.setFloat64(line + 16, entry.lsn);
+    view.setUint32(line + 24, entry.bytes.length);
+    bytes.set(entry.bytes, at);
+    line += lineBytes;
+    at += entry.bytes.length;
+  }
+  view.setUint32(line, hash.h32(bytes.subarray(0, line)));
+  return bytes;
+}
+
+/** Records are views of `bytes`, and not looked into. Any other damage is a fault, never an exception. */
+export function decodeShared(bytes: Bytes, hash: Hash): Result<SharedMessage> {
+  const { buffer, byteOffset, length } = bytes;
+  const view = new DataView(buffer, byteOffset, length);
+  if (length < headBytes || view.getUint32(0) !== magic) return fail("UNDECODABLE", "not a shared message of the log");
+  const end = headBytes + view.getUint32(4) * lineBytes;
+  if (end + checksumBytes > length || view.getUint32(end) !== hash.h32(bytes.subarray(0, end)))
+    return fail("UNDECODABLE", "the checksum of the message's directory does not fit its bytes");
+  const entries: SharedEntry[] = [];
+  let at = end + checksumBytes;
+  for (let line = headBytes; line < end; line += lineBytes) {
+    const size = view.getUint32(line + 24);
+    if (at + size > length) return fail("UNDECODABLE", "the message ends too early");
+    entries.push({
+      fragment: view.getFloat64(line),
+      anchorSeq: view.getFloat64(line + 8),
+      lsn: view.getFloat64(line + 16),
+      bytes: new Uint8Array(buffer, byteOffset + at, size),
+    });
+    at += size;
+  }
+  return ok({ number: view.getFloat64(8), previousSeq: view.getFloat64(16), entries });
+}

@@ -1,0 +1,213 @@
+// Shared reader. Owns the search for a fragment's records behind an anchor, for all shards of a node: those that need the same message share its read.
+// - A search ends at a barrier, at the fragment's release, or at the last message that the anchor names: nothing of the anchor can follow these.
+// - A read proves no absence. So a search for the `final` record that comes to the subject's end appends a barrier there, fenced by the last message that it saw.
+// - Where the log contradicts the index, it has lost something: the search begins again without the index.
+
+import type { Continuation } from "../fragment/record.js";
+import type { Bytes } from "../kernel/bytes.js";
+import type {
+  ActorId,
+  AppendOutcome,
+  Effect,
+  Effects,
+  LogRecord,
+  LogSubject,
+  ReadOutcome,
+  Ticket,
+  WorldMessage,
+} from "../kernel/effect.js";
+import { none } from "../kernel/effect.js";
+import type { Hash } from "../kernel/hash.js";
+import type { Tickets } from "../kernel/tickets.js";
+import type { FragmentId } from "../names/subjects.js";
+import { type Directory, lineWidth, SharedIndex } from "./shared-index.js";
+import { decodeShared, encodeBarrier, released, type SharedMessage } from "./shared-message.js";
+
+/** A record of a fragment's own subject, and where its log goes on. */
+export interface Anchor extends Continuation {
+  readonly seq: number;
+  readonly timeMs: number;
+  readonly log: LogSubject;
+}
+
+export interface Query {
+  readonly from: ActorId;
+  readonly ticket: Ticket;
+  readonly fragment: FragmentId;
+  readonly anchor: Anchor;
+  /** Of the records beyond `afterLsn`: the first, the last so far, or the last that there will ever be. */
+  readonly want: "next" | "last" | "final";
+  readonly afterLsn: number;
+}
+
+export interface SharedFound {
+  readonly kind: "sharedFound";
+  readonly query: Query;
+  readonly outcome: ReadOutcome;
+}
+
+interface Search {
+  readonly query: Query;
+  /** Sequence of the last message that was looked at. */
+  cursor: number;
+  index: "unused" | "used" | "distrusted";
+  /** Without bytes where only the index told of it. */
+  found: { readonly seq: number; readonly lsn: number; readonly bytes: Bytes | undefined } | undefined;
+  refusals: number;
+}
+
+/** One question to the log, and all who wait for its answer. */
+interface Call {
+  readonly key: string;
+  readonly kind: "next" | "exact" | "barrier";
+  readonly subject: string;
+  readonly searches: Search[];
+}
+
+/** Barriers that came too late, before whoever asked is told to try again. */
+const mostRefusals = 16;
+
+export class SharedReader {
+  private index = new SharedIndex();
+  private readonly calls = new Map<Ticket, Call>();
+  private readonly callsByKey = new Map<string, Call>();
+
+  constructor(
+    private readonly tickets: Tickets,
+    private readonly hash: Hash,
+  ) {}
+
+  /** The log delivered this. */
+  note(subject: string, seq: number, message: SharedMessage): void {
+    this.index.note(subject, seq, message);
+  }
+
+  /** A stream is not what it was: its sequences may stand for other messages now. */
+  forget(): void {
+    this.index = new SharedIndex();
+  }
+
+  /** Answered by `sharedFound`. */
+  find(query: Query, index: Search["index"] = "unused"): Effects {
+    return this.advance({ query, cursor: query.anchor.afterSeq, index, found: undefined, refusals: 0 });
+  }
+
+  /** Undefined: the message is not for this reader. */
+  on(message: WorldMessage): Effects | undefined {
+    if (message.kind !== "logRead" && message.kind !== "appended") return undefined;
+    const call = this.calls.get(message.ticket);
+    if (call === undefined) return undefined;
+    this.calls.delete(message.ticket);
+    this.callsByKey.delete(call.key);
+    const { searches } = call;
+    if (message.kind === "appended") return searches.flatMap((search) => this.onBarrier(search, message.outcome));
+    const { outcome } = message;
+    if (outcome.kind === "record") return this.onMessage(call, outcome.record);
+    if (outcome.kind !== "none") return searches.flatMap((search) => answer(search, outcome));
+    return searches.flatMap((search) => (call.kind === "next" ? this.atEnd(search) : this.distrust(search)));
+  }
+
+  private advance(search: Search): Effects {
+    const { subject } = search.query.anchor.log;
+    while (search.index !== "distrusted") {
+      const directory = this.index.after(subject, search.cursor);
+      if (directory === undefined) break;
+      search.index = "used";
+      if (isOverAfter(search, directory, undefined)) return this.finish(search);
+    }
+    return this.call(search, "next", search.cursor + 1);
+  }
+
+  private onMessage({ kind, subject, searches }: Call, { seq, bytes }: LogRecord): Effects {
+    const decoded = decodeShared(bytes, this.hash);
+    const message = decoded.ok ? decoded.value : undefined;
+    if (message !== undefined) this.index.keep(subject, seq, message);
+    if (kind === "exact") return searches.flatMap((search) => this.pick(search, message));
+    const directory = message === undefined ? undefined : this.index.note(subject, seq, message);
+    return searches.flatMap((search) => {
+      if (search.index === "used" && message?.previousSeq !== search.cursor) return this.distrust(search);
+      // A damaged message is passed over like a lost one: the chain of records shows what is missing.
+      search.cursor = seq;
+      const isOver = directory !== undefined && isOverAfter(search, directory, message);
+      return isOver ? this.finish(search) : this.advance(search);
+    });
+  }
+
+  private atEnd(search: Search): Effects {
+    return search.query.want === "final" ? this.call(search, "barrier", search.cursor) : this.finish(search);
+  }
+
+  private onBarrier(search: Search, outcome: AppendOutcome): Effects {
+    if (outcome.kind === "stored") return this.finish(search);
+    if (outcome.kind !== "refused" || ++search.refusals > mostRefusals) return answer(search, { kind: "unknown" });
+    if (outcome.lastSeq > search.cursor) return this.advance(search);
+    if (search.index === "used") return this.distrust(search);
+    // The subject ends earlier than it did: it was trimmed, or lost its end.
+    search.cursor = outcome.lastSeq;
+    search.index = "distrusted";
+    return this.atEnd(search);
+  }
+
+  private finish(search: Search): Effects {
+    const { found, query } = search;
+    if (found === undefined) return answer(search, { kind: "none" });
+    if (found.bytes !== undefined) return answerWith(search, found.bytes);
+    const kept = this.index.kept(query.anchor.log.subject, found.seq);
+    return kept === undefined ? this.call(search, "exact", found.seq) : this.pick(search, kept);
+  }
+
+  private pick(search: Search, message: SharedMessage | undefined): Effects {
+    const { query, found } = search;
+    const entry = message?.entries.find(({ fragment, lsn }) => fragment === query.fragment && lsn === found?.lsn);
+    return entry?.anchorSeq === query.anchor.seq ? answerWith(search, entry.bytes) : this.distrust(search);
+  }
+
+  private distrust({ query }: Search): Effects {
+    return this.find(query, "distrusted");
+  }
+
+  private call(search: Search, kind: Call["kind"], seq: number): Effects {
+    const { log } = search.query.anchor;
+    const key = `${kind} ${log.subject} ${seq}`;
+    const known = this.callsByKey.get(key);
+    if (known !== undefined) {
+      known.searches.push(search);
+      return none;
+    }
+    const ticket = this.tickets.next();
+    const call: Call = { key, kind, subject: log.subject, searches: [search] };
+    this.calls.set(ticket, call);
+    this.callsByKey.set(key, call);
+    const effect: Effect =
+      kind === "barrier"
+        ? { kind: "append", log, bytes: encodeBarrier(seq, this.hash), expectedSeq: seq, ticket }
+        : { kind: "readLog", log, at: kind, seq, ticket };
+    return [effect];
+  }
+}
+
+/** Takes the search past one message. */
+function isOverAfter(search: Search, { seq, number, lines }: Directory, message: SharedMessage | undefined): boolean {
+  const { fragment, anchor, want, afterLsn } = search.query;
+  search.cursor = seq;
+  for (let at = 0; at < lines.length; at += lineWidth) {
+    if (lines[at] !== fragment || lines[at + 1] !== anchor.seq) continue;
+    const lsn = lines[at + 2] ?? released;
+    if (lsn === released) return true;
+    if (lsn <= afterLsn) continue;
+    search.found = { seq, lsn, bytes: message?.entries[at / lineWidth]?.bytes };
+    if (want === "next") return true;
+  }
+  return number === 0 || number >= anchor.untilNumber;
+}
+
+/** In bytes of its own: whoever keeps the record is not to keep its message. */
+function answerWith(search: Search, bytes: Bytes): Effects {
+  const { seq, timeMs } = search.query.anchor;
+  return answer(search, { kind: "record", record: { seq, bytes: bytes.slice(), timeMs, isShared: true } });
+}
+
+function answer({ query }: Search, outcome: ReadOutcome): Effects {
+  const message: SharedFound = { kind: "sharedFound", query, outcome };
+  return [{ kind: "tell", to: query.from, message }];
+}

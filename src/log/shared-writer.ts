@@ -1,0 +1,205 @@
+// Shared writer. Owns a node's appends to its shared subject of one log stream: the records that waited for the last message become the next one.
+// - A session begins with a barrier of this writer, and ends when any append is refused. Every message in it is fenced by the one before.
+// - A record is sent only in the session of its anchor, and within the messages that the anchor names. So a barrier of anybody ends every anchor before it (I3).
+// - What cannot go here is returned to its shard, whose own subject then decides.
+
+import type { Continuation } from "../fragment/record.js";
+import { type Appender, type AppendProgress, type AppendResult, createAppender } from "../kernel/appender.js";
+import type { Bytes } from "../kernel/bytes.js";
+import type { ActorId, AppendOutcome, Effects, LogRecord, LogSubject, Ticket, WorldMessage } from "../kernel/effect.js";
+import { none } from "../kernel/effect.js";
+import type { Hash } from "../kernel/hash.js";
+import type { Tickets } from "../kernel/tickets.js";
+import { encodeBarrier, encodeShared, entryBytes, released, type SharedEntry } from "./shared-message.js";
+
+export interface Sharing {
+  /** Fragments begin to share when so many records come within a moment: a lone writer gains nothing. */
+  readonly burstRecords: number;
+  /** Messages that an anchor is good for, and that a reader has to look through at most. */
+  readonly anchorMessages: number;
+}
+
+export const defaultSharing: Sharing = { burstRecords: 3, anchorMessages: 256 };
+
+const burstMs = 1;
+const busyForMs = 1000;
+/** Whoever reads one record of the past reads its whole message. */
+const messageBytes = 256 * 1024;
+/** A larger record is worth a message of its own. */
+export const largestSharedRecordBytes = messageBytes / 4;
+
+/** Leave to write an anchor. */
+export interface Grant extends Continuation {
+  readonly session: number;
+}
+
+export interface Offer extends SharedEntry {
+  readonly from: ActorId;
+  readonly grant: Grant;
+}
+
+/** What a shard is told of the record that it offered. */
+export interface SharedAppended {
+  readonly kind: "sharedAppended";
+  readonly bytes: Bytes;
+  /** `returned`: not stored, and never will be. `regressed`: likewise, and the subject has lost messages. `full`: it waits for room, and more will be told. */
+  readonly outcome: "stored" | "returned" | "regressed" | "unknown" | "full";
+}
+
+export class SharedWriter {
+  private readonly appender: Appender;
+  private phase: "closed" | "wanted" | "opening" | "open" = "closed";
+  private session = 0;
+  private barrierTicket: Ticket = 0;
+  /** Of the last message that was sent. */
+  private number = 0;
+  /** The subject's last sequence, as far as is known. */
+  private lastSeq = 0;
+  private waiting: Offer[] = [];
+  private sent: readonly Offer[] = [];
+  private isFull = false;
+  private isFlushDue = false;
+  private burstAtMs = Number.NEGATIVE_INFINITY;
+  private burst = 0;
+  private busyUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(
+    readonly log: LogSubject,
+    private readonly tickets: Tickets,
+    private readonly hash: Hash,
+    private readonly sharing: Sharing,
+  ) {
+    this.appender = createAppender(log, tickets, log.subject);
+  }
+
+  /** For a record that goes to its fragment's own subject now; undefined: it is not to be an anchor. */
+  grant(nowMs: number): Grant | undefined {
+    this.count(nowMs);
+    if (nowMs > this.busyUntilMs) return undefined;
+    if (this.phase === "closed") this.phase = "wanted";
+    if (this.phase !== "open") return undefined;
+    return { session: this.session, afterSeq: this.lastSeq, untilNumber: this.number + this.sharing.anchorMessages };
+  }
+
+  /** Whether the next message may hold a record behind this anchor. */
+  accepts({ session, untilNumber }: Grant): boolean {
+    return session === this.session && this.number < untilNumber && !this.isFull;
+  }
+
+  offer(offer: Offer, nowMs: number): void {
+    this.count(nowMs);
+    this.waiting.push(offer);
+  }
+
+  /** True once for each `flush` that is needed. The caller has it done behind the steps that are queued, whose records then go along. */
+  claimFlush(): boolean {
+    if (this.isFlushDue || this.appender.busy || (this.waiting.length === 0 && this.phase !== "wanted")) return false;
+    this.isFlushDue = true;
+    return true;
+  }
+
+  flush(): Effects {
+    this.isFlushDue = false;
+    if (this.appender.busy) return none;
+    const late = this.waiting.filter(({ grant }) => !this.accepts(grant));
+    if (late.length > 0) this.waiting = this.waiting.filter(({ grant }) => this.accepts(grant));
+    return [...tell(late, "returned"), ...(this.phase === "wanted" ? this.sendBarrier() : this.send())];
+  }
+
+  /** Undefined: the message is not for this writer. */
+  on(message: WorldMessage): Effects | undefined {
+    if (message.kind === "appended" && message.ticket === this.barrierTicket) return this.onBarrier(message.outcome);
+    return this.onProgress(this.appender.on(message));
+  }
+
+  /** The log delivered a message of this subject: that may be before the acknowledgement, or instead of it. */
+  seen(record: LogRecord): Effects {
+    return this.onProgress(this.appender.seen(record)) ?? none;
+  }
+
+  /** Ends every anchor. The message in flight is still waited for. */
+  close(): void {
+    this.phase = "closed";
+    this.barrierTicket = 0;
+    this.session++;
+  }
+
+  private count(nowMs: number): void {
+    if (nowMs - this.burstAtMs > burstMs) {
+      this.burstAtMs = nowMs;
+      this.burst = 0;
+    }
+    if (++this.burst >= this.sharing.burstRecords) this.busyUntilMs = nowMs + busyForMs;
+  }
+
+  private sendBarrier(): Effects {
+    const { log, lastSeq } = this;
+    this.phase = "opening";
+    this.barrierTicket = this.tickets.next();
+    const bytes = encodeBarrier(lastSeq, this.hash);
+    return [{ kind: "append", log, bytes, expectedSeq: lastSeq, ticket: this.barrierTicket }];
+  }
+
+  /** Nothing waits for it: after a failure the next record asks again. */
+  private onBarrier(outcome: AppendOutcome): Effects {
+    this.barrierTicket = 0;
+    this.number = 0;
+    this.phase = outcome.kind === "stored" ? "open" : "closed";
+    if (outcome.kind === "stored") this.lastSeq = outcome.seq;
+    if (outcome.kind === "refused") this.lastSeq = outcome.lastSeq;
+    return none;
+  }
+
+  private send(): Effects {
+    if (this.waiting.length === 0) return none;
+    let count = 0;
+    let size = 0;
+    for (const offer of this.waiting) {
+      size += entryBytes(offer);
+      if (count > 0 && size > messageBytes) break;
+      count++;
+    }
+    this.sent = this.waiting.splice(0, count);
+    const message = { number: ++this.number, previousSeq: this.lastSeq, entries: this.sent };
+    return this.appender.submit(encodeShared(message, this.hash), this.lastSeq);
+  }
+
+  private onProgress(progress: AppendProgress | undefined): Effects | undefined {
+    if (progress === undefined) return undefined;
+    const { effects, result, waiting } = progress;
+    if (waiting === "full" && !this.isFull) {
+      this.isFull = true;
+      return [...effects, ...tell(this.sent, "full"), ...tell(this.waiting.splice(0), "returned")];
+    }
+    if (result === undefined) return effects;
+    const told = tell(this.sent, outcomeOf(result));
+    this.sent = [];
+    this.isFull = false;
+    if (result.kind === "stored") this.lastSeq = result.seq;
+    else this.close();
+    return [...effects, ...told];
+  }
+}
+
+function outcomeOf(result: AppendResult): SharedAppended["outcome"] {
+  switch (result.kind) {
+    case "stored":
+      return "stored";
+    case "overtaken":
+      return "returned";
+    case "tooLarge":
+      return result.isCertain ? "returned" : "unknown";
+    case "regressed":
+    case "gone":
+      return "regressed";
+  }
+}
+
+function tell(offers: readonly Offer[], outcome: SharedAppended["outcome"]): Effects {
+  return offers
+    .filter(({ lsn }) => lsn !== released)
+    .map(({ from, bytes }) => {
+      const message: SharedAppended = { kind: "sharedAppended", bytes, outcome };
+      return { kind: "tell", to: from, message };
+    });
+}
