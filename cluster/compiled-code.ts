@@ -55,9 +55,12 @@ function readKept(cache: string): Kept | undefined {
 
 /** When it has run for a while, or ends: compiled code holds only the functions that were called by then. */
 function keepLater(script: Script, cache: string, known: number): void {
+  const tag = cachedDataVersionTag();
   const keep = (): void => {
     clearTimeout(timer);
     process.off("exit", keep);
+    // V8 has other settings by now (`heap.ts`), and the next start would refuse the code.
+    if (cachedDataVersionTag() !== tag) return;
     const size = Math.ceil(getHeapCodeStatistics().bytecode_and_metadata_size / 1024);
     const isWorthIt = size > known * growth && size > (readKept(cache)?.size ?? 0) * growth;
     if (isWorthIt) write(cache, script.createCachedData(), size);

@@ -7,7 +7,7 @@
 
 import { limits } from "../../src/config/limits.js";
 import type { Context } from "../../src/kernel/context.js";
-import { type Effects, none, type Request } from "../../src/kernel/effect.js";
+import { type Effect, type Effects, none, type Request } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
 import { groupOf, unnamedGroup } from "../../src/load/group.js";
 import { askedBytes } from "../../src/load/kinds.js";
@@ -126,7 +126,7 @@ function begin(
   const bytes = exec.parts.reduce((sum, part) => sum + part.ops.reduce((size, op) => size + askedBytes(op), 0), 0);
   const job: Job = {
     from: request.from,
-    results: exec.parts.map((part) => new Array<OpResult | undefined>(part.ops.length).fill(undefined)),
+    results: exec.parts.map((part) => part.ops.map((): OpResult | undefined => undefined)),
     parts: exec.parts,
     deadlineAtMs: context.nowMs + Math.min(Math.max(0, exec.timeLeftMs), limits.deadlineMs),
     seenMs: exec.seenMs ?? 0,
@@ -145,11 +145,13 @@ function begin(
   const refused = state.shared.quotas.isActive ? refuseBeyondQuota(state, id, job, groups, context.nowMs) : none;
   if (job.missing === 0) return refused;
   if (state.gate !== undefined) return admitJob(state, state.gate, id, job, groups, context);
-  return exec.parts.flatMap((part, index) =>
-    job.results[index]?.[0] === undefined
-      ? dispatchPart(state, id, job, index, [...part.ops.keys()], context.nowMs)
-      : none,
-  );
+  const effects: Effect[] = [];
+  exec.parts.forEach(({ ops }, index) => {
+    if (job.results[index]?.[0] !== undefined) return;
+    const places = ops.map((_, at) => at);
+    for (const effect of dispatchPart(state, id, job, index, places, context.nowMs)) effects.push(effect);
+  });
+  return effects;
 }
 
 function cellOf({ sampling, shards }: NodeState, { fragment }: FragmentOps, group: string): Counted | undefined {

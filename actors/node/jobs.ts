@@ -45,10 +45,15 @@ export function dispatchPart(
   const left = readNow(state, job, part, ops, places, nowMs);
   if (left.length === 0) return job.missing === 0 && state.jobs.has(id) ? finish(state, id, job, nowMs) : none;
   const { epoch } = ops;
-  const chosen = left.flatMap((place) => ops.ops[place] ?? []);
+  const chosen =
+    left.length === ops.ops.length && isInOrder(left) ? ops.ops : left.flatMap((place) => ops.ops[place] ?? []);
   const { deadlineAtMs, seenMs } = job;
   const message = { kind: "exec", job: id, part, epoch, ops: chosen, places: left, deadlineAtMs, seenMs } as const;
   return [{ kind: "tell", to: slot.actor, message }];
+}
+
+function isInOrder(places: readonly number[]): boolean {
+  return places.every((place, at) => place === at);
 }
 
 /** Answers what can be read in this step (`Reader`), and gives the places of the rest. */

@@ -7,13 +7,17 @@ import type { Effects, Ticket } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import type { NodeState, Positions } from "./state.js";
 
-const everyMs = 2000;
+const leastMs = 2000;
+/** Each status costs node and leader as much as a write: many replicas tell theirs less often. */
+const msPerReplica = 10;
+const mostMs = 10_000;
 
 export function noPositions(): Positions {
   return { ticket: 0, askedAtMs: Number.NEGATIVE_INFINITY, asked: new Map() };
 }
 
 export function askDisk({ positions, shared, tickets }: NodeState, { nowMs }: Context): Effects {
+  const everyMs = Math.min(mostMs, Math.max(leastMs, shared.advanced.size * msPerReplica));
   if (positions.ticket !== 0 || shared.advanced.size === 0 || nowMs - positions.askedAtMs < everyMs) return none;
   positions.ticket = tickets.next();
   positions.askedAtMs = nowMs;

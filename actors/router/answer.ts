@@ -32,7 +32,9 @@ interface Stored {
 }
 
 export function rowOf(table: TableDef, position: Position, row: Stored, projection: Projection | undefined): Row {
-  return { key: keyOf(table, position), version: row.version, ...documentOf(row.document, projection) };
+  const { doc, expiresAt } = documentOf(row.document, projection);
+  const lasting = { key: keyOf(table, position), version: row.version, doc };
+  return expiresAt === undefined ? lasting : { ...lasting, expiresAt };
 }
 
 export function changeOf(table: TableDef, change: Change): ChangeRow {

@@ -23,7 +23,8 @@ export function apply(state: ShardState, record: FragmentRecord, seq: number): E
   countChanges(state, record);
   const bounds = reshape(state, record);
   const forgotten = state.window.add(record);
-  const writes = [...bounds.writes, ...applyRecord(replica, record, seq, forgotten)];
+  const own = applyRecord(replica, record, seq, forgotten);
+  const writes = bounds.writes.length === 0 ? own : [...bounds.writes, ...own];
   writes.push(...noteEnds(state, writes), ...keepIndexes(state, writes));
   const { clears } = bounds;
   const effects: Effect[] = [clears.length === 0 ? { kind: "commit", writes } : { kind: "commit", writes, clears }];
@@ -59,7 +60,7 @@ export function onDurable(state: ShardState, seq: number): Effects {
 function remember(state: ShardState, record: FragmentRecord, seq: number): void {
   const isWatched = state.watchers.size > 0 || state.stepAtMs - state.watchedAtMs < watchedForMs;
   if (!isWatched && !isSparse(state.replica)) {
-    state.recent.length = 0;
+    if (state.recent.length > 0) state.recent.length = 0;
     state.recentBytes = 0;
     return;
   }

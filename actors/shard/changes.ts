@@ -6,7 +6,7 @@
 import { limits } from "../../src/config/limits.js";
 import { isEntry, isEntryPosition } from "../../src/fragment/entry.js";
 import { decodeRecord, type FragmentRecord, lsnBefore, versionOf } from "../../src/fragment/record.js";
-import { latin1 } from "../../src/fragment/replica.js";
+import { byteText } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effect, Effects, ReadOutcome, Ticket } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
@@ -113,7 +113,7 @@ function changesOf(record: FragmentRecord, table: KeyedTable, filter: Watcher["f
   const last = new Map<string, Change>();
   record.changes.forEach(({ position, document }, index) => {
     if (document === undefined ? isEntryPosition(table, position) : isEntry(document)) return;
-    const name = latin1.decode(position);
+    const name = byteText(position);
     last.delete(name);
     if (document !== undefined && filter !== undefined && !matches(filter, decodeDocument(document))) return;
     last.set(name, { lsn: record.lsn, position, version: versionOf(record.lsn, index), document });

@@ -1,7 +1,7 @@
 // Held rows. Owns what a primary tells of the rows that transactions hold in it, and of whoever waits for them.
 
 import { inTheWay } from "../../src/fragment/holds.js";
-import { latin1 } from "../../src/fragment/replica.js";
+import { byteText } from "../../src/kernel/bytes.js";
 import type { HeldRow } from "../../src/protocol/peer.js";
 import type { TransactionId } from "../../src/query/phase.js";
 import type { Holders } from "./lock-table.js";
@@ -37,7 +37,7 @@ function heldRows(state: ShardState, nowMs: number): readonly HeldRow[] {
   const waiters = waitersOf(state);
   return [...locks.entries.values()].flatMap(({ row, id, isHeld, writes, sinceMs }) => {
     if (!isHeld) return [];
-    const behind = (waiters.get(latin1.decode(row)) ?? []).filter(
+    const behind = (waiters.get(byteText(row)) ?? []).filter(
       (waiter) => inTheWay([{ id, writes }], waiter.writes, waiter.id).length > 0,
     );
     const waiting = behind.flatMap((waiter) => waiter.id ?? []);
@@ -52,7 +52,7 @@ function heldRows(state: ShardState, nowMs: number): readonly HeldRow[] {
 function waitersOf({ writes, reads }: ShardState): ReadonlyMap<string, readonly Waiter[]> {
   const waiters = new Map<string, Waiter[]>();
   const add = (position: Uint8Array, waiter: Waiter): void => {
-    const row = latin1.decode(position);
+    const row = byteText(position);
     const known = waiters.get(row);
     if (known === undefined) waiters.set(row, [waiter]);
     else known.push(waiter);

@@ -16,12 +16,12 @@ import {
   rowRange,
   strayKey,
 } from "../../src/fragment/layout.js";
-import { bookkeeping, isWhole, latin1 } from "../../src/fragment/replica.js";
+import { bookkeeping, isWhole } from "../../src/fragment/replica.js";
 import { hasOthers } from "../../src/fragment/reshape.js";
 import { type Store, walk } from "../../src/fragment/store.js";
 import { entryValues, type Indexes, positionStart } from "../../src/indexes/entries.js";
 import { entriesOf, indexWrites } from "../../src/indexes/upkeep.js";
-import { afterBytes, type Bytes, compareBytes, sameBytes } from "../../src/kernel/bytes.js";
+import { afterBytes, type Bytes, byteText, compareBytes, sameBytes } from "../../src/kernel/bytes.js";
 import type { Effect, Effects, StoreClear, StoreWrite } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import { indexesOf } from "./shared-state.js";
@@ -48,12 +48,12 @@ export function keepIndexes(state: ShardState, writes: readonly StoreWrite[], ar
   if (indexes === undefined) return [];
   const { written, read } = state.indexing;
   const before = (key: Bytes): Bytes | undefined => {
-    const name = latin1.decode(key);
+    const name = byteText(key);
     if (written.has(name)) return written.get(name);
     return read.has(name) ? read.get(name) : state.wiring.store.get(key);
   };
   const entries = indexWrites(indexes, state.replica.prefix, writes, areNew ? undefined : before);
-  for (const { key, value } of writes) if (isRowKey(key)) written.set(latin1.decode(key), value);
+  for (const { key, value } of writes) if (isRowKey(key)) written.set(byteText(key), value);
   noteClashes(state, indexes, writes, before);
   read.clear();
   return entries;
@@ -63,11 +63,11 @@ export function keepIndexes(state: ShardState, writes: readonly StoreWrite[], ar
 export function storeForBatch(state: ShardState): Store {
   const { store } = state.wiring;
   const { read } = state.indexing;
-  read.clear();
+  if (read.size > 0) read.clear();
   if (indexesOf(state) === undefined) return store;
   const get = (key: Bytes): Bytes | undefined => {
     const value = store.get(key);
-    read.set(latin1.decode(key), value);
+    read.set(byteText(key), value);
     return value;
   };
   return { get, range: (from, to, reverse) => store.range(from, to, reverse) };
@@ -103,7 +103,8 @@ export function emptyIndexes(state: ShardState): readonly StoreClear[] {
 /** At the end of each step: wakes the shard when an index is to be built, or entries without rows are to be looked for. */
 export function armIndexing(state: ShardState): Effects {
   const { indexing, replica, stepAtMs, wiring } = state;
-  indexing.written.clear();
+  // Clearing makes a new table, also of an empty map.
+  if (indexing.written.size > 0) indexing.written.clear();
   const strays: Effect[] = [];
   if (indexing.leavesStrays) {
     indexing.leavesStrays = false;

@@ -6,8 +6,7 @@
 import { decodeEntry, holdIn, isEntry, isEntryPosition, partsOfEntry } from "../../src/fragment/entry.js";
 import { documentStart, heldKey, heldRange, isRowKey, positionOfRowKey, rowKey } from "../../src/fragment/layout.js";
 import { contains } from "../../src/fragment/range.js";
-import { latin1 } from "../../src/fragment/replica.js";
-import { afterBytes, compareBytes, emptyBytes } from "../../src/kernel/bytes.js";
+import { afterBytes, byteText, compareBytes, emptyBytes } from "../../src/kernel/bytes.js";
 import type { Effect, Effects, StoreWrite } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import { subjects } from "../../src/names/subjects.js";
@@ -32,7 +31,7 @@ export function noteLocks(state: ShardState, writes: readonly StoreWrite[]): Sto
     if (value !== undefined && isEntry(value, documentStart)) {
       add(state, position, holdIn(value, documentStart));
       noted.push({ key: heldKey(replica.prefix, position), value: emptyBytes });
-    } else if (value === undefined && locks.entries.has(latin1.decode(position))) {
+    } else if (value === undefined && locks.entries.has(byteText(position))) {
       remove(state, position);
       noted.push({ key: heldKey(replica.prefix, position), value: undefined });
     }
@@ -45,20 +44,20 @@ function add(state: ShardState, at: Position, { isHeld, writes }: ReturnType<typ
   const { locks } = state;
   const position = at.slice();
   const { row, id } = partsOfEntry(position);
-  locks.entries.set(latin1.decode(position), { at: position, row, id, isHeld, writes, sinceMs: state.stepAtMs });
+  locks.entries.set(byteText(position), { at: position, row, id, isHeld, writes, sinceMs: state.stepAtMs });
   if (!isHeld) return;
-  const name = latin1.decode(row);
+  const name = byteText(row);
   locks.rows.set(name, [...(locks.rows.get(name) ?? []), { id, writes }]);
 }
 
 function remove({ locks }: ShardState, position: Position): void {
-  const name = latin1.decode(position);
+  const name = byteText(position);
   const known = locks.entries.get(name);
   if (known === undefined) return;
   locks.entries.delete(name);
   if (!known.isHeld) return;
   locks.released = true;
-  const row = latin1.decode(known.row);
+  const row = byteText(known.row);
   const left = (locks.rows.get(row) ?? []).filter(({ id }) => id !== known.id);
   if (left.length === 0) locks.rows.delete(row);
   else locks.rows.set(row, left);
@@ -86,7 +85,7 @@ export function dropLocksOutside(state: ShardState, range: PositionRange): void 
 export function lockedFor(state: ShardState, position: Position, read: ReadLevel): boolean {
   const { rows } = state.locks;
   if (rows.size === 0 || read.level === "any") return false;
-  return rows.get(latin1.decode(position))?.some(({ writes }) => writes) === true;
+  return rows.get(byteText(position))?.some(({ writes }) => writes) === true;
 }
 
 /** What a slice may read of `part` before it comes to a row that is to be written; undefined: it begins there. */

@@ -16,9 +16,9 @@ import {
 import { entryPosition } from "../../src/fragment/entry.js";
 import { markKey } from "../../src/fragment/layout.js";
 import { intersect } from "../../src/fragment/range.js";
-import { bookkeeping, isSettled, isSparse, latin1 } from "../../src/fragment/replica.js";
+import { bookkeeping, isSettled, isSparse } from "../../src/fragment/replica.js";
 import { around, isMissing, mergePulled, missingRanges, nextMissing, type Pulled } from "../../src/fragment/sparse.js";
-import { compareBytes, sameBytes } from "../../src/kernel/bytes.js";
+import { byteText, compareBytes, sameBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { AskOutcome, Effect, Effects, Ticket } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
@@ -133,7 +133,7 @@ function pullPositions(state: ShardState): Effects {
   let under = 0;
   for (const run of state.pulls.runs.values()) {
     if (run.positions.length > 0) under++;
-    for (const position of run.positions) asked.add(latin1.decode(position));
+    for (const position of run.positions) asked.add(byteText(position));
   }
   for (; under < demandAtOnce; under++) {
     const positions = lackedBy(state, asked);
@@ -148,7 +148,7 @@ function lackedBy(state: ShardState, asked: Set<string>): Position[] {
   const positions: Position[] = [];
   const look = (position: Position): void => {
     if (positions.length >= limits.pullPositions || !lacks(state, position)) return;
-    const name = latin1.decode(position);
+    const name = byteText(position);
     if (asked.has(name)) return;
     asked.add(name);
     positions.push(position);

@@ -9,9 +9,9 @@ import { isEntry } from "../../src/fragment/entry.js";
 import { documentStart, positionOfRowKey, rowKey, rowRange } from "../../src/fragment/layout.js";
 import { contains } from "../../src/fragment/range.js";
 import { type FragmentRecord, noChanges } from "../../src/fragment/record.js";
-import { isWhole, latin1, type Replica } from "../../src/fragment/replica.js";
+import { isWhole, type Replica } from "../../src/fragment/replica.js";
 import { absorbReplica, readReplica, rightOf, splitReplica } from "../../src/fragment/reshape.js";
-import { afterBytes, type Bytes, compareBytes } from "../../src/kernel/bytes.js";
+import { afterBytes, type Bytes, byteText, compareBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effect, Effects, StoreClear, StoreWrite } from "../../src/kernel/effect.js";
 import type { Shape } from "../../src/protocol/peer.js";
@@ -165,7 +165,7 @@ export function countChanges(state: ShardState, record: FragmentRecord): void {
   const seen = new Map<string, number>();
   for (const { position, document } of record.changes) {
     if (compareBytes(position, at) < 0 || compareBytes(position, survey.cursor) >= 0) continue;
-    const name = latin1.decode(position);
+    const name = byteText(position);
     const kept = wiring.store.get(rowKey(replica.prefix, position));
     const before = seen.get(name) ?? (kept === undefined ? -1 : kept.length);
     const after = document === undefined ? -1 : rowValueOverhead + document.length;

@@ -1,7 +1,8 @@
 // Waiting writes. Owns which writes a record leaves for a later one: they wait for rows that are missing here, or for transactions that hold theirs.
 
 import type { Batch } from "../../src/fragment/batch.js";
-import { isSparse, latin1 } from "../../src/fragment/replica.js";
+import { isSparse } from "../../src/fragment/replica.js";
+import { byteText } from "../../src/kernel/bytes.js";
 import type { OpResult } from "../../src/query/exec.js";
 import type { WriteJob } from "./jobs.js";
 import { lacksAny } from "./pull.js";
@@ -26,14 +27,12 @@ export function createWaiting(state: ShardState): Waiting {
   const positions = new Set<string>();
   const sparse = isSparse(state.replica);
   const keep = (job: WriteJob): void => {
-    for (const { position } of job.op.steps) positions.add(latin1.decode(position));
+    for (const { position } of job.op.steps) positions.add(byteText(position));
     jobs.push(job);
   };
   /** Parts of transactions overtake: they hold rows elsewhere, and wait only for whom they may wait (`holds.ts`). */
   const isBehind = ({ op }: WriteJob): boolean =>
-    positions.size > 0 &&
-    op.phase === undefined &&
-    op.steps.some(({ position }) => positions.has(latin1.decode(position)));
+    positions.size > 0 && op.phase === undefined && op.steps.some(({ position }) => positions.has(byteText(position)));
   return {
     jobs,
     keep,

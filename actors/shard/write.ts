@@ -301,8 +301,23 @@ function onStored(state: ShardState, flight: Flight, seq: number): Effects {
   if (mode.kind === "opening" && record.epoch === mode.epoch) effects.push(...startServing(state, record));
   if (mode.kind === "serving" && record.kind === "verify") effects.push(...startComparison(state));
   // The next record is decided on the rows as this one left them, and a commit shows from the next step on.
-  effects.push({ kind: "tell", to: state.config.self, message: { kind: "pump" } });
+  if (record.kind !== "data" || hasMoreToLog(state))
+    effects.push({ kind: "tell", to: state.config.self, message: { kind: "pump" } });
   return effects;
+}
+
+/** Whether `pump` may find anything to do. */
+function hasMoreToLog(state: ShardState): boolean {
+  const { writes, wantVerify, wantCheckpoint, assignment } = state;
+  const isReshaping = assignment.seal === true || assignment.absorb !== undefined || assignment.split !== undefined;
+  return (
+    writes.length > 0 ||
+    wantVerify ||
+    wantCheckpoint ||
+    isReshaping ||
+    mustEndAnchor(state) ||
+    hasEnded(state, state.stepAtMs)
+  );
 }
 
 function startServing(state: ShardState, marker: FragmentRecord): Effects {

@@ -1,6 +1,7 @@
 // Process entry. Owns the start of a child process that holds one host.
 // - It does not outlive its parent: when the channel closes, the host stops and the process ends, at the latest after `orphanMs`.
 
+import { relaxHeapLimit } from "../heap.js";
 import { serveInside } from "./inside.js";
 
 const orphanMs = 5_000;
@@ -24,3 +25,4 @@ process.once("disconnect", endInOrder);
 process.once("SIGTERM", endInOrder);
 // Ctrl-C in a terminal reaches the whole group; the supervisor decides the order of the end.
 process.on("SIGINT", () => undefined);
+relaxHeapLimit();

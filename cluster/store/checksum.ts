@@ -5,13 +5,19 @@
 import { crc32 } from "node:zlib";
 import type { Bytes } from "../../src/kernel/bytes.js";
 
-const checksumBytes = 4;
+export const checksumBytes = 4;
 
-export function withChecksum(key: Bytes, value: Bytes): Buffer {
-  const sealed = Buffer.allocUnsafe(value.length + checksumBytes);
-  sealed.set(value);
-  sealed.writeUInt32BE(checksum(key, value), value.length);
-  return sealed;
+/** `entry`: key and value as one. `sealed`: the value with room behind it. */
+export function writeChecksum(entry: Bytes, sealed: Bytes): void {
+  const sum = crc32(entry);
+  for (let at = 0; at < checksumBytes; at++) sealed[sealed.length - 1 - at] = sum >>> (8 * at);
+}
+
+export function hasChecksum(entry: Bytes, sealed: Bytes): boolean {
+  const { length } = sealed;
+  let sum = 0;
+  for (let at = length - checksumBytes; at < length; at++) sum = (sum << 8) | (sealed[at] as number);
+  return length >= checksumBytes && crc32(entry) === sum >>> 0;
 }
 
 /** A view of the value inside, or undefined: it is damaged. */

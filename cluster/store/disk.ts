@@ -2,10 +2,10 @@
 
 import { open, type RootDatabase } from "lmdb";
 import type { StoreEntry } from "../../src/fragment/store.js";
-import type { Bytes } from "../../src/kernel/bytes.js";
+import { allocate, type Bytes } from "../../src/kernel/bytes.js";
 import type { Fault } from "../../src/kernel/fault.js";
 import { Blocks } from "./blocks.js";
-import { checkedEntry, checkedValue } from "./checksum.js";
+import { checkedEntry, checkedValue, checksumBytes, hasChecksum } from "./checksum.js";
 import { markDamage } from "./damage.js";
 
 export type Database = RootDatabase<Buffer, Buffer>;
@@ -39,8 +39,14 @@ export class Disk {
   /** The value is the caller's for good. */
   get(key: Bytes): Bytes | undefined {
     // Of a key LMDB only copies the bytes, whatever kind of array they are in.
-    const found = this.db.get(key as Buffer);
-    return found === undefined ? undefined : this.open(key, found);
+    const found = this.db.getBinaryFast(key as Buffer);
+    if (found === undefined) return undefined;
+    // Behind its key, so that one call checks both.
+    const entry = allocate(key.length + Math.max(0, found.length - checksumBytes));
+    for (let at = 0; at < key.length; at++) entry[at] = key[at] as number;
+    const length = entry.length - key.length;
+    entry.set(new Uint8Array(found.buffer, found.byteOffset, length), key.length);
+    return hasChecksum(entry, found) ? entry.subarray(key.length) : this.stop(key);
   }
 
   /** Likewise keys and values. */

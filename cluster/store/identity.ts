@@ -1,9 +1,10 @@
 // Store identity. Owns the store's own keys (first byte 0x01): its format, its id, how often it was opened, and the redo record of a large clear.
 
 import type { Bytes } from "../../src/kernel/bytes.js";
+import { byteText } from "../../src/kernel/bytes.js";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { pack, unpack } from "../../src/kernel/msgpack.js";
-import { type KeyRange, keyBytes, keyText, Layer } from "./overlay.js";
+import { type KeyRange, keyBytes, Layer } from "./overlay.js";
 
 export const bookkeeping = {
   format: ownKey("format"),
@@ -50,7 +51,10 @@ export function readIdentity(
 /** The redo record: the clears and writes of one layer, as `[[from, to]…], [[key, value or null]…]`. */
 export function packRedo(layer: Layer): Buffer {
   const clears = layer.clears.map(({ from, to }: KeyRange) => [keyBytes(from), keyBytes(to)]);
-  const writes = [...layer.writes.values()].map(({ key, value }) => [key, value ?? null]);
+  const writes = Array.from({ length: layer.writes.size }, (_, at) => [
+    layer.writes.key(at),
+    layer.writes.value(at) ?? null,
+  ]);
   return Buffer.from(pack([clears, writes]));
 }
 
@@ -62,7 +66,7 @@ export function unpackRedo(bytes: Bytes): Layer {
   const layer = new Layer();
   for (const clear of listOf(clears)) {
     const [from, to] = listOf(clear);
-    layer.clears.push({ from: keyText(bytesOf(from)), to: keyText(bytesOf(to)) });
+    layer.clears.push({ from: byteText(bytesOf(from)), to: byteText(bytesOf(to)) });
   }
   layer.add(
     listOf(writes).map((write) => {

@@ -1,10 +1,12 @@
 // Overlay. Owns the commits that the store accepted and that are not on disk yet, as layers from old to new.
 // - Within a layer clears come before writes: a clear takes the layer's own earlier writes with it.
 // - A newer layer hides an older one, and every layer hides the disk, key by key.
-// Keys are held as latin1 strings: one character per byte, so that their order is the order of the bytes.
+// In ranges keys are texts: one character per byte, so that their order is the order of the bytes.
 
 import type { StoreEntry } from "../../src/fragment/store.js";
+import { byteText } from "../../src/kernel/bytes.js";
 import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
+import { EntryTable, hashOfKey } from "./entry-table.js";
 
 export interface KeyRange {
   readonly from: string;
@@ -15,12 +17,8 @@ export interface KeyRange {
 export type Held = { readonly value: Uint8Array | undefined } | undefined;
 
 const gone: Held = { value: undefined };
-/** What an entry costs beside its key and value: map slot, object, array slot. */
-const entryOverheadBytes = 100;
-
-export function keyText(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString("latin1");
-}
+/** What an entry costs beside its key and value. */
+const entryOverheadBytes = 50;
 
 export function keyBytes(text: string): Buffer {
   return Buffer.from(text, "latin1");
@@ -34,27 +32,27 @@ interface Stretch {
 }
 
 export class Layer {
-  readonly writes = new Map<string, StoreWrite>();
+  readonly writes = new EntryTable();
   readonly clears: KeyRange[] = [];
-  private sizeBytes = 0;
-  /** Keys of `writes` in order, and those that came since. */
+  /** Keys of the first entries of `writes`, in order: made when a range is asked for. */
   private sorted: string[] = [];
-  private fresh: string[] = [];
 
   get bytes(): number {
-    return this.sizeBytes;
+    return this.writes.bytes + (this.writes.size + this.clears.length) * entryOverheadBytes;
   }
   get empty(): boolean {
     return this.writes.size === 0 && this.clears.length === 0;
   }
 
   add(writes: readonly StoreWrite[], clears: readonly StoreClear[]): void {
-    for (const { from, to } of clears) this.clear({ from: keyText(from), to: keyText(to) });
-    for (const write of writes) this.write(keyText(write.key), write);
+    for (const { from, to } of clears) this.clear({ from: byteText(from), to: byteText(to) });
+    for (const { key, value } of writes) this.writes.set(key, value);
   }
 
-  get(key: string): Held {
-    return this.writes.get(key) ?? (this.hides(key) ? gone : undefined);
+  get(key: Uint8Array, hash: number): Held {
+    const entry = this.writes.find(key, hash);
+    if (entry >= 0) return { value: this.writes.value(entry) };
+    return this.clears.length > 0 && this.hides(byteText(key)) ? gone : undefined;
   }
 
   /** True when a clear of this layer covers the key. */
@@ -64,36 +62,34 @@ export class Layer {
 
   /** Keys written in [from, to), in order: a stretch of all that were. */
   keys({ from, to }: KeyRange): Stretch {
-    if (this.fresh.length > 0) {
-      this.sorted = this.sorted.concat(this.fresh).sort();
-      this.fresh = [];
+    const { writes, sorted } = this;
+    if (sorted.length < writes.size) {
+      const fresh = Array.from({ length: writes.size - sorted.length }, (_, at) =>
+        byteText(writes.key(sorted.length + at)),
+      );
+      this.sorted = mergeSorted(sorted, fresh.sort());
     }
     return { keys: this.sorted, first: lowerBound(this.sorted, from), end: lowerBound(this.sorted, to) };
-  }
-
-  /** Kept as it came: it goes to the disk with its own key, without one made from the text again. */
-  private write(key: string, write: StoreWrite): void {
-    const before = this.writes.get(key);
-    if (before === undefined) {
-      this.fresh.push(key);
-      this.sizeBytes += key.length + entryOverheadBytes;
-    } else this.sizeBytes -= before.value?.byteLength ?? 0;
-    this.sizeBytes += write.value?.byteLength ?? 0;
-    this.writes.set(key, write);
   }
 
   private clear(range: KeyRange): void {
     if (range.from >= range.to) return;
     this.clears.push(range);
-    this.sizeBytes += entryOverheadBytes;
     const { keys, first, end } = this.keys(range);
-    if (first === end) return;
-    for (const key of keys.slice(first, end)) {
-      this.sizeBytes -= key.length + entryOverheadBytes + (this.writes.get(key)?.value?.byteLength ?? 0);
-      this.writes.delete(key);
-    }
-    this.sorted.splice(first, end - first);
+    for (const key of keys.slice(first, end)) this.writes.set(keyBytes(key), undefined);
   }
+}
+
+/** Mostly few come to many: only those are compared. */
+function mergeSorted(many: readonly string[], few: readonly string[]): string[] {
+  const merged = new Array<string>(many.length + few.length);
+  let taken = 0;
+  for (const [at, text] of few.entries()) {
+    for (const end = lowerBound(many, text); taken < end; taken++) merged[taken + at] = many[taken] as string;
+    merged[taken + at] = text;
+  }
+  for (; taken < many.length; taken++) merged[taken + few.length] = many[taken] as string;
+  return merged;
 }
 
 /** Index of the first text that is not below `text`. */
@@ -109,9 +105,10 @@ function lowerBound(sorted: readonly string[], text: string): number {
 }
 
 /** What the layers (old to new) say of a key; undefined: ask the disk. */
-export function lookUp(layers: readonly Layer[], key: string): Held {
+export function lookUp(layers: readonly Layer[], key: Uint8Array): Held {
+  const hash = hashOfKey(key);
   for (let index = layers.length - 1; index >= 0; index--) {
-    const held = layers[index]?.get(key);
+    const held = layers[index]?.get(key, hash);
     if (held !== undefined) return held;
   }
   return undefined;
@@ -133,17 +130,19 @@ export function* merge(
 ): Generator<StoreEntry> {
   // Of a key that no layer wrote only a clear can tell something.
   const cleared = layers.filter(({ clears }) => clears.length > 0);
+  const isCleared = (text: string): boolean => cleared.some((layer) => layer.hides(text));
   const ahead = reverse ? (a: string, b: string) => a > b : (a: string, b: string) => a < b;
   try {
     let next = disk.next();
     for (const key of overlaidKeys(layers, range, reverse)) {
       for (; !next.done && ahead(next.value.text, key); next = disk.next())
-        if (lookUp(cleared, next.value.text) === undefined) yield next.value;
+        if (!isCleared(next.value.text)) yield next.value;
       if (!next.done && next.value.text === key) next = disk.next();
-      const value = lookUp(layers, key)?.value;
-      if (value !== undefined) yield { key: keyBytes(key), value };
+      const bytes = keyBytes(key);
+      const value = lookUp(layers, bytes)?.value;
+      if (value !== undefined) yield { key: bytes, value };
     }
-    for (; !next.done; next = disk.next()) if (lookUp(cleared, next.value.text) === undefined) yield next.value;
+    for (; !next.done; next = disk.next()) if (!isCleared(next.value.text)) yield next.value;
   } finally {
     // Whoever stops early frees the disk's cursor.
     disk.return?.();

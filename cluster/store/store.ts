@@ -2,29 +2,27 @@
 // - A commit is visible to reads at once (overlay) and reaches the disk later, whole and in order: one transaction holds whole commits only.
 // - `done` is called when the commit survives power loss, or with the fault that says it does not.
 // - After one failed transaction the store is closed to commits: what is on disk is a prefix of what was committed.
-// - A transaction is put together before it begins: nothing throws inside one (lmdb would commit the half).
-// - Large clears are spread over several transactions behind a redo record, so that a crash leaves all of the commit or none of it.
 // - Every value but the store's own carries a checksum; one that does not fit ends the node at once (see damage.ts).
 // - A snapshot is everything committed before it was asked for and nothing after: later commits wait for `release`, at most `holdMs`; the overlay serves them
 //   meanwhile.
 // Keys that begin with 0x01 are the store's own.
-// Long because commits, snapshots and the overlay share the queue of one writer.
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { setImmediate as turnPassed } from "node:timers/promises";
 import * as z from "zod";
 import { type Store, type StoreEntry, type Visit, visitEach } from "../../src/fragment/store.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
+import { byteText } from "../../src/kernel/bytes.js";
 import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
 import { type Fault, fail, fault, ok, type Result } from "../../src/kernel/fault.js";
-import { bufferOf, withChecksum } from "./checksum.js";
+import { bufferOf } from "./checksum.js";
 import { checkMark } from "./damage.js";
 import { type Database, type Disk, openDisk } from "./disk.js";
 import { freeSpaceOf } from "./free-space.js";
-import { bookkeeping, packRedo, readIdentity, unpackRedo } from "./identity.js";
+import { readIdentity } from "./identity.js";
 import { checkLmdbFile } from "./lmdb-file.js";
-import { type DiskEntry, type KeyRange, keyBytes, keyText, Layer, lookUp, merge, untouched } from "./overlay.js";
+import { type DiskEntry, type KeyRange, Layer, lookUp, merge, untouched } from "./overlay.js";
+import { deadline, finishRedo, write, writeLayer } from "./transactions.js";
 
 export interface NodeStore {
   readonly store: Store;
@@ -76,16 +74,13 @@ export interface Snapshot {
  * What a commit waits for company at most: a transaction costs a sync, and a page for nearly every row in it, so fewer and larger ones cost less, and what
  * changes often is written once. Nothing waits for it: the log is what makes a write durable. `fullBytes` are worth a transaction at once, and so is a snapshot.
  */
-const commitEveryMs = 500;
-const fullBytes = 4 * 1024 * 1024;
+const commitEveryMs = 1000;
+const fullBytes = 12 * 1024 * 1024;
 const soonMs = 10;
 /** Entries of one transaction, which are handed over in one go: so that this does not hold the event loop. */
-const layerEntries = 8000;
+const layerEntries = 24_000;
 const layerBytes = 16 * 1024 * 1024;
-/** Values that get their checksums in one go. */
-const sealSlice = 400;
-const pressedBytes = 32 * 1024 * 1024;
-const clearSlice = 1500;
+const pressedBytes = 64 * 1024 * 1024;
 /**
  * How long, and until how much waits, commits may be held back for a reader (a new thread needs a second on a busy machine): one that comes later sees by the
  * LSN that it did.
@@ -93,7 +88,6 @@ const clearSlice = 1500;
 const holdMs = 5_000;
 const heldBytes = pressedBytes / 2;
 const closeLimitMs = 10_000;
-const reasonLimitMs = 1_000;
 
 /** Opens the environment in `dir`, finishes what a crash interrupted, and counts the boot. `drawId` gives a random id for a new store. */
 export async function openStore(dir: string, drawId: () => string): Promise<Result<NodeStore>> {
@@ -332,13 +326,12 @@ function figuresOf(db: Database): StoreFigures {
 }
 
 function getIn(disk: Disk, layers: readonly Layer[], key: Bytes): Bytes | undefined {
-  // Where nothing waits to be written the key is not needed as text.
-  const held = layers.every(isEmpty) ? undefined : lookUp(layers, keyText(key));
+  const held = layers.every(isEmpty) ? undefined : lookUp(layers, key);
   return held === undefined ? disk.get(key) : held.value;
 }
 
 function rangeIn(disk: Disk, layers: readonly Layer[], from: Bytes, to: Bytes, reverse: boolean): Iterable<StoreEntry> {
-  const range: KeyRange = { from: keyText(from), to: keyText(to) };
+  const range: KeyRange = { from: byteText(from), to: byteText(to) };
   if (range.from >= range.to) return [];
   const bounds = reverse
     ? { start: bufferOf(to), exclusiveStart: true, end: bufferOf(from), inclusiveEnd: true, reverse: true }
@@ -354,117 +347,18 @@ function walkIn(
   { from, to }: { readonly from: Bytes; readonly to: Bytes },
   visit: Visit,
 ): void {
-  const range: KeyRange = { from: keyText(from), to: keyText(to) };
+  const range: KeyRange = { from: byteText(from), to: byteText(to) };
   if (range.from >= range.to) return;
   if (untouched(layers, range)) disk.walk({ start: bufferOf(from), end: bufferOf(to) }, visit);
   else visitEach(rangeIn(disk, layers, from, to, false), visit);
 }
 
 function* withText(entries: Iterable<StoreEntry>): Generator<DiskEntry> {
-  for (const { key, value } of entries) yield { text: keyText(key), key, value };
+  for (const { key, value } of entries) yield { text: byteText(key), key, value };
 }
 
 function isEmpty(layer: Layer): boolean {
   return layer.empty;
-}
-
-// Writing.
-
-/** An entry as it goes to the disk; no value: it is removed. */
-interface Sealed {
-  readonly key: Buffer;
-  readonly value: Buffer | undefined;
-}
-
-async function writeLayer(db: Database, layer: Layer): Promise<void> {
-  const entries = await sealed(layer);
-  const doomed = layer.clears.length === 0 ? [] : keysIn(db, layer.clears, clearSlice + 1);
-  if (doomed.length <= clearSlice) return writeAtOnce(db, doomed, entries);
-  await write(db, () => void db.put(bookkeeping.redo, packRedo(layer)));
-  await finishClears(db, layer.clears, entries);
-}
-
-/** Nothing is added to a layer that is being written, so this may take its time. */
-async function sealed({ writes }: Pick<Layer, "writes">): Promise<Sealed[]> {
-  const entries: Sealed[] = [];
-  for (const { key: bytes, value } of writes.values()) {
-    // LMDB only copies the bytes of a key, whatever kind of array they are in.
-    const key = bytes as Buffer;
-    entries.push({ key, value: value === undefined ? undefined : withChecksum(key, value) });
-    if (entries.length % sealSlice === 0) await turnPassed();
-  }
-  return entries;
-}
-
-/** The slices of a large clear, then everything else of its commits together with the end of the redo record. */
-async function finishClears(db: Database, clears: readonly KeyRange[], entries: readonly Sealed[]): Promise<void> {
-  for (;;) {
-    const doomed = keysIn(db, clears, clearSlice);
-    if (doomed.length < clearSlice) return writeAtOnce(db, [...doomed, bookkeeping.redo], entries);
-    await write(db, () => {
-      for (const key of doomed) db.remove(key);
-    });
-  }
-}
-
-async function finishRedo(db: Database): Promise<void> {
-  const redo = db.get(bookkeeping.redo);
-  if (redo === undefined) return;
-  const layer = unpackRedo(redo);
-  await finishClears(db, layer.clears, await sealed(layer));
-}
-
-function writeAtOnce(db: Database, doomed: readonly Buffer[], entries: readonly Sealed[]): Promise<void> {
-  return write(db, () => {
-    for (const key of doomed) db.remove(key);
-    for (const { key, value } of entries) {
-      if (value === undefined) db.remove(key);
-      else db.put(key, value);
-    }
-  });
-}
-
-function keysIn(db: Database, ranges: readonly KeyRange[], most: number): Buffer[] {
-  db.resetReadTxn();
-  const found: Buffer[] = [];
-  for (const { from, to } of ranges) {
-    if (found.length >= most) break;
-    const keys = db.getKeys({ start: keyBytes(from), end: keyBytes(to), limit: most - found.length });
-    for (const key of keys) found.push(key);
-  }
-  return found;
-}
-
-/** One transaction, settled after its sync. `act` only queues puts and removes: it must not throw. */
-async function write(db: Database, act: () => void): Promise<void> {
-  try {
-    await db.batch(act);
-  } catch (error) {
-    throw await reasonOf(error);
-  }
-}
-
-/** The error of a failed batch holds another promise, which rejects with the reason: unheard, it would end the process. */
-async function reasonOf(error: unknown): Promise<unknown> {
-  if (!(error instanceof Error) || !("commitError" in error)) return error;
-  const limit = deadline(reasonLimitMs);
-  const why = await Promise.race([
-    Promise.resolve(error.commitError).then(
-      () => error,
-      (reason: unknown) => reason,
-    ),
-    limit.reached.then(() => error),
-  ]);
-  limit.cancel();
-  return why;
-}
-
-function deadline(ms: number): { readonly reached: Promise<void>; cancel(): void } {
-  let timer: NodeJS.Timeout | undefined;
-  const reached = new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, ms);
-  });
-  return { reached, cancel: () => clearTimeout(timer) };
 }
 
 function wordsOf(error: unknown): string {

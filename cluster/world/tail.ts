@@ -247,11 +247,13 @@ export function createTails(ports: TailPorts): Tails {
     tail.nextSeq = place.streamSeq + 1;
     tail.lastTimeMs = place.timeMs;
     if (catching === tail && place.pending < caughtUpRecords) endTurn(tail);
+    // No Buffer: whoever keeps a `slice` of a record is to have a copy.
+    const { buffer, byteOffset, length } = msg.data;
     ports.deliver(tail.actor, {
       kind: "followed",
       stream: tail.stream,
       subject: msg.subject,
-      record: { seq: place.streamSeq, bytes: msg.data, timeMs: place.timeMs },
+      record: { seq: place.streamSeq, bytes: new Uint8Array(buffer, byteOffset, length), timeMs: place.timeMs },
       pending: place.pending,
     });
   }

@@ -5,6 +5,7 @@
 
 import { limits } from "../config/limits.js";
 import type { Bytes } from "../kernel/bytes.js";
+import { byteText } from "../kernel/bytes.js";
 import type { Fault } from "../kernel/fault.js";
 import { wantsExchanges } from "../query/claims.js";
 import { checkDocument } from "../query/document.js";
@@ -22,7 +23,7 @@ import { resultMarks } from "./kept-result.js";
 import { readRow, rowKey, rowValueBytes } from "./layout.js";
 import { type Ground, holdsAfter, takePart } from "./participant.js";
 import { changeBytes, type RequestMark, type RowChange, requestBytes, versionOf } from "./record.js";
-import { latin1, type Replica } from "./replica.js";
+import type { Replica } from "./replica.js";
 import { digestBytes, digestMarks, digestOf } from "./request-digest.js";
 import { carryOut, type RowTime, type Stored } from "./step.js";
 import type { Store } from "./store.js";
@@ -138,7 +139,7 @@ export function createBatch(
   }
 
   function holdsOn(position: Position): readonly Hold[] {
-    const name = latin1.decode(position);
+    const name = byteText(position);
     return heldNow.get(name) ?? holds.get(name) ?? [];
   }
 
@@ -155,7 +156,7 @@ export function createBatch(
     time,
     look(position) {
       const key = rowKey(replica.prefix, position);
-      return lookOnce(latin1.decode(key), key);
+      return lookOnce(byteText(key), key);
     },
     holdsOn,
     heldToWrite,
@@ -184,7 +185,7 @@ export function createBatch(
     const rows = new Map<string, RowTurn>();
     for (const { position, document: after } of steps) {
       const key = rowKey(replica.prefix, position);
-      const name = latin1.decode(key);
+      const name = byteText(key);
       rows.set(name, { position, before: look(name, key).document, after });
     }
     const needed = exchanges([...rows.values()]);
@@ -197,7 +198,7 @@ export function createBatch(
     return (change) => {
       const { position, document } = change;
       const key = rowKey(replica.prefix, position);
-      const before = look(latin1.decode(key), key).document;
+      const before = look(byteText(key), key).document;
       const parts = partsOfEntry(position);
       return {
         position: parts.id === id ? parts.row : position,
@@ -226,7 +227,7 @@ export function createBatch(
     const first = changes.length;
     for (const change of made) {
       const key = rowKey(replica.prefix, change.position);
-      const name = latin1.decode(key);
+      const name = byteText(key);
       // An entry that is made was not there.
       const before = phase.kind === "prepare" ? nothing : lookOnce(name, key);
       rowsDelta += rowsIn(change.document) - rowsIn(before.document);
@@ -234,7 +235,7 @@ export function createBatch(
       seen.set(name, { version: versionOf(lsn, changes.length), document: change.document });
       changes.push(change);
     }
-    for (const [row, held] of holdsAfter(phase, made, holdsOn)) heldNow.set(latin1.decode(row), held);
+    for (const [row, held] of holdsAfter(phase, made, holdsOn)) heldNow.set(byteText(row), held);
     if (ending !== undefined) endings.push(endingMark(phase.id, ending));
     if (once !== undefined) {
       const mark = { requestId: once.requestId, first, count: once.writes };
@@ -272,7 +273,7 @@ export function createBatch(
         // Who holds it has judged that it is there.
         if (holdsOn(position).length > 0) continue;
         const key = rowKey(replica.prefix, position);
-        const name = latin1.decode(key);
+        const name = byteText(key);
         const before = look(name, key);
         const change = { position, document: undefined };
         const size = changeBytes(change);
@@ -305,7 +306,7 @@ export function createBatch(
       let addedBytes = 0;
       for (const step of request.steps) {
         const key = rowKey(replica.prefix, step.position);
-        const name = latin1.decode(key);
+        const name = byteText(key);
         const before = draft.get(name) ?? look(name, key);
         const changed = carryOut(step, before, time);
         if (!changed.ok)
@@ -323,7 +324,7 @@ export function createBatch(
       }
       const broken = rule?.(steps, (position) => {
         const key = rowKey(replica.prefix, position);
-        const name = latin1.decode(key);
+        const name = byteText(key);
         return (draft.get(name) ?? look(name, key)).document;
       });
       const why = broken ?? exchangeFault(steps);

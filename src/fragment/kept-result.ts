@@ -3,7 +3,7 @@
 // They stand in marks of their own behind those of the requests, whose names are the request's id and a piece of the documents. Hosts that do not know of them
 // keep them like any mark, so records, stores and windows are the same on all copies, whatever versions hold them.
 
-import { type Bytes, joinBytes } from "../kernel/bytes.js";
+import { type Bytes, byteText, joinBytes } from "../kernel/bytes.js";
 import { pack, unpack } from "../kernel/msgpack.js";
 import type { RequestMark } from "./record.js";
 
@@ -21,7 +21,7 @@ export function resultMarks({ requestId, first }: RequestMark, documents: readon
   const name = nameOf(requestId);
   const pieceBytes = longestName - name.length;
   for (let at = 0; at < bytes.length; at += pieceBytes)
-    marks.push({ requestId: name + latin1(bytes.subarray(at, at + pieceBytes)), first, count: marks.length });
+    marks.push({ requestId: name + byteText(bytes.subarray(at, at + pieceBytes)), first, count: marks.length });
   return marks;
 }
 
@@ -43,10 +43,6 @@ export function resultIn(marks: readonly RequestMark[], requestId: string): read
     joinBytes(...pieces.map(({ requestId }) => Uint8Array.from(requestId.slice(name.length), byteOf))),
   );
   return result.ok && Array.isArray(result.value) ? (result.value as (Bytes | null)[]) : undefined;
-}
-
-function latin1(bytes: Bytes): string {
-  return String.fromCharCode(...bytes);
 }
 
 function byteOf(letter: string): number {

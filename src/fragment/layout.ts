@@ -13,7 +13,7 @@
 // - All keys are binary and compare as bytes.
 
 import { limits } from "../config/limits.js";
-import { type Bytes, emptyBytes } from "../kernel/bytes.js";
+import { allocate, type Bytes, emptyBytes } from "../kernel/bytes.js";
 import type { FragmentId } from "../names/subjects.js";
 import type { Position, PositionRange } from "../table/table.js";
 
@@ -81,7 +81,7 @@ export function writeRowKey(into: Bytes, prefix: number, position: Position): vo
 function writeKey(into: Bytes, room: number, prefix: number, position: Position): void {
   into[0] = room;
   write32(into, 1, prefix);
-  into.set(position, 1 + prefixBytes);
+  for (let at = 0; at < position.length; at++) into[1 + prefixBytes + at] = position[at] as number;
 }
 
 export function rowKey(prefix: number, position: Position): Bytes {
@@ -190,19 +190,15 @@ export function rowValueBytes(document: Bytes): number {
   return numberBytes + document.length;
 }
 
-/** Fills `into`, which has `rowValueBytes(document)` bytes. */
-export function writeRowValue(into: Bytes, version: number, document: Bytes): void {
-  new DataView(into.buffer, into.byteOffset).setFloat64(0, version);
-  into.set(document, numberBytes);
-}
-
 export function rowValue(version: number, document: Bytes): Bytes {
-  const value = new Uint8Array(rowValueBytes(document));
-  writeRowValue(value, version, document);
+  const value = allocate(rowValueBytes(document));
+  numberView.setFloat64(0, version);
+  for (let at = 0; at < numberBytes; at++) value[at] = number[at] as number;
+  value.set(document, numberBytes);
   return value;
 }
 
-/** A version is read through here: a view of each value would cost more than the number. */
+/** A version passes through here: a view of each value would cost more than the number. */
 const number = new Uint8Array(numberBytes);
 const numberView = new DataView(number.buffer);
 

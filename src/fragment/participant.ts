@@ -9,7 +9,7 @@
 // - Home hears the outcome first, and remembers a commit until all others have heard it, however long that takes. What home does not know of was refused.
 // - Endings are remembered as long as request ids are (`window.ts`), which is far longer than a prepare is sent for.
 
-import { type Bytes, sameBytes } from "../kernel/bytes.js";
+import { type Bytes, byteText, sameBytes } from "../kernel/bytes.js";
 import { type Fault, fault } from "../kernel/fault.js";
 import { areAlike, wantsExchanges } from "../query/claims.js";
 import type { Once, Phase, Told, TransactionId } from "../query/phase.js";
@@ -20,7 +20,6 @@ import type { ExchangeRule } from "./exchange-rule.js";
 import { expiryOf } from "./expiry.js";
 import { type Hold, inTheWay, mayWait } from "./holds.js";
 import type { RowChange } from "./record.js";
-import { latin1 } from "./replica.js";
 import { carryOut, type RowTime, type Stored } from "./step.js";
 
 /** What the fragment is, as the batch so far leaves it. */
@@ -139,7 +138,7 @@ interface Draft {
 function draftRows(steps: readonly WriteStep[], ground: Ground): ReadonlyMap<string, Draft> | Fault {
   const drafts = new Map<string, Draft>();
   const before = (position: Position): Stored => {
-    const draft = drafts.get(latin1.decode(position));
+    const draft = drafts.get(byteText(position));
     if (draft?.document === undefined) return ground.look(position);
     // Its version is not known yet: a condition on it can only be on the row as it was.
     return { version: ground.look(position).version, document: draft.document ?? undefined };
@@ -147,7 +146,7 @@ function draftRows(steps: readonly WriteStep[], ground: Ground): ReadonlyMap<str
   for (const [index, step] of steps.entries()) {
     const made = carryOut(step, before(step.position), ground.time);
     if (!made.ok) return steps.length === 1 ? made.fault : inStep(made.fault, index);
-    const name = latin1.decode(step.position);
+    const name = byteText(step.position);
     const first = drafts.get(name);
     const position = first?.position ?? step.position;
     drafts.set(name, { position, document: step.act === "check" ? first?.document : (made.value ?? null) });

@@ -5,7 +5,7 @@
 // Row versions are `lsn * limits.recordWrites + index`: they grow for ever and are never used twice.
 
 import { limits } from "../config/limits.js";
-import { allocate, type Bytes } from "../kernel/bytes.js";
+import { allocate, type Bytes, byteText, copyBytes } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
 import type { FragmentId } from "../names/subjects.js";
@@ -147,7 +147,7 @@ export function encodeRecord(record: RecordBody, hash: Hash): { readonly bytes: 
   if (record.mark !== undefined) writeMark(bytes, at, record.mark);
   at += markBytes(record.mark);
   view.setBigUint64(at, hash.h64(bytes.subarray(0, at)));
-  return { bytes, hash: bytes.slice(at, at + hashBytes) };
+  return { bytes, hash: copyBytes(bytes, at) };
 }
 
 /** Documents and positions are views of `bytes`. Any damage is a fault, never an exception. */
@@ -173,7 +173,7 @@ function readBody(bytes: Bytes, view: DataView, kind: RecordKind, end: number): 
   const requests: RequestMark[] = [];
   for (let left = view.getUint16(6); left > 0; left--) {
     const length = view.getUint8(at);
-    const requestId = readAscii(bytes, at + 1, length);
+    const requestId = byteText(bytes, at + 1, at + 1 + length);
     at += 1 + length;
     requests.push({ requestId, first: view.getUint16(at), count: view.getUint16(at + 2) });
     at += 4;
@@ -202,13 +202,13 @@ function readBody(bytes: Bytes, view: DataView, kind: RecordKind, end: number): 
     epoch: view.getUint32(16),
     lsn: view.getFloat64(20),
     stampMs: view.getFloat64(28),
-    writer: readAscii(bytes, headBytes, writerLength),
+    writer: byteText(bytes, headBytes, headBytes + writerLength),
     previousHash: bytes.subarray(36, 36 + hashBytes),
     rowsDelta: view.getInt32(44),
     bytesDelta: view.getFloat64(48),
     requests,
     changes,
-    hash: bytes.slice(end, end + hashBytes),
+    hash: copyBytes(bytes, end),
   };
   return withRareParts(record, mark, continuation);
 }
@@ -235,11 +235,6 @@ function withRareParts(
 function writeAscii(bytes: Bytes, at: number, text: string): number {
   for (let i = 0; i < text.length; i++) bytes[at + i] = text.charCodeAt(i);
   return at + text.length;
-}
-
-/** Made in one go: text put together letter by letter is flattened at its first use as a key, which costs several times as much. */
-function readAscii(bytes: Bytes, at: number, length: number): string {
-  return String.fromCharCode.apply(null, bytes.subarray(at, at + length) as unknown as number[]);
 }
 
 export const noChanges: Pick<FragmentRecord, "requests" | "changes" | "rowsDelta" | "bytesDelta"> = {

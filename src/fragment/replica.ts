@@ -9,11 +9,11 @@
 
 import { type Bytes, sameBytes } from "../kernel/bytes.js";
 import type { StoreWrite } from "../kernel/effect.js";
-import { pack, unpack } from "../kernel/msgpack.js";
+import { packBriefly, unpack } from "../kernel/msgpack.js";
 import type { FragmentId } from "../names/subjects.js";
 import type { PositionRange } from "../table/table.js";
 import { type Coverage, coverageToKeep, readCoverage } from "./index-coverage.js";
-import { bookkeepingKey, rowKeyBytes, rowValueBytes, windowKey, writeRowKey, writeRowValue } from "./layout.js";
+import { bookkeepingKey, rowKey, rowValue, windowKey } from "./layout.js";
 import { type FragmentRecord, lsnBefore, versionOf, zeroHash } from "./record.js";
 import { type Missing, markWrites } from "./sparse.js";
 import { encodeWindowEntry } from "./window.js";
@@ -147,7 +147,7 @@ export function applyRecord(
   forgottenLsns: readonly number[],
 ): StoreWrite[] {
   const writes = rowWrites(replica.prefix, record);
-  writes.push(...markWrites(replica.prefix, replica.missing, record.changes));
+  if (isSparse(replica)) writes.push(...markWrites(replica.prefix, replica.missing, record.changes));
   if (record.requests.length > 0) {
     writes.push({
       key: windowKey(replica.fragment, record.lsn),
@@ -168,54 +168,44 @@ export function applyRecord(
   return writes;
 }
 
-/** Keys and values of all changes are cut from one allocation: a small buffer of its own for each would cost more than filling it. */
 function rowWrites(prefix: number, { lsn, changes }: FragmentRecord): StoreWrite[] {
-  let size = 0;
-  for (const { position, document } of changes)
-    size += rowKeyBytes(position) + (document === undefined ? 0 : rowValueBytes(document));
-  const slab = new Uint8Array(size);
-  let at = 0;
-  return changes.map(({ position, document }, index) => {
-    const key = slab.subarray(at, at + rowKeyBytes(position));
-    at += key.length;
-    writeRowKey(key, prefix, position);
-    if (document === undefined) return { key, value: undefined };
-    const value = slab.subarray(at, at + rowValueBytes(document));
-    at += value.length;
-    writeRowValue(value, versionOf(lsn, index), document);
-    return { key, value };
-  });
+  const writes: StoreWrite[] = [];
+  for (const { position, document } of changes) {
+    const value = document === undefined ? undefined : rowValue(versionOf(lsn, writes.length), document);
+    writes.push({ key: rowKey(prefix, position), value });
+  }
+  return writes;
 }
 
-/** One character per byte: a key for maps. */
-export const latin1 = new TextDecoder("latin1");
-
 export function bookkeeping(replica: Replica): StoreWrite {
-  const { prefix, lsn, seq, epoch, hash, copying, place, wholeLsn, stampMs, rows, bytes, missing, baseLsn } = replica;
-  const { changedLsn, sealed, cut, joined } = replica;
-  return {
-    key: bookkeepingKey(replica.fragment),
-    value: pack({
-      shelf: prefix,
-      lsn,
-      seq,
-      epoch,
-      hash,
-      copying,
-      wholeLsn,
-      stampMs,
-      rows,
-      bytes,
-      from: replica.range.from,
-      to: replica.range.to ?? null,
-      ...(place === undefined ? {} : { place: placeToKeep(place) }),
-      ...(missing.length === 0 ? {} : { missing: missing.map((range) => [range.from, range.to ?? null]), baseLsn }),
-      changedLsn,
-      sealed,
-      ...pastOf(cut, joined),
-      ...coverageToKeep(replica.indexes),
-    }),
+  const { prefix: shelf, lsn, seq, epoch, hash, copying, place, wholeLsn, stampMs, rows, bytes, missing } = replica;
+  const { from, to = null } = replica.range;
+  // Written with every record: what is seldom there is added, since an object that is spread together packs slowly.
+  const kept: Record<string, unknown> = {
+    shelf,
+    lsn,
+    seq,
+    epoch,
+    hash,
+    copying,
+    wholeLsn,
+    stampMs,
+    rows,
+    bytes,
+    from,
+    to,
   };
+  if (place !== undefined) kept.place = placeToKeep(place);
+  if (missing.length > 0) {
+    kept.missing = missing.map((range) => [range.from, range.to ?? null]);
+    kept.baseLsn = replica.baseLsn;
+  }
+  kept.changedLsn = replica.changedLsn;
+  kept.sealed = replica.sealed;
+  if (replica.cut !== undefined || replica.joined !== undefined)
+    Object.assign(kept, pastOf(replica.cut, replica.joined));
+  if (replica.indexes.length > 0) Object.assign(kept, coverageToKeep(replica.indexes));
+  return { key: bookkeepingKey(replica.fragment), value: packBriefly(kept) };
 }
 
 function pastOf(cut: Cut | undefined, joined: Join | undefined): object {

@@ -83,9 +83,11 @@ function mix(sum: number, word: number): number {
   return (Math.imul((mixed << 13) | (mixed >>> 19), 5) + 0xe6546b64) | 0;
 }
 
-function hashBytes(bytes: Bytes, from: number, to: number): number {
+/** `view`: of the same bytes, where there is one at hand: it reads four at once. */
+function hashBytes(bytes: Bytes, from: number, to: number, view?: DataView): number {
   let sum = to - from;
   let at = from;
+  if (view !== undefined) for (; at + 4 <= to; at += 4) sum = mix(sum, view.getInt32(at, true));
   for (; at + 4 <= to; at += 4)
     sum = mix(
       sum,
@@ -198,7 +200,7 @@ class DocumentHash {
 
   private span(size: number): number {
     const from = this.pass(size);
-    return hashBytes(this.bytes, from, this.at);
+    return hashBytes(this.bytes, from, this.at, this.view);
   }
 
   private length(size: 1 | 2 | 4): number {

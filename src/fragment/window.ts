@@ -7,7 +7,7 @@
 
 import { limits } from "../config/limits.js";
 import type { Bytes } from "../kernel/bytes.js";
-import { pack, unpack } from "../kernel/msgpack.js";
+import { packBriefly, unpack } from "../kernel/msgpack.js";
 import type { FragmentId } from "../names/subjects.js";
 import { isResultMark, resultIn } from "./kept-result.js";
 import { windowKey } from "./layout.js";
@@ -81,7 +81,8 @@ export function createWindow(marksOf: MarksOf, seed = 0): RequestWindow {
   function put({ lsn, stampMs, requests }: Pick<FragmentRecord, "lsn" | "stampMs" | "requests">): void {
     const at = placeOf(lsn);
     if (entries[at] === lsn) return;
-    const ids = requests.filter(isId).map(({ requestId }) => hashOf(requestId, seed));
+    const ids: number[] = [];
+    for (const mark of requests) if (isId(mark)) ids.push(hashOf(mark.requestId, seed));
     held += requests.length;
     if (at === entries.length) {
       entries.push(lsn, stampMs, requests.length, ids.length);
@@ -187,7 +188,7 @@ export function marksIn(store: Pick<Store, "get">, fragment: FragmentId): MarksO
 }
 
 export function encodeWindowEntry(stampMs: number, requests: readonly RequestMark[]): Bytes {
-  return pack([stampMs, requests.map(markWire)]);
+  return packBriefly([stampMs, requests.map(markWire)]);
 }
 
 function markWire({ requestId, first, count, lsn }: RequestMark): unknown {

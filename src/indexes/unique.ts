@@ -6,9 +6,8 @@
 import { expiryOf } from "../fragment/expiry.js";
 import { indexKey, indexPrefixBytes } from "../fragment/layout.js";
 import { contains } from "../fragment/range.js";
-import { latin1 } from "../fragment/replica.js";
 import type { Store } from "../fragment/store.js";
-import { type Bytes, emptyBytes, sameBytes } from "../kernel/bytes.js";
+import { type Bytes, byteText, emptyBytes, sameBytes } from "../kernel/bytes.js";
 import { valueAt } from "../query/path.js";
 import type { Document, Value } from "../query/query.js";
 import { compareValues } from "../query/value.js";
@@ -42,7 +41,7 @@ export function createUniqueCheck(
   timeMs: number,
 ): UniqueCheck {
   const noted = new Map<string, Position[]>();
-  const nameOf = (def: IndexDef, values: Bytes): string => `${def.id}/${latin1.decode(values)}`;
+  const nameOf = (def: IndexDef, values: Bytes): string => `${def.id}/${byteText(values)}`;
 
   function* namedBy(def: IndexDef, values: Bytes, scope: PositionRange): Generator<Position> {
     for (const other of noted.get(nameOf(def, values)) ?? []) if (contains(scope, other)) yield other;

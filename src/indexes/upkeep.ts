@@ -2,8 +2,7 @@
 // - Of every row in the store that an index covers all entries are there. Entries that no row calls for do no harm: readers look at the row.
 
 import { documentStart, indexKey, isRowKey, positionOfRowKey } from "../fragment/layout.js";
-import { latin1 } from "../fragment/replica.js";
-import { type Bytes, emptyBytes, sameBytes } from "../kernel/bytes.js";
+import { type Bytes, byteText, emptyBytes, sameBytes } from "../kernel/bytes.js";
 import type { StoreWrite } from "../kernel/effect.js";
 import { valueAt } from "../query/path.js";
 import type { Document } from "../query/query.js";
@@ -60,5 +59,5 @@ function has(all: readonly Bytes[], one: Bytes): boolean {
 function lastOfEach(writes: readonly StoreWrite[]): Iterable<StoreWrite> {
   const rows = writes.filter(({ key }) => isRowKey(key));
   if (rows.length < 2) return rows;
-  return new Map(rows.map((write) => [latin1.decode(write.key), write])).values();
+  return new Map(rows.map((write) => [byteText(write.key), write])).values();
 }

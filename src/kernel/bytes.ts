@@ -14,7 +14,21 @@ export function compareBytes(a: Bytes, b: Bytes): number {
 }
 
 export function sameBytes(a: Bytes, b: Bytes): boolean {
-  return a.length === b.length && compareBytes(a, b) === 0;
+  if (a.length !== b.length) return false;
+  let at = 0;
+  if (a.length > wordwiseBytes) {
+    const [one, other] = [viewOf(a), viewOf(b)];
+    for (; at + 4 <= a.length; at += 4) if (one.getInt32(at, true) !== other.getInt32(at, true)) return false;
+  }
+  for (; at < a.length; at++) if (a[at] !== b[at]) return false;
+  return true;
+}
+
+/** From here on a view costs less than it saves. */
+const wordwiseBytes = 256;
+
+function viewOf(bytes: Bytes): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 export function joinBytes(...parts: readonly Bytes[]): Bytes {
@@ -54,4 +68,25 @@ export function allocate(size: number): Bytes {
   }
   slabUsed += size;
   return new Uint8Array(slab, slabUsed - size, size);
+}
+
+/** In memory of its own, for what is kept: `slice` of a Buffer is a view, and would keep its whole message. */
+export function copyBytes(bytes: Bytes, from = 0, to = bytes.length): Bytes {
+  const copy = new Uint8Array(to - from);
+  for (let at = from; at < to; at++) copy[at - from] = bytes[at] as number;
+  return copy;
+}
+
+const longestPiece = 128;
+/** One of each length, filled anew for each text. */
+const codeLists: number[][] = [];
+
+/** One character for each byte, so that texts order like their bytes: a key for maps. Several times quicker than a TextDecoder for what is as short as keys are. */
+export function byteText(bytes: Bytes, from = 0, to = bytes.length): string {
+  const length = Math.min(to - from, longestPiece);
+  while (codeLists.length <= length) codeLists.push(Array.from(codeLists, () => 0));
+  const codes = codeLists[length] as number[];
+  for (let at = 0; at < length; at++) codes[at] = bytes[from + at] as number;
+  const piece = String.fromCharCode.apply(null, codes);
+  return from + length === to ? piece : piece + byteText(bytes, from + length, to);
 }

@@ -11,7 +11,6 @@ const word = 2 ** 32;
 
 /** Rewrites them in place. `bytes` is one value as the packer writes it. */
 export function spellIntegers(bytes: Bytes): void {
-  if (bytes.indexOf(float64) < 0) return;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   for (let at = 0, left = 1; left > 0 && at < bytes.length; left--) {
     const type = bytes[at++] as number;

@@ -31,6 +31,12 @@ export function packMessage(value: unknown): Bytes {
   return packr.pack(value);
 }
 
+/** Likewise, and no Buffer, for what is copied on soon: into a record, or into the store. */
+export function packBriefly(value: unknown): Bytes {
+  const { buffer, byteOffset, length } = packr.pack(value);
+  return new Uint8Array(buffer, byteOffset, length);
+}
+
 export function unpack(bytes: Bytes): Result<unknown> {
   return unpackBy(unpackr, bytes);
 }

@@ -5,7 +5,7 @@
 // Heavy keys: Metwally, Agrawal, El Abbadi, "Efficient computation of frequent and top-k elements in data streams" (space-saving): a count is too high by at
 // most its `over`.
 
-import { type Bytes, compareBytes } from "../kernel/bytes.js";
+import { type Bytes, byteText, compareBytes, copyBytes } from "../kernel/bytes.js";
 
 export interface KeyLoad {
   /** One access to `key`. */
@@ -37,7 +37,6 @@ const sampleKeys = 512;
 const heavyKeys = 64;
 const fadeAfter = 8192;
 const rateWindowMs = 10_000;
-const latin1 = new TextDecoder("latin1");
 
 /** What a fragment that was split off begins with. */
 interface Past {
@@ -71,7 +70,7 @@ export function createKeyLoad(seed: number, past?: Past): KeyLoad {
   }
 
   function look(key: Bytes): void {
-    const own = key.slice();
+    const own = copyBytes(key);
     if (places.length < sampleKeys) places.push(own);
     else places[draw(sampleKeys)] = own;
     count(own);
@@ -80,7 +79,7 @@ export function createKeyLoad(seed: number, past?: Past): KeyLoad {
   }
 
   function count(key: Bytes): void {
-    const name = latin1.decode(key);
+    const name = byteText(key);
     const known = heavy.get(name);
     if (known !== undefined) {
       known.count++;

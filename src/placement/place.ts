@@ -1,4 +1,4 @@
-// Place. Owns where the replicas of new fragments go: the ring's order, bounded by (1 + ε) of each node's fair share of replicas and of primaries.
+// Place. Owns where the replicas of new fragments go: the ring's order, bounded by (1 + ε) of each node's fair share of replicas, and by its share of primaries.
 // - Replicas of one fragment sit on different nodes, and in different zones while there are enough.
 // - No node goes over its bound while another that may take the fragment is under its own.
 // Consistent hashing with bounded loads: Mirrokni, Thorup, Zadimoghaddam 2016.
@@ -61,7 +61,12 @@ function boundsOf(ring: Ring, counts: Counts, newReplicas: number, newPrimaries:
     ring.nodes.reduce((sum, { id }) => sum + (counts.get(id)?.[what] ?? 0), 0);
   const bounds = (total: number): Map<NodeId, number> =>
     new Map(ring.nodes.map(({ id, weight }) => [id, boundOf(total, weight, weights)]));
-  return { replicas: bounds(held("replicas") + newReplicas), primaries: bounds(held("primaries") + newPrimaries) };
+  const primaries = held("primaries") + newPrimaries;
+  return {
+    replicas: bounds(held("replicas") + newReplicas),
+    // No ε: the leader evens primaries out anyway, and would hand the surplus over at once.
+    primaries: new Map(ring.nodes.map(({ id, weight }) => [id, Math.ceil((primaries * weight) / weights)])),
+  };
 }
 
 function under(node: RingNode, counts: Counts, bounds: Bounds): boolean {

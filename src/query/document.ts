@@ -4,9 +4,10 @@
 
 import { limits } from "../config/limits.js";
 import type { Bytes } from "../kernel/bytes.js";
+import { byteText } from "../kernel/bytes.js";
 import { type Fault, fail, fault, ok, type Result } from "../kernel/fault.js";
 import { spellIntegers } from "../kernel/integers.js";
-import { packMessage, unpack } from "../kernel/msgpack.js";
+import { packBriefly, unpack } from "../kernel/msgpack.js";
 import type { Document } from "./query.js";
 import { cleanValue, documentTooLarge, forbiddenNames, isFields, tooDeep, tooManyNodes } from "./value.js";
 
@@ -25,9 +26,7 @@ export function encodeDocument(value: unknown): Result<Bytes> {
   if (!isFields(value)) return fail("BAD_DOCUMENT", notAnObject);
   const cleaned = cleanValue(value);
   if (!cleaned.ok) return cleaned;
-  // No copy of its own: documents go on in a message or a record soon, and several share a block of the packer meanwhile.
-  const { buffer, byteOffset, byteLength } = packMessage(cleaned.value);
-  const bytes = new Uint8Array(buffer, byteOffset, byteLength);
+  const bytes = packBriefly(cleaned.value);
   spellIntegers(bytes);
   return bytes.length > limits.documentBytes ? { ok: false, fault: documentTooLarge() } : ok(bytes);
 }
@@ -202,15 +201,16 @@ class MsgpackWalk {
 
   /** One character per byte: enough to tell names apart. */
   private latin(start: number): string {
-    let text = "";
-    for (let at = start; at < this.at; at++) text += String.fromCharCode(this.bytes[at] as number);
-    return text;
+    return byteText(this.bytes, start, this.at);
   }
 
   private text(size: number): boolean {
     if (size < 0 || !this.has(size)) return false;
     const stop = this.at + size;
-    for (let at = this.at; at < stop; at++) {
+    const { view } = this;
+    let at = this.at;
+    while (at + 8 <= stop && ((view.getInt32(at, true) | view.getInt32(at + 4, true)) & 0x80808080) === 0) at += 8;
+    for (; at < stop; at++) {
       if ((this.bytes[at] as number) < 0x80) continue;
       if (!this.utf8(at, stop)) return this.refuse("a string is not valid UTF-8");
       break;

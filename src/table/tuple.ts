@@ -6,7 +6,7 @@
 // - No type code is 0x00 or 0xff, so `[prefix, prefix ++ ff)` holds exactly the keys that go on after whole values.
 
 import { limits } from "../config/limits.js";
-import { type Bytes, joinBytes } from "../kernel/bytes.js";
+import { allocate, type Bytes, byteText, copyBytes, joinBytes } from "../kernel/bytes.js";
 import { type Fault, fail, fault, ok, type Result } from "../kernel/fault.js";
 import type { KeyValue } from "./table.js";
 
@@ -33,11 +33,11 @@ export interface KeyWriter {
 }
 
 export function keyWriter(reserved = 0): KeyWriter {
-  return { bytes: new Uint8Array(64), length: reserved, reserved };
+  return { bytes: allocate(128), length: reserved, reserved };
 }
 
 export function writtenBytes(writer: KeyWriter): Bytes {
-  return writer.bytes.slice(0, writer.length);
+  return copyBytes(writer.bytes, 0, writer.length);
 }
 
 /** Appends one value; says what is wrong with it, or nothing. */
@@ -178,7 +178,7 @@ function writeTuple(writer: KeyWriter, values: readonly KeyValue[], depth: numbe
 function room(writer: KeyWriter, extra: number): Uint8Array {
   const needed = writer.length + extra;
   if (needed > writer.bytes.length) {
-    const larger = new Uint8Array(Math.max(needed, writer.bytes.length * 2));
+    const larger = allocate(Math.max(needed, writer.bytes.length * 2));
     larger.set(writer.bytes.subarray(0, writer.length));
     writer.bytes = larger;
   }
@@ -206,6 +206,14 @@ function readValue(reader: KeyReader, depth: number): KeyValue | undefined {
 }
 
 function readText(reader: KeyReader): string | undefined {
+  const { bytes, at: start } = reader;
+  let at = start;
+  while (at < bytes.length && bytes[at] !== end && (bytes[at] as number) < 0x80) at++;
+  // Most keys are ASCII, which needs no decoder.
+  if (bytes[at] === end && (at + 1 === bytes.length || bytes[at + 1] !== escapedZero)) {
+    reader.at = at + 1;
+    return byteText(bytes, start, at);
+  }
   const raw = readEscaped(reader);
   if (raw === undefined) return undefined;
   try {

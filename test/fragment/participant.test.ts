@@ -6,8 +6,9 @@ import type { ExchangeRule } from "../../src/fragment/exchange-rule.js";
 import type { Hold } from "../../src/fragment/holds.js";
 import { rowKey, rowValue } from "../../src/fragment/layout.js";
 import { versionOf } from "../../src/fragment/record.js";
-import { emptyReplica, latin1 } from "../../src/fragment/replica.js";
+import { emptyReplica } from "../../src/fragment/replica.js";
 import { digestOf } from "../../src/fragment/request-digest.js";
+import { byteText } from "../../src/kernel/bytes.js";
 import { exchangesOf, exchangesWanted } from "../../src/query/claims.js";
 import { decodeDocument, encodeDocument } from "../../src/query/document.js";
 import type { OpResult } from "../../src/query/exec.js";
@@ -38,7 +39,7 @@ class Fragment {
   exchanges: ExchangeRule | undefined;
 
   private record<T>(add: (batch: ReturnType<typeof createBatch>) => T): T {
-    const store = { get: (key: Uint8Array) => this.rows.get(latin1.decode(key)), range: () => [] };
+    const store = { get: (key: Uint8Array) => this.rows.get(byteText(key)), range: () => [] };
     const batch = createBatch(
       this.replica,
       store,
@@ -56,7 +57,7 @@ class Fragment {
     this.logged++;
     const lsn = ++this.replica.lsn;
     batch.changes.forEach(({ position, document }, at) => {
-      const name = latin1.decode(rowKey(1, position));
+      const name = byteText(rowKey(1, position));
       if (document === undefined) this.rows.delete(name);
       else this.rows.set(name, rowValue(versionOf(lsn, at), document));
     });
@@ -83,7 +84,7 @@ class Fragment {
 
   /** What is at a row, and how many entries lie in the fragment. */
   read(name: string): unknown {
-    const value = this.rows.get(latin1.decode(rowKey(1, positionOf(name))));
+    const value = this.rows.get(byteText(rowKey(1, positionOf(name))));
     return value === undefined ? undefined : decodeDocument(value.subarray(8));
   }
 

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
 import { open } from "lmdb";
-import { checkedEntry, checkedValue, withChecksum } from "../../cluster/store/checksum.js";
+import { checkedEntry, checkedValue, checksumBytes, writeChecksum } from "../../cluster/store/checksum.js";
 import { bookkeeping, packRedo } from "../../cluster/store/identity.js";
 import { Layer } from "../../cluster/store/overlay.js";
 import { type NodeStore, openStore } from "../../cluster/store/store.js";
@@ -37,6 +37,12 @@ const everything = (store: NodeStore, reverse = false): [string, string][] =>
     hex(entry.key),
     hex(entry.value),
   ]);
+
+function withChecksum(key: Uint8Array, value: Uint8Array): Buffer {
+  const sealed = Buffer.concat([value, new Uint8Array(checksumBytes)]);
+  writeChecksum(Buffer.concat([key, value]), sealed);
+  return sealed;
+}
 
 describe("store on LMDB", () => {
   after(() => Promise.all(folders.map((dir) => rm(dir, { recursive: true, force: true }))));

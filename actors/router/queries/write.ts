@@ -1,8 +1,8 @@
 // Write. Owns put, insert, update, delete and batch: one atomic operation on one fragment, with a request id (I5).
 
 import { limits } from "../../../src/config/limits.js";
-import { latin1 } from "../../../src/fragment/replica.js";
 import { digestOf } from "../../../src/fragment/request-digest.js";
+import { byteText } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effects, none } from "../../../src/kernel/effect.js";
 import { type Fault, fault } from "../../../src/kernel/fault.js";
@@ -47,7 +47,7 @@ export function writer(transactions: Pick<Transactions, "carryOut">): QueryHandl
       bytes,
       find: () => steps[0] && services.locations.fragmentAt(table, steps[0].position),
       ends: (call) => spansNow(services, table, steps, call),
-      opFor: () => ({ op: "write", requestId, steps, ...(returnDoc ? { returnDoc: true } : {}) }),
+      opFor: () => (returnDoc ? { op: "write", requestId, steps, returnDoc } : { op: "write", requestId, steps }),
       done(outcome, later) {
         if (!("fault" in outcome)) {
           const { result } = outcome;
@@ -75,9 +75,9 @@ function stepsOf(table: Located, steps: readonly WriteStep[]): readonly TableSte
 /** A transaction writes each row once, however many steps it has: all of them have the version that the row has then. */
 function byRow(steps: readonly WriteStep[], result: Result): Result {
   if (result.op !== "write") return result;
-  const rows = [...new Set(steps.map(({ position }) => latin1.decode(position)))];
+  const rows = [...new Set(steps.map(({ position }) => byteText(position)))];
   if (rows.length === steps.length) return result;
-  const places = steps.map(({ position }) => rows.indexOf(latin1.decode(position)));
+  const places = steps.map(({ position }) => rows.indexOf(byteText(position)));
   const versions = places.map((place) => result.versions[place] ?? 0);
   const { documents } = result;
   return { ...result, versions, ...(documents && { documents: places.map((place) => documents[place] ?? null) }) };

@@ -3,8 +3,7 @@
 // - A value is given up before another row takes it, so that two rows can change places.
 // - A value may stand there for a row that has lost it: its time was over, or an index was being built. Whoever wants the value lets that one go first.
 
-import { latin1 } from "../../../src/fragment/replica.js";
-import { type Bytes, emptyBytes, sameBytes } from "../../../src/kernel/bytes.js";
+import { type Bytes, byteText, emptyBytes, sameBytes } from "../../../src/kernel/bytes.js";
 import { type Exchange, exchangesOf, freeFor, isOverFragments, valueDocument } from "../../../src/query/claims.js";
 import type { TableStep } from "../../../src/query/decode-transaction.js";
 import { checkDocument, decodeDocument, encodeDocument } from "../../../src/query/document.js";
@@ -60,7 +59,7 @@ export function noUpkeep(entered: readonly RowExchange[] = []): Upkeep {
 }
 
 export function rowName({ def }: Located, position: Position): string {
-  return `${def.name} ${latin1.decode(position)}`;
+  return `${def.name} ${byteText(position)}`;
 }
 
 /** Takes note of what the primary of these rows wants to be done together with their steps. */
@@ -161,5 +160,5 @@ export function keep({ others }: Upkeep, step: ValueStep): void {
 }
 
 function claimName({ kind, values, place, exchange }: ValueStep): string {
-  return `${kind} ${rowName(values, place)} ${latin1.decode(exchange.position)}`;
+  return `${kind} ${rowName(values, place)} ${byteText(exchange.position)}`;
 }

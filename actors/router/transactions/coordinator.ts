@@ -8,9 +8,8 @@
 // - Values that are unique over many fragments change with their rows: what that takes beside the steps that were asked for is in `claims.ts`.
 // Long because all ends of a try are read side by side.
 
-import { latin1 } from "../../../src/fragment/replica.js";
 import { digestOf } from "../../../src/fragment/request-digest.js";
-import { sameBytes } from "../../../src/kernel/bytes.js";
+import { byteText, sameBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effect, type Effects, none } from "../../../src/kernel/effect.js";
 import { type Fault, fault, retryOf } from "../../../src/kernel/fault.js";
@@ -439,7 +438,7 @@ function partsOf({ locations }: Services, steps: readonly TableStep<Located>[]):
 }
 
 function rowName({ table, position }: Pick<Place, "table" | "position">): string {
-  return `${table} ${latin1.decode(position)}`;
+  return `${table} ${byteText(position)}`;
 }
 
 /** Home is the first row that is written: nobody else can hold it meanwhile, so a repeated request meets itself there. */

@@ -1,6 +1,6 @@
 // Mistakes of leading: leases, promises, and who may take over.
 
-import { latin1 } from "../../../src/fragment/replica.js";
+import { byteText } from "../../../src/kernel/bytes.js";
 import type { Message } from "../../../src/kernel/context.js";
 import type { LogRecord, ReadOutcome } from "../../../src/kernel/effect.js";
 import { subjects } from "../../../src/names/subjects.js";
@@ -62,7 +62,7 @@ function laggingPromoted(): Tamper {
   const primaries = new Set<string>();
   const tails = new Set<string>();
   const note = (actor: string, bytes: Uint8Array): void => {
-    passed.set(`${actor} ${latin1.decode(bytes.subarray(-8))}`, bytes);
+    passed.set(`${actor} ${byteText(bytes.subarray(-8))}`, bytes);
   };
   const hearsNothing = replied((body) =>
     "position" in body ? { position: { ...(body.position as Fields), lsn: 0, partial: true } } : body,
@@ -75,7 +75,7 @@ function laggingPromoted(): Tamper {
         if (effect.kind === "append") note(actor, effect.bytes);
         if (effect.kind === "readLog" && effect.at === "last") tails.add(`${name} ${effect.ticket}`);
         const replica = effect.kind === "commit" ? replicaIn(effect.writes) : undefined;
-        const bytes = replica === undefined ? undefined : passed.get(`${actor} ${latin1.decode(replica.hash)}`);
+        const bytes = replica === undefined ? undefined : passed.get(`${actor} ${byteText(replica.hash)}`);
         if (bytes !== undefined) lastApplied.set(name, bytes);
         return hearsNothing(effect);
       });

@@ -1,7 +1,8 @@
 // Mistakes of moves: verification, hand-over, sparse replicas, the end of a source.
 
 import { bookkeepingRange } from "../../../src/fragment/layout.js";
-import { bookkeeping, latin1 } from "../../../src/fragment/replica.js";
+import { bookkeeping } from "../../../src/fragment/replica.js";
+import { byteText } from "../../../src/kernel/bytes.js";
 import type { StoreWrite } from "../../../src/kernel/effect.js";
 import type { LedgerEvent } from "../../../src/ledger/event.js";
 import type { Heartbeat } from "../../../src/protocol/control.js";
@@ -109,5 +110,5 @@ const markRoom = 0x05;
 
 /** Shelf and position of a row or a mark. */
 function nameOf(key: Uint8Array): string {
-  return latin1.decode(key.subarray(1));
+  return byteText(key.subarray(1));
 }
