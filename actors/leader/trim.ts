@@ -1,6 +1,7 @@
 // Trimmer. Owns how far the head of each log stream may be cut. A group's stream holds fragments of one partition only, so its leader alone decides.
 // - Nothing is cut that a replica which counts has not got on disk, nor any fragment's last record (its fence), nor the stream's last `logTailKept` records.
 // - A replica that holds the log back holds it only so far: one that is down for long, or too far behind, copies anew anyway (I6).
+// - Where only one of three or more replicas keeps up, the log is the second copy, and is kept much longer.
 // - What a replica needs of a fragment that was merged away stays until it has passed the merge.
 // - An idle fragment is asked for a checkpoint: a new last record lets the old one go.
 
@@ -29,6 +30,8 @@ const defaultTailKept = 1000;
 const keptShare = 0.75;
 /** Of the limit, beyond which a replica that is behind is left behind. */
 const patience = 4;
+/** The same where only one replica would be left. */
+const lastPatience = 16;
 const checkpointsAtOnce = 64;
 
 export function createTrimmer(config: LeaderConfig, tickets: Tickets): Trimmer {
@@ -79,7 +82,7 @@ function trim(config: LeaderConfig, look: Look): Effects {
   let checkpoints = 0;
   for (const fragment of look.view.fragments.values()) {
     if (fragment.group !== look.group) continue;
-    const held = heldSeq(config, look, fragment, crowded);
+    const held = heldSeq(config, look, fragment, crowded, look.stream.bytes > lastPatience * retainBytes);
     if (held >= wantSeq) continue;
     belowSeq = Math.min(belowSeq, held);
     if (checkpoints < shares * checkpointsAtOnce && askCheckpoint(look, fragment, wantSeq)) checkpoints++;
@@ -117,11 +120,19 @@ export function wantedSeq(
 }
 
 /** The oldest record of the fragment that some replica still needs in the log; 0 when that is not known. */
-function heldSeq(config: LeaderConfig, look: Look, fragment: FragmentView, crowded: boolean): number {
+function heldSeq(
+  config: LeaderConfig,
+  look: Look,
+  fragment: FragmentView,
+  crowded: boolean,
+  isBursting: boolean,
+): number {
   if (fragment.activatedEpoch === 0) return 0;
-  let oldest = Number.POSITIVE_INFINITY;
-  for (const replica of fragment.replicas)
-    oldest = Math.min(oldest, neededSeq(config, look, fragment, replica, crowded));
+  const needed = fragment.replicas.map((replica) => neededSeq(config, look, fragment, replica, crowded));
+  const whole = fragment.replicas.filter(({ state }, at) => state === "ready" && Number.isFinite(needed[at])).length;
+  const ready = fragment.replicas.filter(({ state }) => state === "ready").length;
+  if (whole < 2 && ready > whole && fragment.replicas.length > 2 && !isBursting) return 0;
+  const oldest = Math.min(...needed);
   return Number.isFinite(oldest) ? oldest : 0;
 }
 

@@ -26,7 +26,7 @@ import { digestOf } from "./sparse-source.js";
 import type { ShardState } from "./state.js";
 
 export const attachTimer = "attach";
-const sliceBytes = 64 * 1024;
+const sliceBytes = 32 * 1024;
 const triesPerSlice = 5;
 
 export type AttachStep =

@@ -27,8 +27,14 @@ const deletionsEveryMs = 100;
 
 export function noEndedRows(): EndedRows {
   return {
-    ...{ dueMs: Number.POSITIVE_INFINITY, cursor: undefined, aheadMs: Number.POSITIVE_INFINITY, found: [] },
-    ...{ restUntilMs: 0, deleteAtMs: 0, wakeAtMs: Number.POSITIVE_INFINITY, isMarked: false },
+    dueMs: Number.POSITIVE_INFINITY,
+    cursor: undefined,
+    aheadMs: Number.POSITIVE_INFINITY,
+    found: [],
+    restUntilMs: 0,
+    deleteAtMs: 0,
+    wakeAtMs: Number.POSITIVE_INFINITY,
+    isMarked: false,
   };
 }
 

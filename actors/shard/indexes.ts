@@ -37,8 +37,15 @@ const slicesAtOnce = 4;
 
 export function noIndexing(): Indexing {
   return {
-    ...{ isArmed: false, ticket: 0, slices: 0, written: new Map(), read: new Map() },
-    ...{ strays: undefined, leavesStrays: false, rows: 0, clashes: new Map() },
+    isArmed: false,
+    ticket: 0,
+    slices: 0,
+    written: new Map(),
+    read: new Map(),
+    strays: undefined,
+    leavesStrays: false,
+    rows: 0,
+    clashes: new Map(),
   };
 }
 

@@ -14,7 +14,11 @@ export function listenerOf(state: ShardState): Listener {
   return (log, nowMs) => {
     // A shard that threw in the middle of a step does nothing more, nor does one that was taken over.
     if (state.stepping || wiring.shared.gone.has(config.fragment)) return undefined;
-    if (state.mode.kind === "serving") return !state.appender.busy && log.seq <= state.replica.seq ? none : undefined;
+    if (state.mode.kind === "serving") {
+      // What became of a shared record is told by its writer.
+      const isKnown = log.isShared === true || (!state.appender.busy && log.seq <= state.replica.seq);
+      return isKnown ? none : undefined;
+    }
     if (state.mode.kind !== "following" || isAwaited(state) || indexesOf(state) !== undefined) return undefined;
     const decoded = decodeRecord(log.bytes, wiring.hash);
     if (!decoded.ok || decoded.value.fragment !== config.fragment) return undefined;

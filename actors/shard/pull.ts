@@ -49,8 +49,17 @@ const scansAtOnce = 4;
 export function createPulls(bounds: CopyBounds): Pulls {
   return {
     pace: createCopyRate(bounds, 0),
-    ...{ runs: new Map(), slices: new Set(), wanted: false, turn: 0, failingSinceMs: undefined, why: "" },
-    ...{ backgroundArmed: false, retryArmed: false, rows: 0, bytes: 0, startedAtMs: 0 },
+    runs: new Map(),
+    slices: new Set(),
+    wanted: false,
+    turn: 0,
+    failingSinceMs: undefined,
+    why: "",
+    backgroundArmed: false,
+    retryArmed: false,
+    rows: 0,
+    bytes: 0,
+    startedAtMs: 0,
   };
 }
 

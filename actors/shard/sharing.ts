@@ -29,7 +29,7 @@ export function submitWrites(
   const writer = mayShare(state, plain) ? wiring.sharedWriter : undefined;
   const isShared = anchor !== undefined && writer?.accepts(anchor.grant) === true;
   const grant = isShared ? undefined : writer?.grant(stepAtMs);
-  const body = grant === undefined ? plain : { ...plain, continuation: grant };
+  const body = grant === undefined ? plain : Object.assign(plain, { continuation: grant });
   const { bytes, hash } = encodeRecord(body, wiring.hash);
   const behind = isShared ? anchor : undefined;
   state.flight = { record: withHash(body, hash), bytes, answers, jobs, growth, grant, behind, confirmTicket: 0 };

@@ -22,7 +22,7 @@ const firstTickMs = 10;
 const longestTickMs = 250;
 /** How long the slowest copy may take for its digests: a part for any, and more for large ones. */
 const patienceMs = 10_000;
-const patientBytesPerMs = 20_000;
+const patientBytesPerMs = 10_000;
 
 /** The node, or the leader through it, wants the copies compared; one comparison at a time. */
 export function wantComparison(state: ShardState): Effects {

@@ -24,15 +24,18 @@ export interface Waiting {
 /** Keeps what waits for rows. */
 export function createWaiting(state: ShardState): Waiting {
   const jobs: WriteJob[] = [];
-  const positions = new Set<string>();
+  let positions: Set<string> | undefined;
   const sparse = isSparse(state.replica);
   const keep = (job: WriteJob): void => {
+    positions ??= new Set();
     for (const { position } of job.op.steps) positions.add(byteText(position));
     jobs.push(job);
   };
   /** Parts of transactions overtake: they hold rows elsewhere, and wait only for whom they may wait (`holds.ts`). */
   const isBehind = ({ op }: WriteJob): boolean =>
-    positions.size > 0 && op.phase === undefined && op.steps.some(({ position }) => positions.has(byteText(position)));
+    positions !== undefined &&
+    op.phase === undefined &&
+    op.steps.some(({ position }) => positions?.has(byteText(position)));
   return {
     jobs,
     keep,

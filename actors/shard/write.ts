@@ -150,7 +150,7 @@ function gather(state: ShardState, epoch: number, context: Context): Effects {
     jobs.push(job);
     state.writeBytes -= job.bytes;
   }
-  state.writes = [...waiting.jobs, ...state.writes.slice(taken)];
+  state.writes = taken === state.writes.length ? waiting.jobs : [...waiting.jobs, ...state.writes.slice(taken)];
   batch.deleteEnded(withoutClaims(state, takeEnded(state, context.nowMs)));
   if (answers.length === 0 && batch.isEmpty) return [];
   // Nothing to log: only repeated, refused or late requests. What they rest on is in the log already.

@@ -2,7 +2,7 @@
 // - A fault is thrown where the call is awaited, not in the callback that brought it: so its stack names the line of the program that called.
 // - A write keeps its request id over all tries (I5), so a retry never writes twice.
 
-import { randomUUID } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { faultIn } from "../../actors/router/faults.js";
 import { limits } from "../../src/config/limits.js";
@@ -56,9 +56,13 @@ async function tryAgain(ask: Ask, { subject, body, askedMs }: Asked, first: Faul
   }
 }
 
+/** Of this thread, which counts behind it: each id is kept three times for two minutes, and a UUID is half as long again. */
+const requestIdPrefix = `r${randomBytes(12).toString("base64url")}`;
+let requestIdsDrawn = 0;
+
 /** For a write whose caller gave no request id. */
 export function drawRequestId(): string {
-  return randomUUID();
+  return requestIdPrefix + (requestIdsDrawn++).toString(36);
 }
 
 function fieldsOf(answer: unknown): Fields {
@@ -69,6 +73,9 @@ function fieldsOf(answer: unknown): Fields {
 /** Leaves out what the caller left undefined: the cluster refuses fields that it does not know, `undefined` included. */
 export function given(fields: object): Fields {
   const kept: Record<string, unknown> = {};
-  for (const [name, value] of Object.entries(fields)) if (value !== undefined) kept[name] = value;
+  for (const name of Object.keys(fields)) {
+    const value = (fields as Fields)[name];
+    if (value !== undefined) kept[name] = value;
+  }
   return kept;
 }

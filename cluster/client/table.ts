@@ -220,7 +220,9 @@ export class Table<Doc extends object = Fields> {
   }
 
   private write(op: string, fields: object): Promise<{ readonly version: number }> {
-    return this.call(this.subject + op, { requestId: drawRequestId(), ...given(fields) }).then(versionIn);
+    const body: Record<string, unknown> = given(fields);
+    if (body.requestId === undefined) body.requestId = drawRequestId();
+    return this.call(this.subject + op, body).then(versionIn);
   }
 
   private ask(op: string, fields: object): Promise<Fields> {

@@ -18,7 +18,7 @@ export class Blocks {
   keyLength = 0;
   entryLength = 0;
   /** While it is true, what is read is lent, and `lmdb` is given lengths in place of keys and values. */
-  isLending = false;
+  private isLending = false;
 
   /** How `lmdb` shall write and read values. */
   readonly encoder = {
@@ -35,6 +35,21 @@ export class Blocks {
     readKey: (source: Source, from: number, to: number): Buffer | number =>
       this.isLending ? this.lendKey(source, from, to) : this.cut(source, from, to - from),
   };
+
+  /** Lends the entries of a range of `lmdb`, one after the other, until `visit` says false. */
+  lendEach(range: Iterable<unknown>, visit: () => boolean): void {
+    try {
+      this.isLending = true;
+      for (const _lengths of range) {
+        // Whoever visits may read something else meanwhile.
+        this.isLending = false;
+        if (!visit()) return;
+        this.isLending = true;
+      }
+    } finally {
+      this.isLending = false;
+    }
+  }
 
   private cut(source: Source, from: number, size: number): Buffer {
     const piece = this.room(size);

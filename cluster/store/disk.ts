@@ -57,20 +57,10 @@ export class Disk {
   /** Lends each entry, its value behind its key, until `visit` says false. */
   walk(bounds: Bounds, visit: (entry: Bytes, keyLength: number) => boolean): void {
     const { blocks } = this;
-    try {
-      blocks.isLending = true;
-      for (const _lengths of this.db.getRange(bounds)) {
-        // Whoever visits may read something else meanwhile.
-        blocks.isLending = false;
-        const entry =
-          checkedEntry(blocks.lent, blocks.keyLength, blocks.entryLength) ??
-          this.stop(blocks.lent.subarray(0, blocks.keyLength));
-        if (!visit(entry, blocks.keyLength)) return;
-        blocks.isLending = true;
-      }
-    } finally {
-      blocks.isLending = false;
-    }
+    blocks.lendEach(this.db.getRange(bounds), () => {
+      const { lent, keyLength, entryLength } = blocks;
+      return visit(checkedEntry(lent, keyLength, entryLength) ?? this.stop(lent.subarray(0, keyLength)), keyLength);
+    });
   }
 
   private open(key: Bytes, sealed: Buffer): Bytes {

@@ -65,6 +65,10 @@ export class EntryTable {
     return this.view(entry, 0, this.number(entry, keyLengthAt));
   }
 
+  firstByte(entry: number): number | undefined {
+    return this.chunkOf(entry).all[this.number(entry, offsetAt)];
+  }
+
   /** Undefined: the key is deleted. `more`: bytes of the room behind it. */
   value(entry: number, more = 0): Bytes | undefined {
     const length = this.number(entry, valueLengthAt);

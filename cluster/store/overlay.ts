@@ -34,8 +34,8 @@ interface Stretch {
 export class Layer {
   readonly writes = new EntryTable();
   readonly clears: KeyRange[] = [];
-  /** Keys of the first entries of `writes`, in order: made when a range is asked for. */
-  private sorted: string[] = [];
+  /** Keys in order, and how many entries they cover: made when a range is asked for, and only of keys with its first byte where it has one. */
+  private readonly orders = new Map<number | undefined, { sorted: readonly string[]; entries: number }>();
 
   get bytes(): number {
     return this.writes.bytes + (this.writes.size + this.clears.length) * entryOverheadBytes;
@@ -62,19 +62,23 @@ export class Layer {
 
   /** Keys written in [from, to), in order: a stretch of all that were. */
   keys({ from, to }: KeyRange): Stretch {
-    const { writes, sorted } = this;
-    if (sorted.length < writes.size) {
-      const fresh = Array.from({ length: writes.size - sorted.length }, (_, at) =>
-        byteText(writes.key(sorted.length + at)),
-      );
-      this.sorted = mergeSorted(sorted, fresh.sort());
-    }
-    return { keys: this.sorted, first: lowerBound(this.sorted, from), end: lowerBound(this.sorted, to) };
+    const { writes } = this;
+    const firstByte = from !== "" && to <= String.fromCharCode(from.charCodeAt(0) + 1) ? from.charCodeAt(0) : undefined;
+    const order = this.orders.get(firstByte) ?? { sorted: [], entries: 0 };
+    this.orders.set(firstByte, order);
+    const fresh: string[] = [];
+    for (; order.entries < writes.size; order.entries++)
+      if (firstByte === undefined || writes.firstByte(order.entries) === firstByte)
+        fresh.push(byteText(writes.key(order.entries)));
+    if (fresh.length > 0) order.sorted = mergeSorted(order.sorted, fresh.sort());
+    return { keys: order.sorted, first: lowerBound(order.sorted, from), end: lowerBound(order.sorted, to) };
   }
 
   private clear(range: KeyRange): void {
     if (range.from >= range.to) return;
-    this.clears.push(range);
+    // A copy clears piece by piece, and every read looks through all clears.
+    const before = this.clears.at(-1)?.to === range.from ? this.clears.pop() : undefined;
+    this.clears.push({ from: before?.from ?? range.from, to: range.to });
     const { keys, first, end } = this.keys(range);
     for (const key of keys.slice(first, end)) this.writes.set(keyBytes(key), undefined);
   }

@@ -1,19 +1,18 @@
 // Compute worker. The door of a Piscina thread: finds the job by name, runs it, hands back a value, never an error.
 
-import type { MessagePort } from "node:worker_threads";
 import { move, transferableSymbol, valueSymbol } from "piscina";
 import { fail, type Result } from "../../src/kernel/fault.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { loadHash } from "../hash.js";
 import { jobs, storeJobs } from "./jobs.js";
-import { onStoreAt } from "./store-reader.js";
+import { onStoreAt, type StoreToRead } from "./store-reader.js";
 import { buffersIn } from "./transfer.js";
 
 export interface Task {
   readonly job: string;
   readonly input: unknown;
-  /** Of a job on a node's store: where it lies, whom to tell that it is open, and a flag that asks the job to end. */
-  readonly store?: { readonly dir: string; readonly port: MessagePort; readonly stop: Int32Array };
+  /** Of a job on a node's store. */
+  readonly store?: StoreToRead;
 }
 
 let hash: Promise<Hash> | undefined;

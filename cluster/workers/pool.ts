@@ -20,6 +20,8 @@ export interface Compute {
   run(job: string, input: unknown, done: (outcome: ComputeOutcome) => void): void;
   /** The same on what a store held at one moment, which is released as soon as the job has opened it, or will not. */
   runOn(snapshot: Snapshot, job: string, input: unknown, done: (outcome: ComputeOutcome) => void): void;
+  /** The host has a request or a log record to see to: jobs on the store give way. */
+  noteActivity(): void;
   /** Starts a thread then, so that the first job does not have to. */
   warmAfter(ms: number): void;
   close(): Promise<void>;
@@ -40,6 +42,7 @@ export function createCompute(bounds: ComputeLimits = computeLimits): Compute {
   let closed = false;
   let warming: NodeJS.Timeout | undefined;
   const stop = new Int32Array(new SharedArrayBuffer(4));
+  const activity = new Int32Array(new SharedArrayBuffer(4));
 
   async function open(): Promise<Piscina> {
     const { Piscina } = await import("piscina");
@@ -74,12 +77,13 @@ export function createCompute(bounds: ComputeLimits = computeLimits): Compute {
     runOn({ dir, release }, job, input, done) {
       const { port1, port2 } = new MessageChannel();
       port1.once("message", release);
-      submit({ job, input, store: { dir, port: port2, stop } }, (outcome) => {
+      submit({ job, input, store: { dir, port: port2, stop, activity } }, (outcome) => {
         port1.close();
         release();
         done(outcome);
       });
     },
+    noteActivity: () => void Atomics.add(activity, 0, 1),
     warmAfter(ms) {
       warming = setTimeout(() => {
         pool ??= open();

@@ -111,7 +111,10 @@ export function createWorld(spec: WorldSpec): HostWorld {
     connection,
     inbox,
     hostName: spec.hostName,
-    deliver: answer,
+    deliver(actor, message) {
+      compute.noteActivity();
+      answer(actor, message);
+    },
     pressed: () => kernel.load().waiting > pressedMessages || (store?.pressed() ?? false),
     restore: (stream) => restore(inbox, stream, spec),
     freshName: () => names.hex(8),
@@ -131,6 +134,7 @@ export function createWorld(spec: WorldSpec): HostWorld {
       const why = fault("OVERLOADED", "the disk cannot keep up; try again later", { retryAfterMs: 100 });
       return requests.reply(request.from, { fault: why });
     }
+    compute.noteActivity();
     kernel.request(actor, request);
   }
 

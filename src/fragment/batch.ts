@@ -10,7 +10,7 @@ import type { Fault } from "../kernel/fault.js";
 import { wantsExchanges } from "../query/claims.js";
 import { checkDocument } from "../query/document.js";
 import type { OpResult } from "../query/exec.js";
-import type { Phase } from "../query/phase.js";
+import type { Once, Phase } from "../query/phase.js";
 import { hasDocument, type WriteStep } from "../query/query.js";
 import type { Position } from "../table/table.js";
 import { nameStep, tooLarge, usedBefore } from "./batch-faults.js";
@@ -21,13 +21,13 @@ import { expiryOf } from "./expiry.js";
 import { type Hold, type Holds, inTheWay, noHolds } from "./holds.js";
 import { resultMarks } from "./kept-result.js";
 import { readRow, rowKey, rowValueBytes } from "./layout.js";
-import { type Ground, holdsAfter, takePart } from "./participant.js";
+import { type Ending, type Ground, holdsAfter, takePart } from "./participant.js";
 import { changeBytes, type RequestMark, type RowChange, requestBytes, versionOf } from "./record.js";
 import type { Replica } from "./replica.js";
 import { digestBytes, digestMarks, digestOf } from "./request-digest.js";
 import { carryOut, type RowTime, type Stored } from "./step.js";
 import type { Store } from "./store.js";
-import type { RequestWindow } from "./window.js";
+import type { Remembered, RequestWindow } from "./window.js";
 
 export interface WriteRequest {
   readonly requestId: string;
@@ -87,271 +87,271 @@ export function createBatch(
   isPaused = false,
   exchanges?: ExchangeRule,
 ): Batch {
-  const lsn = replica.lsn + 1;
-  const changes: RowChange[] = [];
-  const requests: RequestMark[] = [];
-  /** Of each request. */
-  const digests: string[] = [];
-  const seen = new Map<string, Stored>();
-  /** What was answered, for retries in this batch, and the marks that carry it for later ones. */
-  const kept: RequestMark[] = [];
-  const results = new Map<string, readonly (Bytes | null)[]>();
-  const added = new Map<string, RequestMark & { readonly digest: string }>();
-  /** Rows that this batch began or ceased to hold, and transactions that ended with it. */
-  const heldNow = new Map<string, readonly Hold[]>();
-  const endings: RequestMark[] = [];
-  let bytes = 0;
-  let rowsDelta = 0;
-  let bytesDelta = 0;
+  return new RecordBatch(replica, store, window, time, mostBytes, rule, watch, holds, isPaused, exchanges);
+}
 
-  function look(name: string, key: Bytes): Stored {
-    const known = seen.get(name);
-    if (known !== undefined) return known;
-    const value = store.get(key);
-    if (value === undefined) return { version: 0, document: undefined };
-    return readRow(value);
+/** A class: with many fragments nearly every write has a batch of its own, and closures would cost more than the write. */
+class RecordBatch implements Batch, Ground {
+  readonly changes: RowChange[] = [];
+  rowsDelta = 0;
+  bytesDelta = 0;
+  private bytes = 0;
+  private readonly lsn: number;
+  private readonly marks: RequestMark[] = [];
+  private readonly digests: string[] = [];
+  /** The marks that carry what was answered, for later retries; and those of transactions that ended with this batch. */
+  private readonly kept: RequestMark[] = [];
+  private readonly endings: RequestMark[] = [];
+  /** Rows that were looked at, as this batch leaves them, by position. */
+  private readonly rows = new Map<string, Stored>();
+  private readonly added = new Map<string, Added>();
+  /** Rows that this batch began or ceased to hold. */
+  private heldNow: Map<string, readonly Hold[]> | undefined;
+
+  constructor(
+    private readonly replica: Replica,
+    private readonly store: Store,
+    private readonly window: RequestWindow,
+    readonly time: RowTime,
+    private readonly mostBytes: number,
+    readonly rule: RowRule | undefined,
+    private readonly watch: GrowthWatch | undefined,
+    private readonly holds: Holds,
+    readonly isPaused: boolean,
+    readonly exchanges: ExchangeRule | undefined,
+  ) {
+    this.lsn = replica.lsn + 1;
   }
 
-  /** Parts of transactions look at the same rows more than once. */
-  const looked = new Map<string, Stored>();
+  get requests(): readonly RequestMark[] {
+    return [...this.marks, ...this.kept, ...this.endings, ...digestMarks(this.digests)];
+  }
+  get isEmpty(): boolean {
+    return this.changes.length === 0 && this.endings.length === 0;
+  }
+  get holdsNow(): Holds {
+    return this.heldNow ?? noHolds;
+  }
 
-  function lookOnce(name: string, key: Bytes): Stored {
-    const known = seen.get(name) ?? looked.get(name);
+  look(position: Position, name = byteText(position)): Stored {
+    const known = this.rows.get(name);
     if (known !== undefined) return known;
-    const found = look(name, key);
-    looked.set(name, found);
+    const value = this.store.get(rowKey(this.replica.prefix, position));
+    const found = value === undefined ? nothing : readRow(value);
+    this.rows.set(name, found);
     return found;
   }
 
-  function remembered(request: WriteRequest): OpResult | undefined {
-    const { requestId, steps } = request;
-    const mark = added.get(requestId);
-    const found = mark === undefined ? window.find(requestId) : { ...mark, lsn };
+  recall({ requestId, steps, returnDoc }: WriteRequest): OpResult | undefined {
+    const added = this.added.get(requestId);
+    const found = added ?? this.window.find(requestId);
     if (found === undefined) return undefined;
     // What is no document was carried out by no earlier try.
-    const digest = steps.every(isSound) ? digestOf(requestId, steps) : undefined;
-    const isOther =
-      digest === undefined || (mark === undefined ? window.excludes(requestId, digest) : mark.digest !== digest);
+    const isOther = !steps.every(isSound) || this.excludes(requestId, digestOf(requestId, steps));
     if (isOther || found.count !== writesIn(steps)) return usedBefore(requestId);
     const again = answerOf(found.lsn, found.first, found.count);
-    if (request.returnDoc === undefined) return again;
-    return { ...again, documents: results.get(requestId) ?? window.resultOf(requestId) ?? steps.map(() => null) };
+    if (returnDoc === undefined) return again;
+    return { ...again, documents: added?.documents ?? this.window.resultOf(requestId) ?? steps.map(() => null) };
   }
 
-  function holdsOn(position: Position): readonly Hold[] {
+  wasDone({ requestId, digest, writes }: Once): boolean | Fault {
+    const found = this.added.get(requestId) ?? this.window.find(requestId);
+    if (found === undefined) return false;
+    return this.excludes(requestId, digest) || found.count !== writes ? usedBefore(requestId).fault : true;
+  }
+
+  holdsOn(position: Position): readonly Hold[] {
     const name = byteText(position);
-    return heldNow.get(name) ?? holds.get(name) ?? [];
+    return this.heldNow?.get(name) ?? this.holds.get(name) ?? [];
   }
 
-  function heldToWrite(): readonly Hold[] {
-    return [...new Map([...holds, ...heldNow]).values()].flat().filter(({ writes }) => writes);
+  heldToWrite(): readonly Hold[] {
+    return [...new Map([...this.holds, ...this.holdsNow]).values()].flat().filter(({ writes }) => writes);
   }
 
-  function isHeld(steps: readonly WriteStep[]): boolean {
-    if (steps.some(({ act, position }) => inTheWay(holdsOn(position), act !== "check").length > 0)) return true;
-    return rule !== undefined && heldToWrite().length > 0;
+  isHeld(request: WriteRequest): boolean {
+    if ((this.holds.size === 0 && this.heldNow === undefined) || this.recall(request) !== undefined) return false;
+    if (request.steps.some(({ act, position }) => inTheWay(this.holdsOn(position), act !== "check").length > 0))
+      return true;
+    return this.rule !== undefined && this.heldToWrite().length > 0;
   }
 
-  const ground: Ground = {
-    time,
-    look(position) {
-      const key = rowKey(replica.prefix, position);
-      return lookOnce(byteText(key), key);
-    },
-    holdsOn,
-    heldToWrite,
-    ending(id) {
-      for (const ending of ["committed", "refused"] as const) {
-        const name = endingName(id, ending);
-        if (window.find(name) !== undefined || endings.some(({ requestId }) => requestId === name)) return ending;
-      }
-      return undefined;
-    },
-    wasDone({ requestId, digest, writes }) {
-      const mark = added.get(requestId);
-      const found = mark ?? window.find(requestId);
-      if (found === undefined) return false;
-      const isOther = mark === undefined ? window.excludes(requestId, digest) : mark.digest !== digest;
-      return isOther || found.count !== writes ? usedBefore(requestId).fault : true;
-    },
-    isPaused,
-    rule,
-    exchanges,
-  };
-
-  /** Why a write cannot be made here alone; it changes values that are kept elsewhere. */
-  function exchangeFault(steps: readonly RowChange[]): Fault | undefined {
-    if (exchanges === undefined) return undefined;
-    const rows = new Map<string, RowTurn>();
-    for (const { position, document: after } of steps) {
-      const key = rowKey(replica.prefix, position);
-      const name = byteText(key);
-      rows.set(name, { position, before: look(name, key).document, after });
-    }
-    const needed = exchanges([...rows.values()]);
-    if (!needed.ok) return needed.fault;
-    return needed.value.length === 0 ? undefined : wantsExchanges(needed.value);
+  ending(id: string): Ending | undefined {
+    return (["committed", "refused"] as const).find((ending) => {
+      const name = endingName(id, ending);
+      return this.window.find(name) !== undefined || this.endings.some(({ requestId }) => requestId === name);
+    });
   }
 
-  /** An entry counts for whoever pays for its row. */
-  function growthBy(id: string): (change: RowChange) => RowGrowth {
-    return (change) => {
-      const { position, document } = change;
-      const key = rowKey(replica.prefix, position);
-      const before = look(byteText(key), key).document;
-      const parts = partsOfEntry(position);
-      return {
-        position: parts.id === id ? parts.row : position,
-        rows: rowsIn(document) - rowsIn(before),
-        bytes: bytesIn(change) - bytesIn({ position, document: before }),
-      };
-    };
+  add(request: WriteRequest): OpResult | "full" {
+    const again = this.recall(request);
+    if (again !== undefined) return again;
+    const { requestId, steps } = request;
+    const turns = this.workOut(steps);
+    if (!Array.isArray(turns)) return { op: "fault", fault: turns };
+    const why = this.ruleFault(turns) ?? this.exchangeFault(turns);
+    if (why !== undefined) return { op: "fault", fault: why };
+    const mark = { requestId, first: this.changes.length, count: turns.length };
+    const documents = request.returnDoc === true ? turns.map(({ change }) => change.document ?? null) : undefined;
+    const result = documents === undefined ? [] : resultMarks(mark, documents);
+    let size = requestBytes(requestId) + digestBytes;
+    for (const { change } of turns) size += changeBytes(change);
+    for (const piece of result) size += requestBytes(piece.requestId);
+    if (size > limits.recordBytes) return { op: "fault", fault: tooLarge(size) };
+    if (!this.hasRoom(size, turns.length)) return "full";
+    const unpaid = this.watch?.admit(requestId, turns.map(growthOf));
+    if (unpaid !== undefined) return { op: "fault", fault: unpaid };
+    this.bytes += size;
+    for (const turn of turns) this.enter(turn);
+    for (const piece of result) this.kept.push(piece);
+    this.remember(mark, digestOf(requestId, steps), documents);
+    const answer = answerOf(this.lsn, mark.first, mark.count);
+    return documents === undefined ? answer : { ...answer, documents };
   }
 
-  /** Takes a fragment's part in a transaction on. */
-  function takeOn(phase: Phase, steps: readonly WriteStep[]): OpResult | "full" | "held" {
-    const plan = takePart(phase, steps, ground);
+  takePart(phase: Phase, steps: readonly WriteStep[]): OpResult | "full" | "held" {
+    const plan = takePart(phase, steps, this);
     if (plan === "wait") return "held";
     const { changes: made, ending, once, told } = plan;
     const size = made.reduce((sum, change) => sum + changeBytes(change), endingBytes);
     const answer = { op: "write", versions: [], told } as const;
     if (size > limits.recordBytes) return { ...answer, told: { state: "refused", why: tooLarge(size) } };
-    if ((bytes > 0 && bytes + size > mostBytes) || changes.length + made.length > limits.recordWrites) return "full";
-    const unpaid = watch?.admit(phase.id, made.map(growthBy(phase.id)));
+    if (!this.hasRoom(size, made.length)) return "full";
+    const unpaid = this.watch?.admit(
+      phase.id,
+      made.map((change) => this.growthBy(phase.id, change)),
+    );
     // What is to come was paid for when its rows were held.
     if (unpaid !== undefined && phase.kind === "prepare") {
-      endings.push(endingMark(phase.id, "refused"));
+      this.endings.push(endingMark(phase.id, "refused"));
       return { ...answer, told: { state: "refused", why: unpaid } };
     }
-    bytes += size;
-    const first = changes.length;
-    for (const change of made) {
-      const key = rowKey(replica.prefix, change.position);
-      const name = byteText(key);
-      // An entry that is made was not there.
-      const before = phase.kind === "prepare" ? nothing : lookOnce(name, key);
-      rowsDelta += rowsIn(change.document) - rowsIn(before.document);
-      bytesDelta += bytesIn(change) - bytesIn({ position: change.position, document: before.document });
-      seen.set(name, { version: versionOf(lsn, changes.length), document: change.document });
-      changes.push(change);
+    this.bytes += size;
+    const first = this.changes.length;
+    // An entry that is made was not there.
+    for (const change of made) this.enter(this.turnOf(change, phase.kind === "prepare" ? nothing : undefined));
+    for (const [row, held] of holdsAfter(phase, made, (position) => this.holdsOn(position))) {
+      this.heldNow ??= new Map();
+      this.heldNow.set(byteText(row), held);
     }
-    for (const [row, held] of holdsAfter(phase, made, holdsOn)) heldNow.set(byteText(row), held);
-    if (ending !== undefined) endings.push(endingMark(phase.id, ending));
-    if (once !== undefined) {
-      const mark = { requestId: once.requestId, first, count: once.writes };
-      if (once.returnDoc === true) {
-        const rows = made.filter(({ position }) => partsOfEntry(position).id !== phase.id);
-        const documents = rows.map(({ document }) => document ?? null);
-        kept.push(...resultMarks(mark, documents));
-        results.set(once.requestId, documents);
-      }
-      requests.push(mark);
-      digests.push(once.digest);
-      added.set(once.requestId, { ...mark, digest: once.digest });
-    }
+    if (ending !== undefined) this.endings.push(endingMark(phase.id, ending));
+    if (once === undefined) return answer;
+    const mark = { requestId: once.requestId, first, count: once.writes };
+    const rows =
+      once.returnDoc === true ? made.filter(({ position }) => partsOfEntry(position).id !== phase.id) : undefined;
+    const documents = rows?.map(({ document }) => document ?? null);
+    if (documents !== undefined) this.kept.push(...resultMarks(mark, documents));
+    this.remember(mark, once.digest, documents);
     return answer;
   }
 
+  deleteEnded(positions: readonly Position[]): void {
+    for (const position of positions) {
+      // Who holds it has judged that it is there.
+      if (this.holdsOn(position).length > 0) continue;
+      const turn = this.turnOf({ position, document: undefined });
+      const size = changeBytes(turn.change);
+      if (this.bytes + size > limits.recordBytes || this.changes.length >= limits.recordWrites) return;
+      if (turn.before === undefined || isEntry(turn.before) || expiryOf(turn.before) > this.time.timeMs) continue;
+      this.bytes += size;
+      this.watch?.admit("", [growthOf(turn)]);
+      this.enter(turn);
+    }
+  }
+
+  /** What the steps would do, each on the rows as those before it leave them. */
+  private workOut(steps: readonly WriteStep[]): Turn[] | Fault {
+    const turns: Turn[] = [];
+    const draft = steps.length > 1 ? new Map<string, Stored>() : undefined;
+    for (const step of steps) {
+      const { position } = step;
+      const name = byteText(position);
+      const before = draft?.get(name) ?? this.look(position, name);
+      const changed = carryOut(step, before, this.time);
+      if (!changed.ok) return nameStep(changed.fault, steps.indexOf(step), steps.length);
+      if (step.act === "check") continue;
+      draft?.set(name, { version: versionOf(this.lsn, this.changes.length + turns.length), document: changed.value });
+      turns.push({ name, before: before.document, change: { position, document: changed.value } });
+    }
+    return turns;
+  }
+
+  private turnOf(change: RowChange, before?: Stored): Turn {
+    const name = byteText(change.position);
+    return { name, before: (before ?? this.look(change.position, name)).document, change };
+  }
+
+  private enter(turn: Turn): void {
+    const { rows, bytes } = growthOf(turn);
+    this.rowsDelta += rows;
+    this.bytesDelta += bytes;
+    this.rows.set(turn.name, { version: versionOf(this.lsn, this.changes.length), document: turn.change.document });
+    this.changes.push(turn.change);
+  }
+
+  private remember(mark: RequestMark, digest: string, documents: Added["documents"]): void {
+    this.marks.push(mark);
+    this.digests.push(digest);
+    this.added.set(mark.requestId, { lsn: this.lsn, first: mark.first, count: mark.count, digest, documents });
+  }
+
+  private excludes(requestId: string, digest: string): boolean {
+    const added = this.added.get(requestId);
+    return added === undefined ? this.window.excludes(requestId, digest) : added.digest !== digest;
+  }
+
+  private hasRoom(size: number, changes: number): boolean {
+    const fits = this.bytes === 0 || this.bytes + size <= this.mostBytes;
+    return fits && this.changes.length + changes <= limits.recordWrites;
+  }
+
+  private ruleFault(turns: readonly Turn[]): Fault | undefined {
+    if (this.rule === undefined) return undefined;
+    const last = new Map(turns.map(({ name, change }) => [name, change]));
+    const changes = turns.map(({ change }) => change);
+    return this.rule(changes, (position) => (last.get(byteText(position)) ?? this.look(position)).document);
+  }
+
+  /** Why a write cannot be made here alone; it changes values that are kept elsewhere. */
+  private exchangeFault(turns: readonly Turn[]): Fault | undefined {
+    if (this.exchanges === undefined) return undefined;
+    const rows = new Map<string, RowTurn>();
+    for (const { name, change } of turns) {
+      const { position, document: after } = change;
+      rows.set(name, { position, before: this.look(position, name).document, after });
+    }
+    const needed = this.exchanges([...rows.values()]);
+    if (!needed.ok) return needed.fault;
+    return needed.value.length === 0 ? undefined : wantsExchanges(needed.value);
+  }
+
+  /** An entry counts for whoever pays for its row. */
+  private growthBy(id: string, change: RowChange): RowGrowth {
+    const growth = growthOf(this.turnOf(change));
+    const parts = partsOfEntry(change.position);
+    return parts.id === id ? { ...growth, position: parts.row } : growth;
+  }
+}
+
+/** A change, with the row's position as text and its document until then. */
+interface Turn {
+  readonly name: string;
+  readonly before: Bytes | undefined;
+  readonly change: RowChange;
+}
+
+/** A request of this batch, for retries within it. */
+interface Added extends Remembered {
+  readonly digest: string;
+  readonly documents: readonly (Bytes | null)[] | undefined;
+}
+
+function growthOf({ before, change }: Turn): RowGrowth {
+  const { position, document } = change;
   return {
-    changes,
-    get requests() {
-      return [...requests, ...kept, ...endings, ...digestMarks(digests)];
-    },
-    get rowsDelta() {
-      return rowsDelta;
-    },
-    get bytesDelta() {
-      return bytesDelta;
-    },
-    get isEmpty() {
-      return changes.length === 0 && endings.length === 0;
-    },
-    holdsNow: heldNow,
-    recall: remembered,
-    deleteEnded(positions) {
-      for (const position of positions) {
-        // Who holds it has judged that it is there.
-        if (holdsOn(position).length > 0) continue;
-        const key = rowKey(replica.prefix, position);
-        const name = byteText(key);
-        const before = look(name, key);
-        const change = { position, document: undefined };
-        const size = changeBytes(change);
-        if (bytes + size > limits.recordBytes || changes.length >= limits.recordWrites) return;
-        if (before.document === undefined || isEntry(before.document) || expiryOf(before.document) > time.timeMs)
-          continue;
-        bytes += size;
-        const freed = -bytesIn({ position, document: before.document });
-        watch?.admit("", [{ position, rows: -1, bytes: freed }]);
-        rowsDelta -= 1;
-        bytesDelta += freed;
-        seen.set(name, { version: versionOf(lsn, changes.length), document: undefined });
-        changes.push(change);
-      }
-    },
-    isHeld(request) {
-      if (holds.size === 0 && heldNow.size === 0) return false;
-      return remembered(request) === undefined && isHeld(request.steps);
-    },
-    takePart: takeOn,
-    add(request) {
-      const again = remembered(request);
-      if (again !== undefined) return again;
-      const first = changes.length;
-      const draft = new Map<string, Stored>();
-      const steps: RowChange[] = [];
-      const growth: RowGrowth[] | undefined = watch === undefined ? undefined : [];
-      let size = requestBytes(request.requestId) + digestBytes;
-      let addedRows = 0;
-      let addedBytes = 0;
-      for (const step of request.steps) {
-        const key = rowKey(replica.prefix, step.position);
-        const name = byteText(key);
-        const before = draft.get(name) ?? look(name, key);
-        const changed = carryOut(step, before, time);
-        if (!changed.ok)
-          return { op: "fault", fault: nameStep(changed.fault, request.steps.indexOf(step), request.steps.length) };
-        if (step.act === "check") continue;
-        const change = { position: step.position, document: changed.value };
-        draft.set(name, { version: versionOf(lsn, first + steps.length), document: change.document });
-        steps.push(change);
-        size += changeBytes(change);
-        const rows = rowsIn(change.document) - rowsIn(before.document);
-        const more = bytesIn(change) - bytesIn({ position: step.position, document: before.document });
-        growth?.push({ position: step.position, rows, bytes: more });
-        addedRows += rows;
-        addedBytes += more;
-      }
-      const broken = rule?.(steps, (position) => {
-        const key = rowKey(replica.prefix, position);
-        const name = byteText(key);
-        return (draft.get(name) ?? look(name, key)).document;
-      });
-      const why = broken ?? exchangeFault(steps);
-      if (why !== undefined) return { op: "fault", fault: why };
-      const mark = { requestId: request.requestId, first, count: steps.length };
-      const documents = request.returnDoc === true ? steps.map(({ document }) => document ?? null) : undefined;
-      const result = documents === undefined ? [] : resultMarks(mark, documents);
-      for (const { requestId } of result) size += requestBytes(requestId);
-      if (size > limits.recordBytes) return { op: "fault", fault: tooLarge(size) };
-      if ((bytes > 0 && bytes + size > mostBytes) || first + steps.length > limits.recordWrites) return "full";
-      const unpaid = growth === undefined ? undefined : watch?.admit(request.requestId, growth);
-      if (unpaid !== undefined) return { op: "fault", fault: unpaid };
-      bytes += size;
-      changes.push(...steps);
-      rowsDelta += addedRows;
-      bytesDelta += addedBytes;
-      for (const [name, row] of draft) seen.set(name, row);
-      const digest = digestOf(request.requestId, request.steps);
-      requests.push(mark);
-      digests.push(digest);
-      added.set(request.requestId, { ...mark, digest });
-      const answer = answerOf(lsn, first, steps.length);
-      if (documents === undefined) return answer;
-      kept.push(...result);
-      results.set(request.requestId, documents);
-      return { ...answer, documents };
-    },
+    position,
+    rows: rowsIn(document) - rowsIn(before),
+    bytes: bytesIn(change) - bytesIn({ position, document: before }),
   };
 }
 

@@ -34,15 +34,15 @@ export interface CopyRate {
 const startBytesPerS = 8 * mib;
 const adjustEveryMs = 50;
 /** Timers of a node that has nothing else to do fire within this. */
-const calmLateMs = 4;
-const strainedLateMs = 12;
+const calmLateMs = 2;
+const strainedLateMs = 6;
 const growth = 1.25;
 const stepBytesPerS = mib;
 const decrease = 0.6;
 /** Credit that a pause may save up, milliseconds of the present rate. */
-const burstMs = 50;
+const burstMs = 12;
 /** So much of the present rate is one chunk. */
-const chunkMs = 16;
+const chunkMs = 6;
 const smallestChunkBytes = 32 * 1024;
 /** What an entry costs beside its bytes, in bytes. */
 const entryBytes = 64;

@@ -12,7 +12,7 @@ import type { Position, PositionRange } from "../table/table.js";
 import { createIncrementalHash, type IncrementalHash } from "./incremental-hash.js";
 import { bookkeepingKey, positionOfRowKey, rowRange, windowRange } from "./layout.js";
 import { isWhole, readBookkeeping } from "./replica.js";
-import type { Store } from "./store.js";
+import { type Store, walk } from "./store.js";
 
 /** Name of the job that computes a `DigestTree` on a node's store. */
 export const digestJob = "digestTree";
@@ -69,16 +69,18 @@ export function digestTree(
   const mask = 2 ** bitsFor(replica.rows) - 1;
   const { from, to } = rowRange(replica.prefix, replica.range);
   let start = replica.range.from;
-  for (const { key, value } of store.range(from, to, false)) {
-    const position = positionOfRowKey(key);
+  walk(store, from, to, (entry, keyLength) => {
+    const position = positionOfRowKey(entry.subarray(0, keyLength));
     if ((hash.h32(position) & mask) === 0 && compareBytes(position, start) !== 0) {
       leaves.push({ from: start, digest: incremental.squeeze() });
       start = new Uint8Array(position);
-      if (stopped()) return fail("UNAVAILABLE", "the host is stopping");
+      if (stopped()) return false;
     }
     incremental.absorb(position);
-    incremental.absorb(value);
-  }
+    incremental.absorb(entry.subarray(keyLength));
+    return true;
+  });
+  if (stopped()) return fail("UNAVAILABLE", "the host is stopping");
   leaves.push({ from: start, digest: incremental.squeeze() });
   const window = windowDigest(store, fragment, incremental);
   const counts = `${replica.rows} rows, ${replica.bytes} bytes, epoch ${replica.epoch}`;
@@ -90,10 +92,11 @@ export function digestTree(
 
 function windowDigest(store: Store, fragment: FragmentId, incremental: IncrementalHash): string {
   const { from, to } = windowRange(fragment);
-  for (const { key, value } of store.range(from, to, false)) {
-    incremental.absorb(key);
-    incremental.absorb(value);
-  }
+  walk(store, from, to, (entry, keyLength) => {
+    incremental.absorb(entry.subarray(0, keyLength));
+    incremental.absorb(entry.subarray(keyLength));
+    return true;
+  });
   return incremental.squeeze();
 }
 

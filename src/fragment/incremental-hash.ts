@@ -32,7 +32,7 @@ export function createIncrementalHash(hash: Hash): IncrementalHash {
     for (let taken = 0; taken < bytes.length; ) {
       if (at === block.length) fold();
       const more = Math.min(bytes.length - taken, block.length - at);
-      block.set(bytes.subarray(taken, taken + more), at);
+      block.set(more === bytes.length ? bytes : bytes.subarray(taken, taken + more), at);
       taken += more;
       at += more;
     }

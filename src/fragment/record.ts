@@ -228,8 +228,8 @@ function withRareParts(
   mark: Mark | undefined,
   continuation: Continuation | undefined,
 ): FragmentRecord {
-  const marked = mark === undefined ? record : { ...record, mark };
-  return continuation === undefined ? marked : { ...marked, continuation };
+  if (mark !== undefined) Object.assign(record, { mark });
+  return continuation === undefined ? record : Object.assign(record, { continuation });
 }
 
 function writeAscii(bytes: Bytes, at: number, text: string): number {

@@ -182,9 +182,10 @@ function encodePosition(table: KeyedTable, key: RowKey, hash: Hash): Result<Posi
   const partitionEnd = writer.length;
   if (mistake === undefined && key[1] !== undefined) mistake = writeKeyValue(writer, key[1]);
   if (mistake !== undefined) return { ok: false, fault: mistake };
-  const position = writtenBytes(writer);
-  if (reserved > 0) new DataView(position.buffer).setUint32(0, hash.h32(position.subarray(reserved, partitionEnd)));
-  return ok(position);
+  const { bytes } = writer;
+  if (reserved > 0)
+    new DataView(bytes.buffer, bytes.byteOffset).setUint32(0, hash.h32(bytes.subarray(reserved, partitionEnd)));
+  return ok(writtenBytes(writer));
 }
 
 function readKey(bytes: Bytes, at: number): Result<RowKey> {

@@ -78,6 +78,10 @@ function chunk(): Bytes {
   return writer.block();
 }
 
+function contentsOf({ clears, writes }: Layer): object {
+  return { clears, writes: Array.from({ length: writes.size }, (_, at) => [writes.key(at), writes.value(at)]) };
+}
+
 function redo(): Layer {
   const layer = new Layer();
   layer.clears.push({ from: "a", to: "b" });
@@ -133,7 +137,13 @@ export const storedExamples: readonly Example[] = [
       { at: [1, 0], is: "ignored" },
     ],
   },
-  stored("store.redo", "what a crash must not leave half done", redo(), () => packRedo(redo()), unpackRedo),
+  stored(
+    "store.redo",
+    "what a crash must not leave half done",
+    contentsOf(redo()),
+    () => packRedo(redo()),
+    (given) => contentsOf(unpackRedo(given)),
+  ),
   {
     ...{ name: "peer.chunk", meaning: "the block of a chunk of a copy", grows: [], encode: chunk, decode: readChunk },
     value: [
