@@ -27,6 +27,7 @@ import { copyTimer, onCopyAnswer, onCopyDurable, onCopyTimer } from "./shard/cop
 import { onCopyRequest } from "./shard/copy-source.js";
 import { digestTimer, forgetDigest, onDigest, onDigestRequest } from "./shard/digest.js";
 import { armEndedRows, endedRowsTimer, noEndedRows, onEndedRowsTimer } from "./shard/ended-rows.js";
+import { demote, onConfirmRead, onFlightDone, onSharedAppended } from "./shard/flight.js";
 import {
   followTimer,
   onFollowAttach,
@@ -105,16 +106,7 @@ import {
   onOwnDigest,
   wantComparison,
 } from "./shard/verify.js";
-import {
-  demote,
-  expireWrites,
-  onConfirmRead,
-  onFlightDone,
-  onLogFull,
-  onSharedAppended,
-  pump,
-  takeWrite,
-} from "./shard/write.js";
+import { expireWrites, onLogFull, pump, takeWrite } from "./shard/write.js";
 
 const expiryTimer = "expiry";
 const expiryMs = 50;

@@ -25,6 +25,9 @@ export interface Trimmer {
 }
 
 const lookPauseMs = 250;
+/** Most streams have nothing to cut, and a cluster at rest is not to keep asking. */
+const smallEveryMs = 4000;
+const unusedEveryMs = 12_000;
 const defaultTailKept = 1000;
 /** Of the limit, what a trimmed stream keeps: so that it is not trimmed at every look. */
 const keptShare = 0.75;
@@ -38,15 +41,17 @@ export function createTrimmer(config: LeaderConfig, tickets: Tickets): Trimmer {
   const groups = ownGroups(config);
   const sightings = new Map<number, string>();
   let asked: { readonly ticket: Ticket; readonly group: number } | undefined;
-  let nextGroup = 0;
+  const due = new Map<number, number>();
+  const dueAtMs = (group: number): number => due.get(group) ?? Number.NEGATIVE_INFINITY;
   let nextAtMs = 0;
   return {
     sightings,
     look({ nowMs }) {
-      const group = groups[nextGroup % groups.length];
-      if (nowMs < nextAtMs || group === undefined) return none;
+      if (nowMs < nextAtMs) return none;
+      const group = groups.reduce((first, other) => (dueAtMs(other) < dueAtMs(first) ? other : first));
+      if (nowMs < dueAtMs(group)) return none;
       nextAtMs = nowMs + lookPauseMs;
-      nextGroup = (nextGroup + 1) % groups.length;
+      due.set(group, nowMs);
       asked = { ticket: tickets.next(), group };
       return [{ kind: "readStream", stream: streams.log(group), ticket: asked.ticket }];
     },
@@ -57,7 +62,9 @@ export function createTrimmer(config: LeaderConfig, tickets: Tickets): Trimmer {
       if (message.outcome.kind !== "state") return none;
       const stream = message.outcome.state;
       sightings.set(group, stream.created);
-      return trim(config, { group, stream, view, sessions, wallMs: context.wallMs });
+      const isSmall = stream.bytes <= config.logRetainBytes;
+      if (isSmall) due.set(group, context.nowMs + (stream.lastSeq === 0 ? unusedEveryMs : smallEveryMs));
+      return isSmall ? none : trim(config, { group, stream, view, sessions, wallMs: context.wallMs });
     },
   };
 }
@@ -71,7 +78,6 @@ interface Look {
 }
 
 function trim(config: LeaderConfig, look: Look): Effects {
-  if (look.stream.bytes <= config.logRetainBytes) return none;
   const shares = sharesOf(config, look);
   const retainBytes = shares * config.logRetainBytes;
   const wantSeq = wantedSeq(look.stream, retainBytes, config.logTailKept);

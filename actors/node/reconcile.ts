@@ -25,13 +25,13 @@ import { fault } from "../../src/kernel/fault.js";
 import { pack, unpack } from "../../src/kernel/msgpack.js";
 import { numberOf } from "../../src/ledger/fold.js";
 import { replicasOn } from "../../src/ledger/lookup.js";
-import type { MovePhase } from "../../src/ledger/move.js";
-import type { ClusterView, FragmentView, NodeView } from "../../src/ledger/view.js";
+import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
 import { type FragmentId, partitionOfFragment, streams } from "../../src/names/subjects.js";
 import { knowsSharing } from "../../src/protocol/support.js";
 import { noteStrays } from "../shard/indexes.js";
 import type { Assignment } from "../shard/state.js";
 import { createShard } from "../shard.js";
+import { assignmentOf, sameAssignment } from "./assignment.js";
 import { failPartsOf } from "./jobs.js";
 import { sharedWriterOf } from "./log.js";
 import { takeQuotas } from "./quotas.js";
@@ -40,7 +40,6 @@ import type { NodeState, Seen, ShardSlot } from "./state.js";
 const clusterRoom = 0x04;
 const respawnMs = 200;
 const respawnsAtMost = 8;
-const sparsePhases: ReadonlySet<MovePhase> = new Set(["copying", "handingOver", "pulling"]);
 
 /** Starts, informs and ends shards after the view of a partition changed. */
 export function reconcile(state: NodeState, partition: number): Effects {
@@ -136,65 +135,6 @@ function mayStart(state: NodeState, view: ClusterView, fragment: FragmentView, p
   if (state.wiring.store.get(bookkeepingKey(fragment.id)) !== undefined) return true;
   return prefixes(tablePrefix(view.partition, fragment.table)).every(
     ({ range }) => intersect(range, fragment) === undefined,
-  );
-}
-
-/** `older`: the nodes that know no shared subjects. */
-function assignmentOf(
-  state: NodeState,
-  view: ClusterView,
-  fragment: FragmentView,
-  older: readonly NodeView[],
-): Assignment {
-  const peers = fragment.replicas.map(({ node }) => node).filter((node) => node !== state.config.id);
-  return {
-    epoch: fragment.epoch,
-    primary: fragment.primary,
-    activatedLsn: fragment.activatedLsn,
-    peers,
-    livePeers: peers.filter((node) => view.nodes.get(node)?.state === "up"),
-    copyDeadlineMs: copyDeadlineOf(state, view, fragment),
-    sparse: sparseOf(state, view, fragment),
-    base: fragment.base,
-    reshaped: fragment.reshaped,
-    split: view.splits.get(fragment.id),
-    absorb: view.merges.get(fragment.id)?.right,
-    seal: view.merging.has(fragment.id),
-    mayShare: older.every((node) => node.state === "down" && !peers.includes(node.id)),
-    indexes: view.tables.get(fragment.table)?.indexes,
-  };
-}
-
-function copyDeadlineOf(state: NodeState, view: ClusterView, fragment: FragmentView): number {
-  const move = view.moves.get(view.moving.get(fragment.id) ?? 0);
-  return move?.to === state.config.id ? move.deadlineMs : 0;
-}
-
-/** The destination of a move by copy-on-write starts without rows. The source is asked last: it is the one that is to be relieved. */
-function sparseOf(state: NodeState, view: ClusterView, fragment: FragmentView): Assignment["sparse"] {
-  const move = view.moves.get(view.moving.get(fragment.id) ?? 0);
-  if (move?.strategy !== "copy-on-write" || move.to !== state.config.id || !sparsePhases.has(move.phase))
-    return undefined;
-  const ready = fragment.replicas.filter(({ node, state: is }) => is === "ready" && node !== move.to);
-  const sources = ready.map(({ node }) => node).sort((a, b) => Number(a === move.from) - Number(b === move.from));
-  return { sources };
-}
-
-function sameAssignment(a: Assignment, b: Assignment): boolean {
-  return (
-    a.epoch === b.epoch &&
-    a.primary === b.primary &&
-    a.activatedLsn === b.activatedLsn &&
-    a.copyDeadlineMs === b.copyDeadlineMs &&
-    a.peers.join() === b.peers.join() &&
-    a.livePeers.join() === b.livePeers.join() &&
-    a.sparse?.sources.join() === b.sparse?.sources.join() &&
-    a.reshaped === b.reshaped &&
-    a.split?.child === b.split?.child &&
-    a.absorb === b.absorb &&
-    a.mayShare === b.mayShare &&
-    a.seal === b.seal &&
-    a.indexes === b.indexes
   );
 }
 

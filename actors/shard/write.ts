@@ -1,7 +1,5 @@
 // Writing. Owns the group commit of a primary: everything that arrived while the last record was on its way becomes the next one.
 // - One record in flight; the next is decided only on what the log has acknowledged.
-// - Answers leave when their record is stored (I1), whatever mode the shard is in by then.
-// - A record that another overtook was not stored, and its requests are answered NOT_PRIMARY (they may be tried again elsewhere with the same request id).
 // - A refusal without a record in the same batch leaves only where a strong read may: a deposed primary would refuse on old rows.
 // - A write of a sparse replica waits for the rows that it touches, and so does a later one of the same rows: writes of one row keep their order.
 
@@ -9,12 +7,9 @@ import { limits } from "../../src/config/limits.js";
 import { createBatch } from "../../src/fragment/batch.js";
 import { contains } from "../../src/fragment/range.js";
 import type { FragmentRecord } from "../../src/fragment/record.js";
-import { classify } from "../../src/fragment/replica.js";
-import type { AppendResult } from "../../src/kernel/appender.js";
 import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects, ReadOutcome } from "../../src/kernel/effect.js";
+import type { Effects } from "../../src/kernel/effect.js";
 import { type Fault, type FaultCode, fault } from "../../src/kernel/fault.js";
-import type { SharedAppended } from "../../src/log/shared-writer.js";
 import { checkPosition } from "../../src/table/key.js";
 import {
   deadlinePassed,
@@ -27,23 +22,18 @@ import {
   report,
   wrongFragment,
 } from "./answer.js";
-import { apply, readRecord } from "./apply.js";
 import { exchangeRule, withoutClaims } from "./claims.js";
 import { nextStampMs, submitMark } from "./control-records.js";
-import { hasEnded, lookForEnds, takeEnded } from "./ended-rows.js";
-import { resync } from "./follow.js";
+import { hasEnded, takeEnded } from "./ended-rows.js";
 import { storeForBatch } from "./indexes.js";
 import type { Done, Flight, WriteJob } from "./jobs.js";
-import { countFlight, growthGuard, settleFlight } from "./owned-rows.js";
-import { onMarkerOvertaken, openTimer, promote } from "./promote.js";
-import { mayRead, resumeReads } from "./read.js";
-import { isReady, nextMark, prepare } from "./reshape.js";
-import { isUnrivalled, mustEndAnchor, releaseAnchor, submitAlone, submitWrites, takeAnchor } from "./sharing.js";
+import { countFlight, growthGuard } from "./owned-rows.js";
+import { mayRead } from "./read.js";
+import { nextMark } from "./reshape.js";
+import { mustEndAnchor, submitWrites } from "./sharing.js";
 import type { ShardState } from "./state.js";
-import { incident, publishStatus } from "./status.js";
 import { rowTime } from "./time.js";
 import { uniqueRule } from "./unique.js";
-import { endComparison, startComparison } from "./verify.js";
 import { addTo, createWaiting } from "./waiting-writes.js";
 
 const queuedBytesLimit = 32 * 1024 * 1024;
@@ -198,215 +188,6 @@ function send(
   return submitWrites(state, body, asked);
 }
 
-/** What the shared subject made of the record in flight. */
-export function onSharedAppended(state: ShardState, { bytes, outcome }: SharedAppended, context: Context): Effects {
-  const { flight } = state;
-  if (flight?.bytes !== bytes || flight.behind === undefined) return [];
-  const { seq, lsn } = flight.behind;
-  switch (outcome) {
-    case "stored":
-      if (isUnrivalled(state)) return onFlightDone(state, { kind: "stored", seq }, context);
-      // Had the log lost the anchor or a barrier, a successor might have passed this record over.
-      flight.confirmTicket = state.tickets.next();
-      return [{ kind: "readLog", log: state.log, at: "last", seq: 0, ticket: flight.confirmTicket }];
-    case "returned":
-      return submitAlone(state, flight, seq);
-    case "regressed":
-      // A subject that had nothing of this anchor may simply have been trimmed.
-      if (flight.record.lsn === lsn + 1) return submitAlone(state, flight, seq);
-      return onFlightDone(state, { kind: "regressed", lastSeq: seq }, context);
-    case "unknown":
-      return onFlightDone(state, { kind: "unknown" }, context);
-    case "full":
-      return onLogFull(state);
-  }
-}
-
-/** While the anchor is the last record of the own subject, no successor has opened, and each will find what is behind it. */
-export function onConfirmRead(state: ShardState, outcome: ReadOutcome, context: Context): Effects {
-  const stands = outcome.kind === "record" && outcome.record.seq === state.flight?.behind?.seq;
-  return onFlightDone(state, stands ? { kind: "stored", seq: outcome.record.seq } : { kind: "unknown" }, context);
-}
-
-/** What became of the record in flight. */
-export function onFlightDone(
-  state: ShardState,
-  result: AppendResult | { readonly kind: "unknown" },
-  context: Context,
-): Effects {
-  const { flight } = state;
-  if (flight === undefined) return [];
-  state.flight = undefined;
-  state.logFull = false;
-  if (flight.growth !== undefined) settleFlight(flight.growth, result.kind === "stored");
-  switch (result.kind) {
-    case "stored":
-      return onStored(state, flight, result.seq);
-    case "overtaken":
-      return onOvertaken(state, flight, result, context);
-    case "tooLarge":
-      return onTooLarge(state, flight, result, context);
-    case "regressed":
-    case "gone":
-      return reopen(state, flight);
-    case "unknown":
-      return onUnknown(state, flight);
-  }
-}
-
-/** Whoever is primary next knows by the request ids whether the record counts. */
-function onUnknown(state: ShardState, flight: Flight): Effects {
-  const note = `the primary of fragment ${state.config.fragment} may have changed; retry with the same request id`;
-  const refused = refuseAll(state, flight.jobs, fault("UNKNOWN_OUTCOME", note));
-  return state.mode.kind === "serving" || state.mode.kind === "opening" ? [...refused, ...promote(state)] : refused;
-}
-
-/**
- * The servers' limit was lowered while they ran. Many requests are cut into smaller records; one alone can only be refused. Was an earlier try stored after
- * all, then the
- * next record finds it in the way, and the requests their answers in it.
- */
-function onTooLarge(
-  state: ShardState,
-  flight: Flight,
-  { why, isCertain }: Extract<AppendResult, { kind: "tooLarge" }>,
-  context: Context,
-): Effects {
-  if (state.mode.kind !== "serving") return reopen(state, flight);
-  if (flight.jobs.length > 1) {
-    state.recordBytes = Math.ceil(flight.bytes.length / 2);
-    return requeue(state, flight, context);
-  }
-  const size = flight.bytes.length;
-  const note = `the NATS servers refuse a log record of ${size} bytes (${why}): raise their max_payload to 1048576`;
-  return [
-    ...refuseAll(state, flight.jobs, fault(isCertain ? "TOO_LARGE" : "UNKNOWN_OUTCOME", note)),
-    ...pump(state, context),
-  ];
-}
-
-function onStored(state: ShardState, flight: Flight, seq: number): Effects {
-  const { record } = flight;
-  state.recordBytes = Math.min(limits.recordBytes, state.recordBytes * 2);
-  const effects: Effect[] = [];
-  // It may have come back through the tail before the acknowledgement.
-  if (classify(state.replica, record) === "apply") {
-    // What it was to take over here is not there any more: it is found out like any other record of the log.
-    if (isReady(state, record) !== "yes") return reopen(state, flight);
-    effects.push(...apply(state, record, seq));
-  }
-  effects.push(...takeAnchor(state, flight, seq));
-  if (flight.answers.length > 0) effects.push(report(state, flight.answers));
-  const { mode } = state;
-  if (mode.kind === "opening" && record.epoch === mode.epoch) effects.push(...startServing(state, record));
-  if (mode.kind === "serving" && record.kind === "verify") effects.push(...startComparison(state));
-  // The next record is decided on the rows as this one left them, and a commit shows from the next step on.
-  if (record.kind !== "data" || hasMoreToLog(state))
-    effects.push({ kind: "tell", to: state.config.self, message: { kind: "pump" } });
-  return effects;
-}
-
-/** Whether `pump` may find anything to do. */
-function hasMoreToLog(state: ShardState): boolean {
-  const { writes, wantVerify, wantCheckpoint, assignment } = state;
-  const isReshaping = assignment.seal === true || assignment.absorb !== undefined || assignment.split !== undefined;
-  return (
-    writes.length > 0 ||
-    wantVerify ||
-    wantCheckpoint ||
-    isReshaping ||
-    mustEndAnchor(state) ||
-    hasEnded(state, state.stepAtMs)
-  );
-}
-
-function startServing(state: ShardState, marker: FragmentRecord): Effects {
-  state.mode = { kind: "serving", epoch: marker.epoch, markerLsn: marker.lsn };
-  state.survey = undefined;
-  lookForEnds(state);
-  publishStatus(state);
-  return [{ kind: "unwake", name: openTimer }, ...resumeReads(state), ...prepare(state)];
-}
-
-function onOvertaken(
-  state: ShardState,
-  flight: Flight,
-  result: Extract<AppendResult, { kind: "overtaken" }>,
-  context: Context,
-): Effects {
-  const other = readRecord(state, result.by);
-  // The record may stem from an earlier time as primary: only one above the present time as primary ends it.
-  const { mode } = state;
-  const epoch = mode.kind === "serving" || mode.kind === "opening" ? mode.epoch : flight.record.epoch;
-  if (other !== undefined && other.epoch > epoch) return stepDown(state, flight);
-  if (mode.kind === "opening") {
-    const behindIt = onMarkerOvertaken(state, mode, result.by, context);
-    if (behindIt !== undefined) return behindIt;
-  }
-  // A record that no replica will ever apply (an old append that landed late, behind a rebase; one of an older epoch): the chain goes on after it.
-  if (other !== undefined && state.mode.kind === "serving" && isForeign(state, other)) {
-    state.replica.seq = result.by.seq;
-    return requeue(state, flight, context);
-  }
-  return reopen(state, flight);
-}
-
-function isForeign(state: ShardState, other: FragmentRecord): boolean {
-  const verdict = classify(state.replica, other);
-  return verdict === "staleEpoch" || (verdict === "old" && other.lsn < state.replica.lsn);
-}
-
-/** Somebody else is primary: the requests of this record were not carried out here. */
-function stepDown(state: ShardState, flight: Flight): Effects {
-  const refused = refuseAll(state, flight.jobs, notPrimary(state));
-  return state.mode.kind === "serving" || state.mode.kind === "opening" ? [...refused, ...demote(state)] : refused;
-}
-
-/** Stops serving; a record in flight is waited for. */
-export function demote(state: ShardState): Effects {
-  const jobs = [...state.writes, ...state.reads];
-  state.writes = [];
-  state.writeBytes = 0;
-  state.reads = [];
-  const ended = endComparison(state);
-  return [
-    ...ended,
-    ...releaseAnchor(state),
-    { kind: "unwake", name: openTimer },
-    ...refuseAll(state, jobs, notPrimary(state)),
-    ...resync(state),
-  ];
-}
-
-/** The log is not what this primary knew: find out, and carry the requests out afterwards. */
-function reopen(state: ShardState, flight: Flight): Effects {
-  takeBack(state, flight);
-  if (state.mode.kind !== "serving" && state.mode.kind !== "opening") {
-    const jobs = state.writes;
-    state.writes = [];
-    state.writeBytes = 0;
-    return refuseAll(state, jobs, notPrimary(state));
-  }
-  if (state.mode.kind === "serving")
-    incident(
-      state,
-      "logRegressed",
-      "noticed",
-      `${state.log.stream} lost records under its primary ${state.config.node}; looking at the replicas`,
-    );
-  return promote(state);
-}
-
-function requeue(state: ShardState, flight: Flight, context: Context): Effects {
-  takeBack(state, flight);
-  return pump(state, context);
-}
-
-function takeBack(state: ShardState, flight: Flight): void {
-  state.writes = [...flight.jobs, ...state.writes];
-  for (const job of flight.jobs) state.writeBytes += job.bytes;
-}
-
 /** The record in flight waits for room (its outcome is open until the log has it or refuses it); what is queued behind it is refused. */
 export function onLogFull(state: ShardState): Effects {
   state.logFull = true;
@@ -434,4 +215,18 @@ export function expireWrites(state: ShardState, nowMs: number): Effects {
   state.writes = state.writes.filter((job) => !gone.has(job));
   for (const job of gone) state.writeBytes -= job.bytes;
   return [...refuseAll(state, late, deadlinePassed()), ...refuseAll(state, tired, heldByTransaction())];
+}
+
+/** Whether `pump` may find anything to do. */
+export function hasMoreToLog(state: ShardState): boolean {
+  const { writes, wantVerify, wantCheckpoint, assignment } = state;
+  const isReshaping = assignment.seal === true || assignment.absorb !== undefined || assignment.split !== undefined;
+  return (
+    writes.length > 0 ||
+    wantVerify ||
+    wantCheckpoint ||
+    isReshaping ||
+    mustEndAnchor(state) ||
+    hasEnded(state, state.stepAtMs)
+  );
 }

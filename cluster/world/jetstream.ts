@@ -105,3 +105,28 @@ export function numberOf(value: unknown): number {
 export function stringOf(value: unknown): string {
   return typeof value === "string" ? value : "";
 }
+
+export const nsPerMs = 1_000_000;
+
+/** Of a delivered message, as its reply subject tells. */
+interface Place {
+  readonly streamSeq: number;
+  readonly consumerSeq: number;
+  readonly timeMs: number;
+  readonly pending: number;
+}
+
+/** `$JS.ACK.[<domain>.<account>.]<stream>.<consumer>.<deliveries>.<stream seq>.<consumer seq>.<time ns>.<pending>[.<token>]` */
+export function placeOf(reply: string): Place | undefined {
+  const tokens = reply.split(".");
+  if (tokens[0] !== "$JS" || tokens[1] !== "ACK") return undefined;
+  const at = tokens.length === 9 ? 5 : tokens.length >= 11 ? 7 : -1;
+  if (at < 0) return undefined;
+  const place = {
+    streamSeq: Number(tokens[at]),
+    consumerSeq: Number(tokens[at + 1]),
+    timeMs: Math.floor(Number(tokens[at + 2]) / nsPerMs),
+    pending: Number(tokens[at + 3]),
+  };
+  return Number.isSafeInteger(place.streamSeq) && Number.isSafeInteger(place.consumerSeq) ? place : undefined;
+}

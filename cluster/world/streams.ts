@@ -10,7 +10,7 @@ import { type Fault, fail, fault, ok, type Result } from "../../src/kernel/fault
 import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
 import { streams, subjects } from "../../src/names/subjects.js";
 import type { Inbox } from "./inbox.js";
-import { type ApiError, callApiLater, jsErrors } from "./jetstream.js";
+import { type ApiError, callApiLater, jsErrors, nsPerMs } from "./jetstream.js";
 
 export interface StreamsWish {
   readonly partitions: number;
@@ -40,7 +40,6 @@ export interface StreamSpec {
 }
 
 const duplicateWindowNs = 120_000_000_000;
-const nsPerMs = 1_000_000;
 const maxMessageBytes = 1024 * 1024;
 /** A snapshot is replaced by the next; the one before stays readable while the next is written. */
 const snapshotsKept = 64;

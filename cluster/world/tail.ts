@@ -13,7 +13,7 @@ import type { Msg, Subscription } from "nats";
 import type { ActorId, StreamState, WorldMessage } from "../../src/kernel/effect.js";
 import type { Connection } from "./connection.js";
 import type { Inbox } from "./inbox.js";
-import { type ApiAnswer, callApi, jsErrors } from "./jetstream.js";
+import { type ApiAnswer, callApi, jsErrors, nsPerMs, placeOf } from "./jetstream.js";
 import { streamOutcome } from "./log.js";
 
 export interface TailPorts {
@@ -356,8 +356,6 @@ function keyOf(actor: ActorId, stream: string): string {
   return `${actor} ${stream}`;
 }
 
-const nsPerMs = 1_000_000;
-
 function consumerConfig(name: string, deliverSubject: string, fromSeq: number): object {
   return {
     name,
@@ -377,26 +375,4 @@ function consumerConfig(name: string, deliverSubject: string, fromSeq: number): 
 /** Heartbeats and flow control carry status 100 and no data. A record always has some: only of a message without are the headers worth decoding. */
 function isStatus(msg: Msg): boolean {
   return msg.data.length === 0 && msg.headers?.code === 100;
-}
-
-interface Place {
-  readonly streamSeq: number;
-  readonly consumerSeq: number;
-  readonly timeMs: number;
-  readonly pending: number;
-}
-
-/** `$JS.ACK.[<domain>.<account>.]<stream>.<consumer>.<deliveries>.<stream seq>.<consumer seq>.<time ns>.<pending>[.<token>]` */
-function placeOf(reply: string): Place | undefined {
-  const tokens = reply.split(".");
-  if (tokens[0] !== "$JS" || tokens[1] !== "ACK") return undefined;
-  const at = tokens.length === 9 ? 5 : tokens.length >= 11 ? 7 : -1;
-  if (at < 0) return undefined;
-  const place = {
-    streamSeq: Number(tokens[at]),
-    consumerSeq: Number(tokens[at + 1]),
-    timeMs: Math.floor(Number(tokens[at + 2]) / nsPerMs),
-    pending: Number(tokens[at + 3]),
-  };
-  return Number.isSafeInteger(place.streamSeq) && Number.isSafeInteger(place.consumerSeq) ? place : undefined;
 }

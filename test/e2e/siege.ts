@@ -12,11 +12,13 @@ import { loadCredentials } from "../../cluster/engine/credentials.js";
 import { tlsOptionsOf } from "../../cluster/world/nats-address.js";
 import { decodeRecord } from "../../src/fragment/record.js";
 import type { FaultCode, Result } from "../../src/kernel/fault.js";
+import { ok } from "../../src/kernel/fault.js";
 import { pack, unpack } from "../../src/kernel/msgpack.js";
 import { decodeLeaseRecord } from "../../src/ledger/lease-record.js";
 import { decodeLedgerRecord } from "../../src/ledger/record.js";
 import { decodeSnapshotPart } from "../../src/ledger/snapshot.js";
 import { decodeSample } from "../../src/load/sample.js";
+import { decodeShared } from "../../src/log/shared-message.js";
 import { Bench, unwrap } from "../engine/support.js";
 import { hangMs } from "../hang.js";
 import { testHash } from "../hash.js";
@@ -30,7 +32,7 @@ const witness = { key: "witness", doc: { still: "here" } } as const;
 
 /** What each stream's messages read as. */
 const contents: readonly (readonly [prefix: string, reads: (bytes: Uint8Array) => Result<unknown>])[] = [
-  ["FORESHARD_LOG_", (bytes) => decodeRecord(bytes, testHash)],
+  ["FORESHARD_LOG_", (bytes) => (decodeShared(bytes, testHash).ok ? ok(undefined) : decodeRecord(bytes, testHash))],
   ["FORESHARD_LEDGER_", decodeLedgerRecord],
   ["FORESHARD_SNAPSHOT_", decodeSnapshotPart],
   ["FORESHARD_LEASE", decodeLeaseRecord],

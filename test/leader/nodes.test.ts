@@ -6,8 +6,10 @@ import { streams } from "../../src/names/subjects.js";
 import { createTable, type ScriptedNode, Sim, timing } from "./world.js";
 
 /** Two candidates and nodes n1…n`nodes`, all up, with one table. */
+const retainBytes = 1e9;
+
 function cluster(nodes: number, options: { fragments?: number; replicas?: number; seed?: number } = {}): Sim {
-  const sim = new Sim({ seed: options.seed ?? 1 });
+  const sim = new Sim({ seed: options.seed ?? 1, logRetainBytes: retainBytes });
   sim.startMember("c1");
   sim.startMember("c2");
   for (let number = 1; number <= nodes; number++) sim.startNode(`n${number}`);
@@ -415,11 +417,12 @@ describe("leader and nodes", () => {
       subject: "x",
       bytes: new Uint8Array(0),
     }));
-    stream.bytes = 2000;
     const at = (id: string, durableSeq: number): void => void node(sim, id).odd.set(fragment.id, { durableSeq });
     at("n1", 4000);
     at("n2", 9000);
     at("n3", 3000);
+    sim.pass(1000);
+    stream.bytes = 2000;
     const trimmed = (): number =>
       Math.max(0, ...sim.streams.trims.filter((t) => t.stream === streams.log(fragment.group)).map((t) => t.belowSeq));
     sim.until("trimmed", () => trimmed() > 0);
@@ -431,6 +434,33 @@ describe("leader and nodes", () => {
     sim.until("trimmed further", () => trimmed() > 3000);
     sim.pass(5000);
     assert.equal(trimmed(), 9000);
+  });
+
+  /** Makes the stream of the first fragment so many times as large as its limit; tells whether it is trimmed then. */
+  function isTrimmedAt(sim: Sim, limits: number): boolean {
+    const [fragment] = [...sim.view().fragments.values()];
+    const stream = sim.streams.at(streams.log(fragment?.group ?? -1));
+    stream.lastSeq = 10_000;
+    stream.records = Array.from({ length: 10_000 }, (_, at) => ({ seq: at + 1, subject: "x", bytes: new Uint8Array(0) }));
+    stream.bytes = limits * retainBytes;
+    sim.pass(20_000);
+    return sim.streams.trims.length > 0;
+  }
+
+  it("puts the fragments of one primary into one stream, which keeps the history of as many streams", () => {
+    const sim = cluster(2, { fragments: 64 });
+    for (const id of ["n1", "n2"]) {
+      assert.equal(primariesOn(sim, id).length, 32);
+      assert.equal(new Set(primariesOn(sim, id).map(({ group }) => group)).size, 1);
+    }
+    assert.deepEqual([isTrimmedAt(sim, 8), isTrimmedAt(sim, 9)], [false, true]);
+  });
+
+  it("keeps the log much longer while only one of three replicas is there", () => {
+    const sim = cluster(3, { fragments: 1 });
+    for (const id of ["n2", "n3"]) node(sim, id).alive = false;
+    sim.until("both are down", () => events(sim, "nodeDown").length === 2);
+    assert.deepEqual([isTrimmedAt(sim, 16), isTrimmedAt(sim, 17)], [false, true]);
   });
 
   it("asks an idle fragment for a checkpoint when its last record holds the log back", () => {

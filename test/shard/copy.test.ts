@@ -5,11 +5,13 @@ import { testHash } from "../hash.js";
 import { child, FalseLog, finish, fragment, get, Node, put, servingAlone, write } from "./replica-world.js";
 
 const rows = 3000;
+/** Fast enough for 1,024 rows in each. */
+const fullChunks = { floorBytesPerS: 22 * 1024 * 1024 };
 
 /** `n1` holds more rows than fit into a slice, and its log is trimmed to the newest record: whoever is new must copy. */
 function trimmed(
   chunkBytes = defaultCopyBounds.chunkBytes,
-  bounds: Partial<CopyBounds> = {},
+  bounds: Partial<CopyBounds> = fullChunks,
 ): { log: FalseLog; n1: Node; n2: Node; n3: Node } {
   const log = new FalseLog();
   const [n1, n2, n3] = ["n1", "n2", "n3"].map(

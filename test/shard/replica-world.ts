@@ -23,10 +23,21 @@ import type { Store, StoreEntry } from "../../src/fragment/store.js";
 import { decodeWindowEntry } from "../../src/fragment/window.js";
 import { prepareIndexes } from "../../src/indexes/entries.js";
 import { compareBytes, toHex } from "../../src/kernel/bytes.js";
-import type { Message } from "../../src/kernel/context.js";
-import type { Actor, AppendOutcome, Effect, LogRecord, ReadOutcome, ReplyTo } from "../../src/kernel/effect.js";
+import type {
+  Actor,
+  AppendOutcome,
+  Effect,
+  LogRecord,
+  ReadOutcome,
+  ReplyTo,
+  WorldMessage,
+} from "../../src/kernel/effect.js";
 import { Kernel, type Outward, type World } from "../../src/kernel/kernel.js";
 import { seededRandom } from "../../src/kernel/random.js";
+import { countingTickets } from "../../src/kernel/tickets.js";
+import { SharedReader } from "../../src/log/shared-reader.js";
+import { SharedWriter } from "../../src/log/shared-writer.js";
+import { isSharedLog, streams, subjects } from "../../src/names/subjects.js";
 import type { ReplicaStatus } from "../../src/protocol/control.js";
 import { decodePeerRequest } from "../../src/protocol/peer.js";
 import { decodeDocument, encodeDocument } from "../../src/query/document.js";
@@ -41,6 +52,7 @@ import { must } from "../results.js";
 export const fragment = 16;
 /** What a split makes. */
 export const child = 32;
+export const anchorMessages = 4;
 const table: TableDef = { id: 1, name: "t", partitioning: "range", key: { partition: "string" }, replicas: 3 };
 const prefix = 1;
 const everything = { from: new Uint8Array(0), to: undefined };
@@ -61,6 +73,15 @@ export class FalseLog {
   /** Bytes of the largest record that it takes. */
   most = Number.POSITIVE_INFINITY;
 
+  private readonly others = new Map<string, FalseLog>();
+
+  /** This one, or a shared subject beside it. */
+  subject(name: string): FalseLog {
+    if (!isSharedLog(name)) return this;
+    const log = this.others.get(name) ?? new FalseLog();
+    this.others.set(name, log);
+    return log;
+  }
   append(bytes: Uint8Array, expectedSeq: number): AppendOutcome {
     if (bytes.length > this.most) return { kind: "tooLarge", why: "maximum payload exceeded" };
     if (expectedSeq !== (this.kept.at(-1)?.seq ?? 0)) return { kind: "refused", lastSeq: this.kept.at(-1)?.seq ?? 0 };
@@ -193,9 +214,17 @@ export class Node implements World {
 
   private boot(): Kernel {
     const kernel = new Kernel(this, seededRandom(++this.boots));
-    const parent: Actor<Message & ShardReport> = {
+    const tickets = countingTickets();
+    const sharedLog = { stream: streams.log(0), subject: subjects.sharedLog(0, this.id) };
+    const sharedWriter = new SharedWriter(sharedLog, tickets, testHash, { burstRecords: 1, anchorMessages });
+    const sharedReader = new SharedReader(tickets, testHash);
+    const parent: Actor<ShardReport | WorldMessage> = {
       mailboxLimit: 1,
       step: (report) => {
+        if (report.kind === "flushShared") return sharedWriter.flush();
+        if (report.kind === "findShared") return sharedReader.find(report.query);
+        if (report.kind === "appended" || report.kind === "logRead" || report.kind === "woke")
+          return [...(sharedWriter.on(report) ?? sharedReader.on(report) ?? []), ...sharedWriter.flush()];
         if (report.kind !== "execDone") this.reports.push(report.kind);
         if (report.kind === "execDone")
           for (const { slot, result } of report.done) {
@@ -221,7 +250,12 @@ export class Node implements World {
     };
     kernel.spawn(
       "shard",
-      createShard(config, { store: this.store, hash: testHash, shared: this.shared }, prefix, everything) as Actor,
+      createShard(
+        config,
+        { store: this.store, hash: testHash, shared: this.shared, sharedWriter },
+        prefix,
+        everything,
+      ) as Actor,
     );
     kernel.deliver("shard", { kind: "start" });
     return kernel;
@@ -239,15 +273,15 @@ export class Node implements World {
     this.replies.set(to.reply, body);
   }
 
-  perform(_actor: string, effect: Outward): void {
+  perform(actor: string, effect: Outward): void {
     switch (effect.kind) {
       case "append":
-        this.trace.push(`append after ${effect.expectedSeq}: ${storyOf(effect.bytes)}`);
+        if (actor === "shard") this.trace.push(`append after ${effect.expectedSeq}: ${storyOf(effect.bytes)}`);
         return this.append(effect, this.fates.shift() ?? "stored");
       case "readLog": {
         this.trace.push(effect.at === "last" ? "read the last record" : `read after ${effect.seq - 1}`);
-        const outcome = this.misreadings.shift() ?? this.log.read(effect.at, effect.seq);
-        return this.kernel.deliver("shard", { kind: "logRead", ticket: effect.ticket, outcome });
+        const outcome = this.misreadings.shift() ?? this.log.subject(effect.log.subject).read(effect.at, effect.seq);
+        return this.kernel.deliver(actor, { kind: "logRead", ticket: effect.ticket, outcome });
       }
       case "ask":
         this.asks.push(effect);
@@ -293,14 +327,19 @@ export class Node implements World {
 
   private append(effect: Extract<Effect, { kind: "append" }>, fate: Fate): void {
     if (fate === "held") return void this.held.push(effect);
-    const outcome = fate === "lost" || fate === "full" ? undefined : this.log.append(effect.bytes, effect.expectedSeq);
+    const log = this.log.subject(effect.log.subject);
+    const outcome = fate === "lost" || fate === "full" ? undefined : log.append(effect.bytes, effect.expectedSeq);
     const heard: AppendOutcome =
       fate === "stored" && outcome !== undefined
         ? outcome
         : fate === "full"
           ? { kind: "full", why: "the disk is full" }
           : { kind: "unknown" };
-    this.kernel.deliver("shard", { kind: "appended", ticket: effect.ticket, outcome: heard });
+    this.kernel.deliver(log === this.log ? "shard" : "node", {
+      kind: "appended",
+      ticket: effect.ticket,
+      outcome: heard,
+    });
   }
 
   /** Carries out what was held, in order. */
@@ -323,7 +362,11 @@ export class Node implements World {
       if (next === undefined || next[1] > endMs) break;
       this.clockMs = Math.max(this.clockMs, next[1]);
       this.timers.delete(next[0]);
-      this.tell({ kind: "woke", name: next[0] });
+      this.kernel.deliver(next[0] === subjects.sharedLog(0, this.id) ? "node" : "shard", {
+        kind: "woke",
+        name: next[0],
+      });
+      this.settle();
     }
     this.clockMs = endMs;
   }
@@ -356,6 +399,7 @@ export class Node implements World {
       sources?: readonly string[];
       splitAt?: string;
       reshaped?: boolean;
+      mayShare?: boolean;
     } = {},
   ): void {
     const assignment: Assignment = {
@@ -366,6 +410,7 @@ export class Node implements World {
       peers: wish.all ?? live,
       ...(wish.reshaped === undefined ? {} : { reshaped: wish.reshaped }),
       sparse: wish.sources === undefined ? undefined : { sources: wish.sources },
+      mayShare: wish.mayShare ?? false,
       indexes: this.defs,
       split:
         wish.splitAt === undefined ? undefined : { fragment, child, at: at(wish.splitAt), by: "test", startedMs: 0 },

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { Op, OpResult } from "../../src/query/exec.js";
-import { type Ask, at, FalseLog, get, Node, put, write } from "./replica-world.js";
+import { type Ask, at, FalseLog, finish, get, Node, put, write } from "./replica-world.js";
 
 const rows = 600;
 const key = (n: number): string => `k${String(n).padStart(4, "0")}`;
@@ -229,7 +229,7 @@ describe("shard: a sparse replica", () => {
     log.trim(log.records.at(-1)?.seq ?? 0);
     const n4 = new Node("n4", log);
     n4.assign(2, "n2", ["n2"]);
-    for (let round = 0; round < 10; round++) n4.letAnswer(n2);
+    finish(n4, n2);
     assert.deepEqual([n4.state, n4.sees(key(1)), n4.sees(key(3))], ["following", { n: -1 }, { n: 3 }]);
   });
 

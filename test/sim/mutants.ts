@@ -8,6 +8,7 @@ import { moving } from "./mutants/moving.js";
 import { reading } from "./mutants/reading.js";
 import { reshaping } from "./mutants/reshaping.js";
 import { services } from "./mutants/services.js";
+import { sharing } from "./mutants/sharing.js";
 import type { Mutant } from "./mutants/tools.js";
 import { transactions } from "./mutants/transactions.js";
 import { values } from "./mutants/values.js";
@@ -18,6 +19,7 @@ export type { Mutant } from "./mutants/tools.js";
 
 export const mutants: readonly Mutant[] = [
   ...writing,
+  ...sharing,
   ...leading,
   ...reading,
   ...copying,

@@ -24,7 +24,7 @@ async function opened(dir: string): Promise<NodeStore> {
   return result.value;
 }
 function flushed(store: NodeStore): Promise<Fault | undefined> {
-  return new Promise((resolve) => store.commit([], [{ from: key(255, 1), to: key(255, 2) }], resolve));
+  return new Promise((resolve) => store.commit([], [{ from: key(255, 1), to: key(255, 2) }], resolve, true));
 }
 /** A small disk at `dir`; false where the test may not make one. */
 function mount(dir: string, sizeMiB: number): boolean {

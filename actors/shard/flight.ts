@@ -1,0 +1,221 @@
+// Flight. Owns what follows from the fate of a primary's record in flight.
+// - Answers leave when their record is stored (I1), whatever mode the shard is in by then.
+// - A record that another overtook was not stored, and its requests are answered NOT_PRIMARY (they may be tried again elsewhere with the same request id).
+
+import { limits } from "../../src/config/limits.js";
+import type { FragmentRecord } from "../../src/fragment/record.js";
+import { classify } from "../../src/fragment/replica.js";
+import type { AppendResult } from "../../src/kernel/appender.js";
+import type { Context } from "../../src/kernel/context.js";
+import type { Effect, Effects, ReadOutcome } from "../../src/kernel/effect.js";
+import { fault } from "../../src/kernel/fault.js";
+import type { SharedAppended } from "../../src/log/shared-writer.js";
+import { notPrimary, refuseAll, report } from "./answer.js";
+import { apply, readRecord } from "./apply.js";
+import { lookForEnds } from "./ended-rows.js";
+import { resync } from "./follow.js";
+import type { Flight } from "./jobs.js";
+import { settleFlight } from "./owned-rows.js";
+import { onMarkerOvertaken, openTimer, promote } from "./promote.js";
+import { resumeReads } from "./read.js";
+import { isReady, prepare } from "./reshape.js";
+import { isUnrivalled, releaseAnchor, submitAlone, takeAnchor } from "./sharing.js";
+import type { ShardState } from "./state.js";
+import { incident, publishStatus } from "./status.js";
+import { endComparison, startComparison } from "./verify.js";
+import { hasMoreToLog, onLogFull, pump } from "./write.js";
+
+/** What the shared subject made of the record in flight. */
+export function onSharedAppended(state: ShardState, { bytes, outcome }: SharedAppended, context: Context): Effects {
+  const { flight } = state;
+  if (flight?.bytes !== bytes || flight.behind === undefined) return [];
+  const { seq, lsn } = flight.behind;
+  switch (outcome) {
+    case "stored":
+      if (isUnrivalled(state)) return onFlightDone(state, { kind: "stored", seq }, context);
+      // Had the log lost the anchor or a barrier, a successor might have passed this record over.
+      flight.confirmTicket = state.tickets.next();
+      return [{ kind: "readLog", log: state.log, at: "last", seq: 0, ticket: flight.confirmTicket }];
+    case "returned":
+      return submitAlone(state, flight, seq);
+    case "regressed":
+      // A subject that had nothing of this anchor may simply have been trimmed.
+      if (flight.record.lsn === lsn + 1) return submitAlone(state, flight, seq);
+      return onFlightDone(state, { kind: "regressed", lastSeq: seq }, context);
+    case "unknown":
+      return onFlightDone(state, { kind: "unknown" }, context);
+    case "full":
+      return onLogFull(state);
+  }
+}
+
+/** While the anchor is the last record of the own subject, no successor has opened, and each will find what is behind it. */
+export function onConfirmRead(state: ShardState, outcome: ReadOutcome, context: Context): Effects {
+  const stands = outcome.kind === "record" && outcome.record.seq === state.flight?.behind?.seq;
+  return onFlightDone(state, stands ? { kind: "stored", seq: outcome.record.seq } : { kind: "unknown" }, context);
+}
+
+/** What became of the record in flight. */
+export function onFlightDone(
+  state: ShardState,
+  result: AppendResult | { readonly kind: "unknown" },
+  context: Context,
+): Effects {
+  const { flight } = state;
+  if (flight === undefined) return [];
+  state.flight = undefined;
+  state.logFull = false;
+  if (flight.growth !== undefined) settleFlight(flight.growth, result.kind === "stored");
+  switch (result.kind) {
+    case "stored":
+      return onStored(state, flight, result.seq);
+    case "overtaken":
+      return onOvertaken(state, flight, result, context);
+    case "tooLarge":
+      return onTooLarge(state, flight, result, context);
+    case "regressed":
+    case "gone":
+      return reopen(state, flight);
+    case "unknown":
+      return onUnknown(state, flight);
+  }
+}
+
+/** Whoever is primary next knows by the request ids whether the record counts. */
+function onUnknown(state: ShardState, flight: Flight): Effects {
+  const note = `the primary of fragment ${state.config.fragment} may have changed; retry with the same request id`;
+  const refused = refuseAll(state, flight.jobs, fault("UNKNOWN_OUTCOME", note));
+  return state.mode.kind === "serving" || state.mode.kind === "opening" ? [...refused, ...promote(state)] : refused;
+}
+
+/**
+ * The servers' limit was lowered while they ran. Many requests are cut into smaller records; one alone can only be refused. Was an earlier try stored after
+ * all, then the
+ * next record finds it in the way, and the requests their answers in it.
+ */
+function onTooLarge(
+  state: ShardState,
+  flight: Flight,
+  { why, isCertain }: Extract<AppendResult, { kind: "tooLarge" }>,
+  context: Context,
+): Effects {
+  if (state.mode.kind !== "serving") return reopen(state, flight);
+  if (flight.jobs.length > 1) {
+    state.recordBytes = Math.ceil(flight.bytes.length / 2);
+    return requeue(state, flight, context);
+  }
+  const size = flight.bytes.length;
+  const note = `the NATS servers refuse a log record of ${size} bytes (${why}): raise their max_payload to 1048576`;
+  return [
+    ...refuseAll(state, flight.jobs, fault(isCertain ? "TOO_LARGE" : "UNKNOWN_OUTCOME", note)),
+    ...pump(state, context),
+  ];
+}
+
+function onStored(state: ShardState, flight: Flight, seq: number): Effects {
+  const { record } = flight;
+  state.recordBytes = Math.min(limits.recordBytes, state.recordBytes * 2);
+  const effects: Effect[] = [];
+  // It may have come back through the tail before the acknowledgement.
+  if (classify(state.replica, record) === "apply") {
+    // What it was to take over here is not there any more: it is found out like any other record of the log.
+    if (isReady(state, record) !== "yes") return reopen(state, flight);
+    effects.push(...apply(state, record, seq));
+  }
+  effects.push(...takeAnchor(state, flight, seq));
+  if (flight.answers.length > 0) effects.push(report(state, flight.answers));
+  const { mode } = state;
+  if (mode.kind === "opening" && record.epoch === mode.epoch) effects.push(...startServing(state, record));
+  if (mode.kind === "serving" && record.kind === "verify") effects.push(...startComparison(state));
+  // The next record is decided on the rows as this one left them, and a commit shows from the next step on.
+  if (record.kind !== "data" || hasMoreToLog(state))
+    effects.push({ kind: "tell", to: state.config.self, message: { kind: "pump" } });
+  return effects;
+}
+
+function startServing(state: ShardState, marker: FragmentRecord): Effects {
+  state.mode = { kind: "serving", epoch: marker.epoch, markerLsn: marker.lsn };
+  state.survey = undefined;
+  lookForEnds(state);
+  publishStatus(state);
+  return [{ kind: "unwake", name: openTimer }, ...resumeReads(state), ...prepare(state)];
+}
+
+function onOvertaken(
+  state: ShardState,
+  flight: Flight,
+  result: Extract<AppendResult, { kind: "overtaken" }>,
+  context: Context,
+): Effects {
+  const other = readRecord(state, result.by);
+  // The record may stem from an earlier time as primary: only one above the present time as primary ends it.
+  const { mode } = state;
+  const epoch = mode.kind === "serving" || mode.kind === "opening" ? mode.epoch : flight.record.epoch;
+  if (other !== undefined && other.epoch > epoch) return stepDown(state, flight);
+  if (mode.kind === "opening") {
+    const behindIt = onMarkerOvertaken(state, mode, result.by, context);
+    if (behindIt !== undefined) return behindIt;
+  }
+  // A record that no replica will ever apply (an old append that landed late, behind a rebase; one of an older epoch): the chain goes on after it.
+  if (other !== undefined && state.mode.kind === "serving" && isForeign(state, other)) {
+    state.replica.seq = result.by.seq;
+    return requeue(state, flight, context);
+  }
+  return reopen(state, flight);
+}
+
+function isForeign(state: ShardState, other: FragmentRecord): boolean {
+  const verdict = classify(state.replica, other);
+  return verdict === "staleEpoch" || (verdict === "old" && other.lsn < state.replica.lsn);
+}
+
+/** Somebody else is primary: the requests of this record were not carried out here. */
+function stepDown(state: ShardState, flight: Flight): Effects {
+  const refused = refuseAll(state, flight.jobs, notPrimary(state));
+  return state.mode.kind === "serving" || state.mode.kind === "opening" ? [...refused, ...demote(state)] : refused;
+}
+
+/** Stops serving; a record in flight is waited for. */
+export function demote(state: ShardState): Effects {
+  const jobs = [...state.writes, ...state.reads];
+  state.writes = [];
+  state.writeBytes = 0;
+  state.reads = [];
+  const ended = endComparison(state);
+  return [
+    ...ended,
+    ...releaseAnchor(state),
+    { kind: "unwake", name: openTimer },
+    ...refuseAll(state, jobs, notPrimary(state)),
+    ...resync(state),
+  ];
+}
+
+/** The log is not what this primary knew: find out, and carry the requests out afterwards. */
+function reopen(state: ShardState, flight: Flight): Effects {
+  takeBack(state, flight);
+  if (state.mode.kind !== "serving" && state.mode.kind !== "opening") {
+    const jobs = state.writes;
+    state.writes = [];
+    state.writeBytes = 0;
+    return refuseAll(state, jobs, notPrimary(state));
+  }
+  if (state.mode.kind === "serving")
+    incident(
+      state,
+      "logRegressed",
+      "noticed",
+      `${state.log.stream} lost records under its primary ${state.config.node}; looking at the replicas`,
+    );
+  return promote(state);
+}
+
+function requeue(state: ShardState, flight: Flight, context: Context): Effects {
+  takeBack(state, flight);
+  return pump(state, context);
+}
+
+function takeBack(state: ShardState, flight: Flight): void {
+  state.writes = [...flight.jobs, ...state.writes];
+  for (const job of flight.jobs) state.writeBytes += job.bytes;
+}

@@ -1,0 +1,69 @@
+// Mistakes of shared messages of the log: a fragment is written after it was taken over, a record reaches a node that does not hold its fragment.
+
+import { bookkeepingKey, rowKey, rowValue } from "../../../src/fragment/layout.js";
+import { decodeRecord, versionOf } from "../../../src/fragment/record.js";
+import { readReplica } from "../../../src/fragment/reshape.js";
+import type { Message } from "../../../src/kernel/context.js";
+import { decodeShared, released } from "../../../src/log/shared-message.js";
+import type { Query } from "../../../src/log/shared-reader.js";
+import { isSharedLog } from "../../../src/names/subjects.js";
+import { testHash } from "../../hash.js";
+import { must } from "../../results.js";
+import type { SimStore } from "../store.js";
+import { type Mutant, onMessages } from "./tools.js";
+
+const isShared = (stream: string, subject: string): boolean =>
+  stream.startsWith("FORESHARD_LOG_") && isSharedLog(subject);
+
+export const sharing: readonly Mutant[] = [
+  {
+    name: "sharedUnfenced",
+    what: "the log takes shared messages without looking at the expected sequence",
+    needs: ["leftBehind", "cutFromLog"],
+    prepare: (world) => {
+      world.log.fenced = (_writer, { stream, subject }) => !isShared(stream, subject);
+    },
+  },
+  {
+    name: "takenWithoutBarrier",
+    what: "a new primary reads its predecessor's shared subject, and leaves it open",
+    needs: ["leftBehind", "cutFromLog"],
+    tamper: onMessages("node", (message) => {
+      const query = message.query as Query | undefined;
+      if (query?.want === "final") Object.assign(query, { want: "last" });
+      return message;
+    }),
+  },
+  {
+    name: "returnedIsStored",
+    what: "a record whose shared message was refused is answered as stored",
+    needs: ["leftBehind", "cutFromLog"],
+    tamper: onMessages("shard/", (message) =>
+      message.outcome === "returned" ? ({ ...message, outcome: "stored" } as Message) : message,
+    ),
+  },
+  {
+    name: "sharedAppliedByAll",
+    what: "a node applies all records of a shared message, also of fragments that it does not hold",
+    prepare: (world) => {
+      world.log.onStored.push((stream, { subject, bytes }) => {
+        if (!isShared(stream, subject)) return;
+        const stores = world.seatsOf("node").flatMap(({ store }) => store ?? []);
+        for (const entry of must(decodeShared(bytes, testHash)).entries)
+          if (entry.lsn !== released) applyElsewhere(stores, entry.bytes);
+      });
+    },
+  },
+];
+
+function applyElsewhere(stores: readonly SimStore[], bytes: Uint8Array): void {
+  const { fragment, lsn, changes } = must(decodeRecord(bytes, testHash));
+  const [replica] = stores.flatMap((store) => readReplica(store.bare, fragment) ?? []);
+  if (replica === undefined) return;
+  const writes = changes.map(({ position, document }, at) => ({
+    key: rowKey(replica.prefix, position),
+    value: document === undefined ? undefined : rowValue(versionOf(lsn, at), document),
+  }));
+  for (const store of stores)
+    if (store.bare.get(bookkeepingKey(fragment)) === undefined) store.commit(writes, [], undefined);
+}
