@@ -441,10 +441,14 @@ describe("leader and nodes", () => {
     const [fragment] = [...sim.view().fragments.values()];
     const stream = sim.streams.at(streams.log(fragment?.group ?? -1));
     stream.lastSeq = 10_000;
-    stream.records = Array.from({ length: 10_000 }, (_, at) => ({ seq: at + 1, subject: "x", bytes: new Uint8Array(0) }));
+    stream.records = Array.from({ length: 10_000 }, (_, at) => ({
+      seq: at + 1,
+      subject: "x",
+      bytes: new Uint8Array(0),
+    }));
     stream.bytes = limits * retainBytes;
     sim.pass(20_000);
-    return sim.streams.trims.length > 0;
+    return sim.streams.trims.some((trim) => trim.stream === streams.log(fragment?.group ?? -1));
   }
 
   it("puts the fragments of one primary into one stream, which keeps the history of as many streams", () => {

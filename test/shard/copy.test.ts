@@ -311,7 +311,7 @@ describe("shard: copying", () => {
   it("begins anew where the source's range has changed in between (C4)", () => {
     const { n1, n2 } = trimmed();
     n2.letAnswer(n1);
-    n2.pass(20);
+    n2.pass(7);
     const [ask] = n2.asks;
     assert.ok(ask !== undefined);
     const block = new Uint8Array(0);
@@ -340,7 +340,7 @@ describe("shard: copying", () => {
   it("takes chunks in in order, whatever order they come in; a session that the source forgot is begun again", () => {
     const { n1, n2 } = trimmed();
     n2.letAnswer(n1);
-    n2.pass(35);
+    n2.pass(13);
     assert.equal(n2.asks.length, 2, "the other two of three chunks are under way together");
     const late = n2.asks.shift();
     n1.restart();
