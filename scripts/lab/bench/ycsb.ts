@@ -234,6 +234,7 @@ function report(lines: readonly Line[], missing: readonly string[], { json }: Ch
         mid((line) => line.cpuSeconds).toFixed(0),
         `${Math.round(mid((line) => line.rssBytes) / 1048576)}`,
         ratioText(here, own),
+        cpuRatioText(here, own),
       ];
     });
   });
@@ -247,6 +248,7 @@ function report(lines: readonly Line[], missing: readonly string[], { json }: Ch
     "CPU s per 10^6",
     "MiB",
     "times the peer's rate",
+    "times the CPU of",
   ];
   publish(isJson, head, rows, { lines, missing });
   if (!isJson) for (const line of missing) process.stdout.write(`not measured: ${line}\n`);
@@ -256,19 +258,54 @@ function settingOf({ workload, callers, processes, valueBytes }: Line): string {
   return `${workload}, ${callers} callers${processes === 1 ? "" : ` in ${processes} processes`}, ${valueBytes} B`;
 }
 
-/** Medians of the ratios of each round. */
+function peersBeside(own: readonly Line[]): readonly string[] {
+  return ratios.find(({ ours }) => ours === own[0]?.system)?.peers ?? [];
+}
+
 function ratioText(lines: readonly Line[], own: readonly Line[]): string {
-  const peers = ratios.find(({ ours }) => ours === own[0]?.system)?.peers ?? [];
-  return peers
-    .flatMap((peer) => {
-      const all = own.flatMap((line) => {
-        const other = lines.find(({ system, round }) => system === peer && round === line.round);
-        return other !== undefined && other.perSecond > 0 ? [line.perSecond / other.perSecond] : [];
-      });
-      const mid = median(all);
-      return mid === undefined ? [] : [`${peer} ${mid.toFixed(2)}`];
-    })
+  return peersBeside(own)
+    .flatMap((peer) =>
+      ratioTo(
+        peer,
+        own,
+        lines.filter(({ system }) => system === peer),
+        "perSecond",
+      ),
+    )
     .join(", ");
+}
+
+/** Against the key-value buckets; with more fragments, against the same system with the first number of them. */
+function cpuRatioText(lines: readonly Line[], own: readonly Line[]): string {
+  const same = lines.filter(({ system }) => system === own[0]?.system);
+  const base = same.filter(({ fragments }) => fragments === same[0]?.fragments);
+  if (base[0] !== own[0]) return ratioTo(`${base[0]?.fragments} fragments`, own, base, "cpuSeconds").join();
+  return peersBeside(own)
+    .filter((peer) => peer.startsWith("kv"))
+    .flatMap((peer) =>
+      ratioTo(
+        peer,
+        own,
+        lines.filter(({ system }) => system === peer),
+        "cpuSeconds",
+      ),
+    )
+    .join(", ");
+}
+
+/** The median of the ratios of each round; nothing where the other was not measured. */
+function ratioTo(
+  name: string,
+  own: readonly Line[],
+  others: readonly Line[],
+  figure: "perSecond" | "cpuSeconds",
+): string[] {
+  const all = own.flatMap((line) => {
+    const other = others.find(({ round }) => round === line.round)?.[figure] ?? 0;
+    return other > 0 ? [line[figure] / other] : [];
+  });
+  const mid = median(all);
+  return mid === undefined ? [] : [`${name} ${mid.toFixed(2)}`];
 }
 
 function share(text: string): number {
