@@ -1,8 +1,9 @@
 // Shard. Owns one replica of one fragment: its place in the log, its rows, and, while it is primary, the order of all writes.
 // - Only the log's sequence decides who may write (I3); the ledger only says who should try.
 // - Every replica applies the same records in the same order (I4), one commit each (I6).
-// The parts: `shard/promote` (becoming primary), `shard/follow` (being a follower), `shard/write`, `shard/read`, `shard/changes`, `shard/copy`,
-// `shard/catchup`; a sparse replica's are `shard/attach` and `shard/pull`, and `shard/sparse-source` on the other side.
+// The parts: `shard/promote` (becoming primary), `shard/follow` (being a follower), `shard/write`, `shard/sharing`, `shard/flight`,
+// `shard/read`, `shard/changes`, `shard/copy`, `shard/catchup`; a sparse replica's are `shard/attach` and `shard/pull`,
+// and `shard/sparse-source` on the other side.
 // Long because the table of handlers names every message of a shard in one place.
 
 import { limits } from "../src/config/limits.js";

@@ -1,5 +1,6 @@
 // Trimmer. Owns how far the head of each log stream may be cut. A group's stream holds fragments of one partition only, so its leader alone decides.
-// - Nothing is cut that a replica which counts has not got on disk, nor any fragment's last record (its fence), nor the stream's last `logTailKept` records.
+// - Nothing is cut that a replica which counts has not got on disk, nor any fragment's last record on its own subject (its fence),
+//   nor the stream's last `logTailKept` records.
 // - A replica that holds the log back holds it only so far: one that is down for long, or too far behind, copies anew anyway (I6).
 // - Where only one of three or more replicas keeps up, the log is the second copy, and is kept much longer.
 // - What a replica needs of a fragment that was merged away stays until it has passed the merge.
@@ -25,9 +26,9 @@ export interface Trimmer {
 }
 
 const lookPauseMs = 250;
-/** Most streams have nothing to cut, and a cluster at rest is not to keep asking. */
-const smallEveryMs = 4000;
-const unusedEveryMs = 12_000;
+/** Between two looks at one stream, for each stream that there is. Most were never written, and a cluster at rest is not to keep asking. */
+const usedPauseMs = 300;
+const unusedPauseMs = 900;
 const defaultTailKept = 1000;
 /** Of the limit, what a trimmed stream keeps: so that it is not trimmed at every look. */
 const keptShare = 0.75;
@@ -62,9 +63,8 @@ export function createTrimmer(config: LeaderConfig, tickets: Tickets): Trimmer {
       if (message.outcome.kind !== "state") return none;
       const stream = message.outcome.state;
       sightings.set(group, stream.created);
-      const isSmall = stream.bytes <= config.logRetainBytes;
-      if (isSmall) due.set(group, context.nowMs + (stream.lastSeq === 0 ? unusedEveryMs : smallEveryMs));
-      return isSmall ? none : trim(config, { group, stream, view, sessions, wallMs: context.wallMs });
+      due.set(group, context.nowMs + groups.length * (stream.lastSeq === 0 ? unusedPauseMs : usedPauseMs));
+      return trim(config, { group, stream, view, sessions, wallMs: context.wallMs });
     },
   };
 }

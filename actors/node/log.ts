@@ -27,7 +27,7 @@ export function onDelivery(state: NodeState, message: Followed, { nowMs }: Conte
     : hand(state, fragmentOfSubject(subject), record, nowMs);
 }
 
-function onShared(state: NodeState, { stream, subject, record }: Followed, nowMs: number): Effects {
+function onShared(state: NodeState, { stream, subject, record, pending }: Followed, nowMs: number): Effects {
   const decoded = decodeShared(record.bytes, state.wiring.hash);
   // Nobody can tell whose records it held.
   if (!decoded.ok) return lookAgain(state, stream);
@@ -37,7 +37,8 @@ function onShared(state: NodeState, { stream, subject, record }: Followed, nowMs
     if (writer.log.subject === subject) effects.push(...writer.seen(record), ...flushSoon(writer, group));
   const { timeMs } = record;
   for (const { fragment, anchorSeq, lsn, bytes } of decoded.value.entries) {
-    if (lsn === released) continue;
+    // After a start the log is delivered from the anchors on: most of that is known.
+    if (lsn === released || (pending > 0 && lsn < (state.shared.statuses.get(fragment)?.lsn ?? 0))) continue;
     for (const effect of hand(state, fragment, { seq: anchorSeq, bytes, timeMs, isShared: true }, nowMs))
       effects.push(effect);
   }

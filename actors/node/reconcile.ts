@@ -332,6 +332,8 @@ export function onShardFailed(state: NodeState, actor: string, error: string): E
       fields: { fragment: slot.fragment, failures: slot.failures, error },
     },
     ...failPartsOf(state, slot.fragment, why),
+    // Its last step may have been the one to ask for this, on behalf of all shards.
+    ...sharedWriterOf(state, slot.group).flush(),
     { kind: "wake", name: `respawn/${slot.fragment}`, afterMs },
   ];
 }

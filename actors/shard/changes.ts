@@ -20,6 +20,8 @@ import type { ShardState } from "./state.js";
 
 const watchersLimit = 1024;
 const answerBytes = 256 * 1024;
+/** A poll asks all fragments of a table, and keeps one page: were each to read a full one from the log, none would answer in time. */
+const readingMs = 50;
 
 export function takeWatcher(
   state: ShardState,
@@ -46,6 +48,7 @@ export function takeWatcher(
     filter: op.filter,
     ended: op.ended ?? [],
     untilMs: context.nowMs + Math.min(op.waitMs, limits.watchWaitMs),
+    sinceMs: context.nowMs,
     afterLsn: fromNow ? replica.lsn : op.afterLsn,
     afterSeq: fromNow ? replica.seq : op.afterSeq,
     ticket: 0,
@@ -142,7 +145,8 @@ export function onWatcherRead(state: ShardState, ticket: Ticket, outcome: ReadOu
   const room = collect(watcher, record.value, outcome.record.seq, new Map());
   // Nothing found and yet no room: it waits at a merge.
   if (!room && watcher.found.length === 0) return [];
-  if (!room || watcher.found.length >= watcher.limit) return finish(state, watcher);
+  const isEnough = watcher.found.length > 0 && state.stepAtMs - watcher.sinceMs > readingMs;
+  if (!room || isEnough || watcher.found.length >= watcher.limit) return finish(state, watcher);
   return serveOne(state, watcher, new Map());
 }
 

@@ -74,6 +74,7 @@ export interface Watcher {
   readonly filter: Filter | undefined;
   /** Fragments that it has read to their ends. */
   readonly ended: readonly FragmentId[];
+  readonly sinceMs: number;
   readonly untilMs: number;
   afterLsn: number;
   afterSeq: number;

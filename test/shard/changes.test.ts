@@ -54,4 +54,14 @@ describe("shard: many watchers", () => {
     const lsn = n1.lsn ?? 0;
     assert.deepEqual(shown(n1, watch(n1, { waitMs: 0 })), { docs: [], lastLsn: lsn });
   });
+
+  it("answers with what it has where reading the log is slow", () => {
+    const { n1 } = servingAlone();
+    for (let n = 0; n < 10; n++) n1.exec(put("a", n));
+    n1.readMs = 20;
+    const result = n1.result(
+      n1.exec({ op: "changes", afterLsn: 1, afterSeq: 1, waitMs: 0, limit: 9, filter: undefined }),
+    );
+    assert.deepEqual(result?.op === "changes" && [result.changes.length, result.lastLsn], [3, 4]);
+  });
 });

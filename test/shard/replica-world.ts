@@ -174,6 +174,8 @@ export class Node implements World {
   private defs: readonly IndexDef[] = [];
   private boots = 0;
   clockMs = 1000;
+  /** What a read of the log takes. */
+  readMs = 0;
   shared: SharedState;
   asks: Ask[] = [];
   /** What becomes of the next appends; then all are stored. */
@@ -280,6 +282,7 @@ export class Node implements World {
         return this.append(effect, this.fates.shift() ?? "stored");
       case "readLog": {
         this.trace.push(effect.at === "last" ? "read the last record" : `read after ${effect.seq - 1}`);
+        this.clockMs += this.readMs;
         const outcome = this.misreadings.shift() ?? this.log.subject(effect.log.subject).read(effect.at, effect.seq);
         return this.kernel.deliver(actor, { kind: "logRead", ticket: effect.ticket, outcome });
       }
