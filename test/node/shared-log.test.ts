@@ -81,8 +81,14 @@ describe("node: shared subjects", () => {
   });
 
   it("are scrubbed: a missing and a damaged message are reported, a trimmed head is not", () => {
-    assert.deepEqual(scrubbed([0, 1, 2], (log) => log.trim(2)), []);
+    assert.deepEqual(
+      scrubbed([0, 1, 2], (log) => log.trim(2)),
+      [],
+    );
     assert.deepEqual(scrubbed([0, 1.5, 2]), ["logGap"]);
-    assert.deepEqual(scrubbed([0, 1, 2], (log) => log.rot()), ["recordCorrupt"]);
+    assert.deepEqual(
+      scrubbed([0, 1, 2], (log) => log.rot()),
+      ["recordCorrupt"],
+    );
   });
 });
