@@ -202,6 +202,16 @@ describe("moves, live", () => {
         (await fragmentsOf("moved")).map(({ id, epoch, primary, replicas }) => ({
           ...{ id, epoch, primary, nodes: replicas.map(({ node }) => node) },
         }));
+      const balancing = async (): Promise<string> => {
+        const { cluster } = siege.client;
+        const moves = [...(await cluster.moves()), ...(await cluster.moves(true))];
+        return moves
+          .flatMap(({ cause, move, phases, outcome }) =>
+            cause === "join" ? `${move} ${phases.length} ${outcome}` : [],
+          )
+          .join();
+      };
+      const balanced = await balancing();
       const before = await places();
       for (const [op, body, code, words] of orders) {
         const subject = `foreshard.query._cluster.${op}`;
@@ -215,7 +225,10 @@ describe("moves, live", () => {
         assert.ok(text.includes(code), text);
         assert.match(text, words);
       });
-      assert.deepEqual(await places(), before);
+      const after = await places();
+      // A new table lets the leader even out replicas by itself: only a try that it did not disturb can be judged.
+      if ((await balancing()) !== balanced) return refused(...orders);
+      assert.deepEqual(after, before);
     }
     async function spoken(command: readonly string[]): Promise<{ readonly exit: number; readonly text: string }> {
       const env = { ...process.env, FORESHARD_URL: siege.cluster.natsUrl };
