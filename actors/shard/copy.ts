@@ -56,7 +56,7 @@ const windowChunks = 4;
 /** Chunks taken in and not on the disk yet. */
 const undurableChunks = 12;
 /** Of the disk's lateness beside that of timers. */
-const diskWeight = 0.2;
+const diskWeight = 0.4;
 const triesPerChunk = 5;
 const windowPrefix = 9;
 

@@ -34,8 +34,8 @@ export interface CopyRate {
 const startBytesPerS = 8 * mib;
 const adjustEveryMs = 50;
 /** Timers of a node that has nothing else to do fire within this. */
-const calmLateMs = 2;
-const strainedLateMs = 6;
+const calmLateMs = 4;
+const strainedLateMs = 12;
 const growth = 1.25;
 const stepBytesPerS = mib;
 const decrease = 0.6;
