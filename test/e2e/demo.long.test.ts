@@ -7,7 +7,9 @@ import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { until } from "../../cluster/engine/until.js";
 import { familyOf } from "../../scripts/lab/live/processes.js";
+import { hangMs } from "../hang.js";
 
 const script = fileURLToPath(new URL("../../scripts/lab/demo.js", import.meta.url));
 
@@ -55,14 +57,17 @@ describe("demo", () => {
     const escapeSign = String.fromCharCode(27);
     assert.ok(!text.includes(escapeSign), "no colours, no cursor");
     assert.ok(family.length > 4, "its processes were seen");
-    const left = family.filter((pid) => {
-      try {
-        return process.kill(pid, 0);
-      } catch {
-        return false;
-      }
-    });
-    assert.deepEqual(left, []);
+    const left = () =>
+      family.filter((pid) => {
+        try {
+          return process.kill(pid, 0);
+        } catch {
+          return false;
+        }
+      });
+    // One that was killed as its parent ended still has its id until the system has collected it.
+    await until(() => left().length === 0, hangMs);
+    assert.deepEqual(left(), []);
     assert.deepEqual(await readdir(folder), []);
     return text;
   }

@@ -170,7 +170,9 @@ export class People {
       for (const id of table === undefined ? [] : (view.order.get(table.id) ?? [])) {
         const fragment = view.fragments.get(id);
         const seat = this.world.seats.find((one) => one.name === fragment?.primary);
-        const store = seat?.host === undefined ? undefined : seat.store?.bare;
+        // A process that the ledger does not know yet may be anywhere in the past of its predecessor's epoch.
+        const isKnown = seat?.host !== undefined && seat.host.incarnation === view.nodes.get(seat.name)?.incarnation;
+        const store = isKnown ? seat.store?.bare : undefined;
         const kept = store?.get(bookkeepingKey(id));
         const replica = kept === undefined ? undefined : readBookkeeping(id, kept);
         if (store === undefined || replica === undefined || fragment === undefined || !isWhole(replica))
