@@ -104,10 +104,22 @@ interface Ack {
  * A sequence alone does not fence a batch: if another writer takes the first one, the second message fits behind it.
  * So the first message goes alone, and every acknowledgement is checked. Do not use Nats-Expected-Last-Msg-Id here:
  * on nats-server 2.14.0, a mismatch stops a replicated stream with a "critical write error".
+ *
+ * Another writer can also take a later sequence. The replay then fills the gap, unless the stream already has a newer
+ * version of that row. So a row's message is sent only after its previous one has been acknowledged.
  */
 async function append(connection: Connection, messages: readonly StreamMessage[], lastSeq: number): Promise<void> {
-  if (messages.length > 0) await pipeline(connection, messages.slice(0, 1), lastSeq);
-  if (messages.length > 1) await pipeline(connection, messages.slice(1), lastSeq + 1);
+  let start = 0;
+  const subjects = new Set<string>();
+  for (const [at, { subject }] of messages.entries()) {
+    if (at === 1 || subjects.has(subject)) {
+      await pipeline(connection, messages.slice(start, at), lastSeq + start);
+      start = at;
+      subjects.clear();
+    }
+    subjects.add(subject);
+  }
+  if (start < messages.length) await pipeline(connection, messages.slice(start), lastSeq + start);
 }
 
 function pipeline(connection: Connection, messages: readonly StreamMessage[], lastSeq: number): Promise<void> {
