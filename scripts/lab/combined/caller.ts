@@ -53,6 +53,8 @@ interface Request {
   readonly deadlineMs: number;
   reads: readonly Read[];
   steps: readonly Step[];
+  isOver?: true;
+  endTurn?: () => void;
 }
 
 /** Errors that depend on the data; the model checks these. */
@@ -85,12 +87,17 @@ export class Caller {
     const deadlineMs = startMs >= run.healthySinceMs ? longDeadlineMs : pick(random, [500, 3000, 3000, longDeadlineMs]);
     const label = `${options.name}-${++this.requests} ${action}`;
     const request: Request = { action, label, tables, startMs, deadlineMs, reads: [], steps: [] };
-    await run.using(tables, () =>
-      this.perform(request).then(
-        () => this.succeeded(request),
-        (error: unknown) => this.failed(request, asFault(error)),
-      ),
-    );
+    try {
+      await run.using(tables, () =>
+        this.perform(request).then(
+          () => this.succeeded(request),
+          (error: unknown) => this.failed(request, asFault(error)),
+        ),
+      );
+    } finally {
+      request.isOver = true;
+      request.endTurn?.();
+    }
     const exitShare = request.steps.length > 1 ? 0.15 : 0.02;
     if (run.has("clientExit") && options.kind === "library" && random.next() < exitShare) await this.restart(request);
   }
@@ -165,6 +172,7 @@ export class Caller {
   private async write(request: Request, steps: readonly Step[]): Promise<void> {
     const { run } = this;
     request.steps = steps;
+    if (run.defers("racingWrites")) await this.takeTurn(request);
     for (let isUnknown = false; ; await sleep(200)) {
       const sentMs = run.now();
       const error = await this.send(
@@ -184,6 +192,23 @@ export class Caller {
       }
       this.checkError({ ...request, startMs: sentMs }, error);
     }
+  }
+
+  /** A transaction is acknowledged before its commit is logged, so a turn lasts until a read has passed its locks. */
+  private async takeTurn(request: Request): Promise<void> {
+    const { run } = this;
+    // A transaction function keeps running after its deadline, but can no longer commit.
+    if (request.isOver) return;
+    const writes = request.steps.filter(({ op }) => op !== "check");
+    const reads = writes.map((step) => {
+      const table = tableOf(request, step);
+      return () => run.db.table(table.name).get(table.key(step.key));
+    });
+    // A transaction function takes a new turn in every call.
+    request.endTurn?.();
+    const turn = run.turns.take(writes);
+    request.endTurn = () => void turn.then((end) => Promise.allSettled(reads.map((read) => run.retry(read))).then(end));
+    await turn;
   }
 
   private send(request: Request): Promise<unknown> {
@@ -228,6 +253,7 @@ export class Caller {
           if (ending === "throw") throw declined;
           if (ending === "return" || writable.length === 0) return;
           request.steps = source.several(writable).slice(1);
+          if (this.run.defers("racingWrites")) await this.takeTurn(request);
           for (const step of librarySteps(request)) {
             await sendStep(tx.table(step.table), step, {});
             // Programs reuse their objects once a call has returned.

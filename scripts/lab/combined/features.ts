@@ -33,6 +33,8 @@ export type Deferrable =
   | "spanningBatches"
   | "plainFunctions"
   | "repeatedKeys"
+  | "racingWrites"
+  | "expiringCommits"
   | "tightQuotas"
   | "uniqueNulls";
 

@@ -5,7 +5,7 @@ import { until } from "../../../cluster/nats-server/until.js";
 import { subjects } from "../../../src/names/subjects.js";
 import type { FeedEntry } from "./environment.js";
 import { type Step, sameDoc, stampOf } from "./model.js";
-import { asFault, never, type Run } from "./run.js";
+import { asFault, describeOperation, never, type Run } from "./run.js";
 import { keyText, pick, type TestTable } from "./scenario.js";
 
 export interface Feed {
@@ -73,7 +73,10 @@ export async function checkFeed(run: Run, feed: Feed): Promise<void> {
   const hasCaughtUp = async (): Promise<boolean> => {
     const entries = await feed.read();
     const stamps = new Set(entries?.map(({ doc }) => doc?.stamp));
-    const missing = acknowledged.filter((stamp) => !stamps.has(stamp)).map((stamp) => `write ${stamp} is missing`);
+    const missing = acknowledged
+      .filter((stamp) => !stamps.has(stamp))
+      .slice(0, 3)
+      .map((stamp) => describeMissing(run, stamp));
     problems = entries === undefined ? [] : [...missing, ...differences(entries, rows, isComplete)];
     return problems.length === 0;
   };
@@ -109,6 +112,13 @@ function acknowledgedStamps(run: Run, table: string): unknown[] {
     .flatMap(({ history }) => history.filter(({ outcome }) => outcome === "ok"))
     .flatMap(({ steps }) => [...new Map(steps.filter(isWrite).map((step) => [step.key, stampOf(step)])).values()])
     .filter((stamp) => stamp !== undefined);
+}
+
+function describeMissing(run: Run, stamp: unknown): string {
+  const writers = run.tenants.flatMap(({ history }) =>
+    history.filter(({ steps }) => steps.some((step) => stampOf(step) === stamp)),
+  );
+  return `write ${stamp} is missing (${writers.map((writer) => describeOperation({ ...writer, reads: [] }))})`;
 }
 
 function differences(

@@ -8,6 +8,7 @@ import type { Environment } from "./environment.js";
 import { type Deferrable, type Feature, Overlaps } from "./features.js";
 import type { Doc, Filter, Interval, Operation, Read, UniqueRule } from "./model.js";
 import { drawTables, drawTenants, keyText, type Tenant, type TestTable } from "./scenario.js";
+import { WriteTurns } from "./write-turns.js";
 
 export type Check = "model" | "errors" | "feeds" | "backups" | "quotas" | "indexes";
 
@@ -20,6 +21,7 @@ export class Run {
   readonly unique: UniqueRule[] = [];
   readonly defaultTtlMs = new Map<string, number>();
   readonly overlaps = new Overlaps();
+  readonly turns = new WriteTurns();
   /** Requests by outcome. */
   readonly outcomes = new Map<string, number>();
   /** Stamps of writes that were reported as not applied, with the error. */

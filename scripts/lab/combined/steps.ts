@@ -56,7 +56,7 @@ export class StepSource {
       this.step(pick(random, tables), at !== 1 && random.next() < checkShare ? "check" : undefined),
     );
     const repeatsKey = new Set(steps.map(rowId)).size < steps.length;
-    return repeatsKey && this.run.defers("repeatedKeys") ? this.several(tables, checkShare) : steps;
+    return repeatsKey && this.run.defers("repeatedKeys") ? this.several(tables, checkShare) : this.forCommit(steps);
   }
 
   batch(table: TestTable): Step[] {
@@ -66,9 +66,10 @@ export class StepSource {
   /** Sets `flag` on exactly one row. Few states are valid afterwards, so a torn read cannot pass for one of them. */
   elect(table: TestTable): Step[] {
     const winner = pick(this.random, this.tenant.keys);
-    return this.tenant.keys.map((key) => {
+    const steps = this.tenant.keys.map((key): Step => {
       return { table: table.id, key, op: "update", upsert: true, doc: { ...this.identity(), flag: key === winner } };
     });
+    return this.forCommit(steps);
   }
 
   /** Writes that come close to the size limit, one of them to `other`. Updates make rows larger than the request. */
@@ -95,6 +96,14 @@ export class StepSource {
     const byValue = { [pick(random, uniqueFields)]: pick(random, tenant.keys) };
     const filters = tenant.isBulk ? [{}] : [{}, { flag: true }, { flag: true }, { n: random.below(5) }, byValue];
     return { ...pick<Filter>(random, filters), tenant: tenant.name };
+  }
+
+  /** A step without a TTL of its own would keep the row's or take the table's, so the expiry is removed explicitly. */
+  private forCommit(steps: Step[]): Step[] {
+    if (!this.run.defers("expiringCommits")) return steps;
+    return steps.map(({ ttlMs: _, ...step }) =>
+      step.op === "delete" || step.op === "check" ? step : { ...step, expiresAtMs: null },
+    );
   }
 
   private identity(): { readonly tenant: string; readonly stamp: string } {

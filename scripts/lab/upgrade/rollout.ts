@@ -63,15 +63,15 @@ export class Rollout {
   }
 
   private async expectHeld(): Promise<void> {
-    const status = await this.deployment.db.admin.clusterVersion();
+    const status = await answerTo("the cluster version", () => this.deployment.db.admin.clusterVersion());
     if (status.version !== 2 || !status.held) throw new Error(`the version is not held: ${JSON.stringify(status)}`);
   }
 
   /** Kills the leader's machine as soon as it sends the ledger record that raises the version. */
   private async raiseAndKill(): Promise<void> {
     const { db, core, machines } = this.deployment;
-    const leader = (await db.cluster.nodes()).partitions[0]?.leader;
-    const machine = machines.find(({ name }) => leader?.startsWith(`${name}-`));
+    const leader = await answerTo("a leader", async () => (await db.cluster.nodes()).partitions[0]?.leader);
+    const machine = machines.find(({ name }) => leader.startsWith(`${name}-`));
     if (machine === undefined) throw new Error(`the leader ${leader} is on no known machine`);
     let killed: Promise<void> | undefined;
     const ledger = core.subscribe(subjects.ledger(0), {
@@ -108,6 +108,16 @@ export class Rollout {
     this.completed.push(step);
     printProgress(`  ${process.uptime().toFixed(0)} s: ${step}`);
   }
+}
+
+/** Repeats a query that fails or has no answer, as it may during a change of leader. */
+async function answerTo<T>(what: string, query: () => Promise<T | null | undefined>): Promise<T> {
+  let answer: T | undefined;
+  await waitFor(what, async () => {
+    answer = (await query()) ?? undefined;
+    return answer !== undefined;
+  });
+  return answer as T;
 }
 
 async function waitFor(what: string, condition: () => Promise<boolean>): Promise<void> {

@@ -13,6 +13,7 @@ const always: Deferrals = {
   plainFunctions: "routers lack the phantom check, which only the library's own router needs",
   merge: "a merge ends watches that lag, and expired rows are not deleted after it",
   repeatedKeys: "a transaction can insert one key twice",
+  racingWrites: "the change feed shows only the last write of a row in one log record",
   tightQuotas: "locks are charged to a quota as rows",
 };
 
@@ -26,6 +27,7 @@ export const scenarios = {
   ttl: {
     ...always,
     unique: "an index that is built over expired rows admits duplicates",
+    expiringCommits: "the change feed omits a transaction's write that expires before the commit is logged",
     split: "a split while rows expire loses writes",
   },
 } satisfies Record<string, Deferrals>;
