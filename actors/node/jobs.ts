@@ -146,9 +146,9 @@ function isRowRequest({ parts }: Job): boolean {
 /** The requester passes these times on to other nodes, whose clocks may be behind. */
 function timesAt({ shared: { clocks, wallOffsetMs } }: NodeState, nowMs: number | undefined): { timesMs?: number[] } {
   if (nowMs === undefined || clocks.length === 0) return {};
-  return {
-    timesMs: Array.from(clocks, (clock) => (clock?.isSet === true ? clock.at(nowMs, nowMs + wallOffsetMs) : 0)),
-  };
+  const timesMs: number[] = [];
+  for (const clock of clocks) timesMs.push(clock?.isSet === true ? clock.at(nowMs, nowMs + wallOffsetMs) : 0);
+  return { timesMs };
 }
 
 function internal(): OpResult {

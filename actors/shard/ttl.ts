@@ -7,6 +7,7 @@ import { expiryOf } from "../../src/fragment/expiry.js";
 import { documentStart, hasExpiryKey, isRowKey, positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
 import { isLockEntry } from "../../src/fragment/lock-entry.js";
 import { isSparse } from "../../src/fragment/replica.js";
+import { RowWrite } from "../../src/fragment/row-write.js";
 import { walk } from "../../src/fragment/store.js";
 import { afterBytes, emptyBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
@@ -28,10 +29,12 @@ const deletionsEveryMs = 100;
 export function trackTtlAndLocks(state: ShardState, writes: readonly StoreWrite[]): StoreWrite[] {
   let earliestMs = Number.POSITIVE_INFINITY;
   let locks = state.locks.entries.size > 0;
-  for (const { key, value } of writes) {
-    if (value === undefined || !isRowKey(key)) continue;
-    const expiresMs = expiryOf(value, documentStart);
-    if (isLockEntry(value, documentStart)) locks = true;
+  for (const write of writes) {
+    const bytes = write instanceof RowWrite ? write.document : write.value;
+    if (bytes === undefined || !isRowKey(write.key)) continue;
+    const start = write instanceof RowWrite ? 0 : documentStart;
+    const expiresMs = expiryOf(bytes, start);
+    if (isLockEntry(bytes, start)) locks = true;
     else if (expiresMs < earliestMs) earliestMs = expiresMs;
   }
   const noted = earliestMs === Number.POSITIVE_INFINITY ? [] : trackExpiry(state, earliestMs);

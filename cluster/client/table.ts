@@ -40,6 +40,7 @@ const noField = "_";
  */
 export class Table<Doc extends object = Fields> {
   private readonly subject: string;
+  private readonly subjects: Record<string, string> = {};
 
   constructor(
     private readonly call: Call,
@@ -51,7 +52,7 @@ export class Table<Doc extends object = Fields> {
   /** Returns the row, or null if it does not exist. */
   get(key: Key, options?: GetOptions): Promise<Row<Doc> | null> {
     const body = options === undefined ? { key } : withoutUndefined({ ...options, key });
-    return this.call(`${this.subject}get`, body).then(rowIn<Doc>);
+    return this.call(this.subjectOf("get"), body).then(rowIn<Doc>);
   }
 
   /** Returns up to 1,000 rows in the order of `keys`, with null for missing ones. The result is not a snapshot. */
@@ -269,11 +270,17 @@ export class Table<Doc extends object = Fields> {
       return Promise.reject(error);
     }
     if (body.requestId === undefined) body.requestId = newRequestId();
-    return this.call(this.subject + op, body).then(versionIn);
+    return this.call(this.subjectOf(op), body).then(versionIn);
   }
 
   private ask(op: string, fields: object): Promise<Fields> {
-    return this.call(this.subject + op, withoutUndefined(fields));
+    return this.call(this.subjectOf(op), withoutUndefined(fields));
+  }
+
+  /** Reuses the string, which the router would otherwise flatten and hash for every request. */
+  private subjectOf(op: string): string {
+    this.subjects[op] ??= this.subject + op;
+    return this.subjects[op];
   }
 }
 

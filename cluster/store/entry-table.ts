@@ -1,14 +1,18 @@
 // A hash table for the buffered writes of one layer, keyed by bytes and without an object per entry. Writes live
 // through many garbage collections; as objects they would cost more to keep than to write to disk.
 // - A chunk stores each entry as key, value and space for the checksum. A returned value is never overwritten.
+// - A value that was never returned is replaced in place if the new one fits, as is usual for replica metadata and for
+//   hot rows on a follower.
 
 import { randomInt } from "node:crypto";
+import { rowValueBytes, writeRowValue } from "../../src/fragment/layout.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
 import { checksumBytes } from "./checksum.js";
 
-/** Layout of an entry's fields in `numbers`. */
-const [hashAt, chunkAt, offsetAt, keyLengthAt, valueLengthAt, width] = [0, 1, 2, 3, 4, 5] as const;
+/** Layout of an entry's fields in `numbers`. `roomAt` is the largest value length that may be written in place. */
+const [hashAt, chunkAt, offsetAt, keyLengthAt, valueLengthAt, roomAt, width] = [0, 1, 2, 3, 4, 5, 6] as const;
 const deleted = -1;
+const noRoom = -2;
 const firstEntries = 64;
 const minChunkBytes = 8 * 1024;
 const maxChunkBytes = 256 * 1024;
@@ -42,23 +46,14 @@ export class EntryTable {
 
   /** Copies the key and the value. */
   set(key: Bytes, value: Bytes | undefined): void {
-    if (2 * this.size === this.slots.length) this.grow();
-    const hash = hashOfKey(key);
-    const slot = this.slotOf(key, hash);
-    if (this.slots[slot] === 0) this.slots[slot] = ++this.size;
-    const size = key.length + (value === undefined ? 0 : value.length + checksumBytes);
-    const chunk = this.chunkFor(size);
-    const { numbers, used } = this;
-    for (let at = 0; at < key.length; at++) chunk[used + at] = key[at] as number;
-    if (value !== undefined) chunk.set(value, used + key.length);
-    const line = ((this.slots[slot] as number) - 1) * width;
-    numbers[line + hashAt] = hash;
-    numbers[line + chunkAt] = this.chunks.length - 1;
-    numbers[line + offsetAt] = used;
-    numbers[line + keyLengthAt] = key.length;
-    numbers[line + valueLengthAt] = value?.length ?? deleted;
-    this.used += size;
-    this.bytes += size;
+    const entry = this.reserve(key, value?.length ?? deleted);
+    if (value !== undefined) this.chunkOf(entry).all.set(value, this.number(entry, offsetAt) + key.length);
+  }
+
+  /** Equivalent to `set(key, rowValue(version, document))`, with one copy fewer. */
+  setRow(key: Bytes, version: number, document: Bytes): void {
+    const entry = this.reserve(key, rowValueBytes(document));
+    writeRowValue(this.chunkOf(entry).all, this.number(entry, offsetAt) + key.length, version, document);
   }
 
   key(entry: number): Bytes {
@@ -81,6 +76,31 @@ export class EntryTable {
     return length === deleted ? undefined : this.view(entry, 0, this.number(entry, keyLengthAt) + length);
   }
 
+  /** Returns the key's entry, with space for a value of this length. */
+  private reserve(key: Bytes, valueLength: number): number {
+    if (2 * this.size === this.slots.length) this.grow();
+    const hash = hashOfKey(key);
+    const slot = this.slotOf(key, hash);
+    const isNew = this.slots[slot] === 0;
+    if (isNew) this.slots[slot] = ++this.size;
+    const entry = (this.slots[slot] as number) - 1;
+    const line = entry * width;
+    this.numbers[line + valueLengthAt] = valueLength;
+    if (!isNew && valueLength <= this.number(entry, roomAt)) return entry;
+    const size = key.length + (valueLength === deleted ? 0 : valueLength + checksumBytes);
+    const chunk = this.chunkFor(size);
+    const { numbers, used } = this;
+    for (let at = 0; at < key.length; at++) chunk[used + at] = key[at] as number;
+    numbers[line + hashAt] = hash;
+    numbers[line + chunkAt] = this.chunks.length - 1;
+    numbers[line + offsetAt] = used;
+    numbers[line + keyLengthAt] = key.length;
+    numbers[line + roomAt] = valueLength;
+    this.used += size;
+    this.bytes += size;
+    return entry;
+  }
+
   private number(entry: number, field: number): number {
     return this.numbers[entry * width + field] as number;
   }
@@ -90,6 +110,7 @@ export class EntryTable {
   }
 
   private view(entry: number, from: number, length: number): Bytes {
+    this.numbers[entry * width + roomAt] = noRoom;
     return new Uint8Array(this.chunkOf(entry).memory, this.number(entry, offsetAt) + from, length);
   }
 

@@ -3,6 +3,7 @@
 // - For each key, a newer layer shadows older ones, and every layer shadows the disk.
 // Range keys are strings with one character per byte, so that string order equals byte order.
 
+import { RowWrite } from "../../src/fragment/row-write.js";
 import type { StoreEntry } from "../../src/fragment/store.js";
 import { byteText } from "../../src/kernel/bytes.js";
 import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
@@ -46,7 +47,10 @@ export class Layer {
 
   add(writes: readonly StoreWrite[], clears: readonly StoreClear[]): void {
     for (const { from, to } of clears) this.clear({ from: byteText(from), to: byteText(to) });
-    for (const { key, value } of writes) this.writes.set(key, value);
+    for (const write of writes) {
+      if (write instanceof RowWrite) this.writes.setRow(write.key, write.version, write.document);
+      else this.writes.set(write.key, write.value);
+    }
   }
 
   get(key: Uint8Array, hash: number): LayerLookup {

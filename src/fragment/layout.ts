@@ -14,7 +14,7 @@
 // - All keys are binary and compare as bytes.
 
 import { limits } from "../config/limits.js";
-import { allocate, type Bytes, emptyBytes } from "../kernel/bytes.js";
+import { allocate, type Bytes, emptyBytes, write32 } from "../kernel/bytes.js";
 import type { FragmentId } from "../names/subjects.js";
 import type { Position, PositionRange } from "../table/table.js";
 
@@ -195,10 +195,15 @@ export function rowValueBytes(document: Bytes): number {
 
 export function rowValue(version: number, document: Bytes): Bytes {
   const value = allocate(rowValueBytes(document));
-  numberView.setFloat64(0, version);
-  for (let at = 0; at < numberBytes; at++) value[at] = number[at] as number;
-  value.set(document, numberBytes);
+  writeRowValue(value, 0, version, document);
   return value;
+}
+
+/** Writes `rowValueBytes(document)` bytes at `start`. */
+export function writeRowValue(into: Bytes, start: number, version: number, document: Bytes): void {
+  numberView.setFloat64(0, version);
+  for (let at = 0; at < numberBytes; at++) into[start + at] = number[at] as number;
+  into.set(document, start + numberBytes);
 }
 
 /** Scratch buffer for versions, which avoids a DataView per value. */
@@ -220,11 +225,4 @@ export function readRow(value: Bytes): Row {
 function writeNumber(into: Bytes, at: number, value: number): void {
   write32(into, at, Math.floor(value / 4294967296));
   write32(into, at + 4, value % 4294967296);
-}
-
-function write32(into: Bytes, at: number, value: number): void {
-  into[at] = value >>> 24;
-  into[at + 1] = value >>> 16;
-  into[at + 2] = value >>> 8;
-  into[at + 3] = value;
 }

@@ -13,9 +13,10 @@ import { packTransient, unpack } from "../kernel/msgpack.js";
 import type { FragmentId } from "../names/subjects.js";
 import type { PositionRange } from "../table/table.js";
 import { type Coverage, encodeCoverage, readCoverage } from "./index-coverage.js";
-import { metadataKey, rowKey, rowValue, windowKey } from "./layout.js";
+import { metadataKey, rowKey, windowKey } from "./layout.js";
 import { type FragmentRecord, lsnBefore, versionOf, zeroHash } from "./record.js";
 import { slotsOf } from "./request-set.js";
+import { RowWrite } from "./row-write.js";
 import { type Missing, markWrites } from "./sparse.js";
 import { encodeWindowEntry } from "./window.js";
 
@@ -172,8 +173,9 @@ export function applyRecord(
 function rowWrites(prefix: number, { lsn, changes }: FragmentRecord): StoreWrite[] {
   const writes: StoreWrite[] = [];
   for (const { position, document } of changes) {
-    const value = document === undefined ? undefined : rowValue(versionOf(lsn, writes.length), document);
-    writes.push({ key: rowKey(prefix, position), value });
+    const key = rowKey(prefix, position);
+    const version = versionOf(lsn, writes.length);
+    writes.push(document === undefined ? { key, value: undefined } : new RowWrite(key, version, document));
   }
   return writes;
 }

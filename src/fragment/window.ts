@@ -244,9 +244,30 @@ export function storedRequests(store: Pick<Store, "get">, fragment: FragmentId):
 /** An entry is the msgpack array `[stampMs, sections]`, or `[stampMs, marks]` in the legacy format. */
 export function encodeWindowEntry(stampMs: number, requests: RequestSet): Bytes {
   if (requests.legacyMarks !== undefined) return packTransient([stampMs, marksToArrays(requests.legacyMarks)]);
-  const sections = allocate(sectionsBytes(requests));
+  const size = sectionsBytes(requests);
+  if (stampMs >= 2 ** 32 && size < 2 ** 16) return encodeUsualEntry(stampMs, requests, size);
+  const sections = allocate(size);
   writeSections(sections, 0, requests);
   return packTransient([stampMs, sections]);
+}
+
+const msgpackTypes = { pair: 0x92, float64: 0xcb, bin8: 0xc4, bin16: 0xc5 } as const;
+const float = new DataView(new ArrayBuffer(8));
+
+/** Produces the same bytes as the packer in one pass, because every replica does this for every record. */
+function encodeUsualEntry(stampMs: number, requests: RequestSet, size: number): Bytes {
+  const isShort = size < 2 ** 8;
+  const start = isShort ? 12 : 13;
+  const entry = allocate(start + size);
+  entry[0] = msgpackTypes.pair;
+  entry[1] = msgpackTypes.float64;
+  float.setFloat64(0, stampMs);
+  for (let at = 0; at < 8; at++) entry[2 + at] = float.getUint8(at);
+  entry[10] = isShort ? msgpackTypes.bin8 : msgpackTypes.bin16;
+  if (!isShort) entry[11] = size >>> 8;
+  entry[start - 1] = size & 0xff;
+  writeSections(entry, start, requests);
+  return entry;
 }
 
 /** Returns undefined if the entry is corrupt. */

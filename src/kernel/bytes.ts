@@ -31,6 +31,21 @@ function viewOf(bytes: Bytes): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
+/** Reads a big-endian unsigned integer of up to four bytes, without the cost of creating a DataView. */
+export function readUnsigned(bytes: Bytes, start: number, size: number): number {
+  let value = 0;
+  for (let at = start; at < start + size; at++) value = (value << 8) | (bytes[at] as number);
+  return value >>> 0;
+}
+
+/** Writes four big-endian bytes. */
+export function write32(into: Bytes, at: number, value: number): void {
+  into[at] = value >>> 24;
+  into[at + 1] = value >>> 16;
+  into[at + 2] = value >>> 8;
+  into[at + 3] = value;
+}
+
 export function joinBytes(...parts: readonly Bytes[]): Bytes {
   const joined = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
   let at = 0;

@@ -4,7 +4,7 @@
 // - Each row has exactly one position; `checkPosition` rejects any other encoding.
 
 import { limits } from "../config/limits.js";
-import { type Bytes, compareBytes, emptyBytes, toHex } from "../kernel/bytes.js";
+import { type Bytes, compareBytes, emptyBytes, readUnsigned, toHex, write32 } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
 import { parseInstant } from "./instant.js";
@@ -69,7 +69,7 @@ export function checkPosition(table: KeyedTable, position: Position, hash: Hash)
   if (!key.ok || table.partitioning === "range") return key;
   const reader = { bytes: position, at: hashBytes };
   readKeyValue(reader);
-  const asked = new DataView(position.buffer, position.byteOffset).getUint32(0);
+  const asked = readUnsigned(position, 0, hashBytes);
   return hash.h32(position.subarray(hashBytes, reader.at)) === asked ? key : notAPosition;
 }
 
@@ -181,8 +181,7 @@ function encodePosition(table: KeyedTable, key: RowKey, hash: Hash): Result<Posi
   if (error === undefined && key[1] !== undefined) error = writeKeyValue(writer, key[1]);
   if (error !== undefined) return { ok: false, fault: error };
   const { bytes } = writer;
-  if (reserved > 0)
-    new DataView(bytes.buffer, bytes.byteOffset).setUint32(0, hash.h32(bytes.subarray(reserved, partitionEnd)));
+  if (reserved > 0) write32(bytes, 0, hash.h32(bytes.subarray(reserved, partitionEnd)));
   return ok(writtenBytes(writer));
 }
 

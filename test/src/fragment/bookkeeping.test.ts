@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { decodeReplicaMetadata, emptyReplica, metadataWrite, type Replica } from "../../../src/fragment/replica.js";
 import { inLegacyFormat, noRequests } from "../../../src/fragment/request-set.js";
+import { sectionsBytes, writeSections } from "../../../src/fragment/sections.js";
 import { decodeWindowEntry, encodeWindowEntry } from "../../../src/fragment/window.js";
+import { packTransient } from "../../../src/kernel/msgpack.js";
 
 const bytes = fc.uint8Array({ maxLength: 12 });
 const count = fc.nat({ max: 2 ** 40 });
@@ -60,6 +62,18 @@ describe("replica metadata", () => {
 });
 
 describe("an entry of the request window", () => {
+  it("has the packer's encoding at every boundary of size and time", () => {
+    for (const stampMs of [0, 2 ** 32 - 1, 2 ** 32, 1.8e12 + 0.5])
+      for (const size of [20, 255, 256, 65_535, 65_536]) {
+        const writes = [{ requestId: "a", first: 0, count: 1, result: new Uint8Array(size - 16) }];
+        const requests = { ...noRequests, writes };
+        assert.equal(sectionsBytes(requests), size);
+        const sections = new Uint8Array(size);
+        writeSections(sections, 0, requests);
+        assert.deepEqual(encodeWindowEntry(stampMs, requests), packTransient([stampMs, sections]));
+      }
+  });
+
   it("reads back what was written", () => {
     const id = fc
       .string({ minLength: 1, maxLength: 64, unit: "binary-ascii" })
