@@ -35,6 +35,8 @@ export interface Remembered {
   readonly count: number;
   /** The returned documents, if they were requested and cached. */
   readonly documents?: readonly (Bytes | null)[] | undefined;
+  /** Its record has the legacy format and commits a transaction, which may be this write. */
+  readonly mayBeLegacyCommit?: true;
 }
 
 /** Reads the stored window entry at an LSN. */
@@ -62,6 +64,7 @@ interface DecodedEntry {
   readonly writes: ReadonlyMap<string, AppliedWrite>;
   readonly receipts: ReadonlyMap<string, ReceiptRun>;
   readonly outcomes: readonly TransactionOutcome[];
+  readonly hasLegacyCommit: boolean;
   readonly legacyDigests: ReadonlySet<string> | undefined;
 }
 
@@ -97,6 +100,7 @@ export function createWindow(readRequests: ReadRequests, seed = 0): RequestWindo
       writes: new Map(set.writes.map((write) => [write.requestId, write])),
       receipts: new Map(set.receipts.map((run) => [receiptKey(run), run])),
       outcomes: set.outcomes,
+      hasLegacyCommit: set.legacyMarks !== undefined && set.outcomes.some(({ isCommitted }) => isCommitted),
       legacyDigests: set.legacyMarks && digestsInMarks(set.legacyMarks),
     };
     if (decoded.size >= maxDecodedEntries) decoded.clear();
@@ -181,7 +185,11 @@ export function createWindow(readRequests: ReadRequests, seed = 0): RequestWindo
   function findSpan(kind: "writes" | "receipts", key: string): Remembered | undefined {
     for (const entry of candidates(key)) {
       const span = entry[kind].get(key);
-      if (span !== undefined) return remembered(span, entry.lsn);
+      if (span === undefined) continue;
+      const found = remembered(span, entry.lsn);
+      return kind === "writes" && span.count > 1 && entry.hasLegacyCommit
+        ? { ...found, mayBeLegacyCommit: true }
+        : found;
     }
     return undefined;
   }
