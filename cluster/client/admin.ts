@@ -227,8 +227,8 @@ export class Admin {
   }
   /**
    * Ends a hold, and waits up to 15 s for the raise unless something else blocks it. `force` raises the version even if
-   * nodes are down or processes cannot be listed, and discards corrupt settings. Use it only if no process of an older
-   * release is running.
+   * upgraded nodes are down or processes cannot be listed, and discards corrupt settings. Use it only if no process of
+   * an older release is running.
    */
   async releaseVersion(options: { readonly force?: boolean } = {}): Promise<ClusterVersionInfo> {
     await this.ask("releaseVersion", options);

@@ -48,7 +48,8 @@ export async function openVersionGuard(inbox: Inbox, dataDir: DataDir, log: Log)
   let marking: Promise<unknown> = Promise.resolve();
 
   async function enforce(): Promise<void> {
-    const version = await decidedVersion(inbox);
+    // The version record is lost together with the lease stream.
+    const version = Math.max(required, await decidedVersion(inbox));
     if (version <= baseClusterVersion || isClosed) return;
     const folder = raiseFormat(dataDir);
     marking = folder;

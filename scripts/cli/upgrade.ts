@@ -12,7 +12,7 @@ export function addUpgradeCommands(program: Command): void {
   withCommon(commandOf(upgrade, "clusterVersion")).action(acting(status));
   withCommon(commandOf(upgrade, "holdVersion")).action(acting(hold));
   withCommon(commandOf(upgrade, "releaseVersion"))
-    .option("--force", "ignore nodes that are down and discard corrupt settings; no older process may be running")
+    .option("--force", "ignore upgraded nodes that are down and discard corrupt settings; stop older processes first")
     .action(acting(release));
 }
 

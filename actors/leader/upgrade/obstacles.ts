@@ -6,7 +6,7 @@ import type { VersionSurvey } from "../../../src/kernel/effect.js";
 import { unreadableSettings } from "../../../src/ledger/conversion.js";
 import { versionOf } from "../../../src/ledger/node-versions.js";
 import type { VersionRecord } from "../../../src/ledger/version-record.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
+import type { ClusterView, NodeView } from "../../../src/ledger/view.js";
 import type { VersionStatus } from "../../../src/protocol/admin.js";
 
 const unlisted =
@@ -21,11 +21,26 @@ export function runningProcesses(view: ClusterView, { readers = [] }: VersionSur
   return [...versions].sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, version]) => ({ name, version }));
 }
 
-/** These block even a forced raise. */
+/**
+ * These block even a forced raise. An older node that is down may be on a machine that is only unreachable, and NATS
+ * cannot always keep that machine's control host from leading (`cluster/runtime/lease-fence.ts`).
+ */
 export function outdatedProcesses(view: ClusterView, survey: VersionSurvey): readonly string[] {
-  return runningProcesses(view, survey)
+  const running = runningProcesses(view, survey)
     .filter(({ version }) => version < protocolVersion)
     .map(({ name, version }) => `${name} runs ${releaseOf(version)}, or stopped less than a minute ago; upgrade it`);
+  const unreachable = downNodes(view)
+    .filter((node) => versionOf(node) < protocolVersion)
+    .map(
+      (node) =>
+        `node ${node.id} is down, and its machine may still run ${releaseOf(versionOf(node))}, which could corrupt ` +
+        `the metadata; upgrade the machine, or stop it and run: foreshard remove ${node.id}`,
+    );
+  return [...running, ...unreachable];
+}
+
+function downNodes(view: ClusterView): readonly NodeView[] {
+  return [...view.nodes.values()].filter(({ state }) => state === "down");
 }
 
 export function obstacles(view: ClusterView, survey: VersionSurvey, record: VersionRecord): readonly string[] {
@@ -33,7 +48,7 @@ export function obstacles(view: ClusterView, survey: VersionSurvey, record: Vers
   const isDecided = record.version >= protocolVersion;
   if (isDecided && record.forced) return outdatedProcesses(view, survey);
   // A node that is down counts whatever it last ran, because its operator may be rolling it back.
-  const down = isDecided ? [] : [...view.nodes.values()].filter(({ state }) => state === "down");
+  const down = isDecided ? [] : downNodes(view).filter((node) => versionOf(node) >= protocolVersion);
   return [
     ...outdatedProcesses(view, survey),
     ...down.map(({ id }) => `node ${id} is down; start it with ${releaseOf(protocolVersion)}, or remove it`),

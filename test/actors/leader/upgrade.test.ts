@@ -117,20 +117,32 @@ describe("cluster version", function () {
     awaitRaise(sim);
   });
 
-  it("waits for an old node even while it is down, and rejects it after a forced raise", () => {
+  it("waits for an old node that is down even when forced, and rejects it after its removal", () => {
     const sim = cluster();
     const node = sim.startNode("n2", { oldVersion: 2 });
     sim.admin(release);
     assertWaits(sim, /n2 runs 0.2/);
     node.mute = true;
     assertWaits(sim, /n2 is down/);
-    sim.admin(force);
+    assert.match(outcome(sim, force), /NOT_POSSIBLE.*may still run 0.2.*foreshard remove n2/);
+    assertWaits(sim, /n2 is down/);
+    assert.equal(outcome(sim, { kind: "removeNode", node: "n2" }), "done");
     awaitRaise(sim);
     node.mute = false;
     sim.pass(2000);
-    assert.equal(sim.view().nodes.get("n2")?.state, "down");
+    assert.equal(sim.view().nodes.get("n2"), undefined);
     const notes = sim.view().incidents.map(({ note }) => note);
     assert.deepEqual(notes, ["node n2 runs Foreshard 0.2, but the cluster version is 3; upgrade it to 0.3 or newer"]);
+  });
+
+  it("can be forced while an upgraded node is down", () => {
+    const sim = cluster();
+    const node = sim.startNode("n2");
+    sim.pass(1000);
+    node.mute = true;
+    assertWaits(sim, /n2 is down/);
+    sim.admin(force);
+    awaitRaise(sim);
   });
 
   it("is raised once, with all settings, after a leader crash at each append of the raise", () => {

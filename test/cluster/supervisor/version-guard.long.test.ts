@@ -78,8 +78,6 @@ describe("version guard", function () {
     const guard = unwrap(await openVersionGuard(inbox, dataDir, ignore));
     await guard.start(ignore);
     await until(() => guard.incarnation("0") === "0", timeoutMs);
-    await guard.close();
-    await dataDir.release();
     assert.equal((await oldClaim(2)).kind, "full");
     assert.deepEqual(await claim(2), { kind: "stored", seq: 4 });
     assert.deepEqual(await claim(2), { kind: "refused", lastSeq: 4 });
@@ -89,6 +87,13 @@ describe("version guard", function () {
     await callApiLater(inbox, `STREAM.DELETE.${streams.lease}`, undefined, timeoutMs);
     unwrap(await checkClusterLayout(inbox, layout));
     assert.deepEqual(await claim(0), { kind: "stored", seq: 1 });
+    const isMarked = async (): Promise<boolean> =>
+      (await surveyVersions(inbox, streams.ledger(0), timeoutMs)).requiredVersion === 3;
+    const wasRestored = await until(isMarked, timeoutMs);
+    await guard.close();
+    await dataDir.release();
+    assert.ok(wasRestored, "the fence was not restored");
+    if (supportsFence) assert.equal((await oldClaim(1)).kind, "full");
   });
 
   it("resumes after a crash between its two marks, and rejects a newer cluster", async () => {
