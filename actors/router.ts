@@ -42,6 +42,7 @@ import {
   type ResolutionQueue,
   resolutionTimer,
 } from "./router/transactions/resolution-queue.js";
+import { barrierTimer, ViewBarrier } from "./router/view-barrier.js";
 
 export type { RouterMessage, RouterStop } from "./router/message.js";
 
@@ -56,6 +57,7 @@ export interface Router extends Actor<RouterMessage> {
 interface RouterState {
   readonly admission: Admission;
   readonly source: ViewSource;
+  readonly barrier: ViewBarrier;
   readonly queues: NodeQueues;
   readonly dispatcher: Dispatcher;
   readonly tracker: RequestTracker;
@@ -92,7 +94,8 @@ export function createRouter(config: RouterConfig, { hash }: RouterPorts): Route
   const survey = createNodeSurvey(tracker, locations, tickets, config.timing.askTimeoutMs);
   const telling = createResolutionQueue();
   const requestId = requestIds(config.id);
-  const services: Services = { config, dispatcher, tracker, locations, hash, requestId, telling };
+  const barrier = new ViewBarrier(config, source, tickets);
+  const services: Services = { config, dispatcher, tracker, locations, hash, requestId, telling, barrier };
   const drains = createDrains(services, survey);
   const clusterRequests = createClusterRequests({ ...services, leaders, tableChanges, survey, drains }, tickets);
   const transactions = new Transactions(services);
@@ -111,7 +114,7 @@ export function createRouter(config: RouterConfig, { hash }: RouterPorts): Route
     clusterRequests,
     requestHandler,
   };
-  const state: RouterState = { ...parts, transactions, drains, stopping: false };
+  const state: RouterState = { ...parts, transactions, drains, barrier, stopping: false };
   const isIdle = (): boolean => admission.queued === 0 && tracker.waiting() === 0 && telling.open === 0;
   return {
     shedding: admission,
@@ -167,6 +170,7 @@ const handlers: Handlers<RouterState, RouterMessage> = {
       state.leaders.answered(ticket, outcome, context) ??
       state.survey.answered(ticket, outcome) ??
       state.clusterRequests.answered(ticket, outcome) ??
+      state.barrier.answered(message, context) ??
       onViews(state, message, context)
     );
   },
@@ -197,6 +201,8 @@ const handlers: Handlers<RouterState, RouterMessage> = {
         return state.drains.poll(context);
       case resolutionTimer:
         return state.telling.flush(context);
+      case barrierTimer:
+        return state.barrier.poll(context);
       case graceTimer:
         return state.requestHandler.expire(context);
       default:
@@ -211,7 +217,7 @@ const handlers: Handlers<RouterState, RouterMessage> = {
   ],
   appended: ignored,
   versionsSurveyed: ignored,
-  streamRead: ignored,
+  streamRead: ({ barrier }, message, context) => barrier.answered(message, context) ?? none,
   committed: ignored,
   computed: ignored,
 };

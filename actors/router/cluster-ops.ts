@@ -257,13 +257,16 @@ function ringOf(views: readonly ClusterView[]): object[] {
   }));
 }
 
-function onView(services: Services, pending: PendingRequest, { partition, seq, skip }: BodyOf<"view">): Effects {
+function onView(services: Services, pending: PendingRequest, body: BodyOf<"view">): Effects {
+  const { partition, seq, skip, latest } = body;
   const view = services.locations.views().find((candidate) => candidate.partition === partition);
   if (view === undefined || view.partitions === 0)
     return services.tracker.reject(
       pending,
       fault("UNAVAILABLE", `this router has no view of partition ${partition} yet; try again`),
     );
+  if (latest === true)
+    return services.barrier.wait(pending, partition, () => onView(services, pending, { ...body, latest: false }));
   if (seq > 0 && view.seq <= seq) return services.tracker.reply(pending, { unchanged: true, seq: view.seq });
   return services.tracker.reply(pending, { view: encodeLocations(view, skip) });
 }

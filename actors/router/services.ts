@@ -15,12 +15,14 @@ import type { Dispatcher } from "./dispatcher.js";
 import type { Located, Locations } from "./locations.js";
 import type { PendingRequest, RequestTracker } from "./request-tracker.js";
 import type { ResolutionQueue } from "./transactions/resolution-queue.js";
+import type { ViewBarrier } from "./view-barrier.js";
 
 export interface Services {
   readonly config: RouterConfig;
   readonly dispatcher: Dispatcher;
   readonly tracker: RequestTracker;
   readonly locations: Locations;
+  readonly barrier: ViewBarrier;
   readonly hash: Hash;
   /** Generates a globally unique request id. */
   requestId(context: Context): string;

@@ -141,7 +141,10 @@ class RecordBatch implements Batch, ParticipantState {
     if (isOther || found.count !== writesIn(steps)) return requestIdReused(requestId);
     const carried = recallFromReceipts(request, this.lookup);
     if (carried !== undefined) return carried;
-    const repeated = replyOf(found.lsn, found.first, found.count);
+    const repeated = {
+      ...replyOf(found.lsn, found.first, found.count),
+      ...(found.mayBeLegacyCommit && { isUnverified: true as const }),
+    };
     return returnDoc === undefined ? repeated : { ...repeated, documents: found.documents ?? steps.map(() => null) };
   }
 

@@ -164,7 +164,8 @@ function filterOut(filter: Filter | undefined): unknown {
 
 const resultEncoders: Encoders<OpResult> = {
   get: ({ row }) => (row === undefined ? [opCode.get] : [opCode.get, row.version, row.document]),
-  write: ({ versions, documents, vote }) => {
+  write: ({ versions, documents, vote, isUnverified }) => {
+    if (isUnverified) return [opCode.write, versions, documents ?? null, null, true];
     if (vote !== undefined) return [opCode.write, versions, documents ?? null, encodePhaseReply(vote)];
     return documents === undefined ? [opCode.write, versions] : [opCode.write, versions, documents];
   },
@@ -350,7 +351,7 @@ function readResult(given: unknown): OpResult | undefined {
 }
 
 /** Unknown elements after the versions come from a newer node and are ignored. */
-function readWritten([, versions, documents, given]: Wire): OpResult | undefined {
+function readWritten([, versions, documents, given, isUnverified]: Wire): OpResult | undefined {
   if (!areCounts(versions)) return undefined;
   const vote = given === undefined ? undefined : decodePhaseReply(given, readFault);
   const isDocument = (given: unknown): given is Bytes | null =>
@@ -358,6 +359,7 @@ function readWritten([, versions, documents, given]: Wire): OpResult | undefined
   const hasDocuments = Array.isArray(documents) && documents.every(isDocument);
   if (vote !== undefined) return { op: "write", versions, vote, ...(hasDocuments && { documents }) };
   const isKnown = hasDocuments && documents.length === versions.length;
+  if (isUnverified === true) return { op: "write", versions, isUnverified, ...(isKnown && { documents }) };
   return isKnown ? { op: "write", versions, documents } : { op: "write", versions };
 }
 

@@ -70,7 +70,7 @@ export const operations = {
   }),
   view: at("router", {
     description: "compact locations for client libraries",
-    body: z.object({ partition: whole, seq: whole, skip: whole }),
+    body: z.object({ partition: whole, seq: whole, skip: whole, latest: z.boolean().optional() }),
     answer: "{view} | {unchanged, seq}",
     isCommon: true,
   }),

@@ -105,6 +105,8 @@ export type OpResult =
       readonly documents?: readonly (Bytes | null)[];
       /** The state of a transaction participant. */
       readonly vote?: PhaseReply;
+      /** A retried batch may have run as a transaction without receipts, so the router must check the versions. */
+      readonly isUnverified?: true;
     }
   /** `next`: where to resume (the exclusive end if reversed); undefined when this fragment is done. */
   | { readonly op: "scan"; readonly rows: readonly ScanRow[]; readonly next: Position | undefined }

@@ -18,6 +18,7 @@ import { type Part, partsOf } from "../transactions/parts.js";
 import { routeOf } from "../transactions/prepare.js";
 import type { Commit } from "../transactions/request.js";
 import { routingFault } from "../transactions/send-phase.js";
+import { needsVerification, verifyVersions, wasReshaped } from "./verify-versions.js";
 
 export interface Write {
   readonly services: Services;
@@ -36,7 +37,27 @@ export function opOf({ requestId, query: { steps, returnDoc } }: Write): Extract
   return returnDoc ? { op: "write", requestId, steps, returnDoc } : { op: "write", requestId, steps };
 }
 
-export function reply(write: Write, result: Result): Effects {
+/** Replies with a primary's result, which may come from its request window. */
+export function replyVerified(write: Write, result: Result, context: Context): Effects {
+  const isSuspect = hasVersions(result, write.query.steps.length) && needsVerification(write, result);
+  return isSuspect ? replyFromRows(write, result, context) : reply(write, result);
+}
+
+function replyFromRows(write: Write, result: Written, context: Context): Effects {
+  const { services, pending, requestId } = write;
+  pending.inDoubt = true;
+  return verifyVersions(
+    write,
+    result,
+    (found) =>
+      found.ok
+        ? reply(write, found.value)
+        : services.tracker.reply(pending, { fault: { ...found.fault, detail: { requestId } } }),
+    context,
+  );
+}
+
+function reply(write: Write, result: Result): Effects {
   const { services, pending, query } = write;
   if (!hasVersions(result, query.steps.length)) return replyUnknown(write, malformed);
   const { versions, documents } = result;
@@ -74,10 +95,10 @@ export function replyFromRequestId(write: Write, { isRepeat, documents }: Commit
           ? replyFromReceipts(write, documents, later)
           : replyUnknown(write, outcome.fault);
       const { result } = outcome;
-      if (isRepeat || !hasVersions(result, query.steps.length)) return reply(write, result);
+      if (isRepeat || !hasVersions(result, query.steps.length)) return replyVerified(write, result, later);
       // Without receipts, versions are correct only if all rows were in one record, which a split may prevent.
-      const split = routingFault(services, table, query.steps);
-      if (split !== undefined) return replyUnknown(write, split);
+      if (query.steps.length > 1 && wasReshaped(write, result.versions[0] ?? 0))
+        return replyFromRows(write, result, later);
       const rows = new Set(query.steps.map(({ position }) => byteText(position)));
       return replyByRow(write, new Map(rowsIn([...rows], result)), documents);
     },

@@ -28,7 +28,7 @@ import {
 import type { TransactionSpec, Transactions } from "../transactions/coordinator.js";
 import { olderNode } from "../transactions/older-node.js";
 import { bytesOf } from "../transactions/parts.js";
-import { opOf, reply, replyFromReceipts, replyFromRequestId, type Write } from "./write-reply.js";
+import { opOf, replyFromReceipts, replyFromRequestId, replyVerified, type Write } from "./write-reply.js";
 
 type Coordinator = Pick<Transactions, "execute">;
 
@@ -63,7 +63,7 @@ function sendDirect(transactions: Coordinator, write: Write, context: Context): 
     abandonReason: (call) => needsOtherRoute(write, call),
     opFor: () => opOf(write),
     done(outcome, later) {
-      if (!("fault" in outcome)) return reply(write, outcome.result);
+      if (!("fault" in outcome)) return replyVerified(write, outcome.result, later);
       if (isInReceipts(outcome.fault)) return replyFromReceipts(write, new Map(), later);
       const wanted = requiredClaimChanges(outcome.fault);
       if (wanted === undefined && outcome.fault.code !== wasSplit.code) {
@@ -111,7 +111,13 @@ function transact(
   };
   const withoutReceipts = (now: Context): Effects =>
     spans(write) ? services.tracker.reject(pending, needsUpgrade(write)) : transactions.execute(plain, now);
-  if (olderNode(services) !== undefined || (!isUpgraded && spans(write))) return withoutReceipts(context);
+  if (olderNode(services) !== undefined) return withoutReceipts(context);
+  if (!isUpgraded && spans(write))
+    return services.barrier.wait(pending, write.table.partition, (later) =>
+      hasReceipts(write) || !spans(write)
+        ? transact(transactions, write, maintenance, hasReceipts(write), later)
+        : withoutReceipts(later),
+    );
   const batch: TransactionSpec = {
     ...plain,
     receipts: receiptsFor(isUpgraded ? opOf(write) : { requestId, steps }),

@@ -14,6 +14,7 @@ import type { Context } from "../../../src/kernel/context.js";
 import { type Effect, type Effects, none } from "../../../src/kernel/effect.js";
 import { type Fault, fault } from "../../../src/kernel/fault.js";
 import { rejected } from "../../../src/kernel/rejected.js";
+import { isNullClaim } from "../../../src/legacy/null-claims.js";
 import { requiredClaimChanges } from "../../../src/query/claims.js";
 import { decodeTransaction } from "../../../src/query/decode-transaction.js";
 import { newTransactionId, type TransactionId } from "../../../src/query/phase.js";
@@ -27,6 +28,7 @@ import { type Services, send } from "../services.js";
 import { type ConflictHandlers, resolveClaimConflict, uniqueViolationOf } from "./claim-conflicts.js";
 import {
   type ClaimStep,
+  claimsNulls,
   createMaintenance,
   planSteps,
   predictInsertClaims,
@@ -51,6 +53,7 @@ const firstPauseMs = 2;
 const maxPauseMs = 64;
 const maxRecoveries = 1024;
 const fragmentsUnknown = fault("UNAVAILABLE", "the fragments of some rows are not known yet");
+const nodeLags = fault("UNAVAILABLE", "a node has not learned of the raised cluster version yet");
 const homeDropped = fault("UNKNOWN_TABLE", "a table was dropped during the transaction");
 
 type Resume = (context: Context) => Effects;
@@ -285,7 +288,10 @@ export class Transactions {
   /** A step that maintains a unique index failed: the values are not as the attempt assumed. */
   private onClaimConflict(request: Request, plan: StepPlan, context: Context): Effects {
     const handlers: ConflictHandlers = {
-      taken: (wanted, owner, later) => this.taken(request, wanted, owner, later),
+      taken: (wanted, owner, later) =>
+        isNullClaim(wanted.values.def, wanted.place)
+          ? this.nullTaken(request, wanted, owner)
+          : this.taken(request, wanted, owner, later),
       retry: (later) => this.again(request, later),
       release: ({ steps, maintenance, resume }, later) => {
         const once = { requestId: this.services.requestId(later), digest: "", writes: 0 };
@@ -294,6 +300,15 @@ export class Transactions {
       },
     };
     return resolveClaimConflict(this.services, request, plan, handlers, context);
+  }
+
+  /** Null is unique only until the cluster version is raised. A `request.taken` checks the rows again by itself. */
+  private nullTaken(request: Request, wanted: ClaimStep, owner: Position): Effects {
+    return this.services.barrier.wait(request.pending, wanted.table.partition, (later) =>
+      claimsNulls(this.services) || request.taken !== undefined
+        ? this.taken(request, wanted, owner, later)
+        : this.pause(request, nodeLags, later),
+    );
   }
 
   private taken(request: Request, wanted: ClaimStep, owner: Position, context: Context): Effects {

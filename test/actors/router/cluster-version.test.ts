@@ -2,8 +2,10 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
+import type { Actor } from "../../../src/kernel/effect.js";
+import { fieldsOf } from "../../../src/kernel/fields.js";
 import { nullKeyValue } from "../../../src/legacy/null-claims.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { streams, subjects } from "../../../src/names/subjects.js";
 import { decodeExecReply, encodeExec } from "../../../src/protocol/exec-codec.js";
 import { freeFor, valueKeySchema } from "../../../src/query/claims.js";
 import type { Op, OpResult } from "../../../src/query/exec.js";
@@ -19,10 +21,33 @@ describe("writes before and after the cluster version is raised", function () {
   const codeOf = (...request: Parameters<SimulatedCluster["send"]>) => faultIn(cluster.send(...request)())?.code;
   const put = (key: string, n: number) => ({ op: "put", key, doc: { n } });
 
+  let isLagging = false;
+
+  /** Holds back the ledger's records while `isLagging` is set. */
+  function lagging(actor: Actor): Actor {
+    const step = actor.step.bind(actor);
+    const held: Parameters<Actor["step"]>[0][] = [];
+    return {
+      ...actor,
+      step(message, context) {
+        if (!isLagging) return [...held.splice(0), message].flatMap((next) => step(next, context));
+        if (fieldsOf(message).stream !== streams.ledger(0)) return step(message, context);
+        held.push(message);
+        return [];
+      },
+    };
+  }
+
   beforeEach(() => {
+    isLagging = false;
     const cast = realCast(hash);
     const held = { holdVersion: true };
-    cluster = new SimulatedCluster({ ...cast, leader: (role, shape) => cast.leader(role, { ...shape, ...held }) });
+    cluster = new SimulatedCluster({
+      ...cast,
+      node: (role, shape) => lagging(cast.node(role, shape)),
+      router: (id, shape) => lagging(cast.router(id, shape)),
+      leader: (role, shape) => cast.leader(role, { ...shape, ...held }),
+    });
     cluster.create("t", ["m"]);
     cluster.ok("t", "put", { key: "old", doc: { n: null } });
     cluster.ok("_cluster", "createIndex", { table: "t", name: "by-n", fields: ["n"], unique: true });
@@ -66,6 +91,23 @@ describe("writes before and after the cluster version is raised", function () {
     raise();
     assert.deepEqual(cluster.ok("t", "batch", applied), reply);
     cluster.ok("t", "batch", spanning);
+  });
+
+  it("gives no permanent error while the router and the nodes have not seen the raise", () => {
+    isLagging = true;
+    raise();
+    const replies = [
+      cluster.send("t", "batch", { ops: [put("b", 4), put("x", 5)] }),
+      cluster.send("t", "insert", { key: "a", doc: { n: null } }),
+      cluster.send("t", "batch", { ops: ["c", "d"].map((key) => ({ op: "put", key, doc: { n: null } })) }),
+      cluster.send("_cluster", "view", { partition: 0, seq: Number.MAX_SAFE_INTEGER, skip: 0, latest: true }),
+    ];
+    cluster.pass(300);
+    isLagging = false;
+    assert.deepEqual(
+      replies.map((reply) => faultIn(reply())?.code),
+      replies.map(() => undefined),
+    );
   });
 
   it("claims null until then, and afterwards keeps 0.2 clients from relying on that claim", () => {

@@ -88,6 +88,15 @@ export class ScriptedWorld implements World {
       case "readLog":
         this.kernel.deliver(routerActorId, { kind: "logRead", ticket: effect.ticket, outcome: { kind: "none" } });
         return;
+      case "readStream": {
+        const state = { firstSeq: 1, lastSeq: this.ledgerSeq, messages: this.ledgerSeq, bytes: 0, created: "1" };
+        this.kernel.deliver(routerActorId, {
+          kind: "streamRead",
+          ticket: effect.ticket,
+          outcome: { kind: "state", state },
+        });
+        return;
+      }
       case "follow":
         this.following = true;
         return;

@@ -87,7 +87,11 @@ describe("record formats", () => {
         for (const entry of mergeEntries(entriesExcept("right"), entriesExcept("left"), mergeLsn, 99))
           window.add(entry);
         for (const n of records.keys()) {
-          assert.deepEqual(window.find(`r${n}`), { lsn: n + 100, first: 0, count: 2, documents });
+          const { mayBeLegacyCommit, ...write } = window.find(`r${n}`) ?? assert.fail();
+          // A merge can combine entries, which marks their other writes too.
+          if (records[n]?.[0] === true && n % 2 === 0) assert.ok(mayBeLegacyCommit);
+          if (records.every(([isLegacy]) => !isLegacy)) assert.equal(mayBeLegacyCommit, undefined);
+          assert.deepEqual(write, { lsn: n + 100, first: 0, count: 2, documents });
           assert.deepEqual(window.findReceipts(tagOf(n), 12), { lsn: n + 100, first: 2, count: 2, documents });
           assert.equal(window.findOutcome(idOf(n))?.isCommitted, n % 2 === 0);
           assert.deepEqual([window.excludes(`r${n}`, digestFor(n)), window.excludes(`r${n}`, "else")], [false, true]);

@@ -1,0 +1,94 @@
+// Delays a request until the router's view contains all ledger records that were stored before the wait began.
+// Routers and nodes can both lag, so a permanent error that depends on the cluster version must pass this barrier.
+// A router of the cluster reads the end of the ledger from its stream; a client asks such a router to do so.
+
+import type { Context } from "../../src/kernel/context.js";
+import { type Effect, type Effects, none, type Ticket, type WorldMessage } from "../../src/kernel/effect.js";
+import { fieldsOf } from "../../src/kernel/fields.js";
+import type { Tickets } from "../../src/kernel/tickets.js";
+import { streams, subjects } from "../../src/names/subjects.js";
+import type { RouterConfig } from "./config.js";
+import type { ViewSource } from "./locations.js";
+import type { PendingRequest } from "./request-tracker.js";
+
+interface Waiter {
+  readonly pending: PendingRequest;
+  readonly partition: number;
+  readonly resume: (context: Context) => Effects;
+  /** Set while the end of the ledger is being read. */
+  ticket?: Ticket | undefined;
+  lastSeq?: number | undefined;
+}
+
+export const barrierTimer = "router/barrier";
+const pollIntervalMs = 50;
+
+export class ViewBarrier {
+  private readonly waiters = new Set<Waiter>();
+
+  constructor(
+    private readonly config: RouterConfig,
+    private readonly source: ViewSource,
+    private readonly tickets: Tickets,
+  ) {}
+
+  /** Calls `resume` once the view is current, unless the request reaches its deadline first. */
+  wait(pending: PendingRequest, partition: number, resume: Waiter["resume"]): Effects {
+    const waiter: Waiter = { pending, partition, resume };
+    pending.waitingFor = "the cluster version could not be confirmed yet";
+    this.waiters.add(waiter);
+    return [this.readEnd(waiter), ...(this.waiters.size === 1 ? this.arm() : none)];
+  }
+
+  /** Returns undefined for replies that belong to another component. */
+  answered(reply: Reply, context: Context): Effects | undefined {
+    for (const waiter of this.waiters) {
+      if (waiter.ticket !== reply.ticket) continue;
+      waiter.ticket = undefined;
+      waiter.lastSeq = lastSeqIn(reply);
+      return waiter.lastSeq === undefined ? none : this.advance(waiter, context);
+    }
+    return undefined;
+  }
+
+  poll(context: Context): Effects {
+    return [...[...this.waiters].flatMap((waiter) => this.advance(waiter, context)), ...this.arm()];
+  }
+
+  private advance(waiter: Waiter, context: Context): Effects {
+    const { pending, partition, ticket, lastSeq } = waiter;
+    if (pending.finished) {
+      this.waiters.delete(waiter);
+      return none;
+    }
+    if (lastSeq === undefined) return ticket === undefined ? [this.readEnd(waiter)] : none;
+    if ((this.source.view(partition)?.seq ?? 0) < lastSeq) return this.source.hint(partition, lastSeq);
+    this.waiters.delete(waiter);
+    pending.waitingFor = undefined;
+    return waiter.resume(context);
+  }
+
+  private readEnd(waiter: Waiter): Effect {
+    const { partition } = waiter;
+    const ticket = this.tickets.next();
+    waiter.ticket = ticket;
+    if (this.config.reach === "core") return { kind: "readStream", stream: streams.ledger(partition), ticket };
+    const timeoutMs = this.config.timing.askTimeoutMs;
+    // No view is newer than this `seq`, so the reply holds only a sequence. A 0.2 router ignores `latest`, but the
+    // version is not raised while one runs.
+    const body = { partition, seq: Number.MAX_SAFE_INTEGER, skip: 0, latest: true, deadlineMs: timeoutMs };
+    return { kind: "ask", subject: subjects.cluster("view"), body, timeoutMs, ticket };
+  }
+
+  private arm(): Effects {
+    return this.waiters.size === 0 ? none : [{ kind: "wake", name: barrierTimer, afterMs: pollIntervalMs }];
+  }
+}
+
+type Reply = Extract<WorldMessage, { kind: "answered" | "streamRead" }>;
+
+function lastSeqIn({ outcome }: Reply): number | undefined {
+  if (outcome.kind === "state") return outcome.state.lastSeq;
+  const seq = outcome.kind === "answer" ? fieldsOf(outcome.body).seq : undefined;
+  return typeof seq === "number" ? seq : undefined;
+}
