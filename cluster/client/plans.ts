@@ -77,7 +77,13 @@ export interface PlanInfo {
   /** Some of the series whose forecasts are not trusted. */
   readonly untrustedSeries?: PlanInfo["doubted"];
   /** @deprecated Use `untrustedSeries`. */
-  readonly doubted?: readonly { readonly fragment: number; readonly group: string; readonly why: string }[];
+  readonly doubted?: readonly {
+    readonly fragment: number;
+    readonly group: string;
+    readonly why: string;
+    /** True if too few forecasts have been evaluated so far. Not reported by older versions. */
+    readonly isLearning?: boolean;
+  }[];
   readonly actions?: readonly PlanAction[];
   readonly runningMoves?: PlanInfo["underWay"];
   /** @deprecated Use `runningMoves`. */

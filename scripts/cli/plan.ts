@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import type { HealthReport, MoveInfo, PlanInfo } from "../../cluster/client/index.js";
 import { planSummary } from "../../cluster/monitoring/messages/health.js";
 import { adviceSentences, plannedSteps, timeOfDay } from "../../cluster/monitoring/messages/plan.js";
+import { isLegacyLearningReason } from "../../src/legacy/messages.js";
 import { formatDuration } from "../../src/text/duration.js";
 import { UsageError } from "./failure.js";
 import { fetchHealth, writeVerdict } from "./health.js";
@@ -104,9 +105,10 @@ async function printPlan(one: PlanInfo, health: HealthReport, named: boolean): P
 }
 
 /** Summarises how many forecasts are not trusted, and why. */
-function unreliableForecasts(doubted: NonNullable<PlanInfo["doubted"]>, series: number): string {
-  const learning = doubted.filter(({ why }) => why.startsWith("only ")).length;
-  const others = [...new Set(doubted.flatMap(({ why }) => (why.startsWith("only ") ? [] : [why])))].slice(0, 2);
+export function unreliableForecasts(doubted: NonNullable<PlanInfo["doubted"]>, series: number): string {
+  const mature = doubted.filter(({ isLearning, why }) => !(isLearning ?? isLegacyLearningReason(why)));
+  const learning = doubted.length - mature.length;
+  const others = [...new Set(mature.map(({ why }) => why))].slice(0, 2);
   const reasons = [...(learning > 0 ? [`${learning} are still learning`] : []), ...others];
   return `${doubted.length} of ${series} forecasts are unreliable, so the current load is used instead: ${reasons.join("; ")}.`;
 }

@@ -10,6 +10,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { type BatchStep, FaultError, type Table } from "../../cluster/client/index.js";
 import { limits } from "../../src/config/limits.js";
 import { fault } from "../../src/kernel/fault.js";
+import { isLegacyPastExpiry } from "../../src/legacy/messages.js";
 import type { FragmentMap } from "./fragment-map.js";
 import type { CheckedRow } from "./row-check.js";
 
@@ -236,9 +237,8 @@ function expiryMs({ expiresAt }: CheckedRow): number {
   return expiresAt?.getTime() ?? Number.MAX_SAFE_INTEGER;
 }
 
-/** Nodes of version 0.2 mark this refusal only by its text. */
-function isPastExpiry({ code, message }: FaultError): boolean {
-  return code === "BAD_REQUEST" && message.includes("expiresAt lies in the past");
+function isPastExpiry(error: FaultError): boolean {
+  return error.detail.expired === true || isLegacyPastExpiry(error);
 }
 
 /** Adds the input row number to an error that concerns a single row. */

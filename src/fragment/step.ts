@@ -46,7 +46,10 @@ export function executeStep(step: WriteStep, before: Stored, time: RowTime): Res
   if (!document.ok) return document;
   const expiresMs = expiryAfter(step, row, time);
   if (expiresMs > time.timeMs) return ok(withExpiry(document.value, expiresMs));
-  return { ok: false, fault: fault("BAD_REQUEST", "expiresAt lies in the past; delete the row instead") };
+  return {
+    ok: false,
+    fault: fault("BAD_REQUEST", "expiresAt lies in the past; delete the row instead", { expired: true }),
+  };
 }
 
 /** A check without a condition requires that the row exists. */

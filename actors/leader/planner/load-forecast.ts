@@ -52,11 +52,22 @@ interface Line {
   readonly correct: (horizon: number, slot: number) => Correction;
 }
 
+interface Distrust {
+  readonly why: string;
+  /** Whether the reason is that too few forecasts have been evaluated. */
+  readonly isLearning: boolean;
+}
+
+interface UntrustedSeries extends Distrust {
+  readonly fragment: FragmentId;
+  readonly group: string;
+}
+
 export interface LoadForecast {
   readonly loads: Loads;
   /** The number of known series. `doubted` lists the first untrusted ones. */
   readonly series: number;
-  readonly doubted: readonly { readonly fragment: FragmentId; readonly group: string; readonly why: string }[];
+  readonly doubted: readonly UntrustedSeries[];
   /** The current load of all series. */
   readonly nowTotal: number;
 }
@@ -78,7 +89,7 @@ export function buildLoadForecast(
   seenMs = 0,
   workload: Workload | undefined = undefined,
 ): LoadForecast {
-  const doubted: LoadForecast["doubted"][number][] = [];
+  const doubted: UntrustedSeries[] = [];
   let series = 0;
   const lines = fragments.map((fragment) => {
     const longForecasts = new Map(forecastCache.of([fragment], long).map((posted) => [posted.news.group, posted]));
@@ -88,14 +99,15 @@ export function buildLoadForecast(
       series++;
       const now = lastSeen(posted.news.recent);
       const weight = workload?.weight(fragment, posted.news.group) ?? 1;
-      const why = doubt(posted.news, age, policy);
-      if (why !== undefined) {
-        if (doubted.length < maxUntrusted) doubted.push({ fragment, group: posted.news.group, why });
+      const distrust = distrustOf(posted.news, age, policy);
+      if (distrust !== undefined) {
+        if (doubted.length < maxUntrusted) doubted.push({ fragment, group: posted.news.group, ...distrust });
         return [constantLine(now * weight)];
       }
       const far = longForecasts.get(posted.news.group);
       const isFar =
-        far !== undefined && doubt(far.news, slotsSince(far.news, slotMs[long] ?? 1, wallMs), policy) === undefined;
+        far !== undefined &&
+        distrustOf(far.news, slotsSince(far.news, slotMs[long] ?? 1, wallMs), policy) === undefined;
       const forecasts: (CachedForecast | undefined)[] = [];
       forecasts[short] = posted;
       forecasts[long] = isFar ? far : undefined;
@@ -140,11 +152,18 @@ function slotsSince({ origin }: SeriesNews, slotMs: number, wallMs: number): num
 }
 
 /** Why a forecast is not trusted, or undefined if it is. */
-function doubt({ record, steps }: SeriesNews, age: number, policy: Policy): string | undefined {
+function distrustOf(news: SeriesNews, age: number, policy: Policy): Distrust | undefined {
+  const invalid = validityProblem(news, age, policy);
+  if (invalid !== undefined) return { why: invalid, isLearning: false };
+  const why = accuracyProblem(news.record, policy);
+  return why === undefined ? undefined : { why, isLearning: news.record.matured < policy.leastMatured };
+}
+
+function validityProblem({ steps }: SeriesNews, age: number, policy: Policy): string | undefined {
   if (age > policy.staleSlots) return `the last forecast is ${Math.round(age)} slots old`;
   if (age < -horizonSteps) return "the forecast is dated in the future: clocks differ";
   if (!steps.every((value) => value >= 0 && value < 1e15)) return "the forecast has values out of range";
-  return accuracyProblem(record, policy);
+  return undefined;
 }
 
 export function accuracyProblem(record: RecordNews, policy: Policy): string | undefined {

@@ -1,6 +1,7 @@
 // Generates live page data for a synthetic cluster of any size, for screenshots and scale tests.
 
 import type { Topics } from "../../../cluster/dashboard/topics.js";
+import { packageVersion } from "../../../cluster/platform/version.js";
 
 export interface SyntheticCluster {
   readonly nodes: number;
@@ -65,7 +66,7 @@ export function syntheticDay({ nodes, fragments, nowMs, tables }: SyntheticClust
   ];
   const next = [step(25, 2, "n1 would exceed its capacity at 16:40 with a probability of 0.22")];
   return {
-    status: { version: "0.1.0", trouble: "", sampleMs: 10_000, orders: false },
+    status: { version: packageVersion(), trouble: "", sampleMs: 10_000, orders: false },
     health: { state: "well", checks: [] },
     room: {
       nodes: present.map((id, at) => ({

@@ -86,6 +86,7 @@ describe("the planner's load forecast", () => {
     it(`uses the recent load if a forecast ${what}`, () => {
       const loadForecast = told(newsOf(more));
       assert.match(loadForecast.doubted[0]?.why ?? "", why);
+      assert.equal(loadForecast.doubted[0]?.isLearning ?? false, more.record === young);
       assert.equal(loadForecast.loads.isForecast(0), loadForecast.series === 0);
       // After a long time without updates, the recent load is unknown too.
       const expected = loadForecast.series === 0 ? 0 : now;

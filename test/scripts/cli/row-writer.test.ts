@@ -111,22 +111,26 @@ describe("import: the row writer", () => {
     await end;
   });
 
-  it("skips exactly the rows that have expired by the cluster's clock, in few requests", async () => {
-    const stored: number[] = [];
-    let requests = 0;
-    const batch = async (steps: readonly { expiresAt: Date }[]): Promise<void> => {
-      requests++;
-      const times = steps.map(({ expiresAt }) => expiresAt.getTime());
-      if (times.some((ms) => ms <= 300)) throw new FaultError(fault("BAD_REQUEST", "expiresAt lies in the past"));
-      stored.push(...times);
-    };
-    const table = { batch, put: (_key: unknown, _doc: unknown, step: { expiresAt: Date }) => batch([step]) };
-    const writer = createRowWriter(table as unknown as Table<object>, { at: () => 0, refresh: settled }, options);
-    for (let n = 1; n <= 400; n++) await writer.add({ ...row(n, `a${n}`), expiresAt: new Date(n) });
-    await writer.finish();
-    assert.deepEqual([stored.length, writer.expired, writer.acknowledged], [100, 300, 400]);
-    assert.ok(requests < 20, `${requests} requests`);
-  });
+  for (const [node, rejection] of [
+    ["current", fault("BAD_REQUEST", "any text", { expired: true })],
+    ["0.2", fault("BAD_REQUEST", "expiresAt lies in the past")],
+  ] as const)
+    it(`skips exactly the rows that have expired by the clock of a ${node} node, in few requests`, async () => {
+      const stored: number[] = [];
+      let requests = 0;
+      const batch = async (steps: readonly { expiresAt: Date }[]): Promise<void> => {
+        requests++;
+        const times = steps.map(({ expiresAt }) => expiresAt.getTime());
+        if (times.some((ms) => ms <= 300)) throw new FaultError(rejection);
+        stored.push(...times);
+      };
+      const table = { batch, put: (_key: unknown, _doc: unknown, step: { expiresAt: Date }) => batch([step]) };
+      const writer = createRowWriter(table as unknown as Table<object>, { at: () => 0, refresh: settled }, options);
+      for (let n = 1; n <= 400; n++) await writer.add({ ...row(n, `a${n}`), expiresAt: new Date(n) });
+      await writer.finish();
+      assert.deepEqual([stored.length, writer.expired, writer.acknowledged], [100, 300, 400]);
+      assert.ok(requests < 20, `${requests} requests`);
+    });
 
   it("learns of a split without being refused", async () => {
     let refreshes = 0;

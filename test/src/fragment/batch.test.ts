@@ -235,6 +235,8 @@ describe("a batch", () => {
     write("4", step("put", "k", { c: 1 }));
     const ends = batch.changes.map(({ document }) => expiryOf(document as Uint8Array));
     assert.deepEqual(ends, [1050, 1050, 5000, Number.POSITIVE_INFINITY]);
-    assert.equal(codeOf(write("5", { ...step("put", "k", {}), expiry: { atMs: 999 } })), "BAD_REQUEST");
+    const rejected = write("5", { ...step("put", "k", {}), expiry: { atMs: 999 } });
+    assert.equal(codeOf(rejected), "BAD_REQUEST");
+    assert.equal(rejected !== "full" && rejected.op === "fault" && rejected.fault.detail?.expired, true);
   });
 });

@@ -1,0 +1,19 @@
+import assert from "node:assert/strict";
+import { unreliableForecasts } from "../../../scripts/cli/plan.js";
+
+describe("the summary of unreliable forecasts", () => {
+  const series = { fragment: 0, group: "client" };
+
+  it("counts learning series by their field, whatever the reason says", () => {
+    const untrusted = [
+      { ...series, why: "too new", isLearning: true },
+      { ...series, why: "only half was covered", isLearning: false },
+    ];
+    assert.match(unreliableForecasts(untrusted, 5), /: 1 are still learning; only half was covered\.$/);
+  });
+
+  it("recognises the reason that a 0.2 leader gives", () => {
+    const untrusted = [{ ...series, why: "only 3 of its forecasts could be judged so far" }];
+    assert.match(unreliableForecasts(untrusted, 5), /: 1 are still learning\.$/);
+  });
+});
