@@ -99,7 +99,7 @@ async function tryAgain(ask: Ask, { subject, body, askedMs }: Asked, first: Faul
 const requestIdPrefix = `r${randomBytes(12).toString("base64url")}`;
 let requestIdsDrawn = 0;
 
-/** For a write whose caller gave no request id. */
+/** Generates a request id for a write that has none. */
 export function newRequestId(): string {
   return requestIdPrefix + (requestIdsDrawn++).toString(36);
 }

@@ -134,7 +134,7 @@ export interface CreateTableOptions extends Deadline {
   readonly fragments?: number;
   /** Initial split keys of a range table. */
   readonly splitAt?: readonly Key[];
-  /** 0 (default): as many as there are nodes, at most 3. */
+  /** Replicas per fragment. 0 (default) means one per node, up to 3. */
   readonly replicas?: number;
   /** Default TTL of new rows, in milliseconds. A write can override it. */
   readonly ttlMs?: number;

@@ -30,7 +30,7 @@ export interface ForecastAccuracy {
 interface ForecastQuantiles {
   /** Start of the first step, in milliseconds since 1970. */
   readonly atMs: number;
-  /** Queries per second by step and level. */
+  /** Queries per second, by forecast step and quantile. */
   readonly steps: readonly (readonly number[])[];
   /** Quantiles of the peak, by level. */
   readonly max: readonly number[];
@@ -57,7 +57,7 @@ export interface ProfileOptions {
   readonly schedule: string;
   /** Default `UTC`. */
   readonly timeZone?: string;
-  /** Such as `30m`. */
+  /** How long each occurrence lasts, such as `30m`. */
   readonly duration: string;
   /** Queries per second by operation, all tables together. */
   readonly rates?: Readonly<Record<string, number>>;

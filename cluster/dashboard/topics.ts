@@ -87,14 +87,14 @@ export interface BandRow {
   readonly low: readonly number[];
   readonly middle: readonly number[];
   readonly high: readonly number[];
-  /** Probability that a step is above the capacity; null: no capacity known. */
+  /** Probability that load exceeds capacity in any forecast step; null if the capacity is unknown. */
   readonly risk: number | null;
 }
 
 export interface Forecasts {
   readonly short: Readonly<Record<string, BandRow>>;
   readonly long: Readonly<Record<string, BandRow>>;
-  /** Upper end (95 %) of the largest step of the short horizon, by fragment. */
+  /** The p95 of the peak load within the short horizon, by fragment. */
   readonly peaks: Readonly<Record<number, number>>;
   readonly records: readonly RecordRow[];
   readonly forecasters: readonly {
@@ -259,7 +259,7 @@ export interface PlannerStep {
   readonly what: string;
   readonly why: string;
   readonly verdict: string;
-  /** -1: none. */
+  /** The fragment's id, or -1 if there is none. */
   readonly fragment: number;
   /** The reason was written by an operator and is shown verbatim. */
   readonly isOwnText: boolean;
@@ -290,7 +290,7 @@ export interface FragmentDetail {
     readonly group: string;
     readonly horizon: "short" | "long";
     readonly stepMs: number;
-    /** Where the first step begins; `recent` ends just before it. */
+    /** Start time of the first forecast step; `recent` ends just before it. */
     readonly atMs: number;
     readonly recent: readonly (number | null)[];
     readonly low: readonly number[];
@@ -322,7 +322,7 @@ export interface DetailTable {
   readonly empty: string;
 }
 
-/** An operation of the cluster that the page offers, and the fields of its request. */
+/** An administrative operation that the dashboard offers, with the fields of its request. */
 export interface Order {
   readonly order: string;
   readonly [field: string]: unknown;

@@ -10,7 +10,7 @@ import { refusal } from "./manifest.js";
 const pauseMs = 2000;
 const pollIntervalMs = 10;
 const renewEveryMs = 500;
-/** Maximum renewals of one pause. If catching up takes longer, the cut is retried. */
+/** Maximum renewals of one transaction pause. If catching up takes longer, a new backup point is chosen. */
 const maxRenewals = 16;
 const retryDelayMs = 1000;
 const maxAttempts = 20;

@@ -74,7 +74,7 @@ export class Feed {
     // Log records that change no row do not wake a long poll.
     this.finishing.abort();
     for (let tries = 0; tries < endTriesLimit; tries++) {
-      // The mark of a fragment that has been merged away since is never reached, so the target is read again.
+      // The end position of a fragment that has since been merged is never reached, so the positions are read again.
       const marks = await marksNow(this.client, this.table);
       const hasCaughtUp = await until(() => this.failed !== undefined || this.covers(marks), endLimitMs, 10);
       if (this.failed !== undefined) throw this.failed;

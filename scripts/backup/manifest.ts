@@ -44,7 +44,7 @@ const table = z.object({
   cursor: z.string(),
   /** Identifies the cluster in which the cursor is valid. */
   clusterCreatedMs: z.number().optional(),
-  /** Each fragment's log position at the cut. */
+  /** Each fragment's log position at the time of the backup. */
   marks: z.array(z.object({ fragment: count, lsn: z.number().int(), seq: z.number().int() })),
   /** True if this backup holds a full copy of the table rather than an increment. */
   full: z.boolean(),

@@ -162,7 +162,7 @@ function recordsIn(block: Uint8Array, path: string): readonly BackupRecord[] {
   });
 }
 
-/** The cluster checks it in full when the row is written. */
+/** Checks only the key's shape. The cluster validates it fully when the row is written. */
 function isKey(key: unknown): key is Key {
   const isPart = typeof key === "string" || typeof key === "number" || key instanceof Date || key instanceof Uint8Array;
   return isPart || Array.isArray(key);

@@ -19,7 +19,7 @@ export type Cell = string | number | boolean | Date | object | null | undefined;
 
 const cellTypes: readonly CellType[] = ["auto", "string", "number", "boolean", "date", "utc", "json"];
 
-/** `value:number,when:date` */
+/** Parses a list of column types, such as `value:number,when:date`. */
 export function typesArgument(text: string): ReadonlyMap<string, CellType> {
   const types = new Map<string, CellType>();
   for (const pair of listArgument(text)) {

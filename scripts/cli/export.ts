@@ -55,7 +55,7 @@ async function exportRows(name: string, file: string, flags: ExportFlags): Promi
   note(flags.json === true ? JSON.stringify({ table: name, rows }) : `${rows} rows written`);
 }
 
-/** By `--format`, else by the file's name. */
+/** Takes the output format from `--format`, or else from the file name. */
 function formOf(file: string, named: string | undefined): "csv" | "tsv" | "json" | "ndjson" {
   const format = formatOf(named, file) ?? (file === "-" ? "ndjson" : undefined);
   if (format === undefined) throw new UsageError("cannot infer the format; pass --format csv or --format ndjson");

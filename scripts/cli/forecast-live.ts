@@ -18,7 +18,7 @@ export interface LiveOptions extends CommonOptions {
   readonly horizon?: string;
 }
 
-/** `users`, or `users/64`. */
+/** Parses a table or fragment argument, such as `users` or `users/64`. */
 export function targetOf(text: string): { readonly table: string; readonly fragment?: number } {
   const [table = "", fragment, ...more] = text.split("/");
   if (fragment === undefined) return { table };

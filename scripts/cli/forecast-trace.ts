@@ -74,7 +74,7 @@ export async function forecastTrace(path: string, options: TraceOptions): Promis
   if (options.out === undefined) await show(recordedForecasts, options.json === true);
 }
 
-/** Each series with its origins in order of time. */
+/** Groups forecast origins by series, in time order. */
 function bySeries(origins: readonly Origin[]): ReadonlyMap<string, readonly Origin[]> {
   const found = new Map<string, Origin[]>();
   for (const origin of [...origins].sort((one, other) => one.atMs - other.atMs)) {

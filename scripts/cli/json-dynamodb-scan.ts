@@ -18,7 +18,7 @@ export function isScanOutput(head: string): boolean {
   return beginning.test(head.slice(0, scanHeadChars).replace(/\s/g, ""));
 }
 
-/** Items lie inside a page and its list. */
+/** JSON nesting depth of items, which are in an array inside a page object. */
 const itemDepth = 2;
 
 export class ScanSplitter implements JsonSplitter {

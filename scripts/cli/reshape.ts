@@ -13,7 +13,7 @@ interface SplitOptions extends CommonOptions {
   readonly at?: string;
 }
 
-/** What a key with this share of its fragment's load means for a split. */
+/** Explains how a hot key with this share of its fragment's load affects a split. */
 function splitNote(share: number): string {
   if (share >= 0.9) return "cannot be split: this key has nearly all of the load";
   return share >= 0.5 ? "a split would leave most of the load with this key" : "";

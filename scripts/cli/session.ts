@@ -61,7 +61,7 @@ export function milliseconds(name: string): (text: string) => number {
   };
 }
 
-/** For `action`: calls `work` with the command's arguments and then its options, those before its name included. */
+/** Wraps `work` as a command action. It receives the arguments, followed by the command's and the global options. */
 export function acting<A extends readonly unknown[]>(
   work: (...given: A) => Promise<void>,
 ): (...given: unknown[]) => Promise<void> {

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Generates the manual's screenshots of the live page from fixed synthetic data, so that they are reproducible.
+// Generates the manual's screenshot of the dashboard from fixed synthetic data, so that it is reproducible.
 
 import { fileURLToPath } from "node:url";
 import { chromiumPath, noChromium, openWindow } from "./live/chromium.js";

@@ -5,7 +5,7 @@
 export interface Line {
   readonly name: string;
   readonly colour: string;
-  /** Evenly over the x axis; NaN leaves a gap. */
+  /** Values are evenly spaced along the x axis; NaN leaves a gap. */
   readonly values: ArrayLike<number>;
 }
 

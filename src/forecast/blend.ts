@@ -18,7 +18,7 @@ export interface Blend {
   /** [model × targets] discounted sums of the blend's loss gradient for each model, and of its square. */
   readonly slopes: Float32Array;
   readonly squares: Float32Array;
-  /** [target × models] */
+  /** Each model's weight in the ensemble, laid out as [target × model]. */
   readonly weights: Float32Array;
   /** Recent mean error of all models, per target. */
   readonly usual: Float64Array;
@@ -40,7 +40,7 @@ const maxExcessError = 5;
 const warmUpScores = 6;
 /** Weight of the pooled prior, in scored forecasts. */
 const priorMass = 12;
-/** Error, slope, square. */
+/** Values per model in the prior: error, gradient and squared gradient. */
 const learnedCells = 3;
 
 export function carveBlend(from: Carver, shape: Shape, models: number): Blend {

@@ -29,7 +29,7 @@ export function boundsOf(past: Past, ceiling: number): Bounds {
   return { low: Math.min(low, high), high };
 }
 
-/** The slots before the last `settled` ones are all lower than those, or all higher. */
+/** Detects a level shift: the values before the last `settled` ones are all lower than those, or all higher. */
 function isBeyond(past: Past, settled: number, count: number, low: number, high: number): boolean {
   let [lowest, highest] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY];
   for (let back = settled; back < count; back++) {

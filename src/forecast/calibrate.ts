@@ -22,7 +22,7 @@ const rareLevel = 0.99;
 const learnedShare = 1;
 
 export interface Calibration {
-  /** [target × levels] */
+  /** The correction of each quantile in standard normal units, laid out as [target × quantile]. */
   readonly shifts: Float64Array;
 }
 
@@ -46,7 +46,7 @@ export function scoreCalibration(
   for (let q = 0; q < quantileCount; q++) {
     const value = row[from + q] ?? 0;
     const level = quantileLevels[q] ?? 0.5;
-    // A tie counts as the level itself: counts that are often equal to their quantile must not push it away.
+    // Ties are neutral. Otherwise, counts that often equal their quantile would bias the correction.
     const below = Math.abs(actual - value) <= 1e-6 * Math.abs(value) ? level : actual < value ? 1 : 0;
     const cell = target * quantileCount + q;
     const moved = (shifts[cell] ?? 0) + (level < rareLevel ? learningRate : rareLearningRate) * (level - below);
@@ -54,7 +54,7 @@ export function scoreCalibration(
   }
 }
 
-/** Replaces the row of `target` by its calibrated one. */
+/** Calibrates the quantiles of `target` in place. */
 export function calibrateRow({ shifts }: Calibration, target: number, row: Float64Array, from: number): void {
   const before = row.slice(from, from + quantileCount);
   for (let q = 0; q < quantileCount; q++)

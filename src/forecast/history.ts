@@ -13,7 +13,7 @@ export interface History {
   readonly values: Float32Array;
   /** One bit for each slot: whether it was observed. */
   readonly seen: Uint8Array;
-  /** [slots pushed, slot of the last one, slots missing at the end] */
+  /** Three counters: the number of slots appended, the index of the last one, and the length of the trailing gap. */
   readonly marks: Float64Array;
 }
 
@@ -90,7 +90,7 @@ export function lastValues(
   return { first, values };
 }
 
-/** A late sample takes the place of a fill. False if the slot was observed already, or is too old. */
+/** Replaces an imputed value with a late sample. Returns false if the slot was already observed, or is too old. */
 export function fillLate(history: History, slot: number, value: number): boolean {
   const last = lastSlot(history);
   if (slot > last || slot <= last - historyCount(history) || isSeen(history, slot)) return false;
@@ -100,7 +100,7 @@ export function fillLate(history: History, slot: number, value: number): boolean
   return true;
 }
 
-/** Forgets everything, as after a gap longer than the ring. */
+/** Clears the history, for example after a gap longer than the ring buffer. */
 export function clearHistory(history: History): void {
   history.marks.fill(0);
   history.seen.fill(0);

@@ -8,11 +8,11 @@ import type { Shape } from "./shape.js";
 
 export interface Mixture {
   readonly bands: number;
-  /** [(target × bands + band) × (levels + 1)] discounted losses per level, and the sum of the discounts. */
+  /** For each target and distribution model: the discounted loss of each quantile, then the sum of the discounts. */
   readonly losses: Float32Array;
-  /** [(target × bands + band) × levels] */
+  /** Weights of the distribution models, laid out as [target × model × quantile]. */
   readonly weights: Float32Array;
-  /** Recent mean loss of all bands, per target. */
+  /** Recent mean loss of all distribution models, per target. */
   readonly usual: Float64Array;
 }
 
@@ -23,9 +23,9 @@ const sharpness = 8;
 const warmUpScores = 6;
 /** Weight of a level's own loss against the loss over all levels. */
 const ownShare = 0.3;
-/** Weight of a band's losses at other steps against its loss at this step. */
+/** Weight of a model's losses at other forecast steps, relative to its loss at this step. */
 const otherSteps = 0.4;
-/** Cap on a band's excess loss relative to the best, so that it keeps some weight. */
+/** Cap on a model's excess loss relative to the best, so that it keeps some weight. */
 const maxExcessLoss = 3;
 /** Weight of the pooled prior, in scored forecasts. */
 const priorMass = 12;
@@ -62,7 +62,7 @@ export function learnedMixture({ losses, weights }: Mixture): Float64Array {
   });
 }
 
-/** `rows` holds bands × levels from `from` on. */
+/** Scores the distribution models. Their quantiles are in `rows`, starting at index `from`. */
 export function scoreBands(
   mixture: Mixture,
   target: number,
@@ -80,7 +80,7 @@ export function scoreBands(
     for (let q = 0; q < quantileCount; q++) sum += pinball(actual, rows[at + q] ?? 0, quantileLevels[q] ?? 0.5);
     available++;
   }
-  // Scoring a band that had no competitor would rank it above all bands that start forecasting later.
+  // Scoring a model that had no competitor would rank it above all models that start forecasting later.
   if (available < 2) return;
   const mean = sum / available / quantileCount;
   const before = usual[target] ?? 0;
@@ -146,8 +146,8 @@ function scoredAt({ bands, losses, usual }: Mixture, target: number): number {
 }
 
 /**
- * Each band's excess loss over the best across all levels, combining the target with the mean of the other steps. The
- * best band at one step is rarely bad at another.
+ * Each model's excess loss over the best across all quantiles, combining `target` with the mean of the other steps. The
+ * best model at one step is rarely bad at another.
  */
 function behindAtAll(mixture: Mixture, target: number): Float64Array {
   const whole = behindOf(mixture, target);
@@ -167,7 +167,7 @@ function behindAtAll(mixture: Mixture, target: number): Float64Array {
     const others = (sums[band] ?? 0) / (counts[band] ?? 0);
     return Number.isNaN(others) ? behind : (1 - otherSteps) * Math.min(behind, maxExcessLoss) + otherSteps * others;
   });
-  // Rebase on the best band scored at this step, so that an unscored band cannot overtake it.
+  // Measure from the best model scored at this step, so that an unscored model cannot overtake it.
   const best = minOf(drawn);
   return drawn.map((behind) => behind - best);
 }
@@ -186,7 +186,7 @@ function meanLoss({ bands, losses }: Mixture, target: number, band: number, q: n
   return mass > 0 ? (losses[cell + q] ?? 0) / mass : Number.NaN;
 }
 
-/** Writes the weighted mean of the bands that have a forecast to `out`. Returns false if none has. */
+/** Writes the weighted mean of the models that have a forecast to `out`. Returns false if none has. */
 export function mixRow(
   mixture: Mixture,
   target: number,

@@ -3,7 +3,7 @@
 
 import type { Carver } from "./block.js";
 
-/** Upper triangle of the products of a row and its target, row by row: (p+1)(p+2)/2 numbers. */
+/** Allocates the normal equations for p features as an upper triangle in row order: (p+1)(p+2)/2 numbers. */
 export function carveNormal(from: Carver, columns: number): Float32Array {
   return from.f32(((columns + 1) * (columns + 2)) / 2);
 }

@@ -8,7 +8,7 @@ import { type Random, seededRandom } from "../kernel/random.js";
 import { quantileCount, quantileLevels } from "./quantiles.js";
 import { pathCount } from "./ranks.js";
 
-/** [path × steps] */
+/** The sample paths of one series, laid out as [path × step]. */
 export interface SeriesPaths {
   readonly steps: number;
   readonly values: Float32Array;
@@ -16,7 +16,7 @@ export interface SeriesPaths {
 
 export interface PathSum {
   readonly steps: number;
-  /** [path × steps] */
+  /** The summed load, laid out as [path × step]. */
   readonly values: Float64Array;
 }
 
@@ -57,7 +57,7 @@ export function drawPaths(
   return { steps, values };
 }
 
-/** All quantiles of each step are the same: there is nothing to draw. */
+/** Whether the forecast has no spread at any step, so that sampling is unnecessary. */
 function isCertain(steps: number, quantiles: ArrayLike<number>): boolean {
   for (let at = 0; at < steps * quantileCount; at++)
     if (quantiles[at] !== quantiles[at - (at % quantileCount)]) return false;
@@ -194,7 +194,7 @@ export function valueAt(rows: ArrayLike<number>, from: number, level: number): n
   return last + scale * Math.log((1 - lastLevel) / (1 - level));
 }
 
-/** The middle of one of `pathCount` equal strata, as `valueAt` reads it. */
+/** The value at the midpoint of one of `pathCount` equally likely strata, interpolated as in `valueAt`. */
 function stratumAt(rows: ArrayLike<number>, from: number, place: number): number {
   const upper = strata.upper[place] ?? 0;
   if (upper === 0 || upper >= quantileCount) return valueAt(rows, from, (place + 0.5) / pathCount);
@@ -224,7 +224,7 @@ export function addPaths(sum: PathSum, paths: SeriesPaths): void {
   for (let at = 0; at < sum.values.length; at++) sum.values[at] = (sum.values[at] ?? 0) + (paths.values[at] ?? 0);
 }
 
-/** steps × levels. */
+/** Quantiles of the summed paths, laid out as [step × quantile]. */
 export function sumQuantiles({ steps, values }: PathSum): Float64Array {
   const rows = new Float64Array(steps * quantileCount);
   const column = new Float64Array(pathCount);

@@ -11,7 +11,7 @@ export interface Pending {
   readonly values: Float32Array;
 }
 
-/** `width` numbers for each target and origin. */
+/** Allocates ring buffers with `width` numbers for each forecast that awaits scoring. */
 export function carvePending(from: Carver, shape: Shape, width: number): Pending {
   const offsets: number[] = [];
   let length = 0;

@@ -37,7 +37,7 @@ interface Season {
   readonly strength: number;
 }
 
-/** Lengths in slots, the main season first, 0 where there is none. */
+/** Writes the detected season lengths in slots to `out`, the main season first. Unused entries are 0. */
 export function findPeriods(history: History, intervalMs: number, out: Float64Array): void {
   out.fill(0);
   const count = Math.min(historyCount(history), maxSlots);
@@ -78,7 +78,7 @@ function calendarOf(intervalMs: number): number[] {
   );
 }
 
-/** Square roots, cut off at three times their mean. */
+/** Square roots of the recent values, clipped at three times their mean. */
 function clippedRoots(history: History, count: number): Float64Array {
   const first = lastSlot(history) - count + 1;
   const values = new Float64Array(count);

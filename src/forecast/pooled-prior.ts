@@ -4,11 +4,11 @@
 
 /** Unknown values are NaN. */
 export interface LearnedState {
-  /** [(target × models + model) × 3] error, slope and square of slope, per forecast. */
+  /** Mean error, gradient and squared gradient of the point models, laid out as [target × model × 3]. */
   readonly models: Float64Array;
-  /** [(target × bands + band) × levels] loss per forecast. */
+  /** Mean loss of the distribution models, laid out as [target × model × quantile]. */
   readonly bands: Float64Array;
-  /** [target × levels] */
+  /** Calibration shifts, laid out as [target × quantile]. */
   readonly shifts: Float64Array;
 }
 

@@ -25,7 +25,7 @@ export interface Profile {
   readonly rates: Readonly<Record<string, number>>;
   /** Load multiplier of a calendar event; 0 for other profiles. */
   readonly factor: number;
-  /** No window begins at or after it, milliseconds since 1970. */
+  /** Expiry time in Unix milliseconds. No occurrence starts at or after it. */
   readonly expiresMs: number;
 }
 
@@ -98,7 +98,7 @@ export function selfOverlap(profile: Profile, nowMs: number): number | undefined
   return undefined;
 }
 
-/** The first moment for which both declare demand of one group on one table; undefined: none. */
+/** The first time at which both profiles declare load for the same group and table, or undefined if they never do. */
 export function overlapOf(one: Profile, other: Profile, nowMs: number): number | undefined {
   const tables = new Set(one.targets.map(({ table }) => table));
   if (one.group !== other.group || !other.targets.some(({ table }) => tables.has(table))) return undefined;

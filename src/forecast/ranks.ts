@@ -11,7 +11,7 @@ const finest = 254;
 
 export interface RankRing {
   readonly steps: number;
-  /** [path × steps] 0 = unknown, else 1 + rank × 254. */
+  /** Quantile ranks, laid out as [path × step] and stored as 1 + rank × 254. Zero means unknown. */
   readonly cells: Uint8Array;
   /** [origin mod steps × steps × levels] forecasts from the latest origins. */
   readonly said: Float32Array;

@@ -25,7 +25,7 @@ const learntSlots = 2592;
 const coldStartSeasons = 4;
 const maxReplayedSlots = 600;
 
-/** `values` from slot `first` on; NaN where nothing is known. */
+/** Rebuilds a series from `values`, which start at slot `first`. NaN marks a missing value. */
 export function rebuildSeries(
   shape: SeriesShape,
   first: number,

@@ -14,7 +14,7 @@ export interface Samples {
 export interface ReplayShape {
   readonly horizonSteps: number;
   readonly intervalMs: number;
-  /** Restricts the models and bands, by name prefix. */
+  /** Restricts the point and distribution models, by name prefix. */
   readonly only?: readonly string[];
 }
 
@@ -63,7 +63,7 @@ export function replay(
       if (next % progressEveryRows === 0) onProgress(next);
     }
     const slot = slotOf(originMs, firstMs, intervalMs);
-    // The origin itself may be a gap.
+    // The value at the forecast origin may itself be missing.
     if (state.past.last < slot) take(state, slot, Number.NaN);
     onForecast(origin, forecast(state), state);
   });

@@ -22,9 +22,9 @@ const firstRows: readonly number[] = modelKinds.map((_, index) =>
 const roundBelow = 12;
 /** Bias for rounding outer quantiles away from the median: most of a count's mass lies on that quantile's side. */
 const roundingBias = 0.2;
-/** Quantiles, the blended point, and the seasonal naive. */
+/** A stored forecast holds the quantiles, the ensemble's point forecast and the seasonal naive forecast. */
 export const rowWidth = quantileCount + 2;
-/** The quantiles of all bands, followed by the value that each band keeps for scoring. */
+/** The quantiles of all distribution models, followed by the value that each keeps for scoring. */
 export const bandWidth = bandKinds.length * (quantileCount + 1);
 export const clueAt = bandKinds.length * quantileCount;
 
@@ -97,7 +97,7 @@ function bandInputOf({ shape, blend, points, past }: SeriesState): BandInput {
   return input;
 }
 
-/** The forecasts of all bands, as [target × bandWidth]. */
+/** The forecasts of all distribution models, `bandWidth` numbers for each target. */
 function forecastBands(
   { shape, bands, past, pendingBands, silent }: SeriesState,
   slot: number,
@@ -165,7 +165,7 @@ function largest(values: Float32Array): number {
   return max;
 }
 
-/** Interpolates a step's quantiles between its anchors and recentres them on its own point forecast. */
+/** Interpolates a step's quantiles between the nearest scored steps, and recentres them on its point forecast. */
 export function writeRow(
   { blend, shape, points, rows, centres }: SeriesState,
   step: number,

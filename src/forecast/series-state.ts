@@ -13,7 +13,7 @@ import type { Shape } from "./shape.js";
 export interface SeriesState {
   readonly version: number;
   readonly block: ArrayBuffer;
-  /** Disabled models and bands. */
+  /** Names of the disabled models. */
   readonly silent: ReadonlySet<string> | undefined;
   readonly past: Past;
   readonly shape: Shape;
@@ -35,8 +35,8 @@ export interface SeriesState {
   /** [target × levels] current quantiles; `centres` holds their blended points. */
   readonly rows: Float64Array;
   readonly centres: Float64Array;
-  /** [band × (levels + clue)] */
+  /** Each distribution model's quantiles and auxiliary value, kept until they can be scored. */
   readonly pendingBands: Pending;
-  /** Quantiles, the blended point, and the seasonal naive. */
+  /** Final quantiles, point forecasts and seasonal naive forecasts, kept until they can be scored. */
   readonly pendingRows: Pending;
 }

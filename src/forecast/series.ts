@@ -43,7 +43,7 @@ export type { SeriesShape } from "./shape.js";
 export interface SeriesForecast {
   /** Slot of the last observed value. */
   readonly origin: number;
-  /** Row major, horizonSteps × levels: never crossing, never negative. */
+  /** Quantiles, laid out as [step × quantile]. They never cross and are never negative. */
   readonly steps: Float64Array;
   /** Quantiles of the maximum over the horizon. */
   readonly max: Float64Array;
@@ -60,7 +60,7 @@ export interface PackedSeries {
   readonly buffers: readonly ArrayBuffer[];
 }
 
-/** Full names of all models and bands. */
+/** Full names of all point and distribution models. */
 export const partNames: readonly string[] = [...modelNames, ...bandNames];
 
 const packVersion = 3;
@@ -70,7 +70,7 @@ const highestKeep = 0.99986;
 export const minFitSlots = 24;
 const periodGrowth = 1.1;
 
-/** `only` restricts the models and bands by name prefix. `packSeries` does not preserve it. */
+/** `only` restricts the models by name prefix. `packSeries` does not preserve it. */
 export function createSeries(shape: SeriesShape, prior?: PooledPrior, only?: readonly string[]): SeriesState {
   const compiled = compileShape(shape);
   const block = new ArrayBuffer(measureBlock((from) => carve(from, compiled)));
@@ -87,7 +87,7 @@ export function learnedState({ blend, mixture, calibration }: SeriesState): Lear
   return { models: learnedBlend(blend), bands: learnedMixture(mixture), shifts: calibration.shifts };
 }
 
-/** Takes the value of a slot; NaN = it is known to be missing. Slots between the last one and this one become gaps. */
+/** Records the value of a slot, or NaN if it is missing. Any skipped slots become gaps. */
 export function observe(state: SeriesState, slot: number, value: number): Observed {
   const last = lastSlot(state.history);
   if (last >= 0 && slot <= last) return observeLate(state, slot, value);
@@ -168,7 +168,7 @@ export function record(state: SeriesState): SeriesRecord {
   return recordOf(state.accuracy);
 }
 
-/** All of the state; the buffers may be transferred, after which the state must not be used again. */
+/** Serialises the state. The buffers may be transferred, after which the state must not be used again. */
 export function packSeries(state: SeriesState): PackedSeries {
   const { intervalMs, horizonSteps, historySlots } = state.shape;
   return { version: packVersion, shape: { intervalMs, horizonSteps, historySlots }, buffers: [state.block] };
@@ -221,7 +221,10 @@ function carve(from: Carver, shape: Shape): Parts {
   };
 }
 
-/** The models and bands to disable. If no model matches, all stay enabled; if no band does, the residual bands stay. */
+/**
+ * The models to disable. If no point model matches, all stay enabled; if no distribution model does, the residual ones
+ * stay.
+ */
 function silentOf(only: readonly string[]): ReadonlySet<string> {
   const may = (name: string): boolean => only.some((part) => name === part || name.startsWith(`${part}.`));
   const silent = (names: readonly string[]): readonly string[] =>

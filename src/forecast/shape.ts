@@ -13,13 +13,13 @@ export interface Shape {
   readonly intervalMs: number;
   readonly horizonSteps: number;
   readonly historySlots: number;
-  /** Anchor steps, ascending. */
+  /** The forecast steps at which errors are tracked, ascending. Other steps are interpolated. */
   readonly anchors: readonly number[];
-  /** Number of targets: the anchors plus the maximum. */
+  /** Number of scored values (targets): one for each step in `anchors`, and one for the peak over the horizon. */
   readonly targets: number;
-  /** The target that is the maximum over the horizon. */
+  /** Index of the peak over the horizon among the scored values. */
   readonly maxTarget: number;
-  /** Steps until a target is known: the anchor itself, the horizon for the maximum. */
+  /** For each scored value, the number of steps until its actual value is known. */
   readonly delays: readonly number[];
 }
 
@@ -51,14 +51,14 @@ function whole(name: string, value: number, min: number, max: number): void {
     throw new RangeError(`${name} must be a whole number from ${min} to ${max}, not ${value}`);
 }
 
-/** The horizon, half of it, a quarter, … down to 1, ascending. */
+/** Chooses the scored steps by halving the horizon down to 1, and returns them in ascending order. */
 function anchorsOf(horizonSteps: number): number[] {
   const anchors: number[] = [];
   for (let step = horizonSteps; step >= 1; step = Math.floor(step / 2)) anchors.unshift(step);
   return anchors;
 }
 
-/** The anchor at or before a step, and the weight of the next one. */
+/** The nearest scored step at or before `step`, and the interpolation weight of the next one. */
 export function anchorBefore(shape: Shape, step: number): { readonly anchor: number; readonly share: number } {
   const { anchors } = shape;
   let anchor = anchors.length - 1;

@@ -6,7 +6,7 @@ import { quantileCount, quantileLevels, quantileOfSorted } from "./quantiles.js"
 
 export interface Window {
   readonly cap: number;
-  /** [target × cap] in the order of arrival. */
+  /** The values in arrival order, `cap` for each target. */
   readonly arrived: Float32Array;
   /** [target × cap] indexes into `arrived`, by ascending value. */
   readonly ascending: Uint8Array;

@@ -65,7 +65,7 @@ function boundsOf(ring: Ring, counts: Counts, newReplicas: number, newPrimaries:
   const primaries = held("primaries") + newPrimaries;
   return {
     replicas: bounds(held("replicas") + newReplicas),
-    // No ε: the leader evens primaries out anyway, and would hand the surplus over at once.
+    // Allow no imbalance of primaries, because the leader would immediately rebalance any surplus.
     primaries: new Map(ring.nodes.map(({ id, weight }) => [id, Math.ceil((primaries * weight) / weights)])),
   };
 }

@@ -71,7 +71,7 @@ export function wantedReplicas(view: ClusterView, { table, replicasWanted }: Fra
   return replicasWanted > 0 ? replicasWanted : (view.tables.get(table)?.replicas ?? 1);
 }
 
-/** The source of a move, once the destination has a replica. */
+/** Whether `node` is the source of a move whose destination already has a replica. */
 function leaves({ replicas }: FragmentView, moving: Move | undefined, node: NodeId): boolean {
   if (moving === undefined || moving.strategy === "leader-only" || node !== moving.from) return false;
   return replicas.some((replica) => replica.node === moving.to);
@@ -86,7 +86,7 @@ function openNodes(eligible: ReadonlySet<NodeId>, { replicas }: FragmentView, mo
     .length;
 }
 
-/** How many replicas each node is filling now. */
+/** Counts the replicas that are being copied to each node. */
 function fillingOf(view: ClusterView): Map<NodeId, number> {
   const filling = new Map<NodeId, number>();
   for (const { replicas } of view.fragments.values())

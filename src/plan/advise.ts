@@ -8,7 +8,7 @@ import { beginOf } from "./price.js";
 export interface Advice {
   /** Wall clock at which the step begins. */
   readonly atMs: number;
-  /** Load that is exceeded with the policy's risk. */
+  /** The load quantile whose probability of being exceeded is the policy's `risk`. */
   readonly load: number;
   /** `load` divided by the usable capacity of an average node. */
   readonly nodesNeeded: number;

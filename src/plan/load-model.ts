@@ -101,10 +101,10 @@ export interface LoadModel {
   readonly busy: Uint8Array;
   /** Fragments on each node. */
   readonly held: number[][];
-  /** [node × steps] */
+  /** Mean forecast load, laid out as [node × step]. */
   readonly mean: Float64Array;
   readonly upper: Float64Array;
-  /** [node] recent load. */
+  /** Recent load, by node index. */
   readonly now: Float64Array;
   readonly matrices: Map<number, Float64Array>;
   /** Cached results derived from a matrix, by node and key. Invalidated when the node's load changes. */

@@ -22,7 +22,7 @@ export interface Loads {
   now(fragment: number): number;
   /** Whether the fragment has a trusted forecast. If not, every step equals `now`. */
   isForecast(fragment: number): boolean;
-  /** Writes [step × samples]. */
+  /** Writes samples of a fragment's forecast load to `into`, laid out as [step × sample]. */
   draw(fragment: number, into: Float32Array): void;
   /** Adds `share` of the samples that `draw` writes for one step. */
   addStep(fragment: number, step: number, share: number, into: Float64Array): void;

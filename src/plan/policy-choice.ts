@@ -33,7 +33,7 @@ export interface PolicyTrialInput {
   /** Load history from each forecaster. */
   readonly pasts: readonly LoadCurves[];
   readonly nodes: number;
-  /** Queries per second of a node. */
+  /** A node's capacity in queries per second. */
   readonly capacityQps: number;
   readonly replicas: number;
   readonly fragmentBytes: number;

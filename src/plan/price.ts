@@ -43,7 +43,7 @@ export function overlaps(grid: Grid, fromMs: number, endMs: number): readonly nu
 }
 
 export interface Timetable {
-  /** Relative to now. */
+  /** Start time, relative to now. */
   readonly startMs: number;
   readonly deadlineMs: number;
   readonly isLate: boolean;

@@ -135,7 +135,7 @@ function sumOfTwo(one: Samples, other: Samples): Sum {
   };
 }
 
-/** Rows of `one` between the first and the last of `other`. */
+/** Counts the rows of the first series that fall within the time span of `other`. */
 function rowsWithin({ timesMs }: Samples, other: Samples): number {
   const [fromMs = 0, toMs = 0] = [other.timesMs[0], other.timesMs.at(-1)];
   return timesMs.reduce((rows, atMs) => (atMs > fromMs && atMs < toMs ? rows + 1 : rows), 0);

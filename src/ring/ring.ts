@@ -24,7 +24,7 @@ export interface Ring {
   readonly hash: Hash;
 }
 
-/** Points of a node of weight 1: the spread of shares is about 1/√256, 6 %. */
+/** Virtual nodes per unit of weight. Ring shares then vary by about 1/√256, or 6 %. */
 const pointsPerWeight = 256;
 const maxPoints = 16_384;
 const utf8 = new TextEncoder();
@@ -63,7 +63,7 @@ export function preferenceList(ring: Ring, key: number | Bytes, count: number): 
   return rounds.slice(0, count).map(({ node }) => node);
 }
 
-/** Distinct nodes in the order of the walk; stops early only where zones cannot change the first `count`. */
+/** Lists distinct nodes clockwise from `key`. Stops early only if zones cannot change the first `count`. */
 function clockwise(ring: Ring, key: number | Bytes, count: number): RingNode[] {
   const zones = ring.nodes.some(({ zone }) => zone !== "");
   const enough = zones ? ring.nodes.length : Math.min(count, ring.nodes.length);

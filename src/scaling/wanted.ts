@@ -17,7 +17,7 @@ import { cheapestSchedule } from "./schedule.js";
 export interface Outlook {
   /** Time from now at which each step ends, ascending. */
   readonly endsMs: readonly number[];
-  /** [step × levels] */
+  /** Forecast load, laid out as [step × quantile]. */
   readonly quantiles: ArrayLike<number>;
 }
 

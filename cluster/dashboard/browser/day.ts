@@ -123,7 +123,7 @@ export function createTimeline(into: HTMLElement, caption: HTMLElement): Timelin
   };
 }
 
-/** Times in seconds, then: load, low, high, middle, capacity. */
+/** Builds the chart's columns: time in seconds, load, the forecast's low, high and median values, and capacity. */
 function drawingOf(day: Day, view: View): Drawing {
   const history = day[view];
   const ahead = view === "hour" ? day.hourAhead : day.dayAhead;

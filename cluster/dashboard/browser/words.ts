@@ -56,7 +56,7 @@ function partsOf(ms: number): string[] {
   return parts.map((part) => String(part).padStart(2, "0"));
 }
 
-/** `14:20, in 25 min`; `13:05, 2 h ago`. */
+/** Formats a time with its distance from now, such as `14:20, in 25 min` or `13:05, 2 h ago`. */
 export function moment(ms: number): string {
   const fromNow = ms - nowMs();
   if (Math.abs(fromNow) < 10_000) return "now";

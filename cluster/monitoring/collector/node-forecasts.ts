@@ -27,7 +27,7 @@ export interface Band {
   readonly high: readonly number[];
   readonly peakMiddle: number;
   readonly peakHigh: number;
-  /** Probability that any step is above the capacity; undefined where none is known. */
+  /** Probability that load exceeds capacity in any forecast step; undefined if the capacity is unknown. */
   readonly risk: number | undefined;
 }
 
@@ -54,7 +54,7 @@ export interface NodeForecasts {
   take(news: ForecastNews, nowMs: number): void;
   /** Incremented by each forecast update. */
   version(): number;
-  /** `led`: the fragments that each node leads. */
+  /** `led` lists the fragments for which each node is the primary. */
   draw(
     horizon: HorizonName,
     led: ReadonlyMap<NodeId, readonly FragmentId[]>,

@@ -9,7 +9,7 @@ type Labels = Readonly<Record<string, string>>;
 export type Put = (value: number, labels?: Labels) => void;
 
 export interface Buckets {
-  /** In seconds, ascending. */
+  /** Histogram bucket bounds in seconds, ascending. */
   readonly bounds: readonly number[];
   /** One count per bound, plus the overflow bucket. */
   readonly counts: readonly number[];

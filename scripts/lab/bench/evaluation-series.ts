@@ -24,7 +24,7 @@ export interface EvaluationSeries {
   readonly intervalMs: number;
   /** One value per slot; NaN means missing. */
   readonly values: readonly number[];
-  /** Slots of the origins, ascending. */
+  /** Indexes of the intervals at which forecasts are made, ascending. */
   readonly origins: readonly number[];
   readonly typicalError: number;
 }
@@ -46,7 +46,7 @@ export function tracesCommand(name: string, description: string): Command {
     .option("--json", "print the results as JSON");
 }
 
-/** Seasons of each chosen trace, in slots. */
+/** Reads the season lengths of each selected trace, in sampling intervals. */
 export async function readPeriods({ config, only }: TraceOptions): Promise<ReadonlyMap<string, readonly number[]>> {
   const known = configForm.parse(JSON.parse(await readFile(config, "utf8")));
   const names = only?.split(",") ?? Object.keys(known);

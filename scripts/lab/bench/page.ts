@@ -127,7 +127,7 @@ async function picturesOf(window: Window, url: string, tries: number): Promise<P
 }
 
 interface Seen extends Pictures, Omit<Opened, "firstPictureMs" | "browserCpuMs"> {
-  /** Shares of a core while one page is open. */
+  /** CPU cores used while one dashboard is open. */
   readonly server: number;
   readonly renderer: number;
   readonly browser: number;

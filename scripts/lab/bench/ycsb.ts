@@ -37,7 +37,7 @@ interface Choice extends NodeCpuOptions {
   readonly smoke?: true;
 }
 
-/** One system, one workload, one setting, one round. */
+/** The result of one benchmark round for one system, workload and setting. */
 interface Line {
   readonly system: string;
   /** Fragment count of the Foreshard table. Each count is reported separately. */

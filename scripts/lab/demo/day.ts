@@ -15,7 +15,7 @@ const lagHours = { far: 24 / regionNames.length, near: 1 } as const;
 const fragmentsEach = { far: 1, near: 3 } as const;
 export type Distance = keyof typeof lagHours;
 
-/** Share of the peak at a time of a day. */
+/** The load at a time of day, as a fraction of the peak. */
 function shareAt(hour: number, distance: Distance): number {
   const fromPeak = ((((hour - peakHour[distance]) % 24) + 36) % 24) - 12;
   return nightly + (1 - nightly) * Math.exp(-0.5 * (fromPeak / peakWidthHours) ** 2);

@@ -58,7 +58,7 @@ function forecastText({ forecast }: Snapshot, { hoursPerSecond }: Scale): string
   return `, in ${hours.toFixed(1)} h ${Math.round(step[1] ?? 0)} to ${Math.round(step.at(-2) ?? 0)}`;
 }
 
-/** A move, when it is first seen. */
+/** Formats the line that announces a new move. */
 export function moveLine(move: Snapshot["moves"][number], beganAtMs: number, scale: Scale): string {
   const { fragment, from, to, startedMs, deadlineMs, why, strategy } = move;
   const early =

@@ -1,4 +1,4 @@
-// Feeds the live page with the demo's data in simulated time, showing the runs with and without forecasts side by side.
+// Feeds the dashboard with the demo's data in simulated time, showing the runs with and without forecasts side by side.
 
 import type { Day, DetailTable, Mark, PlannerStep } from "../../../cluster/dashboard/topics.js";
 import { moveStep } from "../../../cluster/monitoring/messages/plan.js";
@@ -49,7 +49,7 @@ export function createStage(page: ScriptedDashboard, setting: StageSetting): Sta
     const filled = (known: readonly (number | null)[]): (number | null)[] =>
       Array.from({ length }, (_, at) => known[at] ?? null);
     const shown = { fromMs: clock.at(beganAtMs), stepMs, loads: filled(loads), nodes: filled(nodes) };
-    // Both days are shown from midnight to midnight.
+    // Both simulated days are shown from midnight to midnight.
     const endMs = shown.fromMs + length * stepMs;
     const ahead = farForecast === undefined || isOther ? null : aheadOf(farForecast, clock, endMs);
     const changes = course.changes().map(({ atMs, nodes: count, before }): Mark => {

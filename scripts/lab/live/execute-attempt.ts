@@ -20,7 +20,7 @@ export async function executeAttempt(queryClient: Pick<QueryClient, "query">, at
   }
 }
 
-/** Monotonic. */
+/** Monotonic time in nanoseconds. */
 function nowNs(): number {
   return Math.round(performance.now() * 1e6);
 }

@@ -21,7 +21,7 @@ export function secondsText(ms: number | undefined): string {
   return ms === undefined ? "never" : `${(ms / 1000).toFixed(2)} s`;
 }
 
-/** `median 1.20 s (0.90, 1.20, 2.10)`. */
+/** Formats durations with their median, as in `median 1.20 s (0.90, 1.20, 2.10)`. */
 export function spreadText(numbersMs: readonly (number | undefined)[]): string {
   const known = numbersMs.flatMap((number) => number ?? []);
   const all = numbersMs.map((number) => (number === undefined ? "never" : (number / 1000).toFixed(2))).join(", ");

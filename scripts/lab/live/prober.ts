@@ -32,7 +32,7 @@ const defaultOptions: ProberOptions = { pauseMs: 120, slowMs: 300, settleMs: 3_5
 
 type Kind = "read" | "write";
 
-/** The probes of one kind of one fragment. */
+/** Successive probes of one type against one fragment. */
 interface Chain {
   readonly key: ProbeKey;
   readonly kind: Kind;

@@ -16,7 +16,7 @@ export interface ProcessInfo {
   readonly isZombie: boolean;
 }
 
-/** A part of a cluster by its name: `n1`, `c1`, `r1`, or `nats-0` for a server. */
+/** A cluster process and its name, such as `n1`, `c1`, `r1` or `nats-0`. */
 export interface NamedProcess {
   readonly name: string;
   readonly pid: number;

@@ -1,4 +1,4 @@
-// Serves the live page with supplied data instead of a cluster's, for screenshots, tests and the demo.
+// Serves the dashboard with supplied data instead of a cluster's, for screenshots, tests and the demo.
 
 import { eventsRoute } from "../../../cluster/dashboard/events.js";
 import { fileRoutes } from "../../../cluster/dashboard/files.js";

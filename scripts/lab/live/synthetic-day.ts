@@ -1,4 +1,4 @@
-// Generates live page data for a synthetic cluster of any size, for screenshots and scale tests.
+// Generates dashboard data for a synthetic cluster of any size, for screenshots and scale tests.
 
 import type { Topics } from "../../../cluster/dashboard/topics.js";
 import { packageVersion } from "../../../cluster/platform/version.js";

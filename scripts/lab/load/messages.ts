@@ -28,7 +28,7 @@ export type GeneratorCommand =
 /** Results for the requests sent during the measurement period. */
 export interface Outcome {
   readonly seconds: readonly Second[];
-  /** Warm-up included. */
+  /** Failed operations, including those during warm-up. */
   readonly failed: number;
   readonly firstFailure?: string;
   readonly cpuMs: number;

@@ -98,7 +98,7 @@ export function printScores(choice: ReplayOptions, staged: PreparedReplay, resul
     );
 }
 
-/** The violated windows, by the seconds since the queries began. */
+/** Lists the windows that missed the latency objective, in seconds since the load started. */
 function violationsOf(meter: Meter, { warmMs }: TrialOptions) {
   return meter
     .windows()

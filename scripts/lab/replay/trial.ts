@@ -58,7 +58,7 @@ export interface TrialOptions extends NodeCpuOptions {
 
 /** A snapshot of a running replay. */
 export interface Snapshot {
-  /** Since the queries began. */
+  /** Time since the load started. */
   readonly elapsedMs: number;
   readonly beganAtMs: number;
   readonly plan: PlanInfo | undefined;

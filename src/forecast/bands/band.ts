@@ -8,7 +8,7 @@ import type { Shape } from "../shape.js";
 
 /** Inputs besides the history: the blended point forecasts and the disagreement between the models. */
 export interface BandInput {
-  /** One per target. */
+  /** One point forecast for each scored step, and one for the peak. */
   readonly points: Float64Array;
   readonly disagreements: Float64Array;
 }

@@ -1,5 +1,5 @@
-// Error distribution for new series, learned as ratios from the first slots of other series.
-// The band stays in the mixture and loses weight as the series' own bands improve.
+// Error distribution for new series, learned as ratios from the first slots of other series. This model stays in the
+// mixture and loses weight as those trained on the series itself improve.
 
 import type { Carver } from "../block.js";
 import type { Past } from "../models/model.js";
@@ -22,7 +22,7 @@ export function ratioUnit(level: number): number {
 class BorrowedBand implements Band {
   /** [recent level, 1 if a prior was supplied] */
   private readonly levels: Float64Array;
-  /** [target × levels] logarithms of ratios. */
+  /** Logarithms of the ratio of actual to forecast value, laid out as [target × quantile]. */
   private readonly ratios: Float64Array;
 
   constructor(from: Carver, shape: Shape) {

@@ -1,4 +1,5 @@
-// Band for small counts, mostly zeros: a negative binomial with the recent mean and the observed dispersion.
+// Distribution model for small counts, mostly zeros: a negative binomial with the recent mean and the observed
+// dispersion.
 
 import type { Carver } from "../block.js";
 import type { Past } from "../models/model.js";
@@ -16,7 +17,7 @@ export function countBand(): BandKind {
   return { name: "counts", bind: (from, shape) => new CountBand(from, shape) };
 }
 
-/** Whether the last slots were whole numbers. */
+/** Whether the most recent values were integers. */
 export function isCountingOf(past: Past): boolean {
   for (let back = 0; back < Math.min(countedSlots, past.count); back++)
     if (!Number.isInteger(past.at(past.last - back))) return false;

@@ -1,4 +1,4 @@
-// Lists the bands, in the order in which their state is laid out in a block.
+// Lists the distribution models, in the order in which their state is laid out in memory.
 
 import type { BandKind } from "./band.js";
 import { borrowedBand } from "./borrowed.js";

@@ -27,7 +27,10 @@ class ResidualBand implements Band {
   private readonly normals: readonly Float32Array[];
   private readonly coefficients: Float64Array;
   private readonly waiting: Pending;
-  /** [fast, slow, typical value, last slot] then the log of the volatility in each part of the season. */
+  /**
+   * Fast and slow volatility, the typical value and the last slot, followed by the log volatility in each part of the
+   * season.
+   */
   private readonly levels: Float64Array;
   private readonly solver = new Solver(columns);
   private readonly row = new Float64Array(columns + 1);
@@ -126,7 +129,7 @@ class ResidualBand implements Band {
     return Math.exp(Math.min(Math.max(log, middle - 4), middle + 4));
   }
 
-  /** The discounted number of errors that the volatility of a target was learnt from. */
+  /** The effective number of errors from which the volatility of `target` was estimated, after discounting. */
   private learntRows(target: number): number {
     return this.normals[target]?.[0] ?? 0;
   }

@@ -1,4 +1,4 @@
-// Bands that need no point forecast: the distribution of recent values, or of values that followed similar ones. They
+// Distribution models that need no point forecast. They use recent values, or values that followed similar ones, and
 // are hard to beat for series that are mostly zeros.
 
 import type { Past } from "../models/model.js";
@@ -104,7 +104,7 @@ function nearestSlots(past: Past, first: number, usable: number): Float64Array {
       const apart = (count - 1 - at) % period;
       distance += (6 * Math.min(apart, period - apart)) / period;
     }
-    // Old neighbours count a little less.
+    // Penalise older nearest neighbours slightly.
     distance += (count - at) / (2 * searchedSlots);
     if (distance >= (nearest[neighbours - 1] ?? 0)) continue;
     let place = neighbours - 1;
@@ -143,7 +143,7 @@ function windowMaxima(values: Float64Array, length: number): Float64Array {
   return maxima.sort();
 }
 
-/** Quantiles of the largest of `draws` of these values. */
+/** Writes the quantiles of the maximum of `draws` random draws from these values. */
 function writeRow(sorted: Float64Array, rows: Float64Array, target: number, draws = 1): void {
   if (sorted.length < minValues) return;
   for (let q = 0; q < quantileCount; q++)

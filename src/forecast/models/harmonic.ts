@@ -21,7 +21,7 @@ export const harmonic: ModelKind = { names: ["harmonic"], bind: (from, shape) =>
 
 class Harmonic implements PointModel {
   private readonly coefficients: Float64Array;
-  /** [first slot of the fit, its slots, offset, 1 when fitted, periods…] */
+  /** State of the fit: its first slot, length and offset, 1 once it is fitted, and then the periods. */
   private readonly marks: Float64Array;
 
   constructor(

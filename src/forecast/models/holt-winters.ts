@@ -22,7 +22,7 @@ const damping = 0.9;
 const errorKeep = 0.98;
 /** Longer seasons are ignored. */
 const maxSeasonSlots = 336;
-/** [level, trend, error] of each setting. */
+/** Each set of smoothing parameters stores a level, a trend and an error. */
 const cells = 3;
 
 export const holtWinters: ModelKind = {
@@ -33,7 +33,7 @@ export const holtWinters: ModelKind = {
 class HoltWinters implements PointModel {
   private readonly states: Float64Array;
   private readonly season: Float32Array;
-  /** [period, slots learnt] */
+  /** The season length, and the number of values observed. */
   private readonly marks: Float64Array;
 
   constructor(

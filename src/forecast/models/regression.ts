@@ -13,9 +13,9 @@ import type { ModelKind, Past, PointModel } from "./model.js";
 
 export type ScaleName = "raw" | "root" | "log";
 
-/** Features, the constant first. */
+/** Number of regression features, starting with the intercept. */
 const columns = 15;
-/** Features, and the level that they and the target are relative to. */
+/** A row holds the features, then the baseline level to which they and the predicted value are relative. */
 const width = columns + 1;
 const sets = [
   { name: "levels", columns: 6 },
@@ -203,7 +203,7 @@ class Regression implements PointModel {
     const hasNear = !Number.isNaN(near) && !Number.isNaN(nearHere);
     const hasFar = !Number.isNaN(far);
     const level = levels[slow] ?? 0;
-    // All relative to the slow level, so that coefficients carry over level shifts.
+    // Features are relative to the slow moving average, so that coefficients remain valid after a level shift.
     row[0] = 1;
     row[1] = z - level;
     row[2] = (Number.isNaN(before) ? z : this.to(before)) - level;

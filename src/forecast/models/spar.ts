@@ -17,9 +17,9 @@ const refitEvery = 8;
 export const spar: ModelKind = { names: ["spar"], bind: (from, shape) => new Spar(from, shape) };
 
 class Spar implements PointModel {
-  /** [anchor × (columns + constant)] */
+  /** Regression coefficients and an intercept for each fitted forecast step. */
   private readonly coefficients: Float64Array;
-  /** [period of the fit, refits since] */
+  /** The season length of the fit, and the number of refits with it. */
   private readonly marks: Float64Array;
 
   constructor(

@@ -9,7 +9,7 @@ import { startServers } from "./server.js";
 
 const run = promisify(execFile);
 const index = "keys";
-/** Writes in one pipeline, and connections that may wait for replicas. */
+/** Maximum writes per pipeline, and maximum connections that wait for replicas. */
 const together = 32;
 const writers = 4;
 const waitMs = 15_000;
