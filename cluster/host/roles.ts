@@ -40,7 +40,7 @@ export interface Service {
 export interface Composition {
   readonly actors: readonly { readonly id: ActorId; readonly actor: Actor }[];
   readonly doors: readonly Endpoint[];
-  /** Opens the public service. */
+  /** Starts the NATS service that accepts client requests. */
   readonly serve?: (ports: ServicePorts) => Service;
 }
 

@@ -23,7 +23,7 @@ export interface HostSpec {
   /** Generated at each start of the host. */
   readonly incarnation: string;
   readonly zone: string;
-  /** Share of the ring, 1 = normal. */
+  /** The node's relative weight on the hash ring; normally 1. */
   readonly weight: number;
   readonly nats: NatsAddress;
   /** This host's own folder: its store and its log file. */
@@ -53,7 +53,7 @@ export interface HostSpec {
   readonly clientGroups?: ClientGroups;
   /** Ledger entries between two snapshots. */
   readonly snapshotEvery: number;
-  /** Bytes of each log stream that are kept although every replica has them. */
+  /** Bytes retained in each log stream even after all replicas have applied them. */
   readonly logRetainBytes: number;
   /** Size of each request queue and of the store's write buffer. Default: see `limits`. */
   readonly bufferBytes?: number;
@@ -63,6 +63,6 @@ export interface HostSpec {
   /** Timeout for leaving the cluster gracefully. */
   readonly leaveLimitMs: number;
   readonly logLevel: Level;
-  /** Log to a file of the folder, not to stderr. */
+  /** Log to a file in the host's folder instead of stderr. */
   readonly logToFile: boolean;
 }

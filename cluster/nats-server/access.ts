@@ -17,7 +17,7 @@ import { until } from "./until.js";
 export interface EngineAccess {
   /** `external`: joined with `--nats`. */
   readonly source: "bundled" | "installed" | "external";
-  /** For each kind of host, and for the supervisor. */
+  /** NATS addresses and credentials for each process role, including the supervisor. */
   readonly inner: Readonly<Record<InternalRole, NatsAddress>>;
   /** For clients. */
   readonly client: NatsAddress;
@@ -76,7 +76,7 @@ function innerOf(addressOf: (role: InternalRole) => NatsAddress): Readonly<Recor
 export const severalServers = 3;
 const clusteringTimeoutMs = 60_000;
 const electionMs = 20_000;
-/** One record of the log, with its headers, is one message. */
+/** A log record and its headers must fit in one NATS message. */
 const messageBytes = 1024 * 1024;
 
 /** Whether the servers may just be starting. Configuration errors and old versions are not retried. */

@@ -37,7 +37,7 @@ export interface AccountLimits {
   readonly maxPayloadBytes: number;
 }
 
-/** Users besides the client user. */
+/** Maximum number of users in addition to the built-in client user. */
 export const accountSlots = 64;
 
 export interface ServerSpec {

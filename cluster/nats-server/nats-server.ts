@@ -102,7 +102,7 @@ interface Common {
   readonly stores: readonly StoreDisk[];
 }
 
-/** The data folder's disk, with the stores that lie on it, and every other disk that holds stores. */
+/** Lists the disks to monitor, each with its JetStream stores. The data folder's disk is always included. */
 async function disksOf(
   dataDir: string,
   stores: readonly StoreDisk[],

@@ -7,7 +7,7 @@ import { interpreted } from "../../src/kernel/decoder.js";
 const manifest = z.object({ version: z.string() });
 
 export function packageVersion(): string {
-  // The build lies one folder below the package, in dist/.
+  // Compiled files are in dist/, one level deeper than their sources.
   const text = readFileSync(new URL("../../../package.json", import.meta.url), "utf8");
   return manifest.parse(JSON.parse(text), interpreted).version;
 }

@@ -48,7 +48,7 @@ export function readIdentity(
   });
 }
 
-/** The redo record: the clears and writes of one layer, as `[[from, to]…], [[key, value or null]…]`. */
+/** Encodes a layer's range deletions and writes as a redo record: `[[from, to]…], [[key, value or null]…]`. */
 export function packRedo(layer: Layer): Buffer {
   const clears = layer.clears.map(({ from, to }: KeyRange) => [keyBytes(from), keyBytes(to)]);
   const writes = Array.from({ length: layer.writes.size }, (_, at) => [

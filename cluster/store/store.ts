@@ -58,7 +58,7 @@ export interface StoreStats {
   readonly fileBytes: number;
   readonly freePages: number;
   readonly entries: number;
-  /** Slots of read transactions in use. */
+  /** LMDB reader slots in use. */
   readonly readers: number;
 }
 

@@ -80,7 +80,7 @@ function keysIn(db: Database, ranges: readonly KeyRange[], maxKeys: number): Buf
   return found;
 }
 
-/** One transaction, settled after its sync. `act` only queues puts and removes: it must not throw. */
+/** Runs one transaction and resolves once it is synced. `act` only queues puts and removes, and must not throw. */
 export async function write(db: Database, act: () => void): Promise<void> {
   try {
     await db.batch(act);

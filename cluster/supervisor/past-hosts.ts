@@ -28,7 +28,7 @@ const endMs = 5_000;
 export interface HostRecord {
   /** Records the current hosts; the last call wins. */
   note(hosts: readonly HostStatus[]): void;
-  /** Resolves when everything noted is on disk. */
+  /** Resolves once all recorded changes are on disk. */
   settled(): Promise<void>;
 }
 

@@ -53,7 +53,7 @@ function placesOf(options: StartOptions): readonly { readonly role: Role; readon
   return roles.flatMap((role) => Array.from({ length: counts[role] }, (_, index) => ({ role, index })));
 }
 
-/** The host of this role with the number `index + 1`. */
+/** Builds the configuration of one process. Processes of a role are numbered from 1, and `index` from 0. */
 export function planOf(options: StartOptions, ground: HostEnvironment, role: Role, index: number): HostPlan {
   const id = idOf(options, role, index);
   const capacityLimit = role === "node" ? capacityLimitOf(options, index) : {};

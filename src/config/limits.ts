@@ -45,7 +45,7 @@ export const limits = {
   /** Minimum pause between two scans of a fragment for expired rows. */
   expiryScanIntervalMs: 10_000,
   sliceBytes: 512 * 1024,
-  /** Rows that a sparse replica asks for by position in one pull. */
+  /** Maximum rows that the destination of a copy-on-write move fetches by key in one request. */
   pullPositions: 1024,
   deadlineMs: 60_000,
   defaultDeadlineMs: 5_000,
@@ -92,7 +92,10 @@ export const limits = {
   loadGroupsNamed: 16,
   /** Client groups that a node counts separately per fragment, to find the busiest. */
   loadGroupsCounted: 64,
-  /** Cells (fragment and group) in one message of a sample, 20 to 130 bytes each; and messages of one sample. */
+  /**
+   * Maximum entries per load sample message, and messages per sample. An entry describes one fragment and client group
+   * in 20 to 130 bytes.
+   */
   sampleCells: 1000,
   sampleParts: 4096,
   /** Maximum pairs of table and operation kind in one sample. */
@@ -111,11 +114,11 @@ export const limits = {
   forecastAnswers: 32,
   forecastPage: 100,
   forecastSumSeries: 2000,
-  /** Declared profiles; and the tables and keys that one may name. */
+  /** Maximum number of load profiles, and of tables and keys in each. */
   profiles: 256,
   profileTables: 16,
   profileKeys: 64,
-  /** Quotas of client groups; and the tables and keys that one may name. */
+  /** Maximum number of quotas, and of key patterns in each. */
   quotas: 1000,
   quotaKeys: 16,
   quotaKeyLength: 128,

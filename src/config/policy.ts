@@ -116,7 +116,7 @@ export const policySchema = lazily(() =>
     joinShare: share(0, 0.9).optional(),
     /** Minimum reduction in overload probability, summed over the steps, that justifies an action. */
     minimumGain: share(0.001, 1000).default(0.1),
-    /** The same per GiB copied. */
+    /** Minimum risk reduction per GiB copied. */
     minimumGainPerGib: share(0, 1000).default(0.02),
     /** A forecast is ignored once it is this many slots old. */
     staleSlots: z.number().min(1).max(1000).default(3),

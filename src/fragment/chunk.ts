@@ -19,7 +19,7 @@ export interface ChunkWriter {
   readonly count: number;
   /** Copies an entry into the block. `key` excludes the prefix that the receiver adds. */
   add(keyspace: number, key: Bytes, value: Bytes): void;
-  /** The block; a view, valid until the next `add`. */
+  /** Returns the encoded entries without copying. The bytes are valid until the next `add`. */
   block(): Bytes;
 }
 
@@ -56,7 +56,7 @@ export function chunkWriter(expectedBytes: number): ChunkWriter {
   };
 }
 
-/** Entries as views of `block`. */
+/** Decodes the entries, which share memory with `block`. */
 export function readChunk(block: Bytes): Result<StoreEntry[]> {
   const view = new DataView(block.buffer, block.byteOffset, block.byteLength);
   const entries: StoreEntry[] = [];

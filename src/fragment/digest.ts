@@ -28,7 +28,7 @@ export interface DigestRequest {
   readonly lsn: number;
 }
 
-/** The rows from `from` up to the next leaf. */
+/** A leaf of the hash tree, which covers the rows from `from` up to the next leaf. */
 export interface Leaf {
   readonly from: Position;
   readonly digest: string;
@@ -40,7 +40,7 @@ export interface DigestTree {
   readonly root: string;
   /** In key order; the first begins where the fragment does. */
   readonly leaves: readonly Leaf[];
-  /** The digest of the request window. */
+  /** The digest of the remembered request ids. */
   readonly window: string;
   /** The replica's recorded rows, bytes and epoch. */
   readonly counts: string;

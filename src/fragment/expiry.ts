@@ -6,7 +6,7 @@ import type { Bytes } from "../kernel/bytes.js";
 
 /** The field's name is U+0000, which is rejected in user documents. */
 const nameByte = 0x00;
-/** Header of a one-character string, the name, header of a float64, the milliseconds since 1970. */
+/** Encoded size of the expiry field: a string header, a one-character name, a float64 header and the timestamp. */
 const fieldBytes = 1 + 1 + 1 + 8;
 const fixedMap = 0x80;
 const map16 = 0xde;

@@ -35,13 +35,13 @@ export type LockEntry =
       readonly home: RowRef;
       /** The write intent: the new document, null for a deletion, or undefined for a read lock. */
       readonly document: Bytes | null | undefined;
-      /** The transaction's other rows. Stored only with the home row. */
+      /** The transaction's other rows. Stored only with its primary lock (`home`). */
       readonly others?: readonly RowRef[];
       /** The idempotency key. Stored with one written row of each table. */
       readonly once?: IdempotencyKey;
       readonly receipt?: Receipt;
     }
-  /** The commit decision, which the home row keeps until all participants have learned it. */
+  /** The commit decision, which the primary lock keeps until all participants have learned it. */
   | { readonly state: "committed"; readonly home: RowRef; readonly others: readonly RowRef[] };
 
 export function lockPosition(position: Position, id: TransactionId): Position {

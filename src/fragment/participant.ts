@@ -50,7 +50,7 @@ export interface ParticipantState {
   locksOn(position: Position): readonly RowLock[];
   /** All write locks in the fragment. */
   writeLocks(): readonly RowLock[];
-  /** The transaction's outcome, if it is in the request window. */
+  /** The transaction's outcome, if the fragment still remembers it. */
   outcome(id: TransactionId): Outcome | undefined;
   /** Whether the request was already applied. Returns a fault if its id was used for a different request. */
   wasApplied(once: IdempotencyKey): boolean | Fault;
@@ -77,9 +77,9 @@ export interface Plan {
   readonly receipts?: readonly (Receipt | undefined)[];
   /** The phase continues in the next record and must not be answered yet. */
   readonly isPartial?: boolean;
-  /** The outcome to add to the request window. */
+  /** The transaction outcome to remember for deduplication. */
   readonly outcome?: Outcome;
-  /** The idempotency key to add to the request window after a commit. */
+  /** The idempotency key to remember after a commit. */
   readonly once?: IdempotencyKey;
   readonly told: PhaseReply;
 }

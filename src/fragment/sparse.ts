@@ -16,7 +16,7 @@ export type Missing = readonly PositionRange[];
 /** A position and its stored value, or undefined if the source has no such row. */
 export type Pulled = readonly [position: Position, value: Uint8Array | undefined];
 
-/** Maximum number of disjoint missing ranges in a sparse replica. */
+/** Maximum number of disjoint ranges that a partially copied replica may lack. */
 export const missingRanges = 32;
 const markValue = Uint8Array.of(1);
 

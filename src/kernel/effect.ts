@@ -23,7 +23,7 @@ export interface OnBehalf {
   readonly place?: readonly [part: number, index: number];
 }
 
-/** One NATS stream subject. For data logs one subject is one fragment, or shared by those that one node leads. */
+/** A subject in a NATS stream. A data log subject belongs to one fragment, or is shared by one node's primaries. */
 export interface LogSubject {
   readonly stream: string;
   readonly subject: string;
@@ -87,7 +87,7 @@ export interface StoreWrite {
   readonly key: Uint8Array;
   readonly value: Uint8Array | undefined;
 }
-/** Deletes every key in [from, to). Carried out before `writes` of the same commit. */
+/** Deletes every key in [from, to), before the `writes` of the same commit are applied. */
 export interface StoreClear {
   readonly from: Uint8Array;
   readonly to: Uint8Array;
@@ -114,7 +114,7 @@ export type Effect =
       readonly background?: boolean;
       readonly ticket: Ticket;
     }
-  /** Answer: `streamRead`. */
+  /** Requests a stream's state, which arrives as a `streamRead` message. */
   | { readonly kind: "readStream"; readonly stream: string; readonly ticket: Ticket }
   /** Answer: `versionsSurveyed`. */
   | { readonly kind: "surveyVersions"; readonly stream: string; readonly ticket: Ticket }
@@ -130,7 +130,7 @@ export type Effect =
   | { readonly kind: "tell"; readonly to: ActorId; readonly message: object }
   /** Delivered to subscribers at most once, without a reply. */
   | { readonly kind: "publish"; readonly subject: string; readonly body: unknown }
-  /** Request to a subject. Answer: `answered`. */
+  /** Sends a NATS request. The outcome arrives as an `answered` message. */
   | {
       readonly kind: "ask";
       readonly subject: string;
@@ -142,9 +142,9 @@ export type Effect =
       /** The reply may overtake queued messages. */
       readonly urgent?: boolean;
     }
-  /** Answers a request. With `after`, the outbox holds it until `settle` of that ticket (I1). */
+  /** Replies to a request. With `after`, the reply is withheld until a `settle` effect names that id (I1). */
   | { readonly kind: "reply"; readonly to: ReplyTo; readonly body: unknown; readonly after?: Ticket }
-  /** Releases what the outbox holds for `ticket`; with a fault, each held reply becomes `{fault}` instead. */
+  /** Sends the replies that were withheld for `ticket`. If `fault` is set, it replaces each of them. */
   | { readonly kind: "settle"; readonly ticket: Ticket; readonly fault?: Fault }
   /** A store transaction, visible from the next step. With a ticket, `committed` reports when it is durable. */
   | {
@@ -152,7 +152,7 @@ export type Effect =
       readonly writes: readonly StoreWrite[];
       readonly clears?: readonly StoreClear[];
       readonly ticket?: Ticket;
-      /** The ticket is awaited, so the flush should not be delayed for batching. */
+      /** The actor is waiting for this commit, so the flush should not be delayed for batching. */
       readonly soon?: boolean;
     }
   /**

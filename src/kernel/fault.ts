@@ -47,7 +47,7 @@ export const faultCodes = {
   FRAGMENT_FAULTED: "yes",
   DEADLINE_EXCEEDED: "ask",
   UNKNOWN_OUTCOME: "ask",
-  // A failed start.
+  // Startup errors.
   ALREADY_RUNNING: "no",
   DATA_DIR: "no",
   ENGINE: "no",

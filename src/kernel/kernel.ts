@@ -22,7 +22,7 @@ export interface World {
   reply(to: ReplyTo, body: unknown): void;
   /** Cancels the timers and subscriptions of a stopped actor. */
   forget(actor: ActorId): void;
-  /** An actor without parent threw. */
+  /** Called when a top-level actor throws an exception. */
   crashed(actor: ActorId, error: unknown): void;
   /** Signals that messages are queued, so the runtime should call `run` soon. */
   scheduled(): void;
@@ -39,7 +39,7 @@ interface Slot {
   readonly actor: Actor<Message>;
   readonly parent: ActorId | undefined;
   readonly random: Random;
-  /** The outbox: replies that wait for their ticket (I1). */
+  /** Replies that are withheld until their result is durable (I1), by correlation id. */
   readonly held: IdMap<Held[]>;
   waiting: number;
 }

@@ -6,11 +6,11 @@ import * as z from "zod";
 export interface Listed<S extends z.ZodRawShape> {
   /** Decodes the list. Missing trailing elements are undefined; a longer list is rejected. */
   readonly schema: z.ZodType<z.output<z.ZodObject<S>>>;
-  /** The list; null where a field is undefined. */
+  /** Encodes an object as an array of its field values, with null for undefined. */
   cells(value: Readonly<Record<keyof S, unknown>>): unknown[];
 }
 
-/** `fields`: in the order of the list. */
+/** The order of `fields` determines their positions in the encoded array. */
 export function listed<S extends z.ZodRawShape>(fields: S): Listed<S> {
   const names = Object.keys(fields);
   return {

@@ -131,7 +131,7 @@ export function moveNumber(id: number, { partition, partitions }: Partitioned): 
   return (id - 1) * partitions + partition + 1;
 }
 
-/** The id of move `number` in its partition. */
+/** Converts a cluster-wide move number to the move's id within its control partition. */
 export function moveOfNumber(number: number, { partitions }: Pick<Partitioned, "partitions">): number {
   return Math.floor((number - 1) / partitions) + 1;
 }

@@ -228,7 +228,7 @@ export function decodeSnapshot(bytes: Bytes): Result<ClusterView> {
   return ok(view);
 }
 
-/** The same for every member that folded the same sequence (I9): XXH64 of the snapshot, hex. */
+/** XXH64 of the snapshot, in hexadecimal. It is equal in all processes that have applied the same records (I9). */
 export function viewDigest(view: ClusterView, hash: Hash): string {
   return hash.h64(encodeSnapshot(view)).toString(16).padStart(16, "0");
 }

@@ -110,7 +110,7 @@ export function createTail({ partition, tickets }: TailConfig): Tail {
     if (!decoded.ok) return skipUndecodable(reading, seq, decoded.fault.message);
     const part = decoded.value;
     if (!continues(reading.parts[0], part)) {
-      // A stray part may itself be the last one of an earlier snapshot.
+      // A part that does not continue this snapshot may be the last part of an earlier one.
       reading.parts = [];
       if (!continues(undefined, part)) return earlier(reading, seq);
     }

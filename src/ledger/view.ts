@@ -71,7 +71,7 @@ export interface PolicyView {
 
 export interface ClusterView {
   readonly partition: number;
-  /** Sequence of the last folded ledger record. */
+  /** Sequence of the last metadata record that was applied. */
   seq: number;
   term: number;
   leader: MemberId;
@@ -99,7 +99,7 @@ export interface ClusterView {
   readonly fragments: Map<FragmentId, FragmentView>;
   /** Fragment ids of a table in the order of their ranges. */
   readonly order: Map<number, FragmentId[]>;
-  /** `created` of each log stream as last recorded. */
+  /** The last recorded creation time of each log stream. */
   readonly logStreams: Map<number, string>;
   readonly incidents: Incident[];
   /** Recent node failures, oldest first. */
@@ -138,6 +138,6 @@ export interface DroppedTables {
   readonly seq: number;
   /** An upper bound for the LSNs used under each name, oldest drop first. */
   readonly recent: readonly (readonly [name: string, lsn: number])[];
-  /** The same for all names that have left `recent`. */
+  /** An upper bound for the LSNs of all dropped tables that are no longer in `recent`. */
   readonly olderLsn: number;
 }

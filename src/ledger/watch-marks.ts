@@ -11,7 +11,7 @@ import { mergedInto } from "./lineage.js";
 import type { AbsorbedFragment } from "./reshape.js";
 import type { FragmentView } from "./view.js";
 
-/** The LSN of a mark that starts wherever the log ends when it is first read. */
+/** A cursor LSN that stands for the end of the log at the time of the first read. */
 export const fromNow = -1;
 
 export interface WatchedLog {
@@ -30,7 +30,7 @@ export interface WatchPlan {
   readonly logs: readonly WatchedLog[];
 }
 
-/** `given` is empty for a new watch. Fails with TRIMMED if the view no longer has a merge that the marks depend on. */
+/** `given` is empty for a new watch. Fails with TRIMMED if the cursor depends on a merge that is no longer recorded. */
 export function planWatch(
   given: ReadonlyMap<FragmentId, WatchMark>,
   live: readonly Pick<FragmentView, "id" | "base">[],
@@ -46,7 +46,7 @@ export function planWatch(
   const marks = new Map<FragmentId, WatchMark>();
   for (const { id, base } of live)
     marks.set(id, given.get(id) ?? markAt(id, given.size === 0 ? fromNow : (base?.lsn ?? 0)));
-  // Newest first, so the left fragment already has its mark if it needs one.
+  // Process merges newest first, so that the left fragment already has a cursor position if it needs one.
   for (const { left, right, lsn, base } of merged) {
     const leftLsn = marks.get(left)?.lsn;
     if (leftLsn === undefined || leftLsn >= lsn || (leftLsn === fromNow && !given.has(right))) continue;

@@ -12,7 +12,7 @@ export interface Directory {
 }
 
 export const lineWidth = 3;
-/** Cache sizes, each for both generations together. */
+/** Cache size limits. Each covers both the current and the previous generation of its cache. */
 const directoriesBytes = 4 * 1024 * 1024;
 const messagesBytes = 8 * 1024 * 1024;
 const overheadBytes = 200;

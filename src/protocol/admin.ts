@@ -72,7 +72,7 @@ export const leaderRequests = [
   z.object({ kind: z.literal("verify"), table: z.string(), fragment: count.nullable(), begin: z.boolean() }),
   /** A `count` of 0 restores the table's replica count. */
   z.object({ kind: z.literal("setReplicas"), table: z.string(), fragment: count, count }),
-  /** `at`: a key, or the first part of one; absent: the primary chooses by load. */
+  /** `at` is the split key, or only its partition key. If it is absent, the primary chooses one by load. */
   z.object({
     kind: z.literal("splitFragment"),
     table: z.string(),

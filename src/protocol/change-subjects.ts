@@ -34,7 +34,7 @@ const maxKeyLength = 3500;
 const utf8 = new TextEncoder();
 
 function tokenOf(part: unknown): string {
-  // No token may be empty, and no other one is a lone %.
+  // A subject token cannot be empty. A lone % stands for the empty string, since escaping never produces it.
   const text = textOf(part);
   if (text === "") return "%";
   return text.replace(/[^A-Za-z0-9_-]/gu, (letter) =>

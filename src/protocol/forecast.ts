@@ -14,7 +14,7 @@ export interface SeriesNews {
   readonly horizon: number;
   /** The last slot observed: the first step is the one after it. */
   readonly origin: number;
-  /** steps × levels, queries per second. */
+  /** Forecast queries per second, laid out as [step × quantile]. */
   readonly steps: Float32Array;
   /** Quantiles of the peak over all steps. */
   readonly max: Float32Array;
@@ -36,7 +36,7 @@ export interface TotalNews {
   readonly slotMs: number;
   /** The last slot observed. */
   readonly origin: number;
-  /** steps × levels of the highest load in each slot, queries per second. */
+  /** Forecast peak queries per second within each step, laid out as [step × quantile]. */
   readonly steps: Float32Array;
   readonly record: RecordNews;
 }

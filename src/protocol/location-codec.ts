@@ -14,7 +14,7 @@ import type { IndexDef, KeySchema, KeyType, TableDef } from "../table/table.js";
 /** Keeps a page well below the maximum message size. */
 export const locationPageFragments = 1500;
 
-/** One page of the locations of one control partition. */
+/** One page of the routing table of a control partition. */
 export interface LocationPage {
   readonly partition: number;
   readonly partitions: number;
@@ -232,7 +232,7 @@ function fragmentFrom(item: readonly unknown[]): FragmentView | undefined {
   };
 }
 
-/** Without the hash: only replicas need it. */
+/** The record hash is omitted, because only replicas need it. */
 function baseFrom(value: unknown): Base | undefined {
   if (!Array.isArray(value)) return undefined;
   const [parent, lsn] = value as readonly unknown[];

@@ -1,4 +1,4 @@
-// Messages between replicas, as msgpack maps: log positions, fragment copies and pulls by sparse replicas.
+// Messages between replicas, as msgpack maps: log positions, fragment copies and on-demand row fetches.
 
 import * as z from "zod";
 import { limits } from "../config/limits.js";
@@ -66,7 +66,7 @@ const request = z.discriminatedUnion("kind", [
     cursor: bytes.nullable(),
     maxBytes: whole,
   }),
-  /** Requests the log position and window entries after `after` (initially empty), to attach a sparse replica. */
+  /** Starts a copy-on-write replica: requests the log position and the request ids after `after` (initially empty). */
   z.object({ kind: z.literal("window"), fragment: whole, after: bytes, maxBytes: whole }),
   /**
    * Requests a sparse replica's missing rows: those at `positions`, and those of `range` from its start or end. The

@@ -77,7 +77,7 @@ export type Phase =
   | { readonly kind: "ask"; readonly id: TransactionId }
   /** Commits or aborts. */
   | { readonly kind: "end"; readonly id: TransactionId; readonly committed: boolean }
-  /** All participants know the outcome, so the home row may discard it. */
+  /** All participants know the outcome, so the primary lock may discard it. */
   | { readonly kind: "forget"; readonly id: TransactionId };
 
 export type PhaseReply =

@@ -31,7 +31,7 @@ interface Account {
   room: Amount | undefined;
   /** The group's last known cluster-wide usage plus local growth since then; undefined if not known yet. */
   used: Amount | undefined;
-  /** The number of the last report that was answered with a share. */
+  /** The sequence number of the last report for which the leader granted a share of the quota. */
   heard: number;
   isEstimate: boolean;
   /** How much of `used` prepared transactions are about to free. */
@@ -95,7 +95,7 @@ export class QuotaMeter {
     for (const quota of quotas) {
       const account = this.accounts.get(quota.group);
       if (account === undefined || JSON.stringify(quota) === JSON.stringify(this.quotas.get(quota.group))) continue;
-      // Shares of the previous limits must not outlive them.
+      // Allowances granted under the previous limits are no longer valid.
       account.room = undefined;
       account.used = undefined;
       account.perSecond = undefined;

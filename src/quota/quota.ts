@@ -25,7 +25,7 @@ export type QuotaUpdate = { readonly group: unknown } & { readonly [F in Exclude
 /** A parsed entry of `keys`. */
 export interface OwnedKeys {
   readonly table: string;
-  /** Undefined: the whole table. */
+  /** The partition key or prefix; undefined for the whole table. */
   readonly key: string | undefined;
   /** Whether `key` is a prefix rather than an exact key. */
   readonly isBeginning: boolean;

@@ -34,7 +34,7 @@ export interface GroupReport extends Amount {
 
 export interface GroupShare {
   readonly group: string;
-  /** This node's part of the rate. */
+  /** This node's share of the rate limit. */
   readonly perSecond?: number | undefined;
   readonly room?: Amount | undefined;
   /** Cluster-wide usage; undefined while it is being counted. */

@@ -235,7 +235,7 @@ export class QuotaShares {
     if (nodes === undefined) return undefined;
     let perSecond = 0;
     for (const told of nodes.values()) if (nowMs - told.atMs <= quietMs) perSecond += told.perSecond;
-    // A new leader has no total until a node requests room.
+    // A new leader does not know the total usage until a node requests a storage allowance.
     return { ...larger(this.known.get(group) ?? nothing, this.toldOf(group)), perSecond };
   }
 

@@ -21,7 +21,7 @@ export interface HandlerPorts {
   readonly inbox: Inbox;
   readonly log: Log;
   readonly publications: Publications;
-  /** Another machine's supervisor has hosts of this cluster too. */
+  /** Whether the cluster also has processes on other machines. */
   readonly isOneOfSeveral: boolean;
   notice(text: string): void;
 }

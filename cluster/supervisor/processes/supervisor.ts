@@ -37,7 +37,7 @@ export interface SupervisorWiring {
 export interface HostStatus {
   readonly id: string;
   readonly role: HostRole;
-  /** 0 while it is down. */
+  /** The process id, or 0 while the process is down. */
   readonly pid: number;
   readonly incarnation: string;
   /** The host has crashed and will not be restarted. */

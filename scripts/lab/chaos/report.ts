@@ -147,7 +147,7 @@ function byFault(healed: readonly InjectionResult[]): ReadonlyMap<string, readon
   return injected;
 }
 
-/** `node`, or `node + nats` for two together. */
+/** Names a combination of faults, such as `node` or `node + nats`. */
 function nameOf(kinds: readonly string[]): string {
   return kinds.join(" + ");
 }

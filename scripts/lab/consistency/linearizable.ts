@@ -138,7 +138,7 @@ export function decide(unordered: readonly RegisterOp[], budget: number): Decisi
   }
 }
 
-/** Versions grow along the order, so writes of known version have a fixed rank among themselves; -1 for all others. */
+/** Ranks writes by their version, which fixes their relative order. All other operations get -1. */
 function versionRanks(ops: readonly RegisterOp[]): Int32Array {
   const ranks = new Int32Array(ops.length).fill(-1);
   const known = ops
