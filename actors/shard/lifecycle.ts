@@ -138,7 +138,7 @@ const componentRules: { readonly [Name in Composite]: Record<keyof Components[Na
     ticket: keep,
     slices: keep,
     written: keep,
-    read: untilEmptied,
+    read: { ...whileServing, emptied: "reset" },
     sweep: keep,
     rows: keep,
     // A duplicate aborts the build, even if its rows have since moved.

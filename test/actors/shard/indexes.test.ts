@@ -69,6 +69,27 @@ describe("shard: indexes", () => {
     assert.equal(found(n1, { n: { in: [1, 2, 7] } }).length, 30);
   });
 
+  it("are not maintained from rows that the replica cached when it was primary", () => {
+    const { n1, n2 } = servingAlone();
+    n1.index(byN);
+    n1.assign(1, "n1", []);
+    n1.exec(put("a", 1));
+    assert.equal(n1.outcome(n1.exec(write("insert", "a", {}, "rejected"))), "EXISTS");
+    n1.index();
+    n1.shared.indexes.clear();
+    n1.assign(2, "n2", ["n2"]);
+    n2.assign(2, "n2", []);
+    n2.exec(put("a", 2));
+    n1.tail();
+    n1.index({ ...byN, id: 3 });
+    n1.assign(2, "n2", ["n2"]);
+    n1.pass(1000);
+    n2.exec(put("a", 1, "back"));
+    n1.tail();
+    assert.deepEqual(n1.sees("a"), { n: 1 });
+    assert.deepEqual(n1.indexFaults(), []);
+  });
+
   it("miss no row after a locked one", () => {
     const { n1 } = indexed();
     n1.lease(10_000);
