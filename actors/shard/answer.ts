@@ -45,9 +45,16 @@ export function refuseAll(state: ShardState, jobs: readonly (ReadJob | WriteJob)
   return [
     report(
       state,
-      jobs.map(({ slot }) => ({ slot, result: { op: "fault", fault: why } })),
+      jobs.map((job) => ({
+        slot: job.slot,
+        result: { op: "fault", fault: "inDoubt" in job ? unknownOutcome(why) : why },
+      })),
     ),
   ];
+}
+
+function unknownOutcome({ code }: Fault): Fault {
+  return fault("UNKNOWN_OUTCOME", `the write was interrupted (${code}); retry with the same request id`);
 }
 
 export function notPrimary(state: ShardState): Fault {

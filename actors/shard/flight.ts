@@ -72,7 +72,7 @@ export function onFlightDone(
     case "overtaken":
       return onOvertaken(state, flight, result, context);
     case "tooLarge":
-      return onTooLarge(state, flight, result, context);
+      return result.isCertain ? onTooLarge(state, flight, result.why, context) : onUnknown(state, flight);
     case "regressed":
     case "gone":
       return reopen(state, flight);
@@ -90,14 +90,9 @@ function onUnknown(state: ShardState, flight: Flight): Effects {
 
 /**
  * The servers' payload limit was lowered at run time. A batch is split into smaller records; a single request is
- * rejected. If an earlier attempt was stored, the next append conflicts with it and its results are recovered.
+ * rejected.
  */
-function onTooLarge(
-  state: ShardState,
-  flight: Flight,
-  { why, isCertain }: Extract<AppendResult, { kind: "tooLarge" }>,
-  context: Context,
-): Effects {
+function onTooLarge(state: ShardState, flight: Flight, why: string, context: Context): Effects {
   if (state.mode.kind !== "serving") return reopen(state, flight);
   if (flight.jobs.length > 1) {
     state.appends.recordBytes = Math.ceil(flight.bytes.length / 2);
@@ -106,11 +101,7 @@ function onTooLarge(
   const size = flight.bytes.length;
   const note = `NATS rejected a log record of ${size} bytes (${why}); raise max_payload to 1048576 on all servers`;
   return [
-    ...refuseAll(
-      state,
-      flight.jobs.length > 0 ? flight.jobs : takePartial(state),
-      fault(isCertain ? "TOO_LARGE" : "UNKNOWN_OUTCOME", note),
-    ),
+    ...refuseAll(state, flight.jobs.length > 0 ? flight.jobs : takePartial(state), fault("TOO_LARGE", note)),
     ...pump(state, context),
   ];
 }
@@ -153,7 +144,7 @@ function onOvertaken(
   // The record in flight may be from an earlier epoch. Only an epoch above the current one deposes this primary.
   const { mode } = state;
   const epoch = mode.kind === "serving" || mode.kind === "opening" ? mode.epoch : flight.record.epoch;
-  if (other !== undefined && other.epoch > epoch) return stepDown(state, flight);
+  if (other !== undefined && other.epoch > epoch) return stepDown(state, flight, other);
   if (mode.kind === "opening") {
     const behindIt = onMarkerOvertaken(state, mode, result.by, context);
     if (behindIt !== undefined) return behindIt;
@@ -171,10 +162,15 @@ function isForeign(state: ShardState, other: FragmentRecord): boolean {
   return verdict === "staleEpoch" || (verdict === "old" && other.lsn < state.replica.lsn);
 }
 
-/** Another node is primary, so the requests of this record were not executed here. */
-function stepDown(state: ShardState, flight: Flight): Effects {
+/** Another node is primary. If its record has a later LSN, it may have applied this one before the log lost it. */
+function stepDown(state: ShardState, flight: Flight, other: FragmentRecord): Effects {
+  if (other.lsn > flight.record.lsn) markInDoubt(flight);
   const refused = refuseAll(state, flight.jobs, notPrimary(state));
   return state.mode.kind === "serving" || state.mode.kind === "opening" ? [...refused, ...demote(state)] : refused;
+}
+
+function markInDoubt({ jobs }: Flight): void {
+  for (const job of jobs) job.inDoubt = true;
 }
 
 /** Stops serving. The outcome of an outstanding append is still reported. */
@@ -184,6 +180,7 @@ export function demote(state: ShardState): Effects {
 
 /** The log is not in the expected state. Reopens, then retries the requests. */
 function reopen(state: ShardState, flight: Flight): Effects {
+  markInDoubt(flight);
   state.writes.prepend(flight.jobs);
   if (state.mode.kind !== "serving" && state.mode.kind !== "opening")
     return refuseAll(state, state.writes.take(), notPrimary(state));

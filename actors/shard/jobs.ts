@@ -29,6 +29,8 @@ export interface WriteJob {
   readonly bytes: number;
   /** Set while waiting for a lock; see `lockTimeoutMs`. */
   timeoutAtMs?: number;
+  /** The write was in a record that the log may have lost after a replica applied it. */
+  inDoubt?: true;
 }
 
 export interface ReadJob {

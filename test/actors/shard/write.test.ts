@@ -193,6 +193,37 @@ describe("shard: writes", () => {
     assert.deepEqual(n1.sees("b"), { n: 2 });
     assert.deepEqual(n1.incidents, ["logRegressed noticed", "logRegressed healed"]);
   });
+
+  for (const successor of ["opening", "serving"])
+    it(`does not reject a write that the log lost but its ${successor} successor has applied`, () => {
+      const { log, n1, n2 } = servingAlone();
+      n1.exec(put("a", 1));
+      n1.appendOutcomes.push("unheard");
+      const job = n1.exec(put("a", 2));
+      n2.tail();
+      log.lose(successor === "opening" ? 2 : 1);
+      n1.assign(2, "n2", ["n2"]);
+      if (successor === "opening") n1.pass(100);
+      n2.assign(2, "n2", []);
+      n2.lease(1e9);
+      n2.pass(1000);
+      n1.pass(100);
+      assert.deepEqual(n2.outcome(n2.exec(get("a"))), { n: 2 });
+      assert.equal(n1.outcome(job), "UNKNOWN_OUTCOME");
+    });
+
+  it("does not reject the writes of an oversized batch whose first attempt may have been stored", () => {
+    const { log, n1, n2 } = servingAlone();
+    n1.appendOutcomes.push("unheard");
+    const writes = ["a", "b"].map((key) => write("put", key, { text: "x".repeat(700) }, key));
+    const job = n1.exec(...writes);
+    log.maxRecordBytes = 600;
+    n1.pass(1000);
+    n2.tail();
+    assert.equal(n2.rows, 2);
+    assert.deepEqual([n1.outcome(job, 0), n1.outcome(job, 1)], ["UNKNOWN_OUTCOME", "UNKNOWN_OUTCOME"]);
+    assert.deepEqual(n1.outcome(n1.exec(...writes)), [versionOf(2, 0)]);
+  });
 });
 
 function stepsOf(op: ReturnType<typeof put>) {
