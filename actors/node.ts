@@ -66,6 +66,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
       tail: createTail({ partition, tickets }),
       granted: undefined,
       reportAll: true,
+      unreported: new Set(),
       answeredBy: undefined,
       seen: undefined,
       drained: false,

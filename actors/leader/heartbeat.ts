@@ -47,7 +47,7 @@ export function answerHeartbeat(state: LeaderState, heartbeat: Heartbeat, contex
   return answer(state, {
     timeMs,
     leaseMs: state.config.timing.nodeLeaseMs,
-    wantAll: !session.hasFullReport,
+    wantAll: !session.hasReportStarted,
     checkpoint,
     verify,
     drained: heartbeat.leaving && isDrained(state, node),

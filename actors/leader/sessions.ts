@@ -16,6 +16,8 @@ export interface Session {
   readonly statuses: Map<FragmentId, ReplicaStatus>;
   /** Every replica was reported at least once in this term. */
   hasFullReport: boolean;
+  /** The first heartbeat of a full report has arrived. */
+  hasReportStarted: boolean;
   leaving: boolean;
   /** Fragments for which the next heartbeat reply requests a checkpoint. */
   readonly checkpoint: Set<FragmentId>;
@@ -85,8 +87,9 @@ export function createSessions({ nodeLeaseMs, leaseMarginMs }: Timing): Sessions
       session.signals = heartbeat.signals;
       if (heartbeat.all) {
         session.statuses.clear();
-        session.hasFullReport = true;
+        session.hasReportStarted = true;
       }
+      session.hasFullReport = session.hasReportStarted && heartbeat.more !== true;
       for (const status of heartbeat.statuses) session.statuses.set(status.fragment, status);
       return session;
     },
@@ -115,6 +118,7 @@ function newSession({ incarnation, protocolVersion }: Heartbeat, nowMs: number):
     leaseUntilMs: 0,
     statuses: new Map(),
     hasFullReport: false,
+    hasReportStarted: false,
     leaving: false,
     checkpoint: new Set(),
     verify: new Set(),

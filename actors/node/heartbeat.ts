@@ -13,20 +13,15 @@ import type { AskOutcome, Effect, Effects, Ticket } from "../../src/kernel/effec
 import { isFields } from "../../src/kernel/fields.js";
 import { rejected } from "../../src/kernel/rejected.js";
 import { type FragmentId, partitionOfFragment, subjects } from "../../src/names/subjects.js";
-import {
-  decodeHeartbeatAnswer,
-  type Heartbeat,
-  type HeartbeatAnswer,
-  type ReplicaStatus,
-} from "../../src/protocol/control.js";
+import { decodeHeartbeatAnswer, type Heartbeat, type HeartbeatAnswer } from "../../src/protocol/control.js";
 import { salvageHeartbeatAnswer } from "../../src/protocol/heartbeat-salvage.js";
 import { mayClaimName } from "./name-owner.js";
 import { resumeTables } from "./pause.js";
 import { reportQuotas } from "./quotas.js";
 import type { Beat, NodeState, PartitionState } from "./state.js";
+import { takeStatuses } from "./status-report.js";
 
 export const beatTimer = "beat";
-const statusesPerBeat = 4000;
 const incidentsPerBeat = 100;
 const beatsUnderWay = 3;
 export const urgentTimer = "urgentBeat";
@@ -61,10 +56,8 @@ function beatTo(state: NodeState, partition: number, context: Context, maxInFlig
   const clock = shared.clocks[partition];
   const all = own.reportAll;
   own.reportAll = false;
-  const fragments = [...(all ? shared.statuses.keys() : shared.changed)]
-    .filter((fragment) => partitionOfFragment(fragment) === partition)
-    .slice(0, statusesPerBeat);
-  for (const fragment of fragments) shared.changed.delete(fragment);
+  const report = takeStatuses(shared, partition, all, own.unreported);
+  const fragments = report.statuses.map(({ fragment }) => fragment);
   const incidents = shared.incidents
     .filter(({ fragments: [first] }) => first === undefined || partitionOfFragment(first) === partition)
     .slice(0, incidentsPerBeat);
@@ -79,11 +72,7 @@ function beatTo(state: NodeState, partition: number, context: Context, maxInFlig
     storeId: config.storeId,
     bootCount: config.bootCount,
     viewSeq: own.tail.view.seq,
-    statuses: fragments.flatMap((fragment): readonly ReplicaStatus[] => {
-      const status = shared.statuses.get(fragment);
-      return status === undefined ? [] : [status];
-    }),
-    all,
+    ...report,
     incidents,
     leaving: state.leaving,
     freeBytes: state.wiring.store.freeBytes?.(),
@@ -170,6 +159,7 @@ function take(state: NodeState, sent: Beat, answer: HeartbeatAnswer): Effects {
   if (answer.leaseMs > 0 && sent.quotas !== undefined)
     state.shared.quotas.hear(answer.quotas, sent.quotas.marks, sent.askedAtMs);
   if (answer.leaseMs > 0) own.granted = { untilMs: sent.askedAtMs + answer.leaseMs, viewSeq: answer.viewSeq };
+  for (const fragment of sent.fragments) own.unreported.delete(fragment);
   if (answer.wantAll) own.reportAll = true;
   if (answer.peers !== undefined) state.power.notePeers(answer.peers);
   own.drained = answer.drained;

@@ -145,6 +145,8 @@ export interface PartitionState {
   /** A lease that takes effect once the view has reached `viewSeq`. */
   granted: { readonly untilMs: number; readonly viewSeq: number } | undefined;
   reportAll: boolean;
+  /** Replicas that did not fit into the first heartbeat of a full report, until the leader has them. */
+  readonly unreported: Set<FragmentId>;
   /** The leader at the last reply. Cleared by a lost heartbeat, so that the next one goes to all candidates. */
   answeredBy: MemberId | undefined;
   /** The ledger position that this process last wrote to the store. */

@@ -84,8 +84,10 @@ const heartbeat = z.object({
   /** The last ledger sequence that the node has applied. */
   viewSeq: count,
   statuses: z.array(status),
-  /** True when `statuses` holds every replica of the partition on this node. */
+  /** Starts a full report of the partition's replicas on this node, which replaces all earlier statuses. */
   all: z.boolean(),
+  /** The full report continues in the next heartbeat. Leaders of 0.1 and 0.2 take the rest for changes. */
+  more: z.boolean().optional(),
   incidents: z.array(incidentSchema.omit({ atMs: true })).max(1000),
   /** The node is shutting down gracefully. The leader moves its primaries away, then replies `drained`. */
   leaving: z.boolean(),

@@ -1,0 +1,35 @@
+// Selects the replica statuses for one heartbeat. Those that do not fit follow in the next ones, oldest change first.
+
+import { pack } from "../../src/kernel/msgpack.js";
+import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
+import type { Heartbeat } from "../../src/protocol/control.js";
+import type { SharedState } from "../shard/state.js";
+
+const maxStatuses = 4000;
+/** Leaves room for the rest of the heartbeat in one NATS message. */
+const maxBytes = 512 * 1024;
+/** This many statuses are sent without measuring them. */
+const minStatuses = 128;
+
+/** `unreported` holds the remainder of a full report. The caller removes what the leader has acknowledged. */
+export function takeStatuses(
+  shared: Pick<SharedState, "statuses" | "changed">,
+  partition: number,
+  all: boolean,
+  unreported: Set<FragmentId>,
+): Pick<Heartbeat, "statuses" | "all" | "more"> {
+  const due = [...(all ? shared.statuses.keys() : shared.changed)]
+    .filter((fragment) => partitionOfFragment(fragment) === partition)
+    .flatMap((fragment) => shared.statuses.get(fragment) ?? []);
+  const statuses = due.slice(0, maxStatuses);
+  while (statuses.length > minStatuses && pack(statuses).length > maxBytes) statuses.length >>= 1;
+  for (const { fragment } of statuses) shared.changed.delete(fragment);
+  if (all)
+    for (const { fragment } of due.slice(statuses.length)) {
+      shared.changed.add(fragment);
+      unreported.add(fragment);
+    }
+  for (const fragment of unreported) if (!shared.statuses.has(fragment)) unreported.delete(fragment);
+  const hasMore = unreported.size > statuses.filter(({ fragment }) => unreported.has(fragment)).length;
+  return hasMore ? { statuses, all, more: true } : { statuses, all };
+}
