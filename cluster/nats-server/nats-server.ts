@@ -102,7 +102,7 @@ interface Common {
   readonly stores: readonly StoreDisk[];
 }
 
-/** Lists the disks to monitor, each with its JetStream stores. The data folder's disk is always included. */
+/** Lists the disks to monitor, each with the servers that use it. The data folder's disk is always included. */
 async function disksOf(
   dataDir: string,
   stores: readonly StoreDisk[],

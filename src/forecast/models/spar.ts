@@ -19,7 +19,7 @@ export const spar: ModelKind = { names: ["spar"], bind: (from, shape) => new Spa
 class Spar implements PointModel {
   /** Regression coefficients and an intercept for each fitted forecast step. */
   private readonly coefficients: Float64Array;
-  /** The season length of the fit, and the number of refits with it. */
+  /** The season length of the fit, and the number of refit calls since that fit. */
   private readonly marks: Float64Array;
 
   constructor(
