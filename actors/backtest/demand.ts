@@ -59,7 +59,7 @@ export interface Demand {
   readonly slots: number;
   /** The longest lag. In lanes without lag, slot 0 of the run is this slot of the series. */
   readonly leadSlots: number;
-  /** A lane's value at a time in the run, in the unit of its series. */
+  /** The value of a time-shifted series at a time in the run, in the unit of that series. */
   laneAt(lane: number, atMs: number): number;
   /** Queries per second of a part at a moment of the run. */
   rate(part: DemandPart, atMs: number): number;
@@ -153,7 +153,7 @@ export function createDemand(recorded: readonly Series[], shape: DemandOptions, 
   };
 }
 
-/** The 99.9th percentile of slots. */
+/** The 99.9th percentile of the total load per interval. */
 function peakOf(totals: Float64Array): number {
   const peak = totals.slice().sort()[Math.min(totals.length - 1, Math.floor(totals.length * 0.999))] ?? 1;
   return Math.max(1e-9, peak);

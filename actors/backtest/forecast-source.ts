@@ -23,7 +23,7 @@ export interface ForecastInterval {
 export interface ForecastSource {
   /** Updates the recent load and, when a slot has ended, publishes the forecasts made from it. */
   publish(nowMs: number, windowMs: number): void;
-  /** The load of each lane, as the leader sees it. */
+  /** The load of each time-shifted series, as the leader sees it. */
   loads(steps: Steps, wallMs: number, policy: Policy): Loads;
   /** Forecast of the total load for the slot containing `nowMs`; undefined without forecasts. */
   total(nowMs: number): ForecastInterval | undefined;

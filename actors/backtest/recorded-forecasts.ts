@@ -15,7 +15,7 @@ const width = forecastSteps * quantileCount;
 
 /** Forecasts of one series, by origin (the last observed slot). */
 export interface RecordedForecasts {
-  /** [steps × levels], in the unit of the series. */
+  /** The forecast made at `origin`, laid out as [step × quantile], in the unit of the series. */
   rows(origin: number): Float32Array;
   record(origin: number): RecordNews;
   /** The rank delta, as returned by `cellsOf`. */
@@ -24,11 +24,14 @@ export interface RecordedForecasts {
 
 /** Forecasts in columnar form, by slot. */
 export interface ForecastColumns {
-  /** [slot × steps × levels] */
+  /** Recorded forecasts, laid out as [slot × step × quantile]. */
   readonly rows: Float32Array;
-  /** [slot × steps] */
+  /** Quantile ranks of the actual values, laid out as [slot × step]. */
   readonly ranks: Uint8Array;
-  /** [slot × recordWidth] matured, pinball, naive pinball, 1 while drifting, then coverage by level. */
+  /**
+   * Accuracy for each slot: forecasts evaluated, pinball loss, naive pinball loss, 1 while drifting, and the coverage
+   * of each quantile.
+   */
   readonly records: Float64Array;
 }
 

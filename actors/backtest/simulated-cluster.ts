@@ -14,7 +14,7 @@ import { halved, joined, type Mix, mixOf } from "./mix.js";
 
 export interface ClusterShape {
   readonly nodes: number;
-  /** Queries per second of each node. */
+  /** Each node's capacity in queries per second. */
   readonly capacityQps: number;
   readonly replicas: number;
   readonly fragmentBytes: number;

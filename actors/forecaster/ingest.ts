@@ -145,7 +145,7 @@ export function forgetOld(state: ForecasterState, { wallMs, nowMs }: Context): v
   state.forecastCache.sweep(nowMs, Math.max(...state.horizons.map(({ slotMs }) => slotMs)) * 6);
 }
 
-/** The ledger has been read, and the fragment is not in it. */
+/** Whether the metadata is loaded and no longer contains the series' fragment. */
 function isGone(state: ForecasterState, key: SeriesKey): boolean {
   const { fragment } = partsOfKey(key);
   const tail = state.tails[partitionOfFragment(fragment)];

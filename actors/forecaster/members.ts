@@ -7,7 +7,7 @@ import type { SeriesKey } from "../../src/load/aggregator.js";
 import type { ForecasterAlive } from "../../src/protocol/forecast.js";
 
 export const aliveEveryMs = 1000;
-/** Three heartbeats plus a margin. */
+/** A forecaster is considered down after three missed heartbeats plus a margin. */
 const memberTimeoutMs = 3500;
 const maxMembers = 64;
 const utf8 = new TextEncoder();

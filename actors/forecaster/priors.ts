@@ -21,10 +21,10 @@ export interface PoolOutput {
   readonly prior: PooledPrior | null;
 }
 
-/** Minimum history of a donor series. */
+/** Minimum history of a series from which a prior is learned. */
 const matureSlots = 120;
 const maxDonors = 8;
-/** If a table has fewer donors, series of other tables are used too. */
+/** If a table has fewer established series than this, its prior also uses those of other tables. */
 const minDonors = 3;
 const stretchesEach = 3;
 /** Length of a replayed segment. A prior matters only in the first slots of a series. */
@@ -67,7 +67,7 @@ export function pumpPools(state: ForecasterState, { nowMs }: Context): Effects {
   return none;
 }
 
-/** Returns the lanes to rebuild with the new prior, or undefined if the result belongs to another job. */
+/** Returns the forecasts to rebuild with the new prior, or undefined if the result belongs to another job. */
 export function onPooled(
   state: ForecasterState,
   { ticket, outcome }: Extract<WorldMessage, { kind: "computed" }>,

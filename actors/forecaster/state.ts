@@ -42,7 +42,7 @@ export interface Lane {
   fit: "none" | "queued" | "running";
   fittedAtMs: number;
   failures: number;
-  /** The full rank ring has been published. */
+  /** Whether the complete history of quantile ranks has been published. */
   said: boolean;
   /** Latest forecast for the next slot without declared demand; `usualAt` is its origin. */
   usual: number;
@@ -69,7 +69,7 @@ export interface Observation {
   readonly value: number;
 }
 
-/** A closed slot, and the series that have yet to learn it. */
+/** A finished time interval, and the series that have not been updated with it yet. */
 export interface SlotObservations {
   readonly index: number;
   readonly slot: Slot;
@@ -104,7 +104,7 @@ export interface FitBatch {
 }
 
 export interface Pools {
-  /** `prior` is undefined if there were no donors at the last attempt. */
+  /** `prior` is undefined if no series had enough history at the last attempt. */
   readonly made: Map<string, { readonly prior: PooledPrior | undefined; readonly madeAtMs: number }>;
   readonly wanted: Set<string>;
   running: { readonly ticket: Ticket; readonly name: string; readonly sentAtMs: number } | undefined;

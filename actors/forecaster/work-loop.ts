@@ -29,7 +29,7 @@ function isIdle({ sampleQueue, pendingWork }: ForecasterState): boolean {
   );
 }
 
-/** Samples first: they never wait for forecasts. */
+/** Processes load samples first, so that forecasting never delays them. */
 export function onTurn(state: ForecasterState, context: Context): Effects {
   state.turnArmed = false;
   const effects: Effect[] = [];

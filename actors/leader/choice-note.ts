@@ -9,7 +9,7 @@ import { chooserName } from "./policy-trial.js";
 import type { LeaderState } from "./state.js";
 
 const log = { stream: streams.audit, subject: subjects.audit };
-/** The audit log has other writers, so a fenced append is retried. */
+/** The audit log has other writers, so a conditional append may conflict and is retried. */
 const maxAttempts = 16;
 const text = new TextEncoder();
 
@@ -39,7 +39,7 @@ export function announceChoice(state: LeaderState, events: readonly LedgerEvent[
   ];
 }
 
-/** Returns undefined if the ticket does not match. */
+/** Returns undefined if the reply belongs to another request. */
 export function onNoted(
   { trial, tickets }: LeaderState,
   { ticket, outcome }: Extract<WorldMessage, { kind: "appended" }>,

@@ -33,7 +33,7 @@ export function leaderConfigError(config: LeaderConfig): string | undefined {
   return timingError(config.timing);
 }
 
-/** Log groups whose fragments and trimming belong to this partition. */
+/** The log streams that this control partition assigns fragments to and trims. */
 export function ownGroups({ partition, partitions, logGroups }: LeaderConfig): number[] {
   return Array.from({ length: logGroups }, (_, group) => group).filter((group) => group % partitions === partition);
 }

@@ -9,12 +9,12 @@ import type { ClusterView } from "../../src/ledger/view.js";
 
 export interface Draft {
   readonly view: ClusterView;
-  /** In the form in which the cluster version stores them. */
+  /** The pending events, in the format of the current cluster version. */
   readonly events: readonly LedgerEvent[];
   emit(event: LedgerEvent): void;
 }
 
-/** Copies `from` lazily at the first event, because most drafts stay empty. */
+/** Copies `from` lazily at the first event, because most pending records stay empty. */
 export function createDraft(from: ClusterView): Draft {
   const events: LedgerEvent[] = [];
   let view = from;

@@ -105,7 +105,7 @@ function nameForValues({ config, hash }: LeaderState, view: ClusterView, wanted:
   }
 }
 
-/** Drops the value tables of these indexes. */
+/** Drops the hidden tables that hold the unique values of these indexes. */
 export function dropValues(view: ClusterView, indexes: readonly IndexDef[]): readonly LedgerEvent[] {
   return indexes.flatMap(({ values }) => {
     const table = values === undefined ? undefined : tableNamed(view, values);

@@ -27,7 +27,7 @@ export interface LeaseWatch {
   readonly isLedgerEmpty: () => boolean;
   /** Highest term known from the ledger. */
   readonly term: () => number;
-  /** The exit of this process was seen. */
+  /** Whether this process is known to have exited. */
   readonly dead: (member: string, incarnation: string) => boolean;
 }
 
@@ -39,7 +39,7 @@ export interface Lease {
   on(message: WorldMessage, context: Context): LeaseStep | undefined;
   /** Polls the lease at once. */
   poll(): Effects;
-  /** Stops acting and competing; a held lease is given back. */
+  /** Steps down and leaves the election, releasing the lease if it is held. */
   release(): Effects;
   /** `release` has completed. */
   readonly isLeft: boolean;

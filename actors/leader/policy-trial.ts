@@ -30,7 +30,7 @@ const minHistorySlots = 864;
 const betweenSlots = 288;
 /** A history not refreshed for this many slots belongs to a forecaster that is gone. */
 const staleSlots = 36;
-/** Timeout of a trial, in slots. */
+/** Timeout of a policy backtest, in forecast intervals. */
 const timeoutSlots = 12;
 
 export function createTrialMemory(): TrialMemory {
@@ -82,7 +82,7 @@ function beginTrial(state: LeaderState, { nowMs }: Context): Effects {
   return [{ kind: "compute", job: "tryPolicies", input: past, ticket }];
 }
 
-/** The input of a trial, or the reason why none can run. */
+/** The input of a policy backtest, or the reason why none can run. */
 function pastOf(state: LeaderState): PolicyTrialInput | string {
   const { view } = state.tail;
   const pasts = [...state.trial.histories.values()].map(({ curves }) => ownPart(curves, view));
@@ -116,7 +116,7 @@ function meanOf(values: readonly number[]): number {
   return values.reduce((sum, value) => sum + value, 0) / Math.max(1, values.length);
 }
 
-/** Returns undefined if the ticket does not match. */
+/** Returns undefined if the result belongs to another job. */
 export function onTrialResult(
   state: LeaderState,
   { ticket, outcome }: Extract<WorldMessage, { kind: "computed" }>,

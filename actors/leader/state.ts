@@ -108,7 +108,7 @@ export interface LeaderState {
 
 /** Soft state of moves, which the next leader does not need. */
 export interface MovesMemory {
-  /** The last request for a comparison, by move: for which phase, and when. */
+  /** The phase and time of the last request to compare replicas, by move. */
   readonly asked: Map<number, { readonly name: string; readonly atMs: number }>;
   /** What each move is waiting for, for display. */
   readonly waiting: Map<number, string>;
@@ -165,9 +165,9 @@ export interface TrialMemory {
   /** The latest load history from each forecaster. */
   readonly histories: Map<string, { readonly curves: LoadCurves; readonly heardAtMs: number }>;
   running: { readonly ticket: Ticket; readonly policy: Policy; readonly sentAtMs: number } | undefined;
-  /** When the last trial ended. */
+  /** When the last policy backtest ended. */
   triedAtMs: number | undefined;
-  /** A choice that is not in the ledger yet. */
+  /** An automatically chosen policy that is not stored yet. */
   wanted: { readonly policy: Policy; readonly chosen: ChosenChange } | undefined;
   /** The audit entry being appended. */
   note: { readonly ticket: Ticket; readonly bytes: Bytes; readonly tries: number } | undefined;

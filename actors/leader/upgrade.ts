@@ -142,7 +142,7 @@ export class Upgrade {
     const seq = outcome.kind === "record" ? outcome.record.seq : 0;
     if (outcome.kind === "record") {
       const decoded = decodeVersionRecord(outcome.record.bytes);
-      // An undecodable record may have been a hold.
+      // An undecodable record may have been an operator's request to hold the cluster version.
       this.record = decoded.ok ? decoded.value : { version: baseClusterVersion, held: true, forced: false };
     }
     const { record } = this;

@@ -150,7 +150,8 @@ function rateFault(
   { nowMs }: Context,
 ): Fault | undefined {
   if (user === undefined || state.rate === undefined) return undefined;
-  // Charge a transaction once, at its home row. Otherwise one with more parts than the burst limit would never pass.
+  // Charge a transaction once, at its primary lock. Otherwise one with more parts than the burst limit would never
+  // pass.
   const isOtherPart = (op: Op): boolean =>
     op.op === "write" && op.phase?.kind === "prepare" && op.phase.others === undefined;
   const retryAfterMs = exec.parts.every(({ ops }) => ops.every(isOtherPart))

@@ -71,7 +71,7 @@ function flushSoon(writer: SharedWriter, group: number): Effects {
   return writer.claimFlush() ? [{ kind: "tell", to: "node", message }] : none;
 }
 
-/** Handles an unexpected change of a log group's stream. */
+/** Handles an unexpected change of a log stream. */
 export function onNews(state: NodeState, message: Extract<WorldMessage, { kind: "followNews" }>): Effects {
   const { stream, news, lastSeq } = message;
   state.shared.backlogs.delete(stream);

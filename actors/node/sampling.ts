@@ -32,7 +32,7 @@ export interface Sampling {
   cpuUse(): number;
   /** Closes the interval if it has ended. */
   tick(context: Context): Effects;
-  /** Returns undefined if the ticket belongs to no sample. */
+  /** Returns undefined if the reply does not belong to a load sample. */
   answered(ticket: Ticket, outcome: AskOutcome): Effects | undefined;
 }
 

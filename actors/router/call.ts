@@ -38,7 +38,7 @@ export interface Operation {
   readonly lane: Lane;
   /** Whether any ready replica may serve the operation, rather than only the primary. */
   readonly anyReplica: boolean;
-  /** On this host's monotonic clock. */
+  /** The deadline, on this host's monotonic clock. */
   readonly deadlineMs: number;
   /** Timeout of one attempt. */
   readonly attemptTimeoutMs: number;

@@ -27,7 +27,7 @@ export interface NodeQueues {
   flush(context: Context): Effects;
   /** Sends the batches whose delay has elapsed. */
   sendDelayed(context: Context): Effects;
-  /** Returns the batch that a reply belongs to, or undefined if the ticket is unknown. */
+  /** Returns the batch that a reply belongs to, or undefined if its correlation id is unknown. */
   answered(ticket: Ticket, outcome: AskOutcome, context: Context): SentBatch | undefined;
   /** Fills free slots with waiting calls. Calls that can no longer meet their deadline are passed to `drop`. */
   refill(context: Context, drop: (call: Call) => Effects): Effects;

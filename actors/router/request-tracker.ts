@@ -32,7 +32,7 @@ export interface PendingRequest {
   readonly user: string;
   /** Trace handle, if the request is traced. */
   readonly trace: string | undefined;
-  /** On this host's monotonic clock. */
+  /** The deadline, on this host's monotonic clock. */
   deadlineMs: number;
   timeoutMs: number;
   bytes: number;

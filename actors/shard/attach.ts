@@ -34,7 +34,7 @@ export type AttachStep =
   | { readonly kind: "done"; readonly effects: Effects }
   | { readonly kind: "failed"; readonly effects: Effects };
 
-/** True if the ledger assigns a sparse replica and there is no usable data yet. */
+/** Whether this is the destination of a copy-on-write move and has no usable data yet. */
 export function shouldAttach({ assignment, replica }: ShardState): boolean {
   return assignment.sparse !== undefined && (replica.copying || replica.lsn === 0);
 }
@@ -47,7 +47,7 @@ export function startAttach(
   return { attach, effects: [...armLoopLag(state), ask(state, attach)] };
 }
 
-/** Resumes after a throttling pause. */
+/** Resumes the transfer after a throttling pause. */
 export function onAttachTimer(state: ShardState, attach: AttachRun): AttachStep {
   return { kind: "more", effects: attach.ticket === 0 ? [ask(state, attach)] : [] };
 }

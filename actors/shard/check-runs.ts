@@ -39,7 +39,7 @@ export interface Comparison {
 }
 
 export interface PeerDigest {
-  /** 0 if no request is outstanding. */
+  /** Correlation id of the outstanding request, or 0 if there is none. */
   ticket: Ticket;
   answer: DigestAnswer | undefined;
   /** No further reply is expected. */

@@ -29,9 +29,9 @@ export interface AskedSlice {
 }
 
 export interface Claims {
-  /** By index. */
+  /** Running backfills, by index id. */
   readonly runs: Map<number, ClaimRun>;
-  /** Expired rows that still claim values. */
+  /** Expired rows that still hold unique values. */
   expired: Position[];
   /** The outstanding router request, or 0. `asked` is undefined if the request deletes expired rows. */
   ticket: Ticket;

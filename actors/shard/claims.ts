@@ -232,7 +232,7 @@ function isSettled({ replica, locks }: ShardState, run: ClaimRun): boolean {
 
 interface Slice {
   readonly rows: readonly Position[];
-  /** Undefined for the last slice. */
+  /** Where the next batch of rows starts; undefined after the last. */
   readonly next: Position | undefined;
   readonly problem?: string;
 }

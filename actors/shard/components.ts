@@ -96,7 +96,7 @@ export interface Replication {
 
 /** The change feed; see `changes.ts`. */
 export interface Feed {
-  /** The latest records without a gap, kept while the replica is watched or sparse. */
+  /** The latest consecutive records, kept while the replica is watched or only partially copied. */
   readonly recent: SizedQueue<FragmentRecordAt>;
   watchedAtMs: number;
   readonly watchers: Set<Watcher>;
@@ -126,7 +126,7 @@ export interface Reshaping {
   refusal: { readonly child: FragmentId; readonly why: string } | undefined;
   /** The share of the load that the last split gave to its child. */
   upperLoad: { readonly child: FragmentId; readonly share: number } | undefined;
-  /** The right neighbour whose seal the next absorb record is waiting for. */
+  /** The right fragment of a merge, which must stop accepting records before the merge can be applied. */
   awaited: { readonly right: FragmentId; lsn: number; sinceMs: number } | undefined;
 }
 
@@ -152,9 +152,9 @@ export interface TtlScan {
 /** Work on the indexes of a replica: see `indexes.ts`. */
 export interface Indexing {
   isArmed: boolean;
-  /** The commit that must reach the disk before the next slice. */
+  /** The commit that must reach the disk before more rows are indexed. */
   ticket: Ticket;
-  /** Slices since the last wait for the disk. */
+  /** Batches of rows indexed since the last wait for the disk. */
   slices: number;
   /** Rows written in this step, which are not visible in the store yet. */
   readonly written: Map<string, Bytes | undefined>;

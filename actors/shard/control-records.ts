@@ -14,7 +14,7 @@ export function nextStampMs({ replica, replication }: ShardState, { nowMs, wallM
   return replica.lsn === 0 ? wallMs : replica.stampMs + Math.max(0, nowMs - replication.stampedAtMs);
 }
 
-/** Appends a record without rows: a marker of this primary's epoch, a rebase, or a checkpoint. */
+/** Appends a record without rows, which starts an epoch, continues a truncated log, or serves as a checkpoint. */
 export function submitMark(
   state: ShardState,
   kind: Exclude<RecordKind, "data">,

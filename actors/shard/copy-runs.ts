@@ -1,4 +1,4 @@
-// State of transfers between replicas: full copies, attaching and pulls.
+// State of transfers between replicas: full copies, and the setup and row fetches of copy-on-write moves.
 
 import type { CopyRate } from "../../src/fragment/copy-rate.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
@@ -55,7 +55,7 @@ export interface CopySession {
   readonly startCursors: Map<number, Bytes>;
 }
 
-/** A transfer of the request window and log position to a new sparse replica. */
+/** A transfer of request ids and the log position to the destination of a copy-on-write move. */
 export interface AttachRun {
   readonly source: NodeId;
   after: Bytes;
@@ -74,7 +74,7 @@ export interface PullRun {
   readonly background: boolean;
 }
 
-/** A sparse replica's pulls. Soft state: a restarted process resumes from the missing ranges. */
+/** Row fetches during a copy-on-write move. They are not persisted: a restart resumes from the missing ranges. */
 export interface Pulls {
   readonly runs: Map<Ticket, PullRun>;
   /** Scans that wait for rows. */

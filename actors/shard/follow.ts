@@ -108,7 +108,7 @@ function compare(state: ShardState, mode: Behind, log: LogRecord): Effects {
       : halt(state, mode, tail);
   if (verdict === "diverged") return diverged(state, mode);
   if (isLongToRead(state, mode, tail)) return copyFromPeer(state, mode);
-  // Repeated reads of the same end must not extend the wait for it.
+  // Reading the same end of the log again must not restart the timeout.
   if (mode.logEnd?.lsn !== tail.lsn) mode.logEnd = { lsn: tail.lsn, atMs: state.stepAtMs };
   if (shouldAwaitDelivery(state, mode)) return awaitDelivery(mode);
   const { catchUp, effects } = startCatchUp(state, tail.lsn);
@@ -284,7 +284,7 @@ export function onFollowTimer(state: ShardState, mode: Behind): Effects {
   return afterCatchUp(state, mode);
 }
 
-/** A record from the group's tail, for a replica that is not primary. */
+/** Handles a record that the log stream delivers to a follower. */
 export function onTailRecord(state: ShardState, log: LogRecord): Effects {
   const record = readRecord(state, log);
   if (record === undefined) return state.mode.kind === "following" ? resync(state) : [];

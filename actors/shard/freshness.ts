@@ -46,7 +46,7 @@ export function proveFreshness(state: ShardState): Effects {
   return resumeReads(state);
 }
 
-/** Without proof the waiting bounded reads are sent to the primary. */
+/** Redirects waiting bounded reads to the primary, because this replica cannot prove that it is fresh enough. */
 function refuseStale(state: ShardState): Effects {
   if (state.mode.kind === "opening") return [];
   const jobs = takeReads(state.reads, (job) => job.op.read.level === "bounded");

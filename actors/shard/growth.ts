@@ -30,7 +30,7 @@ export interface OwnedGrowth extends Growth {
   readonly position: Position;
 }
 
-/** Keeps what the next record adds within the quotas. */
+/** Checks the rows and bytes that the next record adds against the storage quotas. */
 export interface GrowthGuard extends QuotaCheck {
   readonly rows: OwnedRows;
   readonly added: OwnedGrowth[];

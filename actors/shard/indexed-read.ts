@@ -72,7 +72,7 @@ function giveUp(job: SliceJob): undefined {
   return undefined;
 }
 
-/** After a sequential slice, decides whether to return to the index. */
+/** After scanning a batch of rows sequentially, decides whether to return to the index. */
 export function weighIndex({ indexed }: SliceJob, scanned: number, matched: number): void {
   if (indexed !== undefined) indexed.isSequential = matched > scanned * maxMatchRatio;
 }

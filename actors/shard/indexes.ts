@@ -31,7 +31,7 @@ import { findDuplicates, unvalidatedDefs } from "./unique.js";
 
 const rowsPerSlice = 256;
 const sliceEveryMs = 5;
-/** Maximum slices that are not yet on disk. */
+/** Maximum batches of index entries that are not yet on disk. */
 const slicesAtOnce = 4;
 
 /** Index updates to commit together with `writes`. `areNew`: none of the rows exist in the store. */
@@ -132,7 +132,7 @@ export function onIndexingTimer(state: ShardState): Effects {
   return [{ kind: "commit", writes, ticket: indexing.ticket, soon: true }];
 }
 
-/** All slices so far are on disk. */
+/** Called when all index entries written so far are on disk. */
 export function onIndexesDurable({ indexing }: ShardState): Effects {
   indexing.ticket = 0;
   return none;

@@ -9,7 +9,7 @@ import { mayRead } from "./read.js";
 import type { ShardState } from "./state.js";
 import { dependsOn } from "./table-pause.js";
 
-/** Per row. */
+/** Maximum waiters reported per row. */
 const maxReportedWaiters = 16;
 
 interface Waiter {

@@ -10,7 +10,7 @@ export interface LockedRow {
   readonly at: Position;
   readonly row: Position;
   readonly id: TransactionId;
-  /** False for a committed home entry, which is kept until all participants know the outcome. */
+  /** False for a committed primary lock, which is kept until all participants know the outcome. */
   readonly isHeld: boolean;
   readonly writes: boolean;
   /** When this replica learned of the lock, on the host's monotonic clock. */

@@ -186,7 +186,7 @@ function decide(state: ShardState, mode: Opening, context: Context): Effects {
   return openAt(state, mode, tail, best?.peer, context);
 }
 
-/** The previous primary wrote another anchor after the tail was read, which must be closed too. */
+/** The previous primary switched to shared log messages again after the log was read. Those must be fenced too. */
 function readFinal(state: ShardState, mode: Opening): Effects {
   mode.tail = undefined;
   mode.delivered = undefined;
@@ -224,7 +224,7 @@ function askAgain(mode: Opening): Effects {
   return [];
 }
 
-/** Whether only a sparse peer has records that the log lost. It must become complete before it can be copied. */
+/** Whether only a partially copied peer has records that the log lost. It must be complete before it can be copied. */
 function sparsePeerBeyond({ positions }: Opening, lsn: number): boolean {
   return [...positions.values()].some((position) => position.sparse && position.lsn > lsn);
 }
@@ -326,7 +326,7 @@ function onStep(state: ShardState, mode: Opening, step: CatchUpStep, context: Co
   );
 }
 
-/** A sparse replica does not copy: it gives up the role to a complete replica and attaches again. */
+/** A partially copied replica instead gives up the primary role to a complete one, and starts over. */
 function copyFrom(state: ShardState, mode: Opening, source: NodeId): Effects {
   if (isSparse(state.replica)) {
     mode.stuck = true;

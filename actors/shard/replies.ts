@@ -126,7 +126,7 @@ const timerHandlers: Record<Timer, (state: ShardState, context: Context) => Effe
 export function onLogRead(state: ShardState, ticket: Ticket, outcome: ReadStep, context: Context): Effects {
   if (outcome.kind === "more") return outcome.effects;
   const purpose = state.tickets.reads.redeem(ticket);
-  // The appender tracks its own tickets.
+  // The appender matches replies to its own requests.
   if (purpose === undefined) return onAppenderMessage(state, { kind: "logRead", ticket, outcome }, context);
   return readHandlers[purpose](state, ticket, outcome, context);
 }

@@ -1,4 +1,4 @@
-// Creates a shard's request window, empty or from the store.
+// Creates a shard's request deduplication window, empty or from the store.
 
 import { lsnOfWindowKey, windowRange } from "../../src/fragment/layout.js";
 import { hashOf } from "../../src/fragment/request-digest.js";

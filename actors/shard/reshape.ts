@@ -193,7 +193,7 @@ function takeOver(state: ShardState, right: number, epoch: number, context: Cont
   return submitMark(state, "absorb", epoch, replica.seq, context, body);
 }
 
-/** Whether the seal is in flight or stored. */
+/** Whether the record that closes this fragment for a merge is in flight or stored. */
 export function isSealing({ replica, appends }: ShardState): boolean {
   return replica.sealed || appends.flight?.record.kind === "seal";
 }
@@ -272,7 +272,7 @@ export function afterReshape(state: ShardState, record: FragmentRecord): Effects
   return [{ kind: "tell", to: config.parent, message }];
 }
 
-/** Wakes the left neighbour if it is waiting for this replica's seal. */
+/** Wakes the left fragment of a merge if it is waiting for this replica to stop accepting records. */
 export function notifyLeft({ wiring, config, replica }: ShardState): Effects {
   const left = wiring.shared.waits.get(config.fragment);
   return left === undefined || !replica.sealed ? [] : [{ kind: "tell", to: left, message: { kind: "neighbour" } }];

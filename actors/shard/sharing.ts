@@ -16,12 +16,12 @@ import type { ShardReport, ShardState } from "./state.js";
 
 const strong = { level: "strong" } as const;
 
-/** No successor can have opened (I7). */
+/** Whether it is certain that no newer primary is serving (I7). */
 export function hasNoSuccessor(state: ShardState): boolean {
   return mayRead(state, strong, state.stepAtMs) === "now";
 }
 
-/** Puts the record in flight. */
+/** Starts appending the record to the log. */
 export function submitWrites(
   state: ShardState,
   plain: RecordBody,

@@ -60,13 +60,13 @@ export interface SharedState {
   readonly advanced: Map<FragmentId, number>;
   /** The leader is waiting for a changed status, so a heartbeat should be sent early. */
   urgent: boolean;
-  /** Bounded by the node when it reports them. */
+  /** Incidents to report. The node limits their number when it sends them. */
   readonly incidents: Omit<Incident, "atMs">[];
   /** Fragments merged in the ledger, kept until the local left neighbour absorbs them. Written by the node. */
   readonly retired: Set<FragmentId>;
   /** Fragments absorbed locally, whose shards must do nothing more. Written by the absorbing shards. */
   readonly gone: Set<FragmentId>;
-  /** Shards that wait for a right neighbour to be sealed here. */
+  /** Shards whose merge waits for the local replica of the right fragment to stop accepting records. */
   readonly waits: Map<FragmentId, ActorId>;
   /** Recent CPU use, as a fraction of a core. Written by the node. */
   cpuUse: number;
@@ -206,17 +206,17 @@ export type Mode =
       staleReads: number;
       /** The end of the log when it was last read, and the host time of that read. */
       logEnd: { readonly lsn: number; readonly atMs: number } | undefined;
-      /** The records up to `logEnd` are left to the delayed subscription. */
+      /** The records up to `logEnd` are not read directly, because the lagging subscription will deliver them. */
       awaitsDelivery: boolean;
     }
-  /** Follower at the tail. */
+  /** A follower that has caught up with the log. */
   | { readonly kind: "following" }
   /** Primary that may not serve yet. */
   | {
       readonly kind: "opening";
       readonly epoch: number;
       tail: Tail | undefined;
-      /** The newest record that the log delivered meanwhile: a tail that was read may be older. */
+      /** The newest record delivered in the meantime, which may be beyond the end of the log as it was read. */
       delivered: Tail | undefined;
       tailTicket: Ticket;
       readonly asked: Map<Ticket, NodeId>;
@@ -268,9 +268,9 @@ export type ShardMessage =
       readonly deadlineAtMs: number;
       readonly seenMs: number;
     }
-  /** A record delivered by the log group's subscription. */
+  /** A record delivered by the subscription to the log stream. */
   | { readonly kind: "record"; readonly record: LogRecord }
-  /** The group's log changed unexpectedly and must be checked again. */
+  /** The log stream changed unexpectedly and must be checked again. */
   | { readonly kind: "logShaken" }
   | { readonly kind: "peer"; readonly request: PeerRequest; readonly from: ReplyTo }
   | { readonly kind: "checkpoint" }
@@ -286,7 +286,7 @@ export type ShardMessage =
   | { readonly kind: "slice"; readonly id: number }
   /** Continue counting rows for a split. */
   | { readonly kind: "survey" }
-  /** The local right neighbour was sealed. */
+  /** The local replica of the right neighbour is ready to be merged. */
   | { readonly kind: "neighbour" }
   /** Retry the queued reads. */
   | { readonly kind: "resume" }
@@ -309,7 +309,7 @@ export type ShardReport =
   | { readonly kind: "execDone"; readonly done: readonly Done[] }
   | { readonly kind: "scrubDone"; readonly fragment: FragmentId }
   | { readonly kind: "verifyDone"; readonly fragment: FragmentId }
-  /** Records wait for the shared subject of this log group. */
+  /** Records are queued for the next shared message on this log stream. */
   | { readonly kind: "flushShared"; readonly group: number }
   | FindShared
   /** The counts of any fragment of this fragment's table may be wrong. */

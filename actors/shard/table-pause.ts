@@ -21,7 +21,7 @@ export function isPaused({ wiring, config }: ShardState, nowMs: number): boolean
 
 /** Whether a transaction with an entry here may still need `table` to find its outcome. */
 export function dependsOn({ locks, replica, wiring, config, appends }: ShardState, table: TableRef): boolean {
-  // A sparse replica has not seen all of its entries yet.
+  // A partially copied replica has not seen all of its locks yet.
   if (isSparse(replica)) return true;
   const prepares = appends.flight?.answers.some(({ result }) => result.op === "write" && result.vote?.state === "held");
   // This includes commit records, which stay until all other rows know the outcome.

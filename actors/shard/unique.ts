@@ -33,7 +33,7 @@ function isLocalUnique({ unique, values }: IndexDef): boolean {
   return unique !== undefined && values === undefined;
 }
 
-/** An index that is unique among all rows, and has no table for their values, keeps them in one fragment. */
+/** Whether a table-wide unique index is enforced locally, which requires all rows to be in one fragment. */
 export function requiresSingleFragment(state: ShardState): boolean {
   return indexesOf(state)?.defs.some((def) => isLocalUnique(def) && def.unique === "table") === true;
 }

@@ -33,7 +33,7 @@ export function wantComparison(state: ShardState): Effects {
   return [];
 }
 
-/** This primary's `verify` record is stored and applied here. */
+/** Starts comparing replicas, once the primary has stored and applied its `verify` record. */
 export function startComparison(state: ShardState): Effects {
   const peers = new Map<NodeId, PeerDigest>();
   for (const peer of state.assignment.livePeers) peers.set(peer, { ticket: 0, answer: undefined, done: false });

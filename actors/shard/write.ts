@@ -88,7 +88,7 @@ function onMisplaced(state: ShardState, job: WriteJob, context: Context): Effect
   return [refuse(state, job.slot, wrongFragment(state))];
 }
 
-/** Starts the next record when nothing is in flight. */
+/** Builds and appends the next log record, unless an append is in flight. */
 export function pump(state: ShardState, context: Context): Effects {
   if (state.mode.kind !== "serving" || state.appends.flight !== undefined) return [];
   if (state.checks.wantVerify) return verify(state, state.mode.epoch, context);
@@ -111,7 +111,7 @@ function checkpoint(state: ShardState, epoch: number, context: Context): Effects
   return submitMark(state, "checkpoint", epoch, state.replica.seq, context);
 }
 
-/** Takes priority over queued writes, or constant load would starve it. */
+/** Logs a replica comparison ahead of queued writes, because constant load would otherwise starve it. */
 function verify(state: ShardState, epoch: number, context: Context): Effects {
   state.checks.wantVerify = false;
   return submitMark(state, "verify", epoch, state.replica.seq, context);

@@ -55,7 +55,7 @@ function textOf(path: string): string {
   }
 }
 
-/** `<ns on the CPU> <ns waiting> <slices>` */
+/** Parses the kernel's scheduler statistics: `<ns on the CPU> <ns waiting> <time slices>`. */
 function runMsOf(text: string): number {
   const ns = Number(text.split(" ")[0]);
   return Number.isFinite(ns) ? ns / nsPerMs : 0;

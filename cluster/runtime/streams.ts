@@ -72,7 +72,7 @@ export function wantedStreams(options: StreamsOptions): readonly StreamSpec[] {
   ];
 }
 
-/** About 400 bytes each. */
+/** Maximum audit entries retained, of about 400 bytes each. */
 const auditKept = 1_000_000;
 const loadHistoryDays = 30;
 const dayMs = 86_400_000;

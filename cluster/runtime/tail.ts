@@ -92,7 +92,7 @@ interface Consumer {
 export function createTails(ports: TailPorts): Tails {
   const { connection, inbox } = ports;
   const tails = new Map<string, Tail>();
-  /** The tail that is reading a large backlog; others wait in `queue`. */
+  /** The stream reader that is catching up on a large backlog; others wait in `queue`. */
   let catching: Tail | undefined;
   let queue: Tail[] = [];
   let made = 0;
@@ -282,7 +282,7 @@ export function createTails(ports: TailPorts): Tails {
     connection.nats.publish(subject);
   }
 
-  // Watchdog: one timer for all tails.
+  // Checks all stream readers for stalls, using a single timer.
   function watch(): void {
     const now = nowMs();
     if (!connection.isUp()) return;

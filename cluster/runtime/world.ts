@@ -39,7 +39,7 @@ export interface WorldSpec {
   readonly log: Log;
   /** Creates spans for requests; absent if tracing is off. */
   readonly arrivals?: Arrivals | undefined;
-  /** An actor without parent threw. */
+  /** Called when a top-level actor throws an exception. */
   onCrash(actor: ActorId, error: unknown): void;
 }
 
@@ -66,7 +66,7 @@ interface Parts {
   readonly pacer: BackgroundPacer;
   readonly counts: RuntimeCounts;
   answer(actor: ActorId, message: WorldMessage, urgent?: boolean): void;
-  /** An append found no such stream. */
+  /** Called when an append finds that its stream does not exist. */
   lost(stream: string): void;
 }
 

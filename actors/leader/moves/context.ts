@@ -101,7 +101,7 @@ export function moveContextOf(
   return { state, draft, context, move, fragment, entry };
 }
 
-/** Whether the destination follows the log, sparse or not, and another ready replica is up. */
+/** Whether the destination follows the log, even if it still lacks rows, and another ready replica is up. */
 export function isAttached(moveContext: MoveContext): boolean {
   const state = statusOf(moveContext, moveContext.move.to)?.state;
   const sourced = moveContext.fragment.replicas.some(

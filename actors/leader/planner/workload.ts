@@ -12,7 +12,7 @@ export interface Workload {
   load(fragment: FragmentId): number | undefined;
   /** The load that one query per second of the group causes. */
   weight(fragment: FragmentId, group: string): number;
-  /** 0 if unknown. */
+  /** The node's capacity, or 0 if it is unknown. */
   capacity(node: NodeId): number;
 }
 

@@ -79,7 +79,7 @@ function rangesOf(request: Fields<typeof requestShape>, target: Target): Result<
   return positions.ok ? ok(positions.value.map((from) => ({ from, to: afterBytes(from) }))) : positions;
 }
 
-/** A fragment that does not answer gets no mark, so the later check reports a change. */
+/** Records each fragment's log position. One that does not reply gets none, so the later check reports a change. */
 function takeMarks(probe: Probe, context: Context): Effects {
   const { services, pending, table, ranges } = probe;
   const marks: Mark[] = [];
@@ -115,7 +115,10 @@ function findChanges(probe: Probe, since: readonly Mark[], context: Context): Ef
   );
 }
 
-/** Reads deletions and matching writes after the mark. `then` gets undefined if the mark's primary cannot give them. */
+/**
+ * Reads deletions and matching writes after a recorded log position. `then` gets undefined if that primary cannot
+ * provide them.
+ */
 function readLog(
   { services, pending, table, filter }: Probe,
   mark: Mark,

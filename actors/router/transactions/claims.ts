@@ -74,7 +74,7 @@ export function recordClaimChanges(
   }
 }
 
-/** Predicts the claims of inserts, which depend only on the new document. */
+/** Predicts the unique index entries of inserts, which depend only on the new document. */
 export function predictInsertClaims(maintenance: IndexMaintenance, steps: readonly TableStep<Located>[]): void {
   for (const { table, step } of steps) {
     if (step.act !== "insert") continue;

@@ -20,9 +20,9 @@ export type Vote =
 export interface Ballot {
   readonly vote: Vote;
   readonly firstStep: number;
-  /** The part checks whether the request id was committed before. */
+  /** Whether this participant checks if the request id was committed before. */
   readonly deduplicates: boolean;
-  /** The part is in the hidden table of a unique index. */
+  /** Whether this participant belongs to the hidden table of a unique index. */
   readonly isIndex: boolean;
 }
 
@@ -32,7 +32,7 @@ export type AbortCause = Exclude<Vote, { readonly kind: "pending" | "prepared" }
 export type Decision =
   | { readonly kind: "wait" }
   | { readonly kind: "commit" }
-  /** Unless `isCertain`, recovery may still commit the attempt, so the abort is only a proposal to the home row. */
+  /** Unless `isCertain`, recovery may still commit the attempt, so the abort must be decided at the primary lock. */
   | { readonly kind: "abort"; readonly cause: AbortCause; readonly isCertain: boolean };
 
 /** `requestedSteps`: how many steps the caller sent. Those after them maintain unique indexes. */

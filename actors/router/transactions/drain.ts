@@ -17,7 +17,7 @@ import type { Services } from "../services.js";
 
 export interface Drained {
   readonly fence: DropFence;
-  /** Drains again after the leader has rejected the fence. */
+  /** Waits for open transactions again, after the leader has rejected the previous check as outdated. */
   readonly expired: () => Effects;
 }
 

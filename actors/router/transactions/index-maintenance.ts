@@ -93,7 +93,7 @@ interface Work {
   readonly claimChange?: ClaimChange;
 }
 
-/** Claims the values of existing rows for a new index. */
+/** Creates the entries of a new unique index for existing rows. */
 class IndexBackfill {
   constructor(
     private readonly services: Services,
@@ -124,7 +124,7 @@ class IndexBackfill {
     return readRow(services, pending, table, position, onRow, context);
   }
 
-  /** Finds the values that the row has not claimed yet. */
+  /** Finds the row's unique values that have no index entry yet. */
   private missing(
     owner: Position,
     keys: readonly Bytes[],

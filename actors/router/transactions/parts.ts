@@ -1,4 +1,5 @@
-// Divides the steps of a transaction into parts, each of which one fragment prepares, and chooses the home row.
+// Divides the steps of a transaction into parts, each of which one fragment prepares. Also chooses the home row, whose
+// lock is the primary lock: it records the transaction's outcome.
 
 import { limits } from "../../../src/config/limits.js";
 import { byteText, compareBytes } from "../../../src/kernel/bytes.js";

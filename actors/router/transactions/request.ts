@@ -49,7 +49,7 @@ const transitions = {
   /** Queued behind this router's other transactions on the same rows. */
   queued: ["preparing", "aborted"],
   preparing: ["committed", "aborted", "aborting"],
-  /** An abort was proposed to the home row, which may have committed already. */
+  /** An abort was proposed at the primary lock, which may have recorded a commit already. */
   aborting: ["committed", "aborted"],
   committed: [],
   aborted: [],

@@ -20,7 +20,7 @@ import type { Services } from "../services.js";
 import { type Participants, rowName } from "./parts.js";
 import { type Answer, sendPhase, sendPhaseToFragment, type Unlocked } from "./send-phase.js";
 
-/** The outcome recorded at the home row, or the reason why it is unknown. */
+/** The outcome recorded at the transaction's primary lock, or the reason why it is unknown. */
 export type Verdict = "committed" | "aborted" | "unreachable" | "dropped";
 
 /** Callbacks for the progress of the second phase. */
@@ -31,7 +31,7 @@ export interface Release {
   readonly finished?: (context: Context) => Effects;
 }
 
-/** Proposes an outcome to the home row and delivers its decision to the others. */
+/** Proposes an outcome at the primary lock, and delivers the decision to the other participants. */
 export function finish(
   services: Services,
   participants: Participants,
@@ -56,7 +56,7 @@ export function finish(
       ];
     });
   };
-  // Rows in the home row's fragment are committed in the same record.
+  // Rows in the same fragment as the primary lock are committed in the same record.
   return propose(new Set(commit ? neighboursOf(services, participants) : []), context);
 }
 

@@ -32,7 +32,7 @@ export interface Tracing {
   called(subject: string): Visit;
   /** A request at a router, as a child of the caller's span. */
   routed(subject: string, router: string, parent: SpanContext | undefined): Visit;
-  /** An operation at a node. */
+  /** Starts the span of an operation at a node. */
   executed(what: Attributes, node: string, parent: SpanContext): Visit;
 }
 
