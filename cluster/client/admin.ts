@@ -1,7 +1,7 @@
 // Typed administrative operations.
 
 import { setTimeout as pause } from "node:timers/promises";
-import { type FieldNames, optionNames, withOldNames } from "../../src/config/renamed-fields.js";
+import { type FieldNames, withOldNames } from "../../src/config/renamed-fields.js";
 import { fault } from "../../src/kernel/fault.js";
 import { subjects } from "../../src/names/subjects.js";
 import { type OperationName, operationOf } from "../../src/protocol/operations.js";
@@ -11,39 +11,18 @@ import type {
   AddUserOptions,
   CreateIndexOptions,
   CreateTableOptions,
+  CreateTableResult,
   IndexInfo,
+  MergeOptions,
   MoveOptions,
+  SplitOptions,
   UserLogin,
 } from "./cluster-types.js";
+import { optionNames } from "./deprecated.js";
 import type { ProfileOptions } from "./forecasts.js";
 import { checkOptions } from "./options.js";
 import type { PublicationOptions } from "./publications.js";
 import type { QuotaInfo, QuotaOptions } from "./quotas.js";
-import type { Key } from "./table-types.js";
-
-export interface CreateTableResult {
-  readonly table: string;
-  readonly fragments: number;
-  /** Desired number of replicas per fragment. */
-  readonly replicas: number;
-  /** Current number of replicas, which is lower if there are too few nodes. Not reported by older versions. */
-  readonly copies?: number;
-}
-
-export interface SplitOptions {
-  readonly table: string;
-  readonly fragment: number;
-  /** The first key of the new fragment, or the first part of one. */
-  readonly at?: Key;
-  readonly deadlineMs?: number;
-}
-
-export interface MergeOptions {
-  readonly table: string;
-  readonly left: number;
-  readonly right: number;
-  readonly deadlineMs?: number;
-}
 
 /** The state of an upgrade. Version 3 corresponds to release 0.3. */
 export interface ClusterVersionInfo {

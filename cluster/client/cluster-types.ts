@@ -261,3 +261,27 @@ export interface RestartState {
   /** What the restart is waiting for. Not reported by older versions. */
   readonly waitsFor?: string | null;
 }
+
+export interface CreateTableResult {
+  readonly table: string;
+  readonly fragments: number;
+  /** Desired number of replicas per fragment. */
+  readonly replicas: number;
+  /** Current number of replicas, which is lower if there are too few nodes. Not reported by older versions. */
+  readonly copies?: number;
+}
+
+export interface SplitOptions {
+  readonly table: string;
+  readonly fragment: number;
+  /** The first key of the new fragment, or only its partition key. */
+  readonly at?: Key;
+  readonly deadlineMs?: number;
+}
+
+export interface MergeOptions {
+  readonly table: string;
+  readonly left: number;
+  readonly right: number;
+  readonly deadlineMs?: number;
+}

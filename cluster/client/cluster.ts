@@ -1,6 +1,6 @@
 // Typed queries for the state of the cluster.
 
-import { addCurrentNames, type FieldNames, resultNames } from "../../src/config/renamed-fields.js";
+import type { FieldNames } from "../../src/config/renamed-fields.js";
 import type { HealthReport } from "../../src/health/report.js";
 import { subjects } from "../../src/names/subjects.js";
 import type { OperationName } from "../../src/protocol/operations.js";
@@ -23,6 +23,7 @@ import type {
   UserInfo,
   VerifyInfo,
 } from "./cluster-types.js";
+import { addCurrentNames, resultNames } from "./deprecated.js";
 import type { ForecastOptions, ForecastResult, ProfileInfo } from "./forecasts.js";
 import type { PlanInfo } from "./plans.js";
 import type { PublicationInfo } from "./publications.js";

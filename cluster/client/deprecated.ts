@@ -1,23 +1,45 @@
-// Type names from versions 0.1 and 0.2 that have been replaced but keep working.
-// Renamed fields are listed in `src/config/renamed-fields.ts`.
+// The client library's deprecated names from versions 0.1 and 0.2: types, options and result fields.
+// They keep working, and the old field names are still the ones sent over the network.
 
-import type { CreateTableResult, MergeOptions, SplitOptions } from "./admin.js";
+import type { FieldNames } from "../../src/config/renamed-fields.js";
 import type {
   AddUserOptions,
   AuditEntry,
   AuditPage,
   CreateIndexOptions,
   CreateTableOptions,
+  CreateTableResult,
   HotKeysResult,
   LockInfo,
   LocksResult,
+  MergeOptions,
   MoveOptions,
+  SplitOptions,
 } from "./cluster-types.js";
 import type { ForecastAccuracy, ForecastOptions, ForecastResult, ProfileOptions } from "./forecasts.js";
 import type { PlanInfo } from "./plans.js";
 import type { PublicationOptions } from "./publications.js";
 import type { QuotaOptions, QuotaUsage } from "./quotas.js";
 import type { AggregateResult, AggregateSpec } from "./table-types.js";
+
+export const optionNames = {
+  move: { reason: "why", makePrimary: "role" },
+  publishChanges: { initialScan: "past" },
+} as const satisfies Record<string, FieldNames>;
+
+export const resultNames = {
+  survey: { unresponsiveNodes: "silent" },
+  audit: { entries: "acts" },
+  plan: { idleReason: "silence", untrustedSeries: "doubted", runningMoves: "underWay" },
+  scaling: { idleReason: "silence", warnings: "troubles", draining: "emptying" },
+} as const satisfies Record<string, FieldNames>;
+
+/** Adds the current names to a result. They are not enumerable, so that its JSON form is unchanged. */
+export function addCurrentNames<T extends object>(result: T, names: FieldNames): T {
+  for (const [current, old] of Object.entries(names))
+    Object.defineProperty(result, current, { value: Reflect.get(result, old), configurable: true });
+  return result;
+}
 
 /** @deprecated Use {@link AggregateResult}. */
 export type AggregateAnswer = AggregateResult;

@@ -17,7 +17,7 @@ export type { Bottleneck, HealthReport, HealthVerdict, NodeHealth } from "../../
 export type { Fault, FaultCode } from "../../src/kernel/fault.js";
 export { FaultError } from "../platform/fault-error.js";
 export type { ConnectOptions } from "./address.js";
-export type { ClusterVersionInfo, CreateTableResult, MergeOptions, SplitOptions } from "./admin.js";
+export type { ClusterVersionInfo } from "./admin.js";
 export { Admin } from "./admin.js";
 export type { Client } from "./client.js";
 export { Cluster } from "./cluster.js";
@@ -27,6 +27,7 @@ export type {
   AuditPage,
   CreateIndexOptions,
   CreateTableOptions,
+  CreateTableResult,
   FragmentInfo,
   HotKeysResult,
   IncidentInfo,
@@ -34,6 +35,7 @@ export type {
   KeyTypeName,
   LockInfo,
   LocksResult,
+  MergeOptions,
   MoveInfo,
   MoveOptions,
   MoveStrategy,
@@ -41,6 +43,7 @@ export type {
   PartitionInfo,
   RestartState,
   RingShare,
+  SplitOptions,
   SurveyStatus,
   TableInfo,
   UserInfo,

@@ -1,21 +1,9 @@
-// Public fields that were renamed in version 0.3. Their old names remain valid, and are the ones stored and sent.
+// Translates field names to those that are stored and sent, and lists the stored names of planner settings.
 
 import { isFields } from "../kernel/fields.js";
 
 /** Old name by current name. */
 export type FieldNames = Readonly<Record<string, string>>;
-
-export const optionNames = {
-  move: { reason: "why", makePrimary: "role" },
-  publishChanges: { initialScan: "past" },
-} as const satisfies Record<string, FieldNames>;
-
-export const resultNames = {
-  survey: { unresponsiveNodes: "silent" },
-  audit: { entries: "acts" },
-  plan: { idleReason: "silence", untrustedSeries: "doubted", runningMoves: "underWay" },
-  scaling: { idleReason: "silence", warnings: "troubles", draining: "emptying" },
-} as const satisfies Record<string, FieldNames>;
 
 const policyNames: FieldNames = {
   minNodes: "leastNodes",
@@ -35,13 +23,6 @@ export function withOldNames(fields: object, names: FieldNames): Record<string, 
     delete renamed[current];
   }
   return renamed;
-}
-
-/** Adds the current names to a result. They are not enumerable, so that its JSON form is unchanged. */
-export function addCurrentNames<T extends object>(result: T, names: FieldNames): T {
-  for (const [current, old] of Object.entries(names))
-    Object.defineProperty(result, current, { value: Reflect.get(result, old), configurable: true });
-  return result;
 }
 
 /** Translates the settings of a policy, including those in its groups. */
