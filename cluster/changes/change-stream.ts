@@ -3,7 +3,7 @@
 export interface StreamMessage {
   readonly subject: string;
   readonly id: string;
-  /** JSON. */
+  /** The message body, as JSON text. */
   readonly body: string;
 }
 
@@ -25,7 +25,10 @@ export interface ChangeStream {
   state(): Promise<StreamState>;
   /** Sets these entries and keeps the others. */
   updateMetadata(entries: Metadata): Promise<void>;
-  /** Rejects unless the stream ended at `lastSeq`. After a rejection, some of the messages may be stored. */
+  /**
+   * Appends the messages if the stream's last sequence is `lastSeq`, and rejects otherwise. After a rejection, some of
+   * the messages may have been stored.
+   */
   append(messages: readonly StreamMessage[], lastSeq: number): Promise<void>;
   last(subject: string): Promise<StoredMessage | undefined>;
   next(subject: string, afterSeq: number): Promise<StoredMessage | undefined>;
@@ -36,13 +39,19 @@ export const labels = {
   /** Distinguishes successive publications of one table. Absent in streams created by 0.2. */
   id: "foreshard.id",
   before: "foreshard.before",
-  /** "wanted": all rows must be published. "scanned": the changes made during that scan have yet to follow. */
+  /**
+   * State of the initial scan. "wanted": all existing rows must be published. "scanned": they have been, but the
+   * changes made during the scan have not.
+   */
   past: "foreshard.past",
   /** The checkpoint: all changes up to `cursor` are in the stream at or before sequence `upTo`. */
   cursor: "foreshard.cursor",
   upTo: "foreshard.upTo",
   /** Every row of the table has a message at or after this sequence. */
   completeFrom: "foreshard.completeFrom",
-  /** Sequence of the last `ready` note, if the stream had already dropped its `begin`. */
+  /**
+   * Sequence of the `ready` message that ended the last scan. Set only if the stream had by then dropped the scan's
+   * `begin` message.
+   */
   truncatedAt: "foreshard.truncatedAt",
 } as const;

@@ -159,7 +159,7 @@ async function forward({ connection }: ChangesAccount, api: string, body: object
   return (await connection.nats.request(`$JS.API.${api}`, payload, { timeout: timeoutMs })).json<Fields>();
 }
 
-/** In the server's format, with its codes for "temporarily unavailable" and "bad request". */
+/** Builds an error reply in JetStream's format, with its code for "temporarily unavailable" or "bad request". */
 function apiError(code: 400 | 403 | 503, description: string): object {
   return { error: { code, err_code: code === 503 ? 10008 : 10003, description } };
 }

@@ -40,7 +40,7 @@ export function streamConfigOf(table: string, metadata: Metadata, maxBytes: numb
   };
 }
 
-/** By table. The streams are the only record of what is published. */
+/** Returns the change streams by table name. They are the only record of which tables are published. */
 export async function listChangeStreams({ manager }: ChangesAccount): Promise<Map<string, StreamInfo>> {
   const streams = new Map<string, StreamInfo>();
   for await (const info of manager.streams.list(changeSubjects("*"))) {
@@ -101,9 +101,10 @@ interface Ack {
 }
 
 /**
- * A sequence alone does not fence a batch: if another writer takes the first one, the second message fits behind it.
- * So the first message goes alone, and every acknowledgement is checked. Do not use Nats-Expected-Last-Msg-Id here:
- * on nats-server 2.14.0, a mismatch stops a replicated stream with a "critical write error".
+ * Expected sequence numbers alone do not fence a batch: if another writer takes the first number, the second message
+ * still passes its check. The first message is therefore sent alone, and every acknowledgement is checked. Do not use
+ * Nats-Expected-Last-Msg-Id here: on nats-server 2.14.0, a mismatch stops a replicated stream with a "critical write
+ * error".
  *
  * Another writer can also take a later sequence. The replay then fills the gap, unless the stream already has a newer
  * version of that row. So a row's message is sent only after its previous one has been acknowledged.

@@ -1,8 +1,8 @@
 // Runs each publication on one supervisor.
 //
 // A supervisor holds a publication's lease for as long as it answers on the lease's subject. The others probe that
-// subject and take over if nobody answers. Holders announce themselves, and of two the one with the greater id yields.
-// Until then, the fences of the stream's appends keep them apart.
+// subject and take over if nobody answers. Holders announce themselves, and if there are two, the one with the greater
+// id gives up the lease. Until then, the expected-sequence check on each append prevents conflicting writes.
 
 import { randomUUID } from "node:crypto";
 import type { StreamInfo, Subscription } from "nats";
@@ -16,12 +16,12 @@ interface Lease {
 }
 
 const probeTimeoutMs = 2000;
-/** Sorts before every supervisor's id, so that any holder yields to it. */
+/** The holder id announced to revoke a lease. It sorts before every supervisor's id, so any holder gives way. */
 const revocation = "!";
 
 export class PublisherLeases {
   private readonly id = randomUUID();
-  /** By subject. */
+  /** The leases that this supervisor holds, by subject. */
   private readonly held = new Map<string, Lease>();
   private isClosed = false;
 
@@ -60,7 +60,7 @@ export class PublisherLeases {
     return this.release(subjectOf(info));
   }
 
-  /** Releases the leases of streams that `list` does not find, except those taken while it runs. */
+  /** Releases the leases of streams that `list` does not return. Leases acquired while `list` runs are kept. */
   async retain(list: () => Promise<Map<string, StreamInfo>>): Promise<Map<string, StreamInfo>> {
     const obsolete = new Set(this.held.keys());
     const streams = await list();

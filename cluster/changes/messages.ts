@@ -46,7 +46,7 @@ export function noteMessage(
   return { subject: changeNote(table, note), id: `${note} ${afterSeq}`, body: stringify({ note, ...fields }) };
 }
 
-/** Differs for different keys, also for those that share a subject, such as 1 and "1". */
+/** Returns a unique name for the row, even if its key shares a subject with another key, as 1 and "1" do. */
 export function rowName(table: string, key: Key): string {
   return typeof key === "string" ? subjectName(table, key) : `#${digest(stringify(toExactJson(key)))}`;
 }
@@ -73,12 +73,13 @@ export async function lastPublished(
   return "unknown";
 }
 
-/** Undefined if the message is about another key. */
+/** Decodes the row in a message. Returns undefined if the message is about another key. */
 function rowIn({ id, body }: StreamMessage, table: string, key: Key): PublishedRow | undefined {
   const row: PublishedRow & { readonly key: unknown } = JSON.parse(body);
   const keyJson = stringify(row.key);
   if (keyJson !== stringify(toJson(key))) return undefined;
-  // In JSON a date looks like a string, so the id decides. Version 0.2 derived every id from the subject.
+  // JSON does not distinguish a date key from a string key, so compare the message id too. Version 0.2 derived every id
+  // from the subject.
   if (id === `${row.version}.${rowName(table, key)}`) return row;
   return id === `${row.version}.${subjectName(table, key)}` && keyJson === stringify(toExactJson(key))
     ? row

@@ -38,7 +38,7 @@ const checkpointEveryMs = 1_000;
 const firstRetryMs = 500;
 const maxRetryMs = 8_000;
 const pageRows = 500;
-/** The answers must fit into the 64 MiB that the server buffers for a connection. */
+/** Limit on concurrent lookups. Their replies must fit into the 64 MiB that the server buffers for a connection. */
 const maxLookups = 48;
 
 /** Starts at once and retries after every error, until `stop`. */
@@ -49,7 +49,10 @@ export class Publisher {
   private maxBodyBytes = 0;
   /** The last acknowledged sequence. */
   private lastSeq = 0;
-  /** Messages before the last `begin` note may be outdated, or from a dropped table of the same name. */
+  /**
+   * Sequence of the `begin` message of the last full scan. Earlier messages may be outdated, or belong to a dropped
+   * table of the same name.
+   */
   private beginSeq = 0;
   private isReplaying = true;
   private nextCheckpoint: Checkpoint | undefined;
@@ -133,12 +136,15 @@ export class Publisher {
     }
   }
 
-  /** Changes were missed, so readers need all rows again. */
+  /** Schedules a new scan of the whole table, which readers need after changes were missed. */
   private async requestPast(): Promise<void> {
     await this.save({ [labels.past]: "wanted", [labels.cursor]: await cursorNow(this.ports.source, this.table) });
   }
 
-  /** A reader that saw a lost message would skip a new one with the same sequence. */
+  /**
+   * Fills the sequence numbers that the server lost, so that they are not reused. A reader that saw a lost message
+   * would skip a new one with the same number.
+   */
   private async fillLostSequences(storedSeq: number): Promise<void> {
     for (let seq = storedSeq; seq < this.lastSeq; seq += pageRows) {
       const length = Math.min(pageRows, this.lastSeq - seq);
@@ -199,7 +205,7 @@ export class Publisher {
     });
   }
 
-  /** Whether a row without a message is known not to have existed. */
+  /** Whether the stream covers every row of the table, so that a row without a message is known not to have existed. */
   private async hasAllRows(): Promise<boolean> {
     const completeFrom = this.metadata[labels.completeFrom];
     // A row that was deleted during the scan has no message either.

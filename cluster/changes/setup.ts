@@ -52,7 +52,8 @@ export async function estimatePastBytes(source: Client, table: string): Promise<
     rows++;
     bytes += messageOverheadBytes + subject.length + id.length + Buffer.byteLength(body);
     if (performance.now() < endMs) continue;
-    // If counting takes too long, the publisher still reports rows that did not fit.
+    // Extrapolate from the row count. If counting times out, the estimate is too low, but the publisher later reports
+    // that the rows did not fit.
     const counted = await source
       .table(table)
       .aggregate({ aggregates: [{ fn: "count" }], deadlineMs: 2 * sampleMs })

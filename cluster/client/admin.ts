@@ -259,7 +259,7 @@ export class Admin {
   }
 }
 
-/** A user without `tables` gets all tables. */
+/** Options that may be omitted but must not be undefined. A user created without `tables` can access all tables. */
 const guards: { readonly [Op in OperationName]?: readonly string[] } = { addUser: ["tables"] };
 
 const adminDeadlineMs = 15_000;

@@ -95,7 +95,10 @@ async function tryAgain(ask: Ask, { subject, body, askedMs }: Asked, first: Faul
   }
 }
 
-/** A per-thread prefix for a counter. A UUID is 50 % longer, and three replicas keep each id for two minutes. */
+/**
+ * Request ids are this per-thread prefix plus a counter. A UUID would be 50 % longer, which matters because three
+ * replicas keep each id for two minutes.
+ */
 const requestIdPrefix = `r${randomBytes(12).toString("base64url")}`;
 let requestIdsDrawn = 0;
 

@@ -198,7 +198,8 @@ function warnRejected({ fields = {} }: Extract<Outward, { kind: "log" }>): void 
 
 const stopNow: RouterStop = { kind: "stop", leave: false, withinMs: 0 };
 /**
- * Messages processed before yielding to the event loop. The router starts few requests per turn and queues the rest.
+ * Messages processed before yielding to the event loop. The router starts few requests per event loop iteration and
+ * queues the rest.
  */
 const turnMessages = 65_536;
 /** Cluster operations go to a router in the cluster; row operations need the view to locate rows. */

@@ -19,7 +19,10 @@ const conditions = ["ifVersion", "if"];
 const expiry = ["ttlMs", "expiresAt"];
 const range = ["partition", "from", "to", "prefix", "filter"];
 const read = ["level", "maxStaleMs", "deadlineMs"];
-/** These select a tenant. Reads accept undefined bounds and filters, which are usual in paging and search forms. */
+/**
+ * Read options that must not be undefined, because they select a tenant. Bounds and filters may be undefined, as is
+ * common in paging and search forms.
+ */
 const scope = ["partition", "prefix"];
 
 export const optionRules = {
@@ -60,7 +63,7 @@ export function checkSteps(call: string, steps: readonly object[]): readonly Fie
   });
 }
 
-/** The bounds of a counter are conditions too. */
+/** Validates field operations. A counter's `min` and `max` are conditions, so they must not be undefined. */
 export function checkChange(change: unknown): void {
   checkObject("change", change);
   for (const [field, operation] of Object.entries(change))

@@ -54,13 +54,16 @@ export class ReadSet {
     return this.track(this.readRange(table, range));
   }
 
-  /** The versions that a commit depends on. Throws if a get failed, even if the function caught that. */
+  /**
+   * Returns the row versions that the commit must validate. Throws if a get failed, even if the transaction function
+   * caught the error.
+   */
   async versions(): Promise<readonly RowRead[]> {
     await Promise.all([...this.gets.values(), ...this.started]);
     return this.rows;
   }
 
-  /** Whether the successful reads show a state that existed. A single row always does. */
+  /** Whether the successful reads form a consistent snapshot. A read of a single row always does. */
   async isConsistent(): Promise<boolean> {
     await Promise.all(this.started);
     return (this.ranges.length === 0 && this.rows.length < 2) || this.isCurrent();
@@ -70,8 +73,8 @@ export class ReadSet {
   async isCurrent(): Promise<boolean> {
     const absent = this.rows.filter(({ version }) => version === 0);
     const present = this.rows.filter(({ version }) => version !== 0);
-    // Absent rows get their first pass here, so that a get needs no log positions. A single one needs none at all,
-    // because its read can serve as the moment.
+    // Absent rows are read twice here, after the log positions are recorded, so that `get` need not record them. A
+    // single absent row needs no phantom check: the time at which it is reread serves as the snapshot time.
     const watched = absent.length > 1 ? absent : [];
     const phantomChecks = await Promise.all(
       [...new Set(watched.map(({ table }) => table))].map((table) =>
@@ -106,7 +109,7 @@ export class ReadSet {
     return rows;
   }
 
-  /** Takes the log positions, and returns the check that no row has appeared since. */
+  /** Records the current log positions. Returns a function that checks that no matching row has appeared since. */
   private async watch(table: string, where: Fields): Promise<() => Promise<boolean>> {
     const ask = (more: Fields): Promise<Fields> =>
       this.call(subjects.query(table, phantomsOp), { ...where, ...more, deadlineMs: this.leftMs() });

@@ -1,7 +1,7 @@
 // Copies arguments at the call. Requests are encoded in a later turn of the event loop, and again for each retry, so
 // without a copy they would include whatever the caller changes in the meantime.
 
-/** Both exceed what any valid request has. They end the copy of a cyclic value, which the router then rejects. */
+/** These limits exceed any valid request. They stop the copying of a cyclic value, which the router then rejects. */
 const maxDepth = 128;
 const maxNodes = 2 ** 21;
 

@@ -244,7 +244,7 @@ export class Table<Doc extends object = Fields> {
     return new Watch<Doc>((body) => this.poll(body), { ...snapshot(rest), ...(signal ? { signal } : {}) });
   }
 
-  /** A cursor from another client may be ahead of this client's view, which then needs a moment to catch up. */
+  /** Polls with retries: a cursor from another client may be newer than this client's cached cluster metadata. */
   private async poll(body: object): Promise<Fields> {
     const endMs = performance.now() + limits.defaultDeadlineMs;
     for (;;) {
@@ -277,7 +277,7 @@ export class Table<Doc extends object = Fields> {
     return this.call(this.subjectOf(op), withoutUndefined(fields));
   }
 
-  /** Reuses the string, which the router would otherwise flatten and hash for every request. */
+  /** Caches the subject string, which the router would otherwise flatten and hash for every request. */
   private subjectOf(op: string): string {
     this.subjects[op] ??= this.subject + op;
     return this.subjects[op];

@@ -116,7 +116,7 @@ export class Transaction {
 class Attempt {
   private readonly reads: ReadSet;
   private readonly steps: TransactionStep[] = [];
-  /** Writes need not be awaited, so their errors are thrown at the commit. */
+  /** The error from an invalid write. It is thrown at commit, because callers need not await their writes. */
   private invalid: unknown;
   private isClosed = false;
 
@@ -167,17 +167,17 @@ class Attempt {
     return [...new Set([...this.reads.rows, ...this.reads.ranges].map(({ table }) => table))];
   }
 
-  /** After the function threw. False if inconsistent reads may have caused the error. */
+  /** Called after the transaction function threw. Returns false if inconsistent reads may have caused the error. */
   async abort(error: unknown): Promise<boolean> {
     try {
       return await this.reads.isConsistent();
     } catch (failure) {
-      // An unvalidated error of the application must not reach the caller.
+      // The application's error may stem from inconsistent reads, so it is not thrown unless they were validated.
       throw error instanceof FaultError ? error : failure;
     }
   }
 
-  /** False if something that was read has changed. Then nothing was written. */
+  /** Commits the writes. Returns false, having written nothing, if anything that was read has changed. */
   async commit(): Promise<boolean> {
     const rows = this.writes ? await this.reads.versions() : [];
     this.isClosed = true;
@@ -201,7 +201,7 @@ class Attempt {
   }
 }
 
-/** A definite rejection of the steps, which other reads might have avoided. */
+/** Whether the error is a definite rejection of the writes that stale or inconsistent reads may have caused. */
 function mayFollowFromReads(error: unknown): error is FaultError {
   const unrelated = ["FORBIDDEN", "UNKNOWN_TABLE", "UNDECODABLE"];
   return error instanceof FaultError && error.retry === "no" && !unrelated.includes(error.code);

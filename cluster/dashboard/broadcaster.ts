@@ -36,7 +36,7 @@ const maxPauseMs = 5_000;
 const sizesEvery = 3;
 /** How long a new page waits for fresh data before it gets cached data; the fresh data follows when ready. */
 const refreshTimeoutMs = 120;
-/** The same timeout when nothing is cached. */
+/** Replaces `refreshTimeoutMs` when nothing is cached. */
 const firstRefreshTimeoutMs = 600;
 /** Pages opened within this interval share one snapshot. */
 const sharedMs = 300;

@@ -33,7 +33,10 @@ const maxMarks = 200;
 const maxBusiest = 3;
 const closedGraceMs = 3_000;
 
-/** Reports a fragment as closed only if it was closed `before` too: a hand-over closes a healthy fragment briefly. */
+/**
+ * Reports a fragment as not serving only if it is also in `before`, because a healthy fragment stops serving briefly
+ * when its primary changes.
+ */
 export function stillClosed<F extends { readonly id: number; readonly serving: boolean }>(
   fragments: readonly F[],
   before: ReadonlySet<number> | undefined,
@@ -41,7 +44,7 @@ export function stillClosed<F extends { readonly id: number; readonly serving: b
   return fragments.map((one) => (before === undefined || before.has(one.id) ? one : { ...one, serving: true }));
 }
 
-/** Returns a health check that remembers since when each fragment has been closed. */
+/** Returns a health check that tracks how long each fragment has been unavailable. */
 export function createHealth(monitor: ClusterMonitor): () => Health {
   let closedSinceMs: ReadonlyMap<number, number> | undefined;
   return () => {

@@ -190,7 +190,7 @@ function troubleOf(monitor: ClusterMonitor, isReady: boolean): string {
   return down.length === 0 ? "" : `down: ${down.map(({ id }) => id).join(", ")}`;
 }
 
-/** Fails when restarting the process could help. */
+/** The liveness probe. It fails when restarting the process could help. */
 function health(monitor: ClusterMonitor, ports: MonitorPorts) {
   const givenUp = ports.hosts().flatMap(({ id, isGivenUp }) => (isGivenUp === true ? [id] : []));
   if (givenUp.length > 0) return plain(503, `no longer restarted: ${givenUp.join(", ")}`);

@@ -225,7 +225,9 @@ export interface Utilization {
     readonly soon: number | null;
     /** The planner's probability of overload after its planned actions; null if negligible or unknown. */
     readonly risk?: number | null;
-    /** From the health report. If absent, both follow from `perSecond` and `capacity`. */
+    /**
+     * Utilisation and saturation from the health report. If absent, they are derived from `perSecond` and `capacity`.
+     */
     readonly utilization?: number;
     readonly isSaturated?: boolean;
     /** Source of the capacity estimate, work, CPU, queueing delay and shed demand. */

@@ -35,7 +35,7 @@ export interface HostSpec {
   /** Default replica count of new tables; 0 means one per node, up to 3. */
   readonly tableReplicas?: number;
   readonly maxLogBytes?: number;
-  /** Time between two load samples of a node; absent: none are taken. */
+  /** Interval between a node's load samples. If absent, load is not sampled. */
   readonly sampleIntervalMs?: number;
   /** How long load samples are kept. */
   readonly loadHistoryDays?: number;

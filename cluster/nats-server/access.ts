@@ -19,15 +19,18 @@ export interface EngineAccess {
   readonly source: "bundled" | "installed" | "external";
   /** NATS addresses and credentials for each process role, including the supervisor. */
   readonly inner: Readonly<Record<InternalRole, NatsAddress>>;
-  /** For clients. */
+  /** NATS address and credentials for clients. */
   readonly client: NatsAddress;
-  /** For the publisher of table changes. */
+  /** NATS address and credentials for the publisher of table changes. */
   readonly publisher: NatsAddress;
   /** The client address as a URL that any NATS client accepts. */
   readonly natsUrl: string;
-  /** Copies of each stream. */
+  /** Replica count of each stream. */
   readonly copies: number;
-  /** JetStream runs behind the server that was reached, such as a leaf node, so `copies` is only a lower bound. */
+  /**
+   * True if JetStream runs on servers that cannot be counted, for example behind a leaf node. `copies` is then only a
+   * lower bound.
+   */
   readonly hasHiddenServers: boolean;
   servers(): readonly { readonly name: string; readonly pid: number; readonly port: number }[];
   restartServer(index: number): Promise<Result<void>>;
@@ -72,7 +75,7 @@ function innerOf(addressOf: (role: InternalRole) => NatsAddress): Readonly<Recor
   };
 }
 
-/** Servers that a multi-machine cluster waits for before creating streams with that many replicas. */
+/** Number of servers that a multi-machine cluster waits for before creating streams with that many replicas. */
 export const severalServers = 3;
 const clusteringTimeoutMs = 60_000;
 const electionMs = 20_000;
@@ -104,7 +107,7 @@ export async function accessToFormingCluster(options: ExternalServerOptions): Pr
   await until(
     async () => {
       access = await accessToExternal({ ...options, isNearestFirst: true });
-      // Hidden servers cannot be waited for here. Creating the streams fails if they are too few.
+      // Servers behind a leaf node cannot be counted, so assume there are enough. If not, creating the streams fails.
       if (access.ok && access.value.hasHiddenServers) access = ok({ ...access.value, copies: severalServers });
       isFormed = access.ok && access.value.copies >= (options.copies ?? severalServers);
       return isFormed || (!access.ok && !isTransient(access.fault)) || options.isCancelled?.() === true;
@@ -180,7 +183,7 @@ interface ReachedServer {
   readonly hasJetStream: boolean;
 }
 
-/** Servers that were just started have no leader for some seconds. */
+/** Retries `inspect`, because newly started servers have no JetStream leader for a few seconds. */
 async function inspectWithRetry(
   address: NatsAddress,
   { isCancelled }: ExternalServerOptions,

@@ -24,8 +24,8 @@ export async function readAccount(inbox: Inbox, copies: number): Promise<Account
 }
 
 /**
- * An account has either one set of limits, which counts all stream replicas, or tiers by replica count, which count
- * one.
+ * Decodes an account's limits and usage. Account-wide limits count the bytes of all stream replicas; tiered limits (one
+ * tier per replica count) count those of a single replica.
  */
 export function decodeAccount(info: unknown, copies: number): Account {
   const tier = fieldsOf(fieldsOf(info).tiers)[`R${copies}`];

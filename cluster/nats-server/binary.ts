@@ -19,11 +19,11 @@ export interface NatsBinary {
 export interface BinarySearch {
   readonly folders: readonly string[];
   readonly bundled: string | undefined;
-  /** Such as `linux-x64`. */
+  /** Operating system and architecture, such as `linux-x64`. */
   readonly platform: string;
 }
 
-/** Often missing from the PATH of a service or an ordinary user. Debian installs into /usr/sbin. */
+/** Also searched, because the PATH of a service or ordinary user often lacks them. Debian installs into /usr/sbin. */
 const systemFolders = ["/usr/local/bin", "/usr/sbin"];
 const remedy = `${installAdvice}, or specify one with --nats-server PATH`;
 const run = promisify(execFile);
@@ -54,7 +54,10 @@ export async function findBinary(
   return newest === undefined ? (installed[0] ?? bundled) : ok(newest);
 }
 
-/** Such a server would downgrade existing data folders and bring back defects that the bundled one has fixed. */
+/**
+ * Whether the version has known defects and is older than the bundled server. Using it would downgrade existing data
+ * folders and reintroduce fixed defects.
+ */
 function isWorseThanBundled(version: string): boolean {
   return isOutdated(version) && compareVersions(version, bundledVersion) < 0;
 }

@@ -160,7 +160,7 @@ const imports = [
   { service: { account: "CORE", subject: queryService }, share: true },
   { service: { account: "CORE", subject: discovery } },
   { stream: { account: "CORE", subject: events } },
-  // Calls that a supervisor answers carry the name of the user.
+  // For calls that a supervisor handles, `share` makes the server add the caller's user name.
   ...changesService.map((subject) => ({
     service: { account: "CHANGES", subject },
     to: changesApi(subject),

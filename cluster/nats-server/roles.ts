@@ -17,7 +17,7 @@ export const discovery = "$SRV.>";
 /** Events published by leaders. Clients can only subscribe to them. */
 export const events = "foreshard.event.>";
 
-/** Where supervisors receive the calls that they check before JetStream sees them: see `changes/gateway.ts`. */
+/** Subject prefix of the JetStream API calls that a supervisor checks and forwards (see `changes/gateway.ts`). */
 export const gatewayPrefix = "foreshard.gateway.";
 
 /** What readers of published changes may call in the account CHANGES. */

@@ -2,7 +2,10 @@
 
 import { fail, type Result } from "../../src/kernel/fault.js";
 
-/** Before 2.12 the log's fence is missing; up to 2.12.4, a stream replica that caught up could lose records. */
+/**
+ * The oldest supported version. Before 2.12, the conditional append that fences log writers is missing; up to 2.12.4, a
+ * stream replica could lose records after catching up.
+ */
 const minVersion = "2.12.5";
 /** The first release of each line with the fixes for consumer panics, diverging replicas and a purge race. */
 const fixedIn = { current: "2.14.5", previous: "2.12.15" } as const;

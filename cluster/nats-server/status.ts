@@ -24,7 +24,7 @@ const timeoutMs = 2_000;
 
 export async function natsStatus({ source }: EngineAccess, inbox: Inbox): Promise<NatsStatus> {
   if (source !== "external") return { source };
-  // Every host follows the ledger, so no stream has more of the cluster's consumers.
+  // Every host consumes the ledger (the metadata log), so that stream has the most consumers.
   const ledger = await callApiLater(inbox, `STREAM.INFO.${streams.ledger(0)}`, undefined, timeoutMs);
   if (ledger.kind !== "ok") return { source };
   const account = await readAccount(inbox, numberOf(fieldsOf(ledger.body.config).num_replicas));

@@ -13,9 +13,12 @@ import { crc32 } from "node:zlib";
 
 /** By this time a long-running program has compiled its start-up code. */
 const settledMs = 2_000;
-/** The cache is rewritten if a run has compiled more code than its writer by this factor. */
+/** The cache is rewritten if this run has compiled this many times as much code as the run that wrote it. */
 const growth = 1.1;
-/** The code is followed by its size figure and a CRC-32 of both. V8 does not verify the code and crashes on damage. */
+/**
+ * A cache file ends with `CodeCache.size` and a CRC-32 of code and size. V8 does not verify cached code and crashes if
+ * it is corrupt.
+ */
 const trailerBytes = 8;
 
 type Body = (exports: object, require: NodeJS.Require, module: object, file: string, folder: string) => void;
@@ -41,7 +44,7 @@ export function runCompiled(program: URL, part: string): unknown {
 
 interface CodeCache {
   readonly code: Buffer;
-  /** All bytecode of the thread that wrote it, in KiB. */
+  /** Total bytecode size of the thread that wrote the cache, in KiB. */
   readonly size: number;
 }
 

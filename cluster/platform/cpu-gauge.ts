@@ -9,7 +9,7 @@ import type { CpuPool, CpuUse } from "../../src/load/resources.js";
 import { type CpuQuota, cpuQuotaReader, type ReadText } from "./cpu-quota.js";
 
 export interface CpuGauge {
-  /** Equal for all processes and containers on one kernel. */
+  /** Identifies the machine; the same for all processes and containers on one kernel. */
   readonly machine: string;
   /** Returns the use since the previous call. */
   take(): CpuUse;
@@ -91,7 +91,7 @@ function allowedCoreTimes(read: ReadText): MachineTimes | undefined {
   const sum = { cores: 0, idle: 0, total: 0 };
   for (const [, core, text = ""] of read("/proc/stat").matchAll(/^cpu(\d+) (.*)$/gm)) {
     if (!ranges.some(([first = 0, last = first]) => Number(core) >= first && Number(core) <= last)) continue;
-    // The columns after the eighth repeat time of virtual machines.
+    // Later columns hold guest time, which the first eight already include.
     const times = text.split(" ", 8).map(Number);
     const [, nice = 0, , idle = 0, ioWait = 0] = times;
     sum.cores++;

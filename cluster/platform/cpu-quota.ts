@@ -22,7 +22,7 @@ export function cpuQuotaReader(read: ReadText): () => CpuQuota | undefined {
   const [, , , root, mount] = (v1 ?? mounts.find((line) => line.includes(" - cgroup2 ")) ?? "").split(" ");
   const membership = v1 === undefined ? /^0::(.*)$/m : /^\d+:[^:]*\bcpu\b[^:]*:(.*)$/m;
   return () => {
-    // Without /proc, a container still sees its own group at the usual place.
+    // Without /proc, fall back to the standard mount point, where a container sees its own cgroup.
     if (root === undefined || mount === undefined)
       return quotaV2(read, "/sys/fs/cgroup") ?? quotaV1(read, "/sys/fs/cgroup/cpu");
     const path = posix.relative(root, membership.exec(read("/proc/self/cgroup"))?.[1] ?? root);

@@ -19,7 +19,7 @@ export class FaultError extends Error {
   }
 }
 
-/** For shed requests, where capturing a stack trace would cost more than serving the request. */
+/** Creates an error for a shed request, where capturing a stack trace would cost more than serving the request. */
 export function errorWithoutStack(fault: Fault): FaultError {
   const { stackTraceLimit } = Error;
   // Unlike an assignment, this does not throw under --frozen-intrinsics.
@@ -29,7 +29,10 @@ export function errorWithoutStack(fault: Fault): FaultError {
   return error;
 }
 
-/** For a call that fails after `done` took effect: an error that says "not carried out" becomes `UNKNOWN_OUTCOME`. */
+/**
+ * Converts the error of a call that has partly taken effect; `done` describes that part. A retryable error, which would
+ * imply that nothing was executed, becomes `UNKNOWN_OUTCOME`.
+ */
 export function afterPartialWork(error: unknown, done: string, detail: Fault["detail"] = {}): unknown {
   if (!(error instanceof FaultError)) return error;
   return new FaultError({
@@ -39,7 +42,10 @@ export function afterPartialWork(error: unknown, done: string, detail: Fault["de
   });
 }
 
-/** For a write computed by the caller's function. It cannot be sent again, so the usual advice does not apply. */
+/**
+ * Rewords `UNKNOWN_OUTCOME` for a write computed by the caller's function. The usual advice, to resend with the same
+ * request id, does not apply because such a write cannot be resent.
+ */
 export function notRepeatable(error: unknown): unknown {
   if (!(error instanceof FaultError) || error.code !== "UNKNOWN_OUTCOME") return error;
   const message = "the function's writes may or may not have been carried out; read the rows before calling it again";

@@ -5,7 +5,7 @@
 import { setFlagsFromString } from "node:v8";
 import { memoryLimitMiB } from "./memory.js";
 
-/** Four times the live size, the largest factor that V8 chooses by itself. */
+/** Lets the heap grow to four times its live size, the largest factor that V8 chooses by itself. */
 const growth = "--heap-growing-percent=300";
 /** Changing a flag invalidates all code caches, including Node's own, so wait until the threads have started. */
 const afterStartMs = 4000;

@@ -8,7 +8,7 @@ export interface HeapLimits {
 }
 
 export interface MemoryPlan {
-  /** For each host. Undefined if memory is ample, which leaves V8's defaults. */
+  /** Heap limits of each host. Undefined if memory is ample, in which case V8's defaults apply. */
   readonly heap: HeapLimits | undefined;
   /** The size of each request queue and store buffer. */
   readonly bufferBytes: number;
@@ -43,7 +43,8 @@ export function memoryLimitMiB(
 export function planMemory(limitMiB: number, { nodes, routers, natsServers }: ProcessCounts): MemoryPlan {
   const hostMiB = (limitMiB * (natsServers === 0 ? 0.75 : 0.5)) / Math.max(1, nodes + routers);
   const heap = {
-    // Exceeding this limit ends the host, so it only stops a single host from taking the others down with it.
+    // Exceeding this limit terminates the host, so it is generous: it only keeps one host from exhausting the memory of
+    // the others.
     oldMiB: clamp(limitMiB / 2, 256, 4096),
     youngMiB: hostMiB >= 256 ? 48 : hostMiB >= 128 ? 24 : 12,
   };

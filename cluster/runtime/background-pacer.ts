@@ -1,4 +1,5 @@
-// Paces background I/O, such as scrubbing: at once while the event loop has time to spare, and as a trickle otherwise.
+// Paces background I/O, such as scrubbing. Tasks run immediately unless the event loop is busy, in which case they run
+// at a low rate.
 
 import { performance } from "node:perf_hooks";
 
@@ -6,7 +7,7 @@ const intervalMs = 100;
 const maxUtilization = 0.3;
 
 export class BackgroundPacer {
-  /** Bounded by the callers, each of which waits for its result. */
+  /** This queue is bounded, because each caller waits for its task before it submits another. */
   private readonly waiting: (() => void)[] = [];
   private timer: NodeJS.Timeout | undefined;
 

@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { type IntervalHistogram, monitorEventLoopDelay } from "node:perf_hooks";
 import type { GaugeReading, Gauges } from "../../src/load/gauges.js";
 
-/** Each sample wakes an idle host. */
+/** Sampling interval for event loop delay. It is long because each sample wakes an idle host. */
 const resolutionMs = 50;
 const nsPerMs = 1e6;
 
@@ -29,7 +29,7 @@ export function openGauges(): OpenGauges {
       const memory = process.memoryUsage();
       const cpu = process.cpuUsage();
       const io = ioOf(textOf("/proc/self/io"));
-      // The histogram counts the timer's own period as well.
+      // The histogram's values include the sampling interval, so subtract it.
       const late = (ns: number): number => (Number.isFinite(ns) ? Math.max(0, ns / nsPerMs - resolutionMs) : 0);
       const reading = {
         threadCpuMs: runMsOf(textOf("/proc/thread-self/schedstat")),

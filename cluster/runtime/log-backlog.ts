@@ -14,7 +14,7 @@ const overheadBytes = 256;
 
 export class LogBacklog {
   private incoming: Delivery[] = [];
-  /** Oldest last. */
+  /** The next deliveries in reverse order, so that the oldest can be popped. */
   private outgoing: Delivery[] = [];
   private bytes = 0;
 

@@ -92,7 +92,7 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
   const { nats } = connection;
   const counts = { taken: 0, refused: 0, noReply: 0, innerReply: 0, tooLargeReplies: 0, undelivered: 0 };
   const senderOf = createSenderReader();
-  /** Frozen replies are constants, such as the rejections of an overloaded router. */
+  /** Caches the encoding of frozen replies, which are constants such as the rejections of an overloaded router. */
   const constantReplies = { msgpack: new WeakMap<object, EncodedReply>(), json: new WeakMap<object, EncodedReply>() };
   const endpoints = new Set<() => void>();
   const listeners: ((to: ReplyTo, body: unknown) => void)[] = [];
@@ -247,7 +247,7 @@ function headersOf(body: unknown, form: BodyEncoding): MsgHdrs | undefined {
   return named;
 }
 
-/** The NATS library calls `encode` for every message. */
+/** Caches the encoded headers, because the NATS library calls `encode` for every message. */
 function encodedOnce(named: MsgHdrs): MsgHdrs {
   const bytes = Buffer.from(named.toString());
   return Object.assign(named, { encode: () => bytes });

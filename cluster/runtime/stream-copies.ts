@@ -45,7 +45,8 @@ async function raiseOnce(inbox: Inbox, name: string, wanted: number) {
   const config = fieldsOf(info.body.config);
   const copies = numberOf(config.num_replicas);
   if (copies >= wanted) return { copies, isRaised: false, why: "" };
-  // A standalone server accepts the update and still keeps one copy. It names no cluster, or itself as one.
+  // A standalone server would accept the update but keep one replica. It is recognised by reporting no cluster name, or
+  // its own name as the cluster's.
   const { name: cluster, leader } = fieldsOf(info.body.cluster);
   if (cluster === undefined || cluster === leader)
     return { copies, isRaised: false, why: "the NATS server is not part of a cluster" };

@@ -51,7 +51,10 @@ const maxPauseMs = 1000;
 const restoreEveryMs = 1000;
 const inactiveMs = 30_000;
 const pressedPauseMs = 20;
-/** A backlog estimated above this size waits for its turn, which ends below `caughtUpRecords` pending records. */
+/**
+ * Only one reader at a time may catch up on a backlog larger than this. The next may start once fewer than
+ * `caughtUpRecords` records are pending.
+ */
 const largeBacklogBytes = 1024 * 1024;
 const caughtUpRecords = 16;
 
@@ -107,7 +110,8 @@ export function createTails(ports: TailPorts): Tails {
     ports.deliver(tail.actor, { kind: "followNews", stream: tail.stream, news, ...state });
   }
 
-  // Consumer creation: check the stream, queue if the backlog is large, create, check again, trust.
+  // Creates a consumer. The stream is checked before and after, and records are delivered only after the second check.
+  // With a large backlog, creation waits until no other reader is catching up.
   function make(tail: Tail): void {
     tail.phase = "making";
     tail.pause = undefined;
@@ -157,7 +161,7 @@ export function createTails(ports: TailPorts): Tails {
   /** Fetches the stream's state and calls `then` unless the stream was recreated or truncated. */
   function checkStream(tail: Tail, attempt: number, then: (state: StreamState) => void): void {
     tail.checkedAtMs = nowMs();
-    // Records appended after the server took the state can arrive before its reply.
+    // Records appended after the server read the stream's state can arrive before the reply with that state.
     const deliveredSeq = tail.nextSeq - 1;
     callApi(inbox, `STREAM.INFO.${tail.stream}`, undefined, callTimeoutMs, (answer) => {
       if (tail.attempt !== attempt) return;
@@ -224,7 +228,6 @@ export function createTails(ports: TailPorts): Tails {
       callApi(inbox, `CONSUMER.DELETE.${tail.stream}.${consumer.name}`, undefined, callTimeoutMs, () => undefined);
   }
 
-  // Message handling.
   function subscribe(tail: Tail): Consumer {
     const name = `${ports.hostName}-${ports.freshName()}`;
     const subscription = connection.subscribe(`${connection.inboxPrefix}.tail.${name}`, (msg) => {
@@ -270,7 +273,8 @@ export function createTails(ports: TailPorts): Tails {
     endTurn(tail);
     const deliveredThere = Number(msg.headers?.get("Nats-Last-Consumer") ?? "0");
     if (deliveredThere > consumer.delivered) return restart(tail, true);
-    // If this is ahead with no delivery missing, the server skipped unreadable records. Report the real end.
+    // If the server's stream position is ahead although no delivery is missing, it has skipped unreadable records.
+    // Report its position as the end of the stream.
     const passedThere = Number(msg.headers?.get("Nats-Last-Stream") ?? "0");
     notify(tail, "idle", { lastSeq: Math.max(passedThere, tail.nextSeq - 1), created: tail.created });
   }

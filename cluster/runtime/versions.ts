@@ -25,7 +25,7 @@ export function requiredVersionOf(info: Fields | undefined): number {
 }
 
 export async function surveyVersions(inbox: Inbox, stream: string, timeoutMs: number): Promise<VersionSurvey> {
-  // In this order, so that the list includes processes that started before the version was required.
+  // Read the required version first, so that the reader list includes every process that started before it was set.
   const lease = await callApiLater(inbox, `STREAM.INFO.${streams.lease}`, undefined, timeoutMs);
   const readers = await listReaders(inbox, stream, timeoutMs);
   return { readers, requiredVersion: lease.kind === "ok" ? requiredVersionOf(lease.body) : 0 };

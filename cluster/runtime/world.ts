@@ -2,7 +2,7 @@
 // - Every effect kind has exactly one handler.
 // - Results return as messages, never synchronously from `perform`.
 // - Messages are processed in short time slices, so that I/O and timers are not starved.
-// - Heartbeats overtake other messages. Log records get up to `logTurnMs` of each turn, and the rest of them wait.
+// - Heartbeats overtake other messages. Log records get up to `logTurnMs` of each time slice; the rest stay queued.
 
 import type { ActorId, Request, WorldMessage } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
@@ -120,7 +120,7 @@ export function createWorld(spec: WorldSpec): HostWorld {
     due = true;
     setImmediate(turn);
   }
-  /** Called from everywhere: by NATS, LMDB, timers and threads. */
+  /** Delivers the result of a NATS, LMDB, timer or worker thread operation to an actor. */
   const answer = connection.boundary.around(
     "an I/O result",
     (actor: ActorId, message: WorldMessage, urgent?: boolean) => {
@@ -188,7 +188,7 @@ export function createWorld(spec: WorldSpec): HostWorld {
     nowMs: () => performance.now(),
     wallMs: () => Date.now(),
     perform(actor, effect) {
-      // The table maps each kind to a performer of that kind, which the compiler cannot follow through an index.
+      // Each effect kind maps to its own handler, but the compiler cannot infer that from an indexed access.
       const perform = performers[effect.kind] as (actor: ActorId, effect: Outward) => void;
       perform(actor, effect);
     },

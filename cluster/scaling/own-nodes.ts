@@ -1,4 +1,4 @@
-// Starts and stops nodes on this machine to match the leader's target.
+// Starts and stops nodes on this machine to match the node count that the leader requests.
 // - Only a node that the leader has released is stopped. Its folder is deleted only after the cluster has removed the
 //   node; if the release was revoked meanwhile, the node is restarted.
 // - New nodes take the lowest free numbers.

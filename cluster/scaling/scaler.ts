@@ -1,6 +1,6 @@
-// Passes the leader's scaling target to a scaler: the local supervisor or an operator's command. External autoscalers
-// read the same values from the page.
-// - Calls do not overlap, and the latest target wins.
+// Passes the leader's desired node count to a scaler: the local supervisor or an operator's command. External
+// autoscalers read the same values from the page.
+// - Calls do not overlap, and the latest count wins.
 // - Nothing changes while the leader does not reply.
 
 import * as z from "zod";
@@ -24,13 +24,15 @@ const figures = z.object({
 export type Figures = Readonly<z.output<typeof figures>>;
 
 export interface Scaler {
-  /** Makes what progress is possible now; called periodically. `end` signals shutdown and cancels any waiting. */
+  /**
+   * Starts or stops nodes to approach the desired count; called periodically. `end` cancels any waiting at shutdown.
+   */
   follow(figures: Figures, end: AbortSignal): Promise<void>;
 }
 
 const plansAnswer = z.object({ plans: z.array(z.object({ scaling: z.unknown() })) });
 
-/** Returns undefined if no leader reports a scaling target. */
+/** Extracts the desired node counts from the leaders' plans. Returns undefined if no plan has them. */
 export function figuresIn(plans: unknown): Figures | undefined {
   const answer = plansAnswer.safeParse(plans);
   const target = answer.success ? answer.data.plans.find(({ scaling }) => scaling !== undefined)?.scaling : undefined;

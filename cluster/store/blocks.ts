@@ -1,8 +1,8 @@
 // Copies keys and values out of LMDB's two read buffers, which the next read overwrites.
 // - A returned slice is never overwritten and may be retained. Small slices share blocks, because an allocation costs
 //   more than the read.
-// - A lent entry (key, then value) is in a reused buffer and valid only until the next one; nothing is allocated for
-//   it.
+// - An entry visited by `lendEach` (key, then value) is in a reused buffer and valid only until the next one; nothing
+//   is allocated for it.
 
 /** Larger slices are allocated separately. */
 const maxSliceBytes = 4096;
@@ -19,7 +19,7 @@ export class Blocks {
   lent = Buffer.allocUnsafeSlow(blockBytes);
   keyLength = 0;
   entryLength = 0;
-  /** While true, entries go to `lent`, and `lmdb` gets their lengths in place of keys and values. */
+  /** While true, the codecs copy each entry into `lent` and return lengths to `lmdb` instead of keys and values. */
   private isLending = false;
 
   /** The value codec for `lmdb`. */

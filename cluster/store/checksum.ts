@@ -37,8 +37,8 @@ export function checkedEntry(lent: Buffer, keyLength: number, length: number): B
 }
 
 /**
- * Key and value are usually contiguous and then need only one call, whose overhead equals hundreds of bytes. An empty
- * value is skipped, because zlib resets the checksum when given a null pointer.
+ * Key and value are usually contiguous and then need only one CRC call; each call costs as much as checksumming
+ * hundreds of bytes. An empty value is skipped, because zlib resets the checksum when given a null pointer.
  */
 function checksum(key: Bytes, value: Bytes): number {
   if (value.length === 0) return crc32(key);

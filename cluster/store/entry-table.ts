@@ -1,5 +1,5 @@
-// A hash table for the buffered writes of one layer, keyed by bytes and without an object per entry. Writes live
-// through many garbage collections; as objects they would cost more to keep than to write to disk.
+// A hash table for one batch of buffered writes (a `Layer`), keyed by bytes and without an object per entry. Writes
+// live through many garbage collections; as objects they would cost more to keep than to write to disk.
 // - A chunk stores each entry as key, value and space for the checksum. A returned value is never overwritten.
 // - A value that was never returned is replaced in place if the new one fits, as is usual for replica metadata and for
 //   hot rows on a follower.
@@ -33,7 +33,7 @@ export class EntryTable {
   size = 0;
   /** Memory used, including replaced values. */
   bytes = 0;
-  /** Open addressing, at most half full: the number of an entry plus 1, or 0. */
+  /** Open-addressing hash slots, at most half full. Each holds an entry number plus 1, or 0 if it is empty. */
   private slots = new Int32Array(2 * firstEntries);
   private numbers = new Int32Array(width * firstEntries);
   private readonly chunks: { readonly memory: ArrayBuffer; readonly all: Bytes }[] = [];

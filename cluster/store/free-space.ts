@@ -5,7 +5,7 @@ import { constants } from "node:os";
 import { performance } from "node:perf_hooks";
 
 const everyMs = 100;
-/** With less free space a node rejects writes. The rest is for commits that it has already accepted. */
+/** With less free space than this, a node rejects writes. The reserve is for commits that it has already accepted. */
 export const minFreeBytes = 16 * 1024 * 1024;
 
 /** Returns a function that gives the free bytes under `dir`, or the last known value on an error. */

@@ -1,4 +1,4 @@
-// The store's internal keys (first byte 0x01): format, id, boot count, and the redo record of a large clear.
+// The store's internal keys (first byte 0x01): format, id, boot count, and the redo record of a large range deletion.
 
 import type { Bytes } from "../../src/kernel/bytes.js";
 import { byteText } from "../../src/kernel/bytes.js";
@@ -48,7 +48,7 @@ export function readIdentity(
   });
 }
 
-/** Encodes a layer's range deletions and writes as a redo record: `[[from, to]…], [[key, value or null]…]`. */
+/** Encodes buffered range deletions and writes as a redo record: `[[from, to]…], [[key, value or null]…]`. */
 export function packRedo(layer: Layer): Buffer {
   const clears = layer.clears.map(({ from, to }: KeyRange) => [keyBytes(from), keyBytes(to)]);
   const writes = Array.from({ length: layer.writes.size }, (_, at) => [

@@ -1,4 +1,5 @@
-// Holds the commits that are not yet on disk, as layers from oldest to newest.
+// Holds the commits that are not yet on disk, as layers from oldest to newest. A layer is an in-memory batch of writes
+// and range deletions (clears) that is flushed atomically, like a memtable.
 // - Within a layer, clears apply before writes; adding a clear also deletes the layer's earlier writes in its range.
 // - For each key, a newer layer shadows older ones, and every layer shadows the disk.
 // Range keys are strings with one character per byte, so that string order equals byte order.
@@ -35,7 +36,10 @@ interface Stretch {
 export class Layer {
   readonly writes = new EntryTable();
   readonly clears: KeyRange[] = [];
-  /** Sorted keys and the number of entries they cover. Built lazily, per first byte if a range has only one. */
+  /**
+   * Cache of sorted keys, with the number of entries at the time of sorting. It is built on demand, separately for each
+   * first key byte; `undefined` serves ranges that span several first bytes.
+   */
   private readonly orders = new Map<number | undefined, { sorted: readonly string[]; entries: number }>();
 
   get bytes(): number {
@@ -59,7 +63,7 @@ export class Layer {
     return this.clears.length > 0 && this.hides(byteText(key)) ? gone : undefined;
   }
 
-  /** True when a clear of this layer covers the key. */
+  /** Whether a range deletion in this layer covers the key. */
   hides(key: string): boolean {
     return this.clears.some(({ from, to }) => from <= key && key < to);
   }
@@ -80,7 +84,7 @@ export class Layer {
 
   private clear(range: KeyRange): void {
     if (range.from >= range.to) return;
-    // Coalesce adjacent clears: a replica copy clears chunk by chunk, and every read scans all clears.
+    // Coalesce adjacent range deletions: copying a replica issues one per chunk, and every read scans them all.
     const before = this.clears.at(-1)?.to === range.from ? this.clears.pop() : undefined;
     this.clears.push({ from: before?.from ?? range.from, to: range.to });
     const { keys, first, end } = this.keys(range);
@@ -136,7 +140,7 @@ export function* merge(
   range: KeyRange,
   reverse: boolean,
 ): Generator<StoreEntry> {
-  // A key that no layer has written can be affected only by a clear.
+  // A key without a buffered write can be affected only by a range deletion.
   const cleared = layers.filter(({ clears }) => clears.length > 0);
   const isCleared = (text: string): boolean => cleared.some((layer) => layer.hides(text));
   const ahead = reverse ? (a: string, b: string) => a > b : (a: string, b: string) => a < b;
@@ -157,7 +161,7 @@ export function* merge(
   }
 }
 
-/** True if no layer affects the range, so that it can be read directly from disk. */
+/** True if no buffered write or deletion affects the range, so that it can be read directly from disk. */
 export function untouched(layers: readonly Layer[], range: KeyRange): boolean {
   return layers.every((layer) => {
     const { first, end } = layer.keys(range);

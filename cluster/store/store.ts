@@ -86,7 +86,7 @@ const layerBytes = 16 * 1024 * 1024;
  */
 const holdMs = 5_000;
 const heldBytes = (): number => limits.storeBufferBytes / 2;
-/** Buffered while the disk is full, before followers stop applying records. */
+/** Bytes that may be buffered while the disk is full, before followers stop applying log records. */
 const maxStalledBytes = (): number => limits.storeBufferBytes / 2;
 const minBytesToCreate = 1024 * 1024;
 const closeTimeoutMs = 10_000;
@@ -132,11 +132,11 @@ async function prepare(disk: Disk, dir: string, drawId: () => string): Promise<R
 
 function run(disk: Disk, dir: string, storeId: string, bootCount: number): NodeStore {
   const { db } = disk;
-  /** Oldest first. The last layer takes new commits; the first is being flushed during `writing`. */
+  /** Batches of buffered commits, oldest first. The last takes new commits; the first is flushed during `writing`. */
   const layers: Layer[] = [new Layer()];
   const waiting = new Map<Layer, ((fault?: Fault) => void)[]>();
   const listeners: ((fault: Fault) => void)[] = [];
-  /** Snapshots waiting for a layer to be flushed. Such a layer takes no more commits. */
+  /** Snapshot requests, by the batch whose flush they wait for. Such a batch takes no more commits. */
   const snapshots = new Map<Layer, ((snapshot: Snapshot | Fault) => void)[]>();
   /** Snapshot readers that have not opened their transaction yet. Disk writes wait for them. */
   const holds = new Set<() => void>();
@@ -177,7 +177,7 @@ function run(disk: Disk, dir: string, storeId: string, bootCount: number): NodeS
   function lastFilled(): Layer | undefined {
     return [...layers].reverse().find((layer) => !layer.empty);
   }
-  /** `soon` is set if a caller is waiting or the layer is already large. */
+  /** Schedules a flush. `soon` is set if a caller is waiting or the write buffer is already large. */
   function schedule(soon: boolean): void {
     if (busy || failure !== undefined || (timer !== undefined && (isSoon || !soon))) return;
     clearTimeout(timer);
@@ -198,7 +198,7 @@ function run(disk: Disk, dir: string, storeId: string, bootCount: number): NodeS
     busy = true;
     writing = drain();
   }
-  /** Flushes the layers that exist at the time of the call, or all layers when closing. */
+  /** Flushes the batches buffered at the time of the call or, when closing, all batches. */
   async function drain(): Promise<void> {
     try {
       await unheld();
@@ -220,7 +220,7 @@ function run(disk: Disk, dir: string, storeId: string, bootCount: number): NodeS
     busy = false;
     if (layers[0]?.empty === false && !closing) schedule(isFull() || isAwaited || snapshots.size > 0);
   }
-  /** Opens the snapshots of a flushed layer and delays further writes until they are released. */
+  /** Opens the snapshots that waited for this batch's flush, and delays further writes until they are released. */
   async function openSnapshots(layer: Layer): Promise<void> {
     const opens = snapshots.get(layer);
     if (opens === undefined) return;
@@ -286,7 +286,7 @@ function run(disk: Disk, dir: string, storeId: string, bootCount: number): NodeS
         if (done !== undefined) setImmediate(done, why);
         return;
       }
-      // Empty layers are never flushed, so an empty commit waits for the last non-empty one instead.
+      // Empty batches are never flushed, so an empty commit waits for the last non-empty batch instead.
       const isEmpty = writes.length === 0 && clears.length === 0;
       const layer = isEmpty ? lastFilled() : newest();
       if (layer === undefined) {
@@ -316,7 +316,7 @@ function run(disk: Disk, dir: string, storeId: string, bootCount: number): NodeS
     },
     waitingBytes,
     figures: () => figuresOf(db),
-    // Back pressure would also stop reads and the ledger. On a full disk `space` limits the backlog instead.
+    // No backpressure on a full disk, as it would also stop reads and metadata updates; `space` limits the backlog.
     needsBackpressure: () => !isStalled && waitingBytes() > limits.storeBufferBytes,
     onSpace(listener) {
       onSpace = listener;

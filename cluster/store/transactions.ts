@@ -1,6 +1,6 @@
-// Writes a layer to LMDB.
+// Writes a batch of buffered commits (a `Layer`) to LMDB.
 // - A transaction is prepared before it begins, because lmdb would commit a partial one after an exception.
-// - A large clear spans several transactions; a redo record keeps the commit atomic across a crash.
+// - A large range deletion spans several transactions; a redo record keeps the commit atomic across a crash.
 
 import { setImmediate as turnPassed } from "node:timers/promises";
 import { checksumBytes, writeChecksum } from "./checksum.js";
@@ -22,7 +22,7 @@ export async function writeLayer(db: Database, layer: Layer): Promise<void> {
   await finishClears(db, layer.clears, entries);
 }
 
-/** Adds the checksums. Yielding is safe, because a layer that is being written takes no more commits. */
+/** Adds the checksums. Yielding is safe, because a batch that is being written takes no more commits. */
 async function sealed({ writes }: Layer): Promise<EntryTable> {
   for (let first = 0; first < writes.size; first += sealSlice) {
     if (first > 0) await turnPassed();
@@ -38,7 +38,7 @@ function seal(writes: EntryTable, first: number, end: number): void {
   }
 }
 
-/** Clears in slices; the last transaction also applies the writes and deletes the redo record. */
+/** Deletes the ranges in several transactions; the last also applies the writes and deletes the redo record. */
 async function finishClears(db: Database, clears: readonly KeyRange[], entries: EntryTable): Promise<void> {
   for (;;) {
     const toDelete = keysIn(db, clears, clearSlice);

@@ -12,9 +12,9 @@ import { logRetainBytes } from "./plans.js";
 
 interface Needs {
   readonly missingStreams: number;
-  /** Each host of this machine has one consumer on the ledger. */
+  /** Number of hosts on this machine. Each has one consumer on the ledger stream. */
   readonly hosts: number;
-  /** Consumers of other machines, or left by an earlier run; those expire after half a minute. */
+  /** Consumers that belong to other machines or were left by an earlier run. The latter expire after half a minute. */
   readonly otherConsumers: number;
   readonly storageBytes: number;
 }

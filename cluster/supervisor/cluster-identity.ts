@@ -20,7 +20,9 @@ import type { DataDir } from "./data-dir.js";
 const updateTimeoutMs = 5_000;
 const probeTimeoutMs = 2_000;
 
-/** For a folder that starts without `--machine`. The lease stream must exist. */
+/**
+ * Checks that this data folder owns the cluster. Used when starting without `--machine`; the lease stream must exist.
+ */
 export async function checkOwner(inbox: Inbox, { path, facts }: DataDir): Promise<Result<void>> {
   const lease = await streamInfo(inbox, streams.lease);
   if (!lease.ok) return lease;
@@ -34,7 +36,8 @@ export async function checkOwner(inbox: Inbox, { path, facts }: DataDir): Promis
       "CONFIG",
       `${refusal}. If that folder is lost, set "clusterId": "${owner}" in ${join(path, "foreshard.json")}`,
     );
-  // Streams made by 0.1 and 0.2 name no owner. A folder that never ran a node cannot have written their ledger.
+  // Streams created by releases 0.1 and 0.2 record no owner. If their ledger has records and this folder has never run
+  // a node, they belong to another cluster.
   const ledger = await streamInfo(inbox, streams.ledger(0));
   if (!ledger.ok) return ledger;
   const isUsed = numberOf(fieldsOf(ledger.value?.state).last_seq) > 0;
@@ -44,8 +47,8 @@ export async function checkOwner(inbox: Inbox, { path, facts }: DataDir): Promis
 }
 
 /**
- * Records the owner in a lease stream that has none. Call it only once all tables are served: the nodes of another
- * cluster's folder open no replica. A failure is left to the next start.
+ * Records the owner in a lease stream that has none. Call it only once all tables are served, which proves ownership:
+ * nodes started from another cluster's folder open no replica. After a failure, the next start tries again.
  */
 export async function recordOwner(inbox: Inbox, { facts }: DataDir): Promise<void> {
   const lease = await streamInfo(inbox, streams.lease);

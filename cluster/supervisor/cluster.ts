@@ -112,7 +112,7 @@ async function bringUp(
   });
   if (!connection.ok) return connection;
   closers.push(() => connection.value.close());
-  // The engine already reports the exit of servers that it manages.
+  // Report disconnects only for external NATS servers; the exit of a managed server is already reported.
   const stopReporting = options.nats === undefined ? undefined : reportConnection(connection.value, watch);
   closers.push(async () => stopReporting?.());
 

@@ -72,7 +72,7 @@ async function claim(draft: string, path: string): Promise<boolean> {
 async function livingHolder(text: string, hasKernelLock: boolean): Promise<number | undefined> {
   const found = schema.safeParse(valueOfJson(text));
   if (!found.success) return undefined;
-  // Both cannot hold the kernel lock of this folder: the file is stale, or was copied from another folder.
+  // This process holds the kernel lock, so a file that also claims it is stale or was copied from another folder.
   if (hasKernelLock && found.data.hasKernelLock === true) return undefined;
   const mark = await processMark(found.data.pid);
   return mark !== undefined && mark === found.data.mark ? found.data.pid : undefined;

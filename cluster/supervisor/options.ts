@@ -38,7 +38,7 @@ const natsServers = z
   .refine((count): count is 1 | 3 => count === 1 || count === 3, { message: oneOrThree });
 
 const intervalRule = `sampleInterval must be from 100ms to ${limits.sampleIntervalMs / 1000}s, such as 10s or 500ms`;
-/** `10s`, `500ms`, or a number of milliseconds. */
+/** Accepts `10s`, `500ms`, or a number of milliseconds. */
 const sampleInterval = z
   .union([z.number(), z.string().transform((text) => Math.round(readDuration(text)))], { error: intervalRule })
   .refine((ms) => Number.isInteger(ms) && ms >= 100 && ms <= limits.sampleIntervalMs, { message: intervalRule });
@@ -50,7 +50,7 @@ const latencyObjective = z
 
 const capacityRule =
   "capacity must be queries per second (such as 500) or a share of one core (such as 50%), for all nodes or with commas for each";
-/** `500`, `50%`, or several with commas between them. */
+/** Accepts `500`, `50%`, or a comma-separated list of such values. */
 const capacity = z
   .union(
     [

@@ -13,7 +13,7 @@ import type { StartOptions } from "./options.js";
 import type { HostPlan } from "./processes/supervisor.js";
 
 const MiB = 1024 * 1024;
-/** For each log stream. */
+/** Bytes retained in each log stream after all replicas have applied them. */
 export const logRetainBytes = 32 * MiB;
 const defaultZone = "zone1";
 const initials = { node: "n", router: "r", control: "c", forecaster: "f" } as const satisfies Record<Role, string>;

@@ -21,7 +21,7 @@ export interface StreamSetup {
 }
 
 export interface StreamCopies {
-  /** For streams that are created later. */
+  /** The replica count for streams that are created later. */
   readonly wanted: number;
   /** The lowest replica count among the streams. */
   readonly actual: number;
@@ -39,7 +39,7 @@ export async function prepareStreams(setup: StreamSetup): Promise<Result<StreamC
   };
   const checked = access.source === "external" ? await checkExternal(setup, layout) : ok(undefined);
   if (!checked.ok) return checked;
-  // Servers behind a leaf node cannot be counted, but they accept three copies only if there are three of them.
+  // Servers behind a leaf node cannot be counted. Probe by requesting three replicas, which needs three servers.
   const wanted = access.hasHiddenServers
     ? (await raiseCopies(inbox, [streams.lease], severalServers)).copies
     : access.copies;

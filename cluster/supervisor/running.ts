@@ -9,7 +9,7 @@ interface RunningHostLine {
 
 export interface RunningCluster {
   readonly natsUrl: string;
-  /** The dashboard; metrics are at `/metrics` beside it. Undefined: off. */
+  /** URL of the dashboard, which also serves `/metrics`. Undefined if the dashboard is disabled. */
   readonly pageUrl: string | undefined;
   readonly dataDir: string;
   /** How long the start took. */

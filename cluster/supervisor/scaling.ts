@@ -1,6 +1,6 @@
-// Sets up autoscaling: sends the configured bounds to the leader and applies the leader's target.
+// Sets up autoscaling: sends the configured bounds to the leader and applies the node count that it requests.
 // - A single-machine cluster with a fixed node count clears any bounds left from an earlier run.
-// - A node with data from an earlier run is started regardless of the target, so that the leader can drain it.
+// - A node with data from an earlier run is started regardless of that count, so that the leader can drain it.
 
 import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";

@@ -1,6 +1,6 @@
-// Keeps releases that are older than the cluster version from starting. Once a raise has been decided, the supervisor
-// marks its data folder and then the lease stream. Leaders convert their ledgers only after the second mark,
-// which also fences older control hosts that are still running.
+// Keeps releases that are older than the cluster version from starting. Once it is decided to raise that version, the
+// supervisor records this in its data folder and then in the lease stream. Leaders convert their ledgers only after the
+// second step, which also fences older control hosts that are still running.
 
 import * as z from "zod";
 import { baseClusterVersion, protocolVersion, tooOldMessage } from "../../src/config/versions.js";
@@ -22,16 +22,18 @@ import { requiredVersionKey, requiredVersionOf } from "../runtime/versions.js";
 import { type DataDir, raiseFormat } from "./data-dir.js";
 
 export interface VersionGuard {
-  /** The incarnation for a new host, in a form that all admitted releases understand. */
+  /** Builds the id of a new run of a host, in a format that every release allowed in the cluster understands. */
   incarnation(random: string): string;
-  /** Starts watching the version record. If nothing blocks a pending raise, waits briefly for it. */
+  /** Starts watching the cluster version. If it is about to be raised and nothing blocks that, waits briefly for it. */
   start(notice: (text: string) => void): Promise<void>;
   close(): Promise<void>;
 }
 
 const timeoutMs = 2000;
 const pollIntervalMs = 400;
-/** After the raise, polling only restores a mark that was lost with its stream. */
+/**
+ * Poll interval after the version is raised. Polling then only restores the required version if its stream was lost.
+ */
 const slowPollIntervalMs = 10_000;
 const raiseTimeoutMs = 10_000;
 
@@ -48,7 +50,7 @@ export async function openVersionGuard(inbox: Inbox, dataDir: DataDir, log: Log)
   let marking: Promise<unknown> = Promise.resolve();
 
   async function enforce(): Promise<void> {
-    // The version record is lost together with the lease stream.
+    // Never go below the version already required: the version record disappears if the lease stream is lost.
     const version = Math.max(required, await decidedVersion(inbox));
     if (version <= baseClusterVersion || isClosed) return;
     const folder = raiseFormat(dataDir);

@@ -13,7 +13,7 @@ import type { ScalingStudy } from "./scaling-study.js";
 
 export interface Comparison {
   readonly outcomes: readonly Outcome[];
-  /** The smallest static cluster with no more violations than `predictive`, where that was among the policies. */
+  /** The smallest fixed-size cluster with no more SLO violations than the `predictive` policy, if that was run. */
   readonly peak: StaticPeak | undefined;
   /** Present only if requested. */
   readonly scaling: ScalingStudy | undefined;
@@ -21,7 +21,7 @@ export interface Comparison {
 
 export interface ComparisonOptions {
   readonly names: readonly PolicyName[];
-  /** Use oracle forecasts for the predictive policy. */
+  /** Give the predictive policy perfect forecasts, taken from the actual load. */
   readonly isKnown: boolean;
   /** Also run the autoscaling study. */
   readonly scales?: boolean;
@@ -31,7 +31,7 @@ export interface ComparisonOptions {
   readonly told: (share: number) => void;
 }
 
-/** Approximate relative job costs: per slot for forecasting, per window for the others. */
+/** Approximate relative job costs: per trace sample for forecasting, per simulated time window for the others. */
 const costs = { foresay: 10, live: 3, static: 0.2, scaling: 1 } as const;
 const progressEveryMs = 250;
 

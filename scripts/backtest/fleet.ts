@@ -30,7 +30,7 @@ export interface Fleet {
   ready(): number;
   /** Sets the target node count. Returns whether it changed. */
   order(nodes: number, nowMs: number): boolean;
-  /** Simulates one window. Returns whether it was a violation. */
+  /** Simulates one time window. Returns true if requests were rejected or p99 latency exceeded its limit. */
   pass(loadQps: number, nowMs: number): boolean;
   /** Billed nodes, including leaving ones. */
   paid(): number;

@@ -7,7 +7,7 @@ import { type ScalingOutcome, type ScalingShape, scale, type TotalLoad } from ".
 
 export interface ScalingRow extends Omit<ScalingOutcome, "scaler"> {
   readonly name: string;
-  /** Mean number of nodes by the hour of the day, counted from the beginning. */
+  /** Mean node count for each hour of the day, with hour 0 at the start of the trace. */
   readonly byHour: readonly number[];
 }
 

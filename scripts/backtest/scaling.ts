@@ -18,7 +18,7 @@ export type Scaler = (typeof scalers)[number];
 /** The load of all nodes together. */
 export interface TotalLoad {
   readonly intervalMs: number;
-  /** Queries per second, slot by slot. */
+  /** Queries per second in each sampling interval. */
   readonly values: Float64Array;
 }
 
@@ -50,10 +50,10 @@ export interface ScalingOutcome {
 const dayMs = 86_400_000;
 const hourMs = 3_600_000;
 const evaluateEveryMs = 300_000;
-/** Slot length of the scaling forecast, which predicts each slot's peak load. */
+/** Step length of the scaling forecast, which predicts the peak load of each step. */
 export const peakSlotMs = 1_800_000;
 
-/** Peak load per half hour, or per input slot if that is longer. */
+/** Peak load per half hour, or per sampling interval if that is longer. */
 export function peaksOf({ intervalMs, values }: TotalLoad): TotalLoad {
   const each = Math.max(1, Math.round(peakSlotMs / intervalMs));
   const slots = Math.floor(values.length / each);
@@ -103,7 +103,7 @@ export function scale(
   };
 }
 
-/** Interpolates linearly between slot midpoints. */
+/** Interpolates the load linearly between the midpoints of sampling intervals. */
 function loadAt({ intervalMs, values }: TotalLoad, atMs: number): number {
   const place = Math.min(values.length - 1, Math.max(0, atMs / intervalMs - 0.5));
   const below = Math.floor(place);
@@ -169,7 +169,7 @@ function predictive(slotMs: number, forecasts: RecordedForecasts | undefined, sh
   };
 }
 
-/** The forecast from the last completed slot, relative to now; undefined if it is not trusted. */
+/** The forecast from the last completed interval, relative to now; undefined if it is not trusted. */
 function outlookAt(
   forecasts: RecordedForecasts | undefined,
   slotMs: number,

@@ -71,7 +71,7 @@ export class Feed {
 
   /** Waits until all changes committed before this call have been received. */
   async reach(): Promise<void> {
-    // Log records that change no row do not wake a long poll.
+    // Switch to short polls, because log records that change no row do not wake a long poll.
     this.finishing.abort();
     for (let tries = 0; tries < endTriesLimit; tries++) {
       // The end position of a fragment that has since been merged is never reached, so the positions are read again.

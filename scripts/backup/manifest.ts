@@ -1,4 +1,5 @@
-// Reads and writes the backup manifest, which lists tables, files, checksums, the cut and the expected digests.
+// Reads and writes the backup manifest, which lists tables, files, checksums, the consistency point and the expected
+// digests.
 // - The manifest is written last and atomically; a folder without one is not a backup.
 // - The manifest contains its own checksum.
 // - Unknown formats are rejected.

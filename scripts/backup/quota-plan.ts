@@ -102,7 +102,7 @@ function extended(
   return undefined;
 }
 
-/** True also while the quota's use is unknown. */
+/** Whether `added` would reach a storage limit of the quota. Unknown usage is treated as being at the limit. */
 export function wouldFill(quota: CurrentQuota, added: Usage | undefined): boolean {
   return (["rows", "bytes"] as const).some((amount) => {
     const limit = quota[amount];

@@ -48,7 +48,7 @@ export async function withQuotasSuspended(
   }
 }
 
-/** Keeps a limit that was set meanwhile, and skips a quota that was removed. */
+/** Restores the suspended limits, except where a new limit was set or the quota was removed meanwhile. */
 async function resumeQuotas(run: RestoreRun, suspended: readonly CurrentQuota[]): Promise<void> {
   // The limits must be put back even if the quotas cannot be listed.
   const current = await currentQuotas(run, suspended).catch(() => suspended);
@@ -92,7 +92,7 @@ async function refreshed(run: RestoreRun, planned: QuotaInputs, wasRejected: boo
   };
 }
 
-/** Keeps the usage in `earlier`, because the current usage may include the restored rows or be unknown. */
+/** Rereads the quotas but keeps the usage from `earlier`: current usage may include the restored rows or be unknown. */
 async function currentQuotas(run: RestoreRun, earlier: readonly CurrentQuota[]): Promise<readonly CurrentQuota[]> {
   const usage = new Map(earlier.map(({ group, used }) => [group, used]));
   const quotas = (await readQuotas(run.client)) ?? earlier;

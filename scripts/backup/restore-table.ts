@@ -101,7 +101,7 @@ async function createIndex({ client }: RestoreRun, table: string, { unique, ...i
   await withRetries(() => client.admin.createIndex({ ...index, table, ...scope }), adminAttempts);
 }
 
-/** Tries the index anyway, because a duplicate may have expired since the survey. */
+/** Tries to create a unique index that the backup's rows violated, since the duplicate may have expired by now. */
 async function tryViolatedIndex(run: RestoreRun, plan: TablePlan, index: IndexShape): Promise<void> {
   try {
     await createIndex(run, plan.options.name, index);

@@ -60,7 +60,7 @@ export async function surveyTable(
         if (record.expiresAt !== undefined && record.expiresAt.getTime() <= nowMs) expired++;
         else for (const visit of [onRow, ...indexes]) visit(row);
       } catch (error) {
-        // A damaged file is the likelier cause, and that shows only at its end.
+        // Defer the error. File corruption is the likelier cause, and the checksum is verified only at the end.
         invalid ??= error;
       }
     }
@@ -73,7 +73,7 @@ export async function surveyTable(
   return { expired, violations };
 }
 
-/** 2 GiB of hashes for one index. */
+/** Limit on the values tracked for one unique index; their hashes take 2 GiB. */
 const maxValues = 2 ** 27;
 
 function indexCheck(

@@ -1,5 +1,5 @@
 // Takes an online backup. The change feeds of all tables are followed from before the first row is read until a common
-// cut after the last. Rows and changes together reproduce each fragment's state at the cut.
+// consistency point (the cut) after the last. Rows and changes together reproduce each fragment's state at the cut.
 // - Every write acknowledged before the cut begins is included. Writes during the cut (`cut` in the manifest) are
 //   included up to each fragment's log position.
 // - The manifest is written only after all files have been read back and their digests computed.

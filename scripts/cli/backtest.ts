@@ -68,7 +68,7 @@ interface Flags {
 
 const gib = 2 ** 30;
 const defaultFragments = 48;
-/** Moves take minutes, so finer slots only slow the run down. Short traces are the exception. */
+/** Moves take minutes, so shorter sampling intervals only slow the run down. Short traces are the exception. */
 const defaultIntervalMs = 300_000;
 const shortIntervalMs = 60_000;
 const shortTraceMs = 2 * dayMs;
@@ -286,7 +286,7 @@ function windowOf({ window }: Flags, { intervalMs }: Demand): number {
 
 /**
  * The default policy, with planning interval and horizon adapted to the trace. Only the first half of the forecast is
- * used: with slots this long, the second half is too uncertain to justify moves.
+ * used: with steps this long, the second half is too uncertain to justify moves.
  */
 function policyFor({ intervalMs }: Demand, windowMs: number, changes: readonly string[]): Policy {
   const base = decodePolicy({ roundMs: windowMs, horizonMs: Math.min(dayMs, (forecastSteps / 2) * intervalMs) });

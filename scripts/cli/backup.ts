@@ -113,7 +113,7 @@ async function restore(flags: RestoreFlags): Promise<void> {
 
 interface Outcome {
   readonly tables: readonly Restored[];
-  /** Absent after a real restore. */
+  /** What `--check` verified. Absent after an actual restore. */
   readonly scope?: "files" | "cluster";
 }
 
@@ -144,7 +144,7 @@ async function runCheck(flags: RestoreFlags, options: CheckOptions): Promise<Out
   }
 }
 
-/** A cluster that is named with --url must answer. */
+/** Connects if a cluster is running. Failing to connect is an error if the cluster was named with --url. */
 async function connectIfRunning(flags: RestoreFlags): Promise<Client | undefined> {
   try {
     return await connect(await addressFor(flags));

@@ -25,7 +25,7 @@ export interface DecidedTypes {
   readonly columns: readonly ColumnType[];
   /** Order of day and month, if an unambiguous date in the file reveals it. */
   readonly dates: DateOrder | undefined;
-  /** Also covers the records that are seen after the decision. */
+  /** Returns warnings about the chosen types, including those for records seen after the types were chosen. */
   notes(): readonly string[];
 }
 
@@ -55,7 +55,7 @@ interface Column {
   unsure: Oddity | undefined;
   marked: string | undefined;
   blank: string | undefined;
-  /** The first spelling of each number, and two spellings that give the same one: versions 1.1 and 1.10. */
+  /** The first spelling of each number. `merged` holds two spellings of one number, such as versions 1.1 and 1.10. */
   readonly spellings: Map<number, string>;
   merged: readonly [string, string] | undefined;
   /** Whether empty cells had quotes. */
@@ -195,7 +195,7 @@ function decideColumn(column: Column, fileMark: "." | "," | undefined): Decided 
       note: () =>
         `column ${name} is stored as text: ${JSON.stringify(column.marked)} has either a thousands separator or a decimal point; with --types ${name}:number the point is the decimal mark`,
     };
-  // A column that is mostly numbers was probably meant as one.
+  // Warn only if most cells are numeric, since the column was then probably meant to be numeric.
   if (odd === undefined || column.numeric * 2 < column.cells) return { type };
   const { row, text } = odd;
   return {
@@ -216,7 +216,7 @@ function numberNote(column: Column, { grouping }: NumberFormat): string | undefi
     ...(merged === undefined || grouping === "."
       ? []
       : [`${merged.join(" and ")} read as the same number (--types ${name}:string keeps them apart)`]),
-    // Only in a stream, after the rows that decided the type.
+    // This occurs only with streamed input, in a row after the sample from which the type was inferred.
     ...(odd === undefined || asked === "number"
       ? []
       : [`${JSON.stringify(odd.text)} in row ${odd.row} read as a number`]),

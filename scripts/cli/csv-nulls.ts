@@ -59,7 +59,7 @@ export class CsvNulls {
     }
     if (this.isSample && isText && !this.hasQuotedEmpty)
       this.note(column, 'empty cells and "" are both stored as empty text; import from a file to keep them apart');
-    // Where every cell is quoted, quotes mean nothing.
+    // If the file quotes every cell, quoting does not distinguish an empty string from NULL.
     return isText || this.hasBareCell ? "" : undefined;
   }
 

@@ -131,7 +131,7 @@ export function readKeyPart(text: string, { type, cellType, format }: KeyPartTyp
   const trimmed = text.trim();
   if (type === "number") {
     const value = readNumberCell(trimmed, format);
-    // Many programs print a double with 17 digits.
+    // A double printed with 17 digits, as many programs do, does not count as rounded.
     const isRounded =
       value.ok && roundsDigits(normalizeNumber(trimmed).text, value.value) && value.value.toPrecision(17) !== trimmed;
     return !isRounded && !losesDigits(trimmed)

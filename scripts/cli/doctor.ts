@@ -128,7 +128,9 @@ interface NatsFindings {
   readonly routerVersions: readonly string[];
 }
 
-/** Needs no leader, so it can name the cause when a full account has stopped everything else. */
+/**
+ * Checks the NATS servers. This needs no leader, so it works even when an exhausted account has stopped the cluster.
+ */
 async function inspectNats(options: CommonOptions): Promise<NatsFindings> {
   const address = await addressOf(await addressFor(options));
   const opened = address.ok
@@ -151,7 +153,7 @@ async function inspectNats(options: CommonOptions): Promise<NatsFindings> {
   }
 }
 
-/** From service discovery. */
+/** Returns the version of each router, as reported by NATS service discovery. */
 async function routerVersions({ nats }: Connection): Promise<string[]> {
   const versions: string[] = [];
   const answers = await nats.requestMany("$SRV.PING.foreshard", "", { maxWait: discoveryMs });

@@ -65,7 +65,7 @@ function formOf(file: string, named: string | undefined): "csv" | "tsv" | "json"
 }
 
 function leftOut(left: readonly string[]): string {
-  // Lost expiry times come last in the list, and must not be cut off.
+  // Always show the last entry, because that is where omitted expiry times are reported.
   const named = left.length > maxNamesShown ? [...left.slice(0, maxNamesShown - 1), ...left.slice(-1)] : left;
   const more = left.length > maxNamesShown ? ` and ${left.length - maxNamesShown} more` : "";
   const names = named.join(", ");

@@ -6,7 +6,7 @@ import { fault } from "../../src/kernel/fault.js";
 import { atRow, type CheckedRow } from "../rows/row-check.js";
 import { type IndexShape, uniqueValuesOf } from "../rows/unique-values.js";
 
-/** Further values are not remembered. The cluster finds their duplicates during the import. */
+/** Limit on the values tracked. Duplicates among further values are detected by the cluster during the import. */
 const maxValues = 1_000_000;
 
 /** The returned function takes the rows in order, and throws `EXISTS` with the numbers of both rows. */

@@ -13,7 +13,9 @@ export interface Conversion {
 const decimal = /^[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?$/i;
 const notFinite = /^-?(?:NaN|Inf(?:inity)?)$/;
 
-/** A number if that keeps the value, otherwise the text. `isDouble`: the text was printed from a double. */
+/**
+ * Returns a number if the conversion is lossless, otherwise the text. `isDouble` means it was printed from a double.
+ */
 export function exactNumber(text: unknown, path: string, conversion: Conversion, isDouble = false): number | string {
   if (typeof text !== "string" || !(decimal.test(text) || notFinite.test(text)))
     return conversion.refuse(path, 'a number must be given as text, such as "17"');

@@ -12,7 +12,7 @@ import { badRow, type SourceShape } from "./source-rows.js";
 export type ObjectReader = (text: string, where: string) => Fields;
 
 export function createObjectReader({ key, types }: SourceShape, note: (text: string) => void): ObjectReader {
-  /** Decided by the first object, so that a damaged item later is reported as one. */
+  /** The first object determines the format, so that a malformed DynamoDB item later on is reported as an error. */
   let isDynamo: boolean | undefined;
   let hasRounded = false;
   return (text, where) => {

@@ -150,7 +150,7 @@ async function advise(options: CommonOptions): Promise<void> {
   if (options.json === true) return writeJson(scaling === undefined ? { advice, health } : { advice, scaling, health });
   await writeVerdict(health);
   for (const { scaling: own } of plans) if (own?.text !== undefined) await write(`${own.text}\n`);
-  // The forecast may predate the overload, and does not know whether nodes are the bottleneck.
+  // Give no advice while saturated: the forecast may predate the overload, and nodes may not be the bottleneck.
   if (health.verdict.state === "saturated") return;
   const silent = plans.find(({ silence }) => silence !== undefined);
   if (advice.length === 0)

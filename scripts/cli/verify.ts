@@ -63,7 +63,8 @@ export async function compare(
       lines = again
         ? await client.cluster.verify(table, fragment, true)
         : await client.cluster.verify(table, fragment, false);
-      // A fragment that appears later, as after a split, may carry an old result. The next resend compares it.
+      // A fragment that appears later, as after a split, may have an old result. Wait for the next request to verify
+      // it.
       for (const { fragment: id, lsn } of lines) if (!since.has(id)) since.set(id, lsn);
       const done = lines.filter(isNew).length;
       bar.update(done, done);

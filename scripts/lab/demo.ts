@@ -104,7 +104,7 @@ interface Shown {
   readonly result: TrialResult;
   readonly course: Course;
   readonly moves: number;
-  /** Moves that started before their peak. */
+  /** Number of moves that started before the load peak they prepare for. */
   readonly ahead: number;
 }
 

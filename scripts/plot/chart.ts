@@ -1,4 +1,5 @@
-// Renders time-series charts as self-contained SVG: axes, lines, bands, marks and legend. Performs no I/O.
+// Renders time-series charts as self-contained SVG: axes, lines, shaded ranges, event ticks and legend. Performs no
+// I/O.
 // - Downsampling preserves peaks, and gaps are not interpolated.
 // - All text is escaped.
 

@@ -10,11 +10,11 @@ import type { KeyValue } from "../../src/table/table.js";
 
 /** A row as it comes from a file or a backup. */
 export interface SourceRow {
-  /** 1-based, excluding the header. */
+  /** The row's number in the input, counted from 1 and excluding the header. */
   readonly number: number;
   readonly key: KeyValue;
   readonly doc: object;
-  /** Null: never. Absent: the table's default TTL applies. */
+  /** When the row expires. Null means never; if absent, the table's default TTL applies. */
   readonly expiresAt?: Date | null;
 }
 

@@ -43,7 +43,7 @@ export interface RowWriterOptions {
   readonly isOrdered?: boolean;
 }
 
-/** Well below a router's per-user limit. */
+/** Maximum concurrent requests; well below a router's per-user limit. */
 const maxRequests = 512;
 const minRequests = 2;
 /** A partial batch is flushed once it lags by this multiple of `inFlightRows`, so that `acknowledged` advances. */
@@ -70,9 +70,9 @@ export function createRowWriter(table: Table<object>, map: FragmentMap, options:
   let refreshedMs = performance.now();
   let groupsInFlight = 0;
   let expired = 0;
-  /** The latest expiry time that the cluster has refused as past. */
+  /** The latest expiry time that the cluster has rejected for being in the past. */
   let pastMs = Number.NEGATIVE_INFINITY;
-  // Well under the limits of a batch, and short enough to let other writes in between.
+  // Keep batches well below the size limits, and small enough not to delay other writes.
   let groupRows = Math.ceil(limits.batchOps / 2);
   const groupBytes = limits.batchBytes / 3;
   let wake: () => void = () => undefined;
@@ -207,7 +207,7 @@ export function createRowWriter(table: Table<object>, map: FragmentMap, options:
       const before = open.get(fragment);
       if (before !== undefined && (before.rows.length >= groupRows || before.bytes + bytes > groupBytes))
         await send(fragment);
-      // The group that was just sent may hold the same key.
+      // The batch that was just sent may contain the same key.
       if (keysInFlight.has(id)) await until(() => !keysInFlight.has(id));
       const group = open.get(fragment) ?? { rows: [], bytes: 0 };
       open.set(fragment, group);

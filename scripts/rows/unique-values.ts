@@ -42,7 +42,7 @@ function shortened(value: Value): Value {
   if (Array.isArray(value)) return value.map(shortened);
   if (isFields(value)) return withShortValues(value);
   if (typeof value !== "string" && !(value instanceof Uint8Array)) return value;
-  // A character takes up to three bytes of a key.
+  // Keep a value only if it is certain to fit into an index key, where a character takes up to three bytes.
   if (value.length * 4 * limits.indexFields <= limits.keyBytes) return value;
   return `${typeof value} ${createHash("sha256").update(value).digest("hex")}`;
 }

@@ -232,7 +232,7 @@ function drawMarks(plot: uPlot, drawing: Drawing | undefined, colour: (name: str
   for (const { atMs, kind, isAhead } of [...drawing.marks].sort((a, b) => a.atMs - b.atMs)) {
     const sign = isAhead ? "△" : signs[kind];
     const place = x(atMs);
-    // Overlapping marks share one symbol; the caption lists them.
+    // Events that would overlap share one symbol; the caption lists them all.
     if (place - (ends.get(sign) ?? Number.NEGATIVE_INFINITY) < 9 * scale) continue;
     ends.set(sign, place);
     context.fillStyle = colour(kind === "trouble" ? "--bad" : "--ink");

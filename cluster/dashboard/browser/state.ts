@@ -90,7 +90,7 @@ const takers: { readonly [T in TopicName]: (state: State, news: Topics[T]) => vo
   events: (state, news) => {
     state.events = news;
   },
-  // The raw plan is meant for programs; the page shows the `told` topic instead.
+  // The raw plan is meant for programs. The page shows its prose description, which is in the `told` topic.
   plan: () => undefined,
   health: (state, news) => {
     state.health = news;
@@ -110,7 +110,7 @@ const takers: { readonly [T in TopicName]: (state: State, news: Topics[T]) => vo
   },
   beside: (state, news) => {
     state.beside = news;
-    // The timeline that is still growing sets the clock.
+    // Once the comparison run has started, the page takes its clock from that run's timeline.
     if (news.day !== null) setClock(news.day.nowMs, true);
   },
 };

@@ -61,7 +61,7 @@ export function createAudit({ inbox, router, log }: AuditPorts): Audit {
       const fields = isOperation(op) ? operationOf(op).audited : undefined;
       if (fields === undefined) return undefined;
       const named = headersIn(msg);
-      // Such a request is rejected before it reaches the router.
+      // A request with invalid headers is rejected before it reaches the router, so it is not audited.
       if (!named.ok) return undefined;
       const { user, acc } = stampOf(named.value);
       const id = `${router}.${born}.${count++}`;

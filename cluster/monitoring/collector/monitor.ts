@@ -73,7 +73,10 @@ export interface ClusterMonitor {
 const maxHeartbeatAgeMs = 3_000;
 const statsTimeoutMs = 500;
 const hostsFreshMs = 900;
-/** Minimum interval between aggregations: each reads every series, and among a thousand some change every second. */
+/**
+ * Minimum interval between forecast aggregations. Each one reads every series, and with a thousand series some forecast
+ * changes every second.
+ */
 const aggregateIntervalMs = 5_000;
 /** The pause after an aggregation is this multiple of its duration, up to half a minute. */
 const pauseFactor = 50;

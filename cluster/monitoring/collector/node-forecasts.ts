@@ -72,7 +72,7 @@ export interface NodeForecasts {
 }
 
 const drawnPerTurn = 12;
-/** Forecasts expire after this many slots without an update. */
+/** Forecasts expire after this many forecast steps without an update. */
 const staleSlots = 6;
 
 export function createNodeForecasts(): NodeForecasts {

@@ -90,7 +90,8 @@ export function createReplicas(holds: (node: NodeId, fragment: FragmentId) => bo
           const best = serving.get(fragment);
           if (status.state === "serving" && (best === undefined || best.epoch < status.epoch))
             serving.set(fragment, status);
-          // A replica that is still being copied has no position in the log, which need not begin at 1.
+          // Skip replicas that are still being copied. Their LSN of 0 says nothing about lag, as a log need not begin
+          // at 1.
           else if (status.lsn > 0) lowest.set(fragment, Math.min(lowest.get(fragment) ?? status.lsn, status.lsn));
           if ((largest.get(fragment)?.rows ?? -1) < status.rows) largest.set(fragment, status);
         }

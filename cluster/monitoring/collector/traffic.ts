@@ -53,7 +53,7 @@ export interface Traffic {
   now(): ReadonlyMap<NodeId, NodeNow>;
   /** Operations per second of the last interval, over all nodes. */
   rates(): ReadonlyMap<FragmentId, number>;
-  /** Work per second of the last interval. Operations on nodes of 0.2 count as one unit each. */
+  /** Work units per second by fragment in the last interval. On nodes of release 0.2, each operation is one unit. */
   fragmentWork(): ReadonlyMap<FragmentId, number>;
   groupWork(): ReadonlyMap<string, number>;
   past(node: NodeId): readonly PastPoint[];

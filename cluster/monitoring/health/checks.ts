@@ -193,7 +193,7 @@ function incidents({ incidents: all, nowMs }: Findings): Check {
       `${recent.length} in the last day, all resolved or informational`,
       "foreshard incidents",
     );
-  // The node check reports whether these nodes are back.
+  // Past node failures do not fail this check; the node check reports whether those nodes are still down.
   const found =
     lost.length === 0 ? "none in the last day" : `nodes that failed in the last day: ${[...new Set(lost)].join(", ")}`;
   return check("incidents", "well", found);

@@ -13,7 +13,10 @@ export function natsChecks(version: string, status: NatsStatus | undefined): Che
   return status?.source === "external" ? [server, durabilityCheck, accountCheck(status.account)] : [server];
 }
 
-/** Only a note: scripts wait for `doctor` to pass, and a healthy cluster on an older server must still do so. */
+/**
+ * An outdated server yields advice rather than a failure, because scripts wait for `doctor` to pass on a healthy
+ * cluster.
+ */
 function serverCheck(version: string, source: NatsStatus["source"] | undefined): Check {
   const name = "nats-server";
   if (source !== "bundled" && !isOutdated(version)) return { name, state: "well", found: version, remedy: "" };

@@ -11,8 +11,8 @@ import { timeOfDay } from "./plan.js";
 const level = 0.2;
 
 /**
- * Time until enough forecasts have been evaluated for the planner; 0 if there are enough already. Each slot evaluates
- * forecasts from up to twelve earlier slots.
+ * Time until enough forecasts have been evaluated for the planner; 0 if there are enough already. Each time step of
+ * `slotMs` evaluates the forecasts made in up to twelve earlier steps.
  */
 export function learningMs(matured: number, slotMs: number): number {
   const slotsFor = (forecasts: number): number => {

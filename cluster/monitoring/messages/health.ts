@@ -9,8 +9,9 @@ export function verdictLines({ summary, evidence, remedy }: HealthVerdict): stri
 }
 
 /**
- * The plan's summary, without statements that contradict the verdict or each other. Its last sentence is an outlook
- * that may predate an overload, and the planner asks for nodes without knowing the bottleneck.
+ * Summarises the plan, omitting statements that contradict the health verdict or each other. Contradictions arise
+ * because the closing forecast may predate an overload, and because the planner asks for more nodes without knowing the
+ * bottleneck.
  */
 export function planSummary(plan: PlanInfo, verdict: HealthVerdict): string[] {
   const isSaturated = verdict.state === "saturated";

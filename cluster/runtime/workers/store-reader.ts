@@ -71,8 +71,8 @@ const sliceMs = 0.5;
 const restMs = 1;
 
 /**
- * Returns a function to call for each entry; it sleeps after each time slice in which the host was active. Low priority
- * alone does not have that effect for other processes on the machine.
+ * Returns a function to call for each entry; it sleeps after each time slice in which the host was active. Low thread
+ * priority alone would not make the job yield to other processes on the machine.
  */
 function createThrottle(activity: Int32Array, stop: Int32Array): () => void {
   let entries = 0;

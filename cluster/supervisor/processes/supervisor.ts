@@ -69,7 +69,7 @@ export class Supervisor {
     this.lives = plans.map((plan) => new Life(plan, wiring));
   }
 
-  /** Starts all but the late hosts in parallel. If one fails, all are stopped. */
+  /** Starts all hosts in parallel, except those with `isLate`. If one fails, all are stopped. */
   async start(): Promise<Result<void>> {
     const first = this.lives.filter(({ plan }) => plan.isLate !== true);
     const outcomes = await Promise.all(first.map((life) => life.begin()));
@@ -79,7 +79,7 @@ export class Supervisor {
     return failed;
   }
 
-  /** Starts the late hosts. A failed start is retried like a crash. */
+  /** Starts the hosts that are not needed to serve queries. A failed start is retried like a crash. */
   startLate(): void {
     for (const life of this.lives) if (life.plan.isLate === true && !life.isEnding) void life.beginLate();
   }

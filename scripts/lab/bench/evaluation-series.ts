@@ -22,7 +22,7 @@ export interface TraceOptions {
 export interface EvaluationSeries {
   readonly trace: string;
   readonly intervalMs: number;
-  /** One value per slot; NaN means missing. */
+  /** One value per sampling interval; NaN means missing. */
   readonly values: readonly number[];
   /** Indexes of the intervals at which forecasts are made, ascending. */
   readonly origins: readonly number[];

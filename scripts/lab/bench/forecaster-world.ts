@@ -22,7 +22,7 @@ const groups = 16;
 const node = "n1";
 
 export class ForecasterWorld implements World {
-  /** Total and maximum CPU time of the turns, which excludes other processes. */
+  /** Total and maximum CPU time of the event loop iterations. Unlike elapsed time, it excludes other processes. */
   busyMs = 0;
   longestMs = 0;
   turns = 0;
@@ -173,7 +173,7 @@ export class ForecasterWorld implements World {
     return this.compute.close();
   }
 
-  /** Runs the kernel in time-limited turns, as `createWorld` does. */
+  /** Runs the actors in bounded time slices, as `createWorld` does. */
   private turn(): void {
     let left = 1;
     while (left > 0) {

@@ -17,7 +17,7 @@ export interface BenchDefinition {
   /** Optional positional argument in Commander syntax, e.g. `<files...>`. */
   readonly argument?: { readonly name: string; readonly description: string };
   readonly tries: number;
-  /** Offers --node-cpu. */
+  /** Whether the benchmark runs nodes, and therefore accepts --node-cpu. */
   readonly hasNodes?: true;
 }
 

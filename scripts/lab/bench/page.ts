@@ -102,7 +102,7 @@ async function page({ tries, isJson, seed }: BenchOptions, cleanup: Cleanup): Pr
   return crowd.failed() === 0 && crowd.answered() > 0 && (seen?.foreign.length ?? 0) === 0;
 }
 
-/** Alternating measurements of the page and a one-line baseline. */
+/** Time to first paint and browser CPU time, measured alternately for the dashboard and a one-line baseline page. */
 interface Pictures {
   readonly firstPicturesMs: readonly number[];
   readonly browserMs: readonly number[];

@@ -119,7 +119,7 @@ async function bench(choice: Choice, cleanup: Cleanup): Promise<boolean> {
 interface Run {
   readonly peer: Peer;
   readonly fragments: number;
-  /** Absent: every chosen workload. */
+  /** The workloads to run. Default: all that were selected. */
   readonly only?: readonly Workload[];
 }
 

@@ -18,7 +18,7 @@ import {
 import { geometricMean, meanScore, type Score, Tally } from "./forecast-score.js";
 
 const horizonSteps = 12;
-/** Upper bounds of the age buckets, in slots. */
+/** Upper bounds of the age buckets, in sampling intervals. */
 const ages = [12, 24, 48, 96, 192, 288] as const;
 const oldest = 288;
 const judgedEvery = 3;

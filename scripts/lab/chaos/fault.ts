@@ -8,7 +8,7 @@ export type Prerequisite = "threeServers" | "wires" | "disk";
 
 /** Random parameters of one injection. */
 export interface Draw {
-  /** Index of the target, modulo the number of candidates. */
+  /** Selects the process or stream that the fault affects: an index, taken modulo the number of candidates. */
   readonly which: number;
   readonly lastsMs: number;
   /** A number in [0, 1) for any further choice. */
@@ -47,7 +47,7 @@ export interface FaultKind {
   readonly joins: boolean;
   /** Bounds of `lastsMs`. */
   readonly lastsMs: readonly [least: number, most: number];
-  /** Returns undefined if there is currently no target. */
+  /** Injects the fault. Returns undefined if there is currently nothing to apply it to. */
   inject(stage: FaultContext, draw: Draw): Promise<Injection | undefined>;
 }
 

@@ -14,7 +14,7 @@ import { createFaultPlan, type ScheduledFault } from "./schedule.js";
 /** The outcome of one injection. */
 export interface InjectionResult {
   readonly kinds: readonly string[];
-  /** On the monotonic clock. */
+  /** Start time of the fault, on the monotonic clock. */
   readonly beganMs: number;
   /** Zero for instantaneous faults. */
   readonly lastedMs: number;

@@ -74,7 +74,9 @@ export class Backups {
       await run.administer(() => run.db.admin.dropTable(table.name + suffix), "UNKNOWN_TABLE");
   }
 
-  /** If a backup has one write of a transaction, none of the transaction's other rows is older than it. */
+  /**
+   * Checks that a backup containing one write of a transaction has no older version of the transaction's other rows.
+   */
   private checkAtomicity(name: string, { history }: Tenant, reads: readonly Read[]): void {
     const writers = new Map(history.flatMap((write) => write.steps.map((step) => [stampOf(step), write] as const)));
     const restored = new Map(reads.map((read) => [rowId(read), read.row && writers.get(read.row.doc.stamp)]));

@@ -40,7 +40,7 @@ export interface CallerOptions {
   readonly tenant: Tenant;
   readonly source: StepSource;
   readonly actions: readonly Action[];
-  /** Uses only the first table, and scans only for the row with the flag. */
+  /** The caller only moves a flag among the rows of the first table, and scans for the flagged row. */
   readonly isElection: boolean;
 }
 
@@ -194,7 +194,10 @@ export class Caller {
     }
   }
 
-  /** A transaction is acknowledged before its commit is logged, so a turn lasts until a read has passed its locks. */
+  /**
+   * Waits for exclusive access to the rows that the request writes. A transaction is acknowledged before its commit is
+   * logged, so access is released only after reading the rows, which waits for their locks.
+   */
   private async takeTurn(request: Request): Promise<void> {
     const { run } = this;
     // A transaction function keeps running after its deadline, but can no longer commit.
@@ -204,7 +207,7 @@ export class Caller {
       const table = tableOf(request, step);
       return () => run.db.table(table.name).get(table.key(step.key));
     });
-    // A transaction function takes a new turn in every call.
+    // A transaction function may run again, so release the rows held by its previous run.
     request.endTurn?.();
     const turn = run.turns.take(writes);
     request.endTurn = () => void turn.then((end) => Promise.allSettled(reads.map((read) => run.retry(read))).then(end));
@@ -224,7 +227,10 @@ export class Caller {
     );
   }
 
-  /** Reads with pauses in between, then writes, throws or returns. The reads of the last call are one snapshot. */
+  /**
+   * Runs a transaction function that reads with pauses, then writes, throws or returns. The reads of its last run must
+   * form a snapshot.
+   */
   private async runFunction(request: Request): Promise<void> {
     const { random } = this;
     const { tenant, source, isElection } = this.options;
@@ -256,7 +262,7 @@ export class Caller {
           if (this.run.defers("racingWrites")) await this.takeTurn(request);
           for (const step of librarySteps(request)) {
             await sendStep(tx.table(step.table), step, {});
-            // Programs reuse their objects once a call has returned.
+            // Sometimes modify the document after the call, as applications that reuse their objects do.
             if ("doc" in step && random.next() < 0.03) Object.assign(step.doc, { reused: true });
           }
         },

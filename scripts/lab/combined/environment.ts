@@ -30,12 +30,12 @@ export interface Environment {
   readonly batchBytes: number;
   /** Faults may remove log records, so a change feed may end with `TRIMMED`. */
   readonly losesLog: boolean;
-  /** What the cluster cannot handle yet. The environment removes entries during the run. */
+  /** Features that the workload must not use yet. The environment removes entries during the run. */
   readonly deferred?: ReadonlySet<Deferrable>;
-  /** One plain NATS request as an operator. */
+  /** Sends one plain NATS request with operator permissions. */
   readonly request: Call;
   addUser(user: AddUserOptions): Promise<void>;
-  /** `library` has a router inside. `plain` sends each request once to the cluster's routers. */
+  /** Opens a client. `library` routes requests itself; `plain` sends each request once to the cluster's routers. */
   connect(kind: "library" | "plain", user?: string): Promise<Session>;
   backup(name: string, tables: readonly string[], since: string | undefined): Promise<void>;
   /** Checks the backup, then restores each table under a new name. */

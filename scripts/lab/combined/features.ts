@@ -58,7 +58,7 @@ export class Overlaps {
     this.activities.get(feature)?.push({ tables, startMs, endMs });
   }
 
-  /** Such as `ttl+split`. */
+  /** Returns the pairs of features that were active on one table at the same time, such as `ttl+split`. */
   pairs(): string[] {
     const meet = (a: Activity, b: Activity): boolean =>
       overlaps(a, b) && a.tables.some((name) => b.tables.includes(name));

@@ -61,7 +61,10 @@ export async function openPublication(run: Run, table: TestTable): Promise<Feed>
   return { kind: "publish", table, read, close: async () => undefined };
 }
 
-/** At rest, replaying the feed yields the table, and it contains the acknowledged writes and no rejected ones. */
+/**
+ * Checks, after writes have stopped, that replaying the feed yields the table, and that the feed contains the
+ * acknowledged writes and no rejected ones.
+ */
 export async function checkFeed(run: Run, feed: Feed): Promise<void> {
   const { kind, table } = feed;
   const name = `${kind} of ${table.id}`;
@@ -105,7 +108,7 @@ export async function checkFeed(run: Run, feed: Feed): Promise<void> {
   }
 }
 
-/** Of the last step on each row of each acknowledged request. */
+/** Returns the `stamp` (unique write id) of the last write to each row in each acknowledged request. */
 function acknowledgedStamps(run: Run, table: string): unknown[] {
   const isWrite = (step: Step): boolean => step.table === table && step.op !== "check";
   return run.tenants

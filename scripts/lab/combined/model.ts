@@ -13,7 +13,7 @@ export interface Interval {
 
 export interface Row {
   readonly doc: Doc;
-  /** An interval, because a TTL counts from an unknown instant during the write. */
+  /** The expiry time. It is an interval because a TTL counts from an unknown instant during the write. */
   readonly expiry: Interval | undefined;
 }
 
@@ -21,9 +21,9 @@ export interface Row {
 export type State = ReadonlyMap<string, Row>;
 
 export interface Address {
-  /** `name#generation`. */
+  /** The table, as `name#generation`. */
   readonly table: string;
-  /** `tenant/partition/name`. */
+  /** The key, as `tenant/partition/name`. */
   readonly key: string;
 }
 
@@ -57,9 +57,7 @@ export interface Operation extends Interval {
   readonly restoredMs?: number;
 }
 
-/**
- * A constraint that is added and removed during a run. It is certainly enforced in `sure`, and may be in `possible`.
- */
+/** The lifetime of a constraint: it is certainly enforced during `sure`, and may be enforced during `possible`. */
 export interface Period {
   readonly sure: Interval;
   readonly possible: Interval;
@@ -72,7 +70,7 @@ export interface UniqueRule extends Period {
 }
 
 export interface QuotaRule extends Period {
-  /** Names, without a generation. */
+  /** Table names, without the `#generation` suffix. */
   readonly tables: readonly string[];
   readonly maxRows: number;
 }

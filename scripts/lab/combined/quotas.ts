@@ -1,4 +1,4 @@
-// Sets a row quota for a tenant under load, and checks at rest that it is exact.
+// Sets a row quota for a tenant under load, and checks that it is exact once the load has stopped.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cluster/nats-server/until.js";
@@ -34,7 +34,10 @@ export async function setRowQuota(run: Run, tenant: Tenant): Promise<void> {
   run.overlaps.record("rowQuota", names, possible);
 }
 
-/** Usage equals the number of rows, and exactly the free rows can be added. This writes keys outside of the model. */
+/**
+ * Checks that usage equals the row count and that exactly the remaining allowance can be inserted. The inserted keys
+ * are not part of the reference model.
+ */
 export async function checkQuota(run: Run, { name: group }: Tenant): Promise<void> {
   const { db, tables, random } = run;
   let stored = 0;

@@ -24,9 +24,9 @@ export class Run {
   readonly turns = new WriteTurns();
   /** Requests by outcome. */
   readonly outcomes = new Map<string, number>();
-  /** Stamps of writes that were reported as not applied, with the error. */
+  /** Maps the `stamp` (unique id) of each write that was reported as not applied to its error. */
   readonly rejected = new Map<unknown, string>();
-  /** Valid requests that start from then on must succeed. */
+  /** Valid requests that start at or after this time must succeed. */
   healthySinceMs = never;
   isStopping = false;
   private readonly originMs = Date.now() - performance.now();
@@ -58,7 +58,7 @@ export class Run {
     if (!this.defers(what)) await task();
   }
 
-  /** Monotonic, in milliseconds since 1970. */
+  /** Returns monotonic time, in milliseconds since 1970. */
   now(): number {
     return this.originMs + performance.now();
   }

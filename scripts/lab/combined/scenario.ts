@@ -8,7 +8,7 @@ import type { Operation, QuotaRule } from "./model.js";
 
 export interface Tenant {
   readonly name: string;
-  /** The same in every table: `tenant/partition/name`. */
+  /** The tenant's keys, of the form `tenant/partition/name`. Every table uses the same keys. */
   readonly keys: readonly string[];
   readonly isBulk: boolean;
   readonly history: Operation[];
@@ -22,7 +22,7 @@ export class TestTable {
   isOpen = true;
   /** Requests and operator actions in progress. */
   users = 0;
-  /** Until then, a request without a reply may still be executed. */
+  /** Until this time, a request that got no reply may still be executed. */
   unsettledUntilMs = 0;
 
   constructor(

@@ -1,4 +1,4 @@
-// Operators that create and drop tables and indexes under load, and the check of indexes at rest.
+// Creates and drops tables and indexes under load, and verifies the indexes once the load has stopped.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Random } from "../../../src/kernel/random.js";
@@ -76,7 +76,7 @@ async function indexLifetime(
   run.env.log(() => `dropping index ${name} of ${table.id}`);
   await run.administer(() => run.db.admin.dropIndex(table.name, name), "NOT_FOUND");
   possible.endMs = run.now() + run.env.maxDelayMs;
-  // A router that lags behind would report the old index as ready in place of the next one.
+  // Wait for lagging routers, which would mistake the dropped index for its successor and report it as ready.
   if (sure.endMs < run.healthySinceMs) await sleep(run.env.maxDelayMs);
 }
 
@@ -90,7 +90,10 @@ async function awaitBuild(run: Run, table: TestTable, name: string): Promise<boo
   return false;
 }
 
-/** At rest, filtered scans and aggregates agree with a full scan, and no unique value occurs twice. */
+/**
+ * Checks, after writes have stopped, that filtered scans and aggregates agree with a full scan and that no unique value
+ * occurs twice.
+ */
 export async function checkIndexes(run: Run, table: TestTable): Promise<void> {
   const rows = await run.scan(table.name);
   for (const { table: id, field, perPartition, sure } of run.unique) {

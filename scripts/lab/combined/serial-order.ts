@@ -53,7 +53,10 @@ function writes({ steps, outcome }: Operation): boolean {
   return steps.length > 0 && (outcome === "ok" || outcome === "unknown");
 }
 
-/** Starts all operations that may come next. One that changes nothing is ordered as soon as the state explains it. */
+/**
+ * Adds all operations that may be ordered next to `pending`. An operation that writes nothing is ordered as soon as its
+ * result matches the current state.
+ */
 function advance(from: Configuration, operations: readonly Operation[], rules: Rules): Configuration {
   const { state } = from;
   const waits = (operation: Operation): boolean =>

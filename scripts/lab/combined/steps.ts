@@ -98,7 +98,10 @@ export class StepSource {
     return { ...pick<Filter>(random, filters), tenant: tenant.name };
   }
 
-  /** A step without a TTL of its own would keep the row's or take the table's, so the expiry is removed explicitly. */
+  /**
+   * Removes the expiry from a transaction's writes while `expiringCommits` is deferred. This needs an explicit null, or
+   * the row's or table's TTL would apply.
+   */
   private forCommit(steps: Step[]): Step[] {
     if (!this.run.defers("expiringCommits")) return steps;
     return steps.map(({ ttlMs: _, ...step }) =>
@@ -141,7 +144,7 @@ export class StepSource {
   }
 }
 
-/** The result has its own copy of the document. */
+/** Converts a step to the client library's format, copying its document. */
 export function libraryStep(table: TestTable, { key, doc, ifVersion, expiresAtMs, ...rest }: Step): TransactionStep {
   return {
     ...rest,

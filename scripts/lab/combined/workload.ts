@@ -77,7 +77,7 @@ export class CombinedWorkload {
     if (run.has("backup")) spawn(this.backups.takeRepeatedly());
   }
 
-  /** For the table of overlaps; in milliseconds since 1970. */
+  /** Records when a fault was active (in milliseconds since 1970), for the report of overlapping features. */
   recordFault(interval: Interval): void {
     this.run.overlaps.record("faults", tableNames, interval);
   }

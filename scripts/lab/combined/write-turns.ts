@@ -1,12 +1,12 @@
-// Lets writers take turns on a row, so that no log record contains two requests' writes of it.
+// Serialises the writers of each row, so that no log record contains writes to one row from two requests.
 
 import { rowId, type Step } from "./model.js";
 
 export class WriteTurns {
-  /** By row: resolves when the last writer in line has ended its turn. */
+  /** For each row, a promise that resolves when its last queued writer has released it. */
   private readonly last = new Map<string, Promise<void>>();
 
-  /** Waits for earlier writers of these rows. Returns the function that ends the turn. */
+  /** Waits for earlier writers of these rows. Returns a function that releases the rows. */
   async take(writes: readonly Step[]): Promise<() => void> {
     const rows = writes.map(rowId);
     const earlier = rows.map((row) => this.last.get(row));

@@ -18,7 +18,7 @@ export interface Step {
   readonly act: "put" | "insert" | "update" | "delete";
   /** Fields written: all of them for put and insert, the changed ones for update. */
   readonly fields: Fields;
-  /** 0 = only when there is no row. */
+  /** The version that the row must have; 0 means that it must not exist. */
   readonly ifVersion?: number;
 }
 
@@ -27,7 +27,7 @@ export type Level = "strong" | "bounded" | "any";
 export type Input =
   | { readonly op: "get"; readonly key: Key; readonly level: Level; readonly maxStaleMs: number }
   | { readonly op: "getMany"; readonly keys: readonly Key[]; readonly level: Level; readonly maxStaleMs: number }
-  /** `maySpan`: a batch in a range table, which can be split between its rows. */
+  /** `maySpan` is set for a batch in a range table, where a split may put its rows into different fragments. */
   | {
       readonly op: "write";
       readonly steps: readonly Step[];

@@ -10,7 +10,7 @@ export interface WorkloadTable {
   readonly partitioning: "hash" | "range";
   /** Number of partition keys, which are strings in a hash table and numbers in a range table. */
   readonly partitions: number;
-  /** Sort keys 0 … sorts - 1 under each partition; 0 = no sort key. */
+  /** Number of sort keys (0 to `sorts` - 1) under each partition key; 0 if the table has no sort key. */
   readonly sorts: number;
 }
 

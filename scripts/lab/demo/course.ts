@@ -3,7 +3,7 @@
 import type { Snapshot } from "../replay/trial.js";
 
 export interface NodesChange {
-  /** Real time. */
+  /** Wall-clock time of the change, as opposed to simulated time. */
   readonly atMs: number;
   readonly nodes: number;
   readonly before: number;

@@ -51,7 +51,7 @@ export class ProxyNetwork {
     return this.clients.map(addressOf);
   }
 
-  /** Empty with a single server. */
+  /** Addresses of the proxies for server-to-server routes. Empty with a single server. */
   get routeAddresses(): readonly string[] {
     return this.routes.map(addressOf);
   }

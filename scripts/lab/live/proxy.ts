@@ -90,7 +90,7 @@ class Link {
     private readonly conditionsOf: (name: string) => LinkConditions,
     private readonly ended: () => void,
   ) {
-    // A socket that fails also closes.
+    // Errors can be ignored, because a `close` event follows each of them.
     near.on("error", () => undefined);
     near.once("close", () => this.closed());
   }

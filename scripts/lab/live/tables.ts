@@ -1,4 +1,5 @@
-// Creates the tables for live tests: small, contended hash and range tables, and the receipts table.
+// Creates the tables for live tests: small, contended hash and range tables, and the table of the durability check
+// (`receipts.ts`).
 
 import * as z from "zod";
 import { transactionTable } from "../consistency/transactions.js";

@@ -78,7 +78,7 @@ export class TrialCluster {
 
   private constructor(
     readonly folder: string,
-    /** The same at every start, so that clients find the cluster again. */
+    /** The NATS port. It stays the same across restarts, so that clients can reconnect. */
     private readonly port: number,
     private options: Required<Pick<TrialClusterOptions, keyof typeof defaults>> & TrialClusterOptions,
   ) {}

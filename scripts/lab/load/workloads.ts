@@ -13,7 +13,7 @@ export interface Workload {
 }
 
 export const scanRows = 100;
-/** Rows of one `rows` operation. */
+/** Number of rows that one `rows` operation reads. */
 export const wideRows = 1000;
 
 export const workloads: readonly Workload[] = [

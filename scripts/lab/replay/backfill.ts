@@ -1,6 +1,6 @@
 // Gives a cluster a load history by writing samples for a fictitious node, which the forecaster reads on restart.
 // - Only the load stream is changed.
-// - The history ends where the replay begins, so it shares no slot with real samples.
+// - The history ends where the replay begins, so it shares no forecast interval with real samples.
 // - Counts have the same noise as the replay. Models trained on smooth data would mistake that noise for signal.
 
 import { type Random, seededRandom } from "../../../src/kernel/random.js";

@@ -24,7 +24,7 @@ export interface CallersOptions {
   readonly seed: number;
   readonly meter: Meter;
   readonly writeShare: number;
-  /** Rows of each fragment, and how large each is. */
+  /** Number of rows per fragment, and the size of each row. */
   readonly rows: number;
   readonly rowBytes: number;
 }
@@ -46,7 +46,7 @@ export function regionsOf({ streams }: Pick<Demand, "streams">): readonly Region
 }
 
 const fillers = new Map<number, string>();
-/** About `bytes` long. */
+/** Builds a row of about `bytes` bytes. */
 export function rowOf(key: number, bytes: number): { readonly key: number; readonly text: string } {
   const text = fillers.get(bytes) ?? "x".repeat(bytes);
   fillers.set(bytes, text);

@@ -5,7 +5,7 @@
 
 import { meanOf } from "../../../actors/backtest/demand.js";
 
-/** One recorded series on an even grid, gaps filled by the value before. */
+/** A recorded series at regular intervals, with gaps filled by the previous value. */
 export interface Recorded {
   readonly name: string;
   readonly intervalMs: number;

@@ -50,7 +50,7 @@ export interface PreparedReplay {
 }
 
 const hourMs = 3_600_000;
-/** Samples per trace day. The resulting interval takes the place of the usual ten seconds. */
+/** Load samples per day of the trace. This determines the sample interval, which is normally ten seconds. */
 const samplesPerDay = 720;
 const minSampleMs = 100;
 
@@ -239,7 +239,7 @@ export function policyAt(sampleMs: number): Readonly<Record<string, unknown>> {
   };
 }
 
-/** Half a trace day, at the finest resolution of the cluster-wide forecast. */
+/** The autoscaling horizon: half a day of the trace, at the finest resolution of the cluster-wide forecast. */
 export function scalingHorizon(sampleMs: number): number {
   return 12 * 30 * sampleMs;
 }

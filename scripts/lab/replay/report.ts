@@ -21,7 +21,7 @@ export interface Score {
   readonly refused: number;
   readonly failed: number;
   readonly p99Ms: number;
-  /** In trace time. */
+  /** Node-hours used, measured in the trace's time rather than wall-clock time. */
   readonly nodeHours: number;
   readonly fewestNodes: number;
   readonly mostNodes: number;

@@ -35,7 +35,7 @@ export interface TrialOptions extends NodeCpuOptions {
   /** Capacity of one node, in queries per second. */
   readonly ceiling: number;
   readonly writeShare: number;
-  /** Rows of each fragment, and how large each is. */
+  /** Number of rows per fragment, and the size of each row. */
   readonly rows: number;
   readonly rowBytes: number;
   /** Maximum copy rate, in MiB/s. */
@@ -44,7 +44,7 @@ export interface TrialOptions extends NodeCpuOptions {
   /** Speed-up factor relative to the trace. */
   readonly speed: number;
   readonly sampleMs: number;
-  /** Recorded time at which the queries begin. */
+  /** Time in the trace at which the queries begin. */
   readonly fromMs: number;
   /** Lengths of the history, warm-up and measurement periods, in real time. */
   readonly pastMs: number;
@@ -52,7 +52,7 @@ export interface TrialOptions extends NodeCpuOptions {
   readonly judgedMs: number;
   /** Policy fields other than the mode. */
   readonly policy: Readonly<Record<string, unknown>>;
-  /** `HOST:PORT`, or `off`. */
+  /** Address of the dashboard: `HOST:PORT`, or `off`. */
   readonly page: string;
 }
 
@@ -72,7 +72,7 @@ export interface Snapshot {
   readonly running: number;
   readonly meter: Meter;
   readonly pageUrl: string | undefined;
-  /** Ids in the order of the streams. */
+  /** Fragment ids, in the order of the query streams. */
   readonly fragments: readonly number[];
 }
 
@@ -91,7 +91,7 @@ export interface TrialResult {
   readonly series: number;
 }
 
-/** Samples in one step of the short horizon. */
+/** Number of load samples in one step of the short-horizon forecast. */
 const slotSamples = 6;
 const pollIntervalMs = 1000;
 /** Sample intervals to wait until the nodes have reported all earlier load. */
@@ -130,7 +130,7 @@ async function run(
   await sleep(samplesUntilReported * options.sampleMs);
   await withStreams(cluster, (manager) => manager.streams.purge(streams.load));
   const slotMs = slotSamples * options.sampleMs;
-  // Start on a slot boundary; a partial slot would under-report the load.
+  // Start on the boundary of a forecast step; a partial step would under-report the load.
   await sleep(slotMs - (Date.now() % slotMs));
   callers.start();
   const beganAtMs = Date.now();

@@ -31,7 +31,10 @@ export class Rollout {
 
   constructor(private readonly deployment: Deployment) {}
 
-  /** `onLastOldStopped` is called once no 0.2 process will serve again, and `onRaised` after the raise. */
+  /**
+   * Runs the upgrade. Calls `onLastOldStopped` once no 0.2 process will serve again, and `onRaised` once the cluster
+   * version has been raised.
+   */
   async run(onLastOldStopped: () => void, onRaised: () => void): Promise<void> {
     const { machines, previousBuild, newcomer } = this.deployment;
     const [east, west, north] = machines;
@@ -40,7 +43,7 @@ export class Rollout {
     await this.replace(west, "SIGTERM", currentBuild);
     await this.replace(north, "SIGTERM", currentBuild);
     await this.expectHeld();
-    // The latest possible rollback: 0.2 has to read what a fully upgraded cluster has written.
+    // Roll back at the last possible moment, so that 0.2 has to read what a fully upgraded cluster has written.
     await this.replace(east, "SIGTERM", previousBuild);
     await this.replace(east, "SIGTERM", currentBuild);
     await this.expectHeld();

@@ -1,9 +1,9 @@
-// What the combined workload postpones until the last 0.2 process has stopped, because 0.2 gets it wrong without any
-// upgrade. Some defects need two features, so there are two scenarios, each of which keeps one of the two.
+// Features that the combined workload avoids until the last 0.2 process has stopped, because they are defective in 0.2
+// even without an upgrade. Some defects need two features together, so two scenarios each exercise one of the pair.
 
 import type { Deferrable } from "../combined/features.js";
 
-/** The defect of 0.2 behind each postponement. */
+/** Maps each postponed feature to the defect in release 0.2 that affects it. */
 export type Deferrals = Readonly<Partial<Record<Deferrable, string>>>;
 
 const always: Deferrals = {

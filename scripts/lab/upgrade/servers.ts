@@ -53,7 +53,7 @@ export class NatsServers {
     const creds = JSON.parse(await readFile(join(folder, machineNames[0], "creds.json"), "utf8"));
     const addresses = machineNames.map((_, index) => `${addressOf(index)}:${port}`);
     const servers = new NatsServers(folder, { ...creds.client, servers: addresses }, creds);
-    // All three would monitor on the same address and port.
+    // Disable HTTP monitoring, because all three servers would bind the same address and port.
     await servers.reconfigure((config) => delete config.http);
     const { path } = unwrap(await findBinary(undefined));
     for (const name of machineNames) {
