@@ -152,7 +152,7 @@ const awaited: ReadonlySet<LedgerEvent["kind"]> = new Set([
   "replicasRemoved",
 ]);
 
-/** Handles a message for a ledger tail, which may advance the view. */
+/** Passes a message to the ledger readers, and applies any resulting change of the cluster view. */
 function onTail(
   state: NodeState,
   message: Parameters<NodeState["partitions"][number]["tail"]["on"]>[0],
@@ -185,7 +185,7 @@ function onRequest(state: NodeState, request: Request, context: Context): Effect
   ];
 }
 
-/** `foreshard.query.<table>.<read|write>.<node>` */
+/** Parses a direct client's subject, `foreshard.query.<table>.<read|write|check>.<node>`. */
 function accessOf(subject: string): Access | undefined {
   const [, , table, access] = subject.split(".");
   if (table === undefined || (access !== "read" && access !== "write" && access !== "check")) return undefined;

@@ -216,13 +216,14 @@ function applyRole(state: ShardState, assignment: Assignment, context: Context):
   if (!mine && isPrimary) return demote(state);
   if (!mine && before.epoch === 0) return resync(state);
   if (state.mode.kind === "opening") return onPeersChanged(state, state.mode, context);
-  // The primary's marker was delivered before this replica subscribed, and the next record may be a long way off.
+  // The new primary's first record was delivered before this replica subscribed, and no other may follow for a long
+  // time.
   if (state.mode.kind === "following" && assignment.activatedLsn > state.replica.lsn) return resync(state);
   publishStatus(state);
   return [...prepare(state), ...pump(state, context)];
 }
 
-/** Resumes a merge that was waiting for the local right neighbour to be sealed. */
+/** Resumes a merge that was waiting for the local right neighbour to stop accepting records. */
 function onNeighbour(state: ShardState, context: Context): Effects {
   const { mode } = state;
   if (mode.kind === "serving") return pump(state, context);

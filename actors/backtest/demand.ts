@@ -30,7 +30,10 @@ export interface DemandOptions {
   readonly homeShare: number;
 }
 
-/** A time-shifted series. Every part's load is a multiple of one of a few lanes, whatever the number of fragments. */
+/**
+ * A time-shifted series. The load of every `DemandPart` is a multiple of one of these, so only a few must be evaluated,
+ * whatever the number of fragments.
+ */
 export interface Lane {
   /** Index into `series`. */
   readonly series: number;
@@ -57,7 +60,7 @@ export interface Demand {
   readonly fragments: number;
   /** Length of the run in slots. Slot 0 is the first for which all parts have data. */
   readonly slots: number;
-  /** The longest lag. In lanes without lag, slot 0 of the run is this slot of the series. */
+  /** The largest time offset of a client group. In an unshifted series, the run starts at this slot. */
   readonly leadSlots: number;
   /** The value of a time-shifted series at a time in the run, in the unit of that series. */
   laneAt(lane: number, atMs: number): number;

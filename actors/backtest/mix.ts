@@ -1,4 +1,5 @@
-// Expresses a fragment's load as a weighted sum of a few demand lanes, and derives its forecast from theirs.
+// Expresses a fragment's load as a weighted sum of a few time-shifted series (lanes), and derives its forecast from
+// theirs.
 // - Fragments have no forecasts of their own: a share of a series gets that share of its forecast.
 // - Lane forecasts are evaluated by the leader's production code.
 
@@ -7,7 +8,7 @@ import type { DemandPart } from "./demand.js";
 
 export interface Mix {
   readonly lanes: readonly number[];
-  /** Queries per second per unit of each of these lanes. */
+  /** Queries per second per unit of each series in `lanes`. */
   readonly scales: readonly number[];
 }
 
@@ -21,7 +22,7 @@ export function halved({ lanes, scales }: Mix): Mix {
   return { lanes, scales: scales.map((scale) => scale / 2) };
 }
 
-/** Merges two halves, which must have the same lanes. */
+/** Adds the loads of two fragments that are merged. Both must be derived from the same series. */
 export function joined({ lanes, scales }: Mix, other: Mix): Mix {
   return { lanes, scales: scales.map((scale, at) => scale + (other.scales[at] ?? 0)) };
 }
@@ -37,7 +38,7 @@ interface Summary {
   readonly upper: Float32Array;
 }
 
-/** Derives fragment loads from their mixes and the per-lane loads in `lanes`. */
+/** Computes each fragment's load as a weighted sum of the series' loads in `lanes`. */
 export function mixLoads(lanes: Loads, mixes: readonly Mix[]): Loads {
   const { steps, samples } = lanes;
   const summaries = new Map<number, Summary>();
@@ -65,7 +66,7 @@ export function mixLoads(lanes: Loads, mixes: readonly Mix[]): Loads {
     return created;
   }
 
-  /** Sums the weights per lane first, since there are far more fragments than lanes. */
+  /** Sums the weights per series first, since there are far more fragments than series. */
   function addSteps(held: readonly Held[], step: number, into: Float64Array): void {
     const sums = new Map<number, number>();
     for (const { fragment, share } of held) {

@@ -1,6 +1,6 @@
 // Backtests policies on a cluster's own load history, with equivalent nodes and the same planner.
 // - Cost is bounded by limits on curves, nodes and fragments; a larger cluster is scaled down.
-// - If static placement has no slow window, there is nothing to choose and no forecasts are computed.
+// - If static placement never violates the latency objective, there is nothing to choose and no forecasts are computed.
 // - The first days only train the forecasters and are not scored.
 
 import { changedPolicy } from "../../src/config/policy-change.js";

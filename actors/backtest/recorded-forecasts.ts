@@ -18,7 +18,7 @@ export interface RecordedForecasts {
   /** The forecast made at `origin`, laid out as [step × quantile], in the unit of the series. */
   rows(origin: number): Float32Array;
   record(origin: number): RecordNews;
-  /** The rank delta, as returned by `cellsOf`. */
+  /** The quantile ranks of the value observed at `origin` within the earlier forecasts; see `cellsOf`. */
   ranks(origin: number): Uint8Array;
 }
 

@@ -107,7 +107,7 @@ export function runBacktest(life: BacktestOptions): Outcome {
 
 /**
  * Returns a function giving each node's requests per second at a given time. Followers apply writes and share the reads
- * that any replica may serve. Per-node lane weights are cached until the placement changes.
+ * that any replica may serve. The weight of each series on each node is cached until the placement changes.
  */
 function createNodeRates(
   simulated: SimulatedCluster,

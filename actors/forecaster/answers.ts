@@ -1,5 +1,5 @@
-// Answers forecast queries with the series of the requested fragments and their total from joint sample paths. Large
-// totals are computed a few series per step.
+// Answers forecast queries with the forecasts of the requested fragments and their total, which is estimated from
+// jointly sampled load trajectories. Large totals are computed a few series per step.
 // - Pending queries are bounded; further ones are rejected with OVERLOADED.
 
 import { limits } from "../../src/config/limits.js";

@@ -12,7 +12,7 @@ interface Known {
   readonly windows: readonly ProfileWindow[];
 }
 
-/** Keyed by object identity, so replacing a profile invalidates its windows. */
+/** The cache is keyed by the profile's object identity, so replacing a profile invalidates its entries. */
 export class Calendar {
   private readonly known = new WeakMap<Profile, Map<number, Known>>();
 

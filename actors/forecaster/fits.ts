@@ -35,7 +35,7 @@ export interface RebuildInput {
     readonly prior?: PooledPrior;
   }[];
 }
-/** In input order; null for a series that could not be fitted. */
+/** Results of a fitting job, in input order; null for a series that could not be fitted. */
 export interface FitOutput {
   readonly series: readonly (PackedSeries | null)[];
   /** Ranks of the actual values in the replayed forecasts; null if none were replayed. */
@@ -123,7 +123,7 @@ function rebuildInput(state: ForecasterState, jobs: readonly FitJob[]): RebuildI
   };
 }
 
-/** Subtracts declared demand from a history and recomputes the trust in each declaration. */
+/** Subtracts the demand declared in load profiles from a history, and recomputes the reliability of each profile. */
 function withoutDeclaredDemand(
   state: ForecasterState,
   entry: Entry,

@@ -14,7 +14,7 @@ export interface CachedForecast {
   models: readonly string[];
   readonly cells: Uint8Array;
   heardAtMs: number;
-  /** Drawn on first use; invalidated by the next forecast. */
+  /** Sample paths, generated on first use and invalidated by the next forecast. */
   paths: SeriesPaths | undefined;
 }
 

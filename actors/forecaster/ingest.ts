@@ -16,7 +16,7 @@ import { createReplay, type Replayed } from "./replay.js";
 import type { ForecasterState } from "./state.js";
 import { noteTotal, publishDay, publishTotal, restoreTotal } from "./total.js";
 
-/** Processes a stream record now, or queues it if this turn's budget is spent. */
+/** Processes a stream record now, or queues it if the work budget of this iteration is spent. */
 export function onSample(state: ForecasterState, record: LogRecord, context: Context): Effects {
   const due = state.sampleQueue.offer(record);
   return due === undefined ? none : readSample(state, due, context);

@@ -39,7 +39,7 @@ const takenKept = 64;
 /** A series with fewer slots is refitted whenever due, because its seasons have yet to be detected. */
 const coldStartSlots = 240;
 
-/** The value minus declared demand, which is what the series learns. */
+/** Returns the observed value minus the demand declared in load profiles. The models are trained on the remainder. */
 export function undeclaredLoad(state: ForecasterState, entry: Entry, lane: Lane, slot: number, value: number): number {
   if (Number.isNaN(value) || profilesOf(state).length === 0) return value;
   const usual = lane.usualAt === slot - 1 ? lane.usual : value;

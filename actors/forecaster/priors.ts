@@ -14,7 +14,7 @@ import type { Entry, ForecasterState, Lane } from "./state.js";
 
 export interface PoolInput {
   readonly shape: SeriesShape;
-  /** Float32Array of values, NaN = not known. */
+  /** Segments of load history, each the buffer of a Float32Array in which NaN is a missing value. */
   readonly stretches: readonly ArrayBuffer[];
 }
 export interface PoolOutput {

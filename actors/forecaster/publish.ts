@@ -19,7 +19,7 @@ import { stateNews } from "./status.js";
 
 export const newsPerMessage = 48;
 const recentSlots = 48;
-/** Interval, in slots, at which the full rank ring is published instead of a delta. */
+/** Interval, in slots, at which the complete history of quantile ranks is published instead of only the newest. */
 const ringEverySlots = 30;
 
 /** Queues the series' current forecast for publication. */

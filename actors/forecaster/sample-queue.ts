@@ -1,12 +1,12 @@
-// Queues unprocessed load stream messages. Each step reads a bounded number of cells, so that a flood of large samples
-// cannot block the event loop.
+// Queues unprocessed load stream messages. Each step reads a bounded number of cells (the counters of one fragment and
+// client group), so that a flood of large samples cannot block the event loop.
 // - Order is preserved.
 // - When the queue is full, each arrival forces the oldest message to be processed, which applies backpressure.
 
 import { limits } from "../../src/config/limits.js";
 import type { LogRecord } from "../../src/kernel/effect.js";
 
-/** Estimates the number of cells in a record, at about 20 bytes each. */
+/** Estimates the number of entries in a load sample, at about 20 bytes each. */
 function cellsIn({ bytes }: LogRecord): number {
   return 1 + bytes.length / 20;
 }
@@ -16,7 +16,7 @@ const cellsPerTurn = 600;
 export interface SampleQueue {
   /** Returns the record to process now: this one, none if it was queued, or the oldest if the queue is full. */
   offer(record: LogRecord): LogRecord | undefined;
-  /** Starts a new turn and yields the records that fit its budget. */
+  /** Resets the work budget and yields the queued records that fit within it. */
   due(): Iterable<LogRecord>;
   isEmpty(): boolean;
 }

@@ -35,7 +35,7 @@ export interface Lane {
   readonly ranks: RankRing;
   /** Undefined while the series is being rebuilt. */
   series: SeriesState | undefined;
-  /** Inherited history, which the stream does not hold under this series' key. */
+  /** History inherited through a split or merge, which the load stream does not hold under this series' key. */
   past: PastStretch | undefined;
   /** Observations buffered during a rebuild. */
   readonly waiting: { readonly slot: number; readonly value: number }[];
@@ -44,10 +44,10 @@ export interface Lane {
   failures: number;
   /** Whether the complete history of quantile ranks has been published. */
   said: boolean;
-  /** Latest forecast for the next slot without declared demand; `usualAt` is its origin. */
+  /** Latest forecast for the next slot, excluding load profiles. `usualAt` is the slot in which it was made. */
   usual: number;
   usualAt: number;
-  /** Trust in each load profile. */
+  /** How well each load profile has predicted the actual load. */
   reliability: Reliability;
   /** Declared demand subtracted from recent slots before learning. */
   readonly taken: Map<number, number>;
@@ -83,7 +83,7 @@ export interface Adoption {
   readonly start: "new" | "wait" | "past";
 }
 
-/** Work that is spread over several turns. */
+/** Work that is spread over several iterations of the work loop. */
 export interface PendingWork {
   adoptions: Adoption[];
   /** Late values for closed slots. */

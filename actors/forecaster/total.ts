@@ -23,7 +23,7 @@ export function createTotal(): TotalMemory {
 }
 
 const long = horizonNames.indexOf("long");
-/** Pseudo-series key, used only to choose the owner. */
+/** Key under which the total load is assigned to one forecaster. It identifies no real series. */
 const key = seriesKey(0, "total");
 const minSlots = 2;
 const minCoverage = 0.5;

@@ -159,7 +159,7 @@ function dropTable(
   return ok([{ kind: "tableDropped", table: table.id, lastLsn }, ...dropValues(draft.view, table.indexes ?? [])]);
 }
 
-/** Why autoscaling is impossible with these bounds, if it is. */
+/** Returns an error message if autoscaling is impossible with the policy's bounds. */
 function scalingMistake({ partitions }: LeaderConfig, view: ClusterView, { scaling }: Policy): string | undefined {
   if (scaling === undefined) return undefined;
   if (partitions > 1) return `autoscaling works only with one control partition, but there are ${partitions}`;

@@ -85,7 +85,7 @@ function answer(
     peers?: PeerCapacity | undefined;
   },
 ): HeartbeatAnswer {
-  // A node must see a drop that is being appended before it resumes the table's transactions.
+  // If a table drop is being appended, the node must read that record before it resumes the table's transactions.
   const isDropping = flight?.record.events.some(({ kind }) => kind === "tableDropped") === true;
   return {
     term,

@@ -76,7 +76,10 @@ export function createIndex(
   return ok([...events, ...create({ ...unique, values })]);
 }
 
-/** The value table starts with as many fragments as its table, up to a limit. The planner splits hot ones. */
+/**
+ * Creates the hidden table that stores a unique index. It starts with as many fragments as the indexed table, up to a
+ * limit; the planner splits those that become hot.
+ */
 function tableOfValues(
   state: LeaderState,
   draft: Draft,
@@ -92,8 +95,9 @@ function tableOfValues(
 }
 
 /**
- * A free name in this control partition. It differs from that of any dropped index of the table, because primaries
- * recognise by this name whether a transaction maintains the current index.
+ * Chooses an unused name in this control partition for the hidden table of a unique index. It differs from that of any
+ * dropped index of the table, because primaries recognise by this name whether a transaction maintains the current
+ * index.
  */
 function nameForValues({ config, hash }: LeaderState, view: ClusterView, wanted: string, id: number): string {
   const tag = id === 1 ? "" : `_${id}`;

@@ -14,7 +14,7 @@ import { streams, subjects } from "../../src/names/subjects.js";
 import type { AdminAnswer } from "../../src/protocol/admin.js";
 import type { LeaderState, Leadership } from "./state.js";
 
-/** Sequences to skip after a loss: far more than any member can be ahead of this one. */
+/** Sequence numbers to skip after the ledger lost records: far more than any member can be ahead of this one. */
 const leap = 1000;
 const retryMs = 100;
 /** How long a gap in the ledger is attributed to slow delivery. */

@@ -1,6 +1,6 @@
 // Records membership changes: nodes that join, come up, go down, or return with a different or older disk.
 // - A process is recorded before it gets a lease, and only after its predecessor exited or lost its lease (I7).
-// - A restarted primary always gets a new epoch, whose marker fences the old process's unfinished work.
+// - A restarted primary always gets a new epoch, whose first log record fences the old process's unfinished work.
 
 import { limits } from "../../src/config/limits.js";
 import { baseClusterVersion } from "../../src/config/versions.js";

@@ -2,7 +2,7 @@
 // - Nothing is planned without capacities or load, or before all nodes have reported.
 // - Until there are forecasts, plans use the demand in heartbeats.
 // - Shadow mode plans but does not act.
-// - While the planner acts, balancing by count is suspended (`balancesByCount`).
+// - While the planner acts, balancing by number of primaries is suspended (`balancesByCount`).
 
 import { limits } from "../../src/config/limits.js";
 import { defaultPolicy, type Policy } from "../../src/config/policy.js";
@@ -34,7 +34,7 @@ import type { LeaderState, PlannerMemory, Round } from "./state.js";
 /** Time after an election for all nodes to report their replicas. */
 const settledMs = 5000;
 const keepForecastsMs = 3 * 3_600_000;
-/** Below this utilization, balancing by count applies. */
+/** Below this utilization, primaries are balanced by number rather than by load. */
 const idleUtilization = 0.05;
 
 export function createPlannerMemory(): PlannerMemory {
@@ -68,7 +68,7 @@ export function onForecasts(state: LeaderState, body: unknown, context: Context)
   return curves === undefined ? none : onLoadHistory(state, forecaster.id, curves, context);
 }
 
-/** Whether balancing by count is allowed. It must not undo the planner's placement by load. */
+/** Whether primaries may be balanced by their number per node. That must not undo the planner's placement by load. */
 export function balancesByCount({ planner }: LeaderState, view: ClusterView, wallMs: number): boolean {
   const policy = policyOf(view);
   if (policy.mode === "static" || policy.mode === "shadow") return true;
@@ -99,7 +99,7 @@ export function planAhead(state: LeaderState, draft: Draft, context: Context): v
     planner.silence = input;
     return;
   }
-  // Until a full slot has been observed, only saturation justifies following the load of single fragments.
+  // Until a full interval of load has been observed, only rebalance, unless a node is saturated.
   const isEarly = input.loadForecast.series === 0 && !input.input.nodes.some(({ isSaturated }) => isSaturated);
   const plan = isEarly ? planBalance(input.input, policy) : planRound(input.input, policy);
   planner.last = { ...input, plan, policy };
@@ -226,7 +226,7 @@ interface FragmentHistory {
   readonly next: ReadonlyMap<number, number>;
 }
 
-/** When each fragment last moved. Splits and merges pass the time on. */
+/** When each fragment last moved. The fragments that result from a split or merge inherit this time. */
 function lastMoved(
   { pastMoves, pastReshapes, fragments }: ClusterView,
   { begun }: PlannerMemory,
@@ -251,7 +251,10 @@ function lastCut({ pastReshapes, fragments }: ClusterView, memory: PlannerMemory
   return cut;
 }
 
-/** Includes only the planner's own splits, so that manual ones are never undone. */
+/**
+ * Maps each fragment to the neighbour that the planner split off it. Manual splits are omitted, so they are never
+ * undone.
+ */
 function splitOff(view: ClusterView): ReadonlyMap<number, number> {
   const next = new Map<number, number>();
   for (const { kind, fragment, other, outcome, by } of view.pastReshapes)

@@ -25,7 +25,7 @@ import type { LeaderState, TrialMemory } from "./state.js";
 /** The user recorded for automatic policy changes. */
 export const chooserName = "planner";
 
-/** In slots of the long horizon: three days of history at least, and one day between trials. */
+/** Minimum history (three days) and interval between policy backtests (one day), in slots of the long horizon. */
 const minHistorySlots = 864;
 const betweenSlots = 288;
 /** A history not refreshed for this many slots belongs to a forecaster that is gone. */

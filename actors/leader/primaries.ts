@@ -76,7 +76,8 @@ function causeToMove(
   const status = session?.statuses.get(fragment.id);
   if (furthestEpoch(state, fragment) > fragment.epoch) return "epochAhead";
   if (status?.state === "faulted" && status.epoch === fragment.epoch) return "faulted";
-  // The primary was outvoted. A running move detects that too, and rolls back or ends first.
+  // Check whether the primary's data differs from the majority's. A running move detects that too, and rolls back or
+  // ends first.
   const differs = status?.verified?.differ.some((one) => one.node === node.id) === true;
   if (differs && !view.moving.has(fragment.id)) return "diverged";
   if (session?.leaving === true) return "leaving";

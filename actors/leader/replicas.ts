@@ -39,8 +39,8 @@ export function recordReports(state: LeaderState, draft: Draft): boolean {
 }
 
 /**
- * Until a node has read a drop, it accepts writes from clients that have cached the old table's location. So
- * `createTable`, which waits for the activations, must not return before then.
+ * Whether all live nodes have read the latest table drop. Until then, a node accepts writes from clients that have
+ * cached the old table's location, so `createTable`, which waits for its fragments to open, must not return.
  */
 function isDropKnown({ sessions }: LeaderState, { view }: Draft): boolean {
   const seq = view.dropped?.seq ?? 0;

@@ -101,7 +101,7 @@ export function mergeFragments(
   return ok([{ kind: "mergeStarted", left, right, by, startedMs }]);
 }
 
-/** False if the halves have been merged again. */
+/** Whether the same requester split this fragment moments ago, and the halves have not been merged again. */
 function hasJustSplit({ pastReshapes, fragments }: ClusterView, id: number, by: string, nowMs: number): boolean {
   return pastReshapes.some(
     (past) =>

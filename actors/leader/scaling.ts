@@ -135,7 +135,7 @@ export function scalingReport(state: LeaderState, wallMs: number): object | unde
   };
 }
 
-/** Publishes a new target once it is in the ledger. */
+/** Publishes a new target node count once it is in the ledger. */
 export function announceScaling({ config, scaling }: LeaderState, events: readonly LedgerEvent[]): Effects {
   const order = nodeTargetIn(events);
   if (order === undefined || order.atMs <= scaling.announcedMs) return none;

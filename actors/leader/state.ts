@@ -129,7 +129,10 @@ export interface PlannerMemory {
   nextAtMs: number;
   last: Round | undefined;
   advised: { readonly round: Round; readonly advice: readonly Advice[] } | undefined;
-  /** When the planner last moved (`begun`) or reshaped (`cut`) each fragment. The ledger's history is shorter. */
+  /**
+   * When the planner last moved (`begun`) and last split or merged (`cut`) each fragment. The ledger's history is
+   * shorter.
+   */
   readonly begun: Map<number, number>;
   readonly cut: Map<number, number>;
   /** Each fragment's last reported workload mix, kept because a new primary needs time to measure it. */
@@ -144,7 +147,7 @@ export interface ScalingMemory {
   term: number;
   total: TotalNews | undefined;
   nextAtMs: number;
-  /** When the target is next recomputed, regardless of load. */
+  /** When the target node count is next recomputed, regardless of load. */
   recomputeAtMs: number;
   /** Recent total demand, as reported by the nodes. */
   loads: readonly { readonly atMs: number; readonly qps: number; readonly work: number }[];
@@ -173,7 +176,7 @@ export interface TrialMemory {
   note: { readonly ticket: Ticket; readonly bytes: Bytes; readonly tries: number } | undefined;
   /** The timestamp of the choice to announce once it is in the ledger. */
   unannouncedMs: number | undefined;
-  /** The last trial's result, or why there is none, for display. */
+  /** The result of the last policy backtest, or why there is none, for display. */
   text: string;
 }
 

@@ -52,7 +52,7 @@ export function makeTable(
   const first = draft.view.nextFragment;
   const ids = ranges.value.map((_, at) => (first + at) * limits.controlPartitions + partition);
   const placed = placeFragments(ring, ids, table.replicas, countsOf(draft.view));
-  // Fragments share messages of the log where they have the same primary and the same stream.
+  // Choose the log stream by primary, so that the records of one node's fragments can be batched into one message.
   const members = [...draft.view.nodes.keys()].sort();
   const groupOf = ([primary = ""]: readonly string[]): number =>
     groups[members.indexOf(primary) % groups.length] ?? partition;

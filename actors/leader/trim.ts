@@ -1,6 +1,6 @@
 // Trims the log streams. Each stream belongs to one control partition, whose leader decides alone.
-// - Trimming keeps records that replicas do not have on disk, the last record on each fragment's subject (its fence),
-//   and the stream's last `logTailKept` records.
+// - Trimming keeps records that replicas do not have on disk, the last record on each fragment's subject (which fences
+//   appends), and the stream's last `logTailKept` records.
 // - A replica that is down for long or too far behind is ignored, and will be copied again (I6).
 // - If only one of three or more replicas keeps up, the log is the second copy and is kept much longer.
 // - A merged fragment's records are kept until the replicas have applied the merge.
@@ -34,7 +34,7 @@ const defaultTailKept = 1000;
 const keptShare = 0.75;
 /** Stream size, in multiples of the limit, beyond which lagging replicas are ignored. */
 const maxLagFactor = 4;
-/** The corresponding limit if ignoring them would leave only one replica. */
+/** Replaces `maxLagFactor` if ignoring the lagging replicas would leave only one replica. */
 const lastReplicaLagFactor = 16;
 const checkpointsAtOnce = 64;
 

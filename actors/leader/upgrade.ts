@@ -42,9 +42,14 @@ type Round =
 
 const timer = "upgrade";
 const pollIntervalMs = 400;
-/** Used while the version is held or the survey fails, either of which can last for days. */
+/**
+ * Polling interval while an operator holds the version back or processes cannot be listed. Either can last for days.
+ */
 const slowPollIntervalMs = 3000;
-/** A process that is replacing its consumer can be missing from a single survey. */
+/**
+ * How long no obstacle must be seen before the version is raised. A single listing can miss a process that is replacing
+ * its NATS consumer.
+ */
 const cleanForMs = 750;
 const maxCommands = 64;
 
@@ -62,7 +67,10 @@ export class Upgrade {
   private cleanSinceMs: number | undefined;
   private isLeading = false;
   private isApproved = false;
-  /** The start option has yet to be stored. A standby stores it too, because the leader may run an older release. */
+  /**
+   * The `holdVersion` option has yet to be stored. A standby stores it too, because the leader may run an older
+   * release.
+   */
   private mustHold: boolean;
 
   constructor(

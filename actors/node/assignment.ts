@@ -8,7 +8,7 @@ import type { NodeState } from "./state.js";
 
 const sparsePhases: ReadonlySet<MovePhase> = new Set(["copying", "handingOver", "pulling"]);
 
-/** `older`: the nodes that do not support shared subjects. */
+/** `older`: the nodes that cannot read log messages containing records of several fragments. */
 export function assignmentOf(
   state: NodeState,
   view: ClusterView,

@@ -36,7 +36,7 @@ export function closeReplica(state: NodeState, actor: string, error: string, now
     { kind: "log", level: "error", event: "shardFailed", fields: { fragment, failures: slot.failures, error } },
     ...reportClosed(state, slot),
     ...failPartsOf(state, fragment, replicaClosed(fragment, node)),
-    // The failed step may have claimed the flush on behalf of all shards.
+    // The failed shard may have been responsible for flushing the log records that all shards have queued.
     ...sharedWriterOf(state, slot.group).flush(),
     { kind: "wake", name: `${reopenTimerPrefix}${fragment}`, afterMs },
   ];
@@ -70,7 +70,7 @@ export function unregisterShard({ shared }: NodeState, fragment: FragmentId): vo
   for (const [prefix, searcher] of shared.strays) if (searcher === fragment) shared.strays.set(prefix, 0);
 }
 
-/** Must be repeated for each new assignment: the leader acts only on a status of the current epoch. */
+/** Reports the replica as faulted. Repeat this for each new assignment: the leader ignores statuses of older epochs. */
 export function reportClosed({ shared }: NodeState, { fragment, assignment }: ShardSlot): Effects {
   const { lsn = 0, durableSeq = 0, rows = 0, bytes = 0, sparse = false } = shared.statuses.get(fragment) ?? {};
   const { epoch } = assignment;
@@ -89,7 +89,10 @@ export function reportClosed({ shared }: NodeState, { fragment, assignment }: Sh
   return [{ kind: "tell", to: "node", message: { kind: "statusUrgent" } }];
 }
 
-/** A new primary cannot open until every replica on a live node has reported its position. */
+/**
+ * Answers a peer on behalf of a closed replica, because a new primary cannot open until every replica on a live node
+ * has reported its position.
+ */
 export function answerForClosed({ wiring, config }: NodeState, slot: ShardSlot, request: PeerRequest): PeerAnswer {
   const { fragment, prefix } = slot;
   if (request.kind !== "position") return { fault: replicaClosed(fragment, config.id) };

@@ -3,7 +3,8 @@
 // - It takes effect only once the view has reached the reply's ledger sequence, so a node never serves under an
 //   assignment that the leader had already changed.
 // - The contents of a lost heartbeat are sent again.
-// - Urgent changes are sent early, at most every `urgentEveryMs`. One slot is reserved for regular heartbeats.
+// - Urgent changes are sent early, at most every `urgentEveryMs`. They leave room for one regular heartbeat within the
+//   limit on outstanding ones.
 // - Heartbeats go to the last leader that replied while the ledger still names it, and otherwise to all candidates.
 
 import { protocolVersion } from "../../src/config/versions.js";

@@ -19,14 +19,14 @@ export function hotKeyOf({ shared, shards }: NodeState, cells: readonly CountedC
   for (const [fragment, load] of loads) {
     const table = shards.get(fragment)?.table.name;
     if (table === undefined || load <= total * minHotKeyShare) continue;
-    // The sample follows a change of load much sooner than the counters behind `heaviest`.
+    // Use the key sample, which reflects a change of load much sooner than the counters of `KeyLoad.heaviest`.
     const share = (load / total) * largestShare(shared.keys.get(fragment)?.sample() ?? []);
     if (share >= minHotKeyShare) return { table, fragment, share };
   }
   return undefined;
 }
 
-/** Scans and aggregates have no key, so the key sample says nothing about their share of the service time. */
+/** The share of service time spent on operations with a key. The key sample does not cover scans and aggregates. */
 function keyedShare({ ops }: CountedCell): number {
   let [totalMs, rangeMs] = [0, 0];
   for (const { kind, serviceMs } of ops) {
@@ -37,7 +37,7 @@ function keyedShare({ ops }: CountedCell): number {
   return totalMs === 0 ? 1 : 1 - rangeMs / totalMs;
 }
 
-/** The share of the median of `sorted`. If any key has the majority, it is the median. */
+/** The fraction of `sorted` that equals its median. If any key has the majority, it is the median. */
 function largestShare(sorted: readonly Bytes[]): number {
   const median = sorted[sorted.length >> 1];
   if (median === undefined || sorted.length < minSampledKeys) return 0;

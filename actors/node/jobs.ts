@@ -124,7 +124,7 @@ function count({ cell, tally }: Counted, op: Op | undefined, result: OpResult, s
   if (isForAnyCopy(op)) addAnyCopy(cell, 1, work);
 }
 
-/** `nowMs`: absent when nothing was read. */
+/** Replies to a completed batch. Without `nowMs`, no latency is recorded and no cluster time is reported. */
 export function finish(state: NodeState, id: number, job: Job, nowMs?: number): Effects {
   state.jobs.delete(id);
   state.opsUnderWay -= job.count;
@@ -137,13 +137,18 @@ export function finish(state: NodeState, id: number, job: Job, nowMs?: number): 
   return [{ kind: "reply", to: job.from, body: encodeExecReply({ viewSeq, results, ...timesAt(state, nowMs) }) }];
 }
 
-/** Scans and watches, whose duration says nothing about load, never share a message with gets and writes. */
+/**
+ * Whether the batch consists of gets and writes. They never share a message with scans and watches, whose duration says
+ * nothing about load.
+ */
 function isRowRequest({ parts }: Job): boolean {
   const kind = parts[0]?.ops[0]?.op;
   return kind === "get" || kind === "write";
 }
 
-/** The requester passes these times on to other nodes, whose clocks may be behind. */
+/**
+ * The cluster time of each control partition. The requester passes it on to other nodes, whose clocks may be behind.
+ */
 function timesAt({ shared: { clocks, wallOffsetMs } }: NodeState, nowMs: number | undefined): { timesMs?: number[] } {
   if (nowMs === undefined || clocks.length === 0) return {};
   const timesMs: number[] = [];

@@ -1,4 +1,5 @@
-// Delivers log records to a node's shards, and reads and writes shared subjects for them.
+// Delivers log records to a node's shards. Also reads and writes shared subjects, on which one message carries records
+// of several fragments.
 
 import type { Context } from "../../src/kernel/context.js";
 import { type Effect, type Effects, type LogRecord, none, type WorldMessage } from "../../src/kernel/effect.js";
@@ -42,7 +43,8 @@ function onShared(state: NodeState, { stream, subject, record, pending }: Follow
     if (writer.log.subject === subject) effects.push(...writer.seen(record), ...flushSoon(writer, group));
   const { timeMs } = record;
   for (const { fragment, anchorSeq, lsn, bytes } of decoded.value.entries) {
-    // After a restart, delivery begins at the anchors, so most records are already applied.
+    // After a restart, delivery resumes from the last records on the fragments' own subjects, so most of the batched
+    // records that follow are already applied.
     if (lsn === released || (pending > 0 && lsn < (state.shared.statuses.get(fragment)?.lsn ?? 0))) continue;
     for (const effect of deliver(state, fragment, { seq: anchorSeq, bytes, timeMs, isShared: true }, nowMs))
       effects.push(effect);

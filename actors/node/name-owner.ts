@@ -17,7 +17,10 @@ export function isNameInUse({ config, partitions }: NodeState): boolean {
   return partitions.some(({ tail }) => isHeldByOther(config, tail.view));
 }
 
-/** The first control partition decides, so that two processes do not each keep the name in some of the partitions. */
+/**
+ * Whether this process may register under the node's name. The first control partition decides, so that two processes
+ * do not each keep the name in some of the partitions.
+ */
 export function mayClaimName({ config, partitions: [first] }: NodeState, partition: number): boolean {
   return partition === 0 || first === undefined || !isHeldByOther(config, first.tail.view);
 }

@@ -7,7 +7,7 @@ import { none } from "../../src/kernel/effect.js";
 import type { NodeState, Positions } from "./state.js";
 
 const minIntervalMs = 2000;
-/** A status costs the node and leader as much as a write, so the interval grows with the number of replicas. */
+/** Reporting a replica's status costs as much as a write, so the interval grows with the number of replicas. */
 const msPerReplica = 10;
 const maxIntervalMs = 10_000;
 

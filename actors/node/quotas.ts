@@ -55,8 +55,9 @@ export function refuseBeyondQuota(
 }
 
 /**
- * A transaction counts once, at its home row: if every part needed a token at the same moment, a wide one would never
- * pass. `isIndex`: the table holds the values of a unique index.
+ * Decides how an operation counts against the rate quota. A transaction counts once, at its primary lock: if every
+ * participant needed a token at the same moment, a large one would never pass. `isIndex`: the table stores a unique
+ * index.
  */
 function chargeOf(op: Op, isIndex: boolean): "operation" | "part" | "free" {
   if (resolvesTransaction(op)) return "free";

@@ -63,7 +63,7 @@ export function reconcile(state: NodeState, partition: number): Effects {
   return effects;
 }
 
-/** Updates all shards at once, so that none reads an index that another is clearing. */
+/** Updates the index definitions of all shards at once, so that none reads an index that another is clearing. */
 function takeIndexes({ shared }: NodeState, { partition, tables }: ClusterView): void {
   for (const { id, indexes = [] } of tables.values()) {
     const prefix = tablePrefix(partition, id);

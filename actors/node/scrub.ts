@@ -11,7 +11,7 @@ import type { NodeState, ScrubRound, SharedScrub } from "./state.js";
 export const scrubTimer = "scrub";
 const tickMs = 2000;
 const roundTicks = 450;
-/** A shard that is stopped during its turn never replies. */
+/** Timeout for scrubbing one fragment. A shard that is stopped meanwhile never replies. */
 const timeoutTicks = 30;
 
 export function createScrubRound(): ScrubRound {

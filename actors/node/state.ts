@@ -54,7 +54,8 @@ export interface NodeConfig {
   readonly userPerSecond?: number;
   readonly verify?: VerifyRate;
   /**
-   * Fixes the size and duration of admission slices. Work takes no time in the simulator, so it needs this to queue.
+   * Fixes how much work is admitted at a time, and the pause after it. Work takes no time in the simulator, so requests
+   * would otherwise never queue there.
    */
   readonly admissionSlice?: { readonly work: number; readonly pauseMs: number } | undefined;
   /** A configured capacity; absent if capacity is measured. */
@@ -93,7 +94,10 @@ export interface ShardSlot {
   failures: number;
   failedAtMs: number;
   needsCopy: boolean;
-  /** Highest epoch whose primary asked for the position. That promise must survive a failure of the shard (I7). */
+  /**
+   * Highest epoch whose primary asked for this replica's log position. The replica has thereby promised not to serve
+   * older epochs, which must hold even if the shard fails (I7).
+   */
   promisedEpoch: number;
 }
 
@@ -193,7 +197,7 @@ export interface VerifyRound {
   ticks: number;
   current: FragmentId | undefined;
   currentTicks: number;
-  /** A large fragment overdraws the budget, which delays the next one. */
+  /** Bytes that may still be compared. A large fragment makes this negative, which delays the next comparison. */
   budgetBytes: number;
 }
 
@@ -206,7 +210,7 @@ export interface NodeState {
   readonly shards: Map<FragmentId, ShardSlot>;
   /** Log groups to which the node is subscribed. */
   readonly groups: Set<number>;
-  /** By log group. */
+  /** Writers that batch the records of several fragments, by log group. */
   readonly sharedWriters: Map<number, SharedWriter>;
   readonly sharedReader: SharedReader;
   readonly jobs: IdMap<Job>;

@@ -8,7 +8,7 @@ import type { SharedState } from "../shard/state.js";
 const maxStatuses = 4000;
 /** Leaves room for the rest of the heartbeat in one NATS message. */
 const maxBytes = 512 * 1024;
-/** This many statuses are sent without measuring them. */
+/** Up to this many statuses are sent without checking their encoded size. */
 const minStatuses = 128;
 
 /** `unreported` holds the remainder of a full report. The caller removes what the leader has acknowledged. */

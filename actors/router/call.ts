@@ -44,7 +44,7 @@ export interface Operation {
   readonly attemptTimeoutMs: number;
   /** Approximate encoded size. */
   readonly bytes: number;
-  /** Locates the target fragment. Called for each attempt. */
+  /** Locates the fragment to which the operation is sent. Called for each attempt. */
   find(): FragmentView | undefined;
   /** Returns a fault if the operation should be abandoned. Called for each attempt. */
   abandonReason?: ((call: Call) => Fault | undefined) | undefined;
@@ -71,7 +71,7 @@ export interface Call {
   /** Set after a follower rejected the read as too stale. */
   toPrimary: boolean;
   fragment: FragmentView | undefined;
-  /** The target of the latest attempt. */
+  /** The node to which the latest attempt was routed. */
   node: NodeId;
   epochTried: number;
   dueMs: number;

@@ -31,7 +31,9 @@ export interface ClusterRequests {
 /** The body is untyped here; `withBody` validates it for the operation. */
 type Handler = (services: ClusterServices, pending: PendingRequest, body: unknown, context: Context) => Effects;
 
-/** Whether the answer depends on the router's view of the ledger. `view` reports a missing one by itself. */
+/**
+ * Whether the operation must wait until the router has read the ledger. The `view` operation returns an error instead.
+ */
 export function needsView(op: string): boolean {
   return isOperation(op) && op !== "ping" && op !== "view" && !isAt("supervisor", op);
 }

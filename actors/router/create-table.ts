@@ -72,7 +72,10 @@ function keySchema(given: unknown): Result<KeySchema> {
   return fail("BAD_REQUEST", `key must be {partition, sort?}, each one of ${keyTypes.join(", ")}`);
 }
 
-/** With a misspelt sort key, all rows of a partition would share one key. */
+/**
+ * Detects unknown fields in a key schema. If a misspelt `sort` were ignored, all rows of a partition would share one
+ * key.
+ */
 function hasOnlyKeyParts(given: object): boolean {
   return Array.isArray(given)
     ? given.length <= 2

@@ -90,8 +90,9 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
   }
 
   /**
-   * A router returns OVERLOADED for its caller to retry. So does a prepare, to release its transaction's locks. A client
-   * waits instead, because a request that restarts on all its fragments might never fit a rate limit.
+   * Whether the call waits for overload to pass. Only calls in the client library do, because a request that restarts
+   * on all its fragments might never fit a rate limit. A cluster router returns OVERLOADED for its caller to retry, and
+   * so does a prepare, to release its transaction's locks.
    */
   function waitsOutOverload({ operation: { lane, access } }: Call): boolean {
     return config.reach === "edge" && (access === "read" || lane === "quick");
@@ -204,7 +205,10 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
     return effects;
   }
 
-  /** A client does not know its permissions. Where it may not write, it may still be allowed to take read locks. */
+  /**
+   * Handles a permission error. A client does not know its permissions, and may be allowed to take read locks on a
+   * table that it cannot write, so those are retried.
+   */
   function forbidden(batch: SentBatch, why: Fault, context: Context): Effects {
     const mayCheck = queues.forbidden(batch);
     return batch.parts

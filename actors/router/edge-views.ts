@@ -115,7 +115,7 @@ export function createEdgeViews(tickets: Tickets): ViewSource {
     hint(partition, seq) {
       const held = views.get(partition);
       if (seq > 0 && held !== undefined && held.seq >= seq) return none;
-      // The refresh in progress also covers this rejection.
+      // A node rejected an operation, but the view is already being refreshed.
       if (seq === 0 && asked?.partition === partition) return none;
       wanted.add(partition);
       return asked === undefined && !armed ? next() : none;

@@ -1,7 +1,8 @@
 // Batches operations into messages to nodes.
 // - An operation first needs a slot in its node's send window. It holds the slot until its message is answered.
-// - Operations added in one turn for the same node and lane share a message, which may wait for more (`batching.ts`).
-// - After a reply, the next message is sent at the end of the turn, so that the callers just answered can join it.
+// - Operations added in one event-loop iteration for the same node and class (`Lane`) share a message, which may wait
+//   for more (`batching.ts`).
+// - After a reply, the next message is sent at the end of the iteration, so that the callers just answered can join it.
 
 import { supports } from "../../src/config/versions.js";
 import type { Context } from "../../src/kernel/context.js";
@@ -23,7 +24,7 @@ import type { ShedReports } from "./overload/shed-reports.js";
 export interface NodeQueues {
   /** Enqueues a call for its node. */
   add(call: Call, context: Context): Effects;
-  /** Sends or delays each open batch. Called at the end of a turn. */
+  /** Sends or delays each open batch. Called at the end of an event-loop iteration. */
   flush(context: Context): Effects;
   /** Sends the batches whose delay has elapsed. */
   sendDelayed(context: Context): Effects;
@@ -50,7 +51,7 @@ interface Queue extends Traffic {
   readonly lane: Lane;
   readonly access: DirectAccess;
   readonly subject: string;
-  /** The table of the first operation. In a `core` router, one queue serves all tables. */
+  /** The table of the first operation. In a router inside the cluster, one queue serves all tables. */
   readonly table: string;
   open: Call[];
   /** When the open batch must be sent, if it is being delayed. */
@@ -99,13 +100,13 @@ export function createNodeQueues(config: RouterConfig, ports: NodeQueuePorts): N
   /** The most recently used queue of each node, which avoids building a key for most operations. */
   const lastQueues = new Map<NodeId, Queue>();
   const batches = new IdMap<SentBatch>();
-  /** Messages in flight in the `quick` lane, across all queues. */
+  /** Unanswered messages with batched gets and writes, across all queues. */
   let quickMessages = 0;
   /** The latest cluster time seen, by control partition. It keeps a lagging node from returning expired rows. */
   const latestMs: number[] = [];
   /** Tables that this client may not write. */
   const readOnly = new Set<string>();
-  /** Windows in which slots were released since the last refill. */
+  /** Send windows that have regained capacity since the last call of `refill`. */
   const released: SendWindow[] = [];
   let flushArmed = false;
   let delayTimerMs = Number.POSITIVE_INFINITY;
@@ -142,7 +143,7 @@ export function createNodeQueues(config: RouterConfig, ports: NodeQueuePorts): N
     return queue;
   }
 
-  /** Schedules a flush at the end of this turn. */
+  /** Schedules a flush at the end of this event-loop iteration. */
   function armFlush(): Effects {
     if (flushArmed) return none;
     flushArmed = true;

@@ -48,7 +48,7 @@ export interface OperationSpec extends Pick<Operation, "onlyChecks" | "isCommitt
   readonly abandonReason?: (call: Call) => Fault | undefined;
   readonly opFor: (fragment: FragmentView) => Op;
   readonly done: (outcome: Outcome, context: Context) => Effects;
-  /** Timeout of one attempt. The default depends on the lane. */
+  /** Timeout of one attempt. The default is longer for scans and aggregates. */
   readonly attemptTimeoutMs?: number;
 }
 

@@ -101,8 +101,8 @@ export function createTableChanges(
       return submit(name, { pending, request: request.value, maybeDone, wasDone, done }, context);
     },
     dropTable(pending, name, context, drained) {
-      // Only the leader can confirm that the table does not exist. A request with an expired fence checks that without
-      // dropping anything.
+      // Only the leader can confirm that the table does not exist. A request whose precondition has expired checks that
+      // without dropping anything.
       const probe = { fence: { untilMs: 0, leadership: "" }, expired: () => tracker.reject(pending, viewIsBehind) };
       const isKnown = locations.table(name) !== undefined;
       if (!isName(name)) return tracker.reject(pending, unknownTable(name));

@@ -75,7 +75,7 @@ export class ViewBarrier {
     if (this.config.reach === "core") return { kind: "readStream", stream: streams.ledger(partition), ticket };
     const timeoutMs = this.config.timing.askTimeoutMs;
     // No view is newer than this `seq`, so the reply holds only a sequence. A 0.2 router ignores `latest`, but the
-    // version is not raised while one runs.
+    // cluster version is not raised while one runs.
     const body = { partition, seq: Number.MAX_SAFE_INTEGER, skip: 0, latest: true, deadlineMs: timeoutMs };
     return { kind: "ask", subject: subjects.cluster("view"), body, timeoutMs, ticket };
   }

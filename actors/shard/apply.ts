@@ -1,4 +1,4 @@
-// Applies a log record to the rows and request window in one commit, then updates status and watchers.
+// Applies a log record to the rows and the remembered request ids in one commit, then updates status and watchers.
 
 import { decodeRecord, type FragmentRecord } from "../../src/fragment/record.js";
 import { applyRecord, isSparse } from "../../src/fragment/replica.js";
@@ -79,7 +79,10 @@ export function onDurable(state: ShardState, seq: number): Effects {
   return [];
 }
 
-/** Caches records only for watched or sparse replicas: retaining them is costly, and watchers can read the log. */
+/**
+ * Caches records only for watched or partially copied replicas: retaining them is costly, and watchers can read the
+ * log.
+ */
 function remember(state: ShardState, record: FragmentRecord, seq: number): void {
   const isWatched = state.feed.watchers.size > 0 || state.stepAtMs - state.feed.watchedAtMs < watchedForMs;
   if (!isWatched && !isSparse(state.replica)) {
@@ -94,7 +97,7 @@ function changedBytes(record: FragmentRecord): number {
   return record.changes.reduce((sum, change) => sum + change.position.length + (change.document?.length ?? 0), 0);
 }
 
-/** The record in `log`, unless it is undecodable or another fragment's: that closes the replica. */
+/** Decodes a log record. If it is corrupt or belongs to another fragment, closes the replica and returns undefined. */
 export function readRecord(state: ShardState, log: LogRecord): FragmentRecord | undefined {
   const decoded = decodeRecord(log.bytes, state.wiring.hash);
   if (decoded.ok && decoded.value.fragment === state.config.fragment) return decoded.value;

@@ -1,9 +1,10 @@
-// Creates a sparse replica by fetching the request window and log position of a complete one.
+// Initializes the destination of a copy-on-write move, without any rows, by fetching the recent request ids and the log
+// position of a complete replica.
 // - Old data is cleared on the first reply, in the commit that sets `copying`, so a crash leaves the replica marked as
 //   incomplete.
-// - The window is a fuzzy copy. It is consistent once the log is applied up to the highest LSN at which a slice was
-//   read.
-// - A replica attaches only if it is empty or would have to be copied anyway.
+// - The request ids are a fuzzy copy, which is consistent once the log is applied up to the highest LSN at which a
+//   batch was read.
+// - A replica is initialized this way only if it is empty or would have to be copied anyway.
 // - The transfer is throttled like a copy.
 
 import { adjustCopyRate, costBytes, spend, waitMs } from "../../src/fragment/copy-rate.js";

@@ -2,7 +2,7 @@
 //
 // - A watcher gets every change after its LSN, in LSN order, or TRIMMED; never a gap.
 // - It passes a merge only after it has read the merged fragment to its end. That fragment's log is served here too.
-// - When a fragment is sealed, watchers at its end are answered at once.
+// - When a fragment is closed for a merge, watchers at its end are answered at once.
 
 import { limits } from "../../src/config/limits.js";
 import { decodeRecord, type FragmentRecord, lsnBefore } from "../../src/fragment/record.js";
@@ -127,7 +127,7 @@ function stopSoon(state: ShardState, watcher: Watcher): Effects {
   return watcher.untilMs <= state.stepAtMs ? finish(state, watcher) : [];
 }
 
-/** The fragment is sealed: replies at once to watchers that have read everything. */
+/** Replies at once to watchers that have read everything, because the fragment was closed for a merge. */
 export function dismissWatchers(state: ShardState): Effects {
   const done = [...state.feed.watchers].filter(({ ticket, afterLsn }) => ticket === 0 && afterLsn >= state.replica.lsn);
   return done.flatMap((watcher) => finish(state, watcher));
@@ -194,7 +194,7 @@ export function onWatcherRead(state: ShardState, ticket: Ticket, outcome: ReadOu
   return serveOne(state, watcher, new Map());
 }
 
-/** A log written by 0.2 may delete rows that a split had given away. */
+/** Omits the deletions that replicas skip: a log written by 0.2 may delete rows that a split had moved elsewhere. */
 function asApplied(state: ShardState, { merged }: Watcher, record: FragmentRecord): FragmentRecord {
   const { replica } = state;
   const isAfterSplit = merged === undefined && replica.cut !== undefined && record.lsn > replica.cut.lsn;

@@ -5,11 +5,13 @@ import type { ActorId, Ticket } from "../../src/kernel/effect.js";
 import type { FragmentId } from "../../src/names/subjects.js";
 import type { IndexDef, Position, PositionRange } from "../../src/table/table.js";
 
-/** A backfill, which claims the values of existing rows in key order. */
+/** A backfill, which adds existing rows to a unique index in key order. */
 export interface ClaimRun {
   /** The primary's epoch when the backfill started. */
   readonly epoch: number;
-  /** Shrinks on a split, because rows that a later merge returns have not been backfilled. */
+  /**
+   * The range being backfilled. It shrinks on a split, because rows that a later merge returns have not been indexed.
+   */
   range: PositionRange;
   /**
    * Writes accepted before the index was known are logged up to this LSN, or belong to a transaction in `earlierLocks`,
@@ -40,7 +42,7 @@ export interface Claims {
   notBeforeMs: number;
 }
 
-/** A node's active fragments with the expiry of their turns, and the waiting fragments. */
+/** A node's semaphore for background work on unique indexes: the permit holders with expiry times, and the waiters. */
 export interface ClaimTurns {
   readonly active: Map<FragmentId, number>;
   readonly waiting: Map<FragmentId, ActorId>;

@@ -1,10 +1,10 @@
-// A primary's part in unique indexes that span fragments: it detects writes that change claimed values, backfills
+// A primary's part in unique indexes that span fragments: it detects writes that change indexed values, backfills
 // existing rows and releases the values of expired rows. Routers make the changes in transactions; see
 // `router/transactions/claims.ts`.
 // - A primary has read the ledger up to its appointment, so once it has seen an index, it and all successors maintain
 //   the index. The backfill waits for earlier writes and transactions, then scans the rows once.
-// - Progress is not stored. A successor restarts the backfill, and existing claims cost only a read.
-// - The fragments of a node take turns, one slice each, with bounded concurrency.
+// - Progress is not stored. A successor restarts the backfill, and existing index entries cost only a read.
+// - The fragments of a node share a few permits, each valid for one batch of rows.
 
 import { limits } from "../../src/config/limits.js";
 import { supports } from "../../src/config/versions.js";
@@ -37,7 +37,7 @@ const maxRows = 64;
 const requestTimeoutMs = 10_000;
 const nextSliceMs = 2;
 const pauseMs = 200;
-/** Fallback in case no fragment passes its turn on. */
+/** How long to wait for a permit before trying again, in case no fragment passes one on. */
 const turnTimeoutMs = 5000;
 
 function crossFragmentDefs(indexes: Indexes | undefined): readonly IndexDef[] {
@@ -64,7 +64,10 @@ export function exchangeRule(state: ShardState): ClaimRule | undefined {
     );
 }
 
-/** Returns the expired rows that claim no values. The others are queued for a router to delete with their claims. */
+/**
+ * Returns the expired rows without unique index entries. The others are queued for a router to delete with their
+ * entries.
+ */
 export function withoutClaims(state: ShardState, positions: readonly Position[]): readonly Position[] {
   const rule = positions.length === 0 ? undefined : exchangeRule(state);
   if (rule === undefined) return positions;
@@ -97,7 +100,9 @@ export function armClaims(state: ShardState): Effects {
   return [wake("claims", hasTurn ? Math.max(nextSliceMs, claims.notBeforeMs - stepAtMs) : turnTimeoutMs)];
 }
 
-/** An index without a table of values is ready once all writes that were accepted during its build are applied. */
+/**
+ * A unique index that is enforced within the fragment is ready once all writes accepted during its build are applied.
+ */
 function finishLocalBuilds(state: ShardState, epoch: number): void {
   const { replica, claims } = state;
   const indexes = indexesOf(state);
@@ -108,7 +113,7 @@ function finishLocalBuilds(state: ShardState, epoch: number): void {
   }
 }
 
-/** The current run; a new one after a change of primary or a merge. */
+/** Returns the index's backfill, restarting it after a change of primary or a merge. */
 function runFor({ claims, replica, appends }: ShardState, index: number, epoch: number): ClaimRun {
   const known = claims.runs.get(index);
   if (known?.epoch === epoch && covers(known.range, replica.range)) {
@@ -123,7 +128,7 @@ function runFor({ claims, replica, appends }: ShardState, index: number, epoch: 
   return run;
 }
 
-/** Returns true if this fragment may run its next slice, and queues it otherwise. */
+/** Acquires a permit to process one batch of rows. If none is free, queues this fragment and returns false. */
 function takeTurn(turns: ClaimTurns, { fragment, self }: ShardState["config"], nowMs: number): boolean {
   for (const [other, untilMs] of turns.active) if (untilMs < nowMs) turns.active.delete(other);
   if (turns.active.has(fragment) || turns.active.size < fragmentsAtOnce) {
@@ -135,7 +140,7 @@ function takeTurn(turns: ClaimTurns, { fragment, self }: ShardState["config"], n
   return false;
 }
 
-/** Wakes the next waiting fragment. */
+/** Releases this fragment's permit and passes it to the next waiting fragment. */
 function passTurn({ wiring, config, stepAtMs }: ShardState): Effects {
   const { active, waiting } = wiring.shared.claimTurns;
   active.delete(config.fragment);
@@ -147,14 +152,17 @@ function passTurn({ wiring, config, stepAtMs }: ShardState): Effects {
   return [{ kind: "tell", to: actor, message: { kind: "claimsTurn" } }];
 }
 
-/** A replica that stops serving must not block other fragments. An outstanding request keeps the turn until it ends. */
+/**
+ * Releases the permit of a replica that stops serving, so that it does not block other fragments. If a request is
+ * outstanding, the permit is kept until it ends.
+ */
 export function leaveTurn(state: ShardState): Effects {
   const { active, waiting } = state.wiring.shared.claimTurns;
   waiting.delete(state.config.fragment);
   return state.claims.ticket === 0 && active.has(state.config.fragment) ? passTurn(state) : none;
 }
 
-/** Another fragment has ended its slice. */
+/** Handles a permit for background index work that another fragment has passed on. */
 export function onClaimsTurn(state: ShardState): Effects {
   if (state.claims.ticket !== 0) return none;
   // `armClaims` schedules the work after this step.

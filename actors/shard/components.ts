@@ -71,7 +71,7 @@ export interface Freshness {
   request: { readonly askedAtMs: number } | undefined;
   /** The primary's reply. Once this LSN is applied, the replica is fresh as of the request. */
   target: { readonly lsn: number; readonly askedAtMs: number } | undefined;
-  /** A read has waited in vain, so further ones are sent to the primary at once until this time. */
+  /** After a read timed out waiting for this follower, others that would wait go to the primary until this time. */
   rejectsUntilMs: number;
 }
 
@@ -160,7 +160,7 @@ export interface Indexing {
   readonly written: Map<string, Bytes | undefined>;
   /** Rows read by the batch in flight, cached until it is applied. */
   readonly read: Map<string, Bytes | undefined>;
-  /** The sweep for orphaned entries: its position, and the flag's value when it started. */
+  /** The scan for orphaned index entries: its position, and the value of `hasOrphansKey` when it started. */
   sweep: { cursor: Bytes; readonly mark: number | undefined } | undefined;
   /** Rows scanned by the current build. */
   rows: number;
@@ -170,7 +170,7 @@ export interface Indexing {
   leavesOrphans: boolean;
 }
 
-/** A primary's count of its rows below `cursor`; of all rows once that is undefined. See `recount.ts`. */
+/** A primary's count of its rows below `cursor`, or of all rows once `cursor` is undefined; see `recount.ts`. */
 export interface Recount {
   cursor: Position | undefined;
   rows: number;
@@ -181,7 +181,7 @@ export interface Recount {
 /** Counts the rows and bytes that a split will give away. Concurrent writes below `cursor` adjust the count. */
 export interface SplitCount {
   readonly child: FragmentId;
-  /** Undefined while searching for the median, which is `left` rows ahead. */
+  /** The split key. It is undefined during the search for the median, which is `left` rows ahead. */
   at: Position | undefined;
   left: number;
   cursor: Position;

@@ -83,7 +83,7 @@ export interface Pulls {
   wanted: boolean;
   /** Rate limit of background pulls. */
   readonly pace: CopyRate;
-  /** Selects the current source. */
+  /** Round-robin index of the current source, incremented after each failure. */
   turn: number;
   /** Start of the current series of failed pulls, or undefined if the last pull succeeded. */
   failingSinceMs: number | undefined;
@@ -98,6 +98,6 @@ export interface Pulls {
 export interface SourceSearch {
   /** Peers that have not replied yet. */
   readonly asked: Map<Ticket, NodeId>;
-  /** Eligible sources, in ledger order. */
+  /** CPU use of each peer that is eligible as a source. */
   readonly offers: Map<NodeId, number>;
 }

@@ -22,7 +22,7 @@ const maxChunkBytes = 384 * 1024;
 const maxSessions = 8;
 /** How many chunk start cursors a session keeps. */
 const maxStartCursors = 32;
-/** Bytes before the position in a row key, and before the LSN in a window key. */
+/** Prefix lengths of store keys: before the position of a row, and before the LSN of a request id entry. */
 const rowPrefix = 5;
 const windowPrefix = 9;
 

@@ -2,13 +2,13 @@
 // - The copy is fuzzy. It is consistent once the log is replayed from the first chunk's LSN to the highest LSN of any
 //   chunk. Records contain results, so replaying them over newer rows converges.
 // - The first chunk's commit empties the destination and sets `copying`, so a crash leaves it marked as incomplete. It
-//   is not emptied earlier, because a sparse source may need these rows to become complete.
+//   is not emptied earlier, because a partially copied source may need these rows to become complete.
 // - Rows and cursor are committed together. An interrupted copy resumes only from a source that has reached the first
 //   chunk's LSN, because earlier records are not replayed.
 // - The copy restarts if a split or merge changes the source's range.
 // - Chunks must be contiguous. A retried chunk may end elsewhere, in which case the next one is requested again.
 // - The number of chunks that are applied but not on disk is bounded.
-// - The fragment's timestamp is copied too: merging request windows needs it, and the window may not contain it.
+// - The fragment's timestamp is copied too: a merge needs it, and the stored request ids may not contain it.
 // Long because requesting, throttling and applying chunks form one state machine.
 
 import { limits } from "../../src/config/limits.js";
@@ -112,7 +112,7 @@ function askMore(state: ShardState, copy: CopyRun): Effects {
   }
 }
 
-/** Retries go first, once their start is known. The first chunk of a session is requested alone. */
+/** Picks the next chunk: retries first, once their start is known. A session's first chunk is requested alone. */
 function nextToAsk(copy: CopyRun): number | undefined {
   for (const chunk of copy.retries) if (startCursorOf(copy, chunk) !== undefined) return chunk;
   if (copy.taken === 0 && copy.nextAsk > 0) return undefined;
@@ -142,7 +142,7 @@ function ask(state: ShardState, copy: CopyRun, chunk: number): Effect {
   return { kind: "ask", subject: subjects.peer(copy.source), body, timeoutMs, ticket };
 }
 
-/** More chunks have reached the disk. */
+/** Continues the copy after more chunks have reached the disk. */
 export function onCopyDurable(state: ShardState, copy: CopyRun): CopyStep {
   const { durable } = copy;
   const tookMs = state.stepAtMs - durable.askedAtMs;
@@ -164,7 +164,6 @@ function asked({ tickets, stepAtMs }: ShardState, copy: CopyRun, commit: Commit)
   return { ...commit, ticket: durable.ticket, soon: true };
 }
 
-/** Resumes after a throttling pause. */
 export function onCopyTimer(state: ShardState, copy: CopyRun): CopyStep {
   return { kind: "more", effects: askMore(state, copy) };
 }
@@ -247,7 +246,7 @@ function arrive(state: ShardState, copy: CopyRun, chunk: CopyChunk, context: Con
   return { kind: "more", effects: [...effects, ...askMore(state, copy)] };
 }
 
-/** Log appends queue behind a copy's writes on the same disk. More delay is tolerated there than for timers. */
+/** Weighted disk lag. Log appends queue behind a copy's writes, but this is tolerated more than event-loop lag. */
 function diskLagOf({ durable }: CopyRun): number {
   return durable.lateMs * diskWeight;
 }
@@ -384,7 +383,7 @@ function adopt(state: ShardState, shape: Shape): Adopted | undefined {
   };
 }
 
-/** Keys of rows are cut from one allocation; values stay views of the message. */
+/** Builds a chunk's store writes. Row keys share one allocation, and values point into the message. */
 function writesOf(state: ShardState, entries: readonly StoreEntry[]): StoreWrite[] {
   const { replica, config } = state;
   let size = 0;

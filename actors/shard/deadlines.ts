@@ -47,7 +47,7 @@ export function onExpiry(state: ShardState, context: Context): Effects {
   ];
 }
 
-/** Writes wait for the primary to open, for rows, for locks or for the throttle. Otherwise they wait for one append. */
+/** Whether writes may be waiting for more than one append: for the primary to open, rows, locks or the throttle. */
 function mayWait({ mode, replica, locks, appends }: ShardState): boolean {
   return mode.kind !== "serving" || isSparse(replica) || locks.rows.size > 0 || appends.throttle.isLimiting;
 }

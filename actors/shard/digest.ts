@@ -10,7 +10,10 @@ import type { ShardState } from "./state.js";
 import { wake } from "./timers.js";
 
 const ttlMs = 120_000;
-/** Catch-up skips `verify` records further than this from its target, because their comparisons are over. */
+/**
+ * A replica that is catching up skips `verify` records more than this many LSNs old, because their comparisons are
+ * over.
+ */
 const maxLagLsns = 64;
 
 const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array).transform((value) => new Uint8Array(value));

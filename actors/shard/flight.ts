@@ -26,7 +26,7 @@ import { cancel } from "./timers.js";
 import { startComparison } from "./verify.js";
 import { hasMoreToLog, onLogFull, pump, takePartial } from "./write.js";
 
-/** Handles the outcome of an append to the shared subject. */
+/** Handles the outcome of an append that was batched with other fragments' records (`sharing.ts`). */
 export function onSharedAppended(state: ShardState, { bytes, outcome }: SharedAppended, context: Context): Effects {
   const { flight } = state.appends;
   if (flight?.bytes !== bytes || flight.behind === undefined) return [];
@@ -34,13 +34,15 @@ export function onSharedAppended(state: ShardState, { bytes, outcome }: SharedAp
   switch (outcome) {
     case "stored":
       if (hasNoSuccessor(state)) return onFlightDone(state, { kind: "stored", seq }, context);
-      // If the log had lost the anchor or a barrier, a new primary might have skipped this record.
+      // A new primary might have skipped this record if the log lost the pointer to the shared subject or a fencing
+      // message, so check the end of the fragment's own subject.
       flight.confirmTicket = state.tickets.reads.issue("confirmAnchor");
       return [{ kind: "readLog", log: state.log, at: "last", seq: 0, ticket: flight.confirmTicket }];
     case "returned":
       return submitAlone(state, flight, seq);
     case "regressed":
-      // If the subject held no record for this anchor, it may simply have been trimmed.
+      // If this is the fragment's first record since it switched to the shared subject, that subject may simply have
+      // been trimmed.
       if (flight.record.lsn === lsn + 1) return submitAlone(state, flight, seq);
       return onFlightDone(state, { kind: "regressed", lastSeq: seq }, context);
     case "unknown":
@@ -50,7 +52,10 @@ export function onSharedAppended(state: ShardState, { bytes, outcome }: SharedAp
   }
 }
 
-/** While the anchor is last on the fragment's subject, no successor has opened, and any will find the record. */
+/**
+ * Confirms a batched append. If the fragment's own subject still ends with the record that points to the shared
+ * subject, no new primary has opened, and any later one will find the appended record.
+ */
 export function onConfirmRead(state: ShardState, outcome: ReadOutcome, context: Context): Effects {
   const stands = outcome.kind === "record" && outcome.record.seq === state.appends.flight?.behind?.seq;
   return onFlightDone(state, stands ? { kind: "stored", seq: outcome.record.seq } : { kind: "unknown" }, context);
@@ -81,7 +86,9 @@ export function onFlightDone(
   }
 }
 
-/** The next primary determines from the request ids whether the writes were applied. */
+/**
+ * Fails the writes with UNKNOWN_OUTCOME. The next primary determines from their request ids whether they were applied.
+ */
 function onUnknown(state: ShardState, flight: Flight): Effects {
   const note = `the primary of fragment ${state.config.fragment} may have changed; retry with the same request id`;
   const refused = refuseAll(state, flight.jobs, fault("UNKNOWN_OUTCOME", note));
@@ -149,7 +156,7 @@ function onOvertaken(
     const behindIt = onMarkerOvertaken(state, mode, result.by, context);
     if (behindIt !== undefined) return behindIt;
   }
-  // Skip a record that no replica will apply: a delayed append after a rebase, or one from an older epoch.
+  // Skip a record that no replica will apply: a delayed append after the log was repaired, or one from an older epoch.
   if (other !== undefined && state.mode.kind === "serving" && isForeign(state, other)) {
     state.replica.seq = result.by.seq;
     return requeue(state, flight, context);

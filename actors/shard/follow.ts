@@ -72,7 +72,7 @@ function mustCopy(state: ShardState): boolean {
   return state.replica.copying || shouldAttach(state);
 }
 
-/** The ledger changed the range during the read, so the result is obsolete. */
+/** Starts a copy, because the ledger changed the fragment's range during a log read and made its result obsolete. */
 function copyInstead(state: ShardState, mode: Behind): Effects {
   return isCopying(mode) ? [] : copyFromPeer(state, mode);
 }
@@ -116,7 +116,9 @@ function compare(state: ShardState, mode: Behind, log: LogRecord): Effects {
   return effects;
 }
 
-/** A buffered record shows that the subscription has passed the missing ones. */
+/**
+ * Whether the delayed subscription will deliver the missing records. If a later one is buffered, it has passed them.
+ */
 function isLeftToSubscription(state: ShardState, { logEnd }: Behind): boolean {
   return isDeliveryDelayed(state, logEnd?.atMs) && state.replication.buffer.length === 0;
 }
@@ -132,7 +134,7 @@ function awaitDelivery(mode: Behind): Effects {
 }
 
 /**
- * Behind a delayed subscription, reaching `logEnd` is enough. Chasing the current end would mean reading every record.
+ * If the subscription is delayed, catch-up ends at `logEnd`. Pursuing the current end would mean reading every record.
  */
 function afterCatchUp(state: ShardState, mode: Behind): Effects {
   const hasReached = mode.logEnd !== undefined && state.replica.lsn >= mode.logEnd.lsn;
@@ -159,7 +161,9 @@ function isLongToRead(
   return replica.lsn === 0 && !readsAll && records > recordsToRead && assignment.livePeers.length > 0;
 }
 
-/** The next record merges a neighbour that is not sealed here. Waits for it, or falls back to a copy. */
+/**
+ * The next record merges a neighbour whose local replica is not ready for that. Waits for it, or falls back to a copy.
+ */
 function halt(state: ShardState, mode: Behind, record: FragmentRecord): Effects {
   return isReady(state, record) === "never" ? copyFromPeer(state, mode) : [wake("follow", retryMs)];
 }
@@ -226,7 +230,7 @@ function onStep(state: ShardState, mode: Behind, step: CatchUpStep): Effects {
   }
 }
 
-/** Discards the partial copy only if the log is complete. */
+/** Discards the partial copy and replays the log instead, provided that the log still has its first record. */
 export function onFollowFirst(state: ShardState, mode: Behind, outcome: ReadOutcome): Effects {
   mode.firstTicket = 0;
   const first = outcome.kind === "record" ? readRecord(state, outcome.record) : undefined;

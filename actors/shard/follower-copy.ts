@@ -106,7 +106,10 @@ function isOrdinary({ assignment, checks }: ShardState): boolean {
   return assignment.sparse === undefined && checks.damage === undefined;
 }
 
-/** False after a split or merge: early records may contain rows that another local fragment now owns. */
+/**
+ * Whether the log may be replayed from its start. After a split or merge it may not, because early records may contain
+ * rows that another local fragment now owns.
+ */
 function mayReadAll(state: ShardState): boolean {
   return isOrdinary(state) && state.assignment.reshaped !== true;
 }

@@ -7,10 +7,12 @@ import type { PeerRequest } from "../../src/protocol/peer.js";
 import { readPeerAnswer } from "./peer-answer.js";
 import type { ShardState } from "./state.js";
 
-/** A comparison that takes this long needs to know which followers are merely slow. */
+/** Once a replica comparison has taken this long, followers are polled to tell slow ones from stopped ones. */
 const slowComparisonMs = 5000;
 
-/** Called after each step, so an idle primary sends nothing. */
+/**
+ * Polls the followers if that is due. It is called after each step, not by a timer, so an idle primary sends nothing.
+ */
 export function pollFollowers(state: ShardState): Effects {
   const { appends, checks, config, stepAtMs } = state;
   if (state.mode.kind !== "serving") return none;
@@ -32,7 +34,7 @@ export function onFollowerPosition(state: ShardState, ticket: Ticket, outcome: A
   if (follower === undefined || reply?.ok !== true || !("position" in reply.value)) return none;
   const { known, partial, lsn } = reply.value.position;
   const wasLimiting = throttle.isLimiting;
-  // An incomplete replica is paced by its copy.
+  // Ignore an incomplete replica, whose progress depends on the copy rate.
   if (known && !partial) throttle.observe(follower, lsn, state.stepAtMs);
   if (wasLimiting || !throttle.isLimiting) return none;
   const fields = { fragment: state.config.fragment, follower, lagRecords: state.replica.lsn - lsn };

@@ -11,7 +11,7 @@ export interface OwnedRows {
   readonly ownership: Ownership;
   /** Counting restarts if the range changes. */
   readonly range: PositionRange;
-  /** Identifies the current period as primary. */
+  /** LSN of the record with which this primary opened. Counting restarts if it changes. */
   readonly markerLsn: number;
   readonly isSparse: boolean;
   /** Counts only rows; lock entries are not charged to any group. */

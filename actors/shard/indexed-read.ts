@@ -1,6 +1,5 @@
-// Fetches the rows of a scan or aggregate through indexes.
-// Index scans and sequential scans use the same row order, so a read can switch between slices if an index is dropped,
-// becomes incomplete or is not selective enough.
+// Fetches the rows of a scan or aggregate through indexes. Index scans and sequential scans use the same row order, so
+// a read can switch between batches of rows if an index is dropped, becomes incomplete or is not selective enough.
 
 import { limits } from "../../src/config/limits.js";
 import { isCovered } from "../../src/fragment/index-coverage.js";
@@ -36,11 +35,13 @@ function usable(state: ShardState): NonNullable<ReturnType<typeof indexesOf>>["d
 
 export interface IndexedRows {
   readonly rows: Iterable<StoreEntry>;
-  /** Start of the next slice (its end in a reverse scan), or undefined after the last slice. */
+  /** Start of the next batch of rows (its end in a reverse scan), or undefined after the last batch. */
   readonly next: Position | undefined;
 }
 
-/** The next slice, or undefined to scan sequentially. `wanted` is the number of rows that the reply can take. */
+/**
+ * The next batch of rows, or undefined to scan sequentially. `wanted` is the number of rows that the reply can take.
+ */
 export function indexedRows(
   state: ShardState,
   job: SliceJob,

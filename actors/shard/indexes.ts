@@ -1,8 +1,8 @@
-// Maintains a replica's indexes in the same commit as its rows, and builds new indexes in slices.
+// Maintains a replica's indexes in the same commit as its rows, and builds new indexes in batches.
 // - Indexes are local: entries are neither logged nor copied.
 // - While an index is incomplete, queries scan the rows and return the same result.
 // - Clearing a range (after a move or a restarted copy) leaves orphaned entries, which a later sweep removes.
-// - Slices yield to requests, to each other and to the disk.
+// - Batches yield to requests, to each other and to the disk.
 
 import { adjustCoverage, completeCoverage } from "../../src/fragment/index-coverage.js";
 import {
@@ -92,7 +92,7 @@ export function emptyIndexes(state: ShardState): readonly StoreClear[] {
   return [];
 }
 
-/** Schedules the next slice of a build or sweep. Called after each step. */
+/** Schedules the next batch of an index build or of the removal of orphaned entries. Called after each step. */
 export function armIndexing(state: ShardState): Effects {
   const { indexing, replica, stepAtMs, wiring } = state;
   // `clear()` allocates even if the map is empty.
@@ -117,7 +117,7 @@ function isUnfinished({ cursor }: { readonly cursor: Bytes | undefined }): boole
   return cursor !== undefined;
 }
 
-/** Runs one slice, unless another shard of the node has just run one. */
+/** Runs one batch of index work, unless another shard of the node has just run one. */
 export function onIndexingTimer(state: ShardState): Effects {
   const { indexing, wiring, stepAtMs } = state;
   indexing.isArmed = false;
@@ -178,7 +178,7 @@ export function requestOrphanSweep(
   return { key: hasOrphansKey(prefix), value: Uint8Array.of(((store.get(hasOrphansKey(prefix))?.[0] ?? 0) + 1) % 256) };
 }
 
-/** Starts the sweep unless another shard is running it. */
+/** Starts the scan for orphaned index entries, unless another shard is running it. */
 function startOrphanSweep({ indexing, replica, wiring }: ShardState): void {
   const { strays } = wiring.shared;
   const searcher = strays.get(replica.prefix);

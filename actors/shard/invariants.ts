@@ -27,7 +27,7 @@ export function checkOrder(replica: Replica, record: RecordBody): void {
 
 /** Checked after every step. */
 export function checkQueues({ writes, reads }: ShardState): void {
-  // Ends of transactions may use twice the limit, and the writes of a failed append may return to a full queue.
+  // Commits and aborts may use twice the limit, and the writes of a failed append may return to a full queue.
   invariant(writes.length <= 4 * limits.nodeOps, "the write queue is bounded");
   invariant(reads.queue.length <= limits.nodeOps, "the read queue is bounded");
 }

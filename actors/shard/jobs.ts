@@ -49,13 +49,13 @@ export interface IndexedRead {
   gathered: readonly Position[] | undefined;
   /** The range that `gathered` covers, which a lock may cut short. */
   gatheredIn: PositionRange | undefined;
-  /** Full index slices, counted to try a sequential slice periodically. */
+  /** Full batches read through the index, counted in order to try a sequential scan periodically. */
   slices: number;
   /** The read is currently scanning sequentially. */
   isSequential: boolean;
 }
 
-/** A scan or aggregate between two slices. */
+/** The state of a scan or aggregate between two batches of rows. */
 export interface SliceJob extends ReadJob {
   readonly op: Extract<ReadJob["op"], { op: "scan" | "aggregate" }>;
   from: Position;
@@ -91,7 +91,10 @@ export interface Watcher {
   foundBytes: number;
 }
 
-/** The last record on the fragment's subject, if it allows shared messages; see `sharing.ts`. */
+/**
+ * The last record on the fragment's own subject, if it says that the log continues on the node's shared subject; see
+ * `sharing.ts`.
+ */
 export interface OwnAnchor {
   readonly grant: Grant;
   readonly seq: number;
@@ -105,11 +108,11 @@ export interface Flight {
   readonly jobs: readonly WriteJob[];
   /** The storage that the record charges to quotas. */
   readonly growth?: GrowthGuard | undefined;
-  /** Set if the record is to become an anchor. */
+  /** Set if the record announces that the fragment's log continues on the node's shared subject. */
   readonly grant?: Grant | undefined;
-  /** Set if the record was submitted to the shared subject. */
+  /** If this record was submitted to the node's shared subject, the earlier record that points readers there. */
   readonly behind?: OwnAnchor | undefined;
-  /** The read that confirms the anchor after the shared message was stored. */
+  /** The log read that checks, after a batched append, that no new primary has written to the fragment's subject. */
   confirmTicket?: Ticket;
 }
 
@@ -120,7 +123,7 @@ export interface Done {
 
 /** Receives the work that only a shard can measure; see `src/load/work.ts`. */
 export interface WorkSink {
-  /** Called for each slice, so that long and failed scans count too. */
+  /** Called for each batch of rows, so that long and failed scans count too. */
   examined(slot: Slot, work: number): void;
   applied(fragment: FragmentId, work: number, isPrimary: boolean): void;
 }

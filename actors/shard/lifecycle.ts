@@ -51,11 +51,11 @@ function whenServingEnds<const Action>(action: Action): Rule<Action | "keep"> {
   return { ...keep, sealed: action, opening: action, demoted: action };
 }
 
-/** Valid for one uninterrupted period as the serving primary. */
+/** For fields that are valid for one uninterrupted period as the serving primary. */
 const whileServing: Rule = whenServingEnds("reset");
-/** A primary's work on its rows, which may belong to another fragment after a range change. */
+/** For a primary's work on its rows, which may belong to another fragment after a range change. */
 const whileServingRange: Rule = { ...whileServing, split: "reset", merged: "reset", opened: "reset" };
-/** Derived from the stored rows, in any role. */
+/** For fields that are derived from the stored rows, in any role. */
 const untilEmptied: Rule = { ...keep, emptied: "reset" };
 
 type Composite = Exclude<keyof Components, "writes" | "recount">;
@@ -68,11 +68,11 @@ const componentRules: { readonly [Name in Composite]: Record<keyof Components[Na
     anchor: whenServingEnds(releaseAnchor),
     recordBytes: keep,
     wantCheckpoint: keep,
-    // A backlog stays in this log when the range changes.
+    // A split or merge does not reduce the followers' backlog, so throttling continues.
     throttle: whileServing,
     polls: whileServing,
   },
-  // The range and role are checked again when a read resumes, and before each slice of a scan.
+  // The range and role are checked again when a read resumes, and before each batch of a scan.
   reads: {
     queue: { ...keep, opened: resumeReads, sealed: rejectReads, demoted: rejectReads },
     scans: { ...keep, sealed: rejectScans },
@@ -91,7 +91,7 @@ const componentRules: { readonly [Name in Composite]: Record<keyof Components[Na
     copySessions: keep,
     loopLag: keep,
   },
-  // A sparse replica pulls in any role.
+  // A partially copied replica fetches its missing rows in any role.
   pulls: {
     runs: untilEmptied,
     failingSinceMs: untilEmptied,
@@ -171,14 +171,14 @@ const shardRules: Record<Exclude<keyof ShardState, Composite>, Rule<"keep" | Han
     merged: recountIfSuspect,
     opened: recountIfSuspect,
   },
-  // The request window is stored, so splits and merges change it in the commit of their record.
+  // The recent request ids are stored, so a split or merge updates them in the commit that applies its record.
   window: { ...keep, emptied: clearWindow },
   wiring: { ...keep, opened: resetQuotaUsage },
   // Changes of these three are what causes a transition.
   replica: keep,
   assignment: keep,
   mode: keep,
-  // A promise to a newer primary holds whatever happens to the replica (I7).
+  // The promise not to serve older epochs holds whatever happens to the replica (I7).
   promisedEpoch: keep,
   seenEpoch: keep,
   config: keep,

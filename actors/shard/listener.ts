@@ -17,7 +17,7 @@ export function listenerOf(state: ShardState): Listener {
     // Skip a shard that threw during a step or was merged away.
     if (state.stepping || wiring.shared.gone.has(config.fragment)) return undefined;
     if (state.mode.kind === "serving") {
-      // The shared subject's writer reports the outcome of shared records.
+      // The outcome of a batched append is reported by `SharedWriter`, so its delivery can be ignored.
       const isKnown = log.isShared === true || (!state.appender.busy && log.seq <= state.replica.seq);
       return isKnown ? none : undefined;
     }

@@ -18,9 +18,9 @@ export interface LockedRow {
 }
 
 export interface Locks {
-  /** By the position of the entry. */
+  /** Lock entries by their own position. */
   readonly entries: Map<string, LockedRow>;
-  /** By the position of the row: see `fragment/row-locks.ts`. */
+  /** Held locks by the position of the row; see `fragment/row-locks.ts`. */
   readonly rows: Map<string, readonly RowLock[]>;
   /** Locks were released in this step, so waiters must be retried. */
   released: boolean;

@@ -25,7 +25,10 @@ import type { Position, PositionRange } from "../../src/table/table.js";
 import type { ShardState } from "./state.js";
 import { wake } from "./timers.js";
 
-/** The outcome normally arrives within milliseconds, but can take this long on an overloaded machine. */
+/**
+ * Lock age at which recovery starts. An outcome normally arrives within milliseconds, but can take this long under
+ * overload.
+ */
 const recoverAfterMs = 2500;
 const checkIntervalMs = 500;
 const maxRecoveries = 32;

@@ -22,7 +22,7 @@ const rowsPerSlice = 1024;
 const sliceEveryMs = 4;
 const retryWaitersMs = 10;
 
-/** Call only while no record is in flight. */
+/** Returns the usage counts, resetting them if they are outdated. Call only while no append is outstanding. */
 function ownedRows(state: ShardState): OwnedRows | undefined {
   const { wiring, config, replica, mode } = state;
   const { quotas, owned } = wiring.shared;
@@ -54,12 +54,12 @@ function ownedRows(state: ShardState): OwnedRows | undefined {
         isArmed: false,
       };
   owned.set(config.fragment, rows);
-  // Without entries this reads nothing from the store. Repeating it picks up corrections of the replica's totals.
+  // Without locks this reads nothing from the store. Repeating it picks up corrections of the replica's totals.
   if (state.locks.entries.size === 0) load(state, rows);
   return rows;
 }
 
-/** For the next batch: no record is in flight, and the store shows all earlier ones. */
+/** Returns the usage counts for the next write batch. All earlier records must be stored and applied. */
 export function loadedRows(state: ShardState): OwnedRows | undefined {
   const rows = ownedRows(state);
   if (rows?.status === "new") load(state, rows);
@@ -86,7 +86,7 @@ function load({ locks, replica, wiring }: ShardState, rows: OwnedRows): void {
   rows.cursor = undefined;
 }
 
-/** Call when the record is sent. */
+/** Adds a record's rows and bytes to the usage counts. Call when the record is sent. */
 export function countFlight({ rows, added }: GrowthGuard): void {
   for (const one of added) add(rows, one.group, one);
 }

@@ -1,11 +1,11 @@
 // Takes a replica from its appointment as primary of epoch e to serving. Before it serves:
 // - Every live peer has reported its position and promised not to serve older epochs (I7). The leader marks an
 //   unresponsive node as down once its lease has expired.
-// - The marker of epoch e is in the log, which fences out older primaries (I3).
+// - The first record of epoch e is in the log, which fences out older primaries (I3).
 // - No queried peer is ahead. Data that the log lost (bit rot, an older disk, a deleted stream) is copied from the most
 //   advanced replica, followed by a `rebase` record. If no replica has it, the fragment stays closed and reports it.
-// A sparse replica can open once it has applied the log, but cannot be copied. If it alone has some records, promotion
-// of another replica waits until it is complete.
+// A partially copied replica can open once it has applied the log, but cannot be copied. If it alone has some records,
+// promotion of another replica waits until it is complete.
 
 import { type FragmentRecord, type RecordKind, zeroHash } from "../../src/fragment/record.js";
 import { classify, isConsistent, isSparse } from "../../src/fragment/replica.js";
@@ -50,7 +50,7 @@ export function promote(state: ShardState): Effects {
   return [...effects, cancel("follow"), ...readTail(state, mode), ...askPeers(state, mode), wake("open", retryMs)];
 }
 
-/** A sealed fragment accepts no more records or requests; its left neighbour takes over its range. */
+/** Stops serving a fragment that was closed for a merge. Its left neighbour takes over its range. */
 function retire(state: ShardState): Effects {
   const effects = transition(state, "sealed");
   state.mode = { kind: "following" };
@@ -139,7 +139,10 @@ export function onOpenRecord(state: ShardState, mode: Opening, log: LogRecord, c
   return [...apply(state, record, log.seq), ...decide(state, mode, context)];
 }
 
-/** The predecessor appended before the marker. If its record applies, retries without querying the peers again. */
+/**
+ * Handles a record that the previous primary appended ahead of this epoch's first one. If it can be applied, promotion
+ * continues without querying the peers again.
+ */
 export function onMarkerOvertaken(
   state: ShardState,
   mode: Opening,
@@ -206,8 +209,8 @@ function newestEpoch(state: ShardState, mode: Opening, tail: Tail): number {
 }
 
 /**
- * A newer epoch exists, so this node's view is stale and it must not append a marker. The epoch is reported because a
- * ledger that lost its tail has to advance past it.
+ * A newer epoch exists, so this node's view is stale and it must not start its epoch in the log. The epoch is reported
+ * because a ledger that lost its tail has to advance past it.
  */
 function waitForLedger(state: ShardState, mode: Opening, newestEpoch: number): Effects {
   if (newestEpoch > state.seenEpoch) {
@@ -245,7 +248,10 @@ function bestPeer(mode: Opening): { readonly peer: NodeId; readonly position: Re
   return best;
 }
 
-/** Requires a consistent replica that is behind neither the log nor any queried peer. */
+/**
+ * Appends the new epoch's first record. The replica must be consistent, and behind neither the log nor any queried
+ * peer.
+ */
 function openAt(state: ShardState, mode: Opening, tail: Tail, peer: NodeId | undefined, context: Context): Effects {
   const { replica, assignment } = state;
   if (replica.lsn < assignment.activatedLsn) return waitForPeers(state, mode);
@@ -326,7 +332,10 @@ function onStep(state: ShardState, mode: Opening, step: CatchUpStep, context: Co
   );
 }
 
-/** A partially copied replica instead gives up the primary role to a complete one, and starts over. */
+/**
+ * Starts a copy from `source`. The destination of a copy-on-write move instead gives up the primary role to a complete
+ * replica, and starts over.
+ */
 function copyFrom(state: ShardState, mode: Opening, source: NodeId): Effects {
   if (isSparse(state.replica)) {
     mode.stuck = true;

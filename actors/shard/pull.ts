@@ -1,7 +1,8 @@
-// Fetches a sparse replica's missing rows: in batches on demand, and the rest in the background.
+// Fetches the rows that the destination of a copy-on-write move still lacks: in batches on demand, and the rest in the
+// background.
 // - Waiting operations stay in their bounded queues, from which each pull request is built.
-// - A reply is accepted only from a source with the same history, at most the record in flight ahead of a serving
-//   primary.
+// - A reply is accepted only from a source with the same history, which may be ahead of a serving primary only by the
+//   record being appended.
 // - An unreachable row is never reported as absent. Waiters get UNAVAILABLE after `sourceTimeoutMs` without a source.
 
 import { limits } from "../../src/config/limits.js";
@@ -217,7 +218,7 @@ function coveredBy({ range }: PullRun, { covered }: PulledRows): PositionRange |
   return range === undefined || covered === null ? undefined : intersect(rangeOf(range), rangeOf(covered));
 }
 
-/** False also if unknown, because only recent records are cached. */
+/** Whether the source's log history differs from this replica's. Only recent records are cached; false if unknown. */
 function hasOtherHistory({ replica, feed, appends: { flight }, mode }: ShardState, { lsn, hash }: PulledRows): boolean {
   if (lsn === replica.lsn) return !sameBytes(hash, replica.hash);
   if (lsn > replica.lsn) {

@@ -1,9 +1,9 @@
-// Decides which reads a replica may serve, and executes them in slices.
-// - Strong reads need a serving primary with a lease that has made no promise to a successor (I7). The check and the
+// Decides which reads a replica may serve, and executes them in batches of rows.
+// - Strong reads need a serving primary with a lease that has not been fenced by a successor (I7). The check and the
 //   read happen in one step.
 // - For a bounded read, a follower requests the primary's LSN and catches up to it. Staleness counts from the request.
-// - A scan reads `limits.sliceRows` rows per step, and each row is current as of its slice.
-// - On a sparse primary, a read waits for missing rows; see `pull.ts`.
+// - A scan reads `limits.sliceRows` rows per step, and each row is current as of its step.
+// - On a partially copied primary, a read waits for missing rows; see `pull.ts`.
 
 import { limits } from "../../src/config/limits.js";
 import { supports } from "../../src/config/versions.js";
@@ -176,7 +176,7 @@ function startSlices(state: ShardState, job: ReadJob, op: SliceJob["op"], contex
   const { scans } = state.wiring.shared;
   if (!scans.hasFreeTurn) return scans.request(state.config.self, id);
   const effects = runSlice(state, id, context);
-  // A scan that has already finished uses a turn too, or a batch of short scans would run in a single step.
+  // A finished scan takes a place in the scheduler too, or many short scans would all run in a single step.
   return state.reads.scans.has(id) ? effects : [...effects, ...scans.request(state.config.self, id)];
 }
 
@@ -187,7 +187,7 @@ function fieldsAsked(op: SliceJob["op"]): readonly FieldPath[] {
   return [...filtered, ...op.groupBy, ...op.aggregates.flatMap(({ field }) => (field === undefined ? [] : [field]))];
 }
 
-/** The next slice of a scan or aggregate. */
+/** Processes the next batch of rows of a scan or aggregate. */
 export function onSlice(state: ShardState, id: number, context: Context): Effects {
   const { scans } = state.wiring.shared;
   scans.release(id);
@@ -219,7 +219,7 @@ function runSlice(state: ShardState, id: number, context: Context): Effects {
   return end(state, id, [ended]);
 }
 
-/** Only the primary can tell whether the transaction that locks a row has committed. */
+/** The error that redirects a read to the primary, which alone can tell whether a lock's transaction has committed. */
 function staleFor(read: ReadLevel): Fault {
   return tooStale(read.level === "bounded" ? read.maxStaleMs : 0);
 }
@@ -236,7 +236,7 @@ function scanSlice(
   part: PositionRange,
 ): Effect | undefined {
   const projection = op.fields === undefined ? undefined : createProjection(op.fields);
-  // Filtered or projected rows are copied, so that they do not retain the whole buffer (S3 of the store).
+  // Filtered or projected rows are copied, so that they do not retain the store's whole read buffer.
   const keepsAll = projection === undefined && op.filter === undefined;
   const { from, to } = rowRange(state.replica.prefix, part);
   const time = readTimeMs(state, state.stepAtMs, job.seenMs);
@@ -262,7 +262,7 @@ function scanSlice(
     examinedBytes += value.length;
     if (!isFull && examined < limits.sliceRows && examinedBytes < limits.sliceBytes) continue;
     state.wiring.shared.work?.examined(job.slot, examineWork(examined, examinedBytes, indexed !== undefined));
-    // The cursor is computed once per slice, not per row.
+    // The cursor is computed once per batch, not per row.
     if (op.reverse) job.to = positionOfRowKey(key).slice();
     else job.from = afterBytes(positionOfRowKey(key));
     if (indexed === undefined) weighIndex(job, examined, job.rows.length - before);
@@ -324,7 +324,7 @@ function aggregateSlice(state: ShardState, job: SliceJob, part: PositionRange): 
     look(entry, keyLength + documentStart);
     sliceBytes += entry.length;
     if (++slice.looked < limits.sliceRows && sliceBytes < limits.sliceBytes) return slice.fault === undefined;
-    // The cursor is computed once per slice, not per row.
+    // The cursor is computed once per batch, not per row.
     job.from = afterBytes(positionOfRowKey(entry.subarray(0, keyLength)));
     return false;
   });

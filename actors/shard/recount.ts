@@ -1,5 +1,5 @@
-// Repairs a fragment's row and byte counts. The primary counts in slices and logs the difference in a checkpoint.
-// All replicas derive their counts from the same log, so closing one of them would not help.
+// Repairs a fragment's row and byte counts. The primary counts in batches and logs the difference in a checkpoint. All
+// replicas derive their counts from the same log, so closing one of them would not help.
 
 import { positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
 import { type FragmentRecord, noChanges } from "../../src/fragment/record.js";
@@ -30,7 +30,7 @@ export function recountIfSuspect(state: ShardState): undefined {
   if (recount !== undefined || (ttl.isMarked && wasReshaped)) startRecount(state);
 }
 
-/** Runs after every step. */
+/** Starts a recount if the counts are implausible, and schedules its next batch. Called after each step. */
 export function armRecount(state: ShardState): Effects {
   if (state.mode.kind !== "serving") return none;
   const { rows, bytes } = state.replica;
@@ -58,7 +58,7 @@ export function onRecountTimer({ recount, replica, wiring }: ShardState): void {
   });
 }
 
-/** Call before `record` is applied. */
+/** Adjusts a running recount for the record's changes. Call before `record` is applied. */
 export function recountChanges(state: ShardState, record: FragmentRecord): void {
   const { recount, replica, wiring } = state;
   if (recount === undefined) return;

@@ -1,5 +1,6 @@
-// Prepares, appends and applies the records of splits and merges.
-// - A split record contains the child's row count, which is computed in slices and adjusted for concurrent writes.
+// Prepares, appends and applies the records of splits and merges. In a merge, a `seal` record ends the right fragment's
+// log, and an `absorb` record then extends the left fragment's range.
+// - A split record contains the child's row count, which is computed in batches and adjusted for concurrent writes.
 // - No strong read is served while a seal is in flight, because the left neighbour may already have taken over (I7).
 // - An absorb record is applied only once the local right neighbour is sealed. If that cannot happen, the replica is
 //   copied again.
@@ -92,7 +93,7 @@ function again(state: ShardState): Effects {
   return [{ kind: "tell", to: state.config.self, message: { kind: "survey" } }];
 }
 
-/** Runs one slice of finding the median key and counting the rows after it. */
+/** Processes one batch of rows in order to find the median key and count the rows after it. */
 export function onSplitCount(state: ShardState): Effects {
   const { replica, wiring } = state;
   const { splitCount } = state.reshaping;
@@ -164,7 +165,7 @@ function refuseSplit(state: ShardState, why: string): void {
   publishStatus(state);
 }
 
-/** Call before `record` is applied. */
+/** Adjusts a pending split's row count for the record's changes. Call before `record` is applied. */
 export function countChanges(state: ShardState, record: FragmentRecord): void {
   const { splitCount } = state.reshaping;
   if (splitCount?.at !== undefined)
@@ -178,7 +179,9 @@ function submitSplit(state: ShardState, survey: SplitCount, epoch: number, conte
   return submitMark(state, "split", epoch, state.replica.seq, context, body);
 }
 
-/** Appends the absorb record if the local right neighbour is sealed, and otherwise waits for it. */
+/**
+ * Appends the merge record if the local right neighbour has stopped accepting records, and otherwise waits for that.
+ */
 function takeOver(state: ShardState, right: number, epoch: number, context: Context): Effects | undefined {
   const { replica, wiring } = state;
   const other = readReplica(wiring.store, right);
@@ -219,7 +222,7 @@ export function isReady(state: ShardState, record: FragmentRecord): "yes" | "wai
   return "wait";
 }
 
-/** The neighbour's log may be in any stream. A primary does not wait for a backlog. */
+/** Whether the neighbour's final record may be delayed by a backlog, in any stream. A primary does not wait for it. */
 function isSealDelayed(state: ShardState, sinceMs: number): boolean {
   return state.assignment.primary !== state.config.node && isAnyDeliveryDelayed(state, sinceMs);
 }

@@ -1,7 +1,7 @@
-// Schedules the slices of all scans and aggregates of a node.
+// Schedules all scans and aggregates of a node, one slice (batch of rows) at a time.
 // - At most `maxTurns` slices are in the host's message queue, so other messages wait for no more than these, however
 //   many scans are running.
-// - Turns go alternately to the scan that has waited longest, so that short scans finish quickly, and to the one that
+// - Slices go alternately to the scan that has waited longest, so that short scans finish quickly, and to the one that
 //   started first, so that under overload some scans finish instead of all missing their deadlines.
 
 import type { ActorId, Effect, Effects } from "../../src/kernel/effect.js";
@@ -19,12 +19,12 @@ export class ScanScheduler {
   private granted: Turn[] = [];
   private prefersOldest = false;
 
-  /** Whether a new scan may run its first slice at once. */
+  /** Whether a new scan may read its first batch of rows at once. */
   get hasFreeTurn(): boolean {
     return this.granted.length < maxTurns;
   }
 
-  /** Queues a scan for its next slice. */
+  /** Queues a scan for its next batch of rows. */
   request(shard: ActorId, id: number): Effects {
     this.waiting.push({ shard, id });
     return this.grant();
@@ -48,8 +48,8 @@ export class ScanScheduler {
   }
 
   /**
-   * Forgets a stopped shard. All turns are granted anew at the next deadline check, because a step that threw may have
-   * granted some to other shards without sending the messages.
+   * Forgets a stopped shard. All other scans are rescheduled at the next deadline check, because a step that threw may
+   * have scheduled some without sending their messages.
    */
   remove(shard: ActorId): void {
     this.waiting = [...this.granted, ...this.waiting].filter((turn) => turn.shard !== shard);

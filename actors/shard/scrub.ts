@@ -78,7 +78,7 @@ function onRecord(state: ShardState, run: ScrubRun, log: LogRecord): Effects {
     return continueScrub(state, run);
   }
   run.lsn = lsn;
-  // The node scrubs the shared records after an anchor, for all fragments at once.
+  // If the log continues on the shared subject, the node checks those records, for all fragments at once.
   run.hash = decoded.value.continuation === undefined ? hash : undefined;
   const isLastAnchor = run.hash === undefined && log.seq === run.untilSeq;
   return lsn >= run.untilLsn || isLastAnchor ? finished(state) : continueScrub(state, run);

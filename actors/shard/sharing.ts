@@ -1,8 +1,11 @@
-// Sends a primary's data record to the fragment's subject or to the node's shared subject.
-// - Shared records follow an anchor, the last record on the fragment's subject. A successor finds the anchor and ends
-//   it before appending (I3).
-// - Any other record on the fragment's subject ends the anchor.
-// - A primary shares only while it may serve strong reads, so that it does not race with a successor's barrier.
+// Sends a primary's data record to the fragment's own NATS subject, or to the node's shared subject, on which one
+// message carries records of several fragments.
+// - The shared subject is used only after an anchor: a last record on the fragment's subject that says where the log
+//   continues. A new primary finds the anchor and closes that continuation before appending (I3), if necessary with a
+//   barrier, an empty message that fences the shared subject.
+// - Any other record on the fragment's subject also closes the continuation.
+// - A primary uses the shared subject only while it may serve strong reads, so that it does not race with a successor's
+//   barrier.
 
 import { encodeRecord, type RecordBody, recordSize, withHash } from "../../src/fragment/record.js";
 import { emptyBytes } from "../../src/kernel/bytes.js";
@@ -58,14 +61,17 @@ export function submitAlone(state: ShardState, { bytes }: Flight, expectedSeq: n
   return state.appender.submit(bytes, expectedSeq);
 }
 
-/** Adopts a stored record as the anchor if it carries a grant. */
+/** Switches to the shared subject if the stored record announces that the log continues there. */
 export function takeAnchor(state: ShardState, { grant, record }: Flight, seq: number): Effects {
   if (grant === undefined) return none;
   state.appends.anchor = { grant, seq, lsn: record.lsn };
   return state.mode.kind === "serving" ? none : releaseAnchor(state);
 }
 
-/** Ends the anchor, so that the successor needs no barrier, which would end all other fragments' anchors too. */
+/**
+ * Logs the end of this fragment's records on the shared subject. Otherwise the next primary would have to fence that
+ * subject, which interrupts its use by all other fragments too.
+ */
 export function releaseAnchor(state: ShardState): Effects {
   const { anchor } = state.appends;
   const { config, wiring } = state;
@@ -76,7 +82,7 @@ export function releaseAnchor(state: ShardState): Effects {
   return flushSoon(state, wiring.sharedWriter);
 }
 
-/** An older node that cannot decode anchors has joined, so the log must end with a plain record. */
+/** Whether the log must end with an ordinary record, because a node has joined that cannot read shared subjects. */
 export function mustEndAnchor({ appends, assignment }: ShardState): boolean {
   return appends.anchor !== undefined && assignment.mayShare !== true;
 }

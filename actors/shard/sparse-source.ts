@@ -1,4 +1,4 @@
-// Serves a sparse replica's requests for the request window, log position and missing rows.
+// Serves the destination of a copy-on-write move with the recent request ids, log position and missing rows.
 // - The source must be complete. To serve rows it must also have reached the requester's base LSN, or they could be
 //   stale.
 // - A range reply states the range that it covers. Rows that it omits within that range do not exist.
@@ -22,7 +22,7 @@ import type { ShardState } from "./state.js";
 
 const minReplyBytes = 256;
 const maxReplyBytes = limits.replyBytes / 2;
-/** Length of the keyspace byte and fragment id that precede the LSN in a window key. */
+/** Length of the keyspace byte and fragment id that precede the LSN in the key of a request id entry. */
 const windowPrefix = 9;
 
 type Entry = readonly [Bytes, Bytes];

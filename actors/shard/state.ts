@@ -70,7 +70,7 @@ export interface SharedState {
   readonly waits: Map<FragmentId, ActorId>;
   /** Recent CPU use, as a fraction of a core. Written by the node. */
   cpuUse: number;
-  /** Set by the node. */
+  /** Receives the work that shards measure. Set by the node. */
   work?: WorkSink;
   /** Key samples of local primaries. Written by the shards. */
   readonly keys: Map<FragmentId, KeyLoad>;
@@ -90,7 +90,7 @@ export interface SharedState {
   readonly indexes: Map<number, Indexes>;
   /** Table prefixes that may have orphaned index entries, and the fragment that sweeps each (0 if none). */
   readonly strays: Map<number, FragmentId>;
-  /** Earliest start of the next indexing slice on this node. Written by the shards. */
+  /** Earliest start of the next batch of index work on this node. Written by the shards. */
   indexingAtMs: number;
   /** Limits concurrent background work on unique indexes. Used by the shards. */
   readonly claimTurns: ClaimTurns;
@@ -121,7 +121,7 @@ export interface ShardConfig {
   readonly timing: Timing;
   /** Rate limits for copies to this node. */
   readonly copyBounds: CopyBounds;
-  /** Carried over when a closed replica reopens. */
+  /** The epoch below which the replica has promised not to serve, carried over when a closed replica reopens. */
   readonly promisedEpoch?: number;
 }
 
@@ -158,9 +158,9 @@ export interface Assignment {
   readonly absorb?: FragmentId | undefined;
   /** Fragments that were merged into this one, newest first. Watchers may read their logs here. */
   readonly merged?: readonly AbsorbedFragment[];
-  /** The fragment must be sealed for a merge into its left neighbour. */
+  /** The fragment must stop accepting records, for a merge into its left neighbour. */
   readonly seal?: boolean;
-  /** All possible readers of the log support shared subjects. */
+  /** All possible readers of the log support messages that contain records of several fragments. */
   readonly mayShare?: boolean;
   /** Selects the formats that a primary may write. */
   readonly clusterVersion?: number;
@@ -173,11 +173,13 @@ export interface Tail {
   readonly epoch: number;
   readonly seq: number;
   readonly hash: Bytes;
-  /** Shared records may still follow, which a fence on the fragment's subject would not detect. */
+  /**
+   * More records may follow on the node's shared subject, which a conditional append to the fragment's own would miss.
+   */
   readonly mayContinue?: boolean;
 }
 
-/** Reads the log record by record until `lsn` is reached. */
+/** State of reading the log record by record until `targetLsn` is reached. */
 export interface CatchUp {
   ticket: Ticket;
   /** True once reading has restarted from the subject's first record. */
@@ -241,7 +243,7 @@ export interface ShardState extends Components {
   window: RequestWindow;
   assignment: Assignment;
   mode: Mode;
-  /** Highest epoch in a position request. Strong reads are no longer served for older epochs. */
+  /** Highest epoch whose primary asked for this replica's position. Strong reads are not served for older epochs. */
   promisedEpoch: number;
   /** Highest epoch seen in the log or at a peer, if it is ahead of the ledger. */
   seenEpoch: number;
@@ -294,7 +296,7 @@ export type ShardMessage =
   | { readonly kind: "held" }
   /** Build and append the next record. */
   | { readonly kind: "pump" }
-  /** Another fragment has passed on its turn; see `claims.ts`. */
+  /** Another fragment has passed on its permit for background work on unique indexes; see `claims.ts`. */
   | { readonly kind: "claimsTurn" }
   /** Missing rows have arrived, or locks were released. */
   | { readonly kind: "pulled" }

@@ -19,7 +19,7 @@ export function isPaused({ wiring, config }: ShardState, nowMs: number): boolean
   return nowMs < pausedUntilMs || (pausedTables.size > 0 && pausedTables.has(tableKey(config.table)));
 }
 
-/** Whether a transaction with an entry here may still need `table` to find its outcome. */
+/** Whether a transaction with a lock entry here may still need `table` to find its outcome. */
 export function dependsOn({ locks, replica, wiring, config, appends }: ShardState, table: TableRef): boolean {
   // A partially copied replica has not seen all of its locks yet.
   if (isSparse(replica)) return true;

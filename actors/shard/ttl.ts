@@ -1,6 +1,6 @@
 // Deletes expired rows in the background; readers already ignore them. When a row may have expired, the primary scans
-// in slices and logs a bounded number of ordinary deletions per record.
-// A flag in the store marks tables that have rows with a TTL, so that other tables are never scanned.
+// in batches and logs a bounded number of ordinary deletions per record. A flag in the store marks tables that have
+// rows with a TTL, so that other tables are never scanned.
 
 import { limits } from "../../src/config/limits.js";
 import { expiryOf } from "../../src/fragment/expiry.js";

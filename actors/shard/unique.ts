@@ -1,6 +1,6 @@
 // Enforces unique indexes whose rows share a fragment (for the others see `claims.ts`), and finds duplicates while such
 // an index is built.
-// - A build does not pass a duplicate. Its cursor is stored, so a restart, failover or merge finds the duplicate again.
+// - A build stops at a duplicate. Its cursor is stored, so a restart, failover or merge finds the duplicate again.
 // - Only the primary reports a duplicate: a follower may still have rows that were changed before the index was
 //   created.
 

@@ -98,7 +98,7 @@ function done(state: ShardState): Effect {
   return { kind: "tell", to: state.config.parent, message };
 }
 
-// Requests.
+// Requesting digests from the peers.
 
 function askPeers(state: ShardState, run: Comparison): Effects {
   const effects: Effect[] = [];
@@ -149,7 +149,7 @@ function digestIn(state: ShardState, { lsn }: Comparison, outcome: AskOutcome): 
   return decoded.value.digest.lsn === lsn ? decoded.value.digest : undefined;
 }
 
-// Evaluation.
+// Evaluating the digests.
 
 interface Vote {
   /** The majority or, if there is none, the replicas that match the primary. */

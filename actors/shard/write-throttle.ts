@@ -30,7 +30,7 @@ interface Progress extends Sample {
   /** When the follower first reported this position. */
   readonly atMs: number;
   readonly backlogBytes: number;
-  /** Known only while there is a backlog; otherwise the follower could be faster. */
+  /** The follower's apply rate. It is known only while there is a backlog; otherwise the follower could be faster. */
   readonly bytesPerMs: number | undefined;
   readonly limitBytesPerMs: number;
 }
@@ -120,14 +120,17 @@ function isActive({ atMs }: Progress, nowMs: number): boolean {
   return nowMs - atMs < stalledAfterMs;
 }
 
-/** A moving average, because the log is delivered in bursts. */
+/** Estimates a follower's apply rate as a moving average, because the log is delivered in bursts. */
 function applyRate(before: Progress | undefined, bytes: number, nowMs: number): number | undefined {
   if (before === undefined || before.backlogBytes < minBacklogBytes() || bytes <= before.bytes) return undefined;
   const latest = (bytes - before.bytes) / Math.max(1, nowMs - before.atMs);
   return (latest + (before.bytesPerMs ?? latest)) / 2;
 }
 
-/** Twice the follower's rate at half the target backlog, down to half its rate at twice the target. */
+/**
+ * The write rate limit: twice the follower's rate at half the target backlog, down to half its rate at twice the
+ * target.
+ */
 function limitFor(before: Progress | undefined, backlogBytes: number, bytesPerMs: number | undefined): number {
   const unlimited = Number.POSITIVE_INFINITY;
   if (before === undefined || bytesPerMs === undefined || backlogBytes < minBacklogBytes()) return unlimited;

@@ -1,7 +1,7 @@
 // A primary's group commit: the writes that arrive during one append form the next record.
 // - One record is in flight at a time, and the next one depends only on acknowledged records.
 // - A rejection without an append requires the right to serve strong reads, since a deposed primary has stale rows.
-// - On a sparse replica, a write waits for its missing rows. Later writes to the same rows wait behind it.
+// - On a partially copied replica, a write waits for its missing rows. Later writes to the same rows wait behind it.
 
 import { limits } from "../../src/config/limits.js";
 import { supports } from "../../src/config/versions.js";
@@ -94,7 +94,7 @@ export function pump(state: ShardState, context: Context): Effects {
   if (state.checks.wantVerify) return verify(state, state.mode.epoch, context);
   const mark = nextMark(state, state.mode.epoch, context);
   if (mark !== undefined) return mark;
-  // Writes make a checkpoint needless, unless they leave the anchor where it is.
+  // Queued writes make a checkpoint unnecessary, unless they go to the shared subject instead of the fragment's own.
   const wantsCheckpoint =
     state.appends.wantCheckpoint && (state.writes.length === 0 || state.appends.anchor !== undefined);
   if (wantsCheckpoint || mustEndAnchor(state)) return checkpoint(state, state.mode.epoch, context);
@@ -166,12 +166,16 @@ function buildRecord(state: ShardState, epoch: number, context: Context): Effect
   state.writes.prepend(waiting.jobs);
   batch.deleteExpired(withoutClaims(state, takeExpired(state, context.nowMs)));
   if (answers.length === 0 && batch.isEmpty) return [];
-  // Only retried, rejected or expired requests, whose replies depend on records that are already logged.
+  // Nothing needs logging: all requests were retries, rejected or expired, so their replies depend only on earlier
+  // records.
   if (batch.isEmpty) return [report(state, unfenced(state, answers, context)), ...pump(state, context)];
   return send(state, epoch, context, batch, { answers, jobs, growth });
 }
 
-/** These replies are not fenced by an append. A rejection that reveals a row's state counts as a strong read. */
+/**
+ * Checks replies that are sent without an append, which would have proved that this replica is still primary. A
+ * rejection that reveals a row's state counts as a strong read.
+ */
 function unfenced(state: ShardState, answers: Done[], context: Context): Done[] {
   const permission = mayRead(state, { level: "strong" }, context.nowMs);
   if (permission === "now") return answers;
@@ -246,7 +250,7 @@ export function expireWrites(state: ShardState, nowMs: number): Effects {
   return [...refuseAll(state, late, deadlinePassed()), ...refuseAll(state, timedOut, rowLocked())];
 }
 
-/** Whether `pump` may find anything to do. */
+/** Whether there may be another record to append. */
 export function hasMoreToLog(state: ShardState): boolean {
   const { writes, checks, appends, assignment } = state;
   const isReshaping = assignment.seal === true || assignment.absorb !== undefined || assignment.split !== undefined;

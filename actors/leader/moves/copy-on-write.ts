@@ -1,5 +1,6 @@
 // The phases of a copy-on-write move, in which the destination becomes primary before it has the rows.
-// - Only here can a sparse replica become primary, and only while a ready replica is up to take over if it fails.
+// - Only here can a partially copied replica become primary, and only while a ready replica is up to take over if it
+//   fails.
 // - The source remains until the destination is complete and their digests agree, so a failure loses no rows.
 
 import {
@@ -15,7 +16,10 @@ import {
 } from "./context.js";
 import { destinationBroken, handOver } from "./steps.js";
 
-/** Waits until the destination has the request window and follows the log: no rows are copied before it leads. */
+/**
+ * Waits until the destination has the recent request ids and follows the log. No rows are copied before it becomes
+ * primary.
+ */
 export function onAttaching(moveContext: MoveContext): PhaseDecision {
   const { move } = moveContext;
   const broken = destinationBroken(moveContext);
@@ -34,7 +38,7 @@ export function onPulling(moveContext: MoveContext): PhaseDecision {
   return advance("verifying", statusOf(moveContext, move.to)?.lsn ?? fragment.activatedLsn, "all rows were fetched");
 }
 
-/** A failover promoted a complete replica. The handover is repeated once the destination has caught up. */
+/** Handles a failover that promoted a complete replica. The handover is repeated once the destination has caught up. */
 export function roleLostEarly(moveContext: MoveContext): PhaseDecision {
   const broken = destinationBroken(moveContext);
   if (broken !== undefined) return broken;

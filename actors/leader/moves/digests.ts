@@ -14,7 +14,10 @@ export type Digests =
       readonly sourceAlone: boolean;
     };
 
-/** Short, so that an incomplete comparison is soon repeated. The primary ignores requests while one is running. */
+/**
+ * Interval between comparison requests. It is short, so that an incomplete comparison is soon repeated; the primary
+ * ignores requests while one is running.
+ */
 const askPauseMs = 500;
 
 /** Compares `from` and `to`. A source that no longer has a replica is skipped. */

@@ -73,7 +73,7 @@ function onHandingOver(moveContext: MoveContext): PhaseDecision {
   return advance(next, fragment.activatedLsn, `${move.to} serves from LSN ${fragment.activatedLsn}`);
 }
 
-/** A failover promoted another replica. */
+/** Handles a failover that promoted a replica other than the destination. */
 function roleLost(moveContext: MoveContext): PhaseDecision {
   const broken = destinationBroken(moveContext);
   if (broken !== undefined) return broken;
@@ -107,7 +107,7 @@ function decommission(moveContext: MoveContext, note: string): PhaseDecision {
     : advance("decommissioning", 0, `${note}; ${move.from} has no replica any more`);
 }
 
-/** Done once the source's node has read the removal, because it clears the replica in the same step. */
+/** Completes the move once the source node has read the removal from the ledger, since it then deletes the replica. */
 function onDecommissioning(moveContext: MoveContext): PhaseDecision {
   const { state, move, entry } = moveContext;
   const session = state.sessions.get(move.from);

@@ -15,7 +15,7 @@ export interface Correction {
 
 export const noCorrection: Correction = { factor: 1, more: 0 };
 
-/** The share of a forecast error that persists one slot later, equal to the default rank persistence of paths. */
+/** The share of a forecast error that persists one slot later. Sample paths assume the same value by default. */
 const persistence = 0.7;
 
 /**

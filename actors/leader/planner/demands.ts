@@ -8,7 +8,7 @@ import type { FragmentId } from "../../../src/names/subjects.js";
 import type { Sessions } from "../sessions.js";
 
 export interface KnownDemand extends Omit<Demand, "groups"> {
-  /** By client group. Kept while a group is idle, because its forecast may not be. */
+  /** Mean work per query, by client group. An idle group keeps its entry, because load may still be forecast for it. */
   readonly prices: ReadonlyMap<string, MeanPrice>;
   /** `work` in the last report, which identifies a report from before a split or merge. */
   readonly reportedWork: number;
@@ -16,7 +16,7 @@ export interface KnownDemand extends Omit<Demand, "groups"> {
 
 export type Demands = Map<FragmentId, KnownDemand>;
 
-/** Prices are averaged over this period, or over `minPriceQueries` if that takes longer. */
+/** The work per query is averaged over this period, or over `minPriceQueries` queries if that takes longer. */
 const priceSeconds = 60;
 const minPriceQueries = 1000;
 const maxPrices = 64;

@@ -48,7 +48,7 @@ export function stepsAt(wallMs: number, slotMs: readonly number[], { horizonMs }
 interface Line {
   readonly now: number;
   readonly forecasts: readonly (CachedForecast | undefined)[];
-  /** Weights a slot, and in the short horizon corrects it by the current load. */
+  /** Returns the adjustment of a slot's forecast for the work per query and, in the short horizon, the current load. */
   readonly correct: (horizon: number, slot: number) => Correction;
 }
 
@@ -78,7 +78,10 @@ const negligible = 0.1;
 /** A series without an update for this many slots is ignored. */
 const forgottenSlots = 60;
 
-/** `seenMs`: the end of the observed load, if it falls within a slot. By default it is the forecast's origin. */
+/**
+ * `seenMs`: the end of the observed load, if it falls within a slot. By default, observations end where the forecast
+ * begins.
+ */
 export function buildLoadForecast(
   forecastCache: ForecastCache,
   fragments: readonly FragmentId[],

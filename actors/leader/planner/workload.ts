@@ -24,7 +24,7 @@ export function workloadOf(
 ): Workload | undefined {
   const capacities = pooledCapacities(reports);
   if (capacities.size === 0) return undefined;
-  // Starting from one get per second defines the unit of an idle cluster.
+  // The totals start at one get per second, so that the unit is defined for an idle cluster too.
   const total = { qps: 1, work: 1, followerWork: 0 };
   for (const [id, { qps, work, followerShare }] of demands) {
     total.qps += qps;

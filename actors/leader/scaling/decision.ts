@@ -1,5 +1,5 @@
-// Chooses the target node count from the health verdict, the measured load and the forecast.
-// - While the cluster is saturated, the verdict decides. Demand that more nodes could not serve is not remembered.
+// Chooses the target node count from the cluster's health assessment, the measured load and the forecast.
+// - While the cluster is saturated, that assessment decides. Demand that more nodes could not serve is not remembered.
 // - Otherwise the target is recomputed periodically, and at once if the load exceeds it or the bounds change.
 // - Scale-in assumes the low end of the capacity estimate, and does not follow closely on saturation.
 // - The reactive policy scales like the Kubernetes autoscaler. The static and shadow policies keep the count.

@@ -27,7 +27,10 @@ export function isSaturated({ pressure }: NodeCapacity): boolean {
   return (pressure?.saturatedMs ?? 0) > 0;
 }
 
-/** Counts a saturated node as just full. Only the verdict can tell whether more nodes would serve the excess. */
+/**
+ * Caps a saturated node's load at its usable capacity. Only the health assessment can tell whether more nodes would
+ * serve the excess.
+ */
 export function withoutExcess(report: NodeCapacity, fullShare: number): NodeCapacity {
   const { qps, work = 0, capacityWork } = report;
   if (!isSaturated(report) || capacityWork === undefined || work <= fullShare * capacityWork) return report;

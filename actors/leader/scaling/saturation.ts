@@ -1,5 +1,5 @@
-// Sets the node count of a saturated cluster from the health verdict. It needs no forecast and no history.
-// - Nodes are never removed, and are added only if the verdict says that they would help.
+// Sets the node count of a saturated cluster from its health assessment. It needs no forecast and no history.
+// - Nodes are never removed, and are added only if the assessment says that they would help.
 // - Saturation proves that capacity is short, whatever the estimate says. But the nodes added last get time to take
 //   over load before that justifies another one.
 
@@ -7,7 +7,7 @@ import type { HealthVerdict } from "../../../src/health/report.js";
 
 export interface SaturationFacts {
   readonly verdict: HealthVerdict;
-  /** The current target, and the number of nodes that have joined. */
+  /** The target node count, and the number of nodes that have joined. */
   readonly present: number;
   readonly joined: number;
   /** Nodes that the current demand needs according to the capacity estimate. */
@@ -21,7 +21,7 @@ export interface SaturationFacts {
 /** Rejected demand includes retries by applications, so one step at most doubles the cluster. */
 const maxGrowth = 2;
 
-/** The result may exceed the policy's maximum. */
+/** Returns the target node count, which may exceed the policy's maximum. */
 export function nodesUnderSaturation(facts: SaturationFacts): { readonly nodes: number; readonly why: string } {
   const { verdict, present, joined, needed, isSettled, hasOwnMachines } = facts;
   const helps = verdict.addNodes === "yes" || (verdict.bottleneck === "machine" && hasOwnMachines);

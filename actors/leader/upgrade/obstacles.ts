@@ -22,8 +22,9 @@ export function runningProcesses(view: ClusterView, { readers = [] }: VersionSur
 }
 
 /**
- * These block even a forced raise. An older node that is down may be on a machine that is only unreachable, and NATS
- * cannot always keep that machine's control host from leading (`cluster/runtime/lease-fence.ts`).
+ * Lists the processes of older releases, which prevent raising the version even by force. An older node that is down
+ * may be on a machine that is only unreachable, and NATS cannot always keep that machine's control host from leading
+ * (`cluster/runtime/lease-fence.ts`).
  */
 export function outdatedProcesses(view: ClusterView, survey: VersionSurvey): readonly string[] {
   const running = runningProcesses(view, survey)
@@ -47,7 +48,7 @@ export function obstacles(view: ClusterView, survey: VersionSurvey, record: Vers
   if (view.clusterVersion >= protocolVersion) return [];
   const isDecided = record.version >= protocolVersion;
   if (isDecided && record.forced) return outdatedProcesses(view, survey);
-  // A node that is down counts whatever it last ran, because its operator may be rolling it back.
+  // A node that is down blocks the upgrade whichever release it last ran, because it may be being rolled back.
   const down = isDecided ? [] : downNodes(view).filter((node) => versionOf(node) >= protocolVersion);
   return [
     ...outdatedProcesses(view, survey),

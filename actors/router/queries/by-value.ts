@@ -1,4 +1,5 @@
-// Finds a row by its value in a unique index across fragments. One read of the claim replaces a scan of all fragments.
+// Finds a row by its value in a unique index across fragments. One read of the index entry replaces a scan of all
+// fragments.
 
 import type { Context } from "../../../src/kernel/context.js";
 import type { Effects } from "../../../src/kernel/effect.js";

@@ -1,6 +1,7 @@
-// Checks the versions in the reply to a batch that may have run as a transaction without receipts, as on a 0.2 node.
-// A primary answers a retry with one consecutive version per step. After a transaction, that is wrong if the batch
-// names a row twice, or if a split put its rows into different records. Such a reply is compared with the stored rows.
+// Checks the versions in the reply to a batch that may have run as a transaction without recording its row versions, as
+// on a 0.2 node. A primary answers a retry with one consecutive version per step. After a transaction, that is wrong if
+// the batch names a row twice, or if a split put its rows into different records. Such a reply is compared with the
+// stored rows.
 
 import { supports } from "../../../src/config/versions.js";
 import { versionOf } from "../../../src/fragment/record.js";
@@ -38,7 +39,7 @@ export function needsVerification(batch: Batch, { versions, isUnverified }: Writ
   const { services, table, query } = batch;
   if (table.def.indexes?.some(isGlobalUnique) !== true || !services.locations.views().some(hasOlderNode)) return false;
   const [first = 0] = versions;
-  // Only receipts yield versions that are not consecutive.
+  // Versions that are not consecutive were recorded by the transaction itself, so they are correct.
   if (versions.some((version, at) => version !== first + at)) return false;
   const rows = new Set(query.steps.map(({ position }) => byteText(position)));
   return rows.size < versions.length || wasReshaped(batch, first);
@@ -80,7 +81,10 @@ export function verifyVersions(
   return mapConcurrently(query.steps, read, (rows, later) => then(confirmed(batch, reply, rows), later), context);
 }
 
-/** A direct write numbers its steps, and a transaction its rows. `rows` has an element for each step. */
+/**
+ * Compares the reply with the stored rows, of which `rows` has one per step. A direct write assigns a version to each
+ * step, whereas a transaction assigns one to each distinct row.
+ */
 function confirmed({ query }: Batch, reply: Written, rows: readonly StoredRow[]): Result<Written> {
   const names = query.steps.map(({ position }) => byteText(position));
   const matches = (indexOf: (name: string) => number): boolean =>

@@ -1,8 +1,9 @@
-// The long poll of a table's change feed. The cursor holds one mark per log; `watch-marks.ts` orders the logs.
+// The long poll of a table's change feed. The cursor holds one position per fragment log; `watch-marks.ts` orders the
+// logs.
 //
-// - Marks are only interpreted with a view at least as new as the one that made them.
-// - Each log is first read without waiting. If none has changes, one wait per fragment goes out. The first change
-//   answers the poll and abandons the other waits, so waits start short and grow.
+// - A cursor is interpreted only with a cluster view at least as new as the one that produced it.
+// - Each log is first read without waiting. If none has changes, a blocking read is sent to each fragment. The first
+//   change answers the poll and abandons the other reads, so their timeouts start short and grow.
 // - An answer without `more` has read every log to its end.
 
 import { limits } from "../../../src/config/limits.js";

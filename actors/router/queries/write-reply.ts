@@ -37,7 +37,7 @@ export function opOf({ requestId, query: { steps, returnDoc } }: Write): Extract
   return returnDoc ? { op: "write", requestId, steps, returnDoc } : { op: "write", requestId, steps };
 }
 
-/** Replies with a primary's result, which may come from its request window. */
+/** Replies with a primary's result, which for a retry may be the one remembered under the request id. */
 export function replyVerified(write: Write, result: Result, context: Context): Effects {
   const isSuspect = hasVersions(result, write.query.steps.length) && needsVerification(write, result);
   return isSuspect ? replyFromRows(write, result, context) : reply(write, result);
@@ -79,7 +79,7 @@ function replyUnknown({ services, pending }: Write, why: Fault): Effects {
   return services.tracker.reject(pending, why);
 }
 
-/** Resends the write to the fragment of its first row, which answers from its request window. */
+/** Resends the write to the fragment of its first row, which returns the result remembered under the request id. */
 export function replyFromRequestId(write: Write, { isRepeat, documents }: Commit, context: Context): Effects {
   const { services, pending, table, query } = write;
   pending.inDoubt = true;
@@ -96,7 +96,7 @@ export function replyFromRequestId(write: Write, { isRepeat, documents }: Commit
           : replyUnknown(write, outcome.fault);
       const { result } = outcome;
       if (isRepeat || !hasVersions(result, query.steps.length)) return replyVerified(write, result, later);
-      // Without receipts, versions are correct only if all rows were in one record, which a split may prevent.
+      // These versions are correct only if all rows were written in one log record, which a split may prevent.
       if (query.steps.length > 1 && wasReshaped(write, result.versions[0] ?? 0))
         return replyFromRows(write, result, later);
       const rows = new Set(query.steps.map(({ position }) => byteText(position)));
@@ -106,7 +106,7 @@ export function replyFromRequestId(write: Write, { isRepeat, documents }: Commit
   return send(services, pending, table, spec, context);
 }
 
-/** Asks the fragment of each row for its receipt (`src/fragment/receipts.ts`). */
+/** Asks the fragment of each row for the version that the transaction recorded (`src/fragment/receipts.ts`). */
 export function replyFromReceipts(write: Write, documents: Commit["documents"], context: Context): Effects {
   const { services, pending, table, query } = write;
   pending.inDoubt = true;

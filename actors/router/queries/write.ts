@@ -1,8 +1,8 @@
-// Put, insert, update, change, delete and batch: one atomic write to one table, applied once per request id (I5).
-// A write to a single fragment is one operation. A transaction carries a batch that spans fragments, and a write that
-// changes values of a unique index.
-// Until the cluster version is raised, a retry may reach a 0.2 node, which cannot read receipts. A batch must then stay
-// within one fragment, and its returned documents are cached with the request id instead of with the receipts.
+// Put, insert, update, change, delete and batch: one atomic write to one table, applied once per request id (I5). A
+// write to a single fragment is one operation. A transaction carries a batch that spans fragments, and a write that
+// changes values of a unique index. Until the cluster version is raised, a retry may reach a 0.2 node, which cannot
+// read receipts (the row versions that a transaction records). A batch must then stay within one fragment, and its
+// returned documents are cached with the request id instead of with the receipts.
 
 import { limits } from "../../../src/config/limits.js";
 import { supports } from "../../../src/config/versions.js";
@@ -42,7 +42,8 @@ export function writer(transactions: Coordinator): QueryHandler<"write"> {
     if (!services.tracker.reserveBytes(pending, bytes)) return services.tracker.reject(pending, memoryLimitReached);
     const write: Write = { services, pending, table, query, requestId, bytes };
     const takesValues = table.def.indexes?.some(isGlobalUnique) === true && steps.every(({ act }) => act === "insert");
-    // Ask a primary before rejecting a spanning batch: it may have applied it already, or know of a raised version.
+    // Ask a primary before rejecting a batch that spans fragments: it may have applied the batch already, or know that
+    // the cluster version was raised.
     const isDirect = spans(write) ? !hasReceipts(write) && olderNode(services) === undefined : !takesValues;
     if (isDirect) return sendDirect(transactions, write, context);
     const maintenance = createMaintenance();
@@ -87,7 +88,10 @@ function needsOtherRoute(write: Write, { lastFault, maybeDone }: Call): Fault | 
   return isNotApplied && spans(write) ? fault(wasSplit.code, wasSplit.message, lastFault.detail) : undefined;
 }
 
-/** Whether all nodes can read receipts, according to this router's view or to a primary's rejection. */
+/**
+ * Whether the cluster version lets transactions record their row versions, according to this router's view or to a
+ * primary's rejection.
+ */
 function hasReceipts({ services }: Write, rejection?: Fault): boolean {
   const clusterVersion = rejection?.detail?.clusterVersion;
   if (typeof clusterVersion === "number" && supports({ clusterVersion }, "batchReceipts")) return true;

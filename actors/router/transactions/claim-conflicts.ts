@@ -1,6 +1,6 @@
 // Resolves an attempt that failed only on the steps for its unique values. Either another row really has a value, or
-// its claim is stale, usually because the row has expired. Stale claims are released in transactions of their own, so
-// that this progress survives a retry and never touches the caller's steps.
+// its claim (the entry in the unique index) is stale, usually because the row has expired. Stale claims are released in
+// transactions of their own, so that this progress survives a retry and never touches the caller's steps.
 
 import { emptyBytes, sameBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
@@ -26,7 +26,10 @@ import {
 } from "./claims.js";
 import { type Callback, mapConcurrently, type ReadRow, readOwners, readRow } from "./read-rows.js";
 
-/** A transaction that releases stale claims. `resume` is called once it has committed or found its row changed. */
+/**
+ * A transaction that deletes stale unique index entries. `resume` is called once it has committed or found its row
+ * changed.
+ */
 export interface Release {
   readonly steps: readonly TableStep<Located>[];
   readonly maintenance: IndexMaintenance;
@@ -34,7 +37,7 @@ export interface Release {
 }
 
 export interface ConflictHandlers {
-  /** The row `owner` has the value. */
+  /** Called if the row `owner` already has the unique value. */
   taken(wanted: ClaimStep, owner: Position, context: Context): Effects;
   release(release: Release, context: Context): Effects;
   retry(context: Context): Effects;
@@ -47,7 +50,7 @@ interface ClaimOwner {
   readonly wanted: ClaimStep[];
 }
 
-/** All primaries must have confirmed the claim changes in `plan`; otherwise a conflict may not be real. */
+/** All primaries must have confirmed the unique index changes in `plan`; otherwise a conflict may not be real. */
 export function resolveClaimConflict(
   services: Services,
   { pending, maintenance }: { readonly pending: PendingRequest; readonly maintenance: IndexMaintenance },
@@ -103,7 +106,7 @@ function findClaimOwners(
   return [...claimOwners.values()];
 }
 
-/** The current definition: the request may be older than the index. */
+/** Looks up the current definition of the index, which may have been created after the request began. */
 function indexOf({ locations }: Services, { table, claimChange }: RowClaimChange): IndexDef | undefined {
   return locations.table(table.def.name)?.def.indexes?.find(({ values }) => values === claimChange.values);
 }
@@ -117,7 +120,10 @@ function hasValue(services: Services, wanted: ClaimStep, row: ReadRow | undefine
   return keys.ok && keys.value.some((key) => sameBytes(key, wanted.key));
 }
 
-/** Releases the claims provided that the row is still as it was read. An expired row is deleted with them. */
+/**
+ * Builds a transaction that deletes the row's stale index entries if the row is unchanged. An expired row is deleted
+ * with them.
+ */
 function releaseOf({ table, owner, wanted }: ClaimOwner, row: ReadRow | undefined): Omit<Release, "resume"> {
   const act = row === undefined ? "delete" : "check";
   const step = { act, position: owner, document: emptyBytes, ifVersion: row?.version ?? 0 } as const;

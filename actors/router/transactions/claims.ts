@@ -1,4 +1,5 @@
-// Builds the steps that a transaction needs to maintain unique indexes across fragments (`src/query/claims.ts`).
+// Builds the steps that a transaction needs to maintain unique indexes across fragments (`src/query/claims.ts`). A row
+// claims a value by writing its index entry, and releases it by deleting that entry.
 // - Each row's primary reports which values a write claims and releases.
 // - The claims of an insert are predicted, which saves a round trip. The primary must still confirm them, because later
 //   steps may change the row again.
@@ -23,21 +24,23 @@ export interface RowClaimChange {
 }
 
 export interface IndexMaintenance {
-  /** Claim changes by row, as reported by its primary or predicted for an insert. */
+  /** Changes of unique values by row, as reported by its primary or predicted for an insert. */
   readonly exchanges: Map<string, readonly RowClaimChange[]>;
-  /** Keys to claim or release without a write to the row, for an index build or a stale claim. */
+  /** Index entries to add or delete without writing their row, for an index build or because they are stale. */
   readonly explicit: readonly RowClaimChange[];
-  /** Claims, by `claimName`, that a row would release but does not own. */
+  /** Index entries, by `claimName`, that a row would delete but that belong to another row. */
   readonly notOwned: Set<string>;
-  /** For each plain key that is taken, the claims found for the same value as a list member: see `list-claims.ts`. */
+  /** For each index key being added, the existing entries for the same value as a list member; see `list-claims.ts`. */
   readonly variants: Map<string, Bytes[]>;
 }
 
-/** A step on an index's claims table. It requires that no other row owns the key; `check` does nothing else. */
+/**
+ * A step on the hidden table of a unique index. It requires that no other row owns the key; `check` does nothing else.
+ */
 export interface ClaimStep extends RowClaimChange {
   readonly kind: "give" | "take" | "check";
   readonly key: Bytes;
-  /** The table and position of the claim. */
+  /** The table and position of the index entry. */
   readonly values: Located;
   readonly place: Position;
 }
@@ -46,7 +49,7 @@ export interface StepPlan {
   /** The caller's steps, followed by the index maintenance steps. */
   readonly steps: readonly TableStep<Located>[];
   readonly indexSteps: readonly ClaimStep[];
-  /** The claims that the rows release, by `claimName`, whether they own them or not. */
+  /** The index entries of the rows' old values, by `claimName`, whether the rows own them or not. */
   readonly given: ReadonlySet<string>;
   /** Set if two rows of the request claim the same value. */
   readonly duplicate: { readonly wants: ClaimStep; readonly has: Position } | undefined;
@@ -60,7 +63,7 @@ export function rowName({ def }: Located, position: Position): string {
   return `${def.name} ${byteText(position)}`;
 }
 
-/** Records the claim changes that a primary requires for these steps. */
+/** Records the unique index changes that a primary requires for these steps. */
 export function recordClaimChanges(
   { exchanges }: IndexMaintenance,
   table: Located,
@@ -86,7 +89,7 @@ export function predictInsertClaims(maintenance: IndexMaintenance, steps: readon
   }
 }
 
-/** The claim changes to declare in the prepare for these rows. */
+/** The unique index changes to declare in the prepare for these rows. */
 export function claimChangesFor(
   { exchanges }: IndexMaintenance,
   table: Located,
@@ -98,7 +101,10 @@ export function claimChangesFor(
   return found.length === 0 ? undefined : found.map(({ claimChange }) => claimChange);
 }
 
-/** Adds index maintenance to the requested steps. Returns undefined if a claims table is not in this router's view. */
+/**
+ * Adds index maintenance to the requested steps. Returns undefined if an index's hidden table is not in this router's
+ * view.
+ */
 export function planSteps(
   services: Services,
   requested: readonly TableStep<Located>[],
@@ -154,7 +160,7 @@ function findDuplicate(steps: readonly ClaimStep[]): StepPlan["duplicate"] {
   return undefined;
 }
 
-/** Whether null is still a unique value: see `src/legacy/null-claims.ts`. */
+/** Whether unique indexes still allow only one null; see `src/legacy/null-claims.ts`. */
 export function claimsNulls({ locations }: Services): boolean {
   return !locations.views().some((view) => supports(view, "nullsNotUnique"));
 }

@@ -1,4 +1,5 @@
-// Coordinates a transaction from its request to its reply. Each attempt is a state machine:
+// Coordinates a transaction from its request to its reply. The home row holds the primary lock, which records the
+// outcome. Each attempt is a state machine:
 //
 //   queued ──▶ preparing ── all parts prepared ─────────────────────────▶ committed
 //                  ├─────── a vote is missing ──▶ aborting ── home row ─▶ committed or aborted
@@ -302,7 +303,10 @@ export class Transactions {
     return resolveClaimConflict(this.services, request, plan, handlers, context);
   }
 
-  /** Null is unique only until the cluster version is raised. A `request.taken` checks the rows again by itself. */
+  /**
+   * Handles a duplicate null, which is a violation only until the cluster version is raised. A `request.taken` callback
+   * checks the rows again by itself.
+   */
   private nullTaken(request: Request, wanted: ClaimStep, owner: Position): Effects {
     return this.services.barrier.wait(request.pending, wanted.table.partition, (later) =>
       claimsNulls(this.services) || request.taken !== undefined
@@ -335,7 +339,7 @@ export class Transactions {
     return this.services.tracker.reject(pending, startsOver ? tableGone : why);
   }
 
-  /** Retries with the corrected claim changes. */
+  /** Retries with the corrected unique index changes. */
   private again(request: Request, context: Context): Effects {
     return request.tries < triesWithoutPause
       ? this.attempt(request, context)
@@ -365,8 +369,9 @@ export class Transactions {
 }
 
 /**
- * Key order keeps receipts small. A batch within one fragment keeps its own order, from which a primary of version 0.2
- * derives the versions for a retry. That is too costly with `returnDoc`: each receipt would store its own documents.
+ * Whether rows are committed in key order, which keeps the record of their versions compact. A batch within one
+ * fragment keeps its own order, from which a primary of version 0.2 derives the versions for a retry. That is too
+ * costly with `returnDoc`, where each run of consecutive rows would store its own documents.
  */
 function commitsInKeyOrder({ receipts }: Request, parts: readonly Part[]): boolean {
   if (receipts === undefined) return false;

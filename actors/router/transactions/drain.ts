@@ -35,10 +35,10 @@ interface Drain {
   readonly token: string;
   readonly startedMs: number;
   readonly drop: Drop;
-  /** Set if the last survey found all primaries of the table paused. */
+  /** Set if the last poll of the nodes found all primaries of the table paused. */
   fence?: DropFence | undefined;
   wasSubmitted?: true;
-  /** The fragments that the last survey found free of the table's transactions. */
+  /** The fragments that the last poll of the nodes found free of the table's transactions. */
   quiet: ReadonlySet<FragmentId>;
 }
 
@@ -89,13 +89,18 @@ export function createDrains(services: Services, survey: NodeSurvey): Drains {
   return { start, poll: (context) => surveyed.splice(0).flatMap((drain) => advance(drain, context)) };
 }
 
-/** The request to the leader. Without a fence, the drop is forced. */
+/**
+ * Builds the drop request for the leader. Without `fence`, the evidence that transactions are paused, the drop is
+ * forced.
+ */
 export function dropRequest(views: readonly ClusterView[], name: string, fence: DropFence | undefined): AdminRequest {
   if (fence === undefined) return { kind: "dropTable", name, force: true };
   return { kind: supports(views[0], "dropFence") ? "dropTable" : "dropDrainedTable", name, fence };
 }
 
-/** Reads the view before the survey, so that a failover during the survey invalidates the fence. */
+/**
+ * Captures the primaries before the nodes are polled, so that a failover meanwhile invalidates the drop's precondition.
+ */
 function fenceBuilder(view: ClusterView, table: number): (answers: readonly NodeReply[]) => DropFence | undefined {
   const { term } = view;
   const leadership = leadershipOf(view, table);

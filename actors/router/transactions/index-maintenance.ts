@@ -1,5 +1,5 @@
-// Background maintenance of unique indexes across fragments, requested by primaries: claims the values of existing rows
-// for a new index, and deletes expired rows together with their claims.
+// Background maintenance of unique indexes across fragments, requested by primaries: adds existing rows to a new index,
+// and deletes expired rows together with their index entries.
 // - Requests are idempotent.
 // - If two rows have the same value at the same time, the index build fails and the reply names both rows.
 
@@ -87,7 +87,7 @@ export function maintainIndex(
 const notKnown = fault("UNAVAILABLE", "the table or index was dropped, or this router has not learned of it yet");
 const changedConcurrently = fault("CONFLICT", "the rows were changed concurrently");
 
-/** For one row: the claims that it lacks, and the step that verifies what was read. */
+/** The index entries that one row lacks, and the step that verifies that the row is still as it was read. */
 interface Work {
   readonly check?: WriteStep;
   readonly claimChange?: ClaimChange;

@@ -1,5 +1,6 @@
-// Finds the claims that routers of 0.2 made for list members. They lack the plain key (`src/query/claim-keys.ts`), so
-// taking that key would not conflict with them. Reading them first is much cheaper than locking every variant.
+// Finds the unique index entries that routers of 0.2 wrote for list members. They exist only under a key tagged as
+// coming from a list (`src/query/claim-keys.ts`), so writing the untagged key would not conflict with them. Reading
+// them first is much cheaper than locking every tagged variant.
 
 import { sameBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";

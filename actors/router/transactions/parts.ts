@@ -65,8 +65,9 @@ export function rowName({ table, position }: Pick<RowRef, "table" | "position">)
 }
 
 /**
- * Chooses the first written row as the home row. Its exclusive lock serializes retries of the same request. With
- * `inKeyOrder`, the other rows are committed in key order, which keeps their receipts small.
+ * Chooses the first written row for the primary lock (`home`). This exclusive lock serializes retries of the same
+ * request. With `inKeyOrder`, the other rows are committed in key order, which keeps the record of their versions
+ * compact.
  */
 export function participantsOf(
   id: TransactionId,

@@ -16,7 +16,7 @@ import { bytesOf, type Part } from "./parts.js";
 import type { Attempt } from "./request.js";
 import { routingFault } from "./send-phase.js";
 
-/** Few enough that a stuck attempt is abandoned long before its participants forget its outcome. */
+/** Maximum sends of one prepare. A stuck attempt must be abandoned long before its participants forget its outcome. */
 const triesPerPart = 4;
 export const noAnswer = fault("UNAVAILABLE", "a participating fragment is not responding");
 export const valuesChanged = fault("UNAVAILABLE", "values of a unique index were changed concurrently");
@@ -72,7 +72,10 @@ export function routeOf({ locations }: Services, { table, steps }: Pick<Part, "t
   return { access: "write", read: undefined, bytes: bytesOf(steps), find } as const;
 }
 
-/** The first write to each other table. These also store the request id, in case the home row's table is dropped. */
+/**
+ * The first write to each table other than that of the primary lock. These also store the request id, in case that
+ * table is dropped.
+ */
 function firstWritesOf({ request, participants }: Attempt): ReadonlySet<number> {
   const first = new Map<string, number>();
   for (const [index, { table, step }] of request.steps.entries())
@@ -103,7 +106,7 @@ function giveUp(
   isStaged: boolean,
 ): Fault | undefined {
   if (attempts === 0) return undefined;
-  // A staged prepare is sent once: a 0.2 primary would answer a half-logged one as prepared.
+  // A prepare that spans several log records is not resent: a 0.2 primary would report a partly logged one as prepared.
   return (
     routingFault(services, table, steps) ?? (isStaged || attempts >= triesPerPart ? (lastFault ?? noAnswer) : undefined)
   );

@@ -19,7 +19,7 @@ export interface TransactionSpec {
   readonly maintenance: IndexMaintenance;
   /** For a write to one table: makes the fragments remember the versions of its rows. */
   readonly receipts?: Receipts | undefined;
-  /** A node is too old for `receipts`. Nothing was written. */
+  /** Called if a node is too old to support `receipts`. Nothing was written. */
   readonly unsupported?: (context: Context) => Effects;
   /** Sends a single-table write directly if it turns out to need no transaction. */
   readonly direct?: (context: Context) => Effects;

@@ -1,7 +1,7 @@
-// The second phase of a transaction, and its recovery. The home row learns the outcome first, then the other rows, then
-// home may forget it.
+// The second phase of a transaction, and its recovery. The outcome is recorded at the primary lock (`home`) and then
+// sent to the other rows, after which the record may be deleted.
 // - A transaction is committed if all of its rows are prepared, and aborted if one never will be.
-// - Home decides between competing proposals; only its answer is passed on.
+// - Competing proposals are decided at the primary lock; only that decision is passed on.
 // - A table is drained before it is dropped (`drain.ts`), so a transaction that is undecided afterwards was not
 //   prepared there. An index is dropped without that, but then its vote no longer matters.
 
@@ -111,7 +111,7 @@ function broadcastOutcome(
 export interface Overdue {
   readonly id: TransactionId;
   readonly home: RowRef;
-  /** The rows locked on that primary. The home row may not list them. */
+  /** The rows locked on that primary. The transaction's primary lock may not list them. */
   readonly rows: readonly RowRef[];
 }
 
