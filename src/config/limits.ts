@@ -16,7 +16,7 @@ export const limits = {
   latestExpiryMs: 253_402_300_799_999,
   nameLength: 64,
   requestIdLength: 64,
-  /** Operations in one atomic batch, and keys in one getMany. */
+  /** Maximum operations in one atomic batch. The next two limits are its encoded size and the keys in one getMany. */
   batchOps: 1000,
   batchBytes: 384 * 1024,
   getManyKeys: 1000,
@@ -26,7 +26,7 @@ export const limits = {
   replyBytes: 768 * 1024,
   /** Payload of one log record: a group-committed batch. One NATS message stays under 1 MiB with headers. */
   recordBytes: 512 * 1024,
-  /** Writes in one log record; row versions are `lsn * recordWrites + index`. */
+  /** Maximum writes in one log record. Row versions are `lsn * recordWrites + index`. */
   recordWrites: 4096,
   scanLimit: 10_000,
   scanDefaultLimit: 1000,
@@ -40,7 +40,7 @@ export const limits = {
   groupsBytes: 512 * 1024,
   /** Rows examined per step of a scan or aggregate, so that it does not block the event loop. */
   sliceRows: 256,
-  /** Expired rows that one log record deletes. */
+  /** Maximum number of expired rows that one log record deletes. */
   expiredRowsPerRecord: 128,
   /** Minimum pause between two scans of a fragment for expired rows. */
   expiryScanIntervalMs: 10_000,
@@ -49,21 +49,21 @@ export const limits = {
   pullPositions: 1024,
   deadlineMs: 60_000,
   defaultDeadlineMs: 5_000,
-  /** With a fraction of a core, one garbage collection can take half of this at any load. */
+  /** Deliberately generous: on a fraction of a core, one garbage collection can take half this long at any load. */
   defaultLatencyObjectiveMs: 1_000,
   watchWaitMs: 30_000,
-  /** Below the default timeout of NATS request tools. */
+  /** Default wait of a change feed request. It is shorter than the default timeout of NATS request tools. */
   watchDefaultWaitMs: 3_000,
   watchChanges: 1000,
   fragmentsPerTable: 4096,
   replicas: 9,
   tables: 1000,
-  /** Indexes per table, and fields per index. */
+  /** Maximum indexes per table, and fields per index. */
   indexes: 16,
   indexFields: 4,
-  /** Tables that one user's grants may name. */
+  /** Maximum number of tables that one user's grants may name. */
   grantedTables: 256,
-  /** Request ids remembered per fragment (I5). */
+  /** Maximum request ids that a fragment remembers, so that a retried request is applied only once (I5). */
   requestWindow: 65_536,
   requestWindowMs: 120_000,
   /** Maximum outstanding operations and bytes per node. Further requests fail with OVERLOADED. */
@@ -72,7 +72,7 @@ export const limits = {
   /** Maximum queued operations, over all client groups, at a node with a configured capacity. */
   nodeOpsWaiting: 2_000,
   routerRequests: 4096,
-  /** Operations of one message that carry the context of a trace. */
+  /** Maximum number of operations in one message that carry a trace context. */
   tracesPerMessage: 64,
   routerBytes: 64 * 1024 * 1024,
   /** Writes that a node's store buffers before it applies backpressure. */
@@ -101,9 +101,9 @@ export const limits = {
   /** Maximum pairs of table and operation kind in one sample. */
   sampleTallies: 4096,
   sampleIntervalMs: 60_000,
-  /** Samples that wait to be delivered while the stream cannot be reached. */
+  /** Maximum load samples buffered for delivery while their stream is unreachable. */
   samplesWaiting: 64,
-  /** Samples that a forecaster has received and not read yet. */
+  /** Maximum load samples that a forecaster has received but not yet processed. */
   samplesQueued: 4096,
   /** Maximum series owned by one forecaster, and forecasts cached from all forecasters. */
   forecastSeries: 50_000,

@@ -100,7 +100,10 @@ export const policySchema = lazily(() =>
     roundMs: z.number().min(100).max(3_600_000).default(10_000),
     /** Minimum time between moves of a fragment. For predictive moves, see `predictiveCooldownMs`. */
     coolDownMs: ms(30 * dayMs).default(600_000),
-    /** Delay before new halves may split or merge, like CockroachDB's kv.range_split.by_load_merge_delay. */
+    /**
+     * Delay after a split before its two fragments may split or merge, like CockroachDB's
+     * kv.range_split.by_load_merge_delay.
+     */
     splitCoolDownMs: ms(30 * dayMs).default(300_000),
     /**
      * A fragment whose load exceeds this share of its node's capacity is split. Optional because version 0.1 lacks it.
@@ -114,13 +117,16 @@ export const policySchema = lazily(() =>
      * Default: 0.5.
      */
     joinShare: share(0, 0.9).optional(),
-    /** Minimum reduction in overload probability, summed over the steps, that justifies an action. */
+    /** Minimum reduction in overload probability, summed over the forecast steps, that justifies an action. */
     minimumGain: share(0.001, 1000).default(0.1),
     /** Minimum risk reduction per GiB copied. */
     minimumGainPerGib: share(0, 1000).default(0.02),
     /** A forecast is ignored once it is this many slots old. */
     staleSlots: z.number().min(1).max(1000).default(3),
-    /** A forecast is used only with this recent coverage of its p95, and within this loss ratio to seasonal naive. */
+    /**
+     * A forecast is used only if at least this share of recent values stayed within its p95, and its pinball loss is at
+     * most `mostPinballRatio` times that of the seasonal naive forecast.
+     */
     leastCoverage95: share(0, 1).default(0.85),
     mostPinballRatio: z.number().min(0.1).max(100).default(1.2),
     leastMatured: whole(0, 1_000_000).default(48),

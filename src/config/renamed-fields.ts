@@ -2,7 +2,7 @@
 
 import { isFields } from "../kernel/fields.js";
 
-/** Old name by current name. */
+/** Maps each field's current name to its old name. */
 export type FieldNames = Readonly<Record<string, string>>;
 
 const policyNames: FieldNames = {

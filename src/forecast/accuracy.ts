@@ -8,7 +8,7 @@ import type { Shape } from "./shape.js";
 export interface SeriesRecord {
   /** Total number of step forecasts scored against actual values. */
   readonly matured: number;
-  /** Share of slots at or below each quantile, over the steps; NaN until a forecast has been scored. */
+  /** Share of actual values at or below each forecast quantile, over all steps; NaN until a forecast is scored. */
   readonly coverage: readonly number[];
   /** Coverage of the maximum over the horizon. */
   readonly maxCoverage: readonly number[];
@@ -25,7 +25,7 @@ export interface SeriesRecord {
 }
 
 export interface Accuracy {
-  /** [coverage × levels, max coverage × levels], followed by the fields listed in `at`. */
+  /** Coverage sums per quantile, first for the steps and then for the peak, followed by the fields listed in `at`. */
   readonly sums: Float64Array;
 }
 

@@ -4,7 +4,7 @@
 // one whose errors offset the others' (gradient trick of online aggregation: Cesa-Bianchi & Lugosi 2006, ch. 2.5; rates
 // from the sum of squares as in Wintenberger 2017, BOA). That term is a t-statistic: about 1 under pure noise,
 // regardless of unit and sample size.
-// - A target's weights sum to 1 over the models that have a forecast; returning NaN carries no penalty.
+// - At each step, the weights sum to 1 over the models that have a forecast; returning NaN carries no penalty.
 
 import type { Carver } from "./block.js";
 import type { PooledPrior } from "./pooled-prior.js";
@@ -12,19 +12,21 @@ import { anchorBefore, type Shape } from "./shape.js";
 
 export interface Blend {
   readonly models: number;
-  /** [model × targets] sum of discounted absolute errors, and of the discounts. */
+  /**
+   * Discounted sums of absolute errors, laid out as [scored step × model]. `masses` holds the sums of the discounts.
+   */
   readonly errors: Float32Array;
   readonly masses: Float32Array;
-  /** [model × targets] discounted sums of the blend's loss gradient for each model, and of its square. */
+  /** Discounted sums of the ensemble's loss gradient per scored step and model. `squares` sums its square. */
   readonly slopes: Float32Array;
   readonly squares: Float32Array;
-  /** Each model's weight in the ensemble, laid out as [target × model]. */
+  /** Each model's weight in the ensemble, laid out as [scored step × model]. */
   readonly weights: Float32Array;
-  /** Recent mean error of all models, per target. */
+  /** Recent mean error of all models, for each scored step and for the peak. */
   readonly usual: Float64Array;
 }
 
-/** Half-life of an error, in scored forecasts per target. */
+/** Number of scored forecasts after which an error has half of its original weight. */
 const halfLifeSlots = 300;
 const sharpness = 8;
 /** Contribution of one standard error of the gradient to a weight's exponent, capped at `maxPull` in total. */
@@ -36,7 +38,9 @@ const maxStep = 0.5;
 const outlierFactor = 4;
 /** Cap on a model's excess error relative to the best, so that it keeps enough weight to recover. */
 const maxExcessError = 5;
-/** Scored forecasts at which the exponent reaches half strength; early results are mostly noise. */
+/**
+ * Number of scored forecasts at which errors have half their full effect on weights. Early results are mostly noise.
+ */
 const warmUpScores = 6;
 /** Weight of the pooled prior, in scored forecasts. */
 const priorMass = 12;
@@ -157,7 +161,7 @@ export function weigh(blend: Blend, target: number): void {
   for (let model = 0; model < models; model++) {
     const mass = masses[from + model] ?? 0;
     const error = mass > 0 ? (errors[from + model] ?? 0) / mass : 2 * best;
-    // An error of zero (a constant series) makes everything else worthless.
+    // If the best model has no error, as on a constant series, every model with an error gets a weight of zero.
     const square = squares[from + model] ?? 0;
     const turned = square > 0 ? clamp((pull * (slopes[from + model] ?? 0)) / Math.sqrt(square), maxPull) : 0;
     const behind = sharpness * Math.min(error / best - 1, maxExcessError);
@@ -179,7 +183,7 @@ export function blendMax(blend: Blend, shape: Shape, points: ArrayLike<number>):
   return mean(blend, points, shape.horizonSteps, shape.horizonSteps + 1, target, target, 0);
 }
 
-/** Weighted mean distance of the models from their blend. */
+/** Weighted mean distance of the models' forecasts from the ensemble forecast. */
 export function disagreement(blend: Blend, shape: Shape, points: ArrayLike<number>, target: number): number {
   const columns = shape.horizonSteps + 1;
   const column = target === shape.maxTarget ? shape.horizonSteps : (shape.delays[target] ?? 1) - 1;

@@ -15,7 +15,7 @@ const recentSlots = 12;
 /** This many slots, all above or all below the preceding ones, indicate a level shift. */
 const minShiftSlots = 3;
 
-/** `ceiling` is the absolute upper limit. */
+/** Returns the range allowed for the median. `ceiling` is the upper limit for a seasonal series. */
 export function boundsOf(past: Past, ceiling: number): Bounds {
   if (past.period(0) > 0) return { low: 0, high: ceiling };
   const count = Math.min(recentSlots, past.count);

@@ -1,7 +1,7 @@
-// Applies the final correction to a row of quantiles: adaptive conformal inference (Gibbs & Candès 2021) per target and
-// quantile. Each quantile has a shift in standard normal units. It rises when the actual value exceeds the quantile and
-// falls otherwise, balancing at the nominal exceedance rate. Shifted quantiles are interpolated from the row itself, so
-// they follow its scale.
+// Applies the final correction to a row of quantiles: adaptive conformal inference (Gibbs & Candès 2021) per forecast
+// step and quantile. Each quantile has a shift in standard normal units. It rises when the actual value exceeds the
+// quantile and falls otherwise, balancing at the nominal exceedance rate. Shifted quantiles are interpolated from the
+// row itself, so they follow its scale.
 // - A shift never exceeds `maxShift`, which bounds the effect of a long run of misses.
 
 import type { Carver } from "./block.js";
@@ -22,7 +22,7 @@ const rareLevel = 0.99;
 const learnedShare = 1;
 
 export interface Calibration {
-  /** The correction of each quantile in standard normal units, laid out as [target × quantile]. */
+  /** The correction of each quantile in standard normal units, laid out as [scored step × quantile]. */
   readonly shifts: Float64Array;
 }
 

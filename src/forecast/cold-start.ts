@@ -43,7 +43,7 @@ function rowOf(values: readonly number[]): number[] {
   return quantileLevels.map((level) => quantileOfSorted(sorted, sorted.length, level));
 }
 
-/** Appends the log ratio of actual to forecast value to `ratios`, per target. */
+/** Replays `values` as a new series, appending each log ratio of actual to forecast value to its step's `ratios`. */
 function simulateColdStart(state: SeriesState, values: ArrayLike<number>, ratios: readonly number[][]): SeriesState {
   const { shape, centres } = state;
   const forecasts: Float64Array[] = [];

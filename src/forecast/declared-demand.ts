@@ -40,7 +40,7 @@ export function addDeclared(rows: Float64Array, from: number, promised: number, 
   }
 }
 
-/** Quantile of that all-or-nothing distribution, as a fraction of the declared demand. */
+/** Quantile of the demand that arrives (see `addDeclared`), as a fraction of the declared demand. */
 function shareAt(level: number, trust: number, isMore: boolean): number {
   if (isMore) {
     const within = (level - (1 - trust)) / trust;
@@ -107,7 +107,7 @@ export interface Reliability {
   see(declared: readonly DeclaredLoad[], value: number, usual: number): number;
 }
 
-/** Scores declarations window by window. */
+/** Tracks trust in load declarations, scoring each one when one of its scheduled time windows ends. */
 export function createReliability(trust = new Map<string, number>()): Reliability {
   const open = new Map<string, { promised: number; extra: number }>();
   return {

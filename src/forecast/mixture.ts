@@ -1,5 +1,6 @@
-// Combines the bands into one row of quantiles, weighted per target and quantile by recent pinball loss.
-// Quantiles are averaged, not probabilities: two narrow bands that disagree yield a narrow band between them.
+// Combines the distribution models into one row of quantiles, weighted per forecast step and quantile by recent pinball
+// loss. Quantiles are averaged, not probabilities: two narrow distributions that disagree yield a narrow one between
+// them.
 
 import type { Carver } from "./block.js";
 import type { PooledPrior } from "./pooled-prior.js";
@@ -8,11 +9,11 @@ import type { Shape } from "./shape.js";
 
 export interface Mixture {
   readonly bands: number;
-  /** For each target and distribution model: the discounted loss of each quantile, then the sum of the discounts. */
+  /** For each scored step and distribution model: the discounted loss per quantile, then the sum of the discounts. */
   readonly losses: Float32Array;
-  /** Weights of the distribution models, laid out as [target × model × quantile]. */
+  /** Weights of the distribution models, laid out as [scored step × model × quantile]. */
   readonly weights: Float32Array;
-  /** Recent mean loss of all distribution models, per target. */
+  /** Recent mean loss of all distribution models, for each scored step and for the peak. */
   readonly usual: Float64Array;
 }
 
@@ -21,7 +22,7 @@ const halfLifeSlots = 600;
 const sharpness = 8;
 /** Scored forecasts at which losses reach half their effect; early results are mostly noise. */
 const warmUpScores = 6;
-/** Weight of a level's own loss against the loss over all levels. */
+/** Weight of a model's loss at one quantile, relative to its loss over all quantiles. */
 const ownShare = 0.3;
 /** Weight of a model's losses at other forecast steps, relative to its loss at this step. */
 const otherSteps = 0.4;

@@ -23,12 +23,15 @@ export interface PathSum {
 /** Step-to-step autocorrelation of a path's rank when the series has no rank history. */
 const persistence = 0.7;
 const none: readonly boolean[] = [];
-/** Minimum fully ranked origins before paths reuse them. With one or two, all series would move in lockstep. */
+/**
+ * Number of past forecasts with known ranks at every step that is needed before paths reuse their ranks. With only one
+ * or two, all series would move in lockstep.
+ */
 const minKnownOrigins = 12;
 /** Fraction of a random rank's variance that all series share. */
 const shared = 0.5;
 const commonSeed = 0x51ed;
-/** Coprime to `pathCount`, so that every row is tried. */
+/** Probe strides for `donorOf`. Each is coprime to `pathCount`, so that every row is tried. */
 const strides = [3, 7, 11, 13, 17, 19, 23, 27, 29, 31] as const;
 
 /**

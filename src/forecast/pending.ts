@@ -1,4 +1,5 @@
-// Holds forecasts until they can be scored, in one ring buffer per target whose length is the target's delay.
+// Holds forecasts until their actual values are known. Each scored step has a ring buffer whose length is its delay,
+// the number of slots that it looks ahead.
 // - A forecast written at slot s is read at slot s + delay, before the next one overwrites it.
 
 import type { Carver } from "./block.js";
@@ -22,7 +23,7 @@ export function carvePending(from: Carver, shape: Shape, width: number): Pending
   return { width, offsets, delays: shape.delays, values: from.f32(length) };
 }
 
-/** Where the forecasts of `origin` for `target` begin in `values`. */
+/** The offset in `values` of the forecast that was made at slot `origin` for the step with index `target`. */
 export function pendingAt(pending: Pending, target: number, origin: number): number {
   const delay = pending.delays[target] ?? 1;
   return (pending.offsets[target] ?? 0) + (origin % delay) * pending.width;

@@ -1,9 +1,9 @@
 // Detects the seasons of a series from its history.
 // A season is a peak in the autocorrelation of the clipped square roots that stands out above the preceding trough.
-// Each band of lags is high-pass filtered first, so that a trend or a yearly cycle does not hide a weekly one. The main
-// season is the shortest one comparable in strength to the strongest. A longer season is a multiple of it that stands
-// out among its neighbours, as a week does among days. Daily and weekly periods are common, so they need less evidence,
-// and nearby peaks snap to them.
+// Each range of lags is high-pass filtered first, so that a trend or a yearly cycle does not hide a weekly one. The
+// main season is the shortest one comparable in strength to the strongest. A longer season is a multiple of it that
+// stands out among its neighbours, as a week does among days. Daily and weekly periods are common, so they need less
+// evidence, and nearby peaks snap to them.
 // - A season is detected only if the history covers it at least twice.
 
 import { autocorrelation } from "./fourier.js";
@@ -16,15 +16,15 @@ const minSlots = 24;
 const maxSlots = 8192;
 const minPeriod = 4;
 const dayMs = 86_400_000;
-/** Upper lag bounds of the bands. Components slower than twice the bound are removed first. */
+/** Upper bounds of the lag ranges that are searched separately. Cycles longer than twice the bound are filtered out. */
 const bands = [16, 128, 1024, 8192] as const;
-/** Bands overlap by this factor: filtering shifts peaks by a few lags, so one at a boundary could be missed. */
+/** Lag ranges overlap by this factor: filtering shifts peaks by a few lags, so one at a boundary could be missed. */
 const overlap = 1.05;
 const multiples = [2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 14, 24, 52] as const;
 /** Minimum autocorrelation, and height above the trough, of a season. Calendar periods need less. */
 const minPeak = 0.25;
 const minCalendarPeak = 0.05;
-/** Minimum prominence of a multiple other than seven. */
+/** How far the autocorrelation at a multiple of the main period, other than seven, must exceed adjacent multiples. */
 const minMultipleGain = 0.1;
 /** A shorter season is preferred if it has at least this fraction of the greatest strength. */
 const nearlyAsStrong = 0.2;
@@ -116,7 +116,7 @@ function mainPeriod(seasons: readonly Season[], acf: Float64Array, count: number
   return found;
 }
 
-/** The significant peaks of a band, shortest first. Strength is the fraction of total variance explained. */
+/** The significant peaks in a range of lags, shortest first. Strength is the fraction of total variance explained. */
 function seasonsOf(acf: Float64Array, from: number, until: number, count: number, share: number): Season[] {
   const noise = 4 / Math.sqrt(count);
   const seasons: Season[] = [];

@@ -1,20 +1,21 @@
-// The prior of a new series: model weights, band weights and calibration shifts averaged over mature series.
+// The prior of a new series: the weights of point and distribution models, and calibration shifts, averaged over mature
+// series.
 // - All values are unitless (relative errors and losses, standard normal shifts), so they transfer between series.
 // - The prior counts as a few scored forecasts, so a series' own data soon outweighs it.
 
-/** Unknown values are NaN. */
+/** What one series has learned about its models' accuracy. Unknown values are NaN. */
 export interface LearnedState {
-  /** Mean error, gradient and squared gradient of the point models, laid out as [target × model × 3]. */
+  /** Mean error, gradient and squared gradient of the point models, laid out as [scored step × model × 3]. */
   readonly models: Float64Array;
-  /** Mean loss of the distribution models, laid out as [target × model × quantile]. */
+  /** Mean loss of the distribution models, laid out as [scored step × model × quantile]. */
   readonly bands: Float64Array;
-  /** Calibration shifts, laid out as [target × quantile]. */
+  /** Calibration shifts, laid out as [scored step × quantile]. */
   readonly shifts: Float64Array;
 }
 
-/** Means over the donor series. */
+/** The learned state averaged over all series that contributed to the prior. */
 export interface PooledPrior extends LearnedState {
-  /** [target × levels] log ratio of actual value to point forecast; see `borrowed.ts`. */
+  /** Log ratios of actual value to point forecast, laid out as [scored step × quantile]; see `borrowed.ts`. */
   readonly ratios: Float64Array;
   /** Number of history segments behind the prior. */
   readonly series: number;

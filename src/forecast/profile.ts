@@ -21,7 +21,7 @@ export interface Profile {
   readonly schedule: string;
   readonly timeZone: string;
   readonly durationMs: number;
-  /** Queries per second by operation, over all targets together. */
+  /** Queries per second by operation, summed over all of the profile's tables. */
   readonly rates: Readonly<Record<string, number>>;
   /** Load multiplier of a calendar event; 0 for other profiles. */
   readonly factor: number;

@@ -5,7 +5,7 @@
 
 import { quantileCount, quantileLevels } from "./quantiles.js";
 
-/** Number of sample paths, and of origins retained. */
+/** Number of sample paths, which is also the number of past forecasts whose ranks are retained. */
 export const pathCount = 200;
 const finest = 254;
 
@@ -13,7 +13,7 @@ export interface RankRing {
   readonly steps: number;
   /** Quantile ranks, laid out as [path × step] and stored as 1 + rank × 254. Zero means unknown. */
   readonly cells: Uint8Array;
-  /** [origin mod steps × steps × levels] forecasts from the latest origins. */
+  /** The latest forecasts, laid out as [(origin slot mod steps) × step × quantile]. */
   readonly said: Float32Array;
   readonly origins: Float64Array;
 }

@@ -1,4 +1,5 @@
-// Computes one forecast: each model's points, their blend, each band's quantiles, and their mixture.
+// Computes one forecast: the point forecasts and their weighted mean, then the quantiles of each distribution model and
+// their weighted mean.
 // - All values are capped at a small multiple of the recent maximum.
 
 import type { BandInput } from "./bands/band.js";
@@ -97,7 +98,7 @@ function bandInputOf({ shape, blend, points, past }: SeriesState): BandInput {
   return input;
 }
 
-/** The forecasts of all distribution models, `bandWidth` numbers for each target. */
+/** The forecasts of all distribution models: `bandWidth` numbers for each scored step and for the peak. */
 function forecastBands(
   { shape, bands, past, pendingBands, silent }: SeriesState,
   slot: number,

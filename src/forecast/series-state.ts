@@ -19,8 +19,8 @@ export interface SeriesState {
   readonly shape: Shape;
   readonly history: History;
   /**
-   * [slots since the last refit, refits, slot count at the last season search, 1 + first slot of the current unbroken
-   * run of forecasts, recent maximum]
+   * Five values: slots since the last refit; number of refits; slot count at the last season search; 1 + the first slot
+   * of the current unbroken run of forecasts; and the recent maximum.
    */
   readonly marks: Float64Array;
   readonly models: readonly PointModel[];
@@ -29,10 +29,10 @@ export interface SeriesState {
   readonly mixture: Mixture;
   readonly calibration: Calibration;
   readonly accuracy: Accuracy;
-  /** [model × (horizonSteps + 1)] current point forecasts. */
+  /** Each model's current point forecasts: one per step, then one for the peak. */
   readonly points: Float32Array;
   readonly pendingPoints: Pending;
-  /** [target × levels] current quantiles; `centres` holds their blended points. */
+  /** The current quantiles, laid out as [scored step × quantile]. `centres` holds the matching point forecasts. */
   readonly rows: Float64Array;
   readonly centres: Float64Array;
   /** Each distribution model's quantiles and auxiliary value, kept until they can be scored. */

@@ -70,7 +70,7 @@ const highestKeep = 0.99986;
 export const minFitSlots = 24;
 const periodGrowth = 1.1;
 
-/** `only` restricts the models by name prefix. `packSeries` does not preserve it. */
+/** Creates an empty series. `only` restricts its models by name prefix, and is not preserved by `packSeries`. */
 export function createSeries(shape: SeriesShape, prior?: PooledPrior, only?: readonly string[]): SeriesState {
   const compiled = compileShape(shape);
   const block = new ArrayBuffer(measureBlock((from) => carve(from, compiled)));
@@ -305,7 +305,7 @@ function score(state: SeriesState, target: number, slot: number): void {
   });
 }
 
-/** Actual value of a target at `slot`; NaN if it was not observed. */
+/** The value at `slot` or, for a peak forecast, the maximum over the horizon ending there. NaN if not observed. */
 function actualOf(state: SeriesState, target: number, slot: number): number {
   const { shape, history } = state;
   const from = target === shape.maxTarget ? slot - shape.horizonSteps + 1 : slot;

@@ -1,6 +1,8 @@
-// Defines the dimensions of a series' state: interval, horizon, history length and anchor steps. Neighbouring steps
-// have similar errors, so losses, coefficients and residuals are stored only at the anchors and interpolated.
-// - The first anchor is step 1 and the last is the horizon. One further target is the maximum over the horizon.
+// Defines the dimensions of a series' state: interval, horizon, history length and scored steps. A slot is one sampling
+// interval, and step n of a forecast is the slot n intervals ahead. Neighbouring steps have similar errors, so losses,
+// coefficients and residuals are stored only for a few scored steps (`anchors`) and interpolated.
+// - The first scored step is step 1 and the last is the horizon.
+// - Arrays indexed by scored step (`target`) have one more entry, for the peak over the horizon.
 
 export interface SeriesShape {
   readonly intervalMs: number;

@@ -1,16 +1,16 @@
-// Sliding windows of recent values per target, with a sorted index that makes quantiles cheap.
-// - A window holds at most 256 values per target, because an index is one byte.
+// Sliding windows of recent values, one per scored forecast step, with a sorted index that makes quantiles cheap.
+// - A window holds at most 256 values, because an index is one byte.
 
 import type { Carver } from "./block.js";
 import { quantileCount, quantileLevels, quantileOfSorted } from "./quantiles.js";
 
 export interface Window {
   readonly cap: number;
-  /** The values in arrival order, `cap` for each target. */
+  /** The values in arrival order, `cap` for each window. */
   readonly arrived: Float32Array;
-  /** [target × cap] indexes into `arrived`, by ascending value. */
+  /** Indexes into `arrived` in ascending order of value, `cap` for each window. */
   readonly ascending: Uint8Array;
-  /** Total values added, per target. */
+  /** Total number of values added to each window. */
   readonly counts: Float64Array;
 }
 
@@ -41,7 +41,7 @@ export function addTo(window: Window, target: number, value: number): void {
   counts[target] = count + 1;
 }
 
-/** Writes the eight quantiles of a target's values to `out`; all 0 if it has none. */
+/** Writes the eight quantiles of window `target` to `out`; all 0 if it is empty. */
 export function quantilesOf(window: Window, target: number, out: Float64Array, at: number): void {
   const { cap, arrived, ascending } = window;
   const held = heldIn(window, target);

@@ -1,4 +1,5 @@
-// Collects the request set of the record that is being built. Lookups see it in addition to the request window.
+// Collects the request ids and results of the log record being built. Lookups search them as well as the request
+// window, which holds those of earlier records.
 
 import type { Bytes } from "../kernel/bytes.js";
 import type { TransactionId } from "../query/phase.js";

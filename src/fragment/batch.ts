@@ -63,7 +63,7 @@ export interface Batch {
   /** Whether the request must wait for locks. Most fragments have none most of the time. */
   isBlocked(request: WriteRequest): boolean;
   /**
-   * Executes a transaction phase. Returns `locks` if it must wait for locks or quota, and `partial` if it has filled
+   * Executes a transaction phase. Returns `held` if it must wait for locks or quota, and `partial` if it has filled
    * this batch and must be added to the next one again.
    */
   addPhase(phase: Phase, steps: readonly WriteStep[]): OpResult | "full" | "held" | "partial";
@@ -272,7 +272,7 @@ class RecordBatch implements Batch, ParticipantState {
     for (const position of positions) {
       // A split may have given the row to another fragment since it was found.
       if (!contains(this.options.replica.range, position)) continue;
-      // The lock holder relies on the row's existence.
+      // Keep a locked row even if it has expired, because the lock holder relies on its existence.
       if (this.locksOn(position).length > 0) continue;
       const update = this.updateOf({ position, document: undefined });
       const size = changeBytes(update.change);

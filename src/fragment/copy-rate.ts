@@ -24,7 +24,7 @@ export interface CopyRate {
   bytesPerS: number;
   /** The rate required to meet the deadline, or 0 if there is none. */
   neededBytesPerS: number;
-  /** Bytes that may be sent now; negative after an overdraft. */
+  /** Bytes that may be sent now; negative if more has been sent than the rate allows. */
   credit: number;
   creditAtMs: number;
   adjustedAtMs: number;
@@ -56,7 +56,7 @@ export function createCopyRate(limits: CopyBounds, nowMs: number): CopyRate {
   return { limits, bytesPerS, neededBytesPerS: 0, credit: 0, creditAtMs: nowMs, adjustedAtMs: nowMs };
 }
 
-/** `lateMs` is the larger event-loop delay of the source and the destination. */
+/** Adapts the rate to `lateMs`, the larger event-loop delay of the source and the destination. */
 export function adjustCopyRate(pace: CopyRate, lateMs: number, nowMs: number): void {
   if (nowMs - pace.adjustedAtMs < adjustEveryMs) return;
   pace.adjustedAtMs = nowMs;

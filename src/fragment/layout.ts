@@ -53,7 +53,7 @@ export function windowKey(fragment: FragmentId, lsn: number): Bytes {
   return key;
 }
 
-/** Above all prefixes of earlier versions, which counted from 1. */
+/** Table prefixes start above all key prefixes of earlier versions, which counted from 1. */
 const firstTablePrefix = 0x80000000;
 
 /** A table's key prefix. Table ids are never reused. */
@@ -61,13 +61,13 @@ export function tablePrefix(partition: number, tableId: number): number {
   return firstTablePrefix + tableId * limits.controlPartitions + partition;
 }
 
-/** LSN of a window key, which is its last eight bytes. */
+/** The LSN of a request window entry, which is the last eight bytes of its key. */
 export function lsnOfWindowKey(key: Bytes): number {
   const view = new DataView(key.buffer, key.byteOffset, key.byteLength);
   return view.getUint32(key.byteLength - 8) * 4294967296 + view.getUint32(key.byteLength - 4);
 }
 
-/** Every window entry of a fragment. */
+/** The key range of a fragment's request window, which holds its recent request ids. */
 export function windowRange(fragment: FragmentId): { readonly from: Bytes; readonly to: Bytes } {
   return { from: windowKey(fragment, 0), to: windowKey(fragment + 1, 0) };
 }
@@ -107,7 +107,7 @@ export function markKey(prefix: number, position: Position): Bytes {
   return key;
 }
 
-/** Present if rows under the prefix may expire. */
+/** The key of a flag that is stored if rows under the prefix may expire. */
 export function hasExpiryKey(prefix: number): Bytes {
   const key = new Uint8Array(rowKeyBytes(emptyBytes));
   writeKey(key, expiryKeyspace, prefix, emptyBytes);
@@ -145,14 +145,14 @@ export function indexOfKey(key: Bytes): number {
   return new DataView(key.buffer, key.byteOffset, key.byteLength).getUint32(1 + prefixBytes);
 }
 
-/** Present if rows under the prefix were deleted without their index entries. */
+/** The key of a flag that is stored if rows under the prefix were deleted without their index entries. */
 export function hasOrphansKey(prefix: number): Bytes {
   const key = new Uint8Array(rowKeyBytes(emptyBytes));
   writeKey(key, orphanKeyspace, prefix, emptyBytes);
   return key;
 }
 
-/** Present alongside the transaction entry at `position`. */
+/** The secondary key that is stored alongside the lock entry at `position`. */
 export function lockIndexKey(prefix: number, position: Position): Bytes {
   const key = new Uint8Array(rowKeyBytes(position));
   writeKey(key, lockKeyspace, prefix, position);
@@ -171,7 +171,7 @@ export function isRowKey(key: Bytes): boolean {
   return key[0] === rowKeyspace;
 }
 
-/** The keys of a sparse replica's markers in a range. */
+/** The keys of the markers that say which rows in `range` are already current on a partially copied replica. */
 export function markRange(prefix: number, range: PositionRange): { readonly from: Bytes; readonly to: Bytes } {
   return {
     from: markKey(prefix, range.from),

@@ -79,7 +79,7 @@ function payloadStart(stored: Bytes, start: number): number {
   return start + headers[stored[start] === lockTag ? "tagged" : "legacy"].length;
 }
 
-/** First in the payload, so that the lock mode can be read without decoding. `read` is a shared lock. */
+/** The state code comes first in the payload, so that it can be read without decoding. `read` is a shared lock. */
 const codes = { held: 0, committed: 1, read: 2 } as const;
 /** Encoded instead of a document for a read lock. */
 const unchanged = 0;

@@ -7,8 +7,8 @@
 // - A transaction is committed as soon as all of its rows are locked. Recovery must therefore query all of them.
 // - A row stays locked until the outcome arrives. A rejection is logged before it is sent, so that a duplicate prepare
 //   cannot get a different result.
-// - The home row learns the outcome first and keeps a commit until all others have learned it. A transaction unknown
-//   to the home row was aborted.
+// - The home row, whose lock entry records the decision, learns the outcome first and keeps a commit until all others
+//   have learned it. A transaction unknown to the home row was aborted.
 // - Outcomes are kept as long as request ids (`window.ts`), far longer than a prepare is retried.
 // - Only a prepare can be refused. An end takes as many records as it needs (`phase-records.ts`).
 
@@ -60,7 +60,7 @@ export interface ParticipantState {
   readonly rule:
     | ((changes: readonly RowChange[], rowAt: (position: Position) => Bytes | undefined) => Fault | undefined)
     | undefined;
-  /** Computes claim changes; undefined if the table has no unique index across fragments. */
+  /** Computes the unique values that a write claims or releases; undefined if no unique index spans fragments. */
   readonly exchanges: ClaimRule | undefined;
 }
 
@@ -168,7 +168,7 @@ function isKnown({ id, home, others }: Prepare, steps: readonly WriteStep[], fra
   return others !== undefined && entryAt(fragment, home.position, id)?.state === "committed";
 }
 
-/** An entry's additional fields. The request is stored at the home row, or else at the first written row. */
+/** A lock entry's optional fields. The idempotency key goes with the primary lock, or else the first written row. */
 function entryExtras({ home, others, once, receipts }: Prepare, steps: readonly WriteStep[]) {
   const keyRow = others === undefined ? steps.find(({ act }) => act !== "check")?.position : home.position;
   const byRow = receipts && receiptsByRow(receipts, steps);
@@ -179,7 +179,10 @@ function entryExtras({ home, others, once, receipts }: Prepare, steps: readonly 
   };
 }
 
-/** For `returnDoc`: each prepared row's new document, at its first step. Large rows are not remembered later. */
+/**
+ * For `returnDoc`: returns each prepared row's new document, at the first step that names the row. They are sent with
+ * the vote because large documents are not cached at commit.
+ */
 export function preparedDocuments(
   phase: Phase,
   steps: readonly WriteStep[],
@@ -274,7 +277,7 @@ function end(id: TransactionId, proposed: boolean, steps: readonly WriteStep[], 
     // A row that has expired meanwhile is still written: the change feed must show every acknowledged write.
     const row = isCommitted && document !== undefined ? { position, document: document ?? undefined } : undefined;
     if (row !== undefined && receipt !== undefined) receipts.set(row, receipt);
-    // Deleting an absent row looks as if it were done already, but still needs a version.
+    // The deletion of an absent row looks already applied, but must still be logged to get a version.
     const lacksVersion = (): boolean =>
       row?.document === undefined && receipt !== undefined && readReceipt(receipt) === undefined;
     const isDue = row !== undefined && (decided === undefined || !isWritten(row, at, fragment) || lacksVersion());

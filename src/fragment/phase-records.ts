@@ -25,16 +25,16 @@ export function bytesOfChanges(changes: readonly RowChange[]): number {
   return changes.reduce((sum, change) => sum + changeBytes(change), 0);
 }
 
-/** The entries that a prepare logs next: at least one. */
+/** The lock entries that a prepare writes to its next log record: at least one. */
 export function nextLocks(entries: readonly RowChange[]): readonly RowChange[] {
   return prefix(entries, limits.recordBytes - outcomeBytes(), limits.recordWrites, 1);
 }
 
 /**
- * The changes that an end logs next.
- * - The home row and its entry go into the first record, because that entry makes the decision permanent.
+ * The changes that a commit or abort writes to its next log record.
+ * - The primary lock's row and entry go into the first record, because that entry makes the decision permanent.
  * - All rows are written before any other lock is released. They share one record, and so get consecutive versions,
- *   unless a merge has joined several parts.
+ *   unless a merge has joined several participants.
  */
 export function nextUnlocks(unlocks: readonly Unlock[]): {
   readonly rows: readonly RowChange[];

@@ -13,7 +13,7 @@ import type { RequestLookup } from "./window.js";
 
 type BatchRequest = Pick<Extract<Op, { readonly op: "write" }>, "requestId" | "steps" | "returnDoc">;
 
-/** Deterministic, so that every router and node derives the same receipts for a retry. */
+/** Derives a batch's tag and row ranks deterministically, so that every router and node gets the same for a retry. */
 export function receiptsFor({ requestId, steps, returnDoc }: BatchRequest): Receipts {
   const names = steps.map(({ position }) => byteText(position));
   const ranks = new Map([...new Set(names)].sort().map((name, rank) => [name, rank]));

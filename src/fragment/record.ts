@@ -39,7 +39,7 @@ export interface RowChange {
   readonly isLock?: true;
 }
 
-/** The messages on the writer's shared subject that may contain the records after an anchor. */
+/** Identifies the messages on the writer's shared subject that may contain the fragment's subsequent records. */
 export interface Continuation {
   readonly afterSeq: number;
   readonly untilNumber: number;
@@ -62,7 +62,7 @@ export interface FragmentRecord {
   readonly changes: readonly RowChange[];
   /** Set in split and merge records. */
   readonly mark?: Mark | undefined;
-  /** Set in an anchor record, after which records may share messages with those of other fragments. */
+  /** If set, later records may share log messages with other fragments. Such a record is called an anchor. */
   readonly continuation?: Continuation | undefined;
   /** This record's own hash. */
   readonly hash: Bytes;
@@ -71,9 +71,9 @@ export interface FragmentRecord {
 export type RecordBody = Omit<FragmentRecord, "hash">;
 
 const magic = 0x46535231; // "FSR1"
-/** Added to the kind, so that older versions reject an anchor instead of taking it for the end of the log. */
+/** Flags a record with a `continuation`, so that older versions reject it instead of taking it for the log's end. */
 const anchorFlag = 0x80;
-/** Added to the kind of a tagged record, which older versions reject likewise. */
+/** Flags a record in the tagged format, so that older versions reject it. */
 const taggedFlag = 0x40;
 const changeCode = { put: 1, delete: 2, putLock: 3, deleteLock: 4 } as const;
 const continuationBytes = 16;

@@ -39,7 +39,7 @@ export interface Replica {
   stampMs: number;
   rows: number;
   bytes: number;
-  /** The ranges in which a sparse replica lacks the rows that have not changed since `baseLsn`. */
+  /** The ranges not yet copied to this replica. In them, it may lack rows that have not changed since `baseLsn`. */
   missing: Missing;
   baseLsn: number;
   /** LSN of the last record that changed a row. */
@@ -183,7 +183,7 @@ function rowWrites(prefix: number, { lsn, changes }: FragmentRecord): StoreWrite
 export function metadataWrite(replica: Replica): StoreWrite {
   const { prefix: shelf, lsn, seq, epoch, hash, copying, place, wholeLsn, stampMs, rows, bytes, missing } = replica;
   const { from, to = null } = replica.range;
-  // Written with every record. Rare fields are assigned, because objects built by spreading encode slowly.
+  // The metadata is written with every record. Rare fields are assigned, because spread objects encode slowly.
   const stored: Record<string, unknown> = {
     shelf,
     lsn,

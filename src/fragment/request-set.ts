@@ -22,7 +22,7 @@ export interface ChangeSpan {
 
 export interface AppliedWrite extends ChangeSpan {
   readonly requestId: string;
-  /** See `request-digest.ts`. */
+  /** Distinguishes a retry from another request with the same id; see `request-digest.ts`. */
   readonly digest?: string;
 }
 
@@ -116,7 +116,7 @@ export function duplicateFilter(known: readonly RequestSet[]): (set: RequestSet)
   };
 }
 
-/** The result has the legacy format if any set has, because only that conversion keeps all digests. */
+/** Concatenates request sets. If any has the legacy format, so does the result: only that conversion keeps digests. */
 export function concatSets(sets: readonly RequestSet[]): RequestSet {
   if (sets.some(({ legacyMarks }) => legacyMarks !== undefined))
     return decodeMarks(sets.flatMap((set) => set.legacyMarks ?? encodeMarks(set)));

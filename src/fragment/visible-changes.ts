@@ -14,7 +14,7 @@ export function visibleChanges({ lsn, requests, changes }: FragmentRecord, table
   changes.forEach(({ position, document, isLock }, index) => {
     if (boundaries.has(index)) requestStart = index;
     if (isLock || (requests.legacyMarks !== undefined && isLegacyLockChange(table, position, document))) {
-      // Most participants log no request id for a commit. It ends where its locks are released.
+      // Most participants log no request id for a commit, so its lock releases show where its changes end.
       requestStart = index;
       return;
     }

@@ -35,7 +35,7 @@ export interface Remembered {
   readonly count: number;
   /** The returned documents, if they were requested and cached. */
   readonly documents?: readonly (Bytes | null)[] | undefined;
-  /** Its record has the legacy format and commits a transaction, which may be this write. */
+  /** The write's log record has the legacy format and commits a transaction, which may be this write. */
   readonly mayBeLegacyCommit?: true;
 }
 
@@ -88,7 +88,10 @@ export function createWindow(readRequests: ReadRequests, seed = 0): RequestWindo
   let usedSlots = 0;
   /** LSNs by id hash, newest last. Built on the first lookup, which never happens on a follower. */
   let byHash: Map<number, number | readonly number[]> | undefined;
-  /** After a timeout, all requests of a record are retried together. Decoding it for each would take quadratic time. */
+  /**
+   * Caches decoded entries. After a timeout, all requests of a record are retried together, and decoding its entry for
+   * each would take quadratic time.
+   */
   const decoded = new Map<number, DecodedEntry>();
 
   function decode(lsn: number): DecodedEntry {
@@ -104,7 +107,7 @@ export function createWindow(readRequests: ReadRequests, seed = 0): RequestWindo
       legacyDigests: set.legacyMarks && digestsInMarks(set.legacyMarks),
     };
     if (decoded.size >= maxDecodedEntries) decoded.clear();
-    // The store shows a new entry only from the next step on.
+    // Do not cache an empty result: a new entry becomes visible in the store only at the actor's next step.
     if (slotsOf(set) > 0) decoded.set(lsn, entry);
     return entry;
   }
@@ -204,7 +207,7 @@ export function createWindow(readRequests: ReadRequests, seed = 0): RequestWindo
     },
     findOutcome(id) {
       const found = candidates(id).flatMap(({ outcomes }) => outcomes.filter((outcome) => outcome.id === id));
-      // After a merge there can be two: a fragment that has forgotten a commit presumes an abort.
+      // After a merge there can be two outcomes. The commit wins, because a fragment that forgot it presumes an abort.
       return found.find(({ isCommitted }) => isCommitted) ?? found[0];
     },
     add(record) {

@@ -39,7 +39,7 @@ export interface NodeHealth {
   /** Work per second: served, applied as a follower, and rejected. */
   readonly work?: number;
   readonly capacityWork?: number;
-  /** In cores. */
+  /** CPU use, in cores. */
   readonly cpuUsed?: number;
   readonly cpuAvailable?: number;
   /** p99 of the wait for admission. */

@@ -1,4 +1,4 @@
-// Evidence for the health verdict that nodes attach to their heartbeats, besides their own pressure.
+// Evidence for the health verdict that nodes attach to their heartbeats, besides their saturation measurements.
 
 import * as z from "zod";
 import type { Immutable } from "../kernel/immutable.js";
@@ -29,7 +29,7 @@ export const saturatedSenderSchema = z.object({
 export type SaturatedSender = Readonly<z.output<typeof saturatedSenderSchema>>;
 
 export const healthSignalsSchema = z.object({
-  /** The node's sample interval, in which its pressure is measured. */
+  /** The node's sample interval, over which saturation is measured. */
   intervalMs: amount,
   /** The latest saturated sample, while saturation recurs (`recent-samples.ts`). */
   saturation: pressureSchema.optional(),

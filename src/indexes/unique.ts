@@ -65,7 +65,7 @@ export function createUniqueCheck(
     return stored === undefined || expiryOf(stored) <= timeMs ? undefined : indexes.extract.from(stored);
   }
 
-  /** Release 0.2 admitted a scalar beside an equal list member. Such rows stay writable. */
+  /** Release 0.2 allowed one row to have a scalar equal to another row's list member. Such rows stay writable. */
   function wasShared(index: IndexDef, shared: Members, rows: readonly Position[]): boolean {
     const stored = (row: Position): Bytes | undefined => store.get(rowKey(prefix, row))?.subarray(documentStart);
     return (

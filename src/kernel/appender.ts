@@ -17,7 +17,10 @@ export type AppendResult =
   | { readonly kind: "overtaken"; readonly by: LogRecord }
   /** The subject's last sequence is below the expected one (or its record is gone): the log lost something. */
   | { readonly kind: "regressed"; readonly lastSeq: number }
-  /** A smaller record may follow with the same fence. Unless `isCertain`, an earlier attempt may have been stored. */
+  /**
+   * The record is too large; a smaller one may be appended with the same expected sequence. Unless `isCertain`, an
+   * earlier attempt may have been stored.
+   */
   | { readonly kind: "tooLarge"; readonly why: string; readonly isCertain: boolean }
   | { readonly kind: "gone" };
 
@@ -53,7 +56,7 @@ export interface Appender {
 const firstPauseMs = 20;
 const longestPauseMs = 500;
 
-/** `timer` names its retry timer, unique within the actor. */
+/** `timer` is the name of the appender's retry timer, and must be unique within the actor. */
 export function createAppender(log: LogSubject, tickets: Tickets, timer: string): Appender {
   let flight: Flight | undefined;
 

@@ -9,7 +9,7 @@ import { unpack } from "./msgpack.js";
 export const interpreted = { jitless: true } as const;
 const interpretedUses = 50;
 
-/** `what`: as in "not a load sample". */
+/** `what` names the expected input in error messages, for example "a load sample". */
 export function decoderOf<T>(schema: z.ZodType<T>, what: string): (value: unknown) => Result<T> {
   let uses = 0;
   return (value) => {

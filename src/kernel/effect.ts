@@ -49,7 +49,10 @@ export interface LogRecord {
   readonly bytes: Uint8Array;
   /** The server's timestamp of the record, in milliseconds since 1970. */
   readonly timeMs: number;
-  /** The record came from a shared message, and `seq` is that of its anchor (see `log/fragment-reader.ts`). */
+  /**
+   * The record came from a message shared by several fragments. `seq` is then that of the record on the fragment's own
+   * subject that points to the shared messages (see `log/fragment-reader.ts`).
+   */
   readonly isShared?: true;
 }
 
@@ -116,7 +119,7 @@ export type Effect =
     }
   /** Requests a stream's state, which arrives as a `streamRead` message. */
   | { readonly kind: "readStream"; readonly stream: string; readonly ticket: Ticket }
-  /** Answer: `versionsSurveyed`. */
+  /** Requests the protocol versions of a stream's readers, which arrive as a `versionsSurveyed` message. */
   | { readonly kind: "surveyVersions"; readonly stream: string; readonly ticket: Ticket }
   /** Drop everything below `belowSeq` from the head of the stream. Best effort; no answer. */
   | { readonly kind: "trimStream"; readonly stream: string; readonly belowSeq: number }
@@ -234,7 +237,7 @@ export interface Request {
   /** Decoded msgpack or JSON, not yet checked. */
   readonly body: unknown;
   readonly from: ReplyTo;
-  /** The caller, as stamped by the server; empty inside CORE. */
+  /** The caller, as identified by the NATS server; empty for requests within the cluster's own account (CORE). */
   readonly user: string;
   /** Monotonic time at which the host received the request. */
   readonly arrivedAtMs?: number;

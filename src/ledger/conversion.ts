@@ -47,7 +47,10 @@ export function nodeTargetIn(events: readonly LedgerEvent[]): ScalingOrder | und
   return last?.kind === "nodeTargetChanged" ? last.target : last?.order;
 }
 
-/** Applies a `logStreamSeen` entry of a record or snapshot: a real stream, or one piece of a text. */
+/**
+ * Applies a `logStreamSeen` entry of a record or snapshot. It describes a real stream, or carries one piece of the JSON
+ * in which release 0.2 stores table settings and quotas.
+ */
 export function applyStreamEntry(view: ClusterView, number: number, text: string): void {
   const found = slotOf(number);
   if (found === undefined) return void view.logStreams.set(number, text);
@@ -56,19 +59,19 @@ export function applyStreamEntry(view: ClusterView, number: number, text: string
   const replaced = kind === "quota" ? readQuota(view.legacyTexts, slot) : undefined;
   if (typeof replaced === "object") view.quotas.delete(replaced.group);
   view.legacyTexts.set(number, text);
-  // A text is also unreadable between two of its pieces, but these always arrive in one record.
+  // The JSON is also undecodable while only some of its pieces are applied, but all of them arrive in one record.
   if (kind === "quota" ? loadQuota(view, slot) : loadSettings(view, slot)) view.unreadable[kind].delete(slot);
   else view.unreadable[kind].add(slot);
 }
 
-/** Returns false if the text is unreadable. */
+/** Loads a quota from its legacy JSON. Returns false if that cannot be decoded. */
 function loadQuota(view: ClusterView, slot: number): boolean {
   const quota = readQuota(view.legacyTexts, slot);
   if (typeof quota === "object") view.quotas.set(quota.group, quota);
   return quota !== "unreadable";
 }
 
-/** Returns false if the text is unreadable. */
+/** Loads a table's settings from their legacy JSON. Returns false if that cannot be decoded. */
 function loadSettings(view: ClusterView, id: number): boolean {
   const table = view.tables.get(id);
   if (table === undefined) return true;
@@ -79,7 +82,10 @@ function loadSettings(view: ClusterView, id: number): boolean {
   return settings !== "unreadable";
 }
 
-/** Discards unreadable texts, so the leader raises a view that has any only when an operator forces it. */
+/**
+ * Raises the cluster version, discarding legacy settings that cannot be decoded. If there are any, the leader therefore
+ * raises the version only when an operator forces it.
+ */
 export function raiseVersion(view: ClusterView, { version }: { readonly version: number }): void {
   if (version <= view.clusterVersion) return;
   view.clusterVersion = version;
@@ -89,7 +95,7 @@ export function raiseVersion(view: ClusterView, { version }: { readonly version:
   view.legacyTexts.clear();
 }
 
-/** Describes each unreadable text. */
+/** Returns messages for operators about the legacy table settings and quotas that cannot be decoded. */
 export function unreadableSettings({ unreadable, tables }: ClusterView): readonly string[] {
   const remedy = "`foreshard upgrade release --force` discards them, after which they can be created again";
   const names = [...unreadable.table].map((id) => tables.get(id)?.name);

@@ -7,9 +7,9 @@ import type { NodeId } from "../names/subjects.js";
 import type { ClusterView, FragmentView } from "./view.js";
 
 export interface DropFence {
-  /** Cluster time. */
+  /** The deadline for accepting the drop, in cluster time. */
   readonly untilMs: number;
-  /** See `leadershipOf`. */
+  /** Identifies the leader and the table's primaries at the time of the drain; see `leadershipOf`. */
   readonly leadership: string;
 }
 
@@ -22,7 +22,7 @@ export function livePrimaries(view: ClusterView, table: number): readonly NodeId
   return [...primaries].filter((node) => view.nodes.get(node)?.state === "up");
 }
 
-/** Changes with each election, and with each split, merge, failover or restart of a primary in the table. */
+/** A fingerprint that changes with each election, and each split, merge, failover or primary restart in the table. */
 export function leadershipOf(view: ClusterView, table: number): string {
   const epochs = fragmentsOf(view, table).map(({ id, epoch }) => [id, epoch]);
   const processes = livePrimaries(view, table).map((node) => view.nodes.get(node)?.incarnation);

@@ -171,7 +171,7 @@ const event = z.discriminatedUnion("kind", [
     ),
     cause: word,
   }),
-  /** The primary of `epoch` logged its marker at `lsn` and is serving. The log must reach at least this far. */
+  /** The primary of `epoch` logged its first record at `lsn` and is serving. The log must reach at least this far. */
   z.object({
     kind: z.literal("fragmentsActivated"),
     activations: z.array(z.object({ fragment: count, epoch: count, lsn: count })),

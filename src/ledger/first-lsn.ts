@@ -5,12 +5,15 @@ import { limits } from "../config/limits.js";
 import type { ClusterView, DroppedTables, FragmentView } from "./view.js";
 
 const rememberedNames = 256;
-/** Covers the records written between a primary's last heartbeat and its learning of the drop. */
+/** A margin for the records that a primary writes between its last heartbeat and learning of the drop. */
 const unreportedRecords = 2 ** 15;
-/** Assumed to have been written since its activation by a primary that has not reported to this leader. */
+/**
+ * The number of records assumed to have been written since activation by a primary that has not reported to this
+ * leader.
+ */
 const unknownRecords = 2 ** 30;
 
-/** First versions wrap around here, which leaves every table half of the safe integers. */
+/** A new table's first row version wraps around at this value, which leaves every table half of the safe integers. */
 export const maxFirstVersion = 2 ** 52;
 
 export function firstLsnOf({ dropped }: ClusterView, name: string, minVersion = 0): number {
@@ -41,8 +44,8 @@ export function withDropped({ dropped, seq }: ClusterView, name: string, lastLsn
 }
 
 /**
- * The `minVersion` for a table restored into another cluster. The original went on after its backup, by an assumed
- * 1,000 log records a second and fragment at most.
+ * The `minVersion` for a table restored into another cluster. The original table may have been written since the
+ * backup; this assumes at most 1,000 log records per second and fragment.
  */
 export function versionAfterBackup(marks: readonly { readonly lsn: number }[], ageMs: number): number {
   const lsn = Math.max(0, ...marks.map((mark) => mark.lsn)) + Math.max(0, Math.ceil(ageMs)) + unreportedRecords;

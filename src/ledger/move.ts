@@ -1,5 +1,5 @@
 // Defines the strategies, phases and outcomes of moves, and the allowed transitions.
-// The fold enforces these under any leader: the source is removed only after verification, and until then a handover
+// `fold.ts` enforces these under any leader: the source is removed only after verification, and until then a handover
 // can be rolled back.
 
 import type { FragmentId, NodeId } from "../names/subjects.js";

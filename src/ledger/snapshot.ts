@@ -116,7 +116,7 @@ const viewSchema = z.object({
   // Snapshots of an earlier version have none.
   profiles: z.array(profileSchema).default([]),
   policy: maybe(policySchema),
-  // Present only with autoscaling.
+  // The target node count; present only with autoscaling.
   scaling: orderSchema.optional().transform((given) => given),
   nextMove: count.default(1),
   moves: z.array(moving).default([]),
@@ -124,7 +124,8 @@ const viewSchema = z.object({
   splits: z.array(splits.schema).default([]),
   merges: z.array(merges.schema).default([]),
   taken: z.array(taken.schema).default([]),
-  // Fragment, parent, LSN. Separate from `taken`, because 0.2 rejects longer entries there.
+  // The split origin of each merged fragment, as [fragment, parent, LSN]. It is separate from `taken`, because release
+  // 0.2 rejects longer entries there.
   takenBases: z.array(z.tuple([count, count, count])).default([]),
   pastReshapes: z.array(pastReshape).default([]),
 });

@@ -21,7 +21,7 @@ export interface NodeView {
   bootCount: number;
   /** The node's current or most recent process. */
   incarnation: string;
-  /** As reported by that process. Read it through `versionOf`. */
+  /** The protocol version that the node's process reported. Read it through `versionOf`. */
   protocolVersion?: number | undefined;
   state: "up" | "down";
   draining: boolean;
@@ -45,13 +45,16 @@ export interface FragmentView {
   readonly group: number;
   epoch: number;
   primary: NodeId;
-  /** The highest epoch whose marker was reported, and its LSN, which the log must reach. Both 0: never served. */
+  /**
+   * The highest epoch whose primary reported its first log record, and that record's LSN, which the log must reach.
+   * Both are 0 if the fragment has never served.
+   */
   activatedEpoch: number;
   activatedLsn: number;
   replicas: ReplicaView[];
   /** Overrides the table's replica count unless 0. */
   replicasWanted: number;
-  /** How many of these the planner added for reads and may remove. */
+  /** How many of the replicas the planner added for reads and may remove. */
   replicasSpare: number;
   /** For the child of a split, the position in the parent's log from which its own log continues. */
   readonly base: Base | undefined;
@@ -90,7 +93,7 @@ export interface ClusterView {
   readonly tables: Map<number, TableDef>;
   /** The next index id of each table that has had an index. Ids are never reused. */
   readonly nextIndex: Map<number, number>;
-  /** By client group. */
+  /** Quotas by client group. */
   readonly quotas: Map<string, Quota>;
   /** Table settings and quotas in the form of release 0.2. Empty from cluster version 3 on. */
   readonly legacyTexts: Map<number, string>;

@@ -1,4 +1,5 @@
-// Decides which logs a watch reads next, given its marks and the table's splits and merges.
+// Decides which logs a watch reads next, given its cursor (a log position per fragment) and the table's splits and
+// merges.
 //
 // Two rules keep the changes of each row in order:
 // - A fragment that was split off is read only after its parent has been read up to the split.

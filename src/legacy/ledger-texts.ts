@@ -22,10 +22,10 @@ interface Area {
   readonly pieces: number;
 }
 
-/** The slot is the table id. */
+/** The stream numbers that hold table settings. A table's slot is its id. */
 const tableArea: Area = { first: 2 ** 32, pieces: 1024 };
 const quotaArea: Area = { first: 2 ** 50, pieces: 64 };
-/** The field holds at most 256 characters. */
+/** A piece is stored in the `created` field, which holds at most 256 characters. */
 const pieceLength = 250;
 
 const fieldPath = z

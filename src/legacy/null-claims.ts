@@ -1,6 +1,6 @@
-// In version 0.2, null is a value of a unique index like any other, and a router answers a scan for null by reading
-// its claim. Nulls are therefore claimed until the cluster version is raised. From then on, their claims are obsolete:
-// nodes ignore conflicts on them and refuse to read them.
+// In version 0.2, null is a value of a unique index like any other, and a router answers a scan for null by reading its
+// claim (the row that reserves a unique value). Nulls are therefore claimed until the cluster version is raised. From
+// then on, their claims are obsolete: nodes ignore conflicts on them and refuse to read them.
 
 import { type Fault, fault } from "../kernel/fault.js";
 import { keyOfPosition } from "../table/key.js";
@@ -8,10 +8,10 @@ import type { KeyValue, Position, TableDef } from "../table/table.js";
 
 export type ClaimTable = Pick<TableDef, "partitioning" | "key" | "valuesOf">;
 
-/** Stands for null in the key of a claim. */
+/** Represents null in the key of a row that reserves a unique value. */
 export const nullKeyValue: KeyValue = ["null"];
 
-/** Whether `position` is a claim with null in a field, or as a list member. */
+/** Whether the row at `position` reserves a unique value that has null in a field, or as a list member. */
 export function isNullClaim(table: ClaimTable, position: Position): boolean {
   if (table.valuesOf === undefined) return false;
   const key = keyOfPosition(table, position);

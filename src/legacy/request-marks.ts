@@ -4,8 +4,8 @@
 //   U+0002 id U+0002 bytes      a piece of a cached result; `count` is the number of the piece
 //   U+0003 + or - transaction   a commit or an abort
 //   U+0004 tag row              a run of receipts, with a digest and a result like a request
-// Replicas of 0.2 store, count and merge these marks without interpreting them. Newer replicas must do exactly the
-// same, or their digests would differ, so a decoded list keeps its marks.
+// Replicas of 0.2 store, count and merge these entries (`LegacyMark`) without interpreting them. Newer replicas must do
+// exactly the same, or their digests would differ, so a decoded list keeps its original entries.
 
 import { type Bytes, byteText } from "../kernel/bytes.js";
 
@@ -70,7 +70,7 @@ function resultMarks({ requestId, first }: Write, result: Bytes): readonly Legac
   return marks;
 }
 
-/** The size of the marks for a cached result. */
+/** The encoded size of the request list entries that hold a cached result. */
 export function resultMarkBytes(idLength: number, result: Bytes): number {
   const nameLength = idLength + 2;
   return result.length + Math.ceil(result.length / (maxIdLength - nameLength)) * (nameLength + markOverhead);
@@ -131,7 +131,7 @@ export function digestsInMarks(marks: readonly LegacyMark[]): ReadonlySet<string
   return digests.length >= marks.filter(isRequest).length ? new Set(digests) : undefined;
 }
 
-/** In a log record, a mark is a u8 length, the id, u16 first and u16 count. */
+/** In a log record, a request list entry is a u8 length, the id, u16 first and u16 count. */
 export function markListBytes(marks: readonly LegacyMark[]): number {
   return marks.reduce((size, { requestId }) => size + markOverhead + requestId.length, 0);
 }
@@ -161,7 +161,7 @@ export function readMarkList(bytes: Bytes, view: DataView, cursor: { at: number 
   return marks;
 }
 
-/** In the request window, a mark is a msgpack array. */
+/** In the stored request window, each request list entry is a msgpack array. */
 export function marksToArrays(marks: readonly LegacyMark[]): unknown {
   return marks.map(({ requestId, first, count, lsn }) =>
     lsn === undefined ? [requestId, first, count] : [requestId, first, count, lsn],

@@ -8,10 +8,10 @@ export type CapacityLimit =
   | { readonly kind: "queries"; readonly perSecond: number }
   | { readonly kind: "cpu"; readonly share: number };
 
-/** Costs change slowly, and fitting them takes a millisecond. */
+/** Costs are refitted once in this many intervals, because they change slowly and a fit takes a millisecond. */
 const fitEvery = 6;
 const fewIntervals = 4;
-/** Weight of the newest interval in the moving average of the mix. */
+/** Weight of the newest interval in the moving average of the operation mix. */
 const mixGain = 0.2;
 const minCostMs = 1e-3;
 
@@ -27,14 +27,14 @@ export class ConfiguredCapacity {
     return this.limit.kind === "queries" ? this.limit.perSecond : this.limit.share * 1000;
   }
 
-  /** Queries per second of the recent mix, or of gets if there were no queries. */
+  /** Capacity in queries per second for the recent operation mix, or for gets if there were no queries. */
   get qps(): number {
     const weight = sum(this.mix);
     const meanPrice = weight > 0 ? Math.max(minCostMs, costOf(this.costs, this.mix) / weight) : this.price(0);
     return this.budgetPerSecond / meanPrice;
   }
 
-  /** In the unit of the budget. `kind` is an index into `loadKinds`. */
+  /** The cost of one operation, in the unit of `budgetPerSecond`. `kind` is an index into `loadKinds`. */
   price(kind: number): number {
     return this.limit.kind === "queries" ? 1 : Math.max(minCostMs, this.costs.perOpMs[kind] ?? 0);
   }

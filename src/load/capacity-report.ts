@@ -9,7 +9,7 @@ const positive = amount.positive();
 export const nodeCapacitySchema = z.object({
   /** Queries per second in the last interval, including rejected ones. */
   qps: amount,
-  /** Queries per second of that mix that the node sustains within the latency objective. */
+  /** Queries per second of the current operation mix that the node sustains within the latency objective. */
   capacityQps: positive,
   /** Capacity without the current slowdown; absent if there is none. */
   wellQps: positive.optional(),
@@ -25,9 +25,9 @@ export const nodeCapacitySchema = z.object({
     .catch(undefined),
   /** The true capacity is expected between the estimate divided and multiplied by this factor. */
   uncertainty: positive.optional(),
-  /** The estimate per core, from which new nodes start. */
+  /** The estimated capacity per core, which new nodes use as their initial estimate. */
   workPerCore: positive.optional(),
-  /** Equal for nodes that run on the same kernel. */
+  /** A machine id, equal for nodes that run on the same operating system kernel. */
   machine: z.string().max(256).optional(),
   pressure: pressureSchema.optional(),
 });
@@ -36,7 +36,7 @@ export type NodeCapacity = Readonly<z.output<typeof nodeCapacitySchema>>;
 
 /** Information about the other nodes, sent by the leader. */
 export const peerCapacitySchema = z.object({
-  /** Median of the measured estimates, if there are any. */
+  /** Median capacity per core of the nodes that have measured it, if there are any. */
   workPerCore: positive.optional(),
   /** Nodes on the same machine, including this one. */
   nodesOnMachine: positive,

@@ -7,11 +7,11 @@
 import { MultivariateLinearRegression } from "ml-regression";
 import { loadKinds } from "./kinds.js";
 
-/** One interval of a node. */
+/** A node's CPU time and operation counts in one sample interval. */
 export interface WorkDone {
   readonly spanMs: number;
   readonly cpuMs: number;
-  /** By index of `loadKinds`. */
+  /** Operation counts, in the order of `loadKinds`. */
   readonly counts: ArrayLike<number>;
   /** Operations that were refused and never served. */
   readonly unserved?: number;

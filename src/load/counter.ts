@@ -13,7 +13,7 @@ import type { LoadCell } from "./sample.js";
 /** The counters in `field` for each kind, followed by the count and work of reads that any replica could serve. */
 export type Cell = Float64Array;
 
-/** A sample cell plus counts that are used only on the node. */
+/** The load of one fragment and client group in a sample, plus counts that are used only on the node. */
 export interface CountedCell extends LoadCell {
   readonly work: number;
   /** The part of `work` that was rejected. */
@@ -68,7 +68,7 @@ export function addAnyCopy(cell: Cell, count = 1, work = count): void {
 export interface LoadCounter {
   /** Counts a primary's work of applying a record. It is divided among the groups that wrote in the interval. */
   applied(fragment: FragmentId, work: number): void;
-  /** The cell to count into; valid until long after the next sample. */
+  /** Returns the counters of a fragment and client group. They stay valid until long after the next sample. */
   cell(fragment: FragmentId, table: number, group: string): Cell;
   /** Returns and resets the counts. */
   take(): CountedCell[];
@@ -95,7 +95,7 @@ interface Row {
 }
 
 const decay = 0.9;
-/** How much more load a group needs to take the place of a named one. */
+/** The factor by which a group's load must exceed that of a group listed in samples to replace it. */
 const incumbency = 1.5;
 const quietWeight = 0.01;
 
@@ -220,7 +220,7 @@ function isQuiet({ groups }: Row): boolean {
   return true;
 }
 
-/** Evicts idle groups if the row is full. */
+/** Evicts idle client groups if the fragment has reached its limit of separately counted groups. */
 function makeRoom({ groups }: Row, counted: number): void {
   if (groups.size < counted) return;
   for (const [group, slot] of groups) if (slot.weight < 0.5 && group !== otherGroup) groups.delete(group);

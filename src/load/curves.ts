@@ -29,7 +29,7 @@ export interface PastSeries {
 
 export const maxCurves = 4;
 export const maxCurveParts = 128;
-/** In long-horizon slots: two weeks, plus three days of training data. */
+/** Maximum curve length, in slots of the long forecast horizon: two weeks, plus three days of training data. */
 export const maxCurveSlots = 4896;
 /** Number of segments whose means are used to compare shapes. */
 const segments = 256;

@@ -35,7 +35,7 @@ export class DemandMeter {
   private spread = 0;
   private applied = 0;
 
-  /** Records the fragment's cells of one interval. `copies` is the number of replicas that serve reads. */
+  /** Records the fragment's load per client group in one interval. `copies` is the number of replicas serving reads. */
   note(cells: readonly CountedCell[], spanMs: number, copies: number): Demand {
     const localWork = cells.reduce((sum, { work }) => sum + work, 0);
     const change = (localWork * 1000 * this.seconds) / (spanMs * this.localWork);
@@ -94,7 +94,10 @@ export interface MeanPrice {
   readonly weight: number;
 }
 
-/** Averages over the last `window` queries, not over time, so that a few queries at night do not price the next day. */
+/**
+ * Averages over the last `window` queries rather than over time, so that a few queries at night do not determine the
+ * cost estimate for the next day.
+ */
 export function updatePrice(before: MeanPrice | undefined, queries: number, work: number, window: number): MeanPrice {
   const { workPerQuery = 1, weight = 0 } = before ?? {};
   if (queries <= 0 || work <= 0) return { workPerQuery, weight };

@@ -9,7 +9,7 @@ export const otherGroup = "other";
 /** Group for requests without a user: internal ones, or those from a NATS server that supplies none. */
 export const unnamedGroup = "unnamed";
 
-/** Group by user. */
+/** Maps user names to client groups. */
 export type ClientGroups = Readonly<Record<string, string>>;
 
 export function groupOf(user: string, groups: ClientGroups): string {

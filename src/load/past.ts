@@ -34,7 +34,7 @@ const minCoverage = 0.5;
 const lookBack = 8;
 
 export function createPast(slotMs: number, historySlots: number, wants: (key: SeriesKey) => boolean): Past {
-  /** Longest coverage by any node, per slot. */
+  /** For each time slot, the longest duration covered by any one node's samples. */
   const heardMs = new Map<number, number>();
   const listeners = new Map<number, number>();
   const series = new Map<SeriesKey, Counts>();

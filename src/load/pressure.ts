@@ -19,7 +19,7 @@ export const pressureSchema = z.object({
   queueMs: amount,
   /** Queries per second that this node, or a client on its behalf, rejected for lack of capacity. */
   shedQps: amount,
-  /** In cores. Batching lets a node that uses all of its CPU still take more load. */
+  /** CPU use, in cores. Batching lets a node that uses all of its CPU still take more load. */
   cpuUsed: amount,
   cpuAvailable: amount,
   /** The control group's CPU quota in cores, if there is one. */

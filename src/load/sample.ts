@@ -60,12 +60,12 @@ export interface Sample {
   readonly intervalMs: number;
   /** Measured duration on the monotonic clock: about `intervalMs`, or more if the node sampled late. */
   readonly spanMs: number;
-  /** A sample with many cells comes in several messages. */
+  /** The index of this message within its sample. A large sample is sent as `parts` messages. */
   readonly part: number;
   readonly parts: number;
   readonly load: NodeLoad;
   readonly cells: readonly LoadCell[];
-  /** In the first part only. Absent in samples of earlier versions. */
+  /** Outcomes and latencies per table, sent only in a sample's first message. Absent in earlier versions. */
   readonly tallies?: readonly TableTally[];
 }
 

@@ -24,7 +24,7 @@ export interface TableTally {
   readonly table: number;
   /** Index into `loadKinds`. */
   readonly kind: number;
-  /** In the order of `endings`. */
+  /** Operation counts by outcome, in the order of `endings`. */
   readonly ended: readonly number[];
   readonly serviceMs: number;
   /** Histogram in the order of `serviceBoundsMs`, plus the overflow bucket. */
@@ -32,7 +32,7 @@ export interface TableTally {
 }
 
 export interface Tallies {
-  /** Valid for as long as an operation may last. */
+  /** Returns a table's counters, which stay valid for as long as an operation may last. */
   of(partition: number, table: number): Tally;
   /** Returns and resets the counts. */
   take(): TableTally[];

@@ -14,7 +14,7 @@ export interface UnservedLoad {
   refused(op: Op, cell: Cell, retryAfterMs: number, nowMs: number): void;
   /** Records a served operation, which may be a retry. */
   served(op: Op, nowMs: number): void;
-  /** Adds the operations that were not retried in time to their cells. */
+  /** Counts the rejected operations that were not retried in time as unserved load. */
   settle(nowMs: number): void;
 }
 

@@ -1,5 +1,5 @@
-// Reads a fragment's log as one sequence: the records on its own subject and, after each anchor, those in shared
-// messages.
+// Reads a fragment's log as one sequence: the records on its own subject and those in messages shared with other
+// fragments. An anchor is a record on its own subject that says in which shared messages the log continues.
 // - A shared record has its anchor's sequence. A log position is thus a sequence on the fragment's subject and an LSN.
 // - A read keeps its ticket through all steps and is answered once.
 
@@ -45,7 +45,7 @@ interface Read {
 
 export class FragmentReader {
   private readonly reads = new Map<Ticket, Read>();
-  /** The most recent anchor, cached for sequential reads. */
+  /** The last record read that points to shared messages, cached for sequential reads. */
   private anchor: (Anchor & { readonly fragment: FragmentId }) | undefined;
   private readonly source: LogSource;
 
@@ -57,7 +57,9 @@ export class FragmentReader {
     this.source = { fragment: config.fragment, group: config.group, log };
   }
 
-  /** With `final`, no shared record can follow the result, so its sequence is a safe fence for an append. */
+  /**
+   * Reads the last record. With `final`, no shared record can follow it, so an append can safely expect its sequence.
+   */
   last(ticket: Ticket, want: "last" | "final"): Effects {
     const { source } = this;
     this.reads.set(ticket, { source, ticket, want, afterSeq: 0, afterLsn: 0, own: undefined, query: undefined });

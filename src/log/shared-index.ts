@@ -7,7 +7,7 @@ import { entryBytes, type SharedMessage } from "./shared-message.js";
 export interface Directory {
   readonly seq: number;
   readonly number: number;
-  /** Fragment, anchor and LSN of each entry, flattened to avoid many long-lived objects. */
+  /** The `fragment`, `anchorSeq` and `lsn` of each entry, flattened to avoid many long-lived objects. */
   readonly lines: readonly number[];
 }
 

@@ -16,7 +16,7 @@ export interface SharedEntry {
   readonly bytes: Bytes;
 }
 
-/** The LSN of an empty entry that closes its anchor. */
+/** The LSN of an empty entry which tells readers that the fragment's run of shared records has ended. */
 export const released = 0;
 
 export interface SharedMessage {
@@ -35,7 +35,7 @@ export function entryBytes({ bytes }: SharedEntry): number {
   return lineBytes + bytes.length;
 }
 
-/** A barrier makes the previous writer's next append fail. */
+/** Encodes a barrier: an empty message that makes the previous writer's next append fail. */
 export function encodeBarrier(previousSeq: number, hash: Hash): Bytes {
   return encodeShared({ number: 0, previousSeq, entries: [] }, hash);
 }

@@ -1,4 +1,5 @@
-// Searches for a fragment's records after an anchor. A node's shards share reads of the same message.
+// Searches shared log messages for a fragment's records, starting from an anchor: the record on the fragment's own
+// subject that points to them. A node's shards share reads of the same message.
 // - A search ends at a barrier, at the fragment's release or at the last message that the anchor allows.
 // - A read cannot prove absence, so a `final` search that reaches the end of the subject appends a barrier, fenced by
 // the last message seen.
@@ -129,7 +130,7 @@ export class SharedReader {
     const directory = message === undefined ? undefined : this.index.note(subject, seq, message);
     return searches.flatMap((search) => {
       if (search.index === "used" && message?.previousSeq !== search.cursor) return this.distrust(search);
-      // If a later record is found, the chain shows whether this message held one.
+      // If a later record is found, the hash chain shows whether the undecodable message held one of this fragment.
       if (message === undefined) search.undecodable = true;
       search.cursor = seq;
       const isOver = directory !== undefined && isOverAfter(search, directory, message);

@@ -1,4 +1,6 @@
-// Batches a node's records onto its shared subject in one log stream. Records queued during an append form the next.
+// Batches a node's records onto its shared subject in one log stream. Records queued during an append form the next
+// message. A fragment joins by writing an anchor, a record on its own subject that points readers here. A barrier is an
+// empty message that fences out the previous writer.
 // - A session begins with this writer's barrier and ends when an append is rejected. Each message is fenced by the
 // previous one.
 // - A record is sent only within its anchor's session and message range, so any barrier closes all earlier anchors
@@ -17,7 +19,7 @@ import { encodeBarrier, encodeShared, entryBytes, released, type SharedEntry } f
 export interface Sharing {
   /** Sharing starts at this many records within `burstMs`. A single writer gains nothing from it. */
   readonly burstRecords: number;
-  /** The number of messages for which an anchor is valid, which bounds a reader's search. */
+  /** How many shared messages a record on a fragment's own subject may point to. This bounds a reader's search. */
   readonly anchorMessages: number;
 }
 
@@ -25,12 +27,12 @@ export const defaultSharing: Sharing = { burstRecords: 3, anchorMessages: 256 };
 
 const burstMs = 1;
 const busyForMs = 1000;
-/** Limited because reading one old record fetches its whole message. */
+/** Maximum size of a shared message. It is limited because reading one old record fetches its whole message. */
 const messageBytes = 256 * 1024;
 /** Larger records are appended separately. */
 export const largestSharedRecordBytes = messageBytes / 4;
 
-/** Permission to write an anchor. */
+/** Permission for a fragment to continue its log in a range of this writer's shared messages. */
 export interface Grant extends Continuation {
   readonly session: number;
 }
@@ -77,7 +79,7 @@ export class SharedWriter {
     this.appender = createAppender(log, tickets, log.subject);
   }
 
-  /** Decides whether the next record on a fragment's own subject becomes an anchor; undefined if not. */
+  /** Decides whether a fragment's log may continue in shared messages after its next record; undefined if not. */
   grant(nowMs: number): Grant | undefined {
     this.count(nowMs);
     if (nowMs > this.busyUntilMs) return undefined;
@@ -86,7 +88,7 @@ export class SharedWriter {
     return { session: this.session, afterSeq: this.lastSeq, untilNumber: this.number + this.sharing.anchorMessages };
   }
 
-  /** Whether the anchor is still valid for the next message. */
+  /** Whether the grant is still valid for the next message. */
   accepts({ session, untilNumber }: Grant): boolean {
     return session === this.session && this.number < untilNumber && !this.isFull;
   }
@@ -122,7 +124,7 @@ export class SharedWriter {
     return this.onProgress(this.appender.seen(record)) ?? none;
   }
 
-  /** Invalidates all anchors. The outcome of the message in flight is still reported. */
+  /** Ends the session, which invalidates all grants. The outcome of the message in flight is still reported. */
   close(): void {
     this.phase = "closed";
     this.barrierTicket = 0;

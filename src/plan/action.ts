@@ -14,15 +14,15 @@ interface Reasoned {
    * Wall-clock time. The action is due if this is at or before the plan's time; otherwise it is replanned each round.
    */
   readonly startMs: number;
-  /** Start of the first step at risk; 0 if there is no deadline. */
+  /** Start of the first forecast step at risk of overload; 0 if there is no deadline. */
   readonly deadlineMs: number;
   /** The action finishes after its deadline, because no instant alternative was left. */
   readonly isLate: boolean;
   /** The trigger: a forecast, the current load, or low load. */
   readonly cause: "forecast" | "present" | "calm";
-  /** Reduction in overload probability, summed over the steps. */
+  /** Reduction in overload probability, summed over the forecast steps. */
   readonly gain: number;
-  /** Highest risk over the steps: of `from` before and after, and of `to` after. */
+  /** Highest overload probability in any forecast step: of `from` before and after the action, and of `to` after it. */
   readonly riskBefore: number;
   readonly riskAfter: number;
   readonly riskTo: number;

@@ -8,7 +8,7 @@ import type { NodeCapacity } from "../load/capacity-report.js";
 /** Values within these factors always count as equal. JIT compilation and garbage collection vary the work per core. */
 const coresTolerance = 1.24;
 const minTolerance = 1.4;
-/** Shorter saturation may be due to such a variation. */
+/** Minimum duration of saturation that proves a node slower. Shorter periods may be due to JIT compilation or GC. */
 const sustainedMs = 30_000;
 
 interface Estimate {

@@ -94,7 +94,7 @@ export interface LoadModel {
   readonly fragments: readonly PlanFragment[];
   readonly nodeAt: ReadonlyMap<NodeId, number>;
   readonly fragmentAt: ReadonlyMap<FragmentId, number>;
-  /** [fragment × maxPlaces] node indexes, primary first. */
+  /** The node index of each replica, primary first, with `maxPlaces` entries per fragment. */
   readonly places: Int32Array;
   readonly copies: Uint8Array;
   /** Fragments to skip: already moving, or moved in this round. */
@@ -107,9 +107,9 @@ export interface LoadModel {
   /** Recent load, by node index. */
   readonly now: Float64Array;
   readonly matrices: Map<number, Float64Array>;
-  /** Cached results derived from a matrix, by node and key. Invalidated when the node's load changes. */
+  /** Cached results derived from a node's load samples, by node and key. Invalidated when its load changes. */
   readonly worked: Map<number, Map<string, Float64Array>>;
-  /** Initially the policy's value; `setFullShare` raises it if that is unattainable. */
+  /** Utilisation at which a node is full. `setFullShare` raises it above the policy's value if that is unattainable. */
   fullShare: number;
   /** Total size of all replicas. */
   totalBytes: number;
@@ -222,7 +222,7 @@ export function hasTrustedForecast(model: LoadModel, node: number): boolean {
   return forecastLoad * 2 >= (model.now[node] ?? 0);
 }
 
-/** Whether the node is open and has a known capacity. */
+/** Whether the node can accept load and has a known capacity. */
 export function mayTakeLoad(model: LoadModel, node: number): boolean {
   return model.nodes[node]?.isOpen === true && capacityOf(model, node) > 0;
 }
@@ -330,7 +330,7 @@ function addTo(matrix: Float64Array, paths: Float32Array, share: number): void {
 /** Size of the path cache, in fragments: enough for the candidates being compared. */
 const maxCachedPaths = 128;
 
-/** Returns [step × samples]. The caller must not modify or retain the buffer. */
+/** Returns a fragment's forecast load as [step × sample]. The caller must not modify or retain the buffer. */
 export function pathsOf({ drawn, steps, samples, input }: LoadModel, at: number): Float32Array {
   const known = drawn.get(at);
   if (known !== undefined) return known;
@@ -347,7 +347,7 @@ export function pathsOf({ drawn, steps, samples, input }: LoadModel, at: number)
   return paths;
 }
 
-/** Memoises a result derived from the node's matrix. */
+/** Memoises a result derived from the node's load samples. */
 export function memoized(model: LoadModel, node: number, key: string, work: () => Float64Array): Float64Array {
   let answers = model.worked.get(node);
   if (answers === undefined) {
@@ -361,7 +361,7 @@ export function memoized(model: LoadModel, node: number, key: string, work: () =
   return answer;
 }
 
-/** The result is valid until the next call for a different fragment. */
+/** Returns a fragment's mean and upper-tail mean load per step, valid until the next call for another fragment. */
 export function summaryOf({ summary, input }: LoadModel, at: number): { mean: Float32Array; upper: Float32Array } {
   if (summary.fragment !== at) {
     input.loads.summarise(at, input.tail, summary.mean, summary.upper);

@@ -46,7 +46,7 @@ export interface NodeRisk {
   readonly node: NodeId;
   /** Usable capacity: the node's capacity times `fullShare`. */
   readonly capacity: number;
-  /** Risk per step. */
+  /** Overload probability per forecast step, before and after the planned actions. */
   readonly before: readonly number[];
   readonly after: readonly number[];
 }

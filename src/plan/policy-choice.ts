@@ -48,7 +48,7 @@ const clearWindows = 4;
 const riskFactors = [0.4, 2.5];
 const [minRisk, maxRisk] = [0.001, 0.5];
 
-/** The configured policy comes first. */
+/** Lists the policy overrides to backtest, starting with the unchanged configured policy. */
 export function changesToTry({ mode, risk }: Policy): readonly PolicyChange[] {
   const other: PolicyChange = { mode: mode === "predictive" ? "reactive" : "predictive" };
   if (mode === "reactive") return [{}, other];

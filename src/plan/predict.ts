@@ -82,7 +82,7 @@ function relieve(builder: PlanBuilder, hotspot: Hotspot): void {
   if (largest(risks) > policy.risk) lastResorts(builder, hotspot, risks);
 }
 
-/** For example, `85 queries/s (85 % of 100)`. */
+/** Formats a node's load limit, for example `85 queries/s (85 % of 100)`. */
 function limitText(model: LoadModel, node: number): string {
   const { fullShare } = model;
   const limit = `${loadText(limitOf(model, node))} queries/s`;

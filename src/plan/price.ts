@@ -49,7 +49,7 @@ export interface Timetable {
   readonly isLate: boolean;
 }
 
-/** A trough must be this much lower than the present to be worth waiting for. */
+/** A load trough is worth waiting for only if it is below this fraction of the load at the earliest start time. */
 const troughShare = 0.9;
 
 /**

@@ -61,8 +61,8 @@ function movesFrom(builder: PlanBuilder, node: number, fragments: readonly numbe
 }
 
 /**
- * Moves to the first few destinations that are certainly safe, which are interchangeable and need no sampling. If there
- * are none, moves to all destinations.
+ * Lists moves to the first few destinations that are certainly safe, which are interchangeable and need no sampling. If
+ * there are none, lists moves to all destinations.
  */
 function movesOf(model: LoadModel, fragment: number, from: number, receivers: readonly number[]): Option[] {
   const options = receivers.flatMap((to) => moveOf(model, fragment, from, to) ?? []);

@@ -160,7 +160,7 @@ function looksAtRisk(model: LoadModel, node: number, bound: number): boolean {
   });
 }
 
-/** Cheap filter: false guarantees that the risk is at most the tail fraction in every step. */
+/** A cheap filter: false guarantees that the overload probability is at most `tail / samples` in every step. */
 export function mayExceed(model: LoadModel, node: number, room = 1): boolean {
   const { steps, upper } = model;
   const capacity = limitOf(model, node) * room;

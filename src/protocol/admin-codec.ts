@@ -7,7 +7,7 @@ import { type AdminAnswer, adminAnswer, type LeaderRequest, leaderRequests } fro
 import { check, word } from "./fields.js";
 import { type BodyOf, type DirectOperation, operations } from "./operations.js";
 
-/** `by`: the caller's client group. */
+/** A request that has the same name and fields as the client's operation. `by` is the caller's client group. */
 type DirectForm<O extends DirectOperation> = { readonly kind: O; readonly by?: string | undefined } & Immutable<
   BodyOf<O>
 >;
@@ -21,7 +21,7 @@ const directForms = Object.entries(operations).flatMap(([name, operation]) =>
 const request = z.discriminatedUnion("kind", [...leaderRequests, ...directForms]);
 
 export function decodeAdminRequest(body: unknown): Result<AdminRequest> {
-  // The type of the direct forms follows from the same declarations.
+  // The cast is safe, because `DirectForm` and `directForms` derive from the same operation declarations.
   return check(request, body, "a valid administrative request") as Result<AdminRequest>;
 }
 

@@ -11,7 +11,7 @@ import { moveOutcomes, movePhases, strategies } from "../ledger/move.js";
 import { count, name, progress, uniqueScope, verified, word } from "./fields.js";
 
 const keyType = z.enum(["string", "number", "date", "bytes", "tuple", "any"]);
-/** See `ledger/drop-fence.ts`. */
+/** The condition under which a drained table may still be dropped; see `ledger/drop-fence.ts`. */
 const dropFence = z.object({ untilMs: z.number(), leadership: z.string() });
 
 export const leaderRequests = [
@@ -85,7 +85,7 @@ export const leaderRequests = [
     kind: z.literal("createIndex"),
     table: z.string(),
     name: z.string(),
-    /** Dotted paths. */
+    /** The indexed fields, as dotted paths. */
     fields: z.array(z.string()),
     unique: uniqueScope.optional(),
   }),

@@ -28,7 +28,7 @@ const status = z.object({
   fragment: count,
   /**
    * - `opening`: primary of `epoch`, not yet serving.
-   * - `serving`: primary of `epoch`, with its marker logged.
+   * - `serving`: primary of `epoch`, with the epoch's first record logged.
    * - `following`: a follower at the log's tail.
    * - `attached`: at the tail but `sparse`, so not yet a follower.
    * - `copying`: behind the trimmed log, pulling a snapshot.
@@ -41,7 +41,7 @@ const status = z.object({
   /** The highest epoch that the replica has seen in the ledger or the log. */
   epoch: count,
   lsn: count,
-  /** LSN of this epoch's marker once serving. */
+  /** LSN of this epoch's first record, once the primary is serving. */
   markerLsn: count,
   /** Stream sequence of the last record that is durable in the node's store: the log may be trimmed below it. */
   durableSeq: count,
@@ -86,7 +86,7 @@ const heartbeat = z.object({
   statuses: z.array(status),
   /** Starts a full report of the partition's replicas on this node, which replaces all earlier statuses. */
   all: z.boolean(),
-  /** The full report continues in the next heartbeat. Leaders of 0.1 and 0.2 take the rest for changes. */
+  /** The full report continues in the next heartbeat. Leaders of 0.1 and 0.2 treat the rest as incremental updates. */
   more: z.boolean().optional(),
   incidents: z.array(incidentSchema.omit({ atMs: true })).max(1000),
   /** The node is shutting down gracefully. The leader moves its primaries away, then replies `drained`. */
@@ -109,7 +109,10 @@ export type Heartbeat = Immutable<z.output<typeof heartbeat>>;
 const fragmentIds = z.array(count).max(limits.tables * limits.fragmentsPerTable);
 const heartbeatAnswer = z.object({
   term: count,
-  /** Measured from the node's request. 0 if the process is unknown or the leader's own lease is about to expire. */
+  /**
+   * The lease duration, measured from the node's request. It is 0 if the process is unknown or the leader's own lease
+   * is about to expire.
+   */
   leaseMs: z.number().min(0),
   /** The node must apply the ledger up to this sequence before it uses the lease. */
   viewSeq: count,

@@ -101,7 +101,7 @@ const opEncoders: Encoders<Op> = {
   write: ({ requestId, steps, returnDoc, phase }) => {
     const wire = [opCode.write, requestId, steps.map(encodeStep)];
     if (phase === undefined) return returnDoc === undefined ? wire : [...wire, returnDoc];
-    // Beside the phase rather than in it, so that version 0.2 refuses receipts instead of ignoring them.
+    // Receipts are encoded outside the phase, so that version 0.2 rejects them instead of ignoring them.
     const receipts = "receipts" in phase ? [encodeReceipts(phase.receipts)] : [];
     return [...wire, returnDoc ?? null, encodePhase(phase), ...receipts];
   },

@@ -33,7 +33,7 @@ function recordWire(record: RecordNews): unknown {
     ...record,
     coverage: bytesOf(Float32Array.from(record.coverage)),
     maxCoverage: bytesOf(Float32Array.from(record.maxCoverage)),
-    // JSON-like data has no other representation for a missing number.
+    // NaN is sent as null, because JSON-like data has no other representation for a missing number.
     pinball: Number.isNaN(record.pinball) ? null : record.pinball,
     naivePinball: Number.isNaN(record.naivePinball) ? null : record.naivePinball,
   });

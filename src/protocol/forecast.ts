@@ -22,10 +22,10 @@ export interface SeriesNews {
   readonly recent: Float32Array;
   /** The rank of the newest value within its forecasts (`cellsOf`), or the whole ring buffer of ranks. */
   readonly ranks: Uint8Array;
-  /** In the order of the message's `models`. */
+  /** The weight of each point model, in the order of the message's `models`. */
   readonly weights: readonly number[];
   readonly record: RecordNews;
-  /** Declared demand for each step, and the confidence in it. */
+  /** The load profiles that declare demand for this series, and the trust in each, from 0 to 1. */
   readonly profiles: readonly { readonly name: string; readonly trust: number }[];
 }
 
@@ -47,7 +47,7 @@ export interface DayNews {
   readonly first: number;
   /** Queries per second; NaN for slots without samples. */
   readonly loads: Float32Array;
-  /** Averaged over the slot. */
+  /** The node count, averaged over each slot. */
   readonly nodes: Float32Array;
 }
 

@@ -91,7 +91,8 @@ export function encodeLocations(view: ClusterView, skip: number): unknown {
 function settingsOut({ ttlMs, indexes, valuesOf }: TableDef): readonly unknown[] {
   if (ttlMs === undefined && indexes === undefined && valuesOf === undefined) return [];
   if (indexes === undefined && valuesOf === undefined) return [ttlMs ?? null];
-  // Libraries of 0.2 read the fifth element as `enforced`, and would then look up nulls, which are no longer claimed.
+  // The fifth element is always false: libraries of 0.2 read it as `enforced`, and would then look up nulls, which
+  // unique indexes no longer contain.
   const kept = (indexes ?? []).map(({ id, name, fields, values, enforced }) =>
     values === undefined ? [id, name, fields] : [id, name, fields, values, false, enforced === true],
   );

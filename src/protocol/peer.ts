@@ -50,7 +50,9 @@ const request = z.discriminatedUnion("kind", [
     kind: z.literal("pause"),
     token: z.string(),
     forMs: z.number().nonnegative(),
-    /** Pauses only this table; a fragment is then quiet if none of its transactions involves the table. */
+    /**
+     * Pauses only this table. A fragment is then reported in `quiet` if none of its transactions involves the table.
+     */
     table: z.object({ name: z.string(), id: z.number() }).optional(),
   }),
   /**

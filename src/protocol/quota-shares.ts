@@ -7,7 +7,7 @@ import type { GroupReport, GroupShare } from "../quota/report.js";
 import { amount, count } from "./fields.js";
 
 const group = z.string().min(1).max(limits.nameLength);
-/** May be negative, because usage can fall below the last reported amount. */
+/** Storage amounts may be negative, because usage can fall below the last reported amount. */
 const stored = { rows: z.number(), bytes: z.number() };
 const amounts = z.object(stored).optional();
 const parts = z.array(z.object({ ...stored, transaction: z.string(), fragment: count })).optional();

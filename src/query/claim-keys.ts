@@ -48,7 +48,7 @@ export function storedKeys(
   return ok([...keys.values()]);
 }
 
-/** Every key that the row claims: stored and plain. */
+/** All unique index keys that the row reserves, both with and without list member tags. */
 export function claimedKeys(
   index: IndexDef,
   document: Document | undefined,

@@ -12,9 +12,9 @@ import { plainKey, storedKeys } from "./claim-keys.js";
 import { pathText, valueAt } from "./path.js";
 import type { Document, Filter, WriteStep } from "./query.js";
 
-/** The key schema of claims tables. */
+/** The key schema of the hidden tables that hold the values of unique indexes. */
 export const valueKeySchema: KeySchema = { partition: "tuple" };
-/** The field of a claim that holds the position of the owning row. */
+/** In a unique index's hidden table, the field that holds the position of the row that owns the value. */
 const ownerField = "owner";
 
 /** The encoded keys that a write claims and releases for one row in one unique index. */
@@ -22,7 +22,7 @@ export interface ClaimChange {
   readonly position: Position;
   /** Name of the index. */
   readonly index: string;
-  /** The name of the index's claims table. */
+  /** The name of the hidden table that holds the index's values. */
   readonly values: string;
   readonly claimed: readonly Bytes[];
   readonly released: readonly Bytes[];
@@ -41,13 +41,16 @@ export function isGlobalUnique({ values, refused }: IndexDef): boolean {
   return values !== undefined && refused === undefined;
 }
 
-/** The row's values as plain keys. Two rows conflict exactly when they share one. May fail with TOO_LARGE. */
+/**
+ * The row's unique values, as keys without list member tags. Two rows conflict exactly when they share one. May fail
+ * with TOO_LARGE.
+ */
 export function claimsOf(index: IndexDef, document: Document | undefined, withNulls = false): Result<readonly Bytes[]> {
   const stored = storedKeys(index, document, withNulls);
   return stored.ok ? ok(stored.value.map(plainKey)) : stored;
 }
 
-/** The claim changes that the steps require in these indexes. Most writes require none. */
+/** The unique values that the steps must reserve or release in these indexes. Most writes change none. */
 export function claimChangesOf(
   defs: readonly IndexDef[],
   steps: readonly RowStep[],
@@ -124,7 +127,7 @@ export function sameClaimChanges(some: readonly ClaimChange[], others: readonly 
   return JSON.stringify(encodeClaimChanges(some)) === JSON.stringify(encodeClaimChanges(others));
 }
 
-/** Rejects a write whose declared claim changes are wrong. Older routers pass this fault on to the client. */
+/** Rejects a write that declared the wrong changes to unique values. Older routers pass this fault to the client. */
 export function claimChangesRequired(exchanges: readonly ClaimChange[]): Fault {
   const names = [...new Set(exchanges.map(({ index }) => index))].join(", ");
   const note = `the write changes the unique index ${names}, but this client or router runs an earlier version that cannot maintain it; upgrade it`;
@@ -157,7 +160,10 @@ export function freeFor(owner: Position): Filter {
   };
 }
 
-/** Makes steps on obsolete null claims unconditional, so that they cannot fail the inserts of a 0.2 client. */
+/**
+ * Makes steps on obsolete null entries of a unique index unconditional, so that they cannot fail the inserts of a 0.2
+ * client.
+ */
 export function ignoreNullClaims(table: ClaimTable, steps: readonly WriteStep[]): readonly WriteStep[] {
   const condition: Filter = { op: "and", all: [] };
   return steps.map((step) => (isNullClaim(table, step.position) ? { ...step, condition } : step));

@@ -150,7 +150,7 @@ function decodeAggregate(body: unknown, target: Target): Result<Query> {
   });
 }
 
-/** Used for both client requests and exec requests. */
+/** Decodes the aggregates of a client request, or of a router's request to a node. */
 export function decodeAggregates(given: readonly unknown[]): Result<readonly Aggregate[]> {
   const aggregates = each(given, "aggregates", oneAggregate);
   if (!aggregates.ok) return aggregates;
@@ -190,7 +190,6 @@ function decodeWatch(body: unknown, target: Target): Result<Query> {
     deadlineMs: deadlineMs ?? limits.defaultDeadlineMs,
     after: after.value,
     ...(unmatched === true ? { unmatched } : {}),
-    // The wait never exceeds the deadline.
     waitMs: Math.min(waitMs, deadlineMs ?? waitMs),
     limit,
     filter: filter.value,

@@ -7,7 +7,7 @@ import { isFields } from "../kernel/fields.js";
 /** Operations that the sender rejected for overload, and that no node has seen. */
 export interface ShedDemand {
   readonly fragment: number;
-  /** Accepted only from routers. */
+  /** The client group. Nodes accept this field only from routers. */
   readonly group: string;
   /** Index into `loadKinds`. */
   readonly kind: number;

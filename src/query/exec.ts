@@ -69,7 +69,7 @@ export interface ExecRequest extends ExecOptions {
   /** Milliseconds left until the client's deadline when this was sent. */
   readonly timeLeftMs: number;
   readonly parts: readonly FragmentOps[];
-  /** Accepted only from routers, and ignored from clients. */
+  /** Client group names. Nodes accept them only from routers, and ignore them from clients. */
   readonly groups?: readonly string[];
 }
 
@@ -105,7 +105,9 @@ export type OpResult =
       readonly documents?: readonly (Bytes | null)[];
       /** The state of a transaction participant. */
       readonly vote?: PhaseReply;
-      /** A retried batch may have run as a transaction without receipts, so the router must check the versions. */
+      /**
+       * The retried batch may have run as a transaction that recorded no row versions, so the router must check them.
+       */
       readonly isUnverified?: true;
     }
   /** `next`: where to resume (the exclusive end if reversed); undefined when this fragment is done. */

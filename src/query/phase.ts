@@ -24,7 +24,7 @@ export interface RowRef {
   /** Distinguishes a recreated table of the same name. */
   readonly tableId: number;
   readonly position: Position;
-  /** Set where the name alone could be that of an index: see `mayBeIndex`. */
+  /** Set for a user table whose name could be mistaken for an index's hidden table: see `mayBeIndex`. */
   readonly isUserTable?: true;
 }
 
@@ -59,7 +59,10 @@ export interface IdempotencyKey {
 
 /** Except in `prepare`, the write's steps only identify rows. `exchanges`: changes to these rows' unique values. */
 export type Phase =
-  /** Locks rows and stores their intents. `others` comes with the home row, `once` with one row of each table. */
+  /**
+   * Locks rows and stores their write intents. `others` is sent with the row that records the commit decision (`home`),
+   * and `once` with one row of each table.
+   */
   | {
       readonly kind: "prepare";
       readonly id: TransactionId;

@@ -22,7 +22,7 @@ export interface Growth extends Amount {
 }
 
 interface Account {
-  /** Operations, since this process began. */
+  /** Operations requested since this process started, including rejected ones. */
   asked: number;
   /** Storage added by the writes admitted on this node since the process started. */
   grown: Amount;
@@ -37,7 +37,7 @@ interface Account {
   /** How much of `used` prepared transactions are about to free. */
   freeing: Amount;
   readonly waiting: WaitingParts;
-  /** Whether the last report listed parts of transactions. The leader keeps them until the next one. */
+  /** Whether the last report listed transaction participants. The leader keeps that list until the next report. */
   hasReportedParts: boolean;
   /** When `used` was requested. */
   askedAtMs: number;
@@ -60,17 +60,20 @@ export interface Marks {
 /** How long a write must have been over the quota before it is rejected for good. */
 const confirmMs = {
   write: 50,
-  /** Another participant of the transaction may still free storage. */
+  /** A prepare waits longer, because another participant of the transaction may still free storage. */
   prepare: 150,
   whileCounting: 1000,
 };
-/** Long enough to reclaim idle allowance (two heartbeats), but shorter than the timeout for lock recovery. */
+/**
+ * Maximum wait of a prepare for storage allowance. It is long enough to reclaim idle allowance (two heartbeats), but
+ * shorter than the timeout for lock recovery.
+ */
 const maxPrepareWaitMs = 1500;
 const partsPerOperation = 256;
 const maxTried = 32;
 const forgetMs = 5_000;
 const retryAfterMs = 20;
-/** While more than this remains, deletions need not be reported urgently. */
+/** While more than this much of a quota remains, deletions need not be reported urgently. */
 const muchLeft: Amount = { rows: 10_000, bytes: 16 * 1024 * 1024 };
 
 export class QuotaMeter {
@@ -108,7 +111,7 @@ export class QuotaMeter {
     this.isUrgent = quotas.length > 0;
   }
 
-  /** The result is cached until the quotas change. */
+  /** Returns the mapping from a table's rows to the groups charged for them. It is cached until the quotas change. */
   ownershipOf(table: TableDef): Ownership | undefined {
     if (!this.isActive) return undefined;
     const key = `${table.id} ${table.name}`;
@@ -153,8 +156,8 @@ export class QuotaMeter {
   }
 
   /**
-   * Takes room for one fragment's part of a transaction. The part waits for room instead of aborting: parts on
-   * different nodes could otherwise lose their room in turns for ever.
+   * Reserves storage allowance for one participant of a transaction. It waits for allowance instead of aborting,
+   * because participants on different nodes could otherwise keep losing their allowance to each other.
    */
   reserve(transaction: string, fragment: number, growth: readonly Growth[], nowMs: number): Fault | "wait" | undefined {
     const sums = sumsOf(growth);
@@ -190,7 +193,7 @@ export class QuotaMeter {
     }
   }
 
-  /** The group's usage here falls, and writes on other nodes may be waiting for that. */
+  /** Expedites the report of freed storage if the quota is nearly used up, because writes elsewhere may need it. */
   private reportSoon(group: string): void {
     const quota = this.quotas.get(group);
     if (quota !== undefined) this.isUrgent ||= isTight(quota, this.account(group));

@@ -8,10 +8,10 @@ export interface PartAmount extends Amount {
   readonly fragment: number;
 }
 
-/** Per list in a report. Further parts are reported once these have finished. */
+/** Maximum transaction participants in each list of a report. Others are reported once these have finished. */
 export const maxReportedParts = 64;
 
-/** Rows and bytes: stored or reserved in the fragments that the node leads. */
+/** A node's report on one client group. `rows` and `bytes` are what its primaries store or have reserved. */
 export interface GroupReport extends Amount {
   readonly group: string;
   /** Sequence number within the process, because heartbeats may be reordered. Some nodes omit it. */

@@ -1,5 +1,5 @@
-// What the prepared transactions of one fragment will add or free. Growth counts as used from the prepare on, so a
-// commit needs no room. What a transaction frees stays used until it commits, so an abort needs none either.
+// Tracks the storage that the prepared transactions of one fragment will add or free. Growth counts as used from the
+// prepare on, and freed storage counts as used until the commit, so neither a commit nor an abort needs more quota.
 
 import { byteText } from "../kernel/bytes.js";
 import type { Position } from "../table/table.js";
@@ -8,7 +8,7 @@ import { type Growth, sumsOf } from "./meter.js";
 import type { PartAmount } from "./report.js";
 
 export class Reservations {
-  /** By transaction, then by row. */
+  /** Reserved storage by transaction, then by row. */
   private readonly transactions = new Map<string, Map<string, Growth>>();
 
   has(transaction: string, row: Position): boolean {
@@ -20,7 +20,7 @@ export class Reservations {
     this.transactions.set(transaction, rows.set(byteText(row), growth));
   }
 
-  /** Returns the resulting changes in usage. */
+  /** Releases a transaction's reservations for these rows, and returns the resulting changes in usage. */
   release(transaction: string, released: readonly Position[] | "all"): readonly Growth[] {
     const before = this.of(transaction).map((one) => ({ group: one.group, ...minus(nothing, positive(one)) }));
     const rows = this.transactions.get(transaction);

@@ -38,7 +38,7 @@ const maxCountingMs = 10_000;
 const minSpanMs = 200;
 /** A node that has not reported for this long is considered idle. */
 const quietMs = 2_000;
-/** More than the heartbeats that a node has in flight. */
+/** Maximum unconfirmed allowance replies kept per node and group. It exceeds the heartbeats a node has in flight. */
 const maxOffers = 8;
 const wantedMs = 1_000;
 
@@ -74,7 +74,7 @@ export class QuotaShares {
     nowMs: number,
   ): readonly GroupShare[] {
     for (const report of reports) if (quotas.has(report.group)) this.note(node, incarnation, report, nowMs);
-    // Nodes report only changes, so the estimate for an idle group would otherwise stay.
+    // Replace the estimates with exact counts. Nodes report only changes, so an idle group would keep its estimate.
     if (isCounted && this.hasEstimates)
       for (const group of this.known.keys()) this.known.set(group, this.toldOf(group));
     this.hasEstimates = !isCounted;
@@ -85,7 +85,7 @@ export class QuotaShares {
       const report = told.get(group);
       const isSilent = report === undefined && !(hasRoom(own) && this.isWanted(group, nowMs));
       if (own === undefined || isSilent) continue;
-      // The node would apply the reply to an outdated report to the wrong usage.
+      // Do not answer an outdated report, because the node would apply the reply to the wrong usage.
       if ((report?.number ?? own.number) < own.number) continue;
       shares.push(this.shareOf(node, own, quota, report, isCounted, nowMs));
     }
@@ -167,7 +167,7 @@ export class QuotaShares {
       bytes: this.roomFor(node, quota, "bytes", used, needs, nowMs),
     };
     if (room.rows < needs.rows || room.bytes < needs.bytes) this.wanted.set(group, nowMs);
-    // A node of version 0.2 does not report its writes: assume that it uses all room.
+    // A node of version 0.2 does not report its writes, so assume that it uses its whole allowance.
     if (!isCounted && report !== undefined && report.grown === undefined)
       this.known.set(group, plus(used, added(room, own.room)));
     own.room = larger(room, own.room);
@@ -199,7 +199,7 @@ export class QuotaShares {
     if (left <= 0) return left;
     const free = this.freeFor(node, quota, field, used);
     if (free <= 0) return 0;
-    // Two nodes that each kept less than they need would block each other.
+    // Grant nothing rather than too little: two nodes that each kept less than they need would block each other.
     if (needs[field] > free && needs[field] <= left) return 0;
     if (needs[field] > 0) return Math.min(free, Math.max(needs[field], Math.ceil(free / 2)));
     return this.isWanted(group, nowMs) ? 0 : Math.floor(free / (2 * nodes.size));

@@ -1,10 +1,11 @@
-// The parts of transactions that wait on one node for room in one group's quota, and the leader's grants for them.
+// Tracks the transaction participants on one node that wait for storage allowance in one group's quota, and the
+// leader's grants for them.
 
 import { maxReportedParts, type PartAmount } from "./report.js";
 
 type PartId = Pick<PartAmount, "transaction" | "fragment">;
 
-/** A waiting part is retried every few milliseconds. After this long it has left its queue. */
+/** A waiting participant is retried every few milliseconds. After this long without a retry, it has left its queue. */
 const abandonedMs = 500;
 
 export class WaitingParts {
@@ -27,7 +28,7 @@ export class WaitingParts {
     return this.granted.some((one) => nameOf(one) === nameOf(part) && part.rows <= one.rows && part.bytes <= one.bytes);
   }
 
-  /** The oldest parts. Unused grants lapse, because the leader decides again on every report. */
+  /** Lists the longest-waiting participants. Unused grants lapse, because the leader decides again on every report. */
   report(): readonly PartAmount[] {
     this.granted = [];
     return [...this.parts.values()].slice(0, maxReportedParts).map(({ part }) => part);

@@ -31,7 +31,7 @@ const plain = /^[-+]?(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?$/;
 /** Spaces and apostrophes that some locales use to group thousands. None is ever a decimal separator. */
 const blanks = "'\\u2019 \\u00a0\\u2009\\u202f_";
 const blankBetween = new RegExp(`(\\d)[${blanks}](?=\\d{3}(?!\\d))`, "g");
-/** `1000 req/s`, `12%`, `1.2 K`, `3.4 Mil req/s`, `1.25K req/s`. */
+/** Matches a number with a unit, such as `1000 req/s`, `12%`, `1.2 K`, `3.4 Mil req/s` or `1.25K req/s`. */
 const withUnit = new RegExp(`^([-+.,\\d${blanks}]*\\d)(\\s*%|\\s+[A-Za-z\\u00b5/]\\D*|[kKMBT](?:\\s\\D*)?)$`);
 /** Units that dashboards scale with a prefix: `kB/s`, `MiB`, `Mbps`, `kreq/s`. */
 const scaledUnit = /^([kKMGT]?)(i?)((?:B|b|bit|p|req|ops)(?:\/s|ps)?|rps|qps|Hz)$/;

@@ -191,7 +191,7 @@ function frameOf({ schema, data }: Fields): readonly AnswerSeries[] | undefined 
   });
 }
 
-/** As Prometheus and Grafana write it: `http_requests{job="orders"}`. */
+/** Formats a metric's name as Prometheus and Grafana do: `http_requests{job="orders"}`. */
 function metricName({ __name__: name, ...labels }: Fields): string {
   const inner = Object.entries(labels).map(([label, value]) => `${label}=${JSON.stringify(cellOf(value))}`);
   return `${cellOf(name)}${inner.length === 0 ? "" : `{${inner.join(", ")}}`}`;

@@ -17,7 +17,7 @@ export interface TraceColumns {
   readonly loads: readonly { readonly column: number; readonly name: string }[];
 }
 
-/** In the order of preference. */
+/** Recognised headers of the timestamp column, in order of preference. */
 const timeNames: readonly string[] = [
   ...["timestamp iso", "timestamp", "time", "datetime", "date time", "date", "ts", "ds", "epoch", "unix time"],
   ...["timestamp utc", "time utc", "date utc", "timegenerated", "timegenerated utc", "event time"],

@@ -35,7 +35,7 @@ export class Recording {
     this.timesMs.push(atMs);
     this.values.push(value);
   }
-  /** To be called once. */
+  /** Returns the samples in time order, one per timestamp. Must be called only once. */
   finish(repeats: Repeats): Recorded {
     const unsortedRows = this.unsortedRows;
     const rows = { timesMs: this.timesMs.take(), values: this.values.take() };

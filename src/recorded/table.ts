@@ -66,7 +66,7 @@ function headOf(head: Row, sample: readonly Row[]): Head {
       .map((cell) => cell.trim()),
   );
   if (label === undefined || from === undefined) return { names, from: head.line + 1 };
-  // The same metric of several resources has the same label.
+  // Prefer a header row with distinct names, because the same metric of several resources has the same label.
   const distinct = [label, ...others].find((row) => row?.every((name, at) => name === "" || row.indexOf(name) === at));
   return { names: ["time", ...(distinct ?? label)], from };
 }

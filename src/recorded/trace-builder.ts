@@ -79,7 +79,7 @@ export class TraceBuilder {
     recording.push(atMs, value);
     this.rows++;
   }
-  /** To be called once. */
+  /** Returns the collected series and the warnings about them. Must be called only once. */
   finish(): Parsed<Trace> {
     const found = new Map<string, TraceSeries>();
     const tallies = {

@@ -119,7 +119,7 @@ function chosen(stay: readonly ScaledNode[], count: number): NodeId[] {
     .map(({ id }) => id);
 }
 
-/** `n10` comes after `n9`. */
+/** Compares node names in natural order, so that `n10` comes after `n9`. */
 function byName(a: ScaledNode, b: ScaledNode): number {
   const [one, other] = [a, b].map(({ id }) => id.replace(/\d+/g, (digits) => digits.padStart(20, "0")));
   return (one ?? "") < (other ?? "") ? -1 : 1;

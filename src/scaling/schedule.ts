@@ -11,7 +11,7 @@ export interface Span {
 export interface Schedule {
   /** Node count per span. */
   readonly nodes: readonly number[];
-  /** In node-milliseconds, including the cost of changes. */
+  /** Total cost in node-milliseconds, including the cost of resizing. */
   readonly cost: number;
 }
 

@@ -44,7 +44,7 @@ export interface TableDef {
   readonly replicas: number;
   /** Default TTL of new rows, in milliseconds. If absent, rows do not expire by default. */
   readonly ttlMs?: number | undefined;
-  /** The LSN of the first record in its logs; absent: 1. See `ledger/first-lsn.ts`. */
+  /** The LSN at which the logs of the table's fragments begin; 1 if absent. See `ledger/first-lsn.ts`. */
   readonly firstLsn?: number | undefined;
   readonly indexes?: readonly IndexDef[] | undefined;
   /**

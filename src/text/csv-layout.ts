@@ -9,9 +9,9 @@ export interface CsvLayout {
   readonly headLine: number;
 }
 
-/** In order of preference, for breaking ties. */
+/** Candidate separators. If several fit equally well, the first is used. */
 const separators = [",", ";", "\t", "|"] as const;
-/** Enough to get past the title rows of an export. */
+/** Number of records examined, which is enough to get past the title rows of an export. */
 const maxRecords = 30;
 
 /** Excel's separator directive. Saving the file again may add trailing separators. */

@@ -13,7 +13,7 @@ export interface Decoder {
   end(): Parsed<string>;
 }
 
-/** Enough for the longest byte-order mark, and for detecting UTF-16 by its zero bytes. */
+/** Bytes needed to detect the encoding, from the longest byte-order mark or from the zero bytes of UTF-16. */
 const markBytes = 4;
 const noBytes: Uint8Array = new Uint8Array();
 

@@ -1,4 +1,4 @@
-// Parses numbers with various decimal and grouping marks, and detects loss of precision.
+// Parses numbers with various decimal and grouping separators, and detects loss of precision.
 
 export interface NumberFormat {
   readonly decimal: "." | ",";
@@ -7,7 +7,10 @@ export interface NumberFormat {
 
 export const pointFormat: NumberFormat = { decimal: ".", grouping: "" };
 
-/** In order of preference. A leading zero or plus sign indicates text, such as a code (007) or phone number (+49). */
+/**
+ * Number formats, in order of preference. A leading zero or plus sign indicates text, such as a code (007) or phone
+ * number (+49).
+ */
 const formats: readonly (NumberFormat & { readonly spelling: RegExp })[] = [
   {
     ...pointFormat,
@@ -69,7 +72,7 @@ export function roundsDigits(text: string, value = Number(text)): boolean {
   return (text.length > 15 || Math.abs(value) < 1e-307) && significant(text) !== significant(String(value));
 }
 
-/** The significant digits, without sign, marks, exponent, or leading and trailing zeros. */
+/** The significant digits, without sign, separators, exponent, or leading and trailing zeros. */
 function significant(text: string): string {
   const [mantissa = ""] = text.split(/[eE]/);
   return mantissa.replace(/\D/g, "").replace(/^0+|0+$/g, "");
@@ -80,13 +83,13 @@ export interface NumberColumn {
   /** Call for each non-empty cell. */
   see(cell: string): void;
   /**
-   * The formats that match all cells, most likely first; empty for text. Several match only if no cell has a mark or
-   * the marks are ambiguous, as in 1.234.
+   * The formats that match all cells, most likely first; empty for text. Several match only if no cell has a separator
+   * or the separators are ambiguous, as in 1.234.
    */
   formats(): readonly NumberFormat[];
   /** Whether all cells so far are numbers in one format. */
   fits(): boolean;
-  /** Whether a cell has a decimal or grouping mark: without one the format does not matter. */
+  /** Whether a cell has a decimal or grouping separator: without one the format does not matter. */
   marked(): boolean;
 }
 

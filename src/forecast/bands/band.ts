@@ -19,8 +19,8 @@ export interface Band {
   /** Scores a past forecast, given its `point` and the `clue` that `look` produced for it. */
   score?(past: Past, target: number, point: number, clue: number, actual: number): void;
   /**
-   * Learns the last slot, then writes eight quantiles per target to `rows` (NaN if there is no forecast) and one value
-   * per target to `clues`, which is later passed to `score`.
+   * Learns from the latest value, then writes eight quantiles to `rows` for each scored step and for the peak (NaN if
+   * there is no forecast). It also writes one auxiliary value for each to `clues`, which is later passed to `score`.
    */
   look(past: Past, input: BandInput, rows: Float64Array, clues: Float64Array): void;
 }

@@ -20,9 +20,9 @@ export function ratioUnit(level: number): number {
 }
 
 class BorrowedBand implements Band {
-  /** [recent level, 1 if a prior was supplied] */
+  /** Two values: the moving average of the series, and 1 if a prior was supplied. */
   private readonly levels: Float64Array;
-  /** Logarithms of the ratio of actual to forecast value, laid out as [target × quantile]. */
+  /** Logarithms of the ratio of actual to forecast value, laid out as [scored step × quantile]. */
   private readonly ratios: Float64Array;
 
   constructor(from: Carver, shape: Shape) {

@@ -25,7 +25,7 @@ export function isCountingOf(past: Past): boolean {
 }
 
 class CountBand implements Band {
-  /** [recent mean, recent variance-to-mean ratio per target…] */
+  /** The recent mean, followed by the recent variance-to-mean ratio of each scored step and of the peak. */
   private readonly levels: Float64Array;
 
   constructor(

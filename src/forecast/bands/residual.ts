@@ -1,5 +1,6 @@
-// Bands built from the out-of-sample errors of recent point forecasts: raw, scaled by forecast volatility, or as
-// ratios. Log volatility is regressed on recent volatility, the level, and the disagreement between the models.
+// Distribution models built from the out-of-sample errors of recent point forecasts: raw, scaled by forecast
+// volatility, or as ratios. Log volatility is regressed on recent volatility, the level, and the disagreement between
+// the point models.
 
 import type { Carver } from "../block.js";
 import type { Past } from "../models/model.js";
@@ -101,7 +102,7 @@ class ResidualBand implements Band {
     levels[bucket] = (levels[bucket] ?? 0) === 0 ? log : (levels[bucket] ?? 0) + 0.05 * (log - (levels[bucket] ?? 0));
   }
 
-  /** Predicted error scale of a target, using the coefficients of `source`; 0 until an error is known. */
+  /** Predicts the error scale at step `target` with the coefficients of step `source`; 0 until an error is known. */
   private sizeOf(past: Past, target: number, source: number, point: number, disagreement: number): number {
     const { levels, row, waiting, coefficients, shape } = this;
     const grain = this.grain();

@@ -1,6 +1,7 @@
 // Linear regressions on levels, seasonal profiles and deviations, at one scale (raw, root or log) and several
-// half-lives. Similar to SPAR, but direct: each anchor step has its own coefficients, updated online and interpolated
-// between anchors. Three regressions share the same sums: levels only, plus the main season, plus the longer season.
+// half-lives. Similar to SPAR, but direct: each scored forecast step has its own coefficients, which are updated online
+// and interpolated for the steps in between. Three regressions share the same sums: levels only, plus the main season,
+// plus the longer season.
 // - Coefficients shrink towards a default (the profile plus the current deviation), so early forecasts are sound.
 // - A regression with too few rows gives no forecast.
 // - A forecast never exceeds twice the recent maximum.
@@ -58,7 +59,7 @@ class Regression implements PointModel {
   private readonly levels: Float64Array;
   private readonly normals: readonly (readonly Float32Array[])[];
   private readonly coefficients: Float32Array;
-  /** [half-life × target] typical size of an error. */
+  /** Typical absolute error, laid out as [half-life × scored step]. */
   private readonly usual: Float64Array;
   private readonly waiting;
   private readonly solver = new Solver(columns);
@@ -125,7 +126,7 @@ class Regression implements PointModel {
     }
   }
 
-  /** Number of training rows for a target. */
+  /** Number of training rows available for the forecast step with index `target`. */
   private rowsOf(target: number): number {
     return (this.levels[rows] ?? 0) - (this.shape.delays[target] ?? 1);
   }
@@ -242,7 +243,7 @@ class Regression implements PointModel {
     return this.to(max);
   }
 
-  /** Mean at this scale of the slots one, two, … seasons before `slot`, none after `until`. */
+  /** Weighted mean of the transformed values one, two, … seasons before `slot`, ignoring those after `until`. */
   private profile(past: Past, slot: number, period: number, until: number, seasons: number, keep: number): number {
     if (period === 0) return Number.NaN;
     let at = slot - period;
