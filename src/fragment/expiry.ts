@@ -2,13 +2,14 @@
 // The log, copies, digests, backups and version 0.1 treat documents as opaque, so they all preserve it. A row without a
 // TTL is stored unchanged and costs a check of three bytes.
 
-import type { Bytes } from "../kernel/bytes.js";
+import { type Bytes, joinBytes } from "../kernel/bytes.js";
 
-/** The field's name is U+0000, which is rejected in user documents. */
+/** The field's name is U+0000, in its shortest encoding. */
 const nameByte = 0x00;
 /** Encoded size of the expiry field: a string header, a one-character name, a float64 header and the timestamp. */
 const fieldBytes = 1 + 1 + 1 + 8;
 const fixedMap = 0x80;
+const str8 = 0xd9;
 const map16 = 0xde;
 const map32 = 0xdf;
 const maxFixedMapSize = 15;
@@ -23,8 +24,9 @@ export function expiryOf(bytes: Bytes, start = 0): number {
   return number.getFloat64(0);
 }
 
-/** Adds an expiry time to a document that has none. */
-export function withExpiry(document: Bytes, expiresMs: number): Bytes {
+/** Converts a user's document to its stored form. `expiresMs` is Infinity for a row without a TTL. */
+export function withExpiry(given: Bytes, expiresMs: number): Bytes {
+  const document = escaped(given);
   if (expiresMs === Number.POSITIVE_INFINITY) return document;
   const head = headerBytes(document[0]);
   const header = mapHeader(fieldsIn(document) + 1);
@@ -48,6 +50,13 @@ export function withoutExpiry(stored: Bytes): Bytes {
   document.set(header);
   document.set(stored.subarray(head + fieldBytes), header.length);
   return document;
+}
+
+/** If the user's first field looks like an expiry time, its name gets a longer encoding that decodes the same. */
+function escaped(document: Bytes): Bytes {
+  if (expiryOf(document) === Number.POSITIVE_INFINITY) return document;
+  const head = headerBytes(document[0]);
+  return joinBytes(document.subarray(0, head), Uint8Array.of(str8, 1), document.subarray(head + 1));
 }
 
 function headerBytes(first: number | undefined): number {

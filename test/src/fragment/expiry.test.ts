@@ -3,6 +3,8 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { expiryOf, withExpiry, withoutExpiry } from "../../../src/fragment/expiry.js";
+import { isLockEntry } from "../../../src/fragment/lock-entry.js";
+import { legacyLockHeader } from "../../../src/legacy/lock-entries.js";
 import { checkDocument, decodeDocument, encodeDocument } from "../../../src/query/document.js";
 import { must } from "../../results.js";
 import { documents } from "../query/values.js";
@@ -30,6 +32,20 @@ describe("expiry of a row", () => {
       assert.equal(withoutExpiry(bytes), bytes);
       assert.equal(expiryOf(bytes), Number.POSITIVE_INFINITY);
     }
+  });
+
+  it("does not mistake a user's field named U+0000 for an expiry time or a lock", () => {
+    const wide = Object.fromEntries(Array.from({ length: 20 }, (_, index) => [`f${index}`, index]));
+    const encoded = [{ "\0": 1.5 }, { "\0": 1.5, ...wide }].map((document) => must(encodeDocument(document)));
+    for (const bytes of [...encoded, Uint8Array.of(...legacyLockHeader, 1)])
+      for (const expiresMs of [Number.POSITIVE_INFINITY, moment]) {
+        const stored = withExpiry(bytes, expiresMs);
+        assert.deepEqual([expiryOf(stored), isLockEntry(stored)], [expiresMs, false]);
+        const read = withoutExpiry(stored);
+        must(checkDocument(read));
+        assert.deepEqual(decodeDocument(withoutExpiry(read)), decodeDocument(bytes));
+        assert.deepEqual(withExpiry(read, expiresMs), stored);
+      }
   });
 
   it("fits documents at every size of the map's header", () => {
