@@ -28,8 +28,9 @@ export function verifyTick(state: NodeState): Effects {
   const round = state.verifying;
   round.ticks++;
   round.currentTicks++;
-  const perTick = (bytesPerSecond * tickMs) / 1000;
-  round.budgetBytes = Math.min(Math.max(perTick, minChargeBytes), round.budgetBytes + perTick * shareOf(state));
+  const perTick = ((bytesPerSecond * tickMs) / 1000) * shareOf(state);
+  // Only debt carries over, so that a busy node does not spend what it saved while idle.
+  round.budgetBytes = Math.min(0, round.budgetBytes) + perTick;
   if (round.currentTicks >= timeoutTicks || !isLed(state, round.current)) round.current = undefined;
   return [{ kind: "wake", name: verifyTimer, afterMs: tickMs }, ...verifyNext(state, everyMs)];
 }

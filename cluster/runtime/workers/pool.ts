@@ -6,9 +6,12 @@
 // - A store job posts `opened` once it has its read transaction. It never writes, and is signalled to stop before its
 //   thread is terminated.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { MessageChannel } from "node:worker_threads";
 import type { Piscina } from "piscina";
 import { type Fault, fault, isFaultCode } from "../../../src/kernel/fault.js";
+import { textOrEmpty } from "../../platform/cpu-gauge.js";
+import { cpuQuotaReader } from "../../platform/cpu-quota.js";
 import type { Snapshot } from "../../store/store.js";
 import type { Task } from "./compute.js";
 import { buffersIn } from "./transfer.js";
@@ -37,8 +40,16 @@ export interface ComputeLimits {
 export const computeLimits: ComputeLimits = { threads: 2, queue: 256, heapMiB: 256 };
 const idleMs = 60_000;
 const closeMs = 5_000;
+const threadStartCpuMs = 200;
+/** Well below the time for which the store holds a snapshot. */
+const maxWaitMs = 2000;
 
-export function createCompute(bounds: ComputeLimits = computeLimits): Compute {
+export function createCompute(
+  bounds: ComputeLimits = computeLimits,
+  quotaCores: () => number | undefined = () => cpuQuotaReader(textOrEmpty)()?.cores,
+): Compute {
+  /** Resolves when the most recent job has ended. */
+  let last: Promise<unknown> | undefined;
   let pool: Promise<Piscina> | undefined;
   let closed = false;
   let warming: NodeJS.Timeout | undefined;
@@ -65,12 +76,19 @@ export function createCompute(bounds: ComputeLimits = computeLimits): Compute {
     if (closed) return void setImmediate(done, { ok: false, fault: fault("UNAVAILABLE", "the host is stopping") });
     pool ??= open();
     const transferList = task.store === undefined ? buffersIn(task.input) : [task.store.port];
-    pool
-      .then((threads) => threads.run(task, { transferList }))
-      .then(
-        (result: unknown) => done(decode(result)),
-        (error: unknown) => done({ ok: false, fault: threadFault(error) }),
-      );
+    const previous = last;
+    const result = pool.then(async (piscina) => {
+      // Under a small CPU quota, starting another thread takes longer than most jobs and slows requests for seconds.
+      const cores = quotaCores() ?? 1;
+      if (cores < 1 && piscina.threads.length < bounds.threads)
+        await Promise.race([previous, sleep(Math.min(maxWaitMs, threadStartCpuMs / cores), undefined, { ref: false })]);
+      return piscina.run(task, { transferList });
+    });
+    last = result.catch(() => undefined);
+    result.then(
+      (output: unknown) => done(decode(output)),
+      (error: unknown) => done({ ok: false, fault: threadFault(error) }),
+    );
   }
 
   return {

@@ -38,6 +38,21 @@ describe("worker pool", () => {
     await compute.close();
   });
 
+  it("runs short jobs on one thread under a small CPU quota", async () => {
+    const threadsAdded = async (quotaCores: number | undefined): Promise<number> => {
+      const compute = createCompute(undefined, () => quotaCores);
+      await run(compute, "digest", { chunks: [] });
+      let added = 0;
+      const count = (): number => added++;
+      process.on("worker", count);
+      await Promise.all([1, 2, 3].map(() => run(compute, "digest", { chunks: [] })));
+      process.off("worker", count);
+      await compute.close();
+      return added;
+    };
+    assert.deepEqual([await threadsAdded(0.1), await threadsAdded(undefined)], [0, 1]);
+  });
+
   it("can start a thread before the first job", async () => {
     const compute = createCompute();
     const started = once(process, "worker", { signal: AbortSignal.timeout(hangMs) });
