@@ -20,8 +20,10 @@ import type { AdmissionState, GroupRequest, Job, NodeConfig, NodeState } from ".
 export const admissionTimer = "admission";
 const scansPerGroup = 8;
 const minSliceWork = 64;
+/** Smaller slices waste CPU on small log records and system calls, so a slow node uses longer ones. */
+const efficientSliceWork = 1024;
 /** Durations as multiples of the latency objective. */
-const ofObjective = { slice: 0.01, target: 0.1, maxWait: 0.4, interval: 2 };
+const ofObjective = { minSlice: 0.01, maxSlice: 0.08, target: 0.1, maxWait: 0.4, interval: 2 };
 
 export function objectiveOf({ latencyObjectiveMs }: NodeConfig): number {
   return latencyObjectiveMs ?? limits.defaultLatencyObjectiveMs;
@@ -78,9 +80,7 @@ export function startQueued(state: NodeState, context: Context): Effects {
   if (queue.size === 0 || admission.timer === "yield") return none;
   const { nowMs } = context;
   const objectiveMs = objectiveOf(config);
-  const maxWork =
-    config.admissionSlice?.work ??
-    Math.max(minSliceWork, (power.workPerSecond * objectiveMs * ofObjective.slice) / 1000);
+  const maxWork = config.admissionSlice?.work ?? sliceWorkOf((power.workPerSecond * objectiveMs) / 1000);
   const effects = queue.shed(nowMs).flatMap((request) => reject(state, request, nowMs));
   if (admission.scans.length > 0) admission.scans = admission.scans.filter(({ id }) => jobs.has(id));
   const canStart = ({ isScan, group }: GroupRequest): boolean =>
@@ -103,6 +103,11 @@ export function startQueued(state: NodeState, context: Context): Effects {
     effects.push({ kind: "wake", name: admissionTimer, afterMs: objectiveMs * ofObjective.target });
   }
   return effects;
+}
+
+function sliceWorkOf(workPerObjective: number): number {
+  const efficient = Math.min(efficientSliceWork, workPerObjective * ofObjective.maxSlice);
+  return Math.max(minSliceWork, workPerObjective * ofObjective.minSlice, efficient);
 }
 
 function start(state: NodeState, { id, job, group, parts }: GroupRequest, context: Context, effects: Effect[]): void {

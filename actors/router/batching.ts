@@ -54,6 +54,9 @@ const waitingLimits: LaneLimits = { messages: 4096, ops: 1, bytes: 256 * 1024 };
 /** A node is busy with this many messages or operations in flight. */
 const busyMessages = 2;
 const busyOps = 8;
+/** A batch for a slow, busy node would only queue there, so it grows here for this share of the response time. */
+const slowDelayShare = 0.5;
+const maxSlowDelayMs = 150;
 /** The average batch size is reset after this long without a message. */
 const idleResetMs = 50;
 /** A batch of this share of the average size counts as complete, since some callers may have finished. */
@@ -67,15 +70,18 @@ export function limitsOf({ lane, access }: { readonly lane: Lane; readonly acces
 
 /** How long a batch of `size` should wait. `expectsMore`: callers that await other replies may soon add to it. */
 export function batchDelayMs(
-  { delay }: LaneLimits,
+  { delay, ops }: LaneLimits,
   traffic: Traffic,
   size: number,
   expectsMore: boolean,
   nowMs: number,
 ): number {
-  if (delay === undefined || size >= delay.fullOps) return 0;
-  if (traffic.messagesInFlight >= busyMessages || traffic.opsInFlight >= busyOps)
-    return Math.min(delay.maxMs, Math.max(delay.minMs, traffic.responseMs));
+  if (delay === undefined) return 0;
+  const isBusy = traffic.messagesInFlight >= busyMessages || traffic.opsInFlight >= busyOps;
+  const slowDelayMs = Math.min(maxSlowDelayMs, traffic.responseMs * slowDelayShare);
+  if (isBusy && slowDelayMs > delay.maxMs && size < ops) return slowDelayMs;
+  if (size >= delay.fullOps) return 0;
+  if (isBusy) return Math.min(delay.maxMs, Math.max(delay.minMs, traffic.responseMs));
   if (nowMs - traffic.sentMs > idleResetMs) traffic.batchOps = 0;
   const isComplete = traffic.batchOps < busyOps || size >= (expectsMore ? 2 : completeShare) * traffic.batchOps;
   return isComplete ? 0 : Math.min(delay.lingerMs, traffic.responseMs / 2);
@@ -83,5 +89,5 @@ export function batchDelayMs(
 
 /** A node that replies slowly gets up to twice the usual timeout, because premature retries would add to its load. */
 export function adaptTimeout(timeoutMs: number, { responseMs }: Traffic): number {
-  return Math.max(timeoutMs, Math.min(2 * timeoutMs, Math.ceil(4 * responseMs)));
+  return Math.max(timeoutMs, Math.min(2 * timeoutMs, Math.ceil(24 * responseMs)));
 }

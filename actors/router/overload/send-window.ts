@@ -53,7 +53,12 @@ export class SendWindow {
     const group = this.groupOf(call);
     const { value } = this.limit;
     const hasRoom = this.inFlight < value || (group.inFlight < value * lightShare && this.inFlight < 2 * value);
-    if (this.kind === "prepare" || (hasRoom && group.waiting.length === 0)) {
+    // A write with an unknown outcome has had its turn. Queuing it again could leave the outcome unknown for good.
+    if (
+      this.kind === "prepare" ||
+      (call.maybeDone && this.inFlight < 2 * value) ||
+      (hasRoom && group.waiting.length === 0)
+    ) {
       group.inFlight++;
       this.inFlight++;
       return true;
