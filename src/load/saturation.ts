@@ -22,6 +22,9 @@ export interface SaturationEvidence {
 const maxShedShare = 0.01;
 /** With less load, slow requests have another cause, such as start-up or a copy. */
 const minLoad = 0.05;
+/** At a moderate load, delays are attributed to compilation if other threads take much of the CPU. */
+const maxCompilingLoad = 0.6;
+const minThreadShare = 0.7;
 
 export function bottleneckOf(evidence: SaturationEvidence): Pressure["bottleneck"] {
   const { use, available, waits, objectiveMs, served, unserved } = evidence;
@@ -29,7 +32,9 @@ export function bottleneckOf(evidence: SaturationEvidence): Pressure["bottleneck
   const isShedding = unserved > maxShedShare * served;
   if (isShedding && evidence.isAtLimit) return "limit";
   const isSlow = Math.max(waits.latencyP99Ms, waits.queueP99Ms) > objectiveMs && evidence.load > minLoad;
-  if (!isShedding && !isSlow) return undefined;
+  const isCompiling =
+    available.isExhausted && evidence.load < maxCompilingLoad && use.cpu.thread < minThreadShare * use.cpu.own;
+  if (!isShedding && (!isSlow || isCompiling)) return undefined;
   if (available.isExhausted) return available.isShared ? "machine" : "cpu";
   if (use.appendMs > objectiveMs / 4) return "nats";
   return undefined;

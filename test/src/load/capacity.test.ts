@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { createCapacityMeter } from "../../../src/load/capacity.js";
 import { type NodeCapacity, nodeCapacitySchema, peerCapacityOf } from "../../../src/load/capacity-report.js";
 import { availableCpu, type ResourceUse } from "../../../src/load/resources.js";
+import { bottleneckOf } from "../../../src/load/saturation.js";
 
 const peakPerCore = 100_000;
 
@@ -71,6 +72,23 @@ describe("measured capacity", () => {
     assert.deepEqual(
       reports.map(({ source, capacityQps }) => `${source} ${Math.round(capacityQps)}`),
       ["peers 10000", "stored 16000"],
+    );
+  });
+
+  it("does not mistake compilation at a moderate load for saturation", () => {
+    const bottleneck = (thread: number, load: number, unserved: number): string | undefined => {
+      const cpu = { own: 0.1, thread, waiting: 0, machine: { cores: 8, used: 1 }, quota: { cores: 0.1, used: 0.1 } };
+      return bottleneckOf({
+        ...{ load, unserved, served: 100, objectiveMs: 1000, isAtLimit: false },
+        use: { cpu, turns: 10, appendMs: 1, isDiskBehind: false },
+        available: availableCpu(cpu, 1),
+        waits: { queueP99Ms: 0, latencyP99Ms: 1500 },
+      });
+    };
+    assert.equal(bottleneck(0.05, 0.3, 0), undefined);
+    assert.deepEqual(
+      [bottleneck(0.09, 0.3, 0), bottleneck(0.05, 0.9, 0), bottleneck(0.05, 0.3, 9)],
+      ["cpu", "cpu", "cpu"],
     );
   });
 
