@@ -19,27 +19,43 @@ export interface RampOptions {
 }
 
 const minRate = 20;
+/** The median request of a step is sent at least this long after the step begins. */
+const minMidStepMs = 2000;
+const growth = Math.SQRT2;
 
-/** Doubles the rate until a step fails, then bisects. A step passes if 99 % of its requests succeed in time. */
+/**
+ * Raises the rate until a step fails, then bisects. A step passes if 99 % of its requests succeed in time. A single
+ * pause can fail a short step, so the upper bound must fail a second time at the end; otherwise the search continues.
+ */
 export async function findCapacity(measure: (rate: number) => Promise<Summary>, options: RampOptions): Promise<Ramp> {
   const { startRate, objectiveMs, resolution } = options;
   const steps: Summary[] = [];
-  const sustains = async (rate: number, mayRetry: boolean): Promise<boolean> => {
-    const step = await measure(rate);
-    steps.push(step);
-    // In a short step, a growing queue shows in the goodput before its delay exceeds the objective.
-    if (step.overallP99Ms <= objectiveMs && step.goodput >= 0.96 * rate) return true;
-    // A single pause can fail a short step, and bisection would never revisit that rate.
-    const isOverloaded = step.goodput < 0.8 * rate || step.p50Ms > objectiveMs;
-    return mayRetry && !isOverloaded && sustains(rate, false);
-  };
   let low = 0;
-  let high = Number.POSITIVE_INFINITY;
-  for (let rate = startRate; high > low * resolution; ) {
-    if (rate < minRate) throw new Error(`p99 exceeds ${objectiveMs} ms even at ${high} requests/s; raise --node-cpu`);
-    if (await sustains(rate, true)) low = rate;
-    else high = rate;
-    rate = Math.round(low === 0 ? high / 2 : Math.min(2 * low, Math.sqrt(low * high)));
+  /** Failed rates above `low`, lowest first. */
+  const failed: number[] = [];
+  for (let rate = startRate; ; ) {
+    if (rate < minRate)
+      throw new Error(`p99 exceeds ${objectiveMs} ms even at ${Math.round(2 * rate)} requests/s; raise --node-cpu`);
+    const step = await measure(Math.round(rate));
+    steps.push(step);
+    const isRepeat = rate === failed[0];
+    if (step.overallP99Ms <= objectiveMs && !isQueueGrowing(step, rate)) {
+      low = rate;
+      if (isRepeat) failed.shift();
+    } else if (isRepeat)
+      return { capacity: Math.round(low), peak: Math.max(...steps.map(({ goodput }) => goodput)), steps };
+    else failed.unshift(rate);
+    const high = failed[0] ?? Number.POSITIVE_INFINITY;
+    if (high <= low * resolution) rate = high;
+    else rate = low === 0 ? high / 2 : Math.min(growth * low, Math.sqrt(low * high));
   }
-  return { capacity: low, peak: Math.max(...steps.map(({ goodput }) => goodput)), steps };
+}
+
+/**
+ * In a short step, a growing queue shows in the goodput before its delay exceeds the objective. So does a pause at the
+ * end of the step, but that leaves the median latency unchanged.
+ */
+function isQueueGrowing({ goodput, p50Ms }: Summary, rate: number): boolean {
+  const deficit = 1 - goodput / rate;
+  return deficit > 0.04 && p50Ms > deficit * minMidStepMs;
 }

@@ -73,6 +73,15 @@ async function routerSender({ login, deadlineMs }: SenderOptions): Promise<Sende
     scan: (row) => scanOf(row, deadlineMs),
     aggregate: (row) => aggregateOf(row, deadlineMs),
   };
+  const encoded: Record<Operation, Uint8Array[]> = { get: [], put: [], scan: [], aggregate: [] };
+  /** Rejections are identical, so the last one need not be decoded again. */
+  let lastError = { bytes: Buffer.alloc(0), code: "NO_RESPONDERS" };
+  const codeOf = (data: Uint8Array): string | undefined => {
+    if (data.length === lastError.bytes.length && lastError.bytes.equals(data)) return lastError.code;
+    const code = errorCodeOf(data);
+    if (code !== undefined) lastError = { bytes: Buffer.from(data), code };
+    return code;
+  };
   const finish = (id: number, code: string | undefined): void => {
     pending.get(id)?.done(code);
     pending.delete(id);
@@ -80,7 +89,7 @@ async function routerSender({ login, deadlineMs }: SenderOptions): Promise<Sende
   nats.subscribe(`${inbox}*`, {
     callback(error, reply) {
       if (error !== null) throw error;
-      finish(Number(reply.subject.slice(inbox.length)), errorCodeOf(reply.data));
+      finish(Number(reply.subject.slice(inbox.length)), codeOf(reply.data));
     },
   });
   setInterval(() => {
@@ -93,7 +102,8 @@ async function routerSender({ login, deadlineMs }: SenderOptions): Promise<Sende
   let lastId = 0;
   return (operation, row, done) => {
     pending.set(++lastId, { done, sentMs: performance.now() });
-    nats.publish(subjects.query(tableName, operation), packMessage(bodies[operation](row)), { reply: inbox + lastId });
+    encoded[operation][row] ??= Buffer.from(packMessage(bodies[operation](row)));
+    nats.publish(subjects.query(tableName, operation), encoded[operation][row], { reply: inbox + lastId });
   };
 }
 

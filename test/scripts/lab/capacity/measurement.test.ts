@@ -53,7 +53,15 @@ describe("load ramp", () => {
   });
 
   it("rejects a rate at which the queue grows", async () => {
-    const measure = async (rate: number) => ({ ...stepAt(rate, rate), goodput: Math.min(rate, 2000) });
+    const measure = async (rate: number) => {
+      const goodput = Math.min(rate, 2000);
+      return { ...stepAt(rate, rate), goodput, p50Ms: 3000 * (rate / goodput - 1) };
+    };
+    assert.equal((await findCapacity(measure, options)).capacity, 2000);
+  });
+
+  it("accepts a step that ends during a short pause", async () => {
+    const measure = async (rate: number) => ({ ...stepAt(rate, 2000), goodput: 0.9 * Math.min(rate, 2000) });
     assert.equal((await findCapacity(measure, options)).capacity, 2000);
   });
 
