@@ -8,22 +8,21 @@ import { decodeChange } from "./change.js";
 import { each, filterIn, positionAt, type Target } from "./decode-parts.js";
 import { checkDocument, encodeDocument } from "./document.js";
 import { type Expiry, hasDocument, type Query, type WriteAct, type WriteStep } from "./query.js";
-import { isRequestId, readFields, shapes, stepShapes } from "./request.js";
+import { isDeadline, isRequestId, readFields, shapes, stepShapes } from "./request.js";
 import { isFields } from "./value.js";
 
 /** The write actions allowed outside transactions. */
 type TableAct = Exclude<WriteAct, "check">;
 
 export function decodeSingle(act: TableAct, body: unknown, target: Target): Result<Query> {
-  if (isPlainWrite(act, body))
-    return singleWrite(act, body, { deadlineMs: limits.defaultDeadlineMs, requestId: body.requestId }, target);
+  if (isPlainWrite(act, body)) return singleWrite(act, body, body, target);
   const asked = readFields(shapes[act], body, `${act === "insert" || act === "update" ? "an" : "a"} ${act} request`);
   return asked.ok ? singleWrite(act, asked.value, asked.value, target) : asked;
 }
 
 /** Options that apply to the whole request. */
 interface WriteFields {
-  readonly deadlineMs: number;
+  readonly deadlineMs?: number;
   readonly requestId?: string | undefined;
   readonly returnDoc?: boolean | undefined;
 }
@@ -31,19 +30,22 @@ interface WriteFields {
 function singleWrite(
   act: TableAct,
   asked: StepFields,
-  { deadlineMs, requestId, returnDoc = false }: WriteFields,
+  { deadlineMs = limits.defaultDeadlineMs, requestId, returnDoc = false }: WriteFields,
   target: Target,
 ): Result<Query> {
   const step = decodeStep(act, asked, target);
   return step.ok ? ok({ op: "write", deadlineMs, requestId, steps: [step.value], single: true, returnDoc }) : step;
 }
 
-/** Fast path for a write with only a key, a document and a valid request id: see `isPlainGet`. */
-function isPlainWrite(act: TableAct, body: unknown): body is StepFields & { readonly requestId?: string } {
+/** The field that holds the document of each action that has one. */
+const documentField: Readonly<Partial<Record<TableAct, string>>> = { put: "doc", insert: "doc", update: "patch" };
+
+/** Fast path for a write with only a key, a document, and a valid request id and deadline: see `isPlainGet`. */
+function isPlainWrite(act: TableAct, body: unknown): body is StepFields & WriteFields {
   if (!isFields(body)) return false;
-  const document = act === "update" ? "patch" : "doc";
   for (const name of Object.keys(body)) {
-    if (name === "key" || (name === document && act !== "delete")) continue;
+    if (name === "key" || name === documentField[act]) continue;
+    if (name === "deadlineMs" && isDeadline(body.deadlineMs)) continue;
     if (name !== "requestId" || !isRequestId(body.requestId)) return false;
   }
   return true;
@@ -77,9 +79,8 @@ function decodeBatchStep(given: unknown, target: Target): Result<WriteStep> {
 
 /** Fast path for common steps. With up to 1,000 per batch, schema validation would dominate the cost. */
 function isPlainStep(act: TableAct, given: object): given is StepFields {
-  const body = act === "update" ? "patch" : "doc";
   for (const name of Object.keys(given))
-    if (name !== "op" && name !== "key" && (name !== body || act === "delete")) return false;
+    if (name !== "op" && name !== "key" && name !== documentField[act]) return false;
   return true;
 }
 

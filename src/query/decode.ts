@@ -13,7 +13,7 @@ import { encodeFilter } from "./filter.js";
 import { parsePath, pathText } from "./path.js";
 import type { Aggregate, FieldPath, Filter, Query, ReadLevel } from "./query.js";
 import { decodeRange } from "./range.js";
-import { aggregateShape, type Fields, readFields, shapes } from "./request.js";
+import { aggregateShape, type Fields, isDeadline, readFields, shapes } from "./request.js";
 import { fieldNameError, isFields } from "./value.js";
 
 export type QueryOp = keyof typeof shapes;
@@ -51,7 +51,9 @@ const decoders: { readonly [Op in QueryOp]: (body: unknown, target: Target) => R
 function decodeGet(body: unknown, target: Target): Result<Query> {
   if (isPlainGet(body)) {
     const position = positionAt(target, body.key);
-    return position.ok ? ok({ op: "get", position: position.value, ...plainReading }) : position;
+    if (!position.ok) return position;
+    const { deadlineMs = limits.defaultDeadlineMs } = body;
+    return ok({ op: "get", position: position.value, deadlineMs, read: strongRead, fields: undefined });
   }
   const asked = readFields(shapes.get, body, "a get request");
   if (!asked.ok) return asked;
@@ -61,17 +63,14 @@ function decodeGet(body: unknown, target: Target): Result<Query> {
   return common.ok ? ok({ op: "get", position: position.value, ...common.value }) : common;
 }
 
-const plainReading: Reading = {
-  deadlineMs: limits.defaultDeadlineMs,
-  read: { level: "strong" },
-  fields: undefined,
-};
+const strongRead: ReadLevel = { level: "strong" };
 
-/** Fast path for a get with only a key, where schema validation would dominate the cost. */
-function isPlainGet(body: unknown): body is { readonly key: unknown } {
+/** Fast path for a get with only a key and a valid deadline, where schema validation would dominate the cost. */
+function isPlainGet(body: unknown): body is { readonly key?: unknown; readonly deadlineMs?: number } {
   if (!isFields(body)) return false;
-  const names = Object.keys(body);
-  return names.length === 1 && names[0] === "key";
+  for (const name of Object.keys(body))
+    if (name !== "key" && (name !== "deadlineMs" || !isDeadline(body.deadlineMs))) return false;
+  return true;
 }
 
 function decodeGetMany(body: unknown, target: Target): Result<Query> {

@@ -16,6 +16,10 @@ export function isRequestId(given: unknown): given is string {
   return typeof given === "string" && requestIdForm.test(given);
 }
 
+export function isDeadline(given: unknown): given is number {
+  return typeof given === "number" && Number.isInteger(given) && given >= 1 && given <= limits.deadlineMs;
+}
+
 const ifVersion = whole(0, Number.MAX_SAFE_INTEGER, " (the row's version; 0 = only when there is no row)").optional();
 const paths = (max: number) =>
   z

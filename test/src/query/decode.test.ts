@@ -86,6 +86,14 @@ describe("requests", () => {
     );
   });
 
+  it("keep their deadline when they skip schema validation", () => {
+    const get = decode("get", "get", { key: "a", deadlineMs: 70 });
+    assert.deepEqual(get, decode("get", "get", { key: "a", deadlineMs: 70, level: "strong" }));
+    const put = decode("write", "put", { key: "a", doc: {}, deadlineMs: 70 });
+    assert.deepEqual(put, decode("write", "put", { key: "a", doc: {}, deadlineMs: 70, returnDoc: false }));
+    assert.deepEqual([get.deadlineMs, put.deadlineMs], [70, 70]);
+  });
+
   it("to write accept documents as values or as encoded bytes", () => {
     fc.assert(
       fc.property(documents, (doc) => {
@@ -281,9 +289,13 @@ describe("bad requests", () => {
       ["get", { key: "a", fields: ["a", 5] }, "BAD_REQUEST", /fields\[1\].*field path/],
       ["get", { key: "a", fields: ["a..b"] }, "BAD_REQUEST", /fields\[0\]: the path has an empty part/],
       ["get", { key: "a", fields: keys(257) }, "BAD_REQUEST", /at most 256/],
-      ...[0, -1, 0.5, Number.NaN, Number.POSITIVE_INFINITY, "5", 60_001, null, 5n].map(
-        (deadlineMs) => ["get", { key: "a", deadlineMs }, "BAD_REQUEST", /deadlineMs.*from 1 to 60000/] as const,
+      ...[0, -1, 0.5, Number.NaN, Number.POSITIVE_INFINITY, "5", 60_001, null, 5n].flatMap((deadlineMs) =>
+        ["get", "delete"].map(
+          (op) => [op, { key: "a", deadlineMs }, "BAD_REQUEST", /deadlineMs.*from 1 to 60000/] as const,
+        ),
       ),
+      ["change", { key: "a", doc: { n: 1 } }, "BAD_REQUEST", /no field "doc"/],
+      ["batch", { ops: [{ op: "change", key: "a", doc: { n: 1 } }] }, "BAD_REQUEST", /no field "doc"/],
       ["getMany", { keys: [] }, "BAD_REQUEST", /1 to 1000 keys/],
       ["getMany", { keys: keys(1001) }, "BAD_REQUEST", /1 to 1000 keys, not an array of 1001/],
       ["getMany", { keys: ["a", 5] }, "BAD_KEY", /keys\[1\]: the partition key must be a string/],
