@@ -115,7 +115,7 @@ function fieldsOf(answer: unknown): Fields {
 }
 
 /** Omits undefined values, because the cluster rejects unknown fields even if they are undefined. */
-export function withoutUndefined(fields: object): Fields {
+export function withoutUndefined(fields: object): Record<string, unknown> {
   const kept: Record<string, unknown> = {};
   for (const name of Object.keys(fields)) {
     const value = (fields as Fields)[name];

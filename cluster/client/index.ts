@@ -169,7 +169,9 @@ async function connectOnce(options: string | ConnectOptions, name: string): Prom
   const world: EdgeWorld = await openEdgeWorld(connection.value);
   const provider = registeredProvider();
   const call =
-    provider === undefined ? createCall(world.ask, world.shed) : createTracedCall(world.ask, tracingOf(provider));
+    provider === undefined
+      ? createCall(world.ask, world.shed)
+      : createTracedCall(world.ask, tracingOf(provider), world.shed);
   return createClient(call, async () => {
     await world.close();
     await connection.value.close();

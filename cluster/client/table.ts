@@ -51,7 +51,9 @@ export class Table<Doc extends object = Fields> {
 
   /** Returns the row, or null if it does not exist. */
   get(key: Key, options?: GetOptions): Promise<Row<Doc> | null> {
-    const body = options === undefined ? { key } : withoutUndefined({ ...options, key });
+    // Adding a field to a spread object is several times slower in V8.
+    const body: Record<string, unknown> = options ? withoutUndefined(options) : {};
+    body.key = key;
     return this.call(this.subjectOf("get"), body).then(rowIn<Doc>);
   }
 

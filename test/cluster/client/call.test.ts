@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { rejections } from "../../../actors/router/overload/rejections.js";
 import { createCall } from "../../../cluster/client/call.js";
 import { Admin, type FaultError, Table } from "../../../cluster/client/index.js";
+import { createTracedCall } from "../../../cluster/client/traced-call.js";
 import { fault } from "../../../src/kernel/fault.js";
 
 describe("client: calls", () => {
@@ -42,6 +43,18 @@ describe("client: calls", () => {
     for (const call of [shedByRouter, shedEarly])
       await assert.rejects(new Table(call, "users").put("a", {}), { code: "OVERLOADED", retry: "yes", stack: /^.*$/ });
     assert.deepEqual([attempts, Error.stackTraceLimit], [1, stackTraceLimit]);
+  });
+
+  it("are also shed early when they are traced, and end their span with the error", async () => {
+    const ends: unknown[] = [];
+    const span = () => ({ trace: undefined, end: (code?: string) => void ends.push(code) });
+    const call = createTracedCall(
+      () => assert.fail("the request was sent"),
+      { called: span, routed: span, executed: span },
+      () => rejections.client.fault,
+    );
+    await assert.rejects(new Table(call, "users").get("a"), { code: "OVERLOADED" });
+    assert.deepEqual(ends, ["OVERLOADED"]);
   });
 
   it("warn once about another database's operator in a patch, and send the patch unchanged", async () => {
