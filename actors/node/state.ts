@@ -199,6 +199,8 @@ export interface VerifyRound {
   currentTicks: number;
   /** Bytes that may still be compared. A large fragment makes this negative, which delays the next comparison. */
   budgetBytes: number;
+  /** The tick from which the node counts as quiet. */
+  quietFromTick: number;
 }
 
 export interface NodeState {

@@ -1,7 +1,10 @@
 // Schedules background replica comparisons for this node's primaries, one at a time and within a byte rate.
-// A comparison is abandoned if its primary stops serving.
+// - A comparison is abandoned if its primary stops serving.
+// - A busy node waits for a quiet period, but at most one more interval. Its first comparison makes V8 recompile the
+//   write path, which takes all of a small CPU quota for many seconds.
 
 import type { Effects } from "../../src/kernel/effect.js";
+import { isShortOfCpu, type Pressure } from "../../src/load/pressure.js";
 import type { FragmentId } from "../../src/names/subjects.js";
 import type { NodeState, VerifyRate, VerifyRound } from "./state.js";
 
@@ -17,9 +20,11 @@ const timeoutTicks = 300;
 const minChargeBytes = 64 * 1024;
 
 const busyShare = 0.05;
+/** A node is quiet once it has had CPU to spare for this long. */
+const quietTicks = 30;
 
 export function createVerifyRound(): VerifyRound {
-  return { dueTicks: new Map(), ticks: 0, current: undefined, currentTicks: 0, budgetBytes: 0 };
+  return { dueTicks: new Map(), ticks: 0, current: undefined, currentTicks: 0, budgetBytes: 0, quietFromTick: 0 };
 }
 
 export function verifyTick(state: NodeState): Effects {
@@ -28,7 +33,9 @@ export function verifyTick(state: NodeState): Effects {
   const round = state.verifying;
   round.ticks++;
   round.currentTicks++;
-  const perTick = ((bytesPerSecond * tickMs) / 1000) * shareOf(state);
+  const { pressure } = state.power.power;
+  if (pressure !== undefined && isShortOfCpu(pressure)) round.quietFromTick = round.ticks + quietTicks;
+  const perTick = ((bytesPerSecond * tickMs) / 1000) * shareOf(pressure);
   // Only debt carries over, so that a busy node does not spend what it saved while idle.
   round.budgetBytes = Math.min(0, round.budgetBytes) + perTick;
   if (round.currentTicks >= timeoutTicks || !isLed(state, round.current)) round.current = undefined;
@@ -36,12 +43,8 @@ export function verifyTick(state: NodeState): Effects {
 }
 
 /** A node that is short of CPU compares at a fraction of the configured rate. */
-function shareOf({
-  power: {
-    power: { pressure },
-  },
-}: NodeState): number {
-  if (pressure === undefined || pressure.cpuUsed < 0.8 * pressure.cpuAvailable) return 1;
+function shareOf(pressure: Pressure | undefined): number {
+  if (pressure === undefined || !isShortOfCpu(pressure)) return 1;
   return pressure.saturatedMs > 0 ? 0 : busyShare * Math.min(1, pressure.cpuAvailable);
 }
 
@@ -52,6 +55,8 @@ function isLed({ shared }: NodeState, fragment: FragmentId | undefined): boolean
 /** The fragment whose comparison is most overdue. */
 function verifyNext({ verifying: round, shared, shards }: NodeState, everyMs: number): Effects {
   if (round.current !== undefined || round.budgetBytes <= 0) return [];
+  const everyTicks = Math.ceil(everyMs / tickMs);
+  const latestDue = round.ticks < round.quietFromTick ? round.ticks - everyTicks : round.ticks;
   let next: { readonly fragment: FragmentId; readonly due: number; readonly bytes: number } | undefined;
   for (const { fragment, state: doing, bytes } of shared.statuses.values()) {
     if (doing !== "serving") {
@@ -60,14 +65,14 @@ function verifyNext({ verifying: round, shared, shards }: NodeState, everyMs: nu
     }
     const due = round.dueTicks.get(fragment) ?? round.ticks + Math.ceil(Math.min(firstMs, everyMs) / tickMs);
     round.dueTicks.set(fragment, due);
-    if (due <= round.ticks && due < (next?.due ?? Number.POSITIVE_INFINITY)) next = { fragment, due, bytes };
+    if (due <= latestDue && due < (next?.due ?? Number.POSITIVE_INFINITY)) next = { fragment, due, bytes };
   }
   const slot = next === undefined ? undefined : shards.get(next.fragment);
   if (next === undefined || slot === undefined) return [];
   round.current = next.fragment;
   round.currentTicks = 0;
   round.budgetBytes -= Math.max(minChargeBytes, next.bytes);
-  round.dueTicks.set(next.fragment, round.ticks + Math.ceil(everyMs / tickMs));
+  round.dueTicks.set(next.fragment, round.ticks + everyTicks);
   return [{ kind: "tell", to: slot.actor, message: { kind: "verify" } }];
 }
 

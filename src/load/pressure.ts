@@ -29,3 +29,9 @@ export const pressureSchema = z.object({
 });
 
 export type Pressure = Readonly<z.output<typeof pressureSchema>>;
+export type CpuPressure = Pick<Pressure, "cpuUsed" | "cpuAvailable" | "cpuLimit">;
+
+/** Whether the node uses nearly all the CPU that it can get. It need not be saturated. */
+export function isShortOfCpu({ cpuUsed, cpuAvailable }: CpuPressure): boolean {
+  return cpuUsed >= 0.8 * cpuAvailable;
+}

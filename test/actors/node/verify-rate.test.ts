@@ -2,10 +2,14 @@ import assert from "node:assert/strict";
 import type { NodeState } from "../../../actors/node/state.js";
 import { createVerifyRound, onVerifyDone, verifyTick } from "../../../actors/node/verify.js";
 
-/** The comparisons started in ten seconds at this CPU use, after an idle minute. */
-function comparisons(cpuUsed: number, saturatedMs: number): number {
+const idle = { cpuUsed: 0.01, saturatedMs: 0 };
+const busy = { cpuUsed: 0.1, saturatedMs: 0 };
+const saturated = { cpuUsed: 0.1, saturatedMs: 1000 };
+
+/** The number of comparisons started in each phase. All fragments become due after a minute. */
+function comparisons(...phases: readonly (readonly [seconds: number, load: typeof idle])[]): number[] {
   const fragments = Array.from({ length: 20 }, (_, fragment) => fragment);
-  const pressure = { cpuUsed: 0, cpuAvailable: 0.1, saturatedMs: 0 };
+  const pressure = { ...idle, cpuAvailable: 0.1 };
   const state = {
     config: {},
     power: { power: { pressure } },
@@ -13,17 +17,27 @@ function comparisons(cpuUsed: number, saturatedMs: number): number {
     shards: new Map(fragments.map((fragment) => [fragment, { actor: "shard" }])),
     shared: { statuses: new Map(fragments.map((fragment) => [fragment, { fragment, state: "serving", bytes: 1e5 }])) },
   } as unknown as NodeState;
-  let started = 0;
-  for (let second = 0; second < 70; second++) {
-    if (second === 60) Object.assign(pressure, { cpuUsed, saturatedMs });
-    started += verifyTick(state).filter(({ kind }) => kind === "tell").length;
-    onVerifyDone(state, state.verifying.current ?? -1);
-  }
-  return started;
+  return phases.map(([seconds, load]) => {
+    Object.assign(pressure, load);
+    let started = 0;
+    for (let second = 0; second < seconds; second++) {
+      started += verifyTick(state).filter(({ kind }) => kind === "tell").length;
+      onVerifyDone(state, state.verifying.current ?? -1);
+    }
+    return started;
+  });
 }
 
 describe("background replica comparisons", () => {
-  it("slow down as soon as the node is busy, and stop while it is saturated", () => {
-    assert.deepEqual([comparisons(0.01, 0), comparisons(0.1, 0), comparisons(0.1, 1000)], [10, 3, 0]);
+  it("start when they are due on an idle node", () => {
+    assert.deepEqual(comparisons([60, idle], [10, idle]), [0, 10]);
+  });
+
+  it("wait until a busy node has been idle for a while", () => {
+    assert.deepEqual(comparisons([60, idle], [100, busy], [29, idle], [10, idle]), [0, 0, 0, 10]);
+  });
+
+  it("run slowly on a node that stays busy for an hour, but not while it is saturated", () => {
+    assert.deepEqual(comparisons([3660, busy], [10, busy], [10, saturated]), [0, 3, 0]);
   });
 });
