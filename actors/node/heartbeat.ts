@@ -7,12 +7,14 @@
 //   limit on outstanding ones.
 // - Heartbeats go to the last leader that replied while the ledger still names it, and otherwise to all candidates.
 
+import type { Timing } from "../../src/config/limits.js";
 import { protocolVersion } from "../../src/config/versions.js";
 import { ClusterClock } from "../../src/kernel/cluster-clock.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { AskOutcome, Effect, Effects, Ticket } from "../../src/kernel/effect.js";
 import { isFields } from "../../src/kernel/fields.js";
 import { rejected } from "../../src/kernel/rejected.js";
+import { type CpuPressure, isShortOfCpu } from "../../src/load/pressure.js";
 import { type FragmentId, partitionOfFragment, subjects } from "../../src/names/subjects.js";
 import { decodeHeartbeatAnswer, type Heartbeat, type HeartbeatAnswer } from "../../src/protocol/control.js";
 import { salvageHeartbeatAnswer } from "../../src/protocol/heartbeat-salvage.js";
@@ -27,13 +29,21 @@ const incidentsPerBeat = 100;
 const beatsUnderWay = 3;
 export const urgentTimer = "urgentBeat";
 const urgentEveryMs = 20;
+const smallQuotaCores = 0.3;
 
 export function beat(state: NodeState, context: Context): Effects {
   state.beatAtMs = context.nowMs;
-  const effects: Effect[] = [{ kind: "wake", name: beatTimer, afterMs: state.config.timing.heartbeatMs, urgent: true }];
+  const afterMs = heartbeatIntervalMs(state.config.timing, state.power.power.pressure);
+  const effects: Effect[] = [{ kind: "wake", name: beatTimer, afterMs, urgent: true }];
   for (let partition = 0; partition < state.partitions.length; partition++)
     effects.push(...beatTo(state, partition, context, beatsUnderWay));
   return effects;
+}
+
+/** On a small CPU quota one garbage collection can last half a lease, so a busy node renews it more often. */
+export function heartbeatIntervalMs({ heartbeatMs }: Timing, cpu: CpuPressure | undefined): number {
+  const mayStall = cpu !== undefined && (cpu.cpuLimit ?? 1) < smallQuotaCores && isShortOfCpu(cpu);
+  return mayStall ? heartbeatMs / 2 : heartbeatMs;
 }
 
 /** Schedules an early heartbeat. */

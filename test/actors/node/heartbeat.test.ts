@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { urgentTimer } from "../../../actors/node/heartbeat.js";
+import { heartbeatIntervalMs, urgentTimer } from "../../../actors/node/heartbeat.js";
 import { createNode, type NodeMessage } from "../../../actors/node.js";
 import { defaultTiming } from "../../../src/config/limits.js";
 import type { AskOutcome, Effects } from "../../../src/kernel/effect.js";
@@ -78,6 +78,15 @@ class Heart {
 describe("a node's heartbeats", () => {
   it("are sent to a new leader immediately", () => {
     assert.deepEqual(new Heart().elected("c1"), [urgentTimer]);
+  });
+
+  it("are more frequent while the node exhausts a small CPU quota", () => {
+    const intervalMs = (cpuUsed: number, cpuAvailable: number, cpuLimit?: number): number =>
+      heartbeatIntervalMs(defaultTiming, { cpuUsed, cpuAvailable, cpuLimit });
+    assert.deepEqual(
+      [intervalMs(0.1, 0.1, 0.1), intervalMs(0.02, 0.1, 0.1), intervalMs(1, 1, 1), intervalMs(0.1, 0.1)],
+      [200, 400, 400, 400],
+    );
   });
 
   const answer: AskOutcome = { kind: "answer", body: granted };
