@@ -1,6 +1,6 @@
 // Entry point of an open-loop generator process. It sends requests on a fixed schedule, regardless of replies.
 
-import { setTimeout as sleep } from "node:timers/promises";
+import { setTimeout as sleep, setImmediate as yieldToIo } from "node:timers/promises";
 import { seededRandom } from "../../../src/kernel/random.js";
 import type { GeneratorOptions, Run } from "./messages.js";
 import { mixes, openSender, type Sender } from "./requests.js";
@@ -8,6 +8,8 @@ import { notSent, Recorder, type SecondStats, sum } from "./statistics.js";
 
 /** Requests that are further overdue are counted as failed, which bounds the generator's own backlog. */
 const maxLagMs = 1000;
+/** Like a server under a flood of requests, the generator keeps reading replies while it is behind schedule. */
+const maxBurst = 2048;
 const random = seededRandom(1);
 
 async function run(send: Sender, options: GeneratorOptions, { mix, steps }: Run): Promise<readonly SecondStats[]> {
@@ -26,11 +28,17 @@ async function run(send: Sender, options: GeneratorOptions, { mix, steps }: Run)
   };
   let stepStartMs = 0;
   let nowMs = 0;
+  let burst = 0;
   for (const { rate, seconds } of steps) {
     for (let index = 0; index < rate * seconds; index++) {
       const dueMs = stepStartMs + (index * 1000) / rate;
-      for (; nowMs < dueMs; nowMs = elapsedMs()) await sleep(Math.max(1, dueMs - elapsedMs()));
-      if (elapsedMs() - dueMs > maxLagMs) recorder.record(dueMs, elapsedMs(), notSent);
+      for (; nowMs < dueMs || burst >= maxBurst; nowMs = elapsedMs()) {
+        burst = 0;
+        const aheadMs = dueMs - elapsedMs();
+        await (aheadMs > 0 ? sleep(Math.max(1, aheadMs)) : yieldToIo());
+      }
+      burst++;
+      if (nowMs - dueMs > maxLagMs) recorder.record(dueMs, nowMs, notSent);
       else request(dueMs);
     }
     stepStartMs += seconds * 1000;

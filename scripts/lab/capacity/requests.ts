@@ -48,9 +48,11 @@ async function librarySender({ login, deadlineMs }: SenderOptions): Promise<Send
   const client = await connect({ servers: login.servers.map((server) => `nats://${credentials}@${server}`) });
   const table = client.table(tableName);
   const options = { deadlineMs };
+  const keys: string[] = [];
+  const keyAt = (row: number): string => (keys[row] ??= keyOf(row));
   const calls: Record<Operation, (row: number) => Promise<unknown>> = {
-    get: (row) => table.get(keyOf(row), options),
-    put: (row) => table.put(keyOf(row), document, options),
+    get: (row) => table.get(keyAt(row), options),
+    put: (row) => table.put(keyAt(row), document, options),
     scan: (row) => table.page(scanOf(row, deadlineMs)),
     aggregate: (row) => table.aggregate(aggregateOf(row, deadlineMs)),
   };
