@@ -9,6 +9,7 @@ import { pack } from "../../../src/kernel/msgpack.js";
 import { seededRandom } from "../../../src/kernel/random.js";
 import { countingTickets } from "../../../src/kernel/tickets.js";
 import { createTail } from "../../../src/ledger/tail.js";
+import { createCapacityMeter } from "../../../src/load/capacity.js";
 import { decodeHeartbeat, type ReplicaStatus } from "../../../src/protocol/control.js";
 import { must } from "../../results.js";
 
@@ -33,7 +34,7 @@ function nodeWith(replicas: number, indexes: ReplicaStatus["indexes"]): NodeStat
     config: { id: "n1", zone: "z", weight: 1, incarnation: "i", storeId: "s", bootCount: 1, timing: defaultTiming },
     partitions: [undefined, { tail, reportAll: true, unreported: new Set() }],
     ...{ shared, tickets, beats: new Map(), pauses: new Map(), leaving: false },
-    ...{ wiring: { store: {} }, power: {}, recentSamples: new RecentSamples() },
+    ...{ wiring: { store: {} }, power: createCapacityMeter(undefined), recentSamples: new RecentSamples() },
   } as unknown as NodeState;
 }
 
