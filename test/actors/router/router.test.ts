@@ -83,7 +83,7 @@ describe("router: single rows", () => {
     );
   });
 
-  it("delays a batch by at most the recent response time and a fixed limit", () => {
+  it("delays a batch for a slow, busy node by half its response time", () => {
     const world = new ScriptedWorld().begin();
     world.table({ name: "users", fragments: 1 });
     const puts = (count: number): void => {
@@ -97,7 +97,7 @@ describe("router: single rows", () => {
     }
     puts(8);
     puts(1);
-    world.pass(20);
+    world.pass(95);
     assert.equal(world.asks.length, 1, "after slow replies, the batch waits for the next reply");
     world.pass(5);
     assert.equal(world.asks.length, 2, "but not for ever");
