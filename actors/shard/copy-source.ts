@@ -1,7 +1,8 @@
 // The source's side of a replica copy. Chunks are numbered within a session so that requests can be pipelined.
 // - Sessions are soft state: a chunk's start comes from the previous chunk or the request. Losing a session costs one
 //   extra request.
-// - Only a complete replica can be a source.
+// - Only a complete replica can be a source, and only while it is not requesting a copy itself. Otherwise replicas that
+//   all differ from the log could empty each other, because the first chunk replaces the destination's rows.
 // - A chunk is bounded in bytes and rows and is read in one step, so no read transaction outlives a step.
 
 import { type ChunkWriter, chunkDigest, chunkWriter, rowsPart, windowKeyspace } from "../../src/fragment/chunk.js";
@@ -30,7 +31,7 @@ type CopyRequest = Extract<PeerRequest, { kind: "copy" }>;
 
 export function onCopyRequest(state: ShardState, request: CopyRequest, from: ReplyTo): Effects {
   const { replica } = state;
-  if (!isCompleteReplica(replica)) return [reply(from, { fault: replicaIncomplete(state) })];
+  if (!isCompleteReplica(replica) || isBeingReplaced(state)) return [reply(from, { fault: replicaIncomplete(state) })];
   const beginnings = copySessionFor(state, request).startCursors;
   const cursor = request.cursor ?? beginnings.get(request.chunk);
   if (cursor === undefined)
@@ -49,6 +50,10 @@ export function onCopyRequest(state: ShardState, request: CopyRequest, from: Rep
     ...{ lsn, seq, epoch, hash, stampMs, lateMs: loopLagOf(state), digest: chunkDigest(block, state.wiring.hash) },
   };
   return [reply(from, { chunk }), ...armLoopLag(state)];
+}
+
+function isBeingReplaced({ mode }: ShardState): boolean {
+  return (mode.kind === "behind" || mode.kind === "opening") && mode.copy !== undefined;
 }
 
 function reply(to: ReplyTo, body: PeerAnswer): Effect {

@@ -7,6 +7,7 @@ import { limits } from "../../src/config/limits.js";
 import type { FragmentRecord } from "../../src/fragment/record.js";
 import { classify } from "../../src/fragment/replica.js";
 import type { AppendResult } from "../../src/kernel/appender.js";
+import { sameBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effect, Effects, ReadOutcome } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
@@ -166,7 +167,7 @@ function onOvertaken(
 
 function isForeign(state: ShardState, other: FragmentRecord): boolean {
   const verdict = classify(state.replica, other);
-  return verdict === "staleEpoch" || (verdict === "old" && other.lsn < state.replica.lsn);
+  return verdict === "staleEpoch" || (verdict === "old" && !sameBytes(other.hash, state.replica.hash));
 }
 
 /** Another node is primary. If its record has a later LSN, it may have applied this one before the log lost it. */

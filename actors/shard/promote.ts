@@ -8,7 +8,7 @@
 // promotion of another replica waits until it is complete.
 
 import { type FragmentRecord, type RecordKind, zeroHash } from "../../src/fragment/record.js";
-import { classify, isConsistent, isSparse } from "../../src/fragment/replica.js";
+import { classify, isAbandoned, isConsistent, isSparse } from "../../src/fragment/replica.js";
 import { sameBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { AskOutcome, Effect, Effects, LogRecord, ReadOutcome, Ticket } from "../../src/kernel/effect.js";
@@ -98,7 +98,7 @@ export function onOpenTail(state: ShardState, mode: Opening, outcome: ReadOutcom
 
 /** An empty log starts at LSN 1, or after the split that created the fragment. */
 function emptyTail({ assignment: { base } }: ShardState): Tail {
-  return { lsn: base?.lsn ?? 0, epoch: 0, seq: 0, hash: base?.hash ?? zeroHash };
+  return { kind: "epoch", lsn: base?.lsn ?? 0, epoch: 0, seq: 0, hash: base?.hash ?? zeroHash };
 }
 
 export function onPosition(
@@ -164,8 +164,8 @@ function extend(state: ShardState, mode: Opening, record: FragmentRecord, log: L
   return true;
 }
 
-function tailAt({ lsn, epoch, hash }: FragmentRecord, { seq }: LogRecord): Tail {
-  return { lsn, epoch, seq, hash };
+function tailAt({ kind, lsn, epoch, hash }: FragmentRecord, { seq }: LogRecord): Tail {
+  return { kind, lsn, epoch, seq, hash };
 }
 
 function decide(state: ShardState, mode: Opening, context: Context): Effects {
@@ -264,6 +264,7 @@ function openAt(state: ShardState, mode: Opening, tail: Tail, peer: NodeId | und
     );
     return mark(state, mode, "rebase", tail, context);
   }
+  if (isAbandoned(replica, tail)) return mark(state, mode, "rebase", tail, context);
   if (replica.lsn > 0 && !sameBytes(tail.hash, replica.hash)) {
     const note = `the replica on ${state.config.node} and the log have different records at LSN ${replica.lsn}`;
     if (peer === undefined)

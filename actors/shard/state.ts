@@ -3,6 +3,7 @@
 
 import type { Timing } from "../../src/config/limits.js";
 import type { CopyBounds } from "../../src/fragment/copy-rate.js";
+import type { RecordKind } from "../../src/fragment/record.js";
 import type { Replica } from "../../src/fragment/replica.js";
 import type { Store } from "../../src/fragment/store.js";
 import type { RequestWindow } from "../../src/fragment/window.js";
@@ -169,6 +170,7 @@ export interface Assignment {
 }
 
 export interface Tail {
+  readonly kind: RecordKind;
   readonly lsn: number;
   readonly epoch: number;
   readonly seq: number;

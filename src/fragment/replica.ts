@@ -131,10 +131,24 @@ export function isConsistent({ copying, lsn, wholeLsn }: Replica): boolean {
   return !copying && lsn >= wholeLsn;
 }
 
+/**
+ * Whether the record is a delayed append that its primary had given up. A primary reuses an LSN only when it reopens,
+ * for an `epoch` or `rebase` record. If a truncated log gives that record the sequence that the delayed append expects,
+ * both are stored. The delayed one was never acknowledged.
+ */
+export function isAbandoned(
+  replica: Pick<Replica, "lsn" | "epoch" | "hash">,
+  { kind, lsn, epoch, hash }: Pick<FragmentRecord, "kind" | "lsn" | "epoch" | "hash">,
+): boolean {
+  const reopens = kind === "epoch" || kind === "rebase";
+  return !reopens && lsn === replica.lsn && epoch === replica.epoch && !sameBytes(hash, replica.hash);
+}
+
 /** Checks whether `record` is the next one for this replica. */
 export function classify(replica: Replica, record: FragmentRecord): RecordStatus {
   if (record.lsn < replica.lsn) return "old";
-  if (record.lsn === replica.lsn) return sameBytes(record.hash, replica.hash) ? "old" : "diverged";
+  if (record.lsn === replica.lsn)
+    return sameBytes(record.hash, replica.hash) || isAbandoned(replica, record) ? "old" : "diverged";
   const before = lsnBefore(record);
   if (before !== replica.lsn) return before > replica.lsn ? "gap" : "diverged";
   if (!sameBytes(record.previousHash, replica.hash)) return "diverged";

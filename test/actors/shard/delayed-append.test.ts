@@ -1,0 +1,73 @@
+// An append that timed out can be stored much later. If the log was truncated meanwhile, the sequence that it expects
+// may belong to a new record, and the fence lets it through.
+
+import assert from "node:assert/strict";
+import { defaultCopyBounds } from "../../../src/fragment/copy-rate.js";
+import { type FakeLog, finish, Node, put, servingAlone } from "./replica-world.js";
+
+/** The log loses its last record while the primary's next append, `delayed`, has an unknown outcome. */
+function abandonedAppend(): { log: FakeLog; n1: Node; n2: Node; delayed: Uint8Array; job: number } {
+  const { log, n1, n2 } = servingAlone();
+  n1.exec(put("a", 1));
+  n2.tail();
+  n1.appendOutcomes.push("unheard");
+  const job = n1.exec(put("b", 2));
+  const delayed = log.records.at(-1)?.bytes;
+  assert.ok(delayed !== undefined);
+  log.lose(2);
+  return { log, n1, n2, delayed, job };
+}
+
+/** The primary rebases the log, and the delayed append is stored directly after that. */
+function rebased(): { log: FakeLog; n1: Node; n2: Node; job: number } {
+  const { log, n1, n2, delayed, job } = abandonedAppend();
+  n1.appendOutcomes.push("stored", "stored", "held");
+  n1.pass(100);
+  assert.equal(log.append(delayed, 2).kind, "stored");
+  assert.deepEqual(log.story.slice(1), ["lsn 3 epoch 1 rebase", "lsn 3 epoch 1 1 change"]);
+  return { log, n1, n2, job };
+}
+
+describe("shard: a delayed append with the LSN of a rebase", () => {
+  it("is skipped by the primary and its followers, and the write is applied once", () => {
+    const { log, n1, n2, job } = rebased();
+    n2.tail();
+    assert.deepEqual([n2.state, n2.sees("b"), n2.incidents], ["following", "no row", []]);
+    n1.release();
+    n2.tail();
+    assert.deepEqual(log.story.slice(3), ["lsn 4 epoch 1 1 change"]);
+    assert.ok(Array.isArray(n1.outcome(job)));
+    assert.deepEqual([n1.state, n2.state, n2.sees("a"), n2.sees("b")], ["serving", "following", { n: 1 }, { n: 2 }]);
+  });
+
+  it("does not keep a new primary from opening", () => {
+    const { log, n2 } = rebased();
+    n2.tail();
+    n2.assign(2, "n2", []);
+    assert.deepEqual([n2.state, n2.sees("a"), n2.sees("b")], ["serving", { n: 1 }, "no row"]);
+    assert.deepEqual(log.story.slice(3), ["lsn 4 epoch 2 rebase"]);
+  });
+});
+
+describe("shard: replicas that all differ from the log", () => {
+  it("do not empty each other by copying at the same time", () => {
+    const { log, n1 } = servingAlone();
+    const bounds = { ...defaultCopyBounds, chunkBytes: 512 };
+    const [n2, n3] = [new Node("n2", log, bounds), new Node("n3", log, bounds)];
+    n2.assign(1, "n1", ["n3"]);
+    n3.assign(1, "n1", ["n2"]);
+    for (let n = 0; n < 100; n++) n1.exec(put(`k${n}`, n));
+    for (const node of [n2, n3]) node.tail();
+    // Another replica, which lacks the last record, continues the log after that record is lost.
+    log.lose(1);
+    new Node("n4", log).assign(2, "n4", []);
+    for (const node of [n2, n3]) node.tail(log.records.at(-1)?.seq);
+    const [fromN2, fromN3] = [n2.asks[0], n3.asks[0]];
+    assert.ok(fromN2 !== undefined && fromN3 !== undefined, "both replicas request a copy");
+    const [toN2, toN3] = [n3.answerTo(fromN2), n2.answerTo(fromN3)];
+    n2.answer(fromN2, toN2);
+    n3.answer(fromN3, toN3);
+    finish(n2, n3);
+    assert.ok([n2, n3].some((node) => Array.from({ length: 100 }, (_, n) => `k${n}`).every((key) => node.stores(key))));
+  });
+});
