@@ -17,6 +17,7 @@ import { plainCall } from "./plain-call.js";
 
 const cli = fileURLToPath(new URL("../../foreshard.js", import.meta.url));
 const commandTimeoutMs = 180_000;
+const maxReadAttempts = 3;
 
 export interface LiveCluster {
   readonly login: Login;
@@ -74,7 +75,7 @@ export async function liveEnvironment(cleanup: Cleanup, cluster: LiveCluster, lo
         // All supervisors of 0.2 race to create the stream, and a loser may reply first.
         if (!/JetStream refused it: stream name already|publishes its changes already/.test(String(error))) throw error;
       });
-      return () => readStream(login, changeStreamOf(table));
+      return () => readStreamWithRetries(login, changeStreamOf(table));
     },
     log: () => undefined,
   };
@@ -88,6 +89,17 @@ async function openSession(kind: "library" | "plain", login: Login): Promise<Ses
   const credentials = `${encodeURIComponent(login.user)}:${encodeURIComponent(login.pass)}`;
   const client = await connect({ servers: login.servers.map((server) => `nats://${credentials}@${server}`) });
   return { client, exit: client.close };
+}
+
+/** In a NATS cluster, the first pull can overtake the new consumer's subscription and find no responders. */
+async function readStreamWithRetries(login: Login, stream: string): Promise<FeedEntry[]> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await readStream(login, stream);
+    } catch (error) {
+      if (attempt === maxReadAttempts || !/no responders/.test(String(error))) throw error;
+    }
+  }
 }
 
 async function readStream({ servers, user, pass }: Login, stream: string): Promise<FeedEntry[]> {
