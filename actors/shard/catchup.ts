@@ -1,6 +1,8 @@
 // Reads the log record by record from the replica's position to a target LSN.
 // If the hash chain does not continue after the replica's sequence (the log lost its tail and reused sequences), a
 // second attempt starts at the subject's first record. If that fails too, there is a gap, which requires a copy.
+// - Reading starts at the replica's own sequence. If the log has reused it, the record after it may be a delayed append
+//   that fits the chain but was superseded (`isAbandoned`).
 // - An old record with rows outside the current range is also a gap: the fragment that was split off may have newer
 //   versions of them in the same store.
 // - A replica marked for copying applies no records, including those that it has already requested.
@@ -25,7 +27,11 @@ export function startCatchUp(
   targetLsn: number,
 ): { readonly catchUp: CatchUp; readonly effects: Effects } {
   const catchUp: CatchUp = { ticket: 0, fromStart: false, targetLsn };
-  return { catchUp, effects: readNext(state, catchUp, state.replica.seq) };
+  return { catchUp, effects: readNext(state, catchUp, beforeOwnRecord(state)) };
+}
+
+function beforeOwnRecord({ replica }: ShardState): number {
+  return Math.max(0, replica.seq - 1);
 }
 
 function readNext(state: ShardState, catchUp: CatchUp, afterSeq: number): Effects {
@@ -56,7 +62,7 @@ function onNext(state: ShardState, catchUp: CatchUp, log: LogRecord): CatchUpSte
     case "staleEpoch":
       // The subscription has already delivered the requested record.
       if (state.replica.lsn >= catchUp.targetLsn) return { kind: "reached", effects: [] };
-      return { kind: "more", effects: readNext(state, catchUp, Math.max(log.seq, state.replica.seq)) };
+      return { kind: "more", effects: readNext(state, catchUp, Math.max(log.seq, beforeOwnRecord(state))) };
     case "gap":
     case "diverged":
       return fromStartOrGap(state, catchUp);

@@ -102,10 +102,10 @@ function compare(state: ShardState, mode: Behind, log: LogRecord): Effects {
   if (tail === undefined) return [wake("follow", retryMs)];
   const verdict = classify(state.replica, tail);
   if (verdict === "old" || verdict === "staleEpoch") return atTail(state, mode);
-  if (verdict === "apply")
-    return isReady(state, tail) === "yes"
-      ? [...apply(state, tail, log.seq), ...atTail(state, mode)]
-      : halt(state, mode, tail);
+  if (verdict === "apply" && isReady(state, tail) !== "yes") return halt(state, mode, tail);
+  // A record at a later sequence may be a superseded append, which only catch-up can tell.
+  if (verdict === "apply" && log.seq <= state.replica.seq)
+    return [...apply(state, tail, log.seq), ...atTail(state, mode)];
   if (verdict === "diverged") return diverged(state, mode);
   if (isLongToRead(state, mode, tail)) return copyFromPeer(state, mode);
   // Reading the same end of the log again must not restart the timeout.

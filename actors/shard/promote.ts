@@ -264,14 +264,16 @@ function openAt(state: ShardState, mode: Opening, tail: Tail, peer: NodeId | und
     );
     return mark(state, mode, "rebase", tail, context);
   }
-  if (isAbandoned(replica, tail)) return mark(state, mode, "rebase", tail, context);
+  const twin = [...mode.positions].find(
+    ([, position]) => position.known && !position.partial && sameBytes(position.hash, tail.hash),
+  );
+  // A record of an older epoch that a peer has applied may have been acknowledged.
+  if (isAbandoned(replica, tail) && (tail.epoch === replica.epoch || twin === undefined))
+    return mark(state, mode, "rebase", tail, context);
   if (replica.lsn > 0 && !sameBytes(tail.hash, replica.hash)) {
     const note = `the replica on ${state.config.node} and the log have different records at LSN ${replica.lsn}`;
     if (peer === undefined)
       return stuck(state, mode, "replicaDiverged", `${note}, and no other replica is available for comparison`);
-    const twin = [...mode.positions].find(
-      ([, position]) => position.known && !position.partial && sameBytes(position.hash, tail.hash),
-    );
     if (twin === undefined) return stuck(state, mode, "replicaDiverged", note);
     incident(state, "replicaDiverged", "healed", `${note}; it will be copied from ${twin[0]}, which matches the log`);
     return copyFrom(state, mode, twin[0]);

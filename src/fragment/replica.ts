@@ -132,7 +132,7 @@ export function isConsistent({ copying, lsn, wholeLsn }: Replica): boolean {
 }
 
 /**
- * Whether the record is a delayed append that its primary had given up. A primary reuses an LSN only when it reopens,
+ * Whether the record is a delayed append that its primary had given up. An LSN is reused only when a primary opens,
  * for an `epoch` or `rebase` record. If a truncated log gives that record the sequence that the delayed append expects,
  * both are stored. The delayed one was never acknowledged.
  */
@@ -141,7 +141,7 @@ export function isAbandoned(
   { kind, lsn, epoch, hash }: Pick<FragmentRecord, "kind" | "lsn" | "epoch" | "hash">,
 ): boolean {
   const reopens = kind === "epoch" || kind === "rebase";
-  return !reopens && lsn === replica.lsn && epoch === replica.epoch && !sameBytes(hash, replica.hash);
+  return !reopens && lsn === replica.lsn && epoch <= replica.epoch && !sameBytes(hash, replica.hash);
 }
 
 /** Checks whether `record` is the next one for this replica. */

@@ -156,7 +156,7 @@ describe("shard: copying", () => {
     n2.trace = [];
     finish(n2, n1);
     assert.deepEqual([n2.state, n2.lsn], ["following", n1.lsn]);
-    assert.equal(n2.trace.filter((line) => line.startsWith("read after")).length, 3, n2.trace.join("; "));
+    assert.equal(n2.trace.filter((line) => line.startsWith("read after")).length, 4, n2.trace.join("; "));
     assert.deepEqual([n2.sees("k1"), n2.sees("k9")], [{ n: -1 }, { n: -9 }]);
   });
 

@@ -47,6 +47,28 @@ describe("shard: a delayed append with the LSN of a rebase", () => {
     assert.deepEqual([n2.state, n2.sees("a"), n2.sees("b")], ["serving", { n: 1 }, "no row"]);
     assert.deepEqual(log.story.slice(3), ["lsn 4 epoch 2 rebase"]);
   });
+
+  it("is skipped by a new primary that has not seen the rebase", () => {
+    const { log, n2 } = rebased();
+    n2.assign(2, "n2", []);
+    assert.deepEqual([n2.state, n2.sees("a"), n2.sees("b")], ["serving", { n: 1 }, "no row"]);
+    assert.deepEqual(log.story.slice(3), ["lsn 4 epoch 2 rebase"]);
+  });
+
+  it("is skipped by a follower that reads the end of the log before it has seen the rebase", () => {
+    const { n2 } = rebased();
+    n2.tell({ kind: "logShaken" });
+    assert.deepEqual([n2.state, n2.sees("a"), n2.sees("b"), n2.incidents], ["following", { n: 1 }, "no row", []]);
+  });
+
+  it("does not keep the fragment closed if the rebase has a newer epoch", () => {
+    const { log, n2, delayed } = abandonedAppend();
+    n2.assign(2, "n2", []);
+    assert.equal(log.append(delayed, 2).kind, "stored");
+    n2.assign(3, "n2", []);
+    assert.deepEqual(log.story.slice(1), ["lsn 3 epoch 2 rebase", "lsn 3 epoch 1 1 change", "lsn 4 epoch 3 rebase"]);
+    assert.deepEqual([n2.state, n2.sees("a"), n2.sees("b")], ["serving", { n: 1 }, "no row"]);
+  });
 });
 
 describe("shard: replicas that all differ from the log", () => {

@@ -73,6 +73,7 @@ describe("shard: opening", () => {
     n2.assign(2, "n2", []);
     assert.deepEqual(n2.trace, [
       "read the last record",
+      "read after 2",
       "read after 3",
       "read after 4",
       "append after 5: lsn 6 epoch 2 epoch",
@@ -118,6 +119,7 @@ describe("shard: opening", () => {
     assert.deepEqual(n2.trace, [
       "read the last record",
       "read the last record",
+      "read after 2",
       "read after 3",
       "append after 4: lsn 5 epoch 2 epoch",
     ]);
