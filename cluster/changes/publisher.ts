@@ -18,6 +18,7 @@ import { cursorNow } from "./setup.js";
 export interface PublisherPorts {
   readonly source: Client;
   readonly stream: ChangeStream;
+  /** Called once for an error that repeats. */
   onError?(why: string): void;
 }
 
@@ -85,8 +86,9 @@ export class Publisher {
       } catch (error) {
         if (signal.aborted) return;
         retryMs = this.why === undefined ? firstRetryMs : Math.min(maxRetryMs, 2 * retryMs);
-        this.why = error instanceof Error ? error.message : String(error);
-        this.ports.onError?.(this.why);
+        const why = error instanceof Error ? error.message : String(error);
+        if (why !== this.why) this.ports.onError?.(why);
+        this.why = why;
       }
       this.behindSinceMs ??= performance.now();
       await sleep(retryMs, undefined, { signal }).catch(() => undefined);

@@ -110,6 +110,16 @@ describe("a publication", function () {
     await eventually(() => stream.bodies<Body>().at(-1)?.beforeUnknown === true);
   });
 
+  it("logs a repeating error once", async () => {
+    const stream = new MemoryStream(await initialMetadata(db, { table, past: true, before: true }));
+    const logged: string[] = [];
+    let failures = 0;
+    stream.fails = (call) => call === "append" && ++failures > 0;
+    publisher = new Publisher(table, { source: db, stream, onError: (why) => logged.push(why) });
+    await eventually(() => failures >= 3);
+    assert.equal(logged.length, 1);
+  });
+
   for (const failing of ["last", "append"])
     it(`reports a timeout in ${failing}, and then delivers each change once with its before image`, async () => {
       const stream = await publishInMemory(false);
