@@ -35,7 +35,8 @@ export interface Finding {
 
 /** Rates at which a ramp starts, and which a cluster without quotas handles easily. */
 const startRates: Readonly<Record<Mix, number>> = { read: 6000, write: 1500, mixed: 4000, scan: 750 };
-const warmUpSeconds = 12;
+/** Throughput rises for about this long, until V8 has compiled the hot code of every process. */
+const warmUpSeconds = 40;
 
 export function scenarioText({ cores, mix, via }: Scenario): string {
   return `${cores === undefined ? "no limit" : `${cores} core`}, ${mix}, ${via}`;
@@ -70,7 +71,8 @@ export class Suite {
     return withCleanup(this.cleanup, async (cleanup) => {
       const testbed = await Testbed.start(cleanup, { nodes: 3, nodeCpu, cpuPeriod, more, ...options });
       const generator = await testbed.generator({ via });
-      await generator.run(mix, { rate: options.warmUpRate ?? 2 * startRates[mix], seconds: warmUpSeconds });
+      const rate = options.warmUpRate ?? 2 * startRates[mix];
+      await generator.run(mix, { rate, seconds: this.seconds(warmUpSeconds) });
       await testbed.cluster.limitNodes();
       return work(testbed, generator);
     });
