@@ -14,7 +14,7 @@ import type { Context } from "../../src/kernel/context.js";
 import type { AskOutcome, Effect, Effects, Ticket } from "../../src/kernel/effect.js";
 import { isFields } from "../../src/kernel/fields.js";
 import { rejected } from "../../src/kernel/rejected.js";
-import { type CpuPressure, isShortOfCpu } from "../../src/load/pressure.js";
+import { type CpuPressure, mayStall } from "../../src/load/pressure.js";
 import { type FragmentId, partitionOfFragment, subjects } from "../../src/names/subjects.js";
 import { decodeHeartbeatAnswer, type Heartbeat, type HeartbeatAnswer } from "../../src/protocol/control.js";
 import { salvageHeartbeatAnswer } from "../../src/protocol/heartbeat-salvage.js";
@@ -29,7 +29,6 @@ const incidentsPerBeat = 100;
 const beatsUnderWay = 3;
 export const urgentTimer = "urgentBeat";
 const urgentEveryMs = 20;
-const smallQuotaCores = 0.3;
 
 export function beat(state: NodeState, context: Context): Effects {
   state.beatAtMs = context.nowMs;
@@ -40,10 +39,9 @@ export function beat(state: NodeState, context: Context): Effects {
   return effects;
 }
 
-/** On a small CPU quota one garbage collection can last half a lease, so a busy node renews it more often. */
+/** A node that may stall renews its lease more often. */
 export function heartbeatIntervalMs({ heartbeatMs }: Timing, cpu: CpuPressure | undefined): number {
-  const mayStall = cpu !== undefined && (cpu.cpuLimit ?? 1) < smallQuotaCores && isShortOfCpu(cpu);
-  return mayStall ? heartbeatMs / 2 : heartbeatMs;
+  return mayStall(cpu) ? heartbeatMs / 2 : heartbeatMs;
 }
 
 /** Schedules an early heartbeat. */

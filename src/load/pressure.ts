@@ -31,6 +31,13 @@ export const pressureSchema = z.object({
 export type Pressure = Readonly<z.output<typeof pressureSchema>>;
 export type CpuPressure = Pick<Pressure, "cpuUsed" | "cpuAvailable" | "cpuLimit">;
 
+const smallQuotaCores = 0.3;
+
+/** Whether the node exhausts a CPU quota so small that one garbage collection can last as long as a lease. */
+export function mayStall(cpu: CpuPressure | undefined): boolean {
+  return cpu !== undefined && (cpu.cpuLimit ?? 1) < smallQuotaCores && isShortOfCpu(cpu);
+}
+
 /** Whether the node uses nearly all the CPU that it can get. It need not be saturated. */
 export function isShortOfCpu({ cpuUsed, cpuAvailable }: CpuPressure): boolean {
   return cpuUsed >= 0.8 * cpuAvailable;
