@@ -53,8 +53,9 @@ export async function withCleanup<T>(parent: Cleanup, work: (cleanup: Cleanup) =
 export async function runTrial(trial: (cleanup: Cleanup) => Promise<boolean>): Promise<void> {
   const cleanup = createCleanup();
   for (const name of ["SIGINT", "SIGTERM"] as const) {
-    process.once(name, () => {
-      process.stderr.write(`\n${name}: cleaning up\n`);
+    // Under npm a signal arrives twice, because npm forwards it. The second must not interrupt the cleanup.
+    process.on(name, () => {
+      if (!cleanup.hasStarted()) process.stderr.write(`\n${name}: cleaning up\n`);
       void cleanup.all().then(() => process.exit(exitCodes[name]));
     });
   }

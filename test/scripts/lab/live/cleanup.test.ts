@@ -13,7 +13,30 @@ await runTrial(async (farewell) => {
   }
 });`;
 
+/** A program that receives a second SIGTERM while it is cleaning up. */
+const signalledTwice = `
+import { once } from "node:events";
+import { runTrial } from "${cleanup}";
+await runTrial((cleanup) => {
+  cleanup.later(() => process.stdout.write("undone"));
+  cleanup.later(() => {
+    const hasHandler = process.listenerCount("SIGTERM") > 0;
+    process.kill(process.pid, "SIGTERM");
+    return hasHandler && once(process, "SIGTERM");
+  });
+  process.kill(process.pid, "SIGTERM");
+  return new Promise(() => process.stdin.resume());
+});`;
+
 describe("a trial", () => {
+  it("finishes its cleanup although the signal is repeated", async () => {
+    const child = spawn(process.execPath, ["--input-type=module", "-e", signalledTwice], { timeout: 20_000 });
+    let undone = "";
+    child.stdout.on("data", (part: Buffer) => (undone += part.toString()));
+    const code = await new Promise((resolve) => child.once("close", resolve));
+    assert.deepEqual([undone, code], ["undone", 143]);
+  });
+
   it("cleans up when its output pipe is closed", async () => {
     const child = spawn(process.execPath, ["--input-type=module", "-e", trial], { timeout: 20_000 });
     let undone = "";
