@@ -61,19 +61,38 @@ describe("containment", () => {
     assert.deepEqual(new Set(cluster.incidents()), new Set([`${primary} replicaClosed`]));
   });
 
-  it("a follower that keeps failing on a record is replaced by a copy, and its node stays up", () => {
+  /** Writes the key `bad`, and damages a follower's messages until it requests a copy. Returns how often it failed. */
+  function failuresUntilCopied(damage: (message: WorldMessage) => WorldMessage): number {
     const { id, primary } = cluster.fragment("t");
     const follower = primary === "n1" ? "n2" : "n1";
     cluster.pass(3000);
     let isCopied = false;
     cluster.onMessage = (host, message) => {
       isCopied ||= ((message as Request).body as Message | undefined)?.kind === "copy";
-      return host === follower && !isCopied ? withMisplacedWrites(message as WorldMessage) : message;
+      return host === follower && !isCopied ? damage(message as WorldMessage) : message;
     };
     cluster.put("t", "bad", 2);
     cluster.untilRows(id, 2);
-    assert.equal(cluster.logged.filter((line) => line === `${follower} shardFailed`).length, 2);
+    assert.ok(isCopied);
     assert.deepEqual(new Set(cluster.incidents()), new Set([`${follower} replicaClosed`]));
+    return cluster.logged.filter((line) => line === `${follower} shardFailed`).length;
+  }
+
+  it("a follower that keeps failing on a record is replaced by a copy, and its node stays up", () => {
+    // After reopening, the follower reads the record twice: as the end of the log, and then to apply it.
+    let reads = 0;
+    const failures = failuresUntilCopied((message) => {
+      if (message.kind !== "logRead") return withMisplacedWrites(message);
+      const { outcome } = message;
+      const isBad = outcome.kind === "record" && misplace(outcome.record) !== outcome.record;
+      invariant(!isBad || ++reads % 2 === 1, "planted");
+      return message;
+    });
+    assert.equal(failures, 2);
+  });
+
+  it("a follower that fails on a record outside its range is copied without applying it again", () => {
+    assert.equal(failuresUntilCopied(withMisplacedWrites), 1);
   });
 
   it("wrong statistics are logged and cost no lease", () => {
