@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { interactions } from "./mutants/interactions.js";
+import { seedsFor } from "./mutants.js";
 import { freshSeconds, mustPass, pastFailures, simulations } from "./seeds.js";
 
 const wildSeeds = 12;
@@ -27,6 +28,15 @@ describe("simulation of many seeds", function () {
     mustPass(await run({ seed: 662_300_338, seconds: 6, nodes: 5, combined: true }));
   });
 
+  it("detects a flipped bit in a row that is no longer accessed", async () => {
+    const seeds = seedsFor(1, 100, { needs: ["flipBit"] }).slice(0, 2);
+    for (const report of await Promise.all(seeds.map((seed) => run({ seed, seconds: 4, nodes: 5 })))) {
+      const damage = report.verdicts.find(({ checker }) => checker === "damage is found");
+      assert.ok(damage !== undefined && damage.judged > 0, `no bit flipped in seed ${report.seed}`);
+      mustPass(report);
+    }
+  });
+
   it("passes fresh seeds with erratic load forecasts", async () => {
     const fresh = Math.floor(Math.random() * 1_000_000_000);
     const seeds = Array.from({ length: wildSeeds }, (_, index) => fresh + index);
@@ -41,6 +51,8 @@ describe("simulation of many seeds", function () {
     "insertReplaces",
     "pageLosesRow",
     "rowLostInCommit",
+    "digestsAlwaysAgree",
+    "mendNeverAsked",
     ...interactions.map(({ name }) => name),
   ]);
 });

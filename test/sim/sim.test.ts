@@ -1,8 +1,7 @@
 // Simulates a few seeds. `sim.long.test` runs many more.
 
 import assert from "node:assert/strict";
-import { seedsFor } from "./mutants.js";
-import { mustPass, pastFailures, simulations } from "./seeds.js";
+import { pastFailures, simulations } from "./seeds.js";
 
 describe("simulation", function () {
   // A busy machine slows a simulation down but does not change its result.
@@ -16,15 +15,6 @@ describe("simulation", function () {
     assert.notEqual(one.hash, other?.hash);
   });
 
-  it("detects a flipped bit in a row that is no longer accessed", async () => {
-    const seeds = seedsFor(1, 100, { needs: ["flipBit"] }).slice(0, 2);
-    for (const report of await Promise.all(seeds.map((seed) => run({ seed, seconds: 4, nodes: 5 })))) {
-      const damage = report.verdicts.find(({ checker }) => checker === "damage is found");
-      assert.ok(damage !== undefined && damage.judged > 0, `no bit flipped in seed ${report.seed}`);
-      mustPass(report);
-    }
-  });
-
   // Only the shortest regression seed.
   passesAgain(
     pastFailures()
@@ -33,5 +23,5 @@ describe("simulation", function () {
   );
   passesFresh(1, 2);
   passesCombined([1, 2]);
-  catches(["rowLostInCommit", "digestsAlwaysAgree", "mendNeverAsked"]);
+  catches(["rowLostInCommit"]);
 });
