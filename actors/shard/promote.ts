@@ -267,8 +267,10 @@ function openAt(state: ShardState, mode: Opening, tail: Tail, peer: NodeId | und
   const twin = [...mode.positions].find(
     ([, position]) => position.known && !position.partial && sameBytes(position.hash, tail.hash),
   );
-  // A record of an older epoch that a peer has applied may have been acknowledged.
-  if (isAbandoned(replica, tail) && (tail.epoch === replica.epoch || twin === undefined))
+  // A record of an older epoch may have been acknowledged if a peer has applied it, or if it is in the log instead of
+  // this replica's record and not after it.
+  const isDelayed = twin === undefined && tail.seq > replica.seq;
+  if (isAbandoned(replica, tail) && (tail.epoch === replica.epoch || isDelayed))
     return mark(state, mode, "rebase", tail, context);
   if (replica.lsn > 0 && !sameBytes(tail.hash, replica.hash)) {
     const note = `the replica on ${state.config.node} and the log have different records at LSN ${replica.lsn}`;

@@ -71,6 +71,31 @@ describe("shard: a delayed append with the LSN of a rebase", () => {
   });
 });
 
+describe("shard: an acknowledged record that returns to the log in place of a newer epoch's first record", () => {
+  it("keeps the fragment closed until the replica that has it is back, and is then served", () => {
+    const { log, n1, n2 } = servingAlone();
+    n1.exec(put("a", 1));
+    n2.tail();
+    assert.ok(Array.isArray(n1.outcome(n1.exec(put("b", 2)))));
+    const acknowledged = log.records.at(-1)?.bytes;
+    assert.ok(acknowledged !== undefined);
+    log.lose(1);
+    n2.assign(2, "n2", [], { all: ["n1"] });
+    log.lose(1);
+    assert.equal(log.append(acknowledged, 2).kind, "stored");
+
+    n2.assign(3, "n2", [], { all: ["n1"] });
+    assert.deepEqual(log.story.slice(2), ["lsn 3 epoch 1 1 change"]);
+    assert.deepEqual(n2.incidents, ["replicaDiverged refused"]);
+
+    n1.assign(3, "n2", ["n2"]);
+    n2.assign(3, "n2", ["n1"]);
+    n2.pass(100);
+    finish(n2, n1);
+    assert.deepEqual([n2.state, n2.sees("a"), n2.sees("b")], ["serving", { n: 1 }, { n: 2 }]);
+  });
+});
+
 describe("shard: replicas that all differ from the log", () => {
   it("do not empty each other by copying at the same time", () => {
     const { log, n1 } = servingAlone();
