@@ -97,7 +97,7 @@ function initialState(config: LeaderConfig, hash: Hash): LeaderState {
     commands: [],
     incidents: [],
     moves: createMovesMemory(),
-    planner: createPlannerMemory(),
+    planner: createPlannerMemory(config),
     scaling: createScalingMemory(),
     trial: createTrialMemory(),
     quotas: noQuotas(),

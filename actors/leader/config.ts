@@ -19,6 +19,8 @@ export interface LeaderConfig {
   readonly logTailKept?: number;
   /** Holds the cluster version back. A new cluster then starts at the base version. */
   readonly holdVersion?: boolean | undefined;
+  /** The interval at which nodes report their load and capacity. */
+  readonly sampleIntervalMs?: number | undefined;
 }
 
 /** Returns a message if `config` is invalid. */

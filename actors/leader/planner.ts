@@ -1,6 +1,7 @@
 // Runs the leader's planning rounds and starts the resulting moves, splits and replica changes.
 // - Nothing is planned without capacities or load, or before all nodes have reported.
 // - Until there are forecasts, plans use the demand in heartbeats.
+// - After a CPU limit has changed, nothing moves until every node has had time to report its own.
 // - Shadow mode plans but does not act.
 // - While the planner acts, balancing by number of primaries is suspended (`balancesByCount`).
 
@@ -23,6 +24,7 @@ import { createForecastCache } from "../forecaster/forecast-cache.js";
 import { capacityOf, capacityReports, isFull } from "./capacity.js";
 import type { Draft } from "./draft.js";
 import { withMeasuredCopyRate } from "./planner/copy-times.js";
+import { CpuLimitWatch } from "./planner/cpu-limits.js";
 import { updateDemands } from "./planner/demands.js";
 import { evaluateMoves } from "./planner/evaluation.js";
 import { beginActions, plannerName } from "./planner/execute.js";
@@ -37,8 +39,9 @@ const keepForecastsMs = 3 * 3_600_000;
 /** Below this utilization, primaries are balanced by number rather than by load. */
 const idleUtilization = 0.05;
 
-export function createPlannerMemory(): PlannerMemory {
+export function createPlannerMemory({ sampleIntervalMs = 0, timing }: LeaderState["config"]): PlannerMemory {
   return {
+    cpuLimits: new CpuLimitWatch(sampleIntervalMs + timing.nodeLeaseMs),
     forecastCache: createForecastCache(limits.forecastsKnown),
     slotMs: [],
     nextAtMs: 0,
@@ -85,6 +88,7 @@ export function balancesByCount({ planner }: LeaderState, view: ClusterView, wal
 
 export function planAhead(state: LeaderState, draft: Draft, context: Context): void {
   const { planner } = state;
+  planner.cpuLimits.update(state.sessions, context.nowMs, planner.last?.policy.roundMs ?? 0);
   if (context.nowMs < planner.nextAtMs) return;
   const basePolicy = effectivePolicy(draft.view);
   const policy = withMeasuredCopyRate(basePolicy, draft.view.pastMoves, (fragment) =>
@@ -101,7 +105,8 @@ export function planAhead(state: LeaderState, draft: Draft, context: Context): v
   }
   // Until a full interval of load has been observed, only rebalance, unless a node is saturated.
   const isEarly = input.loadForecast.series === 0 && !input.input.nodes.some(({ isSaturated }) => isSaturated);
-  const plan = isEarly ? planBalance(input.input, policy) : planRound(input.input, policy);
+  const proposed = isEarly ? planBalance(input.input, policy) : planRound(input.input, policy);
+  const plan = planner.cpuLimits.isSettled(context.nowMs) ? proposed : { ...proposed, actions: [] };
   planner.last = { ...input, plan, policy };
   evaluateMoves(state, draft, planner.last, context);
   if (policy.mode === "reactive" || policy.mode === "predictive") beginActions(state, draft, plan, context);

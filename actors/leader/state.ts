@@ -27,6 +27,7 @@ import type { ScalingDecision } from "../../src/scaling/wanted.js";
 import type { ForecastCache } from "../forecaster/forecast-cache.js";
 import type { LeaderConfig } from "./config.js";
 import type { Lease } from "./lease.js";
+import type { CpuLimitWatch } from "./planner/cpu-limits.js";
 import type { Demands } from "./planner/demands.js";
 import type { LoadForecast } from "./planner/load-forecast.js";
 import type { Sessions } from "./sessions.js";
@@ -138,6 +139,7 @@ export interface PlannerMemory {
   /** Each fragment's last reported workload mix, kept because a new primary needs time to measure it. */
   readonly mixes: Map<number, Mix>;
   readonly demands: Demands;
+  readonly cpuLimits: CpuLimitWatch;
   /** Why there is no plan, for display. */
   silence: string;
 }

@@ -129,6 +129,7 @@ async function composeControl(spec: HostSpec, { hash }: RolePorts): Promise<Comp
         snapshotEvery,
         logRetainBytes,
         holdVersion: spec.holdVersion,
+        sampleIntervalMs: spec.sampleIntervalMs,
       };
       return { id: leaderActorId(partition), actor: createLeader(config, { hash }) };
     }),

@@ -34,7 +34,7 @@ function cluster(nodes = 3, policy: object = {}) {
       node.power = {
         ...{ qps: load / 10, capacityQps: capacityWork / 10, basis: "learned", machine: "one" },
         ...{ work: load, capacityWork, workPerCore: perCore, uncertainty },
-        pressure: { ...idle, bottleneck, saturatedMs: bottleneck === undefined ? 0 : 60_000 },
+        pressure: { ...idle, cpuLimit: cores[at], bottleneck, saturatedMs: bottleneck === undefined ? 0 : 60_000 },
       };
       for (const id of sim.view().fragments.keys()) node.odd.set(id, { rows: 100, demand });
     });
@@ -52,6 +52,22 @@ describe("planning and scaling by measured capacity", () => {
   it("gives a node with half the CPU half the work at moderate load", () => {
     const { run, primaries } = cluster();
     run(12, { work: 40, cores: [0.5], noise: [1.2, 1, 0.9] });
+    assert.deepEqual(["n1", "n2", "n3"].map(primaries), [3, 6, 6]);
+  });
+
+  it("moves nothing if the limits of all nodes change, whenever the first one is reported", () => {
+    for (let seconds = 10; seconds < 20; seconds++) {
+      const { sim, run } = cluster();
+      run(seconds, { work: 40 });
+      run(1, { work: 40, cores: [0.25] });
+      run(12, { work: 40, cores: [0.25, 0.25, 0.25] });
+      assert.deepEqual(sim.view().pastMoves, [], `reported after ${seconds} s`);
+    }
+  });
+
+  it("relieves a node whose limit keeps changing", () => {
+    const { run, primaries } = cluster();
+    for (let second = 0; second < 25; second++) run(1, { work: 40, cores: [0.5 + second / 1000] });
     assert.deepEqual(["n1", "n2", "n3"].map(primaries), [3, 6, 6]);
   });
 
