@@ -7,7 +7,8 @@ import { notSent, type SecondStats, type Summary, sum, summarize, summaryText } 
 import { type Finding, observing, percent, type Scenario, type Suite } from "./suite.js";
 import type { Testbed } from "./testbed.js";
 
-const baselineSeconds = 6;
+/** Long enough to include the pauses that occur at any load under a CPU quota. */
+const baselineSeconds = 16;
 const maxRecoverySeconds = 5;
 /** Consecutive normal seconds that count as recovery. */
 const steadySeconds = 3;
@@ -18,7 +19,7 @@ export async function checkOverload(suite: Suite, scenario: Scenario): Promise<r
   const { capacity, peak } = await suite.ramp(scenario);
   const duration = suite.seconds(60);
   return suite.withCluster(scenario, {}, async (testbed, generator) => {
-    const baseline = await generator.run(scenario.mix, { rate: capacity / 2, seconds: baselineSeconds });
+    const baseline = await generator.run(scenario.mix, { rate: capacity / 2, seconds: suite.seconds(baselineSeconds) });
     const load = generator.run(
       scenario.mix,
       { rate: 2 * capacity, seconds: duration },
@@ -32,6 +33,8 @@ export async function checkOverload(suite: Suite, scenario: Scenario): Promise<r
     });
     const twofold = summarize(seconds.slice(0, duration));
     printProgress(`  ${summaryText(twofold)}`);
+    const afterwards = seconds.slice(duration).map((second) => summarize([second]).overallP99Ms.toFixed(0));
+    printProgress(`  p99 in the following seconds: ${afterwards.join(", ")} ms`);
     const leases = await leaseFinding(testbed);
     const fivefold = summarize(await generator.run(scenario.mix, { rate: 5 * capacity, seconds: suite.seconds(15) }));
     printProgress(`  ${summaryText(fivefold)}`);
@@ -40,7 +43,7 @@ export async function checkOverload(suite: Suite, scenario: Scenario): Promise<r
       leases,
       deadlineFinding(summarize(seconds)),
       memoryFinding(bytesByThird),
-      recoveryFinding(seconds.slice(duration), summarize(baseline.slice(2)).p99Ms),
+      recoveryFinding(seconds.slice(duration), summarize(baseline.slice(2)).p99Ms, suite.options.latencyObjective),
       goodputFinding("target", "five times", fivefold, peak, 0.9),
     ];
   });
@@ -90,9 +93,9 @@ function memoryFinding(bytesByThird: readonly number[]): Finding {
   };
 }
 
-/** Latency is normal when the p99 is at most twice the baseline, or 10 ms above it. */
-export function recoveryFinding(seconds: readonly SecondStats[], baselineMs: number): Finding {
-  const limitMs = Math.max(2 * baselineMs, baselineMs + 10);
+/** Latency is normal when the p99 is at most twice the baseline, or 10 ms above it, and within the objective. */
+export function recoveryFinding(seconds: readonly SecondStats[], baselineMs: number, objectiveMs: number): Finding {
+  const limitMs = Math.min(objectiveMs, Math.max(2 * baselineMs, baselineMs + 10));
   const p99Ms = seconds.map((second) => summarize([second]).overallP99Ms);
   const first = p99Ms.findIndex(
     (_, at) => p99Ms.slice(at, at + steadySeconds).filter((ms) => ms <= limitMs).length === steadySeconds,
@@ -101,7 +104,7 @@ export function recoveryFinding(seconds: readonly SecondStats[], baselineMs: num
     kind: "requirement",
     criterion: `latency recovers within ${maxRecoverySeconds} s`,
     measured: `p99 ${first < 0 ? "did not stay" : `after ${first} s stayed`} below ${limitMs.toFixed(0)} ms`,
-    passed: Number.isFinite(limitMs) && first >= 0 && first <= maxRecoverySeconds,
+    passed: Number.isFinite(baselineMs) && first >= 0 && first <= maxRecoverySeconds,
     figures: { baselineMs, p99Ms },
   };
 }

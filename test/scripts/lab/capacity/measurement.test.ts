@@ -28,7 +28,7 @@ describe("open-loop statistics", () => {
     const recovers = (...latenciesMs: number[]): boolean => {
       const recorder = new Recorder(latenciesMs.length, 5000);
       for (const [second, ms] of latenciesMs.entries()) recorder.record(second * 1000, second * 1000 + ms, undefined);
-      return recoveryFinding(recorder.seconds, 10).passed;
+      return recoveryFinding(recorder.seconds, 10, 1000).passed;
     };
     assert.equal(recovers(99, 99, 99, 99, 99, 9, 9, 9), true);
     assert.equal(recovers(9, 9, 99, 9, 9, 99, 9, 9), false);
