@@ -42,8 +42,16 @@ const text = new TextEncoder();
 export function decodeBody(bytes: Uint8Array, form: BodyEncoding): Result<unknown> {
   if (bytes.byteLength === 0) return ok({});
   if (form === "json") return parse(bytes);
-  const unpacked = unpackInPlace(bytes);
+  const unpacked = unpackInPlace(asBuffer(bytes));
   return unpacked.ok || !looksLikeJson(bytes) ? unpacked : jsonUnnamed;
+}
+
+/**
+ * The NATS client returns a Buffer, but a Uint8Array for a message that spans two reads, which first happens under
+ * load. A second type of array would make V8 discard the optimized code of the whole request path at that moment.
+ */
+function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 /** Guesses the encoding from the body, for messages without usable headers. */

@@ -63,3 +63,11 @@ describe("bodies of requests", () => {
     refused(decodeBody(Buffer.from('{"key": "\xe9"}', "latin1"), "json"), "UNDECODABLE", /not UTF-8/);
   });
 });
+
+describe("binary values in a msgpack body", () => {
+  it("have one type, whichever kind of array the NATS client delivered", () => {
+    const packed = pack({ bytes: Uint8Array.of(1, 2, 3) });
+    for (const body of [Buffer.from(packed), Uint8Array.of(0, ...packed).subarray(1)])
+      assert.deepEqual(must(decodeBody(body, "msgpack")), { bytes: Buffer.of(1, 2, 3) });
+  });
+});
