@@ -70,8 +70,7 @@ async function bench(cleanup: Cleanup): Promise<boolean> {
   }));
   const text = results.map((result) => `${summaryText(result)}\n${observationText(result)}`).join("\n");
   process.stdout.write(`${options.json ? JSON.stringify(results, null, 2) : text}\n`);
-  for (const { node, what, note } of await testbed.client.cluster.incidents())
-    printProgress(`incident: ${node} ${what} ${note}`);
+  for (const line of await testbed.events()) printProgress(line);
   return true;
 }
 

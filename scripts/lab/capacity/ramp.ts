@@ -14,41 +14,40 @@ export interface Ramp {
 export interface RampOptions {
   readonly startRate: number;
   readonly objectiveMs: number;
-  /** The search ends when the lowest failed rate is within this factor of the highest sustained one. */
+  /** The factor between two steps of the descent. */
   readonly resolution: number;
 }
 
 const minRate = 20;
+const maxErrorShare = 0.01;
 /** The median request of a step is sent at least this long after the step begins. */
 const minMidStepMs = 2000;
 const growth = Math.SQRT2;
 
 /**
- * Raises the rate until a step fails, then bisects. A step passes if 99 % of its requests succeed in time. A single
- * pause can fail a short step, so the upper bound must fail a second time at the end; otherwise the search continues.
+ * Raises the rate until the cluster is overloaded twice in a row, then lowers it in small steps until 99 % of a step's
+ * requests succeed in time. A single pause can exceed the objective at any rate, so the tail latency alone does not end
+ * the ascent.
  */
 export async function findCapacity(measure: (rate: number) => Promise<Summary>, options: RampOptions): Promise<Ramp> {
   const { startRate, objectiveMs, resolution } = options;
   const steps: Summary[] = [];
-  let low = 0;
-  /** Failed rates above `low`, lowest first. */
-  const failed: number[] = [];
-  for (let rate = startRate; ; ) {
-    if (rate < minRate)
-      throw new Error(`p99 exceeds ${objectiveMs} ms even at ${Math.round(2 * rate)} requests/s; raise --node-cpu`);
+  let capacity = 0;
+  const isOverloadedAt = async (rate: number): Promise<boolean> => {
     const step = await measure(Math.round(rate));
     steps.push(step);
-    const isRepeat = rate === failed[0];
-    if (step.overallP99Ms <= objectiveMs && !isQueueGrowing(step, rate)) {
-      low = rate;
-      if (isRepeat) failed.shift();
-    } else if (isRepeat)
-      return { capacity: Math.round(low), peak: Math.max(...steps.map(({ goodput }) => goodput)), steps };
-    else failed.unshift(rate);
-    const high = failed[0] ?? Number.POSITIVE_INFINITY;
-    if (high <= low * resolution) rate = high;
-    else rate = low === 0 ? high / 2 : Math.min(growth * low, Math.sqrt(low * high));
+    const isOverloaded = step.errorShare > maxErrorShare || step.p50Ms > objectiveMs || isQueueGrowing(step, rate);
+    if (!isOverloaded && step.overallP99Ms <= objectiveMs) capacity = Math.round(rate);
+    return isOverloaded;
+  };
+  let rate = startRate;
+  while (!((await isOverloadedAt(rate)) && (await isOverloadedAt(rate)))) rate *= growth;
+  for (rate /= resolution; rate > capacity; rate /= resolution) {
+    if (rate < minRate)
+      throw new Error(`p99 exceeds ${objectiveMs} ms even at ${Math.round(rate)} requests/s; raise --node-cpu`);
+    await isOverloadedAt(rate);
   }
+  return { capacity, peak: Math.max(...steps.map(({ goodput }) => goodput)), steps };
 }
 
 /**

@@ -74,7 +74,9 @@ export class Suite {
       const rate = options.warmUpRate ?? 2 * startRates[mix];
       await generator.run(mix, { rate, seconds: this.seconds(warmUpSeconds) });
       await testbed.cluster.limitNodes();
-      return work(testbed, generator);
+      const result = await work(testbed, generator);
+      if (!testbed.cluster.hasEnded()) for (const line of await testbed.events()) printProgress(`  ${line}`);
+      return result;
     });
   }
 

@@ -79,6 +79,16 @@ export class Testbed {
     return usage;
   }
 
+  /** Incidents and moves, either of which can explain an unusual result. */
+  async events(): Promise<readonly string[]> {
+    const { cluster } = this.client;
+    const [incidents, moves] = await Promise.all([cluster.incidents(), cluster.moves(true)]);
+    return [
+      ...incidents.map(({ node, what, note }) => `incident: ${node} ${what} ${note}`),
+      ...moves.map(({ fragment, from, to, why = "" }) => `move: fragment ${fragment} from ${from} to ${to} ${why}`),
+    ];
+  }
+
   private async watchHeartbeats(): Promise<void> {
     const nats = await connectCore(this.cluster);
     this.cleanup.later(() => nats.close());

@@ -46,9 +46,9 @@ describe("load ramp", () => {
     }
   });
 
-  it("repeats a step that fails only in its tail latency", async () => {
+  it("continues after steps that fail only in their tail latency", async () => {
     let steps = 0;
-    const measure = async (rate: number) => ({ ...stepAt(rate, 4000), ...(steps++ === 0 && { overallP99Ms: 900 }) });
+    const measure = async (rate: number) => ({ ...stepAt(rate, 4000), ...(steps++ < 3 && { overallP99Ms: 900 }) });
     assert.equal((await findCapacity(measure, options)).capacity, 4000);
   });
 
