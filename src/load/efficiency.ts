@@ -3,6 +3,7 @@
 // - While the node is saturated, the estimate follows the throughput that it achieves.
 // - Otherwise the CPU spent per wake-up, which larger batches would save, is separated from that spent per unit of
 //   work.
+// - The estimate is never below a load that the node has just served within the objective.
 // - Intervals weigh by their load, so a quiet night hardly changes what a busy day has shown.
 
 import type { CpuUse } from "./resources.js";
@@ -57,7 +58,17 @@ export const assumedEstimate: Estimate = {
 
 /** An estimate that was not measured by this process. It holds until there is a substantial load. */
 export function priorEstimate(workPerCore: number, source: Efficiency["source"]): Estimate {
-  return { workPerCore, source, uncertainty: 2, evidenceMs: 1000, peakLoad: 0.5, usefulShare: 0.55 };
+  return { workPerCore, source, uncertainty: 2, evidenceMs: 1000, peakLoad: 0.5, usefulShare: 0.65 };
+}
+
+/** Work per core depends on the CPU limit, because a throttled node works in larger batches. */
+export function afterLimitChange(before: Estimate): Estimate {
+  const prior = priorEstimate(before.workPerCore, before.source);
+  return {
+    ...before,
+    uncertainty: Math.max(before.uncertainty, prior.uncertainty),
+    evidenceMs: Math.min(before.evidenceMs, prior.evidenceMs),
+  };
 }
 
 export function observe(before: Estimate, seen: Observation): Estimate {
@@ -76,13 +87,17 @@ export function observe(before: Estimate, seen: Observation): Estimate {
   const reference = Math.sqrt(extrapolated * Math.max(extrapolated, before.workPerCore));
   const load = Math.min(1, work / (reference * coresAvailable));
   if (load < Math.max(minLoad, before.peakLoad / 5)) return before;
+  const demonstrated = seen.saturatedMs === 0 && seen.latency <= 1 ? work / Math.max(coresAvailable, cpu.own) : 0;
   const weightMs = spanMs * load ** 2;
   const compilation = Math.max(1, (usualThreadShare * cpu.own) / cpu.thread);
   const blend = (old: number, now: number): number => old + ((now - old) * weightMs) / (before.evidenceMs + weightMs);
   return {
-    workPerCore: blend(before.workPerCore, workPerCore),
+    workPerCore: Math.max(demonstrated, blend(before.workPerCore, workPerCore)),
     source: isSaturated ? "saturation" : "extrapolated",
-    uncertainty: blend(before.uncertainty, Math.min(3, saturatedUncertainty / load ** 0.4)),
+    uncertainty: blend(
+      before.uncertainty,
+      isSaturated ? saturatedUncertainty : Math.min(3, saturatedUncertainty / load ** 0.4),
+    ),
     evidenceMs: Math.min(maxEvidenceMs, before.evidenceMs + weightMs),
     usefulShare: isSaturated
       ? blend(before.usefulShare, (workPerCore * compilation) / withoutWakeUps)
