@@ -8,14 +8,14 @@ import type { Context } from "../../src/kernel/context.js";
 import { replicasOn } from "../../src/ledger/lookup.js";
 import { versionOf } from "../../src/ledger/node-versions.js";
 import type { ClusterView, NodeView } from "../../src/ledger/view.js";
-import { mayStall } from "../../src/load/pressure.js";
+import { isSmallQuota } from "../../src/load/pressure.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import type { Heartbeat } from "../../src/protocol/control.js";
 import type { Draft } from "./draft.js";
 import type { Arrival } from "./sessions.js";
 import type { LeaderState } from "./state.js";
 
-/** How many further lease periods a node that may stall can stay silent. */
+/** How many further lease periods a node with a small CPU quota can stay silent. */
 const stallLeases = 2;
 
 export interface Returns {
@@ -69,9 +69,12 @@ function isLoss({ sessions }: LeaderState, { id, incarnation }: NodeView): boole
   return session?.incarnation === incarnation && !session.leaving;
 }
 
-/** A node that may merely be stalled gets more time, because a failover would add its load to equally busy peers. */
+/**
+ * A node that may merely be stalled gets more time, because a failover would add its load to equally busy peers. Its
+ * last load sample is irrelevant: load can rise or the quota can drop before the next one.
+ */
 function isGone({ sessions, config }: LeaderState, { id, incarnation }: NodeView, { nowMs }: Context): boolean {
-  const graceMs = mayStall(sessions.get(id)?.power?.pressure) ? stallLeases * config.timing.nodeLeaseMs : 0;
+  const graceMs = isSmallQuota(sessions.get(id)?.power?.cpuLimit) ? stallLeases * config.timing.nodeLeaseMs : 0;
   return sessions.isDead(id, incarnation) || nowMs >= sessions.leaseUntilMs(id) + graceMs;
 }
 

@@ -32,6 +32,7 @@ const urgentEveryMs = 20;
 
 export function beat(state: NodeState, context: Context): Effects {
   state.beatAtMs = context.nowMs;
+  state.power.readCpuLimit();
   const afterMs = heartbeatIntervalMs(state.config.timing, state.power.power.pressure);
   const effects: Effect[] = [{ kind: "wake", name: beatTimer, afterMs, urgent: true }];
   for (let partition = 0; partition < state.partitions.length; partition++)

@@ -13,6 +13,8 @@ export interface CpuGauge {
   readonly machine: string;
   /** Returns the use since the previous call. */
   take(): CpuUse;
+  /** The current quota in cores, if there is one. */
+  limit(): number | undefined;
 }
 
 /** Cumulative counters. */
@@ -56,6 +58,7 @@ export function openCpuGauge(read: ReadText = textOrEmpty): CpuGauge {
   let previous = reading();
   return {
     machine: read("/proc/sys/kernel/random/boot_id").trim() || hostname(),
+    limit: () => readQuota()?.cores,
     take() {
       const before = previous;
       previous = reading();

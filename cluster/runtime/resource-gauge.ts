@@ -19,6 +19,7 @@ export function openResourceGauge(counts: RuntimeCounts): ResourceGauge {
   const cpu = openCpuGauge();
   return {
     machine: cpu.machine,
+    cpuLimit: cpu.limit,
     take() {
       const { turns, appends, appendMs, isDiskBehind } = counts;
       Object.assign(counts, zeroCounts());

@@ -10,7 +10,7 @@ import { type CapacityLimit, ConfiguredCapacity } from "./capacity-limit.js";
 import type { NodeCapacity, PeerCapacity } from "./capacity-report.js";
 import type { WorkDone } from "./cost-model.js";
 import { Delays } from "./delays.js";
-import { assumedEstimate, observe, priorEstimate } from "./efficiency.js";
+import { afterLimitChange, assumedEstimate, observe, priorEstimate } from "./efficiency.js";
 import type { Pressure } from "./pressure.js";
 import { availableCpu, type ResourceGauge } from "./resources.js";
 import { bottleneckOf } from "./saturation.js";
@@ -22,6 +22,8 @@ export interface CapacityMeter {
   /** Records a completed interval. */
   note(interval: WorkDone): void;
   notePeers(peers: PeerCapacity): void;
+  /** Updates `power.cpuLimit`. */
+  readCpuLimit(): void;
   readonly delays: Delays;
   readonly power: NodeCapacity;
   /** The measured capacity, regardless of a configured limit. */
@@ -54,6 +56,7 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
   let nodesOnMachine = 1;
   let cores = Math.min(1, resources?.take().cpu.quota?.cores ?? 1);
   let pressure: Pressure | undefined;
+  let cpuLimit: number | undefined;
   let window = emptyWindow();
   const mix = { queries: 0, work: 0 };
   let load = { qps: 0, work: 0 };
@@ -76,7 +79,8 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
     });
     const saturatedMs = bottleneck === undefined ? 0 : (pressure?.saturatedMs ?? 0) + spanMs;
     // A window in which the limit changed mixes two different nodes, and the first includes start-up.
-    if (!isNewLimit)
+    if (isNewLimit) efficiency = afterLimitChange(efficiency);
+    else
       efficiency = observe(efficiency, {
         spanMs,
         work: work * perSecond,
@@ -102,7 +106,7 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
 
   /** The report without any slowdown. */
   function healthy(): NodeCapacity {
-    const common = { ...load, machine: resources?.machine, pressure };
+    const common = { ...load, machine: resources?.machine, cpuLimit, pressure };
     if (configured !== undefined)
       return { ...common, capacityQps: configured.qps, basis: "configured", source: "configured", uncertainty: 1 };
     const capacityWork = cores * efficiency.workPerCore;
@@ -123,6 +127,9 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
       if (share === 1) return report;
       const { capacityQps: wellQps, capacityWork } = report;
       return { ...report, wellQps, capacityQps: wellQps * share, capacityWork: capacityWork && capacityWork * share };
+    },
+    readCpuLimit() {
+      cpuLimit = resources?.cpuLimit?.();
     },
     notePeers({ nodesOnMachine: nodes, workPerCore }) {
       nodesOnMachine = nodes;

@@ -33,9 +33,14 @@ export type CpuPressure = Pick<Pressure, "cpuUsed" | "cpuAvailable" | "cpuLimit"
 
 const smallQuotaCores = 0.3;
 
-/** Whether the node exhausts a CPU quota so small that one garbage collection can last as long as a lease. */
+/** Whether a CPU quota is so small that one garbage collection can last as long as a lease. */
+export function isSmallQuota(cores: number | undefined): boolean {
+  return cores !== undefined && cores < smallQuotaCores;
+}
+
+/** Whether the node exhausts a small quota. */
 export function mayStall(cpu: CpuPressure | undefined): boolean {
-  return cpu !== undefined && (cpu.cpuLimit ?? 1) < smallQuotaCores && isShortOfCpu(cpu);
+  return cpu !== undefined && isSmallQuota(cpu.cpuLimit) && isShortOfCpu(cpu);
 }
 
 /** Whether the node uses nearly all the CPU that it can get. It need not be saturated. */

@@ -32,6 +32,8 @@ export interface ResourceGauge {
   readonly machine: string;
   /** Returns the use since the previous call. */
   take(): ResourceUse;
+  /** The current CPU quota in cores, if there is one. */
+  cpuLimit?(): number | undefined;
 }
 
 export interface AvailableCpu {

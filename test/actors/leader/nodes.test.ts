@@ -95,14 +95,12 @@ describe("leader and nodes", () => {
     [0.1, 0],
     [1, 1],
   ] as const)
-    it(`declares ${downAfterStall} nodes down if a busy one with ${cpuLimit} core is silent for two leases`, () => {
+    it(`declares ${downAfterStall} nodes down if one with ${cpuLimit} core is silent for two leases`, () => {
       const sim = cluster(3);
-      const busy = node(sim, "n1");
-      const delays = { saturatedMs: 0, objectiveMs: 1000, latencyMs: 0, queueMs: 0, shedQps: 0, appendMs: 0 };
-      const pressure = { ...delays, cpuLimit, cpuUsed: cpuLimit, cpuAvailable: cpuLimit };
-      busy.power = { qps: 1, capacityQps: 10, basis: "learned", pressure };
+      const stalled = node(sim, "n1");
+      stalled.power = { qps: 0, capacityQps: 10, basis: "assumed", cpuLimit };
       sim.pass(timing.nodeLeaseMs);
-      busy.mute = true;
+      stalled.mute = true;
       sim.pass(2 * timing.nodeLeaseMs);
       assert.equal(events(sim, "nodeDown").length, downAfterStall);
       sim.pass(2 * timing.nodeLeaseMs);

@@ -14,7 +14,7 @@ class BatchingNode {
   readonly meter;
 
   constructor(storedWorkPerCore?: number) {
-    const resources = { machine: "m", take: () => this.use() };
+    const resources = { machine: "m", take: () => this.use(), cpuLimit: () => this.cores };
     this.meter = createCapacityMeter(undefined, { resources, storedWorkPerCore });
   }
 
@@ -61,6 +61,27 @@ describe("measured capacity", () => {
     assertWithin(node.run(3600, 100), capacityQps, 1.01);
     node.cores /= 2;
     assertWithin(node.run(1, 100), capacityQps / 2, 1.01);
+  });
+
+  it("is never below a load that it has just served in time", () => {
+    const node = new BatchingNode();
+    node.run(60, 40_000, 5000);
+    assert.ok(node.run(1, 15_000).capacityQps >= 15_000);
+  });
+
+  it("becomes uncertain when the CPU limit changes, and is then corrected within seconds", () => {
+    const node = new BatchingNode();
+    node.run(60, 40_000, 5000);
+    node.cores /= 2;
+    assert.equal(node.run(1, 100).uncertainty, 2);
+    assertWithin(node.run(6, 40_000), 10_000, 1.25);
+  });
+
+  it("reports a new CPU limit before the next sample", () => {
+    const node = new BatchingNode();
+    node.cores = 0.1;
+    node.meter.readCpuLimit();
+    assert.equal(node.run(0, 0).cpuLimit, 0.1);
   });
 
   it("starts from its stored estimate, or else from the median of its peers", () => {
