@@ -136,7 +136,8 @@ export class Transactions {
     const parts = plan === undefined ? undefined : partsOf(services.locations, plan.steps);
     if (plan === undefined || parts === undefined) return this.pause(request, fragmentsUnknown, context);
     const [only] = parts;
-    if (parts.length === 1 && only !== undefined)
+    // Only a prepare can declare that a row gives up a unique value, even one whose index entry it does not own.
+    if (parts.length === 1 && only !== undefined && plan.given.size === 0)
       return request.direct?.(context) ?? this.writeOne(request, only, context);
     const id = newTransactionId(context.wallMs, (bytes) => context.random.hex(bytes), request.firstId);
     request.firstId ??= id;

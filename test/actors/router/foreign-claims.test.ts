@@ -1,0 +1,49 @@
+// While a unique index is being built, two rows can have the same value. Only one of them owns the index entry.
+
+import assert from "node:assert/strict";
+import { executeStep } from "../../../src/fragment/step.js";
+import { sameBytes } from "../../../src/kernel/bytes.js";
+import { settingsEvents } from "../../../src/legacy/ledger-texts.js";
+import { claimChangesOf, claimChangesRequired, valueDocument, valueKeySchema } from "../../../src/query/claims.js";
+import { encodeDocument } from "../../../src/query/document.js";
+import type { Op, OpResult } from "../../../src/query/exec.js";
+import { positionOf } from "../../../src/table/key.js";
+import type { IndexDef, Position } from "../../../src/table/table.js";
+import { must } from "../../results.js";
+import { hash, ScriptedWorld } from "./scripted-world.js";
+
+const index: IndexDef = { id: 1, name: "i", fields: [["mail"]], unique: "table", values: "v" };
+const at = (key: string): Position =>
+  must(positionOf({ partitioning: "hash", key: { partition: "string" } }, [key], hash));
+const entryOfAda = { version: 1, document: must(encodeDocument(valueDocument(at("ada")))) };
+const released = must(claimChangesOf([index], [{ position: at("zoe"), before: { mail: "x" }, after: undefined }]));
+
+/** Like a primary, accepts a change of unique values only in a prepare. */
+function serve(op: Op): OpResult {
+  if (op.op === "get") return { op: "get", row: entryOfAda };
+  assert.ok(op.op === "write");
+  if (op.phase === undefined) return { op: "fault", fault: claimChangesRequired(released) };
+  const reply = { op: "write", versions: [] } as const;
+  if (op.phase.kind === "end") return { ...reply, vote: { state: op.phase.committed ? "committed" : "refused" } };
+  if (op.phase.kind !== "prepare") return { ...reply, vote: { state: "done" } };
+  for (const step of op.steps.filter(({ position }) => !sameBytes(position, at("zoe")))) {
+    const after = executeStep(step, entryOfAda, { timeMs: 1, ttlMs: Number.POSITIVE_INFINITY });
+    if (!after.ok) return { ...reply, vote: { state: "refused", why: after.fault } };
+  }
+  return { ...reply, vote: { state: "held" } };
+}
+
+describe("router: a row whose unique value is entered for another row", () => {
+  it("can be deleted", () => {
+    const world = new ScriptedWorld().begin();
+    world.table({ name: "users" });
+    world.table({ name: "v", key: valueKeySchema });
+    world.append(
+      ...settingsEvents(new Map(), 1, { nextIndex: 2, indexes: [index] }),
+      ...settingsEvents(new Map(), 2, { nextIndex: 1, valuesOf: "users" }),
+    );
+    const id = world.ask("foreshard.query._cluster.transact", { ops: [{ table: "users", op: "delete", key: "zoe" }] });
+    world.serveAll(serve);
+    assert.deepEqual(world.body(id), { committed: true });
+  });
+});
