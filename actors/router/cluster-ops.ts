@@ -81,8 +81,10 @@ function onSetQuota(
   { group, perSecond, rows, bytes, keys }: BodyOf<"setQuota">,
   context: Context,
 ): Effects {
+  // A quota outlives its tables, so the keys that it already has are always valid.
+  const held = locations.views()[0]?.quotas.get(group)?.keys ?? [];
   for (const key of [keys].flat()) {
-    const table = typeof key === "string" ? ownedKeys(key).table : undefined;
+    const table = typeof key === "string" && !held.includes(key) ? ownedKeys(key).table : undefined;
     if (table !== undefined && isName(table) && locations.table(table) === undefined)
       return tracker.reject(pending, unknownTable(table));
   }

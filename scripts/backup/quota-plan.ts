@@ -22,6 +22,8 @@ export interface QuotaInputs {
   readonly usage: ReadonlyMap<string, Usage>;
   /** Whether to restore quotas that name no table, such as a rate alone. */
   readonly isWholeBackup: boolean;
+  /** Routers of version 0.2 reject the keys of dropped tables, even if the quota already has them. */
+  readonly omitsDroppedTables?: boolean;
 }
 
 export interface QuotaPlan {
@@ -79,16 +81,17 @@ function extended(
   current: CurrentQuota,
   saved: Quota,
   keys: readonly string[],
-  { existing, names, usage }: QuotaInputs,
+  { existing, names, usage, omitsDroppedTables = false }: QuotaInputs,
   note: Note,
 ): Quota | undefined {
   if (amounts.some((amount) => current[amount] !== saved[amount]))
     note(`the current limits (${limitsText(current)}) are kept; the backup has ${limitsText(saved)}`);
   const added = keys.filter((key) => !current.keys.includes(key));
   if (added.length === 0) return undefined;
-  // The cluster refuses keys of tables that do not exist.
+  // The keys of a dropped table apply again if it is recreated, so they are kept where possible.
+  const keepsAll = !omitsDroppedTables && current.keys.length + added.length <= limits.quotaKeys;
   const tables = new Set([...existing, ...names.values()]);
-  const kept = current.keys.filter((key) => tables.has(ownedKeys(key).table));
+  const kept = current.keys.filter((key) => keepsAll || tables.has(ownedKeys(key).table));
   const isCopy = kept.map(ownedKeys).some(({ table }) => existing.has(table) && names.has(table));
   const leftOut = `${added.join(", ")} is left out`;
   if (isCopy && wouldFill(current, usage.get(saved.group)))

@@ -66,7 +66,8 @@ async function resumeQuotas(run: RestoreRun, suspended: readonly CurrentQuota[])
 export async function restoreQuotas(run: RestoreRun, planned: QuotaInputs): Promise<void> {
   let pending = planned.saved;
   for (let attempt = 1; pending.length > 0; attempt++) {
-    const { quotas, notes } = planQuotas(await refreshed(run, { ...planned, saved: pending }, attempt > 1));
+    const inputs = await refreshed(run, { ...planned, saved: pending }, attempt > 1);
+    const { quotas, notes } = planQuotas({ ...inputs, omitsDroppedTables: attempt >= maxAttempts - 1 });
     const conflicts = await setQuotas(run, quotas);
     pending = pending.filter(({ group }) => conflicts.has(group));
     for (const text of notes) if (!pending.some(({ group }) => text.startsWith(quotaNote(group, "")))) run.note(text);

@@ -28,6 +28,14 @@ describe("simulation of many seeds", function () {
     mustPass(await run({ seed: 662_300_338, seconds: 6, nodes: 5, combined: true }));
   });
 
+  it("keeps charging a quota for a table that was absent during a restore", async () => {
+    mustPass(await run({ seed: 122_600_196, seconds: 6, nodes: 5, combined: true }));
+  });
+
+  it("deletes a duplicate row while a unique index is being built", async () => {
+    mustPass(await run({ seed: 122_600_612, seconds: 6, nodes: 5, combined: true }));
+  });
+
   it("detects a flipped bit in a row that is no longer accessed", async () => {
     const seeds = seedsFor(1, 100, { needs: ["flipBit"] }).slice(0, 2);
     for (const report of await Promise.all(seeds.map((seed) => run({ seed, seconds: 4, nodes: 5 })))) {

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { planQuotas, type QuotaInputs, type QuotaPlan } from "../../../scripts/backup/quota-plan.js";
+import { limits } from "../../../src/config/limits.js";
 
 const acme = { group: "acme", rows: 100, keys: ["a:acme/*"] };
 const used = { rows: 10, bytes: 0 };
@@ -19,10 +20,17 @@ describe("quotas of a restore", () => {
     assert.deepEqual(plan({ saved, isWholeBackup: false }).quotas, []);
   });
 
-  it("keep the current limits, and omit dropped tables", () => {
+  it("keep the current limits and the keys of dropped tables", () => {
     const { quotas, notes } = plan({ inForce: [{ ...acme, rows: 7, used }] });
-    assert.deepEqual(quotas, [{ group: "acme", keys: ["b:acme/*"] }]);
+    assert.deepEqual(quotas, [{ group: "acme", keys: ["a:acme/*", "b:acme/*"] }]);
     assert.match(notes.join(), /--rows 7\) are kept; the backup has --rows 100/);
+  });
+
+  it("omit dropped tables for an older router, or to make room", () => {
+    const expected = [{ group: "acme", keys: ["b:acme/*"] }];
+    assert.deepEqual(plan({ inForce: [{ ...acme, used }], omitsDroppedTables: true }).quotas, expected);
+    const keys = Array.from({ length: limits.quotaKeys }, (_, at) => `dropped${at}`);
+    assert.deepEqual(plan({ inForce: [{ ...acme, keys, used }] }).quotas, expected);
   });
 
   it("cover a copy beside its original, unless that would block the original", () => {

@@ -149,7 +149,7 @@ describe("restore", function () {
     await filled("right", 0);
     await db.admin.setQuota({ group: "left", keys: "right" });
     await restore(await interruptedAt("setQuota", () => db.admin.dropTable("right")), folder);
-    assert.deepEqual((await quotaOf("left"))?.keys, ["left"]);
+    assert.deepEqual((await quotaOf("left"))?.keys, ["right", "left"]);
   });
 
   it("keeps a quota that is created concurrently", async () => {
