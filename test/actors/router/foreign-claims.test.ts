@@ -1,7 +1,6 @@
 // While a unique index is being built, two rows can have the same value. Only one of them owns the index entry.
 
 import assert from "node:assert/strict";
-import { executeStep } from "../../../src/fragment/step.js";
 import { sameBytes } from "../../../src/kernel/bytes.js";
 import { settingsEvents } from "../../../src/legacy/ledger-texts.js";
 import { claimChangesOf, claimChangesRequired, valueDocument, valueKeySchema } from "../../../src/query/claims.js";
@@ -10,6 +9,7 @@ import type { Op, OpResult } from "../../../src/query/exec.js";
 import { positionOf } from "../../../src/table/key.js";
 import type { IndexDef, Position } from "../../../src/table/table.js";
 import { must } from "../../results.js";
+import { serveFrom } from "./scripted-votes.js";
 import { hash, ScriptedWorld } from "./scripted-world.js";
 
 const index: IndexDef = { id: 1, name: "i", fields: [["mail"]], unique: "table", values: "v" };
@@ -20,17 +20,8 @@ const released = must(claimChangesOf([index], [{ position: at("zoe"), before: { 
 
 /** Like a primary, accepts a change of unique values only in a prepare. */
 function serve(op: Op): OpResult {
-  if (op.op === "get") return { op: "get", row: entryOfAda };
-  assert.ok(op.op === "write");
-  if (op.phase === undefined) return { op: "fault", fault: claimChangesRequired(released) };
-  const reply = { op: "write", versions: [] } as const;
-  if (op.phase.kind === "end") return { ...reply, vote: { state: op.phase.committed ? "committed" : "refused" } };
-  if (op.phase.kind !== "prepare") return { ...reply, vote: { state: "done" } };
-  for (const step of op.steps.filter(({ position }) => !sameBytes(position, at("zoe")))) {
-    const after = executeStep(step, entryOfAda, { timeMs: 1, ttlMs: Number.POSITIVE_INFINITY });
-    if (!after.ok) return { ...reply, vote: { state: "refused", why: after.fault } };
-  }
-  return { ...reply, vote: { state: "held" } };
+  if (op.op === "write" && op.phase === undefined) return { op: "fault", fault: claimChangesRequired(released) };
+  return serveFrom((position) => (sameBytes(position, at("zoe")) ? undefined : entryOfAda), op);
 }
 
 describe("router: a row whose unique value is entered for another row", () => {

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { executeStep } from "../../../src/fragment/step.js";
 import { byteText } from "../../../src/kernel/bytes.js";
 import { settingsEvents } from "../../../src/legacy/ledger-texts.js";
 import { valueDocument, valueKeySchema } from "../../../src/query/claims.js";
@@ -8,6 +7,7 @@ import type { Op, OpResult } from "../../../src/query/exec.js";
 import { positionOf } from "../../../src/table/key.js";
 import type { IndexDef } from "../../../src/table/table.js";
 import { must } from "../../results.js";
+import { serveFrom } from "./scripted-votes.js";
 import { hash, ScriptedWorld } from "./scripted-world.js";
 
 const index: IndexDef = {
@@ -26,20 +26,7 @@ const rows = new Map([
   [byteText(claim), { version: 1, document: must(encodeDocument(valueDocument(ada))) }],
 ]);
 
-/** Checks conditions against `rows`, and stores nothing. */
-function serve(op: Op): OpResult {
-  if (op.op === "get") return { op: "get", row: rows.get(byteText(op.position)) };
-  assert.ok(op.op === "write" && op.phase !== undefined);
-  const reply = { op: "write", versions: [] } as const;
-  if (op.phase.kind === "end") return { ...reply, vote: { state: op.phase.committed ? "committed" : "refused" } };
-  if (op.phase.kind !== "prepare") return { ...reply, vote: { state: "done" } };
-  for (const step of op.steps) {
-    const before = rows.get(byteText(step.position)) ?? { version: 0, document: undefined };
-    const after = executeStep(step, before, { timeMs: 1, ttlMs: Number.POSITIVE_INFINITY });
-    if (!after.ok) return { ...reply, vote: { state: "refused", why: after.fault } };
-  }
-  return { ...reply, vote: { state: "held" } };
-}
+const serve = (op: Op): OpResult => serveFrom((position) => rows.get(byteText(position)), op);
 
 describe("router: a list member that 0.2 entered into a unique index", () => {
   it("clashes with the same value in any other shape", () => {
