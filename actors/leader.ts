@@ -34,6 +34,7 @@ import { answerHeartbeat, rejectOutdated } from "./leader/heartbeat.js";
 import { explainRead, indexLines } from "./leader/indexes.js";
 import { enter, leave, onEntering, onRepaired } from "./leader/leadership.js";
 import { createLease } from "./leader/lease.js";
+import { LogMover } from "./leader/log-moves.js";
 import { moveLines } from "./leader/moves/report.js";
 import { announceMoves, createMovesMemory } from "./leader/moves.js";
 import { planReport } from "./leader/planner/report.js";
@@ -93,6 +94,7 @@ function initialState(config: LeaderConfig, hash: Hash): LeaderState {
     appender: createAppender(ledger, tickets, "ledger/append"),
     snapshots: createSnapshotWriter(partition, tickets),
     trimmer: createTrimmer(config, tickets),
+    logMover: new LogMover(config),
     upgrade: new Upgrade(config, tickets, tail),
     commands: [],
     incidents: [],

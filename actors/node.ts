@@ -27,7 +27,7 @@ import { answerHot } from "./node/hot.js";
 import { hotKeyOf } from "./node/hot-key.js";
 import { onDone } from "./node/jobs.js";
 import { answerLocks } from "./node/lock-report.js";
-import { onDelivery, onNews, onSharedAnswer, sharedWriterOf } from "./node/log.js";
+import { onDelivery, onNews, onSharedAnswer } from "./node/log.js";
 import { noteMixes } from "./node/mixes.js";
 import { isNameInUse } from "./node/name-owner.js";
 import { answerPause } from "./node/pause.js";
@@ -38,6 +38,7 @@ import { createScrubRound, onScrubDone, onScrubRead, scrubTick, scrubTimer } fro
 import { ShedDemandMeter } from "./node/shed-demand.js";
 import type { NodeConfig, NodeMessage, NodeState, NodeWiring } from "./node/state.js";
 import { readStoredCapacity, storeCapacity } from "./node/stored-capacity.js";
+import { noSubscriptions, reviewSubscriptions, subscriptionsTimer } from "./node/subscriptions.js";
 import { createVerifyRound, onVerifyDone, verifyTick, verifyTimer } from "./node/verify.js";
 import { workSinkOf } from "./node/work.js";
 import { createSharedState } from "./shard/shared-state.js";
@@ -72,7 +73,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
       drained: false,
     })),
     shards: new Map(),
-    groups: new Set(),
+    subscriptions: noSubscriptions(),
     sharedWriters: new Map(),
     sharedReader: new SharedReader(tickets, wiring.hash),
     jobs: new IdMap(),
@@ -128,7 +129,7 @@ const handlers: Handlers<NodeState, NodeMessage> = {
   verifyDone: (state, { fragment }) => onVerifyDone(state, fragment),
   followed: (state, message, context) => onTail(state, message, context) ?? onDelivery(state, message, context),
   followNews: (state, message, context) => onTail(state, message, context) ?? onNews(state, message),
-  flushShared: (state, { group }) => sharedWriterOf(state, group).flush(),
+  flushShared: (state, { subject }) => state.sharedWriters.get(subject)?.flush() ?? [],
   findShared: (state, { query }) => state.sharedReader.find(query),
   logRead: (state, message, context) =>
     onTail(state, message, context) ?? onSharedAnswer(state, message) ?? onScrubRead(state, message),
@@ -225,6 +226,7 @@ function onWoke(state: NodeState, message: Extract<NodeMessage, { kind: "woke" }
   if (message.name === urgentTimer) return urgentBeat(state, context);
   if (message.name === gateTimer && state.gate !== undefined) return openGate(state, state.gate, context);
   if (message.name === admissionTimer) return onAdmissionTimer(state, context);
+  if (message.name === subscriptionsTimer) return reviewSubscriptions(state);
   if (message.name === scrubTimer) return scrubTick(state);
   if (message.name === verifyTimer) return verifyTick(state);
   if (message.name === sampleTimer) return onSampleTimer(state, context);

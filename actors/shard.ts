@@ -6,13 +6,13 @@
 import { limits } from "../src/config/limits.js";
 import { metadataKey } from "../src/fragment/layout.js";
 import { decodeReplicaMetadata, emptyReplica } from "../src/fragment/replica.js";
-import { createAppender } from "../src/kernel/appender.js";
 import type { Context } from "../src/kernel/context.js";
 import { dispatch, type Handlers } from "../src/kernel/dispatch.js";
 import { type Actor, type Effect, type Effects, none } from "../src/kernel/effect.js";
 import { countingTickets } from "../src/kernel/tickets.js";
 import { FragmentReader } from "../src/log/fragment-reader.js";
-import { streams, subjects } from "../src/names/subjects.js";
+import { createSegmentAppender } from "../src/log/segment-appender.js";
+import { segmentLog } from "../src/names/log-segments.js";
 import type { PeerAnswer } from "../src/protocol/peer.js";
 import type { Op } from "../src/query/exec.js";
 import type { PositionRange } from "../src/table/table.js";
@@ -26,7 +26,7 @@ import { armExpiry } from "./shard/deadlines.js";
 import { onDigest, onDigestRequest } from "./shard/digest.js";
 import { diskFullFault } from "./shard/disk-space.js";
 import { demote, onFlightDone, onSharedAppended } from "./shard/flight.js";
-import { drainBuffer, onFollowTimer, onTailRecord, readAhead, rebuild, resync } from "./shard/follow.js";
+import { checkLogEnd, drainBuffer, onFollowTimer, onTailRecord, readAhead, rebuild, resync } from "./shard/follow.js";
 import { pollFollowers } from "./shard/follower-lag.js";
 import { proveFreshness, resumeReads } from "./shard/freshness.js";
 import { adjustIndexes, armIndexing } from "./shard/indexes.js";
@@ -63,15 +63,15 @@ export function createShard(
 ): Actor<ShardMessage> {
   const kept = wiring.store.get(metadataKey(config.fragment));
   const found = kept === undefined ? undefined : decodeReplicaMetadata(config.fragment, kept);
-  const log = { stream: streams.log(config.group), subject: subjects.log(config.group, config.fragment) };
+  const log = segmentLog(config.fragment, config.log.group, config.log.segment);
   const tickets = wiring.tickets ?? countingTickets();
   const state: ShardState = {
     config,
     wiring,
     log,
     tickets: createShardTickets(tickets),
-    appender: createAppender(log, tickets, "append"),
-    logReader: new FragmentReader(config, log, wiring.hash),
+    appender: createSegmentAppender(log, config.log.segment, tickets, "append"),
+    logReader: new FragmentReader(config, wiring.hash),
     replica: found ?? emptyReplica(config.fragment, prefix, range),
     window: emptyWindow({ config, wiring }),
     assignment: { epoch: 0, primary: "", activatedLsn: 0, livePeers: [], peers: [] },
@@ -155,6 +155,7 @@ const handlers: Handlers<ShardState, ShardMessage> = {
   exec: (state, message, context) => onExec(state, message, context),
   record: (state, { record }, context) => onRecord(state, record, context),
   logShaken: (state) => onLogShaken(state),
+  resubscribed: checkLogEnd,
   peer: (state, message, context) => onPeer(state, message, context),
   checkpoint: (state, _message, context) => onCheckpoint(state, context),
   // A serving primary knows all of its records. Its checkpoint gives the log a readable end again.

@@ -47,6 +47,7 @@ export function writeNextRecord(state: LeaderState, context: Context): Effects {
   if (!commands.full) {
     planMoves(state, draft, context);
     recordReshapes(state, draft, context);
+    state.logMover.advance(draft, state.sessions, context);
     recordUnique(state, draft);
     balance(state, draft, context);
     repairReplicas(state, draft, context);

@@ -3,6 +3,13 @@
 import { limits, type Timing, timingError } from "../../src/config/limits.js";
 import type { MemberId } from "../../src/names/subjects.js";
 
+export interface LogMovePace {
+  /** How long a fragment must have had its primary before its log first moves. */
+  readonly settleMs: number;
+  /** How many records it must have logged in that time. */
+  readonly minRecords: number;
+}
+
 export interface LeaderConfig {
   readonly member: MemberId;
   /** Identifies this run of the process, as in `hostDied`. If absent, its exit does not end the lease early. */
@@ -17,6 +24,8 @@ export interface LeaderConfig {
   readonly logRetainBytes: number;
   /** Records that a log stream keeps whatever its size; absent: 1,000. */
   readonly logTailKept?: number;
+  /** Overrides how soon a fragment's log follows its primary to another stream. */
+  readonly logMovePace?: LogMovePace | undefined;
   /** Holds the cluster version back. A new cluster then starts at the base version. */
   readonly holdVersion?: boolean | undefined;
   /** The interval at which nodes report their load and capacity. */

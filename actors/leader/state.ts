@@ -27,6 +27,7 @@ import type { ScalingDecision } from "../../src/scaling/wanted.js";
 import type { ForecastCache } from "../forecaster/forecast-cache.js";
 import type { LeaderConfig } from "./config.js";
 import type { Lease } from "./lease.js";
+import type { LogMover } from "./log-moves.js";
 import type { CpuLimitWatch } from "./planner/cpu-limits.js";
 import type { Demands } from "./planner/demands.js";
 import type { LoadForecast } from "./planner/load-forecast.js";
@@ -80,6 +81,7 @@ export interface LeaderState {
   readonly clock: ClusterClock;
   readonly snapshots: SnapshotWriter;
   readonly trimmer: Trimmer;
+  readonly logMover: LogMover;
   readonly upgrade: Upgrade;
   readonly commands: Command[];
   readonly incidents: Incident[];

@@ -8,6 +8,7 @@ import { tableNamed } from "../../src/ledger/lookup.js";
 import { eventsBytes } from "../../src/ledger/record.js";
 import { isName, partitionOfTable } from "../../src/names/subjects.js";
 import { countsOf } from "../../src/placement/load.js";
+import { homeStreams } from "../../src/placement/log-streams.js";
 import { placeFragments } from "../../src/placement/place.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import { hashRange, splitRange } from "../../src/table/key.js";
@@ -52,10 +53,9 @@ export function makeTable(
   const first = draft.view.nextFragment;
   const ids = ranges.value.map((_, at) => (first + at) * limits.controlPartitions + partition);
   const placed = placeFragments(ring, ids, table.replicas, countsOf(draft.view));
-  // Choose the log stream by primary, so that the records of one node's fragments can be batched into one message.
-  const members = [...draft.view.nodes.keys()].sort();
-  const groupOf = ([primary = ""]: readonly string[]): number =>
-    groups[members.indexOf(primary) % groups.length] ?? partition;
+  const primaries = placed.flatMap(({ nodes }) => nodes.slice(0, 1));
+  const homes = homeStreams(groups, draft.view.fragments.values(), primaries);
+  const groupOf = ([primary = ""]: readonly string[]): number => homes.get(primary) ?? partition;
   const fragments = placed.map(({ fragment, nodes }, at) => {
     const { from, to } = ranges.value[at] ?? { from: new Uint8Array(0), to: undefined };
     return { id: fragment, from, to, group: groupOf(nodes), replicas: nodes };

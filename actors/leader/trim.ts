@@ -4,14 +4,17 @@
 // - A replica that is down for long or too far behind is ignored, and will be copied again (I6).
 // - If only one of three or more replicas keeps up, the log is the second copy and is kept much longer.
 // - A merged fragment's records are kept until the replicas have applied the merge.
+// - After a log has moved, its previous segment is kept until the replicas have passed it.
 // - An idle fragment is asked for a checkpoint, so that its old last record can be trimmed.
 
 import type { Context } from "../../src/kernel/context.js";
 import type { Effect, Effects, StreamState, Ticket, WorldMessage } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
+import { logLocationOf } from "../../src/ledger/log-moves.js";
 import type { AbsorbedFragment } from "../../src/ledger/reshape.js";
 import type { ClusterView, FragmentView, ReplicaView } from "../../src/ledger/view.js";
+import { groupOfSegment, segmentStart } from "../../src/names/log-segments.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import { streams } from "../../src/names/subjects.js";
 import { type LeaderConfig, ownGroups } from "./config.js";
@@ -87,15 +90,28 @@ function trim(config: LeaderConfig, look: TrimContext): Effects {
   let belowSeq = wantSeq;
   let checkpoints = 0;
   for (const fragment of look.view.fragments.values()) {
-    if (fragment.group !== look.group) continue;
+    const start = segmentStartIn(look, fragment);
+    if (start === undefined) continue;
     const held = heldSeq(config, look, fragment, crowded, look.stream.bytes > lastReplicaLagFactor * retainBytes);
-    if (held >= wantSeq) continue;
-    belowSeq = Math.min(belowSeq, held);
-    if (checkpoints < shares * checkpointsAtOnce && askCheckpoint(look, fragment, wantSeq)) checkpoints++;
+    const isCurrent = fragment.group === look.group;
+    // The last record of a segment fences it until the ledger has recorded the move.
+    const isEnding = isCurrent && look.view.logHistories.get(fragment.id)?.next !== undefined;
+    if (isEnding) return none;
+    if (held - start >= wantSeq) continue;
+    belowSeq = Math.min(belowSeq, held - start);
+    if (isCurrent && checkpoints < shares * checkpointsAtOnce && askCheckpoint(look, fragment, start + wantSeq))
+      checkpoints++;
   }
   if (belowSeq <= look.stream.firstSeq) return none;
   const effects: Effect[] = [{ kind: "trimStream", stream: streams.log(look.group), belowSeq }];
   return effects;
+}
+
+/** The start of the fragment's current or previous log segment, if that is in this stream. */
+function segmentStartIn({ view, group }: TrimContext, fragment: FragmentView): number | undefined {
+  const log = logLocationOf(view, fragment.id, fragment.group);
+  const segment = log.group === group ? log.segment : log.segment - 1;
+  return groupOfSegment(log, segment) === group ? segmentStart(segment) : undefined;
 }
 
 /** Scales this stream's limit, so that its fragments keep as much history as with an even spread over streams. */

@@ -1,8 +1,11 @@
 // Extracts the part of the cluster view that a shard needs, so that most view changes do not reach it.
 
+import { supports } from "../../src/config/versions.js";
 import { mergedInto } from "../../src/ledger/lineage.js";
+import { logLocationOf } from "../../src/ledger/log-moves.js";
 import type { MovePhase } from "../../src/ledger/move.js";
 import type { ClusterView, FragmentView, NodeView } from "../../src/ledger/view.js";
+import { replicaSetId } from "../../src/log/replica-set.js";
 import type { Assignment } from "../shard/state.js";
 import type { NodeState } from "./state.js";
 
@@ -16,6 +19,9 @@ export function assignmentOf(
   older: readonly NodeView[],
 ): Assignment {
   const peers = fragment.replicas.map(({ node }) => node).filter((node) => node !== state.config.id);
+  const merged = fragment.reshaped ? mergedInto(view.taken, [fragment.id]) : [];
+  const history = view.logHistories.get(fragment.id);
+  const hasSets = supports(view, "replicaSetSubjects");
   return {
     clusterVersion: view.clusterVersion,
     epoch: fragment.epoch,
@@ -29,7 +35,14 @@ export function assignmentOf(
     reshaped: fragment.reshaped,
     split: view.splits.get(fragment.id),
     absorb: view.merges.get(fragment.id)?.right,
-    merged: fragment.reshaped ? mergedInto(view.taken, [fragment.id]) : [],
+    merged,
+    mergedLogs:
+      merged.length === 0
+        ? undefined
+        : new Map(merged.map(({ right, group }) => [right, logLocationOf(view, right, group)])),
+    segmentStart: history?.start,
+    movesLog: history?.next !== undefined,
+    replicaSet: hasSets ? replicaSetId([state.config.id, ...peers], state.wiring.hash) : undefined,
     seal: view.merging.has(fragment.id),
     mayShare: older.every((node) => node.state === "down" && !peers.includes(node.id)),
     indexes: view.tables.get(fragment.table)?.indexes,
@@ -68,6 +81,7 @@ export function sameAssignment(a: Assignment, b: Assignment): boolean {
     a.merged?.[0]?.right === b.merged?.[0]?.right &&
     a.mayShare === b.mayShare &&
     a.seal === b.seal &&
+    a.movesLog === b.movesLog &&
     a.indexes === b.indexes
   );
 }

@@ -11,7 +11,6 @@ import type { PeerAnswer, PeerRequest } from "../../src/protocol/peer.js";
 import { replicaClosed } from "../shard/answer.js";
 import { positionOf, reportIncident } from "../shard/status.js";
 import { failPartsOf } from "./jobs.js";
-import { sharedWriterOf } from "./log.js";
 import type { NodeState, ShardSlot } from "./state.js";
 
 export const reopenTimerPrefix = "reopen/";
@@ -37,7 +36,7 @@ export function closeReplica(state: NodeState, actor: string, error: string, now
     ...reportClosed(state, slot),
     ...failPartsOf(state, fragment, replicaClosed(fragment, node)),
     // The failed shard may have been responsible for flushing the log records that all shards have queued.
-    ...sharedWriterOf(state, slot.group).flush(),
+    ...[...state.sharedWriters.values()].flatMap((writer) => writer.flush()),
     { kind: "wake", name: `${reopenTimerPrefix}${fragment}`, afterMs },
   ];
 }

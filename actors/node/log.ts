@@ -4,22 +4,55 @@
 import type { Context } from "../../src/kernel/context.js";
 import { type Effect, type Effects, type LogRecord, none, type WorldMessage } from "../../src/kernel/effect.js";
 import { rejected } from "../../src/kernel/rejected.js";
+import { allSets } from "../../src/log/replica-set.js";
 import { decodeShared, released } from "../../src/log/shared-message.js";
 import { defaultSharing, SharedWriter } from "../../src/log/shared-writer.js";
-import { type FragmentId, fragmentOfSubject, isSharedLog, streams, subjects } from "../../src/names/subjects.js";
+import { segmentOf, segmentStart } from "../../src/names/log-segments.js";
+import {
+  type FragmentId,
+  fragmentOfSubject,
+  isSharedLog,
+  segmentOfSubject,
+  streams,
+  subjects,
+} from "../../src/names/subjects.js";
 import type { ShardReport } from "../shard/state.js";
 import { noteDelivery } from "../shard/subscription.js";
 import type { NodeState } from "./state.js";
 
 type Followed = Extract<WorldMessage, { kind: "followed" }>;
 
-export function sharedWriterOf({ sharedWriters, config, tickets, wiring }: NodeState, group: number): SharedWriter {
-  const known = sharedWriters.get(group);
-  if (known !== undefined) return known;
-  const log = { stream: streams.log(group), subject: subjects.sharedLog(group, config.id) };
-  const writer = new SharedWriter(log, tickets, wiring.hash, config.sharing ?? defaultSharing);
-  sharedWriters.set(group, writer);
+/** Returns a function that finds the node's writer for a replica set in this log group. */
+export function sharedWritersIn(state: NodeState, group: number): (replicaSet: number) => SharedWriter {
+  let last: SharedWriter | undefined;
+  return (replicaSet) => {
+    if (last?.replicaSet !== replicaSet || state.sharedWriters.get(last.log.subject) !== last)
+      last = sharedWriterOf(state, group, replicaSet);
+    return last;
+  };
+}
+
+function sharedWriterOf(
+  { sharedWriters, config, tickets, wiring }: NodeState,
+  group: number,
+  set: number,
+): SharedWriter {
+  const log = { stream: streams.log(group), subject: subjects.sharedLog(group, config.id, set) };
+  const writer =
+    sharedWriters.get(log.subject) ??
+    new SharedWriter(log, tickets, wiring.hash, config.sharing ?? defaultSharing, set);
+  sharedWriters.set(log.subject, writer);
   return writer;
+}
+
+/** Keeps one writer per replica set of the local primaries, so that its subject is scrubbed, and those still in use. */
+export function updateSharedWriters(state: NodeState): void {
+  const used = new Set<SharedWriter>();
+  for (const { log, assignment } of state.shards.values())
+    if (assignment.primary === state.config.id)
+      used.add(sharedWriterOf(state, log.group, assignment.replicaSet ?? allSets));
+  for (const [subject, writer] of state.sharedWriters)
+    if (writer.isIdle && !used.has(writer)) state.sharedWriters.delete(subject);
 }
 
 /** Delivers each record of a log message to its shard, if that shard is on this node. */
@@ -27,9 +60,14 @@ export function onDelivery(state: NodeState, message: Followed, context: Context
   const { stream, subject, record } = message;
   const { nowMs } = context;
   noteDelivery(state.shared, stream, record, context);
-  return isSharedLog(subject)
-    ? onShared(state, message, nowMs)
-    : deliver(state, fragmentOfSubject(subject), record, nowMs);
+  if (isSharedLog(subject)) return onShared(state, message, nowMs);
+  const start = segmentStart(segmentOfSubject(subject));
+  return deliver(
+    state,
+    fragmentOfSubject(subject),
+    start === 0 ? record : { ...record, seq: start + record.seq },
+    nowMs,
+  );
 }
 
 function onShared(state: NodeState, { stream, subject, record, pending }: Followed, nowMs: number): Effects {
@@ -38,9 +76,8 @@ function onShared(state: NodeState, { stream, subject, record, pending }: Follow
   if (!decoded.ok)
     return [rejected("shared log message", decoded.fault.message), ...tellGroup(state, stream, "sharedUndecodable")];
   state.sharedReader.note(subject, record.seq, decoded.value);
-  const effects: Effect[] = [];
-  for (const [group, writer] of state.sharedWriters)
-    if (writer.log.subject === subject) effects.push(...writer.seen(record), ...flushSoon(writer, group));
+  const writer = state.sharedWriters.get(subject);
+  const effects: Effect[] = writer === undefined ? [] : [...writer.seen(record), ...flushSoon(writer)];
   const { timeMs } = record;
   for (const { fragment, anchorSeq, lsn, bytes } of decoded.value.entries) {
     // After a restart, delivery resumes from the last records on the fragments' own subjects, so most of the batched
@@ -53,23 +90,23 @@ function onShared(state: NodeState, { stream, subject, record, pending }: Follow
 }
 
 function deliver({ shards, shared }: NodeState, fragment: FragmentId, record: LogRecord, nowMs: number): Effects {
-  const heard = shared.listeners.get(fragment)?.(record, nowMs);
-  if (heard !== undefined) return heard;
   const slot = shards.get(fragment);
-  return slot === undefined ? none : [{ kind: "tell", to: slot.actor, message: { kind: "record", record } }];
+  if (slot?.log.segment !== segmentOf(record.seq)) return none;
+  const heard = shared.listeners.get(fragment)?.(record, nowMs);
+  return heard ?? [{ kind: "tell", to: slot.actor, message: { kind: "record", record } }];
 }
 
 /** Handles a reply or timer of a shared subject. Returns undefined for other messages. */
 export function onSharedAnswer(state: NodeState, message: WorldMessage): Effects | undefined {
-  for (const [group, writer] of state.sharedWriters) {
+  for (const writer of state.sharedWriters.values()) {
     const effects = writer.on(message);
-    if (effects !== undefined) return [...effects, ...flushSoon(writer, group)];
+    if (effects !== undefined) return [...effects, ...flushSoon(writer)];
   }
   return state.sharedReader.on(message);
 }
 
-function flushSoon(writer: SharedWriter, group: number): Effects {
-  const message: ShardReport = { kind: "flushShared", group };
+function flushSoon(writer: SharedWriter): Effects {
+  const message: ShardReport = { kind: "flushShared", subject: writer.log.subject };
   return writer.claimFlush() ? [{ kind: "tell", to: "node", message }] : none;
 }
 
@@ -86,6 +123,6 @@ export function onNews(state: NodeState, message: Extract<WorldMessage, { kind: 
 
 function tellGroup({ shards }: NodeState, stream: string, kind: "logShaken" | "sharedUndecodable"): Effects {
   return [...shards.values()]
-    .filter(({ group }) => streams.log(group) === stream)
+    .filter(({ log }) => streams.log(log.group) === stream)
     .map(({ actor }) => ({ kind: "tell", to: actor, message: { kind } }));
 }

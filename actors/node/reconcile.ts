@@ -24,20 +24,22 @@ import { fault } from "../../src/kernel/fault.js";
 import { childFailed } from "../../src/kernel/kernel.js";
 import { pack, unpack } from "../../src/kernel/msgpack.js";
 import { numberOf } from "../../src/ledger/fold.js";
+import { logLocationOf } from "../../src/ledger/log-moves.js";
 import { replicasOn } from "../../src/ledger/lookup.js";
 import { nodeSupports } from "../../src/ledger/node-versions.js";
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
-import { type FragmentId, partitionOfFragment, streams } from "../../src/names/subjects.js";
+import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
 import { requestOrphanSweep } from "../shard/indexes.js";
 import type { Assignment } from "../shard/state.js";
 import { createShard } from "../shard.js";
 import { assignmentOf, sameAssignment } from "./assignment.js";
 import { reportClosed, unregisterShard } from "./closed-replicas.js";
 import { failPartsOf } from "./jobs.js";
-import { sharedWriterOf } from "./log.js";
+import { sharedWritersIn, updateSharedWriters } from "./log.js";
 import { isAssignedToOther } from "./name-owner.js";
 import { applyQuotas } from "./quotas.js";
 import type { NodeState, Seen, ShardSlot } from "./state.js";
+import { subscribe } from "./subscriptions.js";
 
 const clusterKeyspace = 0x04;
 
@@ -59,7 +61,8 @@ export function reconcile(state: NodeState, partition: number): Effects {
   const older = [...view.nodes.values()].filter((node) => !nodeSupports(node, "sharedMessages"));
   for (const fragment of own)
     effects.push(...settle(state, view, fragment, assignmentOf(state, view, fragment, older), prefixes));
-  effects.push(...followGroups(state));
+  updateSharedWriters(state);
+  effects.push(...subscribe(state));
   return effects;
 }
 
@@ -140,8 +143,22 @@ function settle(
   if (sameAssignment(slot.assignment, assignment)) return [];
   slot.assignment = assignment;
   state.shared.assignedEpochs.set(fragment.id, assignment.epoch);
+  const { segment } = slot.log;
+  slot.log = logLocationOf(view, fragment.id, fragment.group);
   if (slot.isClosed) return reportClosed(state, slot);
+  if (slot.log.segment !== segment) return restart(state, slot, view, fragment);
   return [{ kind: "tell", to: slot.actor, message: { kind: "assign", assignment } }];
+}
+
+/** A shard works on one log segment, so it is replaced when the log has moved. */
+function restart(state: NodeState, slot: ShardSlot, view: ClusterView, fragment: FragmentView): Effects {
+  unregisterShard(state, fragment.id);
+  const why = fault("NOT_PRIMARY", `the log of fragment ${fragment.id} has moved to another stream`);
+  return [
+    { kind: "stop", id: slot.actor },
+    ...failPartsOf(state, fragment.id, why),
+    ...spawn(state, slot, view, fragment),
+  ];
 }
 
 /** True if the replica is already stored, or no local replica overlaps it. */
@@ -158,7 +175,7 @@ function start(state: NodeState, view: ClusterView, fragment: FragmentView, assi
   const slot: ShardSlot = {
     fragment: fragment.id,
     actor: `shard/${fragment.id}`,
-    group: fragment.group,
+    log: logLocationOf(view, fragment.id, fragment.group),
     prefix: tablePrefix(view.partition, table.id),
     table,
     assignment,
@@ -190,14 +207,14 @@ function load(state: NodeState, slot: ShardSlot, view: ClusterView, fragment: Fr
       table,
       node: config.id,
       writer: `${config.id}/${config.incarnation}`,
-      group: fragment.group,
+      log: slot.log,
       parent: "node",
       self: slot.actor,
       timing: config.timing,
       copyBounds: config.copyBounds ?? defaultCopyBounds,
       promisedEpoch: slot.promisedEpoch,
     },
-    { store: wiring.store, hash: wiring.hash, shared, tickets, sharedWriter: sharedWriterOf(state, fragment.group) },
+    { store: wiring.store, hash: wiring.hash, shared, tickets, sharedWriter: sharedWritersIn(state, slot.log.group) },
     slot.prefix,
     { from: fragment.from, to: fragment.to },
   );
@@ -312,27 +329,6 @@ function stopShard(state: NodeState, fragment: FragmentId): Effects {
   unregisterShard(state, fragment);
   const why = fault("NOT_PRIMARY", `fragment ${fragment} is no longer on ${state.config.id}`);
   return [{ kind: "stop", id: slot.actor }, ...failPartsOf(state, fragment, why)];
-}
-
-/** Subscribes to each log group with a local fragment, from the lowest sequence that a shard needs. */
-function followGroups(state: NodeState): Effects {
-  const from = new Map<number, number>();
-  for (const slot of state.shards.values()) {
-    if (state.groups.has(slot.group)) continue;
-    const seq = appliedSeq(state, slot.fragment) + 1;
-    from.set(slot.group, Math.min(from.get(slot.group) ?? seq, seq));
-  }
-  const effects: Effect[] = [];
-  for (const [group, fromSeq] of from) {
-    state.groups.add(group);
-    effects.push({ kind: "follow", stream: streams.log(group), fromSeq });
-  }
-  return effects;
-}
-
-function appliedSeq(state: NodeState, fragment: FragmentId): number {
-  const value = state.wiring.store.get(metadataKey(fragment));
-  return value === undefined ? 0 : (decodeReplicaMetadata(fragment, value)?.seq ?? 0);
 }
 
 /** Starts a closed replica again from the store. */

@@ -5,7 +5,7 @@ import { limits } from "../../src/config/limits.js";
 import { decodeRecord } from "../../src/fragment/record.js";
 import type { Effects, LogRecord, WorldMessage } from "../../src/kernel/effect.js";
 import { decodeShared, released } from "../../src/log/shared-message.js";
-import type { FragmentId } from "../../src/names/subjects.js";
+import { type FragmentId, streams } from "../../src/names/subjects.js";
 import type { NodeState, ScrubRound, SharedScrub } from "./state.js";
 
 export const scrubTimer = "scrub";
@@ -17,7 +17,7 @@ const timeoutTicks = 30;
 export function createScrubRound(): ScrubRound {
   return {
     ...{ done: new Set(), current: undefined, currentTicks: 0, roundTicks: 0 },
-    ...{ groupsDone: new Set(), shared: undefined, reported: new Set() },
+    ...{ sharedDone: new Set(), shared: undefined, reported: new Set() },
   };
 }
 
@@ -28,7 +28,7 @@ export function scrubTick(state: NodeState): Effects {
   if (scrub.roundTicks >= roundTicks) {
     scrub.roundTicks = 0;
     scrub.done.clear();
-    scrub.groupsDone.clear();
+    scrub.sharedDone.clear();
   }
   if (scrub.current !== undefined && scrub.currentTicks >= timeoutTicks) scrub.current = undefined;
   return [{ kind: "wake", name: scrubTimer, afterMs: tickMs }, ...scrubNext(state)];
@@ -46,10 +46,10 @@ function scrubNext(state: NodeState): Effects {
     scrub.done.add(fragment);
     return [{ kind: "tell", to: slot.actor, message: { kind: "scrubLog" } }];
   }
-  for (const [group, { log }] of state.sharedWriters) {
-    if (scrub.groupsDone.has(group)) continue;
-    scrub.groupsDone.add(group);
-    scrub.shared = { group, log, ticket: 0, seq: 0, untilSeq: 0, behindGap: undefined };
+  for (const [subject, { log }] of state.sharedWriters) {
+    if (scrub.sharedDone.has(subject)) continue;
+    scrub.sharedDone.add(subject);
+    scrub.shared = { log, ticket: 0, seq: 0, untilSeq: 0, behindGap: undefined };
     return read(state, scrub.shared, "last", 0);
   }
   return [];
@@ -100,12 +100,14 @@ function read({ tickets }: NodeState, run: SharedScrub, at: "last" | "exact" | "
   return [{ kind: "readLog", log: run.log, at, seq, ticket: run.ticket, background: true }];
 }
 
-function report(state: NodeState, { group, log }: SharedScrub, what: "logGap" | "recordCorrupt", found: string): void {
+function report(state: NodeState, { log }: SharedScrub, what: "logGap" | "recordCorrupt", found: string): void {
   const { scrub, shared, shards, config } = state;
   const note = `${found} in ${log.stream}, shared by fragments whose primary was ${config.id}; the replicas still have the data`;
   if (scrub.reported.has(note) || shared.incidents.length >= limits.tables) return;
   scrub.reported.add(note);
-  const here = [...shards.values()].filter((slot) => slot.group === group).slice(0, limits.fragmentsPerTable);
+  const here = [...shards.values()]
+    .filter((slot) => streams.log(slot.log.group) === log.stream)
+    .slice(0, limits.fragmentsPerTable);
   shared.incidents.push({
     node: config.id,
     what,

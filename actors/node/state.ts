@@ -21,6 +21,7 @@ import type { ResourceGauge } from "../../src/load/resources.js";
 import type { Tally } from "../../src/load/tally.js";
 import type { SharedReader } from "../../src/log/shared-reader.js";
 import type { SharedWriter, Sharing } from "../../src/log/shared-writer.js";
+import type { LogLocation } from "../../src/names/log-segments.js";
 import type { FragmentId, MemberId, NodeId } from "../../src/names/subjects.js";
 import type { QuotaReport } from "../../src/protocol/quota-shares.js";
 import type { FragmentOps, Op, OpResult } from "../../src/query/exec.js";
@@ -29,6 +30,15 @@ import type { TableDef } from "../../src/table/table.js";
 import type { Assignment, ShardReport, SharedState } from "../shard/state.js";
 import type { Sampling } from "./sampling.js";
 import type { ShedDemandMeter } from "./shed-demand.js";
+
+/** See `subscriptions.ts`. */
+export interface Subscriptions {
+  /** The subjects received from each log group; undefined for all of them. */
+  readonly groups: Map<number, ReadonlySet<string> | undefined>;
+  /** Replicas whose subjects were added since the last review. */
+  readonly added: Set<FragmentId>;
+  isReviewDue: boolean;
+}
 
 export interface NodeConfig {
   readonly id: NodeId;
@@ -85,7 +95,7 @@ export interface NodeWiring {
 export interface ShardSlot {
   readonly fragment: FragmentId;
   readonly actor: ActorId;
-  readonly group: number;
+  log: LogLocation;
   readonly prefix: number;
   readonly table: TableDef;
   assignment: Assignment;
@@ -173,14 +183,13 @@ export interface ScrubRound {
   /** Time spent on the current fragment and on the current round. */
   currentTicks: number;
   roundTicks: number;
-  /** Log groups whose shared subject has been scrubbed in this round. */
-  readonly groupsDone: Set<number>;
+  /** Shared subjects that have been scrubbed in this round. */
+  readonly sharedDone: Set<string>;
   shared: SharedScrub | undefined;
   readonly reported: Set<string>;
 }
 
 export interface SharedScrub {
-  readonly group: number;
   readonly log: LogSubject;
   ticket: Ticket;
   seq: number;
@@ -210,10 +219,9 @@ export interface NodeState {
   readonly tickets: Tickets;
   readonly partitions: readonly PartitionState[];
   readonly shards: Map<FragmentId, ShardSlot>;
-  /** Log groups to which the node is subscribed. */
-  readonly groups: Set<number>;
-  /** Writers that batch the records of several fragments, by log group. */
-  readonly sharedWriters: Map<number, SharedWriter>;
+  readonly subscriptions: Subscriptions;
+  /** Writers that batch the records of several fragments, by subject. */
+  readonly sharedWriters: Map<string, SharedWriter>;
   readonly sharedReader: SharedReader;
   readonly jobs: IdMap<Job>;
   nextJob: number;

@@ -6,6 +6,7 @@ import { type Effect, type Effects, type LogRecord, none } from "../../src/kerne
 import { invariant } from "../../src/kernel/invariant.js";
 import { rejected } from "../../src/kernel/rejected.js";
 import { applyWork } from "../../src/load/work.js";
+import { streamSeqOf } from "../../src/names/log-segments.js";
 import { dismissWatchers, serveWatchers } from "./changes.js";
 import { startDigest } from "./digest.js";
 import { maintainIndexes } from "./indexes.js";
@@ -110,7 +111,7 @@ export function readRecord(state: ShardState, log: LogRecord): FragmentRecord | 
     state,
     "recordCorrupt",
     "noticed",
-    `the record at sequence ${log.seq} of ${state.log.stream} cannot be used: ${why}`,
+    `the record at sequence ${streamSeqOf(log.seq)} of ${state.log.stream} cannot be used: ${why}`,
   );
   return undefined;
 }

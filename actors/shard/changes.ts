@@ -12,7 +12,6 @@ import { type Effect, type Effects, none, type ReadOutcome, type Ticket } from "
 import { fault } from "../../src/kernel/fault.js";
 import { rejected } from "../../src/kernel/rejected.js";
 import { mergeForgotten } from "../../src/ledger/watch-marks.js";
-import { streams, subjects } from "../../src/names/subjects.js";
 import { decodeDocument } from "../../src/query/document.js";
 import type { Change, Op } from "../../src/query/exec.js";
 import { matches } from "../../src/query/filter.js";
@@ -165,9 +164,8 @@ function readOlder(state: ShardState, watcher: Watcher): Effects {
   watcher.ticket = state.tickets.reads.issue("watch");
   const { ticket, afterSeq, afterLsn, merged } = watcher;
   if (merged === undefined) return state.logReader.next(ticket, afterSeq, afterLsn);
-  const { right: fragment, group } = merged;
-  const log = { stream: streams.log(group), subject: subjects.log(group, fragment) };
-  return state.logReader.next(ticket, afterSeq, afterLsn, { fragment, group, log });
+  const log = state.assignment.mergedLogs?.get(merged.right) ?? { segment: 0, group: merged.group, earlier: [] };
+  return state.logReader.next(ticket, afterSeq, afterLsn, { fragment: merged.right, log });
 }
 
 /** Handles a watcher's log read. */

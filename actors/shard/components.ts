@@ -44,6 +44,8 @@ export interface Appends {
   /** Maximum record size, reduced below `limits.recordBytes` if NATS rejects a record as too large. */
   recordBytes: number;
   wantCheckpoint: boolean;
+  /** The primary opened on an empty subject and has not held a lease since; see `log-move.ts`. */
+  awaitsLease: boolean;
   readonly throttle: WriteThrottle;
   /** Outstanding requests for the followers' positions. */
   readonly polls: Map<Ticket, NodeId>;
@@ -219,6 +221,7 @@ export function createComponents(bounds: CopyBounds): Components {
       logFull: false,
       recordBytes: limits.recordBytes,
       wantCheckpoint: false,
+      awaitsLease: false,
       throttle: new WriteThrottle(),
       polls: new Map(),
     },

@@ -41,6 +41,13 @@ export function resync(state: ShardState): Effects {
   return mustCopy(state) ? copyFromPeer(state, mode) : readTail(state, mode);
 }
 
+/** Looks for records that the subscription passed before it included this replica's subjects. */
+export function checkLogEnd(state: ShardState): Effects {
+  const { mode } = state;
+  if (mode.kind === "following") return resync(state);
+  return mode.kind === "behind" && mode.tailTicket !== 0 ? readTail(state, mode) : none;
+}
+
 /** Tries once to copy from the primary. The rows here are kept until its first chunk arrives. */
 export function rebuild(state: ShardState): Effects {
   const { primary, livePeers } = state.assignment;

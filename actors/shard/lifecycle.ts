@@ -68,6 +68,7 @@ const componentRules: { readonly [Name in Composite]: Record<keyof Components[Na
     anchor: whenServingEnds(releaseAnchor),
     recordBytes: keep,
     wantCheckpoint: keep,
+    awaitsLease: keep,
     // A split or merge does not reduce the followers' backlog, so throttling continues.
     throttle: whileServing,
     polls: whileServing,

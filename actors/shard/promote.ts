@@ -12,13 +12,16 @@ import { classify, isAbandoned, isConsistent, isSparse } from "../../src/fragmen
 import { sameBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { AskOutcome, Effect, Effects, LogRecord, ReadOutcome, Ticket } from "../../src/kernel/effect.js";
+import { segmentStart } from "../../src/names/log-segments.js";
 import { type NodeId, subjects } from "../../src/names/subjects.js";
 import type { PeerRequest, ReplicaPosition } from "../../src/protocol/peer.js";
+import { refuseAll } from "./answer.js";
 import { apply, readRecord } from "./apply.js";
 import { type CatchUpStep, onCatchUpRead, startCatchUp } from "./catchup.js";
 import { submitMark } from "./control-records.js";
 import { type CopyStep, startCopy } from "./copy.js";
 import { transition } from "./lifecycle.js";
+import { isRedirected, logIsMoving, noteOpeningFence } from "./log-move.js";
 import { readPeerAnswer } from "./peer-answer.js";
 import { isReady } from "./reshape.js";
 import type { Mode, ShardState, Tail } from "./state.js";
@@ -42,6 +45,7 @@ export function promote(state: ShardState): Effects {
     catchUp: undefined,
     copy: undefined,
     rechecked: false,
+    isRedirected: false,
     stuck: state.mode.kind === "opening" && state.mode.stuck,
   };
   state.mode = mode;
@@ -96,9 +100,10 @@ export function onOpenTail(state: ShardState, mode: Opening, outcome: ReadOutcom
   return decide(state, mode, context);
 }
 
-/** An empty log starts at LSN 1, or after the split that created the fragment. */
-function emptyTail({ assignment: { base } }: ShardState): Tail {
-  return { kind: "epoch", lsn: base?.lsn ?? 0, epoch: 0, seq: 0, hash: base?.hash ?? zeroHash };
+/** An empty segment continues after the previous one, or after the split that created the fragment, or at LSN 1. */
+function emptyTail({ assignment, config }: ShardState): Tail {
+  const { lsn = 0, hash = zeroHash } = assignment.segmentStart ?? assignment.base ?? {};
+  return { kind: "epoch", lsn, epoch: 0, seq: segmentStart(config.log.segment), hash };
 }
 
 export function onPosition(
@@ -173,6 +178,7 @@ function decide(state: ShardState, mode: Opening, context: Context): Effects {
   if (tail === undefined || state.appends.flight !== undefined || mode.catchUp !== undefined || mode.copy !== undefined)
     return [];
   if (state.replica.sealed) return retire(state);
+  if (mode.isRedirected) return [];
   if (tail.mayContinue === true) return readFinal(state, mode);
   if (state.assignment.livePeers.some((peer) => !mode.positions.has(peer)) && !isFreshChild(state, mode, tail))
     return [];
@@ -369,5 +375,11 @@ function mark(
   tail: Tail,
   context: Context,
 ): Effects {
+  if (isRedirected(state)) {
+    mode.isRedirected = true;
+    publishStatus(state);
+    return refuseAll(state, state.writes.take(), logIsMoving(state));
+  }
+  noteOpeningFence(state, tail.seq);
   return submitMark(state, kind, mode.epoch, tail.seq, context);
 }

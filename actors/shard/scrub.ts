@@ -1,10 +1,11 @@
-// Reads a primary's whole log to find damaged or missing records before a new replica needs them.
+// Reads a primary's log segment to find damaged or missing records before a new replica needs them.
 // Scrubbing only reports them: replicas have applied those records, new replicas can copy from them, and a checkpoint
 // lets the log be trimmed past the damage.
 
 import { decodeRecord, lsnBefore } from "../../src/fragment/record.js";
 import { type Bytes, sameBytes } from "../../src/kernel/bytes.js";
 import type { Effects, LogRecord, ReadOutcome } from "../../src/kernel/effect.js";
+import { streamSeqOf } from "../../src/names/log-segments.js";
 import type { ScrubRun } from "./check-runs.js";
 import { promote } from "./promote.js";
 import type { ShardReport, ShardState } from "./state.js";
@@ -21,8 +22,8 @@ export function startScrub(state: ShardState): Effects {
 
 function readOn(state: ShardState, run: ScrubRun): Effects {
   run.ticket = state.tickets.reads.issue("scrub");
-  const place =
-    run.gap === undefined ? ({ at: "next", seq: run.seq + 1 } as const) : ({ at: "exact", seq: run.seq } as const);
+  const seq = streamSeqOf(run.seq);
+  const place = run.gap === undefined ? ({ at: "next", seq: seq + 1 } as const) : ({ at: "exact", seq } as const);
   return [{ kind: "readLog", log: state.log, ...place, ticket: run.ticket, background: true }];
 }
 
@@ -60,7 +61,12 @@ function onRecord(state: ShardState, run: ScrubRun, log: LogRecord): Effects {
   const previousSeq = run.seq;
   run.seq = log.seq;
   if (!decoded.ok) {
-    report(state, log.seq, "recordCorrupt", `the record at sequence ${log.seq} is damaged (${decoded.fault.message})`);
+    report(
+      state,
+      log.seq,
+      "recordCorrupt",
+      `the record at sequence ${streamSeqOf(log.seq)} is damaged (${decoded.fault.message})`,
+    );
     // Chain verification restarts after a damaged record.
     run.hash = undefined;
     return continueScrub(state, run);

@@ -10,6 +10,7 @@
 import { encodeRecord, type RecordBody, recordSize, withHash } from "../../src/fragment/record.js";
 import { emptyBytes } from "../../src/kernel/bytes.js";
 import { type Effects, none } from "../../src/kernel/effect.js";
+import { allSets } from "../../src/log/replica-set.js";
 import { released } from "../../src/log/shared-message.js";
 import { largestSharedRecordBytes, type SharedWriter } from "../../src/log/shared-writer.js";
 import { checkOutgoing } from "./invariants.js";
@@ -33,7 +34,7 @@ export function submitWrites(
   checkOutgoing(state, plain);
   const { anchor } = state.appends;
   const { config, wiring, stepAtMs } = state;
-  const writer = mayShare(state, plain) ? wiring.sharedWriter : undefined;
+  const writer = mayShare(state, plain) ? writerOf(state) : undefined;
   const isShared = anchor !== undefined && writer?.accepts(anchor.grant) === true;
   const grant = isShared ? undefined : writer?.grant(stepAtMs);
   const body = grant === undefined ? plain : Object.assign(plain, { continuation: grant });
@@ -74,17 +75,25 @@ export function takeAnchor(state: ShardState, { grant, record }: Flight, seq: nu
  */
 export function releaseAnchor(state: ShardState): Effects {
   const { anchor } = state.appends;
-  const { config, wiring } = state;
+  const { config } = state;
   if (anchor === undefined) return none;
   state.appends.anchor = undefined;
   const entry = { fragment: config.fragment, anchorSeq: anchor.seq, lsn: released, bytes: emptyBytes };
-  wiring.sharedWriter?.offer({ ...entry, from: config.self, grant: anchor.grant }, state.stepAtMs);
-  return flushSoon(state, wiring.sharedWriter);
+  const writer = state.wiring.sharedWriter?.(anchor.grant.replicaSet ?? allSets);
+  writer?.offer({ ...entry, from: config.self, grant: anchor.grant }, state.stepAtMs);
+  return flushSoon(state, writer);
 }
 
-/** Whether the log must end with an ordinary record, because a node has joined that cannot read shared subjects. */
-export function mustEndAnchor({ appends, assignment }: ShardState): boolean {
-  return appends.anchor !== undefined && assignment.mayShare !== true;
+/**
+ * Whether the log must end with an ordinary record: a node has joined that cannot read shared subjects, or the replicas
+ * have changed and may have stopped receiving this one. That record reveals to them what they have missed.
+ */
+export function mustEndAnchor({ appends: { anchor }, assignment }: ShardState): boolean {
+  return anchor !== undefined && (assignment.mayShare !== true || anchor.grant.replicaSet !== assignment.replicaSet);
+}
+
+function writerOf({ wiring, assignment }: ShardState): SharedWriter | undefined {
+  return wiring.sharedWriter?.(assignment.replicaSet ?? allSets);
 }
 
 function mayShare(state: ShardState, body: RecordBody): boolean {
@@ -93,6 +102,6 @@ function mayShare(state: ShardState, body: RecordBody): boolean {
 
 function flushSoon({ config }: ShardState, writer: SharedWriter | undefined): Effects {
   if (writer?.claimFlush() !== true) return none;
-  const message: ShardReport = { kind: "flushShared", group: config.group };
+  const message: ShardReport = { kind: "flushShared", subject: writer.log.subject };
   return [{ kind: "tell", to: config.parent, message }];
 }

@@ -24,12 +24,14 @@ import type {
 import type { Hash } from "../../src/kernel/hash.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
 import type { Incident } from "../../src/ledger/event.js";
+import type { LogHistory } from "../../src/ledger/log-moves.js";
 import type { AbsorbedFragment, Base, Split } from "../../src/ledger/reshape.js";
 import type { KeyLoad } from "../../src/load/keys.js";
 import type { Mix } from "../../src/load/mix.js";
 import type { FindShared, FragmentReader } from "../../src/log/fragment-reader.js";
 import type { SharedFound } from "../../src/log/shared-reader.js";
 import type { SharedAppended, SharedWriter } from "../../src/log/shared-writer.js";
+import type { LogLocation } from "../../src/names/log-segments.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import type { ReplicaStatus } from "../../src/protocol/control.js";
 import type { PeerRequest, ReplicaPosition } from "../../src/protocol/peer.js";
@@ -116,7 +118,8 @@ export interface ShardConfig {
   readonly node: NodeId;
   /** `node/incarnation`: names this process in the records it writes. */
   readonly writer: string;
-  readonly group: number;
+  /** The node restarts the shard when its log moves. */
+  readonly log: LogLocation;
   readonly parent: ActorId;
   readonly self: ActorId;
   readonly timing: Timing;
@@ -130,8 +133,8 @@ export interface ShardWiring {
   readonly store: Store;
   readonly hash: Hash;
   readonly shared: SharedState;
-  /** The node's writer for this log group. If absent, each record is a separate message. */
-  readonly sharedWriter?: SharedWriter;
+  /** The node's writer for a replica set in this shard's stream. If absent, each record is a separate message. */
+  readonly sharedWriter?: (replicaSet: number) => SharedWriter;
   /** Shared with the node, so that a reopened replica ignores late replies to its predecessor. */
   readonly tickets?: Tickets;
 }
@@ -159,6 +162,13 @@ export interface Assignment {
   readonly absorb?: FragmentId | undefined;
   /** Fragments that were merged into this one, newest first. Watchers may read their logs here. */
   readonly merged?: readonly AbsorbedFragment[];
+  readonly mergedLogs?: ReadonlyMap<FragmentId, LogLocation> | undefined;
+  /** The last record of the previous log segment, if the log has moved. */
+  readonly segmentStart?: LogHistory["start"];
+  /** The primary must end the current log segment. */
+  readonly movesLog?: boolean;
+  /** Selects the shared subject. Absent before cluster version 3. */
+  readonly replicaSet?: number | undefined;
   /** The fragment must stop accepting records, for a merge into its left neighbour. */
   readonly seal?: boolean;
   /** All possible readers of the log support messages that contain records of several fragments. */
@@ -228,6 +238,8 @@ export type Mode =
       catchUp: CatchUp | undefined;
       copy: CopyRun | undefined;
       rechecked: boolean;
+      /** The log segment has ended, so the primary waits for the ledger instead of opening. */
+      isRedirected: boolean;
       stuck: boolean;
     }
   | { readonly kind: "serving"; readonly epoch: number; readonly markerLsn: number };
@@ -276,6 +288,8 @@ export type ShardMessage =
   | { readonly kind: "record"; readonly record: LogRecord }
   /** The log stream changed unexpectedly and must be checked again. */
   | { readonly kind: "logShaken" }
+  /** The node has added this replica's subjects to its subscription. */
+  | { readonly kind: "resubscribed" }
   | { readonly kind: "peer"; readonly request: PeerRequest; readonly from: ReplyTo }
   | { readonly kind: "checkpoint" }
   /** A shared message of the log group is undecodable. It may hold records of any fragment. */
@@ -313,8 +327,8 @@ export type ShardReport =
   | { readonly kind: "execDone"; readonly done: readonly Done[] }
   | { readonly kind: "scrubDone"; readonly fragment: FragmentId }
   | { readonly kind: "verifyDone"; readonly fragment: FragmentId }
-  /** Records are queued for the next shared message on this log stream. */
-  | { readonly kind: "flushShared"; readonly group: number }
+  /** Records are queued for the next message on this shared subject. */
+  | { readonly kind: "flushShared"; readonly subject: string }
   | FindShared
   /** The counts of any fragment of this fragment's table may be wrong. */
   | { readonly kind: "countsSuspect"; readonly fragment: FragmentId }

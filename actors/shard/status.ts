@@ -10,6 +10,7 @@ import type { CopyProgress } from "../../src/protocol/fields.js";
 import type { ReplicaPosition } from "../../src/protocol/peer.js";
 import { isBackfilled } from "./claim-runs.js";
 import type { CopyRun } from "./copy-runs.js";
+import { redirectStatus } from "./log-move.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState, SharedState } from "./state.js";
 
@@ -74,6 +75,7 @@ export function publishStatus(state: ShardState): void {
       : {}),
     ...(demand === undefined ? {} : { demand }),
     ...boundsOf(state),
+    ...redirectStatus(state),
     ...(replica.indexes.length === 0 ? {} : { indexes: indexStatus(state) }),
     progress: progressOf(state),
   };
@@ -98,7 +100,7 @@ function indexStatus(state: ShardState): readonly IndexStatus[] {
 /** Whether a move, promotion or repair may be waiting for this change. */
 function isUrgent(before: ReplicaStatus | undefined, now: ReplicaStatus): boolean {
   if (before?.cut?.child !== now.cut?.child || before?.joined?.lsn !== now.joined?.lsn) return true;
-  if (before?.refused?.child !== now.refused?.child) return true;
+  if (before?.refused?.child !== now.refused?.child || before?.redirect?.lsn !== now.redirect?.lsn) return true;
   return (
     before?.state !== now.state ||
     before.sparse !== now.sparse ||

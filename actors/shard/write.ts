@@ -30,10 +30,11 @@ import type { GrowthGuard } from "./growth.js";
 import { growthGuard } from "./growth-guard.js";
 import { storeForBatch } from "./indexes.js";
 import type { Done, Flight, WriteJob } from "./jobs.js";
+import { isRedirected, logIsMoving } from "./log-move.js";
 import { countFlight } from "./owned-rows.js";
 import { mayRead } from "./read.js";
 import { nextMark } from "./reshape.js";
-import { mustEndAnchor, submitWrites } from "./sharing.js";
+import { hasNoSuccessor, mustEndAnchor, submitWrites } from "./sharing.js";
 import type { ShardState } from "./state.js";
 import { isPaused } from "./table-pause.js";
 import { rowTime } from "./time.js";
@@ -43,11 +44,13 @@ import { uniqueRule } from "./unique.js";
 import { addTo, createWaiting } from "./waiting-writes.js";
 
 const queuedBytesLimit = 32 * 1024 * 1024;
+const leasePollMs = 50;
 
 /** Queues or rejects a write. */
 export function takeWrite(state: ShardState, job: WriteJob, context: Context): Effects {
   if (state.mode.kind !== "serving" && state.mode.kind !== "opening")
     return [refuse(state, job.slot, notPrimary(state))];
+  if (state.mode.kind === "serving" && isRedirected(state)) return [refuse(state, job.slot, logIsMoving(state))];
   if (state.appends.logFull) return [refuse(state, job.slot, logIsFull(state))];
   if (state.config.table.valuesOf !== undefined && job.op.phase === undefined)
     return [refuse(state, job.slot, indexTableIsReadOnly(state.config.table.valuesOf))];
@@ -91,6 +94,11 @@ function onMisplaced(state: ShardState, job: WriteJob, context: Context): Effect
 /** Builds and appends the next log record, unless an append is in flight. */
 export function pump(state: ShardState, context: Context): Effects {
   if (state.mode.kind !== "serving" || state.appends.flight !== undefined) return [];
+  if (isRedirected(state)) return refuseAll(state, state.writes.take(), logIsMoving(state));
+  if (state.appends.awaitsLease && !hasNoSuccessor(state)) return [wake("throttle", leasePollMs)];
+  state.appends.awaitsLease = false;
+  if (state.assignment.movesLog === true)
+    return submitMark(state, "redirect", state.mode.epoch, state.replica.seq, context);
   if (state.checks.wantVerify) return verify(state, state.mode.epoch, context);
   const mark = nextMark(state, state.mode.epoch, context);
   if (mark !== undefined) return mark;
@@ -259,6 +267,7 @@ export function hasMoreToLog(state: ShardState): boolean {
     checks.wantVerify ||
     appends.wantCheckpoint ||
     isReshaping ||
+    assignment.movesLog === true ||
     mustEndAnchor(state) ||
     hasExpiredRows(state, state.stepAtMs)
   );

@@ -1,5 +1,5 @@
 // Tails streams, with one consumer per actor and stream, and replaces consumers that fail.
-// - Records arrive in stream order, without duplicates; none that is still in the stream is skipped.
+// - Records arrive in stream order, without duplicates; none that is in the stream and matches the filter is skipped.
 // - A consumer is trusted only after a check of its stream. If the stream was recreated, or ends before the last
 //   delivered record, the actor is notified (`followNews`) and the tail restarts at the first record.
 // - After silence, a gap, or a heartbeat ahead of the deliveries, the consumer is replaced. Names are never reused.
@@ -13,8 +13,9 @@ import type { Msg, Subscription } from "nats";
 import type { ActorId, StreamState, WorldMessage } from "../../src/kernel/effect.js";
 import type { Connection } from "./connection.js";
 import type { Inbox } from "./inbox.js";
-import { type ApiAnswer, callApi, jsErrors, nsPerMs, placeOf } from "./jetstream.js";
+import { type ApiAnswer, callApi, jsErrors, placeOf } from "./jetstream.js";
 import { streamOutcome } from "./log.js";
+import { consumerConfig, isStatus } from "./tail-consumer.js";
 
 export interface TailPorts {
   readonly connection: Connection;
@@ -32,7 +33,8 @@ export interface TailPorts {
 }
 
 export interface Tails {
-  follow(actor: ActorId, stream: string, fromSeq: number): void;
+  follow(actor: ActorId, stream: string, fromSeq: number, subjects?: readonly string[]): void;
+  refilter(actor: ActorId, stream: string, subjects: readonly string[] | undefined): void;
   unfollow(actor: ActorId, stream: string): void;
   forget(actor: ActorId): void;
   count(): number;
@@ -41,7 +43,6 @@ export interface Tails {
   close(): void;
 }
 
-const heartbeatMs = 1000;
 const silenceMs = 2600;
 const watchEveryMs = 500;
 const checkEveryMs = 8000;
@@ -49,7 +50,6 @@ const callTimeoutMs = 800;
 const firstPauseMs = 100;
 const maxPauseMs = 1000;
 const restoreEveryMs = 1000;
-const inactiveMs = 30_000;
 const pressedPauseMs = 20;
 /**
  * Only one reader at a time may catch up on a backlog larger than this. The next may start once fewer than
@@ -63,6 +63,7 @@ type News = Extract<WorldMessage, { kind: "followNews" }>["news"];
 interface Tail {
   readonly actor: ActorId;
   readonly stream: string;
+  subjects: readonly string[] | undefined;
   /** Stream sequence of the next record wanted. */
   nextSeq: number;
   /** Server timestamp of the last delivered record; undefined if there is none. */
@@ -143,17 +144,22 @@ export function createTails(ports: TailPorts): Tails {
     made++;
     // Fetch the last delivered record again to detect truncation.
     const fromSeq = tail.lastTimeMs === undefined ? tail.nextSeq : tail.nextSeq - 1;
-    const metadata = ports.consumerMetadata;
-    const config = { ...consumerConfig(consumer.name, consumer.subscription.getSubject(), fromSeq), metadata };
+    const config = consumerConfig({
+      name: consumer.name,
+      deliverSubject: consumer.subscription.getSubject(),
+      fromSeq,
+      subjects: tail.subjects,
+      metadata: ports.consumerMetadata,
+    });
     const call = `CONSUMER.CREATE.${tail.stream}.${consumer.name}`;
     callApi(inbox, call, { stream_name: tail.stream, config, action: "create" }, callTimeoutMs, (answer) => {
       if (tail.attempt !== attempt) return;
       if (answer.kind !== "ok") return isGone(answer) ? onGone(tail) : restart(tail, false);
       checkStream(tail, attempt, (state) => {
         trust(tail, consumer);
-        if (state.lastSeq !== tail.nextSeq - 1) return;
-        endTurn(tail);
-        notify(tail, "idle", state);
+        const isAtEnd = state.lastSeq === tail.nextSeq - 1;
+        if (isAtEnd || answer.body.num_pending === 0) endTurn(tail);
+        if (isAtEnd) notify(tail, "idle", state);
       });
     });
   }
@@ -245,6 +251,7 @@ export function createTails(ports: TailPorts): Tails {
     const place = placeOf(msg.reply ?? "");
     if (place === undefined || place.consumerSeq !== consumer.delivered + 1) return restart(tail, true);
     consumer.delivered = place.consumerSeq;
+    if (catching === tail && place.pending < caughtUpRecords) endTurn(tail);
     if (place.consumerSeq === 1 && place.streamSeq === tail.nextSeq - 1 && tail.lastTimeMs !== undefined) {
       if (place.timeMs === tail.lastTimeMs) return;
       tail.replaced = true;
@@ -253,7 +260,6 @@ export function createTails(ports: TailPorts): Tails {
     if (place.streamSeq < tail.nextSeq) return restart(tail, true);
     tail.nextSeq = place.streamSeq + 1;
     tail.lastTimeMs = place.timeMs;
-    if (catching === tail && place.pending < caughtUpRecords) endTurn(tail);
     // Deliver a Uint8Array, whose `slice` copies, rather than a Buffer.
     const { buffer, byteOffset, length } = msg.data;
     ports.deliver(tail.actor, {
@@ -273,8 +279,8 @@ export function createTails(ports: TailPorts): Tails {
     endTurn(tail);
     const deliveredThere = Number(msg.headers?.get("Nats-Last-Consumer") ?? "0");
     if (deliveredThere > consumer.delivered) return restart(tail, true);
-    // If the server's stream position is ahead although no delivery is missing, it has skipped unreadable records.
-    // Report its position as the end of the stream.
+    // If the server's stream position is ahead although no delivery is missing, it has skipped unreadable or filtered
+    // records. Report its position as the end of the stream.
     const passedThere = Number(msg.headers?.get("Nats-Last-Stream") ?? "0");
     notify(tail, "idle", { lastSeq: Math.max(passedThere, tail.nextSeq - 1), created: tail.created });
   }
@@ -314,12 +320,13 @@ export function createTails(ports: TailPorts): Tails {
   }
 
   return {
-    follow(actor, stream, fromSeq) {
+    follow(actor, stream, fromSeq, subjects) {
       const key = keyOf(actor, stream);
       end(key);
       const tail: Tail = {
         actor,
         stream,
+        subjects,
         nextSeq: Math.max(1, fromSeq),
         lastTimeMs: undefined,
         replaced: false,
@@ -336,6 +343,13 @@ export function createTails(ports: TailPorts): Tails {
       tails.set(key, tail);
       watchdog ??= setInterval(watch, watchEveryMs);
       make(tail);
+    },
+    refilter(actor, stream, subjects) {
+      const tail = tails.get(keyOf(actor, stream));
+      if (tail === undefined) return;
+      tail.subjects = subjects;
+      // Otherwise the next consumer has not been created yet, and will have the new filter.
+      if (tail.consumer !== undefined) restart(tail, true);
     },
     unfollow: (actor, stream) => end(keyOf(actor, stream)),
     forget(actor) {
@@ -362,25 +376,4 @@ function isGone(answer: ApiAnswer): boolean {
 
 function keyOf(actor: ActorId, stream: string): string {
   return `${actor} ${stream}`;
-}
-
-function consumerConfig(name: string, deliverSubject: string, fromSeq: number): object {
-  return {
-    name,
-    deliver_subject: deliverSubject,
-    deliver_policy: "by_start_sequence",
-    opt_start_seq: fromSeq,
-    ack_policy: "none",
-    replay_policy: "instant",
-    mem_storage: true,
-    num_replicas: 1,
-    flow_control: true,
-    idle_heartbeat: heartbeatMs * nsPerMs,
-    inactive_threshold: inactiveMs * nsPerMs,
-  };
-}
-
-/** Heartbeats and flow control have status 100 and no data. Records always have data, so skip header parsing. */
-function isStatus(msg: Msg): boolean {
-  return msg.data.length === 0 && msg.headers?.code === 100;
 }

@@ -263,7 +263,8 @@ function performersOf({
         answer(actor, { kind: "versionsSurveyed", ticket, survey }),
       ),
     trimStream: (_actor, { stream, belowSeq }) => streams.trim(stream, belowSeq),
-    follow: (actor, { stream, fromSeq }) => tails.follow(actor, stream, fromSeq),
+    follow: (actor, { stream, fromSeq, subjects }) => tails.follow(actor, stream, fromSeq, subjects),
+    refilter: (actor, { stream, subjects }) => tails.refilter(actor, stream, subjects),
     unfollow: (actor, { stream }) => tails.unfollow(actor, stream),
     publish: (_actor, { subject, body }) => requests.publish(subject, body),
     ask: (actor, { subject, body, timeoutMs, ticket, behalf, urgent }) =>

@@ -40,6 +40,10 @@ export const featureVersions = {
   batchReceipts: 3,
   /** Unique indexes ignore null values. */
   nullsNotUnique: 3,
+  /** One shared subject per replica set, and subscriptions to selected subjects. */
+  replicaSetSubjects: 3,
+  /** A fragment's log can move to another stream. */
+  logMoves: 3,
 } as const;
 export type Feature = keyof typeof featureVersions;
 

@@ -26,10 +26,11 @@ import { SectionReader, sectionsBytes, writeSections } from "./sections.js";
  * - `split`: the upper part of the range becomes a new fragment.
  * - `seal`: the last record before a merge into the left neighbour.
  * - `absorb`: merges the right neighbour. Apart from the first record, the only one whose LSN may jump.
+ * - `redirect`: the last record of a log segment; the log continues in another stream.
  */
-export type RecordKind = "data" | "epoch" | "checkpoint" | "rebase" | "verify" | "split" | "seal" | "absorb";
+export type RecordKind = (typeof kinds)[number];
 /** The index of each kind is its code in a record. */
-const kinds: readonly RecordKind[] = ["data", "epoch", "checkpoint", "rebase", "verify", "split", "seal", "absorb"];
+const kinds = ["data", "epoch", "checkpoint", "rebase", "verify", "split", "seal", "absorb", "redirect"] as const;
 
 /** A change of one row or lock entry. Without a document it is a deletion. */
 export interface RowChange {
@@ -43,6 +44,8 @@ export interface RowChange {
 export interface Continuation {
   readonly afterSeq: number;
   readonly untilNumber: number;
+  /** Selects one of the writer's shared subjects. Absent before cluster version 3, when it had only one per stream. */
+  readonly replicaSet?: number;
 }
 
 export interface FragmentRecord {
@@ -75,8 +78,9 @@ const magic = 0x46535231; // "FSR1"
 const anchorFlag = 0x80;
 /** Flags a record in the tagged format, so that older versions reject it. */
 const taggedFlag = 0x40;
+/** Flags a continuation with a `replicaSet`. */
+const replicaSetFlag = 0x20;
 const changeCode = { put: 1, delete: 2, putLock: 3, deleteLock: 4 } as const;
-const continuationBytes = 16;
 const hashBytes = 8;
 const headBytes = 4 + 1 + 1 + 2 + 8 + 4 + 8 + 8 + hashBytes + 4 + 8;
 export const zeroHash: Bytes = new Uint8Array(hashBytes);
@@ -84,6 +88,23 @@ export const zeroHash: Bytes = new Uint8Array(hashBytes);
 /** Bytes that one change adds to a record. */
 export function changeBytes(change: RowChange): number {
   return 7 + change.position.length + (change.document?.length ?? 0);
+}
+
+function continuationBytes(continuation: Continuation | undefined): number {
+  if (continuation === undefined) return 0;
+  return continuation.replicaSet === undefined ? 16 : 20;
+}
+
+function continuationFlags(continuation: Continuation | undefined): number {
+  if (continuation === undefined) return 0;
+  return continuation.replicaSet === undefined ? anchorFlag : anchorFlag | replicaSetFlag;
+}
+
+function readContinuation(view: DataView, at: number): Continuation | undefined {
+  const flags = view.getUint8(4);
+  if ((flags & anchorFlag) === 0) return undefined;
+  const range = { afterSeq: view.getFloat64(at), untilNumber: view.getFloat64(at + 8) };
+  return (flags & replicaSetFlag) === 0 ? range : { ...range, replicaSet: view.getUint32(at + 16) };
 }
 
 function isTagged({ kind, requests }: RecordBody): boolean {
@@ -107,7 +128,7 @@ export function lsnBefore({ kind, lsn, mark, previousHash }: RecordBody): number
 
 export function recordSize(record: RecordBody): number {
   let size = headBytes + record.writer.length + 4 + hashBytes + markBytes(record.mark);
-  if (record.continuation !== undefined) size += continuationBytes;
+  size += continuationBytes(record.continuation);
   size += isTagged(record) ? sectionsBytes(record.requests) : markListBytes(record.requests.legacyMarks ?? []);
   for (const change of record.changes) size += changeBytes(change);
   return size;
@@ -118,7 +139,7 @@ export function encodeRecord(record: RecordBody, hash: Hash): { readonly bytes: 
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const tagged = isTagged(record);
   const marks = record.requests.legacyMarks ?? [];
-  const flags = (record.continuation === undefined ? 0 : anchorFlag) | (tagged ? taggedFlag : 0);
+  const flags = continuationFlags(record.continuation) | (tagged ? taggedFlag : 0);
   view.setUint32(0, magic);
   view.setUint8(4, kinds.indexOf(record.kind) | flags);
   view.setUint8(5, record.writer.length);
@@ -149,7 +170,8 @@ export function encodeRecord(record: RecordBody, hash: Hash): { readonly bytes: 
   if (record.continuation !== undefined) {
     view.setFloat64(at, record.continuation.afterSeq);
     view.setFloat64(at + 8, record.continuation.untilNumber);
-    at += continuationBytes;
+    if (record.continuation.replicaSet !== undefined) view.setUint32(at + 16, record.continuation.replicaSet);
+    at += continuationBytes(record.continuation);
   }
   if (record.mark !== undefined) writeMark(bytes, at, record.mark);
   at += markBytes(record.mark);
@@ -164,7 +186,7 @@ export function decodeRecord(bytes: Bytes, hash: Hash): Result<FragmentRecord> {
   if (end < headBytes + 1 || view.getUint32(0) !== magic) return fail("UNDECODABLE", "not a log record");
   if (view.getBigUint64(end) !== hash.h64(bytes.subarray(0, end)))
     return fail("UNDECODABLE", "the record's checksum does not match");
-  const kind = kinds[view.getUint8(4) & ~(anchorFlag | taggedFlag)];
+  const kind = kinds[view.getUint8(4) & ~(anchorFlag | taggedFlag | replicaSetFlag)];
   if (kind === undefined)
     return fail("UNDECODABLE", "the record has an unknown type; it may have been written by a newer version");
   try {
@@ -198,9 +220,8 @@ function readBody(bytes: Bytes, view: DataView, kind: RecordKind, end: number): 
     changes.push(code < changeCode.putLock ? { position, document } : { position, document, isLock: true });
     at += documentLength;
   }
-  const isAnchor = (view.getUint8(4) & anchorFlag) !== 0;
-  const continuation = isAnchor ? { afterSeq: view.getFloat64(at), untilNumber: view.getFloat64(at + 8) } : undefined;
-  if (isAnchor) at += continuationBytes;
+  const continuation = readContinuation(view, at);
+  at += continuationBytes(continuation);
   const mark = kind === "split" || kind === "absorb" ? readMark(kind, bytes.subarray(0, end), at) : undefined;
   if (at + markBytes(mark) !== end) throw new RangeError("wrong length");
   const record: FragmentRecord = {

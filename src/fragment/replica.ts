@@ -10,6 +10,7 @@
 import { type Bytes, sameBytes } from "../kernel/bytes.js";
 import type { StoreWrite } from "../kernel/effect.js";
 import { packTransient, unpack } from "../kernel/msgpack.js";
+import { segmentOf, segmentStart } from "../names/log-segments.js";
 import type { FragmentId } from "../names/subjects.js";
 import type { PositionRange } from "../table/table.js";
 import { type Coverage, encodeCoverage, readCoverage } from "./index-coverage.js";
@@ -26,7 +27,7 @@ export interface Replica {
   /** The key range as of `lsn`, or the source's range during a copy. */
   range: PositionRange;
   lsn: number;
-  /** Stream sequence of the record at `lsn`; 0 = none. */
+  /** Log sequence of the record at `lsn`; 0 = none. After a `redirect` record, the start of the next segment. */
   seq: number;
   epoch: number;
   hash: Bytes;
@@ -172,7 +173,7 @@ export function applyRecord(
   }
   for (const lsn of forgottenLsns) writes.push({ key: windowKey(replica.fragment, lsn), value: undefined });
   replica.lsn = record.lsn;
-  replica.seq = seq;
+  replica.seq = record.kind === "redirect" ? segmentStart(segmentOf(seq) + 1) : seq;
   replica.epoch = record.epoch;
   replica.hash = record.hash;
   replica.stampMs = record.stampMs;

@@ -125,9 +125,16 @@ export type Effect =
   | { readonly kind: "trimStream"; readonly stream: string; readonly belowSeq: number }
   /**
    * Tails a stream from `fromSeq`: `followed` for each record in order, `followNews` when idle, reset or lost. Replaces
-   * this actor's earlier follow of the stream.
+   * this actor's earlier follow of the stream. With `subjects`, only their records are delivered.
    */
-  | { readonly kind: "follow"; readonly stream: string; readonly fromSeq: number }
+  | {
+      readonly kind: "follow";
+      readonly stream: string;
+      readonly fromSeq: number;
+      readonly subjects?: readonly string[];
+    }
+  /** Changes the subjects of a followed stream, from the last delivered record on. Without `subjects`, selects all. */
+  | { readonly kind: "refilter"; readonly stream: string; readonly subjects?: readonly string[] }
   | { readonly kind: "unfollow"; readonly stream: string }
   /** Sends a message to another actor on this host. Delivery is in order and at most once. */
   | { readonly kind: "tell"; readonly to: ActorId; readonly message: object }

@@ -255,6 +255,10 @@ const event = z.discriminatedUnion("kind", [
     changedLsn: count,
     atMs: z.number(),
   }),
+  /** Requests that the primary end the log's current segment. */
+  z.object({ kind: z.literal("logMoveStarted"), fragment: count, group: count }),
+  /** The `redirect` record is at `lsn`. From `epoch` on, the log continues in `group`. */
+  z.object({ kind: z.literal("logMoved"), fragment: count, group: count, epoch: count, lsn: count, hash: bytesSchema }),
   /** An observed log stream. `created` changes when it is recreated. See also `legacy/ledger-texts.ts`. */
   z.object({ kind: z.literal("logStreamSeen"), group: count, created: word }),
   /** A detected loss or inconsistency, and its outcome. The view keeps the last 100 for operators. */

@@ -12,6 +12,7 @@ import { maxRememberedMerges } from "../query/cursor.js";
 import { applyStreamEntry, raiseVersion } from "./conversion.js";
 import type { LedgerEvent, LedgerRecord, NewFragment } from "./event.js";
 import { withDropped } from "./first-lsn.js";
+import { logMoveAppliers, pruneLogHistories } from "./log-moves.js";
 import { firstPhase, type MoveOutcome, type MoveView, mayFollow, pastMovesKept, phasesKept } from "./move.js";
 import { type PastReshape, pastReshapesKept } from "./reshape.js";
 import { settingsAppliers } from "./settings.js";
@@ -40,6 +41,7 @@ export function emptyView(partition: number): ClusterView {
     fragments: new Map(),
     order: new Map(),
     logStreams: new Map(),
+    logHistories: new Map(),
     incidents: [],
     losses: [],
     policy: undefined,
@@ -81,6 +83,7 @@ export function applyEvent(view: ClusterView, event: LedgerEvent): void {
 
 const appliers: Appliers = {
   ...settingsAppliers,
+  ...logMoveAppliers,
   clusterVersionRaised: raiseVersion,
   clusterCreated(view, { logGroups, partitions, createdMs }) {
     if (view.logGroups !== 0) return;
@@ -151,6 +154,7 @@ const appliers: Appliers = {
     const known = view.tables.get(table);
     if (known === undefined) return;
     for (const id of view.order.get(table) ?? []) dropFragment(view, id);
+    pruneLogHistories(view);
     view.order.delete(table);
     view.tables.delete(table);
     view.nextIndex.delete(table);
@@ -305,6 +309,7 @@ const appliers: Appliers = {
     const origin = gone.base === undefined ? {} : { base: { parent: gone.base.parent, lsn: gone.base.lsn } };
     view.taken.push({ right, left, group: gone.group, lsn, rightLsn, changedLsn, ...origin });
     if (view.taken.length > maxRememberedMerges) view.taken.splice(0, view.taken.length - maxRememberedMerges);
+    pruneLogHistories(view);
   },
   logStreamSeen: (view, { group, created }) => applyStreamEntry(view, group, created),
   incidentReported(view, { incident }) {

@@ -25,6 +25,7 @@ import {
   tableSchema,
 } from "./event.js";
 import { emptyView, hold } from "./fold.js";
+import { logHistorySchema } from "./log-moves.js";
 import { type MoveView, moveOutcomes, movePhases } from "./move.js";
 import { profileWire, tableWire } from "./record.js";
 import { type Base, merges, pastReshape, splits, taken } from "./reshape.js";
@@ -111,6 +112,7 @@ const viewSchema = z.object({
   fragments: z.array(fragmentSchema.schema),
   order: z.array(z.tuple([count, z.array(count)])),
   logStreams: z.array(z.tuple([count, z.string()])),
+  logHistories: z.array(logHistorySchema).default([]),
   incidents: z.array(incidentSchema),
   losses: z.array(lossSchema).default([]),
   // Snapshots of an earlier version have none.
@@ -138,6 +140,7 @@ const pastMoveWire = inOrder(pastMoveSchema);
 const pastReshapeWire = inOrder(pastReshape);
 const indexWire = inOrder(indexSchema);
 const quotaWire = inOrder(quotaSchema);
+const logHistoryWire = inOrder(logHistorySchema);
 const lossWire = inOrder(lossSchema);
 const orderWire = inOrder(orderSchema);
 
@@ -177,6 +180,9 @@ export function encodeSnapshot(view: ClusterView): Bytes {
     taken: view.taken.map(taken.cells),
     pastReshapes: view.pastReshapes.map(pastReshapeWire),
     ...(takenBases.length === 0 ? {} : { takenBases }),
+    ...(view.logHistories.size > 0 && {
+      logHistories: sorted(view.logHistories).map(([, log]) => logHistoryWire(log)),
+    }),
     ...(view.losses.length === 0 ? {} : { losses: view.losses.map(lossWire) }),
     ...(view.scaling === undefined ? {} : { scaling: orderWire(view.scaling) }),
   });
@@ -216,6 +222,7 @@ export function decodeSnapshot(bytes: Bytes): Result<ClusterView> {
     tables: new Map(tables.map((table) => [table.id, table])),
     fragments: new Map(fragments.map((fragment) => [fragment.id, fragment])),
     order: new Map(order),
+    logHistories: new Map(plain.logHistories.map((history) => [history.fragment, history])),
     quotas: new Map(plain.quotas.map((quota) => [quota.group, quota])),
     profiles: new Map(profiles.map((profile) => [profile.name, profile])),
     moves: new Map(moves.map((move) => [move.id, move])),
@@ -252,6 +259,7 @@ export function copyView(view: ClusterView): ClusterView {
     ),
     order: new Map(view.order),
     logStreams: new Map(view.logStreams),
+    logHistories: new Map(view.logHistories),
     incidents: [...view.incidents],
     losses: [...view.losses],
     profiles: new Map(view.profiles),

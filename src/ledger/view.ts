@@ -10,6 +10,7 @@ import type { Quota } from "../quota/quota.js";
 import type { ScalingOrder } from "../scaling/order.js";
 import type { TableDef } from "../table/table.js";
 import type { Incident, Loss } from "./event.js";
+import type { LogHistory } from "./log-moves.js";
 import type { MoveView, PastMove } from "./move.js";
 import type { AbsorbedFragment, Base, Merge, PastReshape, Split } from "./reshape.js";
 
@@ -104,6 +105,8 @@ export interface ClusterView {
   readonly order: Map<number, FragmentId[]>;
   /** The last recorded creation time of each log stream. */
   readonly logStreams: Map<number, string>;
+  /** The segments of the logs that have moved or are moving, including those of recently merged fragments. */
+  readonly logHistories: Map<FragmentId, LogHistory>;
   readonly incidents: Incident[];
   /** Recent node failures, oldest first. */
   readonly losses: Loss[];

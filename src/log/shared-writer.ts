@@ -1,5 +1,5 @@
-// Batches a node's records onto its shared subject in one log stream. Records queued during an append form the next
-// message. A fragment joins by writing an anchor, a record on its own subject that points readers here. A barrier is an
+// Batches a node's records for one replica set and log stream onto a shared subject. Records queued during an append
+// form the next message. A fragment joins by writing an anchor, a record on its own subject that points readers here. A barrier is an
 // empty message that fences out the previous writer.
 // - A session begins with this writer's barrier and ends when an append is rejected. Each message is fenced by the
 // previous one.
@@ -14,6 +14,7 @@ import type { ActorId, AppendOutcome, Effects, LogRecord, LogSubject, Ticket, Wo
 import { none } from "../kernel/effect.js";
 import type { Hash } from "../kernel/hash.js";
 import type { Tickets } from "../kernel/tickets.js";
+import { allSets } from "./replica-set.js";
 import { encodeBarrier, encodeShared, entryBytes, released, type SharedEntry } from "./shared-message.js";
 
 export interface Sharing {
@@ -56,7 +57,8 @@ export interface SharedAppended {
 export class SharedWriter {
   private readonly appender: Appender;
   private phase: "closed" | "wanted" | "opening" | "open" = "closed";
-  private session = 0;
+  /** Unique on this node, so that a writer accepts no grant of another one. */
+  private session: number;
   private barrierTicket: Ticket = 0;
   /** The number of the last message sent. */
   private number = 0;
@@ -75,7 +77,9 @@ export class SharedWriter {
     private readonly tickets: Tickets,
     private readonly hash: Hash,
     private readonly sharing: Sharing,
+    readonly replicaSet: number = allSets,
   ) {
+    this.session = tickets.next();
     this.appender = createAppender(log, tickets, log.subject);
   }
 
@@ -85,7 +89,14 @@ export class SharedWriter {
     if (nowMs > this.busyUntilMs) return undefined;
     if (this.phase === "closed") this.phase = "wanted";
     if (this.phase !== "open") return undefined;
-    return { session: this.session, afterSeq: this.lastSeq, untilNumber: this.number + this.sharing.anchorMessages };
+    const { session, lastSeq: afterSeq, replicaSet } = this;
+    const range = { session, afterSeq, untilNumber: this.number + this.sharing.anchorMessages };
+    return replicaSet === allSets ? range : { ...range, replicaSet };
+  }
+
+  /** Whether no shard is waiting for this writer. */
+  get isIdle(): boolean {
+    return !this.appender.busy && this.waiting.length === 0;
   }
 
   /** Whether the grant is still valid for the next message. */
@@ -128,7 +139,7 @@ export class SharedWriter {
   close(): void {
     this.phase = "closed";
     this.barrierTicket = 0;
-    this.session++;
+    this.session = this.tickets.next();
   }
 
   private count(nowMs: number): void {

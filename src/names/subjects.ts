@@ -25,6 +25,11 @@ function index(value: number): string {
   return String(value);
 }
 
+/** A log subject has one token after its group. No name contains `~`. */
+function suffix(value: number): string {
+  return value === 0 ? "" : `~${index(value)}`;
+}
+
 export function isLogStream(stream: string): boolean {
   return stream.startsWith("FORESHARD_LOG_");
 }
@@ -44,9 +49,14 @@ export const subjects = {
   lease: (partition: number) => `foreshard.lease.${index(partition)}`,
   clusterVersion: "foreshard.lease.version",
   leases: "foreshard.lease.*",
-  log: (group: number, fragment: FragmentId) => `foreshard.log.${index(group)}.${index(fragment)}`,
-  /** Combined records of a node's primaries. Node names start with a letter, so they cannot clash with fragment ids. */
-  sharedLog: (group: number, node: NodeId) => `foreshard.log.${index(group)}.${token(node)}`,
+  log: (group: number, fragment: FragmentId, segment = 0) =>
+    `foreshard.log.${index(group)}.${index(fragment)}${suffix(segment)}`,
+  /**
+   * Combined records of a node's primaries that have the same replicas. Node names start with a letter, so they cannot
+   * clash with fragment ids.
+   */
+  sharedLog: (group: number, node: NodeId, replicaSet = 0) =>
+    `foreshard.log.${index(group)}.${token(node)}${suffix(replicaSet)}`,
   logs: (group: number) => `foreshard.log.${index(group)}.*`,
   /** Node → load stream: the load of one interval. */
   load: (node: NodeId) => `foreshard.load.${token(node)}`,
@@ -109,7 +119,13 @@ export function partitionOfFragment(fragment: FragmentId): number {
 }
 
 export function fragmentOfSubject(subject: string): FragmentId {
-  return Number(subject.slice(subject.lastIndexOf(".") + 1));
+  return Number.parseInt(subject.slice(subject.lastIndexOf(".") + 1), 10);
+}
+
+/** `subject` must be a fragment's own. */
+export function segmentOfSubject(subject: string): number {
+  const at = subject.lastIndexOf("~");
+  return at < 0 ? 0 : Number(subject.slice(at + 1));
 }
 
 /** `subject` must belong to a log stream. */

@@ -43,7 +43,7 @@ const status = z.object({
   lsn: count,
   /** LSN of this epoch's first record, once the primary is serving. */
   markerLsn: count,
-  /** Stream sequence of the last record that is durable in the node's store: the log may be trimmed below it. */
+  /** Log sequence of the last record that is durable in the node's store: the log may be trimmed below it. */
   durableSeq: count,
   rows: count,
   bytes: count,
@@ -63,6 +63,8 @@ const status = z.object({
   refused: z.object({ child: count, why: z.string().max(1024) }).optional(),
   /** The requested merge, once it is in the log. */
   joined: z.object({ right: count, lsn: count, rightLsn: count, changedLsn: count }).optional(),
+  /** Sent by a primary whose log segment has ended, with the position of its last record. */
+  redirect: z.object({ segment: count, lsn: count, hash: bytesSchema }).optional(),
   /** The rows have their own key prefix (from an earlier version), so the replica cannot be merged in place. */
   apart: z.boolean().optional(),
   /** Absent if the table has no indexes. */

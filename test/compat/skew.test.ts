@@ -76,7 +76,7 @@ describe("version skew", () => {
     const operation = pack([100, [[16, 3, [[6, 1]]]]]);
     refused(byExample.get("exec.ask.get")?.decode(operation) ?? assert.fail(), "UNDECODABLE", /more than this version/);
     const record = bytesOf("log.data").slice();
-    record[4] = 8;
+    record[4] = 31;
     refused(decodeRecord(sealed(record.subarray(0, -8)), testHash), "UNDECODABLE", /unknown type/);
     const longer = new Uint8Array([...bytesOf("log.data").subarray(0, -8), 0]);
     refused(decodeRecord(sealed(longer), testHash), "UNDECODABLE", /wrong length/);

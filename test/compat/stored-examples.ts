@@ -30,7 +30,9 @@ const written = {
   ],
 };
 const nothing = { requests: noRequests, changes: [] };
-const contents: Readonly<Record<RecordKind, Pick<FragmentRecord, "requests" | "changes" | "mark">>> = {
+/** `redirect` is written only from cluster version 3 on. */
+type OlderKind = Exclude<RecordKind, "redirect">;
+const contents: Readonly<Record<OlderKind, Pick<FragmentRecord, "requests" | "changes" | "mark">>> = {
   data: written,
   epoch: nothing,
   checkpoint: nothing,
@@ -41,7 +43,7 @@ const contents: Readonly<Record<RecordKind, Pick<FragmentRecord, "requests" | "c
   absorb: { ...nothing, mark: marks.absorb },
 };
 
-function logExample([kind, content]: readonly [RecordKind, (typeof contents)[RecordKind]]): Example {
+function logExample([kind, content]: readonly [OlderKind, (typeof contents)[OlderKind]]): Example {
   const record = {
     ...{ kind, fragment: 16, epoch: 4, lsn: 80, stampMs: 1_772_323_200_000, writer: "n1/i-1", previousHash: aHash },
     ...{ rowsDelta: content.changes.length === 0 ? 0 : -1, bytesDelta: content.changes.length === 0 ? 0 : -12 },

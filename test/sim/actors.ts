@@ -11,6 +11,8 @@ import type { Cast } from "./cast.js";
 /** Short, so that every fragment has several turns in a run. */
 const verifyPace = { bytesPerSecond: 1e9, everyMs: 8000 };
 
+const logMovePace = { settleMs: 400, minRecords: 1 };
+
 export function realCast(hash: Hash): Cast {
   return {
     node: (
@@ -50,7 +52,17 @@ export function realCast(hash: Hash): Cast {
       createRouter({ id, partitions, timing, reach: "core", maxRequests: routerRequests }, { hash }),
     leader: (role, { partitions, logGroups, timing, snapshotEvery, logRetainBytes, logTailKept, holdVersion }) =>
       createLeader(
-        { ...role, partitions, logGroups, timing, snapshotEvery, logRetainBytes, logTailKept, holdVersion },
+        {
+          ...role,
+          partitions,
+          logGroups,
+          timing,
+          snapshotEvery,
+          logRetainBytes,
+          logTailKept,
+          holdVersion,
+          logMovePace,
+        },
         { hash },
       ),
     jobs: {},

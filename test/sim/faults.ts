@@ -55,6 +55,8 @@ const ledgerKinds: readonly LedgerEvent["kind"][] = [
   "fragmentSplit",
   "mergeStarted",
   "fragmentsMerged",
+  "logMoveStarted",
+  "logMoved",
   "logStreamSeen",
   "incidentReported",
 ];

@@ -162,7 +162,9 @@ export class Host implements World {
       case "trimStream":
         return log.trim(this.name, effect.stream, effect.belowSeq);
       case "follow":
-        return log.follow(this.name, actor, effect.stream, effect.fromSeq, answer);
+        return log.follow(this.name, actor, effect.stream, effect.fromSeq, answer, effect.subjects);
+      case "refilter":
+        return log.refilter(this.name, actor, effect.stream, effect.subjects);
       case "unfollow":
         return log.unfollow(this.name, actor, effect.stream);
       case "publish":

@@ -6,6 +6,7 @@
 
 import type { AppendOutcome, LogRecord, LogSubject, ReadOutcome, StreamOutcome } from "../../src/kernel/effect.js";
 import type { Random } from "../../src/kernel/random.js";
+import { isSharedLog, segmentOfSubject } from "../../src/names/subjects.js";
 import { type Alarm, type Clock, epochMs } from "./clock.js";
 import type { Network } from "./network.js";
 
@@ -78,6 +79,7 @@ interface Tail {
   readonly host: string;
   readonly stream: string;
   readonly deliver: (message: TailMessage) => void;
+  subjects: ReadonlySet<string> | undefined;
   nextSeq: number;
   /** Timestamp of the last delivered record, if any. */
   lastTimeMs: number | undefined;
@@ -113,7 +115,7 @@ export class LogServer {
   readonly onStored: ((stream: string, record: Stored) => void)[] = [];
   /** Lets a mutant disable the fence. */
   fenced: (writer: string, log: LogSubject) => boolean = () => true;
-  readonly counts = { stored: 0, refused: 0, unknown: 0, late: 0, stale: 0, lostRecords: 0 };
+  readonly counts = { stored: 0, refused: 0, unknown: 0, late: 0, stale: 0, lostRecords: 0, logMoves: 0 };
 
   constructor(
     private readonly clock: Clock,
@@ -208,12 +210,20 @@ export class LogServer {
     });
   }
 
-  follow(host: string, actor: string, name: string, fromSeq: number, deliver: (message: TailMessage) => void): void {
+  follow(
+    host: string,
+    actor: string,
+    name: string,
+    fromSeq: number,
+    deliver: (message: TailMessage) => void,
+    subjects?: readonly string[],
+  ): void {
     this.unfollow(host, actor, name);
     const tail: Tail = {
       host,
       stream: name,
       deliver,
+      subjects: subjects && new Set(subjects),
       nextSeq: Math.max(1, fromSeq),
       lastTimeMs: undefined,
       created: undefined,
@@ -229,6 +239,13 @@ export class LogServer {
     if (there === undefined) this.tailsOf.set(name, new Set([tail]));
     else there.add(tail);
     this.pumpAfter(tail, this.network.transitMs(host, logServer) * 2);
+  }
+
+  refilter(host: string, actor: string, name: string, subjects: readonly string[] | undefined): void {
+    const tail = this.tails.get(tailKey(host, actor, name));
+    if (tail === undefined) return;
+    tail.subjects = subjects && new Set(subjects);
+    this.pumpAfter(tail, this.network.transitMs(host, logServer) * 4);
   }
 
   unfollow(host: string, actor: string, name: string): void {
@@ -329,8 +346,10 @@ export class LogServer {
     stream.bytes += bytes.length;
     if (stream.keep > 0) this.dropOlder(stream, log.subject);
     this.counts.stored++;
+    if (lastSeq === 0 && !isSharedLog(log.subject) && segmentOfSubject(log.subject) > 0) this.counts.logMoves++;
     for (const told of this.onStored) told(log.stream, record);
-    for (const tail of this.tailsOf.get(log.stream) ?? []) this.pumpAfter(tail, this.tailDelayMs());
+    for (const tail of this.tailsOf.get(log.stream) ?? [])
+      if (isSelected(tail, record)) this.pumpAfter(tail, this.tailDelayMs());
     return { kind: "stored", seq };
   }
 
@@ -475,8 +494,10 @@ export class LogServer {
   }
 
   private deliverNext(tail: Tail, stream: Stream): void {
-    const { records } = stream;
-    let at = firstAtOrAbove(records, tail.nextSeq);
+    const records = stream.records
+      .slice(firstAtOrAbove(stream.records, tail.nextSeq))
+      .filter((record) => isSelected(tail, record));
+    let at = 0;
     const bytesPerS = tail.stream.startsWith("FORESHARD_LOG_") ? this.slowConsumers.get(tail.host) : undefined;
     const end = Math.min(records.length, at + (bytesPerS === undefined ? tailBatch : 1));
     for (; at < end; at++) {
@@ -517,6 +538,10 @@ export class LogServer {
   private stamp(): string {
     return `${epochMs + Math.floor(this.clock.nowMs)}-${this.random.hex(4)}`;
   }
+}
+
+function isSelected({ subjects }: Tail, { subject }: Stored): boolean {
+  return subjects === undefined || subjects.has(subject);
 }
 
 function tailKey(host: string, actor: string, stream: string): string {

@@ -5,6 +5,7 @@
 import { copying } from "./mutants/copying.js";
 import { interactions } from "./mutants/interactions.js";
 import { leading } from "./mutants/leading.js";
+import { logMoves } from "./mutants/log-moves.js";
 import { moving } from "./mutants/moving.js";
 import { reading } from "./mutants/reading.js";
 import { reshaping } from "./mutants/reshaping.js";
@@ -21,6 +22,7 @@ export type { Mutant } from "./mutants/tools.js";
 export const mutants: readonly Mutant[] = [
   ...writing,
   ...sharing,
+  ...logMoves,
   ...leading,
   ...reading,
   ...copying,

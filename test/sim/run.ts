@@ -238,7 +238,7 @@ export function commonReport(
     hash: world.options.trace.hash,
     events: world.clock.steps,
     faults: Object.fromEntries(faults.counts),
-    reshaped: Object.fromEntries(faults.reshaped),
+    reshaped: { ...Object.fromEntries(faults.reshaped), "log move": world.log.counts.logMoves },
     turnedAway: faults.turnedAway,
     leaderCrashes: Object.fromEntries(faults.leaderCrashes),
     moveCrashes: Object.fromEntries(faults.moveCrashes.counts),

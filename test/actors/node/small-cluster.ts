@@ -1,4 +1,4 @@
-// A simulated cluster of three nodes without random faults, whose stores and messages a test can interfere with.
+// A small simulated cluster without random faults, whose stores and messages a test can interfere with.
 
 import assert from "node:assert/strict";
 import { defaultTiming } from "../../../src/config/limits.js";
@@ -19,7 +19,7 @@ import { World } from "../../sim/world.js";
 type Fields = Readonly<Record<string, unknown>>;
 
 export const nodes = ["n1", "n2", "n3"] as const;
-const shape: Shape = {
+const defaultShape: Shape = {
   ...{ nodes: 3, routers: 1, control: 1, partitions: 1, logGroups: 1, timing: defaultTiming },
   ...{ copyBounds: defaultCopyBounds, snapshotEvery: 50, logRetainBytes: 1e7, logTailKept: 1000 },
   ...{ routerRequests: 60, ceilingQps: undefined },
@@ -35,7 +35,8 @@ export class SmallCluster {
   private readonly statuses = new Map<string, ReplicaStatus>();
   readonly world: World;
 
-  constructor() {
+  constructor(overrides: Partial<Shape> = {}) {
+    const shape = { ...defaultShape, ...overrides };
     const real = realCast(testHash);
     const cast: Cast = {
       ...real,

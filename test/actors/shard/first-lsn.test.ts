@@ -7,6 +7,7 @@ describe("shard: a log that begins at its table's first LSN", () => {
     const firstLsn = 2 ** 40;
     const log = new FakeLog();
     const n1 = new Node("n1", log, undefined, firstLsn);
+    n1.lease(1e9);
     n1.assign(1, "n1", []);
     assert.deepEqual(n1.outcome(n1.exec(put("a", 1))), [versionOf(firstLsn + 1, 0)]);
     const n2 = new Node("n2", log, undefined, firstLsn);

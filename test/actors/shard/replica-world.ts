@@ -245,7 +245,7 @@ export class Node implements World {
       table: { ...table, firstLsn: this.firstLsn },
       node: this.id,
       writer: `${this.id}/boot${this.boots}`,
-      group: 0,
+      log: { segment: 0, group: 0, earlier: [] },
       parent: "node",
       self: "shard",
       timing: defaultTiming,
@@ -255,7 +255,7 @@ export class Node implements World {
       "shard",
       createShard(
         config,
-        { store: this.store, hash: testHash, shared: this.shared, sharedWriter },
+        { store: this.store, hash: testHash, shared: this.shared, sharedWriter: () => sharedWriter },
         prefix,
         everything,
       ) as Actor,

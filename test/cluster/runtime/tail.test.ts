@@ -3,7 +3,7 @@ import { cp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Engine } from "../../../cluster/nats-server/nats-server.js";
 import { until } from "../../../cluster/nats-server/until.js";
-import { streams } from "../../../src/names/subjects.js";
+import { streams, subjects } from "../../../src/names/subjects.js";
 import { hangMs } from "../../hang.js";
 import { WorldBench, wordsOf } from "./support.js";
 
@@ -26,6 +26,23 @@ describe("log tail", () => {
     assert.deepEqual(late.records(), ["record 3 c", "record 4 d"]);
     const [first] = all.messages;
     assert.equal(first?.kind === "followed" ? first.pending : -1, 2);
+  });
+
+  it("delivers only the selected subjects, and keeps its position when they change", async () => {
+    const { connection, inbox, log } = await bench.streams(await bench.engine());
+    const stream = streams.log(0);
+    const follower = bench.follower(connection, inbox);
+    follower.tails.follow("node", stream, 1, [subjects.log(0, 1), subjects.log(0, 2)]);
+    for (const fragment of [3, 1, 2, 4]) await log.surely(fragment, `f${fragment}`, 0);
+    assert.ok(await until(() => follower.told.includes("idle 4"), hangMs));
+    assert.deepEqual(follower.records(), ["record 2 f1", "record 3 f2"]);
+
+    follower.tails.refilter("node", stream, [subjects.log(0, 3), subjects.log(0, 4)]);
+    await log.surely(1, "removed", 2);
+    await log.surely(3, "added", 1);
+    assert.ok(await until(() => follower.told.includes("record 6 added"), hangMs));
+    assert.deepEqual(follower.records().slice(2), ["record 4 f4", "record 6 added"]);
+    assert.ok(!follower.messages.some((message) => message.kind === "followNews" && message.news !== "idle"));
   });
 
   it("reports no truncation when a record overtakes the reply to a stream check", async () => {

@@ -4,6 +4,7 @@ import type { CheckResult } from "../../../scripts/lab/consistency/history.js";
 import { decodeRecord, type FragmentRecord, lsnBefore } from "../../../src/fragment/record.js";
 import { sameBytes } from "../../../src/kernel/bytes.js";
 import type { Hash } from "../../../src/kernel/hash.js";
+import { segmentOf } from "../../../src/names/log-segments.js";
 import type { Witness } from "./witness.js";
 
 interface Last {
@@ -38,6 +39,12 @@ export function checkPrimaries(witness: Witness, hash: Hash, lossy = false): Che
         violations.push(`${name} was written by ${known.join(", then ")} and, at ${seq}, by ${record.writer}`);
       if (known.at(-1) !== record.writer) writers.set(name, [...known, record.writer]);
       const before = last.get(record.fragment);
+      if (before !== undefined && segmentOf(seq) < segmentOf(before.seq)) {
+        // A trimmed subject accepts a deposed primary's first record, but that primary must get no further.
+        if (record.kind !== "epoch" && record.kind !== "rebase")
+          violations.push(`${name} wrote a ${record.kind} record to a log segment that had ended`);
+        continue;
+      }
       if (lossy && before !== undefined && record.lsn <= before.record.lsn && record.kind !== "rebase") {
         if (record.lsn === before.record.lsn && seq <= before.seq) before.rivals.push(record);
         continue;
@@ -70,9 +77,11 @@ function mayWrite(known: readonly string[], writer: string): boolean {
   return known.every((one) => one.split("/")[0] === node) && !known.slice(0, -1).includes(writer);
 }
 
-function linkFaults({ record: before, rivals }: Last, record: FragmentRecord, seq: number): string[] {
+function linkFaults({ record: before, seq: beforeSeq, rivals }: Last, record: FragmentRecord, seq: number): string[] {
   const where = `fragment ${record.fragment} at ${seq}`;
   const faults: string[] = [];
+  if (before.kind === "redirect" && segmentOf(seq) === segmentOf(beforeSeq))
+    faults.push(`${where}: LSN ${record.lsn} follows the end of its log segment`);
   if (record.epoch < before.epoch) faults.push(`${where}: epoch ${record.epoch} after ${before.epoch}`);
   if (lsnBefore(record) !== before.lsn) faults.push(`${where}: LSN ${record.lsn} after ${before.lsn}`);
   else if (![before, ...rivals].some(({ hash }) => sameBytes(record.previousHash, hash)))

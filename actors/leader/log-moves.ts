@@ -1,0 +1,105 @@
+// Moves a fragment's log to the stream of its primary, and records the moves that primaries have logged.
+// A move pauses writes as briefly as a handover. It starts only for a fragment that is being written and has kept its
+// primary for a while, and that wait grows with every move.
+
+import { supports } from "../../src/config/versions.js";
+import type { Context } from "../../src/kernel/context.js";
+import { isReshaping } from "../../src/ledger/fold.js";
+import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
+import { maxSegment, segmentOf } from "../../src/names/log-segments.js";
+import type { FragmentId, NodeId } from "../../src/names/subjects.js";
+import { homeStreams } from "../../src/placement/log-streams.js";
+import type { ReplicaStatus } from "../../src/protocol/control.js";
+import { type LeaderConfig, type LogMovePace, ownGroups } from "./config.js";
+import type { Draft } from "./draft.js";
+import type { Sessions } from "./sessions.js";
+
+const defaultPace: LogMovePace = { settleMs: 10_000, minRecords: 20 };
+const maxConcurrent = 4;
+const checksPerSettle = 10;
+
+/** When a fragment was first seen outside its primary's stream. */
+interface Misplaced {
+  readonly primary: NodeId;
+  readonly home: number;
+  readonly sinceMs: number;
+  readonly lsn: number;
+}
+
+export class LogMover {
+  private misplaced = new Map<FragmentId, Misplaced>();
+  private checkAtMs = 0;
+  private readonly pace: LogMovePace;
+
+  constructor(private readonly config: LeaderConfig) {
+    this.pace = config.logMovePace ?? defaultPace;
+  }
+
+  advance(draft: Draft, sessions: Sessions, { nowMs }: Context): void {
+    if (!supports(draft.view, "logMoves")) return;
+    const isDue = nowMs >= this.checkAtMs;
+    // A truncated ledger may have lost the start of a move, so all fragments are checked from time to time.
+    const candidates = isDue ? [...draft.view.fragments.keys()] : pendingMoves(draft.view);
+    for (const id of candidates) record(draft, sessions, id);
+    if (!isDue) return;
+    this.checkAtMs = nowMs + this.pace.settleMs / checksPerSettle;
+    this.observe(draft.view, sessions, nowMs);
+    const ready = [...this.misplaced].filter(([id, seen]) => this.isReady(draft.view, sessions, id, seen, nowMs));
+    for (const [fragment, { home }] of ready.slice(0, Math.max(0, maxConcurrent - pendingMoves(draft.view).length)))
+      draft.emit({ kind: "logMoveStarted", fragment, group: home });
+  }
+
+  private observe(view: ClusterView, sessions: Sessions, nowMs: number): void {
+    const homes = homeStreams(ownGroups(this.config), view.fragments.values());
+    const misplaced = new Map<FragmentId, Misplaced>();
+    for (const { id, primary, group } of view.fragments.values()) {
+      const home = homes.get(primary) ?? group;
+      const lsn = sessions.status(primary, id)?.lsn;
+      if (home === group || lsn === undefined) continue;
+      const known = this.misplaced.get(id);
+      const isSame = known?.primary === primary && known.home === home;
+      misplaced.set(id, isSame ? known : { primary, home, sinceMs: nowMs, lsn });
+    }
+    this.misplaced = misplaced;
+  }
+
+  private isReady(view: ClusterView, sessions: Sessions, id: FragmentId, seen: Misplaced, nowMs: number): boolean {
+    const { segment = 0, next } = view.logHistories.get(id) ?? {};
+    const fragment = view.fragments.get(id);
+    if (fragment === undefined || next !== undefined || segment >= maxSegment) return false;
+    if (view.moving.has(id) || isReshaping(view, id) || nowMs - seen.sinceMs < this.pace.settleMs * (segment + 1))
+      return false;
+    const status = primaryStatus(view, sessions, fragment);
+    if (status?.state !== "serving" || status.lsn - seen.lsn < this.pace.minRecords) return false;
+    // Trimming protects only the current segment and the one before it.
+    return fragment.replicas.every(
+      ({ node }) =>
+        view.nodes.get(node)?.state === "up" && segmentOf(sessions.status(node, id)?.durableSeq ?? -1) >= segment,
+    );
+  }
+}
+
+function pendingMoves({ logHistories, fragments }: ClusterView): FragmentId[] {
+  const pending: FragmentId[] = [];
+  for (const { fragment, next } of logHistories.values())
+    if (next !== undefined && fragments.has(fragment)) pending.push(fragment);
+  return pending;
+}
+
+function record(draft: Draft, sessions: Sessions, id: FragmentId): void {
+  const { view } = draft;
+  const fragment = view.fragments.get(id);
+  const redirect = fragment === undefined ? undefined : primaryStatus(view, sessions, fragment)?.redirect;
+  const { segment = 0, next } = view.logHistories.get(id) ?? {};
+  if (fragment === undefined || redirect?.segment !== segment) return;
+  const { lsn, hash } = redirect;
+  draft.emit({ kind: "logMoved", fragment: id, group: next ?? fragment.group, epoch: fragment.epoch + 1, lsn, hash });
+}
+
+/** The status from the current epoch's primary. An earlier primary's may be wrong. */
+function primaryStatus(view: ClusterView, sessions: Sessions, fragment: FragmentView): ReplicaStatus | undefined {
+  const session = sessions.get(fragment.primary);
+  if (session === undefined || view.nodes.get(fragment.primary)?.incarnation !== session.incarnation) return undefined;
+  const status = session.statuses.get(fragment.id);
+  return status?.epoch === fragment.epoch ? status : undefined;
+}

@@ -1,0 +1,124 @@
+// Subscribes a node to the log subjects of its own replicas only.
+// - A replica's subjects are its own, and the shared subject of each member of its replica set, so that a handover
+//   changes no subscription.
+// - A subscription does not go back for a subject that is added. The replica reads the end of its log instead, and does
+//   so again a little later, because a lagging NATS server may have answered.
+// - Subjects are removed only at that later time, which spares a consumer while replicas come and go.
+
+import { readReplica } from "../../src/fragment/reshape.js";
+import type { Effect, Effects } from "../../src/kernel/effect.js";
+import { allSets } from "../../src/log/replica-set.js";
+import { segmentOf, streamSeqOf } from "../../src/names/log-segments.js";
+import { streams, subjects } from "../../src/names/subjects.js";
+import type { NodeState, ShardSlot, Subscriptions } from "./state.js";
+
+export const subscriptionsTimer = "subscriptions";
+const reviewAfterMs = 2000;
+/** NATS compares all pairs of a consumer's filters, so a node with more subjects than this reads the whole stream. */
+const maxSubjects = 1024;
+
+export function noSubscriptions(): Subscriptions {
+  return { groups: new Map(), added: new Set(), isReviewDue: false };
+}
+
+/** Adds what the local replicas lack. Call after shards have started, stopped or been reassigned. */
+export function subscribe(state: NodeState): Effects {
+  const { subscriptions } = state;
+  const effects: Effect[] = [];
+  const slots = slotsByGroup(state);
+  let hasSurplus = [...subscriptions.groups.keys()].some((group) => !slots.has(group));
+  for (const [group, here] of slots) {
+    const wanted = wantedSubjects(state, group, here);
+    if (!subscriptions.groups.has(group)) effects.push(follow(state, group, here, wanted));
+    const current = subscriptions.groups.get(group);
+    if (current !== undefined) effects.push(...widen(state, group, here, current, wanted));
+    hasSurplus ||= subscriptions.groups.get(group)?.size !== wanted?.size;
+  }
+  if (subscriptions.isReviewDue || (!hasSurplus && subscriptions.added.size === 0)) return effects;
+  subscriptions.isReviewDue = true;
+  return [...effects, { kind: "wake", name: subscriptionsTimer, afterMs: reviewAfterMs }];
+}
+
+/** Removes the subjects and streams that are no longer needed. */
+export function reviewSubscriptions(state: NodeState): Effects {
+  const { subscriptions, shards } = state;
+  subscriptions.isReviewDue = false;
+  const effects: Effect[] = [];
+  const slots = slotsByGroup(state);
+  for (const [group, current] of subscriptions.groups) {
+    const here = slots.get(group);
+    const wanted = here === undefined ? undefined : wantedSubjects(state, group, here);
+    if (here === undefined) effects.push(unfollow(state, group));
+    else if (wanted !== undefined && wanted.size !== current?.size) effects.push(refilter(state, group, wanted));
+  }
+  effects.push(...checkLogEnd([...subscriptions.added].flatMap((fragment) => shards.get(fragment) ?? [])));
+  subscriptions.added.clear();
+  return effects;
+}
+
+function slotsByGroup({ shards }: NodeState): Map<number, ShardSlot[]> {
+  const slots = new Map<number, ShardSlot[]>();
+  for (const slot of shards.values()) {
+    const here = slots.get(slot.log.group);
+    if (here === undefined) slots.set(slot.log.group, [slot]);
+    else here.push(slot);
+  }
+  return slots;
+}
+
+/** Undefined for the whole stream. */
+function wantedSubjects(state: NodeState, group: number, slots: readonly ShardSlot[]): Set<string> | undefined {
+  if (slots.length > maxSubjects || slots.some(({ assignment }) => (assignment.replicaSet ?? allSets) === allSets))
+    return undefined;
+  const wanted = new Set(slots.flatMap((slot) => subjectsOf(state, group, slot)));
+  return wanted.size > maxSubjects ? undefined : wanted;
+}
+
+function subjectsOf({ config }: NodeState, group: number, { fragment, log, assignment }: ShardSlot): string[] {
+  const shared = [config.id, ...assignment.peers].map((node) => subjects.sharedLog(group, node, assignment.replicaSet));
+  return [subjects.log(group, fragment, log.segment), ...shared];
+}
+
+function follow(state: NodeState, group: number, slots: readonly ShardSlot[], wanted: Set<string> | undefined): Effect {
+  state.subscriptions.groups.set(group, wanted);
+  const fromSeq = slots.reduce((lowest, slot) => Math.min(lowest, appliedSeq(state, slot)), Infinity) + 1;
+  return { kind: "follow", stream: streams.log(group), fromSeq, ...(wanted && { subjects: [...wanted] }) };
+}
+
+/** The stream sequence that the replica has reached in its current segment. */
+function appliedSeq({ wiring }: NodeState, { fragment, log }: ShardSlot): number {
+  const seq = readReplica(wiring.store, fragment)?.seq ?? 0;
+  return segmentOf(seq) === log.segment ? streamSeqOf(seq) : 0;
+}
+
+function widen(
+  state: NodeState,
+  group: number,
+  slots: readonly ShardSlot[],
+  current: ReadonlySet<string>,
+  wanted: ReadonlySet<string> | undefined,
+): Effects {
+  if (wanted !== undefined && [...wanted].every((subject) => current.has(subject))) return [];
+  const lacking = slots.filter((slot) => subjectsOf(state, group, slot).some((subject) => !current.has(subject)));
+  for (const { fragment } of lacking) state.subscriptions.added.add(fragment);
+  return [refilter(state, group, wanted && new Set([...current, ...wanted])), ...checkLogEnd(lacking)];
+}
+
+function refilter(state: NodeState, group: number, wanted: ReadonlySet<string> | undefined): Effect {
+  state.subscriptions.groups.set(group, wanted);
+  // The node is not told when a stream loses messages that it did not receive, so their cached directories must go.
+  state.sharedReader.forget();
+  return { kind: "refilter", stream: streams.log(group), ...(wanted && { subjects: [...wanted] }) };
+}
+
+function unfollow(state: NodeState, group: number): Effect {
+  const stream = streams.log(group);
+  state.subscriptions.groups.delete(group);
+  state.shared.backlogs.delete(stream);
+  state.sharedReader.forget();
+  return { kind: "unfollow", stream };
+}
+
+function checkLogEnd(slots: readonly ShardSlot[]): Effects {
+  return slots.map(({ actor }) => ({ kind: "tell", to: actor, message: { kind: "resubscribed" } }));
+}

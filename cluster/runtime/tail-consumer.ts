@@ -1,0 +1,39 @@
+// The JetStream consumer behind a tail: an unacknowledged push consumer with flow control and heartbeats.
+
+import type { Msg } from "nats";
+import { nsPerMs } from "./jetstream.js";
+
+const heartbeatMs = 1000;
+const inactiveMs = 30_000;
+
+export interface ConsumerSpec {
+  readonly name: string;
+  readonly deliverSubject: string;
+  readonly fromSeq: number;
+  /** Undefined for the whole stream. */
+  readonly subjects: readonly string[] | undefined;
+  readonly metadata: Readonly<Record<string, string>> | undefined;
+}
+
+export function consumerConfig({ name, deliverSubject, fromSeq, subjects, metadata }: ConsumerSpec): object {
+  return {
+    name,
+    deliver_subject: deliverSubject,
+    deliver_policy: "by_start_sequence",
+    opt_start_seq: fromSeq,
+    filter_subjects: subjects,
+    metadata,
+    ack_policy: "none",
+    replay_policy: "instant",
+    mem_storage: true,
+    num_replicas: 1,
+    flow_control: true,
+    idle_heartbeat: heartbeatMs * nsPerMs,
+    inactive_threshold: inactiveMs * nsPerMs,
+  };
+}
+
+/** Heartbeats and flow control have status 100 and no data. Records always have data, so skip header parsing. */
+export function isStatus(msg: Msg): boolean {
+  return msg.data.length === 0 && msg.headers?.code === 100;
+}
