@@ -24,7 +24,7 @@ import type {
 import type { Hash } from "../../src/kernel/hash.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
 import type { Incident } from "../../src/ledger/event.js";
-import type { LogHistory } from "../../src/ledger/log-moves.js";
+import type { LogHistory } from "../../src/ledger/log-history.js";
 import type { AbsorbedFragment, Base, Split } from "../../src/ledger/reshape.js";
 import type { KeyLoad } from "../../src/load/keys.js";
 import type { Mix } from "../../src/load/mix.js";

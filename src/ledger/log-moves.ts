@@ -3,27 +3,13 @@
 //   earlier epoch can append after it (I3).
 // - The move raises the epoch, and primaries of that epoch and later use only the new segment.
 
-import * as z from "zod";
-import type { Immutable } from "../kernel/immutable.js";
 import type { LogLocation } from "../names/log-segments.js";
 import type { FragmentId } from "../names/subjects.js";
-import { bytesSchema, type LedgerEvent } from "./event.js";
+import type { LedgerEvent } from "./event.js";
 import type { ClusterView } from "./view.js";
 
-const count = z.int().min(0);
 /** A watch cursor from before this many moves fails with TRIMMED. */
 const earlierKept = 16;
-
-export const logHistorySchema = z.object({
-  fragment: count,
-  segment: count,
-  earlier: z.array(count),
-  /** The `redirect` record after which the current segment continues. */
-  start: z.object({ lsn: count, hash: bytesSchema }).optional(),
-  /** The group to which the log is moving. */
-  next: count.optional(),
-});
-export type LogHistory = Immutable<z.output<typeof logHistorySchema>>;
 
 type Of<K extends LedgerEvent["kind"]> = Extract<LedgerEvent, { kind: K }>;
 

@@ -25,7 +25,7 @@ import {
   tableSchema,
 } from "./event.js";
 import { emptyView, hold } from "./fold.js";
-import { logHistorySchema } from "./log-moves.js";
+import { logHistorySchema } from "./log-history.js";
 import { type MoveView, moveOutcomes, movePhases } from "./move.js";
 import { profileWire, tableWire } from "./record.js";
 import { type Base, merges, pastReshape, splits, taken } from "./reshape.js";

@@ -10,7 +10,7 @@ import type { Quota } from "../quota/quota.js";
 import type { ScalingOrder } from "../scaling/order.js";
 import type { TableDef } from "../table/table.js";
 import type { Incident, Loss } from "./event.js";
-import type { LogHistory } from "./log-moves.js";
+import type { LogHistory } from "./log-history.js";
 import type { MoveView, PastMove } from "./move.js";
 import type { AbsorbedFragment, Base, Merge, PastReshape, Split } from "./reshape.js";
 
