@@ -11,13 +11,8 @@ import { nodeTargetIn } from "../../src/ledger/conversion.js";
 import type { LedgerEvent } from "../../src/ledger/event.js";
 import type { ClusterView, NodeView } from "../../src/ledger/view.js";
 import { subjects } from "../../src/names/subjects.js";
-import {
-  activeNodes,
-  figuresOf,
-  nextScalingStep,
-  type ScaledNode,
-  type ScalingOrder,
-} from "../../src/scaling/order.js";
+import { activeNodes, type ScaledNode } from "../../src/scaling/nodes.js";
+import { figuresOf, nextScalingStep, type ScalingOrder } from "../../src/scaling/order.js";
 import { scalingStatusText, scalingWarnings } from "../../src/scaling/status-text.js";
 import type { Draft } from "./draft.js";
 import { policyOf } from "./planner.js";

@@ -4,9 +4,12 @@
 // - A scale-in drain is cancelled before a new node is requested.
 // - No drain starts while a node with replicas is down: it may hold the only other replicas.
 // - Nodes drained by an operator are neither reactivated nor released.
+// The pods of a StatefulSet follow the stricter rules of `stateful-set.ts`.
 
 import * as z from "zod";
 import type { NodeId } from "../names/subjects.js";
+import { activeNodes, type DrainChanges, isEmptied, type ScaledNode } from "./nodes.js";
+import { podCount, podDrains, releasedPods, statefulSetOf } from "./stateful-set.js";
 
 /** Scaling state that must survive a change of leader. */
 export const orderSchema = z.object({
@@ -22,21 +25,8 @@ export const orderSchema = z.object({
 });
 export type ScalingOrder = Readonly<z.output<typeof orderSchema>>;
 
-export interface ScaledNode {
-  readonly id: NodeId;
-  /** `away`: briefly down. `lost`: down long enough that its replicas are rebuilt elsewhere. */
-  readonly state: "up" | "away" | "lost";
-  readonly drainedBy: "nobody" | "order" | "person";
-  readonly copies: number;
-  readonly bytes: number;
-  /** Protected from scale-in. */
-  readonly isKept: boolean;
-}
-
-export interface ScalingStep {
+export interface ScalingStep extends DrainChanges {
   readonly order: ScalingOrder;
-  readonly drain: readonly NodeId[];
-  readonly undrain: readonly NodeId[];
   /** Drained nodes that have stopped and can be removed from the cluster. */
   readonly remove: readonly NodeId[];
 }
@@ -45,17 +35,13 @@ export interface ScalingStep {
 export interface ScalingFigures {
   /** Number of nodes that should be running, including those still draining. */
   readonly running: number;
-  /** `running` minus the protected nodes. */
+  /** `running` minus the protected nodes. For a StatefulSet, its number of replicas. */
   readonly scaled: number;
   /** Fully drained nodes. Only these may be stopped. */
   readonly release: readonly NodeId[];
   /** Requested nodes that have not joined yet. */
   readonly missing: number;
   readonly emptying: readonly NodeId[];
-}
-
-export function activeNodes(nodes: readonly ScaledNode[]): readonly ScaledNode[] {
-  return nodes.filter(({ state, drainedBy }) => state !== "lost" && drainedBy === "nobody");
 }
 
 /** Computes the next scaling step. Start-up times above `lateMs` are ignored as outliers. */
@@ -66,16 +52,12 @@ export function nextScalingStep(
   nowMs: number,
   lateMs: number,
 ): ScalingStep {
-  const stay = activeNodes(nodes);
-  const leaving = nodes.filter(({ drainedBy }) => drainedBy === "order");
-  const lacking = wanted.nodes - stay.length;
-  const takeBack = leaving
-    .filter(({ state }) => state === "up")
-    .sort((a, b) => b.copies - a.copies || byName(a, b))
-    .slice(0, Math.max(0, lacking));
+  const set = statefulSetOf(nodes);
+  const { drain, undrain } = set === undefined ? nodeDrains(nodes, wanted.nodes) : podDrains(set, wanted.nodes);
+  const lacking = wanted.nodes - activeNodes(nodes).length;
   const isWhole = nodes.every(({ state, copies }) => state === "up" || copies === 0);
-  const isAwaited = lacking > takeBack.length;
-  const haveJoined = before.awaitedMs > 0 && !isAwaited && wanted.nodes >= before.nodes && takeBack.length === 0;
+  const isAwaited = lacking > undrain.length;
+  const haveJoined = before.awaitedMs > 0 && !isAwaited && wanted.nodes >= before.nodes && undrain.length === 0;
   const tookMs = nowMs - before.awaitedMs;
   const isSame = wanted.nodes === before.nodes;
   return {
@@ -86,35 +68,54 @@ export function nextScalingStep(
       startMs: haveJoined && tookMs <= lateMs ? tookMs : before.startMs,
       why: isSame ? before.why : wanted.why,
     },
-    drain: isWhole ? chosen(stay, -lacking) : [],
-    undrain: takeBack.map(({ id }) => id),
-    remove: leaving.flatMap(({ id, state, copies }) => (state !== "up" && copies === 0 ? [id] : [])),
+    drain: isWhole ? drain : [],
+    undrain,
+    remove: nodes.flatMap((node) =>
+      isEmptied(node) && node.state !== "up" && !undrain.includes(node.id) ? [node.id] : [],
+    ),
   };
 }
 
 export function figuresOf({ nodes: wanted }: ScalingOrder, nodes: readonly ScaledNode[]): ScalingFigures {
+  const set = statefulSetOf(nodes);
   const stay = activeNodes(nodes);
   const leaving = nodes.filter(({ drainedBy, state }) => drainedBy === "order" && state === "up");
   const emptying = leaving.filter(({ copies }) => copies > 0);
   const drained = nodes.filter(({ drainedBy, state }) => drainedBy === "person" && state === "up");
-  const running = Math.max(wanted, stay.length) + emptying.length + drained.length;
+  const running =
+    set === undefined
+      ? Math.max(wanted, stay.length) + emptying.length + drained.length
+      : podCount(set, wanted) + set.others.filter(({ state }) => state !== "lost").length;
+  const released = set === undefined ? nodes.filter(isEmptied) : releasedPods(set);
   return {
     running,
     scaled: Math.max(0, running - nodes.filter(({ isKept, state }) => isKept && state !== "lost").length),
-    release: leaving.flatMap(({ id, copies }) => (copies === 0 ? [id] : [])),
+    release: released.flatMap(({ id, state }) => (state === "up" ? [id] : [])),
     missing: Math.max(0, wanted - stay.length),
     emptying: emptying.map(({ id }) => id),
   };
 }
 
-/** Matches nodes of StatefulSet pods (`--machine $(POD_NAME)`). A StatefulSet can only remove its last pod. */
-const podNode = /^.+-\d+-n\d+$/;
+/** Drains the nodes with the least data, or cancels the drains of those with the most. */
+function nodeDrains(nodes: readonly ScaledNode[], wanted: number): DrainChanges {
+  const stay = activeNodes(nodes);
+  const lacking = wanted - stay.length;
+  const undrain = nodes
+    .filter(({ drainedBy, state }) => drainedBy === "order" && state === "up")
+    .sort((a, b) => b.copies - a.copies || byName(a, b))
+    .slice(0, Math.max(0, lacking))
+    .map(({ id }) => id);
+  return { drain: chosen(stay, -lacking), undrain };
+}
+
+/** Nodes of numbered machines, which are removed from the highest number down. */
+const numberedNode = /^.+-\d+-n\d+$/;
 
 function chosen(stay: readonly ScaledNode[], count: number): NodeId[] {
   const removable = stay.filter(({ isKept }) => !isKept);
-  const arePods = removable.every(({ id }) => podNode.test(id));
+  const areNumbered = removable.every(({ id }) => numberedNode.test(id));
   return removable
-    .sort((a, b) => (arePods ? 0 : a.bytes - b.bytes) || -byName(a, b))
+    .sort((a, b) => (areNumbered ? 0 : a.bytes - b.bytes) || -byName(a, b))
     .slice(0, Math.max(0, count))
     .map(({ id }) => id);
 }

@@ -16,18 +16,19 @@ const forecaster = quietForecaster("f1", "a");
 interface Told {
   readonly nodes: number;
   readonly running: number;
+  readonly scaled: number;
   readonly release: readonly string[];
   readonly emptying: readonly string[];
   readonly text: string;
 }
 
-function cluster(nodes: number, copies = 2) {
+function cluster(nodes: number, copies = 2, nameOf = (at: number): string => `n${at}`) {
   const sim = new Sim();
   sim.startMember("c1");
   const start = (id: string): void => {
     sim.startNode(id).power = { qps: 0, capacityQps, basis: "configured" };
   };
-  for (let at = 1; at <= nodes; at++) start(`n${at}`);
+  for (let at = 1; at <= nodes; at++) start(nameOf(at));
   sim.until("all nodes", () => [...sim.view().nodes.values()].filter(({ state }) => state === "up").length === nodes);
   assert.ok("done" in sim.admin(createTable("users", 6, copies)));
   sim.until("the table serves", () => [...sim.view().fragments.values()].every((f) => f.activatedEpoch === f.epoch));
@@ -174,5 +175,55 @@ describe("the leader's autoscaling", () => {
     sim.pass(5000);
     assert.ok([...sim.view().nodes.values()].every(({ draining }) => !draining));
     assert.equal(sim.view().scaling, undefined);
+  });
+});
+
+describe("the leader's autoscaling of a StatefulSet", () => {
+  /** Two protected machines and some data pods. */
+  function pods(count: number) {
+    const made = cluster(2 + count, 2, (at) => (at <= 2 ? `main-${at - 1}-n1` : `data-${at - 3}-n1`));
+    const { sim } = made;
+    const want = (nodes: number): void => {
+      const scaling = { leastNodes: nodes, mostNodes: nodes, keep: "main-0-n1,main-1-n1" };
+      assert.ok("done" in sim.admin({ kind: "setPolicy", change: { scaling }, by: "ada" }));
+    };
+    const stop = (id: string): void => {
+      (sim.nodes.get(id) ?? assert.fail(id)).alive = false;
+    };
+    return { ...made, want, stop, copiesOn: (id: string): number => sim.view().held.get(id)?.size ?? 0 };
+  }
+
+  it("gives a released pod no replicas until it has restarted, even if another node is lost and the leader changes", () => {
+    const { sim, start, told, live, want, stop, copiesOn } = pods(1);
+    want(2);
+    live(8, 10);
+    assert.deepEqual([told().scaled, told().release], [0, ["data-0-n1"]]);
+    stop("main-1-n1");
+    sim.startMember("c2");
+    sim.pass(1000);
+    sim.kill("c1");
+    sim.until("another leader", () => sim.elected().length > 1);
+    live(20, 10);
+    assert.match(told().text, /1 more starting/, "the lost node is to be replaced");
+    assert.deepEqual([told().scaled, told().release, copiesOn("data-0-n1")], [0, ["data-0-n1"], 0]);
+    stop("data-0-n1");
+    live(3, 10);
+    assert.equal(told().scaled, 1);
+    start("data-0-n1");
+    live(3, 10);
+    assert.equal(copiesOn("data-0-n1"), 6);
+  });
+
+  it("replaces a lost low ordinal, and keeps the higher ones that hold replicas", () => {
+    const { told, live, want, stop, copiesOn } = pods(3);
+    want(5);
+    live(4, 10);
+    stop("data-0-n1");
+    live(20, 10);
+    assert.equal(told().scaled, 4);
+    want(4);
+    live(2, 10);
+    assert.deepEqual([told().nodes, told().scaled, told().emptying], [4, 3, []]);
+    assert.ok(copiesOn("data-2-n1") > 0);
   });
 });

@@ -2,13 +2,8 @@
 
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import {
-  figuresOf,
-  nextScalingStep,
-  type ScaledNode,
-  type ScalingOrder,
-  type ScalingStep,
-} from "../../../src/scaling/order.js";
+import type { ScaledNode } from "../../../src/scaling/nodes.js";
+import { figuresOf, nextScalingStep, type ScalingOrder, type ScalingStep } from "../../../src/scaling/order.js";
 import { scalingStatusText } from "../../../src/scaling/status-text.js";
 
 const lateMs = 60_000;
@@ -63,7 +58,7 @@ describe("scale-in", () => {
     assert.deepEqual(follow(nodes, 1).drain, ["n2", "n3"]);
   });
 
-  it("drains the last pods of a StatefulSet", () => {
+  it("drains numbered machines from the highest number down", () => {
     const pods = ["data-2-n1", "data-10-n1", "data-9-n1"].map((id, at) => node(id, { bytes: at }));
     assert.deepEqual(follow(pods, 1).drain, ["data-10-n1", "data-9-n1"]);
   });
