@@ -18,7 +18,7 @@ import { eventsRoute } from "./events.js";
 import { fileRoutes } from "./files.js";
 import { createGuard, type Guard } from "./guard.js";
 import { bodyOf, json, openServer, type PageServer, plain, type Route } from "./server.js";
-import { tokenIn } from "./tokens.js";
+import { tokenIn, viewerToken } from "./tokens.js";
 import { detailOf } from "./topic-data.js";
 import type { Status } from "./topics.js";
 import { createViewers } from "./viewers.js";
@@ -69,7 +69,7 @@ interface Tokens {
 }
 
 async function tokensFor({ dataDir, orders }: DashboardOptions, { host }: PageAddress): Promise<Result<Tokens>> {
-  const view = isLoopback(host) ? ok(undefined) : await tokenIn(dataDir, "viewers");
+  const view = await viewerToken(dataDir, isLoopback(host), process.env.FORESHARD_PAGE_TOKEN);
   if (!view.ok) return view;
   const operator = orders ? await tokenIn(dataDir, "operator") : ok(undefined);
   if (!operator.ok) return operator;
@@ -209,7 +209,8 @@ async function readiness(monitor: ClusterMonitor, isReady: boolean) {
 /** Endpoint for autoscalers. On an error they keep their current node count. */
 async function scaling(monitor: ClusterMonitor) {
   await monitor.refresh();
-  const figures = figuresIn(monitor.poller.plan());
+  // The poller keeps its last plan while no router answers, and an outdated count could stop nodes that hold data.
+  const figures = monitor.poller.partitions() === undefined ? undefined : figuresIn(monitor.poller.plan());
   return figures === undefined
     ? plain(503, "no target node count: autoscaling is off, or no leader is available")
     : json(figures);

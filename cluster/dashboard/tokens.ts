@@ -12,6 +12,19 @@ const tokenFiles = { viewers: "viewers.json", operator: "operator.json" } as con
 
 const content = z.object({ token: z.string().min(16) });
 
+/** A token that is `given` applies on every address, so that several machines can share it. */
+export async function viewerToken(
+  dataDir: string,
+  isLoopback: boolean,
+  given: string | undefined,
+): Promise<Result<string | undefined>> {
+  if (given === undefined) return isLoopback ? ok(undefined) : tokenIn(dataDir, "viewers");
+  const token = given.trim();
+  return /^[\w.~-]{16,256}$/.test(token)
+    ? ok(token)
+    : fail("CONFIG", "FORESHARD_PAGE_TOKEN must be 16 to 256 letters, digits or _.~-; try: openssl rand -hex 24");
+}
+
 export async function tokenIn(dataDir: string, whose: keyof typeof tokenFiles): Promise<Result<string>> {
   const path = join(dataDir, tokenFiles[whose]);
   try {
