@@ -26,7 +26,18 @@ export const commandGroups: Readonly<Record<string, readonly string[]>> = {
   ],
   "Forecasting and planning:": [...["forecast", "plan", "explain", "advise", "policy", "profile", "quota", "backtest"]],
   "Data placement:": ["move", "drain", "undrain", "remove", "replicas", "split", "merge"],
-  "Administration:": ["backup", "restore", "user", "audit", "restart", "upgrade", "machines", "completion", "help"],
+  "Administration:": [
+    "backup",
+    "restore",
+    "user",
+    "audit",
+    "restart",
+    "upgrade",
+    "machines",
+    "controller",
+    "completion",
+    "help",
+  ],
 };
 
 const connectionHeading = "Connection:";

@@ -101,6 +101,7 @@ const files: readonly CommandFile[] = [
     commands: ["machines"],
     load: async () => (await import("./machines.js")).addMachinesCommand,
   },
+  { commands: ["controller"], load: async () => (await import("./controller.js")).addControllerCommand },
   {
     commands: ["backtest"],
     load: async () => (await import("./backtest.js")).addBacktestCommand,
