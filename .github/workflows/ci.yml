@@ -22,4 +22,8 @@ jobs:
           persist-credentials: false
       # The runner owns the checkout, and git refuses a repository of another user.
       - run: chown -R root:root .
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: bash .ci/run

@@ -1,5 +1,6 @@
-# The pods of foreshard-data follow the load forecast, with KEDA (keda.sh). It has not run on a Kubernetes cluster yet.
-# Before: foreshard policy set scaling.maxNodes=9 scaling.minNodes=3 scaling.keep=foreshard-0-n1,foreshard-1-n1,foreshard-2-n1
+# Scales foreshard-data with KEDA (keda.sh) instead of the chart's controller. It has not been tested with KEDA.
+# First install the chart with autoscaling.enabled=false, and run:
+# foreshard policy set scaling.maxNodes=9 scaling.minNodes=3 scaling.keep=foreshard-0-n1,foreshard-1-n1,foreshard-2-n1
 # Foreshard drains the last pod first, and lowers the count once that pod has no data.
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
@@ -13,14 +14,15 @@ spec:
     name: foreshard-data
   pollingInterval: 15
   minReplicaCount: 0
-  maxReplicaCount: 6
+  # Twice the six data pods of the policy: a lost pod keeps its ordinal, and a lower limit would stop undrained pods.
+  maxReplicaCount: 12
   # Applies when scaling from one pod to zero.
   cooldownPeriod: 60
   advanced:
     horizontalPodAutoscalerConfig:
       behavior:
-        # Foreshard has already decided the count, so do not delay it. With ten or more pods, a change by one takes
-        # effect only with `tolerance: 0` (Kubernetes 1.33).
+        # Foreshard has already decided the count, so do not delay it. With ten or more pods, Kubernetes ignores a
+        # change by one, and scaling can stall; use the chart's controller there.
         scaleDown:
           stabilizationWindowSeconds: 0
   triggers:
@@ -28,7 +30,7 @@ spec:
       # One pod per desired node.
       metricType: AverageValue
       metadata:
-        url: http://foreshard-0.foreshard:8220/scaling
+        url: http://foreshard-page.foreshard.svc:8220/scaling
         valueLocation: scaled
         targetValue: "1"
         authMode: bearer
@@ -50,7 +52,7 @@ metadata:
   namespace: foreshard
 spec:
   secretTargetRef:
-    # Holds the token of viewers.json in the data folder of foreshard-0.
+    # The chart creates this secret.
     - parameter: token
       name: foreshard-page
       key: token

@@ -1,4 +1,4 @@
-// Checks that docs/deploy/keda.yaml refers to an existing value and to resources of the other manifests.
+// Checks that docs/deploy/keda.yaml refers to an existing value and to resources of the chart.
 
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
@@ -20,18 +20,24 @@ describe("docs/deploy/keda.yaml", () => {
     const page = await readFile(join(folder, "../../cluster/dashboard/page.ts"), "utf8");
     assert.ok(page.includes(`"${new URL(metadata.url).pathname}"`));
     assert.equal(authenticationRef.name, authentication.metadata.name);
-    const pods = await readFile(join(folder, "kubernetes", "more-nodes.yaml"), "utf8");
+    const template = (name: string) => readFile(join(folder, "kubernetes", "templates", name), "utf8");
+    const [service, ...domain] = new URL(metadata.url).hostname.split(".");
+    assert.deepEqual(domain, [scaled.metadata.namespace, "svc"], "KEDA resolves the name in its own namespace");
+    assert.ok((await template("services.yaml")).includes(`  name: ${service}\n`));
+    const [{ name: secret, key }] = authentication.spec.secretTargetRef;
+    assert.match(await template("page-token.yaml"), new RegExp(`^ {2}name: ${secret}$.*^ {2}${key}: `, "ms"));
+    const pods = await template("data.yaml");
     assert.match(
       pods,
       new RegExp(`^kind: ${scaled.spec.scaleTargetRef.kind}\\n.*\\n {2}name: ${scaled.metadata.name}$`, "m"),
     );
-    const words = [...text.matchAll(/scaling\.(\w+)=(\S+)/g)].map(([, name = "", value = ""]) => [
+    const words = [...text.matchAll(/\bscaling\.(\w+)=(\S+)/g)].map(([, name = "", value = ""]) => [
       name,
       /^\d+$/.test(value) ? Number(value) : value,
     ]);
     const policy = decodePolicy({ scaling: Object.fromEntries(words) });
     assert.ok(policy.ok && policy.value.scaling !== undefined);
     const { mostNodes, keep } = policy.value.scaling;
-    assert.equal(scaled.spec.maxReplicaCount, mostNodes - keep.split(",").length);
+    assert.equal(scaled.spec.maxReplicaCount, 2 * (mostNodes - keep.split(",").length));
   });
 });

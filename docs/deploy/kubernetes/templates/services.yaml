@@ -15,8 +15,7 @@ spec:
       port: 8220
       targetPort: page
 ---
-# The dashboard and metrics of a ready machine. All paths except the probes require the token in viewers.json in the
-# data folder.
+# The dashboard and metrics of a ready machine. All paths except the probes require the dashboard's token.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,5 @@
-# The chart does not authenticate routes between NATS servers, so only the servers may connect to the route port.
+{{- if .Values.nats.networkPolicy }}
+# The NATS chart does not authenticate routes between NATS servers, so only the servers may connect to the route port.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -22,3 +23,4 @@ spec:
       ports:
         - protocol: TCP
           port: 6222
+{{- end }}
