@@ -4,12 +4,12 @@
 
 import { ok, type Result } from "../../src/kernel/fault.js";
 import { type ClusterMonitor, type MonitorPorts, openClusterMonitor } from "../monitoring/collector/monitor.js";
+import { currentTarget } from "../monitoring/collector/node-target.js";
 import { createMetrics } from "../monitoring/metrics/metrics.js";
 import { loadHash } from "../platform/hash.js";
 import { packageVersion } from "../platform/version.js";
 import { openConnection } from "../runtime/connection.js";
 import { type Inbox, openInbox } from "../runtime/inbox.js";
-import { figuresIn } from "../scaling/scaler.js";
 import { actionUsage, carryOut, decodeAction } from "./actions.js";
 import { defaultPage, isLoopback, type PageAddress, pageAddressOf, urlOf } from "./address.js";
 import { createBroadcaster } from "./broadcaster.js";
@@ -209,8 +209,7 @@ async function readiness(monitor: ClusterMonitor, isReady: boolean) {
 /** Endpoint for autoscalers. On an error they keep their current node count. */
 async function scaling(monitor: ClusterMonitor) {
   await monitor.refresh();
-  // The poller keeps its last plan while no router answers, and an outdated count could stop nodes that hold data.
-  const figures = monitor.poller.partitions() === undefined ? undefined : figuresIn(monitor.poller.plan());
+  const figures = currentTarget(monitor);
   return figures === undefined
     ? plain(503, "no target node count: autoscaling is off, or no leader is available")
     : json(figures);

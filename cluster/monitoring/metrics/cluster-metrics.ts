@@ -2,8 +2,8 @@
 
 import type { ClusterView } from "../../../src/ledger/view.js";
 import { wantedReplicas } from "../../../src/placement/repair.js";
-import { figuresIn } from "../../scaling/scaler.js";
 import type { ClusterMonitor } from "../collector/monitor.js";
+import { currentTarget } from "../collector/node-target.js";
 import type { MetricSet } from "./metric-set.js";
 import { otherTables, type TableNames } from "./tables.js";
 
@@ -49,7 +49,7 @@ export function clusterMetrics({ gauge, counter }: MetricSet, monitor: ClusterMo
       nodeUp(state === "up" ? 1 : 0, { node: id, zone });
       draining(leaves ? 1 : 0, { node: id });
     }
-    const figures = figuresIn(monitor.poller.plan());
+    const figures = currentTarget(monitor);
     if (figures !== undefined) {
       wanted(figures.scaled, { kept: "no" });
       wanted(figures.running - figures.scaled, { kept: "yes" });
