@@ -15,6 +15,7 @@ import { pendingAt } from "./pending.js";
 import { medianIndex, quantileCount, repairRow } from "./quantiles.js";
 import type { SeriesState } from "./series-state.js";
 import { anchorBefore } from "./shape.js";
+import { UsualOutlook } from "./usual-pattern.js";
 
 /** The row of `points` at which each model's forecasts begin. */
 const firstRows: readonly number[] = modelKinds.map((_, index) =>
@@ -60,6 +61,7 @@ export function issueForecast(state: SeriesState, slot: number): void {
   const input = bandInputOf(state);
   const bandRows = forecastBands(state, slot, input);
   const isCounting = isCountingOf(past);
+  const outlook = UsualOutlook.of(state.pattern, past);
   for (let target = 0; target < shape.targets; target++) {
     const isMax = target === shape.maxTarget;
     const point = input.points[target] ?? 0;
@@ -67,6 +69,7 @@ export function issueForecast(state: SeriesState, slot: number): void {
     if (!isMax) boundMedian(bounds, rows, target * quantileCount);
     const at = pendingAt(pendingRows, target, slot);
     for (let q = 0; q < quantileCount; q++) pendingRows.values[at + q] = rows[target * quantileCount + q] ?? 0;
+    outlook?.correct(pendingRows.values, at, isMax ? 0 : (shape.delays[target] ?? 1));
     pendingRows.values[at + quantileCount] = point;
     pendingRows.values[at + quantileCount + 1] = isMax ? Number.NaN : naiveAt(past, slot + (shape.delays[target] ?? 1));
   }

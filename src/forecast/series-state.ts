@@ -9,6 +9,7 @@ import type { Mixture } from "./mixture.js";
 import type { Past, PointModel } from "./models/model.js";
 import type { Pending } from "./pending.js";
 import type { Shape } from "./shape.js";
+import type { UsualPattern } from "./usual-pattern.js";
 
 export interface SeriesState {
   readonly version: number;
@@ -28,6 +29,7 @@ export interface SeriesState {
   readonly bands: readonly Band[];
   readonly mixture: Mixture;
   readonly calibration: Calibration;
+  readonly pattern: UsualPattern;
   readonly accuracy: Accuracy;
   /** Each model's current point forecasts: one per step, then one for the peak. */
   readonly points: Float32Array;

@@ -35,6 +35,7 @@ import { quantileCount } from "./quantiles.js";
 import { bandWidth, ceilingOf, clueAt, issueForecast, roundRow, rowWidth, weightsOf, writeRow } from "./rows.js";
 import type { SeriesState } from "./series-state.js";
 import { compileShape, type SeriesShape, type Shape } from "./shape.js";
+import { carveUsualPattern, fitUsualPattern, UsualOutlook, type UsualPattern } from "./usual-pattern.js";
 
 export type { SeriesRecord } from "./accuracy.js";
 export type { PooledPrior } from "./pooled-prior.js";
@@ -63,7 +64,7 @@ export interface PackedSeries {
 /** Full names of all point and distribution models. */
 export const partNames: readonly string[] = [...modelNames, ...bandNames];
 
-const packVersion = 3;
+const packVersion = 4;
 /** Per-slot decay of the recent maximum: a half-life of about 5,000 slots. */
 const highestKeep = 0.99986;
 /** Below this many slots there is nothing to fit. */
@@ -137,6 +138,7 @@ export function refit(state: SeriesState, full = false): void {
   if (full) state.marks[2] = 0;
   lookForPeriods(state);
   for (const model of state.models) model.refit?.(state.past);
+  fitUsualPattern(state.pattern, state.past);
   state.marks[0] = 0;
   state.marks[1] = (state.marks[1] ?? 0) + 1;
 }
@@ -155,12 +157,15 @@ export function forecast(state: SeriesState): SeriesForecast {
   const max = new Float64Array(quantileCount);
   const isCounting = isCountingOf(state.past);
   const bounds = boundsOf(state.past, ceilingOf(state));
+  const outlook = UsualOutlook.of(state.pattern, state.past);
   for (let step = 1; step <= shape.horizonSteps; step++) {
     writeRow(state, step, steps, (step - 1) * quantileCount);
     boundMedian(bounds, steps, (step - 1) * quantileCount);
+    outlook?.correct(steps, (step - 1) * quantileCount, step);
     if (isCounting) roundRow(steps, (step - 1) * quantileCount);
   }
   max.set(state.rows.subarray(shape.maxTarget * quantileCount));
+  outlook?.correct(max, 0, 0);
   return { origin: lastSlot(state.history), steps, max, weights: weightsOf(state) };
 }
 
@@ -192,6 +197,7 @@ interface Parts {
   readonly bands: readonly Band[];
   readonly mixture: Mixture;
   readonly calibration: Calibration;
+  readonly pattern: UsualPattern;
   readonly accuracy: Accuracy;
   readonly points: Float32Array;
   readonly rows: Float64Array;
@@ -211,6 +217,7 @@ function carve(from: Carver, shape: Shape): Parts {
     bands: bandKinds.map((kind) => kind.bind(from, shape)),
     mixture: carveMixture(from, shape, bandKinds.length),
     calibration: carveCalibration(from, shape),
+    pattern: carveUsualPattern(from),
     accuracy: carveAccuracy(from),
     points: from.f32(modelNames.length * (shape.horizonSteps + 1)),
     pendingPoints: carvePending(from, shape, modelNames.length),
