@@ -43,10 +43,13 @@ export function fitUsualPattern(pattern: UsualPattern, past: Past): void {
   const slots = Array.from({ length: count }, (_, at) => past.last - Math.floor((at * span) / count));
   const floor = (floorShare * slots.reduce((sum, slot) => sum + past.at(slot), 0)) / count;
   if (!(floor > 0)) return;
-  const deviations = Float64Array.from(slots, (slot) =>
-    Math.abs(Math.log((past.at(slot) + floor) / (usualAt(past, slot, period, maxSeasons) + floor))),
-  ).sort();
-  pattern.set([period, quantileOfSorted(deviations, count, normalShare), floor]);
+  // Idle slots are left out, or a series of rare bursts would look regular.
+  const ratios = slots.flatMap((slot) => {
+    const [actual, usual] = [past.at(slot), usualAt(past, slot, period, maxSeasons)];
+    return Math.max(actual, usual) > floor ? [(actual + floor) / (usual + floor)] : [];
+  });
+  const deviations = Float64Array.from(ratios, (ratio) => Math.abs(Math.log(ratio))).sort();
+  pattern.set([period, quantileOfSorted(deviations, deviations.length, normalShare), floor]);
 }
 
 /** The median of the known values whole periods before `slot`. */
