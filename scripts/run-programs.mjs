@@ -27,6 +27,7 @@ export const programs = {
   check: {
     backup: lab("check/backup", "client latency during a backup, and a restore"),
     capacity: lab("check/capacity", "capacity estimates and overload under CPU limits"),
+    disk: lab("check/disk", "disk space returned after a table is dropped"),
     hostile: test("hostile-table", "the guarantees of docs/SECURITY.md"),
     hosts: lab("hosts", "partition and loss of machines, in network namespaces"),
     overload: lab("check/overload", "goodput, memory and recovery under overload"),

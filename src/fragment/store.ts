@@ -16,6 +16,13 @@ export type Visit = (entry: Bytes, keyLength: number) => boolean;
 /** `full`: the disk is (nearly) full, and commits may be buffered in memory. `exhausted`: that buffer is full too. */
 export type Space = "ok" | "full" | "exhausted";
 
+/** An event in the store that operators should know of. */
+export interface StoreIncident {
+  readonly subtype: "compactionFailed" | "compactionInterrupted";
+  readonly outcome: "healed" | "noticed";
+  readonly note: string;
+}
+
 export interface Store {
   get(key: Bytes): Bytes | undefined;
   /** Lazily yields the entries with from <= key < to, in ascending or descending key order. */
@@ -25,6 +32,8 @@ export interface Store {
   /** Free disk space, measured within the last few seconds. Absent if the store cannot measure it. */
   freeBytes?(): number;
   space?(): Space;
+  /** Returns the incidents since the last call. */
+  takeIncidents?(): readonly StoreIncident[];
 }
 
 export function walk(store: Store, from: Bytes, to: Bytes, visit: Visit): void {
