@@ -19,6 +19,7 @@ import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import { streams } from "../../src/names/subjects.js";
 import { type LeaderConfig, ownGroups } from "./config.js";
 import type { Sessions } from "./sessions.js";
+import { createUnusedStreams } from "./unused-streams.js";
 
 export interface Trimmer {
   /** The last observed creation time of each log stream. */
@@ -48,6 +49,7 @@ export function createTrimmer(config: LeaderConfig, tickets: Tickets): Trimmer {
   const due = new Map<number, number>();
   const dueAtMs = (group: number): number => due.get(group) ?? Number.NEGATIVE_INFINITY;
   let nextAtMs = 0;
+  const unused = createUnusedStreams(tickets);
   return {
     sightings,
     poll({ nowMs }) {
@@ -60,14 +62,15 @@ export function createTrimmer(config: LeaderConfig, tickets: Tickets): Trimmer {
       return [{ kind: "readStream", stream: streams.log(group), ticket: asked.ticket }];
     },
     on(message, view, sessions, context) {
-      if (message.kind !== "streamRead" || message.ticket !== asked?.ticket) return undefined;
+      if (message.kind !== "streamRead" || message.ticket !== asked?.ticket) return unused.on(message, view);
       const { group } = asked;
       asked = undefined;
       if (message.outcome.kind !== "state") return none;
       const stream = message.outcome.state;
       sightings.set(group, stream.created);
       due.set(group, context.nowMs + groups.length * (stream.lastSeq === 0 ? unusedPauseMs : usedPauseMs));
-      return trim(config, { group, stream, view, sessions, wallMs: context.wallMs });
+      const trimmed = trim(config, { group, stream, view, sessions, wallMs: context.wallMs });
+      return [...trimmed, ...unused.observe(group, stream, view)];
     },
   };
 }
