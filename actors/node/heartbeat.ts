@@ -18,6 +18,7 @@ import { type CpuPressure, mayStall } from "../../src/load/pressure.js";
 import { type FragmentId, partitionOfFragment, subjects } from "../../src/names/subjects.js";
 import { decodeHeartbeatAnswer, type Heartbeat, type HeartbeatAnswer } from "../../src/protocol/control.js";
 import { salvageHeartbeatAnswer } from "../../src/protocol/heartbeat-salvage.js";
+import { reportIncident } from "../shard/status.js";
 import { mayClaimName } from "./name-owner.js";
 import { resumeTables } from "./pause.js";
 import { reportQuotas } from "./quotas.js";
@@ -33,6 +34,8 @@ const urgentEveryMs = 20;
 export function beat(state: NodeState, context: Context): Effects {
   state.beatAtMs = context.nowMs;
   state.power.readCpuLimit();
+  for (const incident of state.wiring.store.takeIncidents?.() ?? [])
+    reportIncident(state.shared, { ...incident, what: "replicaRebuilt", node: state.config.id, fragments: [] });
   const afterMs = heartbeatIntervalMs(state.config.timing, state.power.power.pressure);
   const effects: Effect[] = [{ kind: "wake", name: beatTimer, afterMs, urgent: true }];
   for (let partition = 0; partition < state.partitions.length; partition++)

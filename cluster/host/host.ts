@@ -84,7 +84,7 @@ export async function startHost(spec: HostSpec, compose: Compose = roles[spec.ro
     await connection.value.close();
     return traces;
   }
-  const store = await storeOf(spec);
+  const store = await storeOf(spec, log);
   if (!store.ok) {
     await traces.value.close();
     await connection.value.close();
@@ -96,10 +96,10 @@ export async function startHost(spec: HostSpec, compose: Compose = roles[spec.ro
 }
 
 /** The store module is loaded only for nodes. */
-async function storeOf(spec: HostSpec): Promise<Result<NodeStore | undefined>> {
+async function storeOf(spec: HostSpec, log: Log): Promise<Result<NodeStore | undefined>> {
   if (spec.role !== "node") return ok(undefined);
   const { openStore } = await import("../store/store.js");
-  return openStore(join(spec.dataDir, "store"), randomUUID);
+  return openStore(join(spec.dataDir, "store"), randomUUID, spec.compaction === false ? undefined : { log });
 }
 
 interface Open {

@@ -43,6 +43,8 @@ export interface HostSpec {
   readonly copyBounds?: CopyBounds;
   /** Overrides the scrubbing rate. */
   readonly verify?: VerifyRate;
+  /** Whether a node returns free pages to the file system. Default: true. */
+  readonly compaction?: boolean;
   /** Load limit of a node; unlimited by default. */
   readonly capacityLimit?: CapacityLimit;
   /** The p99 latency that defines capacity and drives admission control. */

@@ -11,11 +11,12 @@ import { markDamage } from "./damage.js";
 export type Database = RootDatabase<Buffer, Buffer>;
 export type Bounds = NonNullable<Parameters<Database["getRange"]>[0]>;
 
-export function openDisk(dir: string): Disk {
+/** Opens the store of `dir`, or a copy in `path` that is to replace it. */
+export function openDisk(dir: string, path: string = dir): Disk {
   const blocks = new Blocks();
   const { encoder, keyEncoder } = blocks;
   const db = open<Buffer, Buffer>({
-    path: dir,
+    path,
     encoder,
     keyEncoder,
     // Commits are acknowledged after their sync and already batched, so overlapping gains nothing.

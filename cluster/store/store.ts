@@ -9,18 +9,20 @@
 
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import * as z from "zod";
 import { limits } from "../../src/config/limits.js";
 import type { Space, Store } from "../../src/fragment/store.js";
 import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
 import { type Fault, fail, fault, ok, type Result } from "../../src/kernel/fault.js";
+import { discardInterruptedCopy } from "./compact-copy.js";
+import { type CompactionOptions, type CompactionStats, Compactor } from "./compactor.js";
 import { checkMark } from "./damage.js";
-import { type Database, type Disk, openDisk } from "./disk.js";
+import { type Disk, openDisk } from "./disk.js";
 import { freeSpaceOf, isOutOfSpace, minFreeBytes } from "./free-space.js";
-import { readIdentity } from "./identity.js";
+import { type Identity, readIdentity } from "./identity.js";
 import { checkLmdbFile } from "./lmdb-file.js";
 import { Layer } from "./overlay.js";
 import { getIn, rangeIn, walkIn } from "./reads.js";
+import { type FileStats, fileStatsOf } from "./stats.js";
 import { deadline, finishRedo, write, writeLayer } from "./transactions.js";
 
 export interface NodeStore {
@@ -51,15 +53,8 @@ export interface NodeStore {
   close(flush: boolean): Promise<void>;
 }
 
-/** Statistics of the LMDB file, for monitoring. */
-export interface StoreStats {
-  /** Size of the pages in use; `fileBytes` includes free pages. */
-  readonly usedBytes: number;
-  readonly fileBytes: number;
-  readonly freePages: number;
-  readonly entries: number;
-  /** LMDB reader slots in use. */
-  readonly readers: number;
+export interface StoreStats extends FileStats {
+  readonly compaction: CompactionStats;
 }
 
 /** A state of the store that another thread may open in `dir`. */
@@ -92,11 +87,19 @@ const minBytesToCreate = 1024 * 1024;
 const closeTimeoutMs = 10_000;
 const noSpace = fault("UNAVAILABLE", "the disk is full; free space, then try again");
 
-/** Opens the store in `dir`, runs crash recovery and counts the boot. `drawId` generates the id of a new store. */
-export async function openStore(dir: string, drawId: () => string): Promise<Result<NodeStore>> {
+/**
+ * Opens the store in `dir`, runs crash recovery and counts the boot. `drawId` generates the id of a new store. Without
+ * `compaction`, the file never shrinks.
+ */
+export async function openStore(
+  dir: string,
+  drawId: () => string,
+  compaction?: CompactionOptions,
+): Promise<Result<NodeStore>> {
   let disk: Disk | undefined;
   try {
     mkdirSync(dir, { recursive: true });
+    const wasCompacting = await discardInterruptedCopy(dir);
     const checked = checkLmdbFile(join(dir, "data.mdb"));
     if (!checked.ok) return checked;
     const unmarked = checkMark(dir);
@@ -104,7 +107,8 @@ export async function openStore(dir: string, drawId: () => string): Promise<Resu
     // LMDB maps a new lock file without allocating it, which ends in SIGBUS on a full disk.
     if (!existsSync(join(dir, "lock.mdb")) && freeSpaceOf(dir)() < minBytesToCreate) return noSpaceToOpen(dir);
     disk = openDisk(dir);
-    return await prepare(disk, dir, drawId);
+    const identity = await prepare(disk, dir, drawId);
+    return identity.ok ? ok(run(disk, dir, identity.value, { compaction, wasCompacting })) : identity;
   } catch (error) {
     await disk?.db.close();
     if (isOutOfSpace(error, dir)) return noSpaceToOpen(dir);
@@ -116,7 +120,7 @@ function noSpaceToOpen(dir: string): Result<never> {
   return fail("DATA_DIR", `the store in ${dir} cannot be opened: its disk is full; free space`, { diskFull: true });
 }
 
-async function prepare(disk: Disk, dir: string, drawId: () => string): Promise<Result<NodeStore>> {
+async function prepare(disk: Disk, dir: string, drawId: () => string): Promise<Result<Identity>> {
   const { db } = disk;
   const identity = readIdentity((key) => db.get(key), dir, drawId);
   if (!identity.ok) {
@@ -127,11 +131,17 @@ async function prepare(disk: Disk, dir: string, drawId: () => string): Promise<R
   await write(db, () => {
     for (const [key, value] of identity.value.entries) db.put(key, value);
   });
-  return ok(run(disk, dir, identity.value.storeId, identity.value.bootCount));
+  return identity;
 }
 
-function run(disk: Disk, dir: string, storeId: string, bootCount: number): NodeStore {
-  const { db } = disk;
+interface Startup {
+  readonly compaction: CompactionOptions | undefined;
+  readonly wasCompacting: boolean;
+}
+
+function run(opened: Disk, dir: string, { storeId, bootCount }: Identity, startup: Startup): NodeStore {
+  /** Compaction replaces it. */
+  let disk = opened;
   /** Batches of buffered commits, oldest first. The last takes new commits; the first is flushed during `writing`. */
   const layers: Layer[] = [new Layer()];
   const waiting = new Map<Layer, ((fault?: Fault) => void)[]>();
@@ -155,6 +165,8 @@ function run(disk: Disk, dir: string, storeId: string, bootCount: number): NodeS
   let wasFull = false;
   let onSpace: (isFull: boolean) => void = () => undefined;
   const freeBytes = freeSpaceOf(dir);
+  const compactor = new Compactor({ dir, disk: () => disk, exclusively, adopt, breakDown }, startup.compaction);
+  if (startup.wasCompacting) compactor.interrupted();
 
   function space(): Space {
     const isDiskFull = isStalled || freeBytes() < minFreeBytes;
@@ -193,7 +205,7 @@ function run(disk: Disk, dir: string, storeId: string, bootCount: number): NodeS
   function begin(): void {
     timer = undefined;
     isAwaited = false;
-    if (busy) return;
+    if (busy || failure !== undefined) return;
     if (isStalled && !closing && freeBytes() < minFreeBytes) return schedule(false);
     busy = true;
     writing = drain();
@@ -205,9 +217,10 @@ function run(disk: Disk, dir: string, storeId: string, bootCount: number): NodeS
       const last = layers[layers.length - 1];
       for (let layer = layers[0]; layer !== undefined && !layer.empty; layer = layers[0]) {
         if (layers.length === 1) layers.push(new Layer());
-        await writeLayer(db, layer);
+        await writeLayer(disk.db, layer);
+        compactor.flushed(layer);
         isStalled = false;
-        db.resetReadTxn();
+        disk.db.resetReadTxn();
         layers.shift();
         settle(layer, undefined);
         await openSnapshots(layer);
@@ -217,8 +230,22 @@ function run(disk: Disk, dir: string, storeId: string, bootCount: number): NodeS
       if (isOutOfSpace(error, dir)) stall();
       else breakDown(error);
     }
+    resume();
+  }
+  function resume(): void {
     busy = false;
     if (layers[0]?.empty === false && !closing) schedule(isFull() || isAwaited || snapshots.size > 0);
+  }
+  async function exclusively(task: () => Promise<void>): Promise<void> {
+    while (busy) await writing;
+    busy = true;
+    const done = task().finally(resume);
+    writing = done.catch(() => undefined);
+    await done;
+  }
+  function adopt(next: Disk): void {
+    disk = next;
+    disk.onDamage = giveUp;
   }
   /** Opens the snapshots that waited for this batch's flush, and delays further writes until they are released. */
   async function openSnapshots(layer: Layer): Promise<void> {
@@ -264,12 +291,13 @@ function run(disk: Disk, dir: string, storeId: string, bootCount: number): NodeS
   function giveUp(why: Fault): void {
     if (failure !== undefined) return;
     failure = why;
+    void compactor.stop("gracefully");
     for (const layer of layers) settle(layer, why);
     failSnapshots(why);
     for (const listener of listeners) listener(why);
   }
 
-  disk.onDamage = giveUp;
+  adopt(opened);
   return {
     store: {
       get: (key) => getIn(disk, layers, key),
@@ -277,6 +305,7 @@ function run(disk: Disk, dir: string, storeId: string, bootCount: number): NodeS
       walk: (from, to, visit) => walkIn(disk, layers, { from, to }, visit),
       freeBytes,
       space,
+      takeIncidents: () => compactor.takeIncidents(),
     },
     storeId,
     bootCount,
@@ -315,7 +344,7 @@ function run(disk: Disk, dir: string, storeId: string, bootCount: number): NodeS
       schedule(true);
     },
     waitingBytes,
-    figures: () => figuresOf(db),
+    figures: () => ({ ...fileStatsOf(disk.db), compaction: compactor.stats() }),
     // No backpressure on a full disk, as it would also stop reads and metadata updates; `space` limits the backlog.
     needsBackpressure: () => !isStalled && waitingBytes() > limits.storeBufferBytes,
     onSpace(listener) {
@@ -331,34 +360,13 @@ function run(disk: Disk, dir: string, storeId: string, bootCount: number): NodeS
       abandoned = !flush;
       clearTimeout(timer);
       const limit = deadline(closeTimeoutMs);
+      await Promise.race([compactor.stop(flush ? "gracefully" : "abruptly"), limit.reached]);
       await Promise.race([writing, limit.reached]);
       if (flush && failure === undefined) begin();
       await Promise.race([writing, limit.reached]);
       limit.cancel();
-      await db.close();
+      await disk.db.close();
     },
-  };
-}
-
-const lmdbStats = z.object({
-  pageSize: z.number(),
-  entryCount: z.number(),
-  lastPageNumber: z.number(),
-  numReaders: z.number(),
-  root: z.object({ treeBranchPageCount: z.number(), treeLeafPageCount: z.number(), overflowPages: z.number() }),
-});
-
-function figuresOf(db: Database): StoreStats {
-  const found = lmdbStats.safeParse(db.getStats());
-  if (!found.success) return { usedBytes: 0, fileBytes: 0, freePages: 0, entries: 0, readers: 0 };
-  const { pageSize, entryCount, lastPageNumber, numReaders, root } = found.data;
-  const pages = root.treeBranchPageCount + root.treeLeafPageCount + root.overflowPages;
-  return {
-    usedBytes: pages * pageSize,
-    fileBytes: (lastPageNumber + 1) * pageSize,
-    freePages: Math.max(0, lastPageNumber + 1 - pages),
-    entries: entryCount,
-    readers: numReaders,
   };
 }
 

@@ -39,10 +39,15 @@ function seal(writes: EntryTable, first: number, end: number): void {
 }
 
 /** Deletes the ranges in several transactions; the last also applies the writes and deletes the redo record. */
-async function finishClears(db: Database, clears: readonly KeyRange[], entries: EntryTable): Promise<void> {
+async function finishClears(
+  db: Database,
+  clears: readonly KeyRange[],
+  entries: EntryTable,
+  lastKey?: Buffer,
+): Promise<void> {
   for (;;) {
     const toDelete = keysIn(db, clears, clearSlice);
-    if (toDelete.length < clearSlice) return writeAtOnce(db, [...toDelete, bookkeeping.redo], entries);
+    if (toDelete.length < clearSlice) return writeAtOnce(db, [...toDelete, bookkeeping.redo], entries, lastKey);
     await write(db, () => {
       for (const key of toDelete) db.remove(key);
     });
@@ -56,12 +61,18 @@ export async function finishRedo(db: Database): Promise<void> {
   await finishClears(db, layer.clears, await sealed(layer));
 }
 
-function writeAtOnce(db: Database, toDelete: readonly Buffer[], entries: EntryTable): Promise<void> {
+/** Applies a flushed batch to a copy of the store, not atomically. With `lastKey`, writes beyond it are skipped. */
+export async function replayLayer(db: Database, layer: Layer, lastKey: Buffer | undefined): Promise<void> {
+  await finishClears(db, layer.clears, layer.writes, lastKey);
+}
+
+function writeAtOnce(db: Database, toDelete: readonly Buffer[], entries: EntryTable, lastKey?: Buffer): Promise<void> {
   return write(db, () => {
     for (const key of toDelete) db.remove(key);
     for (let entry = 0; entry < entries.size; entry++) {
       // LMDB only copies bytes, whatever kind of array they are in.
       const key = entries.key(entry) as Buffer;
+      if (lastKey !== undefined && lastKey.compare(key) < 0) continue;
       const value = entries.value(entry, checksumBytes) as Buffer | undefined;
       if (value === undefined) db.remove(key);
       else db.put(key, value);

@@ -21,6 +21,7 @@ const whole = (what: string, least: number, most: number) => {
 };
 const oneOf = <const W extends readonly [string, ...string[]]>(what: string, words: W) =>
   z.enum(words, { error: `${what} must be ${words.join(" or ")}` });
+const onOrOff = (what: string) => z.preprocess(booleanOf, z.boolean({ error: `${what} must be on or off` }));
 const text = (what: string) =>
   z.string({ error: `${what} must be text` }).min(1, { error: `${what} must not be empty` });
 
@@ -141,6 +142,8 @@ const schema = z.strictObject({
   copyCeiling: whole("copyCeiling", 1, 10_000).default(256),
   /** Rate at which a node scrubs the fragments it leads, in MiB per second. 0 disables scrubbing. */
   scrubRate: whole("scrubRate", 0, 10_000).default(4),
+  /** Whether nodes return the space of deleted data to the file system. */
+  compaction: onOrOff("compaction").default(true),
   /** Address of the page and metrics: HOST:PORT or `off`. Default: 127.0.0.1:8220, or a free port if it is taken. */
   page: z.preprocess((page) => (page === false ? "off" : page), text("page")).optional(),
   /** Enables administrative actions on the page; they require the operator token. */

@@ -117,6 +117,7 @@ function specOf(options: StartOptions, { dataDir, inner, copies, version }: Host
     },
     loadHistoryDays: options.loadHistoryDays,
     verify: { ...defaultVerifyRate, bytesPerSecond: options.scrubRate * MiB },
+    compaction: options.compaction,
     clientGroups: clientGroupsOf(options),
     ...(options.userRate === 0 ? {} : { userPerSecond: options.userRate }),
     snapshotEvery: 512,

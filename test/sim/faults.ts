@@ -11,6 +11,7 @@ import { decodeLedgerRecord } from "../../src/ledger/record.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import { fragmentOfSubject, isSharedLog, streams, subjects } from "../../src/names/subjects.js";
 import { damageLeft } from "./check/damage.js";
+import { compact } from "./compaction.js";
 import { calmHost } from "./host.js";
 import { logServer } from "./log.js";
 import { MoveCrashes } from "./move-crashes.js";
@@ -225,6 +226,11 @@ export class Faults {
         return false;
       case "fullDisk":
         return this.fillDisk(random);
+      case "compaction": {
+        const seat = this.anyOf(this.world.seatsOf("node"), random);
+        this.note(kind, seat.name);
+        return compact(this.world, seat, random, () => this.stopped);
+      }
       case "overload":
         return this.overload(random);
       case "move":

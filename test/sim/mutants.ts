@@ -2,6 +2,7 @@
 // - They wrap actors or alter the simulated environment. The product contains no code for them.
 // - A mutant that no seed catches reveals a gap in the checkers, and fails the run.
 
+import { compacting } from "./mutants/compacting.js";
 import { copying } from "./mutants/copying.js";
 import { interactions } from "./mutants/interactions.js";
 import { leading } from "./mutants/leading.js";
@@ -26,6 +27,7 @@ export const mutants: readonly Mutant[] = [
   ...leading,
   ...reading,
   ...copying,
+  ...compacting,
   ...moving,
   ...reshaping,
   ...services,

@@ -47,6 +47,7 @@ export const allFaults = [
   "split",
   "merge",
   "slowFollower",
+  "compaction",
 ] as const;
 export type FaultKind = (typeof allFaults)[number];
 
@@ -123,6 +124,7 @@ const directed: readonly (readonly [FaultKind, number, number])[] = [
   ["split", 0.5, 6],
   ["merge", 0.5, 6],
   ["slowFollower", 0.3, 4],
+  ["compaction", 0.35, 5],
 ];
 
 /** Restricts the profile to the given fault kinds. */

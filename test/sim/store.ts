@@ -2,7 +2,7 @@
 // - A crash undoes all commits that are not durable, newest first.
 // - `committed` is sent only for durable commits, in order.
 
-import type { Space, Store, StoreEntry } from "../../src/fragment/store.js";
+import type { Space, Store, StoreEntry, StoreIncident } from "../../src/fragment/store.js";
 import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
 
 interface Undo {
@@ -58,6 +58,12 @@ export class SimStore implements Store {
 
   freeBytes(): number {
     return this.room ?? Number.MAX_SAFE_INTEGER;
+  }
+
+  readonly incidents: StoreIncident[] = [];
+
+  takeIncidents(): readonly StoreIncident[] {
+    return this.incidents.splice(0);
   }
 
   get size(): number {

@@ -7,7 +7,15 @@ import { valueOfJson } from "../../../src/kernel/json-text.js";
 import type { Connection } from "../../runtime/connection.js";
 
 const count = z.number();
-const store = z.object({ usedBytes: count, fileBytes: count, freePages: count, entries: count, readers: count });
+const compaction = z.object({ isRunning: z.boolean(), completed: count, failed: count, reclaimedBytes: count });
+const store = z.object({
+  usedBytes: count,
+  fileBytes: count,
+  freePages: count,
+  entries: count,
+  readers: count,
+  compaction: compaction.optional(),
+});
 const stats = z.object({
   id: z.string(),
   role: z.string(),

@@ -25,6 +25,11 @@ export const incidentMeanings: Readonly<Record<string, { readonly is: string; re
     cure: "discard them as the note describes",
   },
   replicaRepaired: { is: "A replica that differed from the majority was replaced", cure: "" },
+  compactionFailed: {
+    is: "A node could not return unused disk space",
+    cure: "free space on its disk, or check its host.log",
+  },
+  compactionInterrupted: { is: "A compaction was interrupted", cure: "" },
   nodeLost: { is: "The node stopped responding", cure: "check its host.log" },
   storeReplaced: { is: "The node came back with an empty or different disk", cure: "" },
   storeRolledBack: { is: "The node came back with an older copy of its disk", cure: "" },

@@ -28,6 +28,9 @@ export function hostMetrics({ gauge, counter }: MetricSet, monitor: ClusterMonit
   const file = gauge("foreshard_lmdb_file_bytes", "LMDB file size, including free pages", ["node"]);
   const entries = gauge("foreshard_lmdb_entries", "LMDB entries", ["node"]);
   const readers = gauge("foreshard_lmdb_readers", "Open read transactions", ["node"]);
+  const compacting = gauge("foreshard_lmdb_compacting", "1 while the store is being compacted", ["node"]);
+  const compactions = counter("foreshard_lmdb_compactions_total", "Compactions of the store", ["node", "result"]);
+  const reclaimed = counter("foreshard_lmdb_reclaimed_bytes_total", "Disk space returned by compaction", ["node"]);
   const storage = gauge("foreshard_jetstream_storage_bytes", "Bytes stored by JetStream for this account");
   const consumers = gauge("foreshard_jetstream_consumers", "JetStream consumers of this account");
   const calls = counter("foreshard_jetstream_api_calls_total", "API calls");
@@ -59,6 +62,11 @@ export function hostMetrics({ gauge, counter }: MetricSet, monitor: ClusterMonit
     file(store.fileBytes, { node: host });
     entries(store.entries, { node: host });
     readers(store.readers, { node: host });
+    if (store.compaction === undefined) return;
+    compacting(store.compaction.isRunning ? 1 : 0, { node: host });
+    compactions(store.compaction.completed, { node: host, result: "completed" });
+    compactions(store.compaction.failed, { node: host, result: "failed" });
+    reclaimed(store.compaction.reclaimedBytes, { node: host });
   }
 
   function writeJetStream(): void {

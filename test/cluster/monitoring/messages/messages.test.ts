@@ -132,7 +132,15 @@ describe("incident messages", () => {
   it("exist for every kind, with a remedy where action is needed", () => {
     assert.deepEqual(
       Object.keys(incidentMeanings).sort(),
-      [...incidentSchema.shape.what.options, nodeLost, "replicaClosed", "processTooOld", "settingsUnreadable"].sort(),
+      [
+        ...incidentSchema.shape.what.options,
+        nodeLost,
+        "replicaClosed",
+        "compactionFailed",
+        "compactionInterrupted",
+        "processTooOld",
+        "settingsUnreadable",
+      ].sort(),
     );
     const gap = { what: "logGap", fragments: [16, 32], note: "n3 has the rest" };
     assert.equal(

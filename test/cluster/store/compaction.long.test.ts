@@ -1,0 +1,178 @@
+// Compaction with real crashes, full disks and reader threads. Mounting the small disk requires root.
+
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { until } from "../../../cluster/nats-server/until.js";
+import { type ComputeOutcome, createCompute } from "../../../cluster/runtime/workers/pool.js";
+import { type NodeStore, openStore } from "../../../cluster/store/store.js";
+import { SmallDisk } from "../../../scripts/lab/live/small-disk.js";
+import { digestJob } from "../../../src/fragment/digest.js";
+import { rowKey, rowValue } from "../../../src/fragment/layout.js";
+import { emptyReplica, metadataWrite } from "../../../src/fragment/replica.js";
+import { hangMs } from "../../hang.js";
+import { must } from "../../results.js";
+import {
+  assertHolds,
+  compacted,
+  createSparseStore,
+  durably,
+  keyOf,
+  keyspace,
+  openCompacting,
+  rowsOf,
+} from "./compaction-support.js";
+
+const MiB = 2 ** 20;
+const victim = fileURLToPath(new URL("./compaction-victim.js", import.meta.url));
+const eventually = async (holds: () => boolean | Promise<boolean>): Promise<void> =>
+  assert.ok(await until(async () => holds(), hangMs, 1));
+
+describe("store compaction under faults", () => {
+  let dir: string;
+  const cleanups: (() => Promise<unknown>)[] = [];
+  const closedLater = (store: NodeStore): NodeStore => {
+    cleanups.push(() => store.close(false));
+    return store;
+  };
+  const kept = rowsOf(0x10, 20_000, 500);
+
+  beforeEach(async () => {
+    dir = await mkdtemp(join(tmpdir(), "foreshard-compaction-"));
+    cleanups.push(() => rm(dir, { recursive: true, force: true }));
+  });
+  afterEach(async () => {
+    for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+  });
+
+  async function smallDisk(test: Mocha.Context, sizeMiB: number): Promise<SmallDisk> {
+    const disk = await SmallDisk.mount(dir, sizeMiB);
+    if (typeof disk === "string") {
+      process.stdout.write(`\n  skipped: ${disk}\n`);
+      return test.skip();
+    }
+    cleanups.push(() => disk.unmount());
+    return disk;
+  }
+
+  for (const step of [
+    "while copying",
+    "before renaming the data file",
+    "after renaming the data file",
+    "after renaming the lock file",
+    "after a write to the new file",
+  ])
+    it(`a process killed ${step} loses nothing`, async () => {
+      await createSparseStore(dir, kept, 20);
+      const { signal, stdout, stderr } = spawnSync(process.execPath, [victim, dir, step], { timeout: hangMs });
+      assert.equal(signal, "SIGKILL", String(stderr));
+      const commits = Number(String(stdout).trim().split("\n").at(-1));
+      assert.ok(commits >= 3);
+      const written = [0x05, 0x50].flatMap((space) => rowsOf(space, commits, 1));
+      const store = closedLater(must(await openStore(dir, () => "other")));
+      assertHolds(store, [...kept, ...written]);
+      assert.deepEqual([store.storeId, store.bootCount], ["id", 3]);
+      assert.deepEqual(
+        store.store.takeIncidents?.().map(({ subtype }) => subtype),
+        step === "after a write to the new file" ? [] : ["compactionInterrupted"],
+      );
+      assert.deepEqual((await readdir(dir)).sort(), ["data.mdb", "lock.mdb"]);
+    });
+
+  it("a range deletion of many transactions reaches the copy", async () => {
+    await createSparseStore(dir, [...rowsOf(0x08, 6000, 10), ...kept], 20);
+    const store = closedLater(await openCompacting(dir));
+    await eventually(() => store.figures().compaction.isRunning);
+    const added = [{ key: keyOf(0x08, 5), value: Uint8Array.of(1) }];
+    await durably(store, added, [keyspace(0x08)]);
+    await compacted(store);
+    assertHolds(store, [...kept, ...added]);
+    assert.equal([...store.store.range(keyspace(0x08).from, keyspace(0x08).to, false)].length, 1);
+    assert.equal(store.figures().compaction.failed, 0);
+  });
+
+  it("a graceful stop removes the copy without an incident", async () => {
+    await createSparseStore(dir, kept, 20);
+    const first = await openCompacting(dir);
+    await eventually(() => first.figures().compaction.isRunning);
+    await first.close(true);
+    const second = closedLater(must(await openStore(dir, () => "other")));
+    assertHolds(second, kept);
+    assert.deepEqual(second.store.takeIncidents?.(), []);
+  });
+
+  it("a disk that fills during the copy gives one incident, and a later attempt succeeds", async function () {
+    const disk = await smallDisk(this, 128);
+    await createSparseStore(dir, kept, 20);
+    const store = closedLater(await openCompacting(dir));
+    await eventually(() => store.figures().compaction.isRunning);
+    // Synchronous, so that the copy cannot finish first.
+    spawnSync("dd", ["if=/dev/zero", `of=${join(dir, "ballast")}`, "bs=1M"]);
+    const added = rowsOf(0x20, 100, 500);
+    const durable = durably(store, added);
+    await eventually(() => store.figures().compaction.failed > 0);
+    assertHolds(store, [...kept, ...added]);
+    await disk.free();
+    await durable;
+    await compacted(store);
+    assertHolds(store, [...kept, ...added]);
+    const incidents = store.store.takeIncidents?.() ?? [];
+    assert.deepEqual(
+      incidents.map(({ subtype }) => subtype),
+      ["compactionFailed"],
+    );
+    assert.match(incidents[0]?.note ?? "", /the disk is (nearly )?full; it is intact/);
+  });
+
+  it("does not start without room for the copy, but rescues a nearly full disk after a drop", async function () {
+    const disk = await smallDisk(this, 128);
+    await createSparseStore(dir, kept, 60);
+    await writeFile(join(dir, "ballast"), Buffer.alloc((await disk.freeBytes()) - 12 * MiB));
+    const store = closedLater(await openCompacting(dir));
+    await eventually(() => store.figures().compaction.failed > 0);
+    assert.match(
+      store.store.takeIncidents?.()[0]?.note ?? "",
+      /needs \d+ MiB of free disk space, and there are 12 MiB/,
+    );
+    assert.equal(store.store.space?.(), "full");
+    await durably(store, [], [keyspace(0x10)]);
+    await eventually(async () => (await disk.freeBytes()) > 75 * MiB && store.store.space?.() === "ok");
+  });
+
+  it("reader threads get the same digest across swaps, and release the old files", async function () {
+    const disk = await smallDisk(this, 256);
+    const [fragment, shelf, rows] = [16, 1, 30_000];
+    const replica = { ...emptyReplica(fragment, shelf, { from: new Uint8Array(0), to: undefined }), lsn: 1, rows };
+    const store = closedLater(await openCompacting(dir));
+    const row = (n: number) => ({ key: rowKey(shelf, keyOf(1, n)), value: rowValue(1, new Uint8Array(100)) });
+    await durably(store, [metadataWrite(replica), ...Array.from({ length: rows }, (_, n) => row(n))]);
+    const compute = createCompute();
+    cleanups.push(() => compute.close());
+    const digest = (): Promise<ComputeOutcome> =>
+      new Promise((resolve) =>
+        store.snapshot((snapshot) =>
+          "code" in snapshot
+            ? resolve({ ok: false, fault: snapshot })
+            : compute.runOn(snapshot, digestJob, { fragment, lsn: 1 }, resolve),
+        ),
+      );
+    const expected = await digest();
+    assert.ok(expected.ok);
+    let isWriting = true;
+    const readers = [0, 1].map(async () => {
+      while (isWriting) assert.deepEqual(await digest(), expected);
+    });
+    for (let round = 0; round < 6; round++) {
+      await durably(store, rowsOf(0xf0, 30, MiB));
+      const { completed } = store.figures().compaction;
+      await durably(store, [], [keyspace(0xf0)]);
+      await eventually(() => store.figures().compaction.completed > completed);
+    }
+    isWriting = false;
+    await Promise.all(readers);
+    await eventually(async () => (await disk.freeBytes()) > 235 * MiB);
+  });
+});

@@ -1,0 +1,53 @@
+// A cluster returns the space of a dropped table, also if its node is killed during the compaction.
+
+import assert from "node:assert/strict";
+import { existsSync, statSync } from "node:fs";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { connect } from "../../cluster/client/index.js";
+import { startCluster } from "../../cluster/embedded/embedded.js";
+import { until } from "../../cluster/nats-server/until.js";
+import { forEachOf } from "../../scripts/lab/live/loops.js";
+import { hangMs } from "../hang.js";
+
+describe("compaction in a cluster", () => {
+  const cleanups: (() => Promise<unknown>)[] = [];
+  afterEach(async () => {
+    for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+  });
+
+  it("survives kill -9, reports an incident, and finishes under writes", async () => {
+    const dataDir = await mkdtemp(join(tmpdir(), "foreshard-compaction-"));
+    cleanups.push(() => rm(dataDir, { recursive: true, force: true }));
+    const cluster = await startCluster({ dataDir, isolation: "processes", page: "127.0.0.1:0" });
+    cleanups.push(() => cluster.stop());
+    const db = await connect(cluster.url);
+    cleanups.push(() => db.close());
+    const doc = { text: "x".repeat(100_000) };
+    for (const [name, rows] of Object.entries({ kept: 300, dropped: 600 })) {
+      await db.admin.createTable({ name, fragments: 2 });
+      await forEachOf(rows, 8, (n) => db.table(name).put(`r${n}`, doc, { deadlineMs: hangMs }));
+    }
+    const store = join(dataDir, "nodes", "n1", "store");
+    const fileBytes = (): number => statSync(join(store, "data.mdb")).size;
+    assert.ok(await until(async () => fileBytes() > 85e6, hangMs));
+    await db.admin.dropTable("dropped");
+    assert.ok(await until(async () => existsSync(join(store, "compacting")), hangMs, 2));
+    await cluster.kill("n1");
+
+    const kept = db.table("kept");
+    let written = 0;
+    const isCompacted = async (): Promise<boolean> => {
+      await kept.put(`small${written}`, { n: written++ }, { deadlineMs: hangMs });
+      return fileBytes() < 40e6;
+    };
+    assert.ok(await until(isCompacted, 2 * hangMs, 20));
+    for (let n = 0; n < 300; n++) assert.deepEqual((await kept.get(`r${n}`))?.doc, doc);
+    for (let n = 0; n < written; n++) assert.deepEqual((await kept.get(`small${n}`))?.doc, { n });
+    assert.ok((await db.cluster.incidents()).some(({ what }) => what === "compactionInterrupted"));
+    const metrics = async (): Promise<string> => (await fetch(new URL("/metrics", cluster.pageUrl))).text();
+    const completed = /^foreshard_lmdb_compactions_total\{node="n1",result="completed"\} 1$/m;
+    assert.ok(await until(async () => completed.test(await metrics()), hangMs));
+  });
+});
