@@ -35,6 +35,7 @@ type Evaluators = {
 };
 
 const nothing: Result<readonly LedgerEvent[]> = ok([]);
+const repeatMs = 60_000;
 
 /** The events that execute `request`, or none if it changes nothing. */
 export function evaluate(
@@ -112,6 +113,12 @@ const evaluators: Evaluators = {
   setQuota: (_state, draft, request) => setQuota(draft, request),
   removeQuota: (_state, draft, request) => removeQuota(draft, request),
   listQuotas: () => nothing,
+  streamMoveInterrupted(_state, draft, { kind: subtype, note }, { wallMs }) {
+    // The supervisor repeats the request if the reply is lost.
+    if (draft.view.incidents.some((known) => known.note === note && wallMs - known.atMs < repeatMs)) return nothing;
+    const kind = { what: "replicaRebuilt", subtype, outcome: "noticed" } as const;
+    return ok([{ kind: "incidentReported", incident: { ...kind, atMs: wallMs, node: "nats", fragments: [], note } }]);
+  },
   showPlan: () => nothing,
   health: () => nothing,
   setPolicy(state, draft, { change, by }, { nowMs, wallMs }) {

@@ -25,6 +25,7 @@ import type {
 } from "./cluster-types.js";
 import { addCurrentNames, resultNames } from "./deprecated.js";
 import type { ForecastOptions, ForecastResult, ProfileInfo } from "./forecasts.js";
+import type { NatsLoad } from "./nats-load.js";
 import type { PlanInfo } from "./plans.js";
 import type { PublicationInfo } from "./publications.js";
 import type { QuotaInfo } from "./quotas.js";
@@ -107,6 +108,11 @@ export class Cluster {
   /** Returns whether the cluster is saturated, its bottleneck, and each node's load and capacity. */
   async health(): Promise<HealthReport> {
     return this.ask("health");
+  }
+
+  /** Returns the load of each NATS server and the state of balancing, or undefined if the cluster does not report it. */
+  async natsLoad(): Promise<NatsLoad | undefined> {
+    return (await this.ask<{ load?: NatsLoad | null }>("natsStatus")).load ?? undefined;
   }
 
   /** Returns the current plan and its reasons for each control partition. */

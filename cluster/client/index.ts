@@ -83,6 +83,7 @@ export type {
   ProfileOptions,
   SeriesForecastInfo,
 } from "./forecasts.js";
+export type { NatsLoad, NatsServerLoad } from "./nats-load.js";
 export type { PlanAction, PlanInfo, ScalingInfo } from "./plans.js";
 export type { PublicationInfo, PublicationOptions } from "./publications.js";
 export type { QuotaInfo, QuotaOptions, QuotaUsage } from "./quotas.js";

@@ -9,6 +9,7 @@ import type { Band } from "../monitoring/collector/node-forecasts.js";
 import { checksOf, type Findings } from "../monitoring/health/checks.js";
 import { learningText } from "../monitoring/messages/forecast.js";
 import { nodeDetails, planSummary } from "../monitoring/messages/health.js";
+import { natsCells, natsHeads } from "../monitoring/messages/nats-load.js";
 import { moveStep, plannedSteps, type Step } from "../monitoring/messages/plan.js";
 import { packageVersion } from "../platform/version.js";
 import { nodeOutlook, withoutStarted } from "./outlook.js";
@@ -168,7 +169,10 @@ export function utilizationOf(monitor: ClusterMonitor): Utilization {
     };
   });
   const isUrgent = (node: (typeof nodes)[number]): number => Number(node.state === "down" || node.isSaturated);
-  return { nodes: nodes.sort((a, b) => isUrgent(b) - isUrgent(a) || b.utilization - a.utilization) };
+  nodes.sort((a, b) => isUrgent(b) - isUrgent(a) || b.utilization - a.utilization);
+  const load = monitor.poller.natsLoad();
+  if (load === undefined) return { nodes };
+  return { nodes, nats: { heads: natsHeads, rows: load.servers.map(natsCells), empty: "", balancing: load.balancing } };
 }
 
 function roughly(bytes: number | undefined): number | null {

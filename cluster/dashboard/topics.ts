@@ -212,6 +212,8 @@ export interface Day {
 
 /** Utilisation of each node, highest first. */
 export interface Utilization {
+  /** The load of the NATS servers, and the state of their balancing. */
+  readonly nats?: DetailTable & { readonly balancing: string };
   readonly nodes: readonly {
     readonly id: string;
     readonly zone: string;

@@ -13,6 +13,9 @@ import { valueOfJson } from "../../src/kernel/json-text.js";
 
 const greeting = z.object({
   server_id: z.string(),
+  server_name: z.string().optional(),
+  version: z.string().optional(),
+  jetstream: z.boolean().optional(),
   cluster: z.string().optional(),
   connect_urls: z.array(z.string()).optional(),
 });
@@ -25,13 +28,18 @@ const maxBytes = 64 * 1024;
 
 /** `addresses` are `host:port`. Returns 0 if no server sent a plaintext greeting. */
 export async function countServers(addresses: readonly string[], enough: number): Promise<number> {
-  const found = new Set<string>();
+  return (await findServers(addresses, enough)).length;
+}
+
+/** The greeting of each server. Probes are repeated until `enough` servers have been found. */
+export async function findServers(addresses: readonly string[], enough: number): Promise<readonly Greeting[]> {
+  const found = new Map<string, Greeting>();
   const asked = new Set<string>();
   let open: readonly string[] = (await Promise.all(addresses.map(resolveAll))).flat();
   while (open.length > 0 && asked.size < maxAddresses) {
     for (const address of open) asked.add(address);
     const greetings = await greetingsOf(open);
-    for (const { server_id: id } of greetings) found.add(id);
+    for (const one of greetings) found.set(one.server_id, one);
     open = [...new Set(greetings.flatMap(({ connect_urls: advertised = [] }) => advertised))].filter(
       (address) => !asked.has(address),
     );
@@ -39,9 +47,9 @@ export async function countServers(addresses: readonly string[], enough: number)
   for (let round = 0; round < maxRounds && found.size > 0 && found.size < enough; round++) {
     const greetings = await greetingsOf([...asked]);
     if (!greetings.some(({ cluster }) => cluster !== undefined)) break;
-    for (const { server_id: id } of greetings) found.add(id);
+    for (const one of greetings) found.set(one.server_id, one);
   }
-  return found.size;
+  return [...found.values()];
 }
 
 /** A host name may resolve to several servers. */

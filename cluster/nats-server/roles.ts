@@ -6,6 +6,7 @@
 // - Replies may go to the inboxes of permitted callers, and to `_R_`, through which the server routes client replies.
 
 import type { InnerUser } from "../../src/names/users.js";
+import { leaderElected } from "../runtime/leader-changes.js";
 
 export interface Permissions {
   readonly publish: readonly string[];
@@ -98,6 +99,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
       "foreshard.query.*.read.*",
       "foreshard.query.*.write.*",
       "foreshard.query.*.check.*",
+      leaderElected,
     ],
   },
   router: {
@@ -125,7 +127,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
       "foreshard.lease.*",
       "foreshard.event.move",
       "foreshard.audit",
-      ...inboxesOf("node", "router", "core"),
+      ...inboxesOf("node", "router", "keeper", "core"),
     ],
     subscribe: [
       "foreshard.control.*.heartbeat",
@@ -145,13 +147,17 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
     ],
     subscribe: ["foreshard.forecaster.alive", "foreshard.forecaster.said", "foreshard.forecaster.ask"],
   },
-  // The supervisor creates streams, announces crashes and monitors the cluster.
+  // The supervisor creates and balances streams, announces crashes and monitors the cluster.
   keeper: {
     publish: [
       ...making,
       "$JS.API.INFO",
       "$JS.API.STREAM.LIST",
       "$JS.API.STREAM.MSG.GET.*",
+      "$JS.API.STREAM.LEADER.STEPDOWN.*",
+      "$JS.API.STREAM.PEER.EVACUATE.*",
+      "$JS.API.STREAM.CANCEL_MOVE.*",
+      "foreshard.control.0.admin",
       "foreshard.control.hostDied",
       "foreshard.query._cluster.*",
       "foreshard.audit",

@@ -33,6 +33,11 @@ export function isOutdated(version: string): boolean {
   return compareVersions(version, version.startsWith("2.12.") ? fixedIn.previous : fixedIn.current) < 0;
 }
 
+/** Before 2.15, a move could drop the old copies of a stream before the new ones were complete (nats-server#8432). */
+export function movesStreamsSafely(version: string): boolean {
+  return compareVersions(version, "2.15.0") >= 0;
+}
+
 export function tooOld(where: string, version: string, remedy: string): Result<never> {
   const cause = `the nats-server at ${where} is version ${version}; ${minVersion} or newer is needed`;
   return fail("ENGINE", `${cause}: ${remedy}`, { version });

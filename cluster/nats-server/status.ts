@@ -3,6 +3,7 @@
 import * as z from "zod";
 import { fieldsOf } from "../../src/kernel/fields.js";
 import { streams } from "../../src/names/subjects.js";
+import { natsLoadSchema } from "../../src/nats/balancer.js";
 import type { Inbox } from "../runtime/inbox.js";
 import { callApiLater, numberOf } from "../runtime/jetstream.js";
 import type { EngineAccess } from "./access.js";
@@ -17,6 +18,7 @@ const accountSchema = z.object({
 export const natsStatusSchema = z.object({
   source: z.enum(["bundled", "installed", "external"]),
   account: accountSchema.optional(),
+  load: natsLoadSchema.optional(),
 });
 export type NatsStatus = z.output<typeof natsStatusSchema>;
 

@@ -8,6 +8,7 @@ import { limits } from "../../src/config/limits.js";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import type { CapacityLimit } from "../../src/load/capacity.js";
 import { isName } from "../../src/names/subjects.js";
+import { balancingModes } from "../../src/nats/balancer.js";
 import { readBoolean } from "../../src/text/boolean.js";
 import { readDuration } from "../../src/text/duration.js";
 import { validatePageAddress } from "../dashboard/address.js";
@@ -144,6 +145,13 @@ const schema = z.strictObject({
   scrubRate: whole("scrubRate", 0, 10_000).default(4),
   /** Whether nodes return the space of deleted data to the file system. */
   compaction: onOrOff("compaction").default(true),
+  /** `leaders` transfers the leadership of streams, but does not move them to other servers. */
+  natsBalancing: z
+    .preprocess(
+      (mode) => (typeof mode === "boolean" ? (mode ? "on" : "off") : mode),
+      oneOf("natsBalancing", balancingModes),
+    )
+    .default("on"),
   /** Address of the page and metrics: HOST:PORT or `off`. Default: 127.0.0.1:8220, or a free port if it is taken. */
   page: z.preprocess((page) => (page === false ? "off" : page), text("page")).optional(),
   /** Enables administrative actions on the page; they require the operator token. */

@@ -99,6 +99,10 @@ const command = new Command("foreshard-start")
   .option("--copy-ceiling <MiB/s>", "maximum rate of fragment copies to one node (default: 256)")
   .option("--scrub-rate <MiB/s>", "rate of background replica verification per node; 0 disables it (default: 4)")
   .option("--compaction <on|off>", "return the disk space of deleted data to the file system (default: on)")
+  .option(
+    "--nats-balancing <mode>",
+    "on: balance stream leaders and move streams to added NATS servers; leaders; off (default: on)",
+  )
   .option("--sample-interval <time>", "time between two load samples of a node, e.g. 10s or 500ms (default: 10s)")
   .option("--load-history-days <count>", "how long load samples are kept (default: 30)")
   .optionsGroup("Logging and tracing:")

@@ -1,7 +1,15 @@
 // Renders the lines of `foreshard top`, truncated to the terminal width and optionally coloured. Performs no I/O.
 
-import type { HealthReport, HotKeysResult, MoveInfo, NodeInfo, PartitionInfo } from "../../cluster/client/index.js";
+import type {
+  HealthReport,
+  HotKeysResult,
+  MoveInfo,
+  NatsLoad,
+  NodeInfo,
+  PartitionInfo,
+} from "../../cluster/client/index.js";
 import { cpuText } from "../../cluster/monitoring/messages/health.js";
+import { natsCells, natsHeads } from "../../cluster/monitoring/messages/nats-load.js";
 import { visible } from "./terminal.js";
 
 export interface TopSnapshot {
@@ -11,6 +19,7 @@ export interface TopSnapshot {
   readonly hot: HotKeysResult;
   readonly health: HealthReport;
   readonly moves: readonly MoveInfo[];
+  readonly nats?: NatsLoad | undefined;
 }
 
 export interface Canvas {
@@ -25,6 +34,7 @@ const barColumns = 110;
 export function screenOf(figures: TopSnapshot, canvas: Canvas): string[] {
   const { nodes, hot, moves } = figures;
   const lines = [heading(figures), ...verdictLines(figures, canvas), "", ...nodeLines(figures, canvas), ""];
+  if (figures.nats !== undefined) lines.push(...natsLines(figures.nats, canvas), "");
   if (moves.length > 0) lines.push(...moveLines(moves), "");
   const maxLines = Math.max(3, canvas.rows - lines.length - 2);
   lines.push(bold("FRAGMENT            PRIMARY       PER SECOND  HOTTEST KEYS", canvas));
@@ -79,6 +89,19 @@ function nodeLines(figures: TopSnapshot, canvas: Canvas): string[] {
     return state === "up" && load?.bottleneck == null ? line : paint(line, red, canvas);
   });
   return [bold(`NODE     STATE    ${nodeHeadings.join(" ")} ZONE`, canvas), ...lines];
+}
+
+function natsLines({ servers, balancing, isBlocked }: NatsLoad, canvas: Canvas): string[] {
+  const lineOf = ([name = "", ...cells]: readonly string[]): string =>
+    [
+      visible(name).slice(0, 20).padEnd(20),
+      ...cells.map((cell, at) => cell.padStart(natsHeads[at + 1]?.length ?? 0)),
+    ].join(" ");
+  const lines = servers.map((server) =>
+    server.isUp ? lineOf(natsCells(server)) : paint(lineOf(natsCells(server)), red, canvas),
+  );
+  const state = isBlocked ? [paint(visible(balancing), red, canvas)] : servers.length > 1 ? [visible(balancing)] : [];
+  return [bold(lineOf(natsHeads).toUpperCase(), canvas), ...lines, ...state];
 }
 
 function moveLines(moves: readonly MoveInfo[]): string[] {

@@ -22,7 +22,9 @@ const screen = {
 
 export function addTopCommand(program: Command): void {
   withCommon(program.command("top"))
-    .description("show a live view of nodes, load, hottest fragments and keys, and moves; press q to quit")
+    .description(
+      "show a live view of nodes, NATS servers, load, hottest fragments and keys, and moves; press q to quit",
+    )
     .option("--every <ms>", "refresh interval (default: 2000)", positive("--every"))
     .option("--once", "print once and exit (the default when output is not a terminal)")
     .action(acting(top));
@@ -96,13 +98,14 @@ async function draw(client: Client): Promise<void> {
 }
 
 async function figuresOf({ cluster }: Client): Promise<TopSnapshot> {
-  const [{ nodes, partitions }, hot, moves, health] = await Promise.all([
+  const [{ nodes, partitions }, hot, moves, health, nats] = await Promise.all([
     cluster.nodes(),
     // Only this request needs replies from the nodes, which may be overloaded.
     cluster.hot().catch(() => undefined),
     cluster.moves(),
     fetchHealth(cluster),
+    cluster.natsLoad().catch(() => undefined),
   ]);
   const unanswered = { fragments: [], silent: nodes.map(({ id }) => id) };
-  return { atMs: Date.now(), nodes, partitions, hot: hot ?? unanswered, moves, health };
+  return { atMs: Date.now(), nodes, partitions, hot: hot ?? unanswered, moves, health, nats };
 }

@@ -98,6 +98,8 @@ export const leaderRequests = [
     ...{ perSecond: z.unknown(), rows: z.unknown(), bytes: z.unknown(), keys: z.unknown() },
   }),
   z.object({ kind: z.literal("listQuotas") }),
+  /** Sent by a supervisor, to be recorded as an incident. */
+  z.object({ kind: z.literal("streamMoveInterrupted"), note: z.string().max(2048) }),
   z.object({ kind: z.literal("clusterVersion") }),
   z.object({ kind: z.literal("holdVersion") }),
 ] as const;

@@ -415,9 +415,9 @@ export const operations = {
     answer: "{table, horizon, stepMs, levels, total, series, next, forecasters}",
   }),
   natsStatus: at("supervisor", {
-    description: "where the NATS server comes from, and the limits of the account",
+    description: "where the NATS server comes from, the limits of the account, and the load of each server",
     body: nothing,
-    answer: "{source, account}",
+    answer: "{source, account, load}",
   }),
   publishChanges: at("supervisor", {
     description: "publish the changes of a table into a JetStream stream of its own, for pull consumers",

@@ -3,6 +3,7 @@
 
 import type { Clients, Health, PlannerStep, PlannerSummary, Utilization } from "../topics.js";
 import { find, make } from "./dom.js";
+import { tableOf } from "./more.js";
 import type { State } from "./state.js";
 import { here, moment, percent, rate, size } from "./words.js";
 
@@ -48,7 +49,7 @@ export function createOverview(state: State, choose: (id: number) => void): { dr
     if (room !== undefined)
       part("room", room, () => {
         const [nodes, more] = collapsible("room", room.nodes, shown.nodes, restOfNodes);
-        return [make("ul", { class: "plain" }, ...nodes.map(nodeLine)), ...more];
+        return [make("ul", { class: "plain" }, ...nodes.map(nodeLine)), ...more, ...natsPart(room.nats)];
       });
     if (told !== undefined) part("told", [told, Math.floor(Date.now() / 30_000)], () => plannerPart(told, choose));
     if (clients !== undefined)
@@ -74,6 +75,10 @@ export function createOverview(state: State, choose: (id: number) => void): { dr
       });
   }
   return { draw };
+}
+
+function natsPart(nats: Utilization["nats"]): readonly Node[] {
+  return nats === undefined ? [] : [tableOf(nats), make("p", { class: "muted" }, `NATS: ${nats.balancing}.`)];
 }
 
 function healthPart({ state, checks }: Health, trouble: string): readonly Node[] {

@@ -5,9 +5,11 @@
 import type { z } from "zod";
 import { type Fields, isFields } from "../../../src/kernel/fields.js";
 import type { ClusterView, NodeView } from "../../../src/ledger/view.js";
+import type { NatsLoad } from "../../../src/nats/balancer.js";
 import { type QuotaLine, quotaLine } from "../../../src/protocol/admin.js";
 import { decodeLocations, type LocationPage, viewOfPages } from "../../../src/protocol/location-codec.js";
 import type { OperationName } from "../../../src/protocol/operations.js";
+import { natsStatusSchema } from "../../nats-server/status.js";
 import { askCluster, nodesAnswer } from "../../runtime/ask-cluster.js";
 import type { Inbox } from "../../runtime/inbox.js";
 import { type PublicationHealth, publicationHealth } from "../health/publications.js";
@@ -33,6 +35,7 @@ export interface StatePoller {
   profiles(): readonly ProfileLine[];
   publications(): readonly PublicationHealth[];
   quotas(): readonly QuotaLine[];
+  natsLoad(): NatsLoad | undefined;
   /** The leader's plan; undefined if there is no planner or it has not replied. */
   plan(): unknown;
 }
@@ -52,6 +55,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
   let quotas: readonly QuotaLine[] = [];
   let publications: readonly PublicationHealth[] = [];
   let plan: unknown;
+  let natsLoad: NatsLoad | undefined;
   let round: Promise<void> | undefined;
   let roundAtMs = Number.NEGATIVE_INFINITY;
   let slowAtMs = Number.NEGATIVE_INFINITY;
@@ -116,13 +120,14 @@ export function createStatePoller(inbox: Inbox): StatePoller {
     moves = (await listOf("moves", "moves", moveLine)) ?? moves;
     if (!changed && nowMs - slowAtMs < slowEveryMs) return;
     slowAtMs = nowMs;
-    const [past, found, declared, allowed, published, planned] = await Promise.all([
+    const [past, found, declared, allowed, published, planned, nats] = await Promise.all([
       listOf("moves", "moves", moveLine, { history: true }),
       listOf("incidents", "incidents", incidentLine),
       listOf("profiles", "profiles", profileLine),
       listOf("quotas", "quotas", quotaLine),
       listOf("publications", "publications", publicationHealth),
       ask("plan"),
+      ask("natsStatus"),
     ]);
     pastMoves = past ?? pastMoves;
     incidents = found ?? incidents;
@@ -130,6 +135,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
     quotas = allowed ?? quotas;
     publications = published ?? publications;
     plan = planned;
+    natsLoad = natsStatusSchema.safeParse(nats).data?.load;
   }
 
   return {
@@ -151,6 +157,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
     profiles: () => profiles,
     quotas: () => quotas,
     publications: () => publications,
+    natsLoad: () => natsLoad,
     plan: () => plan,
   };
 }

@@ -1,5 +1,6 @@
 // What `foreshard doctor` concludes about the NATS servers: version, durability and account limits.
 
+import type { NatsLoad } from "../../../src/nats/balancer.js";
 import { installAdvice, isOutdated, recommendedVersion } from "../../nats-server/server-version.js";
 import type { NatsStatus } from "../../nats-server/status.js";
 import type { Check } from "./checks.js";
@@ -10,7 +11,14 @@ const storageWarningShare = 0.8;
 /** `status` is undefined if no supervisor answered. */
 export function natsChecks(version: string, status: NatsStatus | undefined): Check[] {
   const server = serverCheck(version, status?.source);
-  return status?.source === "external" ? [server, durabilityCheck, accountCheck(status.account)] : [server];
+  const checks = status?.source === "external" ? [server, durabilityCheck, accountCheck(status.account)] : [server];
+  return status?.load === undefined || status.load.servers.length < 2 ? checks : [...checks, balanceCheck(status.load)];
+}
+
+/** Imbalance costs only capacity, so it yields advice rather than a failure. */
+function balanceCheck({ balancing, isBlocked }: NatsLoad): Check {
+  const remedy = isBlocked ? "Remove this cause to spread the load; foreshard top shows each server" : "";
+  return { name: "nats balance", state: "well", found: balancing, remedy };
 }
 
 /**

@@ -30,6 +30,7 @@ export const incidentMeanings: Readonly<Record<string, { readonly is: string; re
     cure: "free space on its disk, or check its host.log",
   },
   compactionInterrupted: { is: "A compaction was interrupted", cure: "" },
+  streamMoveInterrupted: { is: "A stream move lost a NATS server", cure: "restart that server" },
   nodeLost: { is: "The node stopped responding", cure: "check its host.log" },
   storeReplaced: { is: "The node came back with an empty or different disk", cure: "" },
   storeRolledBack: { is: "The node came back with an older copy of its disk", cure: "" },

@@ -11,6 +11,7 @@ import { forecastMetrics } from "./forecast-metrics.js";
 import { healthMetrics } from "./health-metrics.js";
 import { hostMetrics } from "./host-metrics.js";
 import { createMetricSet } from "./metric-set.js";
+import { natsMetrics } from "./nats-metrics.js";
 import { operationMetrics } from "./operation-metrics.js";
 import { publicationMetrics } from "./publication-metrics.js";
 import { quotaMetrics } from "./quota-metrics.js";
@@ -38,6 +39,7 @@ export function createMetrics(monitor: ClusterMonitor, page: () => PageCounts): 
     forecastMetrics(metricSet, monitor, names),
     healthMetrics(metricSet, monitor),
     hostMetrics(metricSet, monitor),
+    natsMetrics(metricSet, monitor),
     publicationMetrics(metricSet, monitor),
     quotaMetrics(metricSet, monitor),
   ];

@@ -1,6 +1,7 @@
 // Assembles the handlers of the supervisor service.
 
 import { fail, ok } from "../../../src/kernel/fault.js";
+import type { NatsLoad } from "../../../src/nats/balancer.js";
 import type { Publications } from "../../changes/publications.js";
 import type { EngineAccess } from "../../nats-server/access.js";
 import { natsStatus } from "../../nats-server/status.js";
@@ -23,6 +24,7 @@ export interface HandlerPorts {
   readonly publications: Publications;
   /** Whether the cluster also has processes on other machines. */
   readonly isOneOfSeveral: boolean;
+  natsLoad(): NatsLoad | undefined;
   notice(text: string): void;
 }
 
@@ -34,6 +36,7 @@ export function supervisorHandlers({
   log,
   publications,
   isOneOfSeveral,
+  natsLoad,
   notice,
 }: HandlerPorts): SupervisorHandlers {
   const rolling = createRolling({
@@ -50,7 +53,7 @@ export function supervisorHandlers({
     publishChanges: publications.publishChanges,
     unpublishChanges: publications.unpublishChanges,
     publications: publications.publications,
-    natsStatus: async () => ok(await natsStatus(access, inbox)),
+    natsStatus: async () => ok({ ...(await natsStatus(access, inbox)), load: natsLoad() }),
     audit: (body) => readAudit(inbox, body),
     rollingRestart: async (_body, grantedMs) => (isOneOfSeveral ? eachAlone() : rolling.begin(grantedMs)),
     restartState: () => rolling.state(),

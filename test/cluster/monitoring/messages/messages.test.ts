@@ -138,6 +138,7 @@ describe("incident messages", () => {
         "replicaClosed",
         "compactionFailed",
         "compactionInterrupted",
+        "streamMoveInterrupted",
         "processTooOld",
         "settingsUnreadable",
       ].sort(),

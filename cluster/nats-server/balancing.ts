@@ -1,0 +1,159 @@
+// Observes the NATS servers periodically, and carries out the balancer's steps with JetStream's account-level API.
+// - Every supervisor observes, so that each can report the load. Only the one whose machine runs the leader of the first
+//   control partition acts.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { pack, unpack } from "../../src/kernel/msgpack.js";
+import { subjects } from "../../src/names/subjects.js";
+import { Balancer, type BalancingMode, type Decision, type NatsLoad, type Step } from "../../src/nats/balancer.js";
+import { decodeAdminAnswer } from "../../src/protocol/admin-codec.js";
+import type { Log } from "../platform/log.js";
+import { askCluster, nodesAnswer } from "../runtime/ask-cluster.js";
+import type { Connection } from "../runtime/connection.js";
+import { type Inbox, openInbox } from "../runtime/inbox.js";
+import { callApiLater } from "../runtime/jetstream.js";
+import { KnownServers } from "./known-servers.js";
+import { listStreams, type StreamList } from "./stream-list.js";
+
+export interface BalancingPorts {
+  readonly connection: Connection;
+  /** The configured addresses of external servers. Undefined for managed servers, which all hold every stream. */
+  readonly addresses: readonly string[] | undefined;
+  readonly mode: BalancingMode;
+  /** All periods are multiples of the interval between load samples. */
+  readonly sampleIntervalMs: number;
+  readonly log: Log;
+  /** Whether a host runs on this machine. */
+  isLocal(host: string): boolean;
+  notice(text: string): void;
+}
+
+const minPollMs = 500;
+const minSettleMs = 5000;
+const callTimeoutMs = 5000;
+const maxUnreported = 16;
+
+export class NatsBalancing {
+  /** The result of the latest observation. */
+  load: NatsLoad | undefined;
+  private readonly inbox: Inbox;
+  private readonly balancer: Balancer;
+  private readonly known: KnownServers | undefined;
+  private readonly closing = new AbortController();
+  /** Incidents that no leader has recorded yet. */
+  private unreported: readonly string[] = [];
+
+  constructor(private readonly ports: BalancingPorts) {
+    const { connection, addresses, mode, sampleIntervalMs: intervalMs } = ports;
+    this.inbox = openInbox(connection);
+    this.known = addresses && new KnownServers(connection, addresses);
+    const settleMs = Math.max(minSettleMs, 3 * intervalMs);
+    this.balancer = new Balancer(mode, {
+      settleMs,
+      stepMs: settleMs / 6,
+      rateWindowMs: 2 * settleMs,
+      cooldownMs: 20 * settleMs,
+    });
+  }
+
+  start(): void {
+    void this.run();
+  }
+
+  close(): void {
+    this.closing.abort();
+    this.inbox.close();
+  }
+
+  private async run(): Promise<void> {
+    const { signal } = this.closing;
+    while (!signal.aborted) {
+      await this.round().catch((error: unknown) =>
+        this.ports.log("warn", "natsBalancingFailed", { why: String(error) }),
+      );
+      const pauseMs = this.balancer.isMoving ? minPollMs : Math.max(minPollMs, this.ports.sampleIntervalMs / 2);
+      await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined);
+    }
+  }
+
+  private async round(): Promise<void> {
+    let decision = await this.observe();
+    if (decision?.step === undefined && this.unreported.length === 0) return;
+    const isActing = await this.isActing();
+    if (isActing === false) this.unreported = [];
+    if (isActing !== true) return;
+    await this.report();
+    if (decision?.step?.kind === "move") {
+      // A server may have been lost or downgraded since the last search.
+      this.known?.forget();
+      decision = await this.observe();
+    }
+    if (decision?.step !== undefined && !this.closing.signal.aborted) await this.carryOut(decision.step);
+  }
+
+  private async observe(): Promise<Decision | undefined> {
+    const list = await listStreams(this.inbox, this.ports.connection.nats.info?.server_name ?? "");
+    const known = list && list.cluster !== "" ? await this.known?.find(list.cluster, holdersOf(list)) : undefined;
+    const decision = this.balancer.observe({ streams: [], isComplete: false, ...list, known }, performance.now());
+    const { load, incidents } = decision;
+    if (load.isBlocked && load.balancing !== this.load?.balancing) this.ports.notice(`NATS: ${load.balancing}`);
+    this.load = list === undefined ? { servers: [], balancing: "JetStream does not answer", isBlocked: true } : load;
+    for (const note of incidents) this.ports.log("warn", "streamMoveInterrupted", { note });
+    this.unreported = [...this.unreported, ...incidents].slice(-maxUnreported);
+    return decision;
+  }
+
+  /** Undefined if the leader is not known. */
+  private async isActing(): Promise<boolean | undefined> {
+    const answer = nodesAnswer.safeParse(await askCluster(this.inbox, "nodes"));
+    const leader = answer.data?.partitions.find(({ partition }) => partition === 0)?.leader ?? "";
+    return leader === "" ? undefined : this.ports.isLocal(leader);
+  }
+
+  private async carryOut(step: Step): Promise<void> {
+    const { log } = this.ports;
+    const [call, body] = requestFor(step);
+    this.balancer.started(step, performance.now());
+    log("info", "natsBalancing", { ...step });
+    const answer = await callApiLater(this.inbox, `${call}.${step.stream}`, body, callTimeoutMs);
+    if (answer.kind === "ok") return;
+    const why =
+      answer.kind === "error"
+        ? `JetStream refused ${call} for ${step.stream}: ${answer.error.words}`
+        : `JetStream did not answer ${call}; check that the supervisor's NATS user may publish to $JS.API.${call}.*`;
+    log("warn", "natsBalancingFailed", { why });
+    this.balancer.refused(step, why, performance.now());
+  }
+
+  private async report(): Promise<void> {
+    const [note, ...rest] = this.unreported;
+    if (note === undefined) return;
+    const isRecorded = await new Promise<boolean>((resolve) => {
+      const request = pack({ kind: "streamMoveInterrupted", note });
+      this.inbox.ask(subjects.admin(0), request, { timeoutMs: 1000 }, (answer) => {
+        const body = answer.kind === "message" ? unpack(answer.msg.data) : undefined;
+        const decoded = body?.ok === true ? decodeAdminAnswer(body.value) : undefined;
+        resolve(decoded?.ok === true && "done" in decoded.value);
+      });
+    });
+    if (isRecorded) this.unreported = rest;
+  }
+}
+
+function holdersOf({ streams }: StreamList): string[] {
+  return [
+    ...new Set(streams.flatMap(({ copies }) => copies.flatMap(({ server, isUp }) => (isUp ? [server] : [])))),
+  ].sort();
+}
+
+function requestFor(step: Step): readonly [call: string, body: object | undefined] {
+  switch (step.kind) {
+    case "transfer":
+      return ["STREAM.LEADER.STEPDOWN", { placement: { preferred: step.to } }];
+    case "move":
+    case "return":
+      return ["STREAM.PEER.EVACUATE", { peer: step.from }];
+    case "cancel":
+      return ["STREAM.CANCEL_MOVE", undefined];
+  }
+}

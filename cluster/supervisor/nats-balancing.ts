@@ -1,0 +1,22 @@
+// Configures the balancing of the NATS servers from the start options.
+
+import type { EngineAccess } from "../nats-server/access.js";
+import { type BalancingPorts, NatsBalancing } from "../nats-server/balancing.js";
+import type { StartOptions } from "./options.js";
+import type { Supervisor } from "./processes/supervisor.js";
+
+interface Ports extends Pick<BalancingPorts, "connection" | "log" | "notice"> {
+  readonly options: StartOptions;
+  readonly access: EngineAccess;
+  readonly supervisor: Supervisor;
+}
+
+export function natsBalancingOf({ options, access, supervisor, ...ports }: Ports): NatsBalancing {
+  return new NatsBalancing({
+    ...ports,
+    addresses: access.source === "external" ? access.inner.keeper.servers : undefined,
+    mode: options.natsBalancing,
+    sampleIntervalMs: options.sampleInterval,
+    isLocal: (host) => supervisor.hosts().some(({ id }) => id === host),
+  });
+}
