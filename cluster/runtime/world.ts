@@ -15,6 +15,7 @@ import type { NodeStore } from "../store/store.js";
 import { BackgroundPacer } from "./background-pacer.js";
 import type { Connection } from "./connection.js";
 import { type Inbox, openInbox } from "./inbox.js";
+import { withLeaderChanges } from "./leader-changes.js";
 import { createLogStreams, type LogStreams, type LogTimeouts } from "./log.js";
 import { LogBacklog } from "./log-backlog.js";
 import { createRequests, type Requests } from "./requests.js";
@@ -131,7 +132,7 @@ export function createWorld(spec: WorldSpec): HostWorld {
   );
 
   const inbox = openInbox(connection);
-  const streams = createLogStreams(inbox, spec.times);
+  const streams = withLeaderChanges(createLogStreams(inbox, spec.times), connection);
   const timers = createTimers((actor, name, urgent) => answer(actor, { kind: "woke", name }, urgent));
   const compute = createCompute();
   if (store !== undefined) compute.warmAfter(warmAfterMs);

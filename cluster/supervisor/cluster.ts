@@ -27,6 +27,7 @@ import { connectionFiles } from "./connection-files.js";
 import { openDataDir } from "./data-dir.js";
 import { type EarlyHosts, earlyHosts } from "./early-hosts.js";
 import { openHostOf } from "./memory-plan.js";
+import { natsBalancingOf } from "./nats-balancing.js";
 import type { StartOptions } from "./options.js";
 import { type HostRecord, hostRecord, markPastHostsDead } from "./past-hosts.js";
 import { firstHosts, folderOf, plansOf } from "./plans.js";
@@ -162,6 +163,14 @@ async function bringUp(
   closers.push(() => supervisor.stop());
   const publications = createPublications({ access: access.value, creds: options.creds, boundary, log });
   closers.push(() => publications.close());
+  const balancing = natsBalancingOf({
+    options,
+    access: access.value,
+    connection: connection.value,
+    supervisor,
+    log,
+    notice,
+  });
   const supervisorService = openSupervisorService(
     connection.value,
     supervisorHandlers({
@@ -171,6 +180,7 @@ async function bringUp(
       inbox,
       log,
       publications,
+      natsLoad: () => balancing.load,
       isOneOfSeveral: options.machine !== undefined,
       notice: (text) => watch.onNotice?.(text),
     }),
@@ -195,6 +205,8 @@ async function bringUp(
   });
   shown?.ready();
   void publications.resume().catch((error: unknown) => log("warn", "changesNotPublished", { why: String(error) }));
+  closers.push(async () => balancing.close());
+  balancing.start();
   closers.push(await openScaling({ options, ground, supervisor, inbox, log, notice }));
   const files = connectionFiles(options, access.value, cluster);
   closers.push(() => files.remove());
