@@ -7,7 +7,7 @@ import type { Effects, StreamState, Ticket, WorldMessage } from "../../src/kerne
 import { none } from "../../src/kernel/effect.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
 import type { ClusterView } from "../../src/ledger/view.js";
-import { streams } from "../../src/names/subjects.js";
+import { type FragmentId, streams } from "../../src/names/subjects.js";
 
 export interface UnusedStreams {
   /** Takes the result of polling a log stream. */
@@ -39,8 +39,18 @@ export function createUnusedStreams(tickets: Tickets): UnusedStreams {
   };
 }
 
-/** Whether the stream may hold records of an existing table. */
+/** Whether the stream may hold records of an existing table. Watches also read the logs of moved and merged fragments. */
 function isUsed(view: ClusterView, group: number): boolean {
-  for (const fragment of view.fragments.values()) if (fragment.group === group) return true;
-  return view.taken.some((taken) => taken.group === group && view.fragments.has(taken.left));
+  const uses = (fragment: FragmentId, current: number): boolean => {
+    const history = view.logHistories.get(fragment);
+    return current === group || history?.next === group || history?.earlier.includes(group) === true;
+  };
+  for (const fragment of view.fragments.values()) if (uses(fragment.id, fragment.group)) return true;
+  return view.taken.some((taken) => uses(taken.right, taken.group) && hasHeir(view, taken.left));
+}
+
+/** Whether the fragment exists, or was merged into one that does. */
+function hasHeir(view: ClusterView, fragment: FragmentId): boolean {
+  const merge = view.taken.find(({ right }) => right === fragment);
+  return merge === undefined ? view.fragments.has(fragment) : hasHeir(view, merge.left);
 }

@@ -3,6 +3,7 @@ import { createUnusedStreams } from "../../../actors/leader/unused-streams.js";
 import type { Effects, StreamState } from "../../../src/kernel/effect.js";
 import { countingTickets } from "../../../src/kernel/tickets.js";
 import { emptyView } from "../../../src/ledger/fold.js";
+import type { LogHistory } from "../../../src/ledger/log-moves.js";
 import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
 import { streams } from "../../../src/names/subjects.js";
 
@@ -12,6 +13,16 @@ const viewWith = (...groups: number[]): ClusterView => ({
   ...emptyView(0),
   seq: 40,
   fragments: new Map(groups.map((one, id) => [id, { id, group: one } as FragmentView])),
+});
+
+const withHistory = (history: LogHistory): ClusterView => ({ ...viewWith(2), logHistories: new Map([[0, history]]) });
+const merged = (right: number, left: number, group: number) => ({
+  right,
+  left,
+  group,
+  lsn: 1,
+  rightLsn: 1,
+  changedLsn: 1,
 });
 
 /** Polls the stream twice, and answers a read of the ledger. */
@@ -34,7 +45,7 @@ interface Case {
 
 describe("unused log streams", () => {
   it("are trimmed to their last message", () => {
-    assert.deepEqual(outcome({ view: viewWith(2) }), [
+    assert.deepEqual(outcome({ view: { ...viewWith(2), taken: [merged(9, 8, group)] } }), [
       { kind: "trimStream", stream: streams.log(group), belowSeq: 500 },
     ]);
   });
@@ -42,6 +53,9 @@ describe("unused log streams", () => {
   const kept: Record<string, Case> = {
     "a fragment uses it": { view: viewWith(2, group) },
     "a fragment has just been assigned to it": { later: viewWith(group) },
+    "a log has moved away from it": { view: withHistory({ fragment: 0, segment: 2, earlier: [group, 1] }) },
+    "a log is moving to it": { view: withHistory({ fragment: 0, segment: 0, earlier: [], next: group }) },
+    "its fragment was merged twice": { view: { ...viewWith(2), taken: [merged(9, 8, group), merged(8, 0, 2)] } },
     "it is still being written": { first: { ...stream, lastSeq: 499 } },
     "it was recreated": { first: { ...stream, created: "b" } },
     "the view is behind the ledger": { ledgerSeq: 41 },
