@@ -3,7 +3,7 @@ import { createUnusedStreams } from "../../../actors/leader/unused-streams.js";
 import type { Effects, StreamState } from "../../../src/kernel/effect.js";
 import { countingTickets } from "../../../src/kernel/tickets.js";
 import { emptyView } from "../../../src/ledger/fold.js";
-import type { LogHistory } from "../../../src/ledger/log-moves.js";
+import type { LogHistory } from "../../../src/ledger/log-history.js";
 import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
 import { streams } from "../../../src/names/subjects.js";
 
