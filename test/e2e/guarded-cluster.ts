@@ -119,7 +119,7 @@ export class GuardedCluster extends Bench {
   }
 
   /** Connects as the internal user, to inspect the streams. */
-  private async insider(): Promise<NatsConnection> {
+  async insider(): Promise<NatsConnection> {
     if (this.inside !== undefined) return this.inside;
     const { core } = unwrap(await loadCredentials(this.cluster.dataDir));
     const made = await connect({
