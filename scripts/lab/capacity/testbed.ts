@@ -20,6 +20,8 @@ import { document, tableName } from "./requests.js";
 export interface TestbedOptions extends TrialClusterOptions {
   /** Rows per second at which the table is loaded. Default: as fast as one caller can. */
   readonly preloadRate?: number;
+  /** Nodes that are drained before the table is created. */
+  readonly drained?: readonly string[];
 }
 
 export interface Usage {
@@ -30,7 +32,7 @@ export interface Usage {
 const fragments = 36;
 const rowsPerFragment = 100;
 const rowsPerBatch = 20;
-const rows = fragments * rowsPerFragment;
+export const rows = fragments * rowsPerFragment;
 
 export class Testbed {
   /** The load and capacity in each node's latest heartbeat. */
@@ -52,6 +54,7 @@ export class Testbed {
     const cluster = await TrialCluster.run(cleanup, { ...options, defersCpuLimit: true });
     const testbed = new Testbed(cleanup, cluster, await cluster.client(cleanup));
     await testbed.watchHeartbeats();
+    for (const node of options.drained ?? []) await testbed.client.admin.drain(node);
     await testbed.preload(options.preloadRate ?? Number.POSITIVE_INFINITY);
     return testbed;
   }

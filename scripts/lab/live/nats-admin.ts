@@ -84,7 +84,7 @@ export async function connectCore(cluster: TrialCluster): Promise<NatsConnection
   return connect({ servers, user, pass, inboxPrefix, name: "foreshard-trial-operator" });
 }
 
-async function specOf(cluster: TrialCluster, server: string): Promise<ServerSpec> {
+export async function specOf(cluster: TrialCluster, server: string): Promise<ServerSpec> {
   const folder = join(cluster.dataDir, "nats", server.replace("nats-", ""));
   const { server_name, listen, http } = serverConfig.parse(
     JSON.parse(await readFile(join(folder, "nats-server.conf"), "utf8")),

@@ -1,0 +1,84 @@
+// Formats the measurements of the scaling check, and compares them with its requirements.
+
+import { sum } from "../capacity/statistics.js";
+import type { CheckedLine } from "../live/figures.js";
+import type { Measurement, Throughput } from "./measure.js";
+
+/** The request and three replicas make 4. */
+const maxAmplification = 5;
+const maxReplicaDeviation = 0.25;
+/** Required share of linear scaling: three times the nodes serve 2.4 times the load. */
+const minEfficiency = 0.8;
+/** With fewer idle cores, the machine may have limited the throughput. */
+const minIdleCores = 0.2;
+
+const rangeText = (counts: readonly number[]): string => `${Math.min(...counts)} to ${Math.max(...counts)}`;
+const rateText = (throughput: Throughput | undefined): string => throughput?.perSecond.toFixed(0) ?? "-";
+
+function coresText(throughput: Throughput | undefined): string {
+  if (throughput === undefined) return "-";
+  const { nodes, nats, client, idle } = throughput.cores;
+  return [nodes, nats, client, idle].map((cores) => cores.toFixed(2)).join(", ");
+}
+
+function errorsText({ errors }: Measurement): string {
+  const counts = Object.entries(errors).map(([code, count]) => `${count} ${code}`);
+  return counts.join(", ") || "0";
+}
+
+const figures: Readonly<Record<string, (measurement: Measurement) => string>> = {
+  "gets/s": ({ gets }) => rateText(gets),
+  "puts/s": ({ puts }) => rateText(puts),
+  "failed requests": errorsText,
+  "bytes received per byte written": ({ amplification }) => amplification.toFixed(2),
+  "NATS messages per write, in and out": ({ messagesPerWrite }) => messagesPerWrite.toFixed(2),
+  "replicas per node": ({ layout }) => rangeText(layout.replicas),
+  "primaries per node": ({ layout }) => rangeText(layout.primaries),
+  "replica sets": ({ layout }) => String(layout.sets),
+  "replica sets per primary": ({ layout }) => rangeText(layout.setsLed),
+  "cores for gets: nodes, NATS, client, idle": ({ gets }) => coresText(gets),
+  "cores for puts: nodes, NATS, client, idle": ({ puts }) => coresText(puts),
+};
+
+/** One row per figure, with a column for each measurement. */
+export function figureRows(measurements: readonly Measurement[]): string[][] {
+  return Object.entries(figures).map(([name, text]) => [name, ...measurements.map(text)]);
+}
+
+/** Throughput is compared with that of the first measurement, unless only traffic was measured. */
+export function verdicts(measurements: readonly Measurement[]): CheckedLine[] {
+  const [base] = measurements;
+  return measurements.flatMap((one) => [
+    ...sizeVerdicts(one),
+    ...(base?.gets === undefined || one === base ? [] : [speedUp("gets", base, one), speedUp("puts", base, one)]),
+  ]);
+}
+
+function sizeVerdicts(measurement: Measurement): CheckedLine[] {
+  const { nodes, amplification, layout, errors } = measurement;
+  const mean = sum(layout.replicas) / nodes;
+  return [
+    [
+      `${nodes} nodes receive at most ${maxAmplification} times the bytes written`,
+      amplification.toFixed(2),
+      amplification <= maxAmplification,
+    ],
+    [
+      `${nodes} nodes have replica counts within ${100 * maxReplicaDeviation} % of the mean`,
+      `${rangeText(layout.replicas)}, mean ${mean.toFixed(1)}`,
+      layout.replicas.every((count) => Math.abs(count - mean) <= maxReplicaDeviation * mean),
+    ],
+    [`${nodes} nodes fail no request`, errorsText(measurement), Object.keys(errors).length === 0],
+  ];
+}
+
+function speedUp(operation: "gets" | "puts", base: Measurement, larger: Measurement): CheckedLine {
+  const required = (minEfficiency * larger.nodes) / base.nodes;
+  const ratio = (larger[operation]?.perSecond ?? 0) / (base[operation]?.perSecond ?? 0);
+  const isMachineFull = (larger[operation]?.cores.idle ?? 0) < minIdleCores;
+  return [
+    `${larger.nodes} nodes serve at least ${required.toFixed(1)} times the ${operation} of ${base.nodes}`,
+    `${ratio.toFixed(2)}${isMachineFull ? " (the machine was full)" : ""}`,
+    Number.isFinite(ratio) && ratio >= required,
+  ];
+}
