@@ -13,9 +13,10 @@ import type { Tail } from "../../src/ledger/tail.js";
 import type { LoadCurves } from "../../src/load/curves.js";
 import type { MeanPrice } from "../../src/load/demand.js";
 import type { Mix } from "../../src/load/mix.js";
-import type { NodeId } from "../../src/names/subjects.js";
+import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import type { Advice } from "../../src/plan/advise.js";
 import type { Plan, PlanInput } from "../../src/plan/plan.js";
+import type { RelativeSpeeds } from "../../src/plan/relative-speeds.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import type { TotalNews } from "../../src/protocol/forecast.js";
 import type { Point } from "../../src/quota/outlook.js";
@@ -116,6 +117,11 @@ export interface MovesMemory {
   /** What each move is waiting for, for display. */
   readonly waiting: Map<number, string>;
   planAtMs: number;
+  /** Wall-clock time at which a lost replica was last being rebuilt. */
+  rebuiltMs: number;
+  /** The fragments that were drained from each node, with their destinations, up to move `lastEndedMove`. */
+  readonly formerlyOn: Map<NodeId, Map<FragmentId, NodeId>>;
+  lastEndedMove: number;
 }
 
 export interface Round {
@@ -142,6 +148,7 @@ export interface PlannerMemory {
   readonly mixes: Map<number, Mix>;
   readonly demands: Demands;
   readonly cpuLimits: CpuLimitWatch;
+  readonly speeds: RelativeSpeeds<NodeId>;
   /** Why there is no plan, for display. */
   silence: string;
 }

@@ -9,7 +9,7 @@ import { eventsBytes } from "../../src/ledger/record.js";
 import { isName, partitionOfTable } from "../../src/names/subjects.js";
 import { countsOf } from "../../src/placement/load.js";
 import { homeStreams } from "../../src/placement/log-streams.js";
-import { placeFragments } from "../../src/placement/place.js";
+import { placedIn, placeFragments } from "../../src/placement/place.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import { hashRange, splitRange } from "../../src/table/key.js";
 import type { PositionRange, TableDef } from "../../src/table/table.js";
@@ -52,7 +52,7 @@ export function makeTable(
   const { partition } = state.config;
   const first = draft.view.nextFragment;
   const ids = ranges.value.map((_, at) => (first + at) * limits.controlPartitions + partition);
-  const placed = placeFragments(ring, ids, table.replicas, countsOf(draft.view));
+  const placed = placeFragments(ring, ids, table.replicas, countsOf(draft.view), placedIn(draft.view));
   const primaries = placed.flatMap(({ nodes }) => nodes.slice(0, 1));
   const homes = homeStreams(groups, draft.view.fragments.values(), primaries);
   const groupOf = ([primary = ""]: readonly string[]): number => homes.get(primary) ?? partition;
