@@ -16,7 +16,8 @@ import { inTime } from "./moves/timeout.js";
 import type { LeaderState, MovesMemory } from "./state.js";
 
 export function createMovesMemory(): MovesMemory {
-  return { asked: new Map(), waiting: new Map(), planAtMs: 0 };
+  const settling = { rebuiltMs: Number.NEGATIVE_INFINITY, formerlyOn: new Map(), lastEndedMove: 0 };
+  return { asked: new Map(), waiting: new Map(), planAtMs: 0, ...settling };
 }
 
 export function advanceMoves(state: LeaderState, draft: Draft, context: Context): void {

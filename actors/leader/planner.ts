@@ -3,7 +3,7 @@
 // - Until there are forecasts, plans use the demand in heartbeats.
 // - After a CPU limit has changed, nothing moves until every node has had time to report its own.
 // - Shadow mode plans but does not act.
-// - While the planner acts, balancing by number of primaries is suspended (`balancesByCount`).
+// - While the planner acts, primaries are balanced by number only after nodes were added or removed.
 
 import { limits } from "../../src/config/limits.js";
 import { defaultPolicy, type Policy } from "../../src/config/policy.js";
@@ -19,11 +19,12 @@ import { type Advice, advise, cautiousAdvice } from "../../src/plan/advise.js";
 import { capacityUncertainty } from "../../src/plan/capacities.js";
 import type { PendingMove, PlanFragment, PlanNode } from "../../src/plan/load-model.js";
 import { loadModelOf, type PlanInput, planBalance, planRound } from "../../src/plan/plan.js";
+import { RelativeSpeeds } from "../../src/plan/relative-speeds.js";
 import { decodeNews } from "../../src/protocol/forecast-codec.js";
 import { createForecastCache } from "../forecaster/forecast-cache.js";
 import { capacityOf, capacityReports, isFull } from "./capacity.js";
 import type { Draft } from "./draft.js";
-import { withMeasuredCopyRate } from "./planner/copy-times.js";
+import { withMeasuredMoveTimes } from "./planner/copy-times.js";
 import { CpuLimitWatch } from "./planner/cpu-limits.js";
 import { updateDemands } from "./planner/demands.js";
 import { evaluateMoves } from "./planner/evaluation.js";
@@ -42,6 +43,7 @@ const idleUtilization = 0.05;
 export function createPlannerMemory({ sampleIntervalMs = 0, timing }: LeaderState["config"]): PlannerMemory {
   return {
     cpuLimits: new CpuLimitWatch(sampleIntervalMs + timing.nodeLeaseMs),
+    speeds: new RelativeSpeeds(),
     forecastCache: createForecastCache(limits.forecastsKnown),
     slotMs: [],
     nextAtMs: 0,
@@ -91,7 +93,7 @@ export function planAhead(state: LeaderState, draft: Draft, context: Context): v
   planner.cpuLimits.update(state.sessions, context.nowMs, planner.last?.policy.roundMs ?? 0);
   if (context.nowMs < planner.nextAtMs) return;
   const basePolicy = effectivePolicy(draft.view);
-  const policy = withMeasuredCopyRate(basePolicy, draft.view.pastMoves, (fragment) =>
+  const policy = withMeasuredMoveTimes(basePolicy, draft.view.pastMoves, (fragment) =>
     bytesOf(state, draft.view, fragment),
   );
   planner.nextAtMs = context.nowMs + policy.roundMs;
@@ -125,7 +127,8 @@ function inputOf(
   policy: Policy,
 ): Omit<Round, "plan" | "policy"> | string {
   const { planner, leadership } = state;
-  const workload = workloadOf(view, planner.demands, capacityReports(state, view));
+  const reports = planner.speeds.smooth(capacityReports(state, view), context.nowMs);
+  const workload = workloadOf(view, planner.demands, reports);
   const hasForecasts = planner.slotMs.length > 0 && planner.forecastCache.size() > 0;
   const hasDemand = workload !== undefined && [...planner.demands.values()].some(({ work }) => work > 0);
   if (!hasForecasts && !hasDemand) return "no load has been measured or forecast yet";
@@ -156,7 +159,7 @@ function inputOf(
   const input: PlanInput = {
     nowMs: context.wallMs,
     grid: { endsMs: steps.endsMs },
-    nodes: nodesOf(state, view, workload),
+    nodes: nodesOf(state, view, workload, context.wallMs - policy.coolDownMs),
     fragments: ids.flatMap((id) => fragmentOf(state, view, view.fragments.get(id), history, workload !== undefined)),
     moves: [...view.moves.values()].map(pendingMove),
     loads: loadForecast.loads,
@@ -169,7 +172,10 @@ function unreported({ sessions }: LeaderState, { nodes }: ClusterView): boolean 
   return [...nodes.values()].some(({ id, state }) => state === "up" && sessions.get(id)?.hasFullReport !== true);
 }
 
-function nodesOf(state: LeaderState, view: ClusterView, workload: Workload | undefined): PlanNode[] {
+function nodesOf(state: LeaderState, view: ClusterView, workload: Workload | undefined, sinceMs: number): PlanNode[] {
+  const transfers = new Map<string, "in" | "out">();
+  for (const { cause, outcome, endedMs, from, to } of view.pastMoves)
+    if (cause === "plan" && outcome === "done" && endedMs > sinceMs) transfers.set(from, "out").set(to, "in");
   const bottlenecks = new Map(clusterHealth(view, state.sessions).nodes.map(({ id, bottleneck }) => [id, bottleneck]));
   return [...view.nodes.values()].map(({ id, zone, state: liveness, draining }) => ({
     id,
@@ -177,6 +183,7 @@ function nodesOf(state: LeaderState, view: ClusterView, workload: Workload | und
     capacity: workload === undefined ? capacityOf(state, id) : workload.capacity(id) / state.config.partitions,
     isOpen: liveness === "up" && !draining && state.sessions.get(id)?.leaving !== true && !isFull(state, id, 0),
     isSaturated: bottlenecks.get(id) === "cpu",
+    lastTransfer: workload === undefined ? undefined : transfers.get(id),
   }));
 }
 

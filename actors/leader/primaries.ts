@@ -8,12 +8,15 @@ import { isReshaping } from "../../src/ledger/fold.js";
 import { replicasOn } from "../../src/ledger/lookup.js";
 import type { FragmentView } from "../../src/ledger/view.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
+import { balancePrimaries } from "../../src/placement/handovers.js";
 import { type Counts, countOn, countsOf } from "../../src/placement/load.js";
-import { balancePrimaries, choosePrimary, type Suitability } from "../../src/placement/promote.js";
+import { choosePrimary, type Suitability } from "../../src/placement/promote.js";
+import { swapPrimaries } from "../../src/placement/swaps.js";
 import type { Draft } from "./draft.js";
 import type { Returns } from "./members.js";
-import { balancesByCount } from "./planner.js";
-import { furthestEpoch } from "./replicas.js";
+import { fillingNodes, isSettling } from "./moves/settling.js";
+import { balancesByCount, policyOf } from "./planner.js";
+import { furthestEpoch, loadsOf } from "./replicas.js";
 import type { LeaderState } from "./state.js";
 
 /** Maximum changes per record. Restarts are exempt, because this record may let their node get a lease. */
@@ -157,25 +160,29 @@ function refill({ sessions }: LeaderState, draft: Draft, { replaced }: Returns):
 export function balance(state: LeaderState, draft: Draft, { nowMs, wallMs }: Context): void {
   if (nowMs < state.balanceAtMs) return;
   state.balanceAtMs = nowMs + balancePauseMs;
-  if (!balancesByCount(state, draft.view, wallMs)) return;
+  const { consolidation, horizonMs } = policyOf(draft.view);
+  const hasResized = !consolidation.act && isSettling(state.moves, draft.view, wallMs, horizonMs);
+  const isForAll = hasResized || balancesByCount(state, draft.view, wallMs);
+  // A new node gets its share even while the planner places primaries by load.
+  const filling = fillingNodes(draft.view, wallMs, "primaries");
+  if (!isForAll && (filling.size === 0 || consolidation.act)) return;
   const able = suitabilityOf(state, draft.view.nodes, new Set()).able;
   const settled = (node: NodeId): boolean => {
     const session = state.sessions.get(node);
     return session !== undefined && !session.diskFull && nowMs - session.sinceMs >= settledMs;
   };
-  const shifts = balancePrimaries(
-    draft.view,
-    countsOf(draft.view),
-    Math.max(4, Math.ceil(draft.view.fragments.size / 64)),
-    (fragment, to) =>
-      fragment.activatedEpoch === fragment.epoch &&
-      !draft.view.moving.has(fragment.id) &&
-      !isReshaping(draft.view, fragment.id) &&
-      settled(to) &&
-      able(to, fragment) &&
-      draft.view.nodes.get(to)?.draining === false &&
-      state.sessions.status(to, fragment.id)?.state === "following",
-  );
+  const movable = (fragment: FragmentView, to: NodeId): boolean =>
+    fragment.activatedEpoch === fragment.epoch &&
+    !draft.view.moving.has(fragment.id) &&
+    !isReshaping(draft.view, fragment.id) &&
+    settled(to) &&
+    able(to, fragment) &&
+    draft.view.nodes.get(to)?.draining === false &&
+    state.sessions.status(to, fragment.id)?.state === "following";
+  const [limit, loadOf] = [Math.max(4, Math.ceil(draft.view.fragments.size / 64)), loadsOf(state)];
+  const mayGain = (node: NodeId): boolean => settled(node) && (isForAll || filling.has(node));
+  let shifts = balancePrimaries(draft.view, countsOf(draft.view), limit, movable, { mayGain, loadOf });
+  if (shifts.length === 0 && hasResized) shifts = swapPrimaries(draft.view, limit, movable, loadOf);
   if (shifts.length === 0) return;
   const changes = shifts.map(({ fragment, to }) => ({ fragment: fragment.id, epoch: fragment.epoch + 1, primary: to }));
   draft.emit({ kind: "primariesChanged", changes, cause: "balance" satisfies Cause });

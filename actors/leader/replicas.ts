@@ -4,10 +4,12 @@ import type { Context } from "../../src/kernel/context.js";
 import { replicaOn } from "../../src/ledger/fold.js";
 import type { FragmentView, ReplicaView } from "../../src/ledger/view.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
+import type { LoadOf } from "../../src/placement/layout.js";
 import { countsOf } from "../../src/placement/load.js";
 import { repair } from "../../src/placement/repair.js";
 import type { ReplicaStatus } from "../../src/protocol/control.js";
 import { createRing, type Ring } from "../../src/ring/ring.js";
+import { isFull } from "./capacity.js";
 import type { Draft } from "./draft.js";
 import type { LeaderState } from "./state.js";
 
@@ -78,6 +80,8 @@ export function repairReplicas(state: LeaderState, draft: Draft, { nowMs, wallMs
     },
     inFlight: fillingOnOneNode,
     limit: repairsAtOnce,
+    isFull: (node) => isFull(state, node, 0),
+    loadOf: loadsOf(state),
   });
   if (add.length > 0) draft.emit({ kind: "replicasAdded", replicas: add, cause: "repair" });
   if (remove.length > 0) draft.emit({ kind: "replicasRemoved", replicas: remove, cause: "repair" });
@@ -93,6 +97,16 @@ export function ringOf(state: LeaderState, { view }: Draft): Ring {
   const key = JSON.stringify(nodes);
   if (state.ring?.key !== key) state.ring = { key, ring: createRing(nodes, state.hash) };
   return state.ring.ring;
+}
+
+/** Each fragment's size and work, as last reported by its primary. */
+export function loadsOf({ sessions, planner }: LeaderState): LoadOf {
+  return ({ id, primary }) => {
+    const status = sessions.status(primary, id);
+    // A new primary has not measured the demand yet.
+    const { work = 0, followerShare = 0 } = status?.demand ?? planner.demands.get(id) ?? {};
+    return { bytes: status?.bytes ?? 0, work, followerWork: work * followerShare };
+  };
 }
 
 /** The highest epoch that any replica has seen in the log: the ledger may have lost the record that made it. */

@@ -1,4 +1,4 @@
-// Counts replicas and primaries per node, and computes the bound that placement keeps them under. Uses no forecasts.
+// Counts replicas and primaries per node.
 
 import type { Move } from "../ledger/move.js";
 import type { ClusterView } from "../ledger/view.js";
@@ -40,12 +40,4 @@ export function countOn(counts: Counts, node: NodeId): NodeCount {
   const created = { replicas: 0, primaries: 0 };
   counts.set(node, created);
   return created;
-}
-
-/** How far above its fair share a node may go: (1 + ε) of the mean. */
-export const epsilon = 0.1;
-
-/** Maximum part of `total` for a node of `weight`, out of `weights` in all. At least the fair share, rounded up. */
-export function boundOf(total: number, weight: number, weights: number): number {
-  return Math.ceil((1 + epsilon) * total * (weight / weights));
 }

@@ -1,12 +1,18 @@
-// Places the replicas of new fragments in ring order. Each node is limited to (1 + ε) of its fair share of replicas and
-// to its fair share of primaries.
-// - Replicas of a fragment are on different nodes, and in different zones if there are enough.
-// - No node exceeds its bound while another eligible node is below its own.
+// Places new fragments. Each gets the first node in ring order that has less than its share of primaries. The
+// fragments of one primary then get the same followers, as far as even replica counts allow.
+// - Replicas of a fragment are on different nodes, and spread over the zones as evenly as possible.
+// - Primaries are distributed as `balancePrimaries` would, so none is handed over afterwards.
 // Consistent hashing with bounded loads: Mirrokni, Thorup, Zadimoghaddam 2016.
 
+import type { ClusterView } from "../ledger/view.js";
 import type { FragmentId, NodeId } from "../names/subjects.js";
-import { preferenceList, type Ring, type RingNode } from "../ring/ring.js";
-import { boundOf, type Counts, countOn } from "./load.js";
+import { preferenceList, type Ring } from "../ring/ring.js";
+import { Layout, nodesAfterMove, type Placement } from "./layout.js";
+import type { Counts } from "./load.js";
+import { bestOf } from "./rank.js";
+import { type Bounds, replicaBounds, sum } from "./shares.js";
+import { noLoad } from "./skew.js";
+import { planChains, planTransfers } from "./transfers.js";
 
 export interface Placed {
   readonly fragment: FragmentId;
@@ -14,97 +20,87 @@ export interface Placed {
   readonly nodes: readonly NodeId[];
 }
 
-/** Places `replicas` replicas of each fragment on `ring`, at most one per node. Updates `counts`. */
+/** Tighter than for moves, since empty fragments cost nothing to rearrange. */
+const tolerance = 0.05;
+
+/**
+ * Places `replicas` replicas of each fragment on `ring`, at most one per node, and updates `counts`. The replica sets
+ * of `existing`, which `counts` must include, are reused where possible.
+ */
 export function placeFragments(
   ring: Ring,
   fragments: readonly FragmentId[],
   replicas: number,
   counts: Counts,
+  existing: readonly Placed[] = [],
 ): Placed[] {
   const copies = Math.min(replicas, ring.nodes.length);
-  const bounds = boundsOf(ring, counts, fragments.length * copies, fragments.length);
-  return fragments.map((fragment) => {
-    const order = preferenceList(ring, fragment, ring.nodes.length);
-    const nodes = pickPrimary(pickReplicas(order, copies, counts, bounds), counts, bounds);
-    nodes.forEach((node, at) => {
-      const count = countOn(counts, node.id);
-      count.replicas++;
-      if (at === 0) count.primaries++;
+  const known = existing.map(({ fragment, nodes }) => ({ id: fragment, nodes, load: noLoad }));
+  const layout = new Layout(ring.nodes, known, counts);
+  const replicaCounts = [...existing.map(({ nodes }) => nodes.length), ...fragments.map(() => copies)];
+  const total = sum(ring.nodes.map(({ id }) => layout.replicasOn(id))) + fragments.length * copies;
+  const bounds = replicaBounds(ring.nodes, replicaCounts, { total, tolerance });
+  const created = placePrimaries(layout, ring, fragments);
+  const nodes = ring.nodes.map(({ id }) => id);
+  for (const [at, primary] of nodes.entries()) {
+    // Ties go to the nodes whose turn is still to come, since those cannot follow themselves later.
+    const others = [...nodes.slice(at + 1), ...nodes.slice(0, at)];
+    for (const fragment of created.filter(({ nodes: [first] }) => first === primary))
+      for (const node of followersOf(layout, bounds, primary, others, copies)) layout.move(fragment, undefined, node);
+  }
+  const isNew = new Set(created);
+  const mayGive = (node: NodeId, fragment: Placement): boolean => isNew.has(fragment) && fragment.nodes[0] !== node;
+  for (const plan of [planTransfers, planChains])
+    plan(layout, { ring, bounds, receivers: nodes, mayGive }, fragments.length * copies);
+  return created.map(({ id, nodes: placed }) => ({ fragment: id, nodes: placed }));
+}
+
+/** The fragments of a view, where they will be once the running moves have completed. */
+export function placedIn(view: ClusterView): Placed[] {
+  return [...view.fragments.values()].map((one) => ({ fragment: one.id, nodes: nodesAfterMove(view, one) }));
+}
+
+function placePrimaries(layout: Layout, ring: Ring, fragments: readonly FragmentId[]): Placement[] {
+  // Giving each fragment to the node with the fewest primaries per weight would end at `level`. Every node is filled
+  // below that level, and the ring decides which nodes get the `spare` fragments at it.
+  const planned = ring.nodes.map(({ id, weight }) => ({ count: layout.primariesOn(id), weight }));
+  let [level, spare] = [0, 0];
+  for (const _ of fragments) {
+    const next = planned.reduce((a, b) => (b.count / b.weight < a.count / a.weight ? b : a));
+    spare = next.count / next.weight > level ? 1 : spare + 1;
+    level = next.count++ / next.weight;
+  }
+  return fragments.flatMap((fragment) => {
+    const primary = preferenceList(ring, fragment, ring.nodes.length).find(({ id, weight }) => {
+      const fullness = layout.primariesOn(id) / weight;
+      return fullness < level || (fullness === level && spare > 0);
     });
-    return { fragment, nodes: nodes.map(({ id }) => id) };
+    if (primary === undefined) return [];
+    if (layout.primariesOn(primary.id) / primary.weight === level) spare--;
+    return layout.create(fragment, [primary.id]);
   });
 }
 
-/** The best node outside `taken` for another replica of `fragment`, or undefined if no node is eligible. */
-export function placeReplica(
-  ring: Ring,
-  fragment: FragmentId,
-  taken: ReadonlySet<NodeId>,
-  counts: Counts,
-  mayTake: (node: NodeId) => boolean,
-): NodeId | undefined {
-  const zonesTaken = new Set(ring.nodes.filter(({ id, zone }) => taken.has(id) && zone !== "").map(({ zone }) => zone));
-  const bounds = boundsOf(ring, counts, 1, 0);
-  const open = preferenceList(ring, fragment, ring.nodes.length).filter(({ id }) => !taken.has(id) && mayTake(id));
-  const elsewhere = open.filter(({ zone }) => !zonesTaken.has(zone));
-  const pool = elsewhere.length > 0 ? elsewhere : open;
-  return (pool.find((node) => under(node, counts, bounds)) ?? emptiest(pool, counts, "replicas"))?.id;
-}
-
-interface Bounds {
-  readonly replicas: ReadonlyMap<NodeId, number>;
-  readonly primaries: ReadonlyMap<NodeId, number>;
-}
-
-function boundsOf(ring: Ring, counts: Counts, newReplicas: number, newPrimaries: number): Bounds {
-  const weights = ring.nodes.reduce((sum, { weight }) => sum + weight, 0);
-  const held = (what: "replicas" | "primaries"): number =>
-    ring.nodes.reduce((sum, { id }) => sum + (counts.get(id)?.[what] ?? 0), 0);
-  const bounds = (total: number): Map<NodeId, number> =>
-    new Map(ring.nodes.map(({ id, weight }) => [id, boundOf(total, weight, weights)]));
-  const primaries = held("primaries") + newPrimaries;
-  return {
-    replicas: bounds(held("replicas") + newReplicas),
-    // Allow no imbalance of primaries, because the leader would immediately rebalance any surplus.
-    primaries: new Map(ring.nodes.map(({ id, weight }) => [id, Math.ceil((primaries * weight) / weights)])),
-  };
-}
-
-function under(node: RingNode, counts: Counts, bounds: Bounds): boolean {
-  return (counts.get(node.id)?.replicas ?? 0) < (bounds.replicas.get(node.id) ?? 0);
-}
-
-/** Picks nodes in ring order, skipping full ones. That order already prefers distinct zones. */
-function pickReplicas(order: readonly RingNode[], copies: number, counts: Counts, bounds: Bounds): RingNode[] {
-  const zones = zoneCount(order);
-  const picked: RingNode[] = [];
-  const pass = (fits: (node: RingNode) => boolean): void => {
-    for (const node of order) if (picked.length < copies && !picked.includes(node) && fits(node)) picked.push(node);
-  };
-  const newZone = (node: RingNode): boolean =>
-    node.zone === "" || picked.length >= zones || !picked.some(({ zone }) => zone === node.zone);
-  pass((node) => newZone(node) && under(node, counts, bounds));
-  pass(newZone);
-  pass((node) => under(node, counts, bounds));
-  pass(() => true);
-  return picked;
-}
-
-function zoneCount(nodes: readonly RingNode[]): number {
-  return new Set(nodes.map(({ id, zone }) => (zone === "" ? `#${id}` : zone))).size;
-}
-
-/** Puts the primary first: the first node below its bound, or else the one with the fewest primaries per weight. */
-function pickPrimary(nodes: readonly RingNode[], counts: Counts, bounds: Bounds): RingNode[] {
-  const fits = nodes.find(({ id }) => (counts.get(id)?.primaries ?? 0) < (bounds.primaries.get(id) ?? 0));
-  const primary = fits ?? emptiest(nodes, counts, "primaries");
-  return primary === undefined ? [] : [primary, ...nodes.filter((node) => node !== primary)];
-}
-
-function emptiest(nodes: readonly RingNode[], counts: Counts, what: "replicas" | "primaries"): RingNode | undefined {
-  const fullness = ({ id, weight }: RingNode): number => (counts.get(id)?.[what] ?? 0) / weight;
-  return nodes.reduce<RingNode | undefined>(
-    (best, node) => (best === undefined || fullness(node) < fullness(best) ? node : best),
-    undefined,
-  );
+/** Followers that the primary already has and that have room, or else the nodes that lack the most replicas. */
+function followersOf(
+  layout: Layout,
+  bounds: ReadonlyMap<NodeId, Bounds>,
+  primary: NodeId,
+  others: readonly NodeId[],
+  copies: number,
+): NodeId[] {
+  const room = (node: NodeId, bound: keyof Bounds): number =>
+    (bounds.get(node)?.[bound] ?? 0) - layout.replicasOn(node);
+  const fresh = [primary];
+  while (fresh.length < copies) {
+    const open = others.filter((node) => !fresh.includes(node));
+    fresh.push(...bestOf(open, (node) => [layout.inZoneOf(node, fresh), -room(node, "share")]).slice(0, 1));
+  }
+  const crowding = (nodes: readonly NodeId[]): number => sum(nodes.map((node) => layout.inZoneOf(node, nodes, node)));
+  const usable = [...layout.setsOn(primary)]
+    .filter(({ nodes, primaries }) => nodes.length === copies && primaries.get(primary))
+    .filter(({ nodes }) => crowding(nodes) <= crowding(fresh))
+    .map(({ nodes }) => nodes.filter((node) => node !== primary))
+    .filter((followers) => followers.every((node) => room(node, "max") > 0));
+  return bestOf(usable, (followers) => [-sum(followers.map((node) => room(node, "share")))])[0] ?? fresh.slice(1);
 }

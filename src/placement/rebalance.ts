@@ -1,14 +1,17 @@
-// Chooses replicas to move to a node that has too few, such as one that has just joined.
-// - Replicas move only to underfilled nodes, up to their deficit: a join moves about the new node's fair share.
-// - Replicas come from the fullest node, starting with those for which the ring prefers the destination.
-// - A move never puts replicas from two zones into one.
-// - Small imbalances are ignored: filling starts below half of a node's share and stops at (1 - ε) of it.
+// Chooses replicas to move to nodes that have too few, such as one that has just joined.
+// - A node is filled from below half of its share up to its share: a join moves no more than that.
+// - Smaller imbalances are corrected only on request, because operators and the planner may have caused them.
 
-import { replicasOn } from "../ledger/lookup.js";
 import type { ClusterView, FragmentView } from "../ledger/view.js";
 import type { FragmentId, NodeId } from "../names/subjects.js";
-import { preferenceList, type Ring, type RingNode } from "../ring/ring.js";
-import { type Counts, countOn, epsilon } from "./load.js";
+import type { Ring } from "../ring/ring.js";
+import { Destinations } from "./destination.js";
+import { Layout, type LoadOf, type Placement } from "./layout.js";
+import { type Counts, countOn } from "./load.js";
+import { bestOf } from "./rank.js";
+import { type Bounds, replicaBounds, sum } from "./shares.js";
+import { workPerByte } from "./skew.js";
+import { planChains, planTransfers, type Step, type TransferGoal } from "./transfers.js";
 
 export interface Transfer {
   readonly fragment: FragmentView;
@@ -19,109 +22,141 @@ export interface Transfer {
   readonly share: number;
 }
 
-export interface TransferRules {
+export interface TransferRules extends Pick<TransferGoal, "formerlyOn"> {
   readonly ring: Ring;
+  /** How many transfers are planned ahead. */
   readonly limit: number;
   readonly mayTake: (node: NodeId) => boolean;
+  /** A fragment that is already moving may be included, but none of its transfers is returned. */
   readonly mayGive: (node: NodeId, fragment: FragmentView) => boolean;
   /** Whether the node is already being filled, in which case filling continues. */
   readonly isFilling: (node: NodeId) => boolean;
+  /** Bring all nodes within their bounds, and spread all fragments over the zones. */
+  readonly evensAll?: boolean;
+  /** Whether the node cannot start another move now. Nothing is planned while that is true of all receivers. */
+  readonly isBusy?: (node: NodeId) => boolean;
+  readonly loadOf?: LoadOf;
 }
 
-/** Average budget of ring walks per transfer; walks are expensive. */
-const walksEach = 16;
+const receiversAtOnce = 4;
 
-/** Returns transfers in the order in which they should start. Updates `counts`. */
+/** Returns at most one transfer per fragment, those with the most work per byte first. Updates `counts`. */
 export function rebalance(view: ClusterView, counts: Counts, rules: TransferRules): Transfer[] {
-  const transfers: Transfer[] = [];
-  const taken = new Set<FragmentId>();
-  const begun = new Set<NodeId>();
-  const walks = { left: rules.limit * walksEach };
-  while (transfers.length < rules.limit) {
-    const receiver = emptiest(counts, rules, begun);
-    if (receiver === undefined) break;
-    const found = bestFor(view, counts, rules, receiver.node, taken, walks);
-    if (found === undefined) break;
-    const held = countOn(counts, receiver.node.id).replicas;
-    transfers.push({ ...found, to: receiver.node.id, held, share: receiver.share });
-    taken.add(found.fragment.id);
-    begun.add(receiver.node.id);
-    countOn(counts, receiver.node.id).replicas++;
-    countOn(counts, found.from).replicas--;
+  const { bounds, short, filling } = needsOf(view, counts, rules);
+  const planner = new Planner(view, counts, rules, bounds);
+  let steps = planner.fill(short.filter((node) => filling.has(node)));
+  // The other nodes wait, because the new ones may still take what some have too much of.
+  if (steps.length === 0 && rules.evensAll === true && view.moves.size === 0) {
+    steps = planner.spreadOverZones();
+    if (steps.length === 0) steps = planner.fill(short);
+    if (steps.length === 0 && short.length > 0) steps = planner.passOn();
   }
-  return transfers;
+  steps.sort((a, b) => workPerByte(b.fragment.load) - workPerByte(a.fragment.load));
+  return steps.flatMap(({ fragment: { id }, from, to }) => {
+    const fragment = view.fragments.get(id);
+    if (fragment === undefined || view.moving.has(id)) return [];
+    countOn(counts, from).replicas--;
+    return { fragment, from, to, held: countOn(counts, to).replicas++, share: bounds.get(to)?.share ?? 0 };
+  });
 }
 
-interface Receiver {
-  readonly node: RingNode;
-  readonly share: number;
-}
+/** Plans on a copy of the placement. Each method returns at most one step per fragment. */
+class Planner {
+  private copy: Layout | undefined;
 
-/** The node furthest below its fair share. */
-function emptiest(
-  counts: Counts,
-  { ring, mayTake, isFilling }: TransferRules,
-  begun: ReadonlySet<NodeId>,
-): Receiver | undefined {
-  const weights = ring.nodes.reduce((sum, { weight }) => sum + weight, 0);
-  const total = ring.nodes.reduce((sum, { id }) => sum + countOn(counts, id).replicas, 0);
-  const begins = (id: NodeId, share: number): boolean =>
-    begun.has(id) || countOn(counts, id).replicas < share / 2 || isFilling(id);
-  let best: Receiver | undefined;
-  for (const node of ring.nodes) {
-    const share = (total * node.weight) / weights;
-    const { replicas } = countOn(counts, node.id);
-    if (replicas >= Math.floor((1 - epsilon) * share) || !begins(node.id, share) || !mayTake(node.id)) continue;
-    const fullness =
-      best === undefined ? Number.POSITIVE_INFINITY : countOn(counts, best.node.id).replicas / best.share;
-    if (replicas / share < fullness) best = { node, share };
+  constructor(
+    private readonly view: ClusterView,
+    private readonly counts: Counts,
+    private readonly rules: TransferRules,
+    private readonly bounds: Needs["bounds"],
+  ) {}
+
+  fill(receivers: readonly NodeId[]): Step[] {
+    const { limit, isBusy = () => false } = this.rules;
+    if (receivers.every(isBusy)) return [];
+    const turn = Math.ceil(limit / Math.min(receivers.length, receiversAtOnce));
+    return firstOfEach(planTransfers(this.layout, this.goalFor(receivers), limit, turn));
   }
-  return best;
-}
 
-/** Picks a fragment for `to` from the fullest node that has an eligible one. */
-function bestFor(
-  view: ClusterView,
-  counts: Counts,
-  { ring, mayGive }: TransferRules,
-  to: RingNode,
-  taken: ReadonlySet<FragmentId>,
-  walks: { left: number },
-): Pick<Transfer, "fragment" | "from"> | undefined {
-  const fullness = ({ id, weight }: RingNode): number => countOn(counts, id).replicas / weight;
-  const after = (countOn(counts, to.id).replicas + 1) / to.weight;
-  const sources = ring.nodes
-    .filter((node) => node !== to && fullness(node) > after)
-    .sort((a, b) => fullness(b) - fullness(a) || (a.id < b.id ? -1 : 1));
-  for (const from of sources) {
-    const candidates = replicasOn(view, from.id).filter(
-      (fragment) =>
-        !taken.has(fragment.id) &&
-        !fragment.replicas.some(({ node }) => node === to.id) &&
-        zonesStayApart(view, fragment, from.id, to.id) &&
-        mayGive(from.id, fragment),
-    );
-    const [first] = candidates;
-    if (first === undefined) continue;
-    return {
-      from: from.id,
-      fragment: candidates.find((candidate) => prefers(ring, candidate.id, to, from, walks)) ?? first,
-    };
+  passOn(): Step[] {
+    const receivers = [...this.bounds.keys()].filter(this.rules.mayTake);
+    return firstOfEach(planChains(this.layout, this.goalFor(receivers), this.rules.limit));
   }
-  return undefined;
+
+  /** Separates replicas that an urgent rebuild, or a lack of zones at the time, put in one zone. */
+  spreadOverZones(): Step[] {
+    const { ring, limit, mayTake } = this.rules;
+    if (ring.nodes.every(({ zone }) => zone === "")) return [];
+    const { layout } = this;
+    const destinations = new Destinations(layout, ring, replicaCounts(this.view));
+    const steps: Step[] = [];
+    for (const fragment of layout.fragments.values()) {
+      const crowding = (node: NodeId): number => layout.inZoneOf(node, fragment.nodes, node);
+      const [from] = bestOf(fragment.nodes, (node) => [-crowding(node), -layout.replicasOn(node)]);
+      if (from === undefined || crowding(from) === 0 || !this.mayGive(from, fragment)) continue;
+      const others = fragment.nodes.filter((node) => node !== from);
+      const isBetter = (node: NodeId): boolean => layout.inZoneOf(node, others) < crowding(from) && mayTake(node);
+      const to = destinations.choose(fragment, others, isBetter);
+      if (to === undefined) continue;
+      layout.move(fragment, from, to);
+      if (steps.push({ fragment, from, to }) >= limit) break;
+    }
+    return steps;
+  }
+
+  private get layout(): Layout {
+    const { view, counts, rules } = this;
+    this.copy ??= Layout.of(view, new Map([...counts].map(([node, count]) => [node, { ...count }])), rules.loadOf);
+    return this.copy;
+  }
+
+  private goalFor(receivers: readonly NodeId[]): TransferGoal {
+    const { ring, formerlyOn } = this.rules;
+    return { ring, bounds: this.bounds, receivers, formerlyOn, mayGive: (node, one) => this.mayGive(node, one) };
+  }
+
+  private mayGive(node: NodeId, { id }: Placement): boolean {
+    const fragment = this.view.fragments.get(id);
+    return fragment !== undefined && this.rules.mayGive(node, fragment);
+  }
 }
 
-function prefers(ring: Ring, fragment: FragmentId, to: RingNode, from: RingNode, walks: { left: number }): boolean {
-  if (walks.left <= 0) return false;
-  walks.left--;
-  const order = preferenceList(ring, fragment, ring.nodes.length);
-  return order.indexOf(to) < order.indexOf(from);
+function firstOfEach(steps: readonly Step[]): Step[] {
+  const first = new Map<FragmentId, Step>();
+  for (const step of steps) if (!first.has(step.fragment.id)) first.set(step.fragment.id, step);
+  return [...first.values()];
 }
 
-/** False when `to` is in a zone of another replica and `from` is not. */
-export function zonesStayApart(view: ClusterView, { replicas }: FragmentView, from: NodeId, to: NodeId): boolean {
-  const zoneOf = (node: NodeId): string => view.nodes.get(node)?.zone ?? "";
-  const zone = zoneOf(to);
-  if (zone === "" || zone === zoneOf(from)) return true;
-  return !replicas.some(({ node }) => node !== from && zoneOf(node) === zone);
+interface Needs {
+  readonly bounds: ReadonlyMap<NodeId, Bounds>;
+  /** The nodes that could take replicas, to reach their own bounds or to bring others within theirs. */
+  readonly short: readonly NodeId[];
+  readonly filling: ReadonlySet<NodeId>;
+}
+
+function needsOf(view: ClusterView, counts: Counts, rules: TransferRules): Needs {
+  const held = (node: NodeId): number => countOn(counts, node).replicas;
+  // Replicas on nodes outside the ring are not available here.
+  const total = sum(rules.ring.nodes.map(({ id }) => held(id)));
+  const bounds = replicaBounds(rules.ring.nodes, replicaCounts(view), { total });
+  const filling = new Set<NodeId>();
+  for (const [node, { share, max }] of bounds) {
+    if (held(node) >= share / 2 && !rules.isFilling(node)) continue;
+    filling.add(node);
+    bounds.set(node, { share, min: Math.floor(share), max });
+  }
+  const hasExcess = [...bounds].some(([node, { max }]) => held(node) > max);
+  const short = [...bounds]
+    .filter(([node, { share, min }]) => held(node) < (hasExcess ? share : min) && rules.mayTake(node))
+    .map(([node]) => node);
+  return { bounds, short, filling };
+}
+
+/** The number of replicas of each fragment, counting the source and destination of a move as one. */
+function replicaCounts({ fragments, moves, moving }: ClusterView): number[] {
+  return [...fragments.values()].map(({ id, replicas }) => {
+    const move = moves.get(moving.get(id) ?? 0);
+    if (move === undefined || move.strategy === "leader-only") return replicas.length;
+    return replicas.length - Number(replicas.filter(({ node }) => node === move.from || node === move.to).length === 2);
+  });
 }

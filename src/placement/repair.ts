@@ -10,9 +10,10 @@
 import type { Move } from "../ledger/move.js";
 import type { ClusterView, FragmentView, ReplicaView } from "../ledger/view.js";
 import type { FragmentId, NodeId } from "../names/subjects.js";
-import type { Ring } from "../ring/ring.js";
+import type { Ring, RingNode } from "../ring/ring.js";
+import { Destinations } from "./destination.js";
+import { Layout, type LoadOf } from "./layout.js";
 import { type Counts, countOn } from "./load.js";
-import { placeReplica } from "./place.js";
 
 /** Draining never leaves fewer replicas than this, unless fewer are configured. */
 const minReplicas = 2;
@@ -25,6 +26,9 @@ export interface RepairRules {
   readonly inFlight: number;
   /** Maximum changes per call. */
   readonly limit: number;
+  /** Whether the node lacks disk space, so that it is not worth waiting for. */
+  readonly isFull?: (node: NodeId) => boolean;
+  readonly loadOf?: LoadOf;
 }
 
 export interface ReplicaRef {
@@ -42,6 +46,7 @@ export function repair(view: ClusterView, counts: Counts, rules: RepairRules): R
   const remove: ReplicaRef[] = [];
   const filling = fillingOf(view);
   const eligible = new Set(rules.ring.nodes.map(({ id }) => id));
+  let placeMissing: PlaceMissing | undefined;
   for (const fragment of view.fragments.values()) {
     if (add.length + remove.length >= rules.limit) break;
     // Merging fragments must stay on the same nodes until the merge completes.
@@ -52,11 +57,12 @@ export function repair(view: ClusterView, counts: Counts, rules: RepairRules): R
     const there = fragment.replicas.filter(({ node }) => !rules.lost(node) && !leaves(fragment, moving, node)).length;
     const missing = Math.min(wanted, there + openNodes(eligible, fragment, moving)) - there;
     for (let more = 0; more < missing; more++) {
-      const node = missingReplica(fragment, moving, counts, rules, filling, add);
+      placeMissing ??= missingReplicas(view, counts, rules);
+      // A move's source is excluded, or it would regain its replica mid-move.
+      const node = placeMissing(fragment.id, moving?.from, (id) => (filling.get(id) ?? 0) >= rules.inFlight);
       if (node === undefined) break;
       add.push({ fragment: fragment.id, node });
       filling.set(node, (filling.get(node) ?? 0) + 1);
-      countOn(counts, node).replicas++;
     }
     if (moving !== undefined) continue;
     const surplus = surplusReplica(view, fragment, stay, wanted, eligible.size, counts);
@@ -94,19 +100,35 @@ function fillingOf(view: ClusterView): Map<NodeId, number> {
   return filling;
 }
 
-/** Picks a node for a missing replica. A move's source is excluded, or it would regain its replica mid-move. */
-function missingReplica(
-  fragment: FragmentView,
-  moving: Move | undefined,
-  counts: Counts,
-  { ring, inFlight }: RepairRules,
-  filling: ReadonlyMap<NodeId, number>,
-  added: readonly ReplicaRef[],
-): NodeId | undefined {
-  const taken = new Set(fragment.replicas.map(({ node }) => node));
-  for (const { fragment: id, node } of added) if (id === fragment.id) taken.add(node);
-  if (moving !== undefined) taken.add(moving.from);
-  return placeReplica(ring, fragment.id, taken, counts, (node) => (filling.get(node) ?? 0) < inFlight);
+type PlaceMissing = (
+  fragment: FragmentId,
+  excluded: NodeId | undefined,
+  isBusy: (node: NodeId) => boolean,
+) => NodeId | undefined;
+
+/** Returns a function that picks a node for a missing replica, and updates `counts`. */
+function missingReplicas(view: ClusterView, counts: Counts, rules: RepairRules): PlaceMissing {
+  const { ring, lost, isFull = () => false, loadOf } = rules;
+  const layout = Layout.of(view, counts, loadOf);
+  const wanted = [...view.fragments.values()].map((fragment) => wantedReplicas(view, fragment));
+  const destinations = new Destinations(layout, ring, wanted);
+  return (id, excluded, isBusy) => {
+    const fragment = layout.fragments.get(id);
+    if (fragment === undefined) return undefined;
+    const others = fragment.nodes.filter((node) => !lost(node));
+    const to = destinations.choose(fragment, others, (node) => node !== excluded && !isBusy(node));
+    if (to === undefined) return undefined;
+    const isInBetterZone = ({ id: node }: RingNode): boolean =>
+      node !== excluded && !isFull(node) && layout.inZoneOf(node, others) < layout.inZoneOf(to, others);
+    // Wait for a busy node in a better zone, unless only one replica is left.
+    if (
+      others.length >= minReplicas &&
+      ring.nodes.some((node) => !fragment.nodes.includes(node.id) && isInBetterZone(node))
+    )
+      return undefined;
+    layout.move(fragment, fragment.nodes.find(lost), to);
+    return to;
+  };
 }
 
 /** Picks a surplus replica: preferably on a lost or draining node, then one still filling, then on the fullest node. */

@@ -2,12 +2,14 @@
 // load, and saturated nodes, although a copy briefly adds to their load.
 // - Equal nodes that are not saturated are left to the other rules.
 // - A destination ends up less utilized than the source was, by a margin, so transfers cannot oscillate.
+//   Because estimates fluctuate, reversing a recent transfer needs a wider margin.
 // - Handovers come first, because they copy no data.
 
 import type { PlanBuilder } from "./builder.js";
 import { bytesOf, capacityOf, changesBy, mayTakeLoad } from "./load-model.js";
-import { handOversOf, moveOf, type Option } from "./options.js";
-import { busiestFragments, meanUtilization, transferLoad, utilization, worsensForecast } from "./reactive.js";
+import { handOversOf, type Option } from "./options.js";
+import { busiestFragments, meanUtilization, transferLoad, worsensForecast } from "./reactive.js";
+import { emptiestFirst, findMove, isReversal, utilization } from "./transfer-order.js";
 
 /** A node counts as small below this fraction of the largest capacity. */
 const smallShare = 0.8;
@@ -49,24 +51,24 @@ function choose(builder: PlanBuilder, from: number, open: readonly number[], mea
   const byUtilization = (a: number, b: number): number => utilization(model, a) - utilization(model, b) || a - b;
   const helps = (option: Option): boolean => isUseful(builder, option, mean);
   const fragments = busiestFragments(model, from, 0);
-  const cooledMs = model.nowMs - handoverCooldown * policy.coolDownMs;
-  const handover = fragments
-    .filter((fragment) => (model.fragments[fragment]?.placedMs ?? cooledMs) <= cooledMs)
-    .flatMap((fragment) => handOversOf(model, fragment, from))
-    .sort((a, b) => byUtilization(a.to, b.to))
-    .find(helps);
+  const placedBefore = (cooldownMs: number): number[] =>
+    fragments.filter((at) => model.nowMs - (model.fragments[at]?.placedMs ?? Number.NEGATIVE_INFINITY) >= cooldownMs);
+  const handovers = placedBefore(handoverCooldown * policy.coolDownMs).flatMap((at) => handOversOf(model, at, from));
+  const handover = emptiestFirst(model, handovers).find(helps);
   if (handover !== undefined) return handover;
-  const destinations = [...open].sort(byUtilization).slice(0, maxDestinations);
-  return fragments
-    .filter((fragment) => builder.mayNotMove(fragment, "present") === undefined)
-    .flatMap((fragment) => destinations.flatMap((to) => moveOf(model, fragment, from, to) ?? []))
-    .find(helps);
+  // A join may have moved all of a saturated node's fragments, which must not delay its relief.
+  const movable =
+    model.nodes[from]?.isSaturated === true
+      ? placedBefore(policy.coolDownMs)
+      : fragments.filter((fragment) => builder.mayNotMove(fragment, "present") === undefined);
+  return findMove(builder, movable, from, [...open].sort(byUtilization).slice(0, maxDestinations), helps);
 }
 
 function isUseful({ model, policy, moveBudget }: PlanBuilder, option: Option, mean: number): boolean {
   const { kind, fragment, from, to, next } = option;
   const isLarger = capacityOf(model, from) < smallShare * capacityOf(model, to);
   if (model.nodes[to]?.isSaturated === true && !isLarger) return false;
+  if (isReversal(model, option)) return false;
   const load = model.input.loads.now(fragment);
   const changes = changesBy(model, fragment, next);
   const relief = -load * (changes.find(({ node }) => node === from)?.delta ?? 0);
@@ -75,5 +77,7 @@ function isUseful({ model, policy, moveBudget }: PlanBuilder, option: Option, me
   if (after >= utilization(model, from) - policy.reactive.calmExcess * mean) return false;
   const usesForecast = policy.mode !== "reactive" && model.nodes[from]?.isSaturated !== true;
   if (usesForecast && worsensForecast(model, option)) return false;
-  return moveBudget.lacks(bytesOf(model, fragment), kind !== "handOver", [from, to]) === undefined;
+  // A fragment that exceeds the budget of a round could otherwise never leave a saturated node.
+  const isExempt = model.nodes[from]?.isSaturated === true && moveBudget.isUntouched();
+  return moveBudget.lacks(isExempt ? 0 : bytesOf(model, fragment), kind !== "handOver", [from, to]) === undefined;
 }

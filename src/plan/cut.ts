@@ -12,8 +12,9 @@ import type { PlanBuilder } from "./builder.js";
 import { capacityOf, type LoadModel, mayTakeLoad, placesOf, primaryOf, summaryOf, weightOn } from "./load-model.js";
 import { loadText } from "./number-text.js";
 import { beginOf } from "./price.js";
-import { meanUtilization, utilization } from "./reactive.js";
+import { meanUtilization } from "./reactive.js";
 import { largest, mayExceed, mayExceedWith } from "./risk.js";
+import { utilization } from "./transfer-order.js";
 
 const cutsPerRound = 32;
 const measuredCutsPerRound = 2;

@@ -1,5 +1,6 @@
 // Tracks the budget of one planning round: bytes, concurrent copies per cluster and per node, and hand-overs.
 // - A round starts moving at most `dataShare` of all bytes (or `freeBytes`, if there is very little data).
+//   The exception is a single move off a saturated node.
 // - Moves in progress count against the concurrency limits.
 
 import type { Policy } from "../config/policy.js";
@@ -11,6 +12,8 @@ export interface MoveBudget {
   spend(bytes: number, copies: boolean, ends: readonly number[]): void;
   /** Copies on the node that are in progress or start in this round. */
   copiesAt(node: number): number;
+  /** Whether the policy allows copies, and none is in progress or starts in this round. */
+  isUntouched(): boolean;
 }
 
 export function createMoveBudget(model: LoadModel, { budget }: Policy): MoveBudget {
@@ -48,5 +51,6 @@ export function createMoveBudget(model: LoadModel, { budget }: Policy): MoveBudg
       occupy(ends);
     },
     copiesAt: (node) => busy.get(node) ?? 0,
+    isUntouched: () => maxBytes > 0 && busy.size === 0,
   };
 }

@@ -16,9 +16,10 @@ import {
   weightOn,
 } from "./load-model.js";
 import { loadText } from "./number-text.js";
-import { handOversOf, moveOf, type Option } from "./options.js";
+import { handOversOf, type Option } from "./options.js";
 import { priceOf } from "./price.js";
 import { excessOf, excessWith, mayExceed, mayExceedWith } from "./risk.js";
+import { emptiestFirst, findMove, isReversal, utilization } from "./transfer-order.js";
 
 const fragmentsTried = 32;
 const receiversTried = 4;
@@ -68,11 +69,6 @@ function isSafeByForecast(model: LoadModel, node: number, overloadShare: number)
   return hasTrustedForecast(model, node) && !mayExceed(model, node) && utilization(model, node) <= overloadShare;
 }
 
-export function utilization(model: LoadModel, node: number): number {
-  const capacity = capacityOf(model, node);
-  return capacity === 0 ? 0 : (model.now[node] ?? 0) / capacity;
-}
-
 /** Total load divided by total capacity, over the nodes that can take load. */
 export function meanUtilization(model: LoadModel): number {
   let [load, capacity] = [0, 0];
@@ -105,11 +101,7 @@ function choose(builder: PlanBuilder, node: number, goal: Goal): Option | undefi
   const receivers = [...goal.open].sort((a, b) => utilization(model, a) - utilization(model, b) || a - b);
   return (
     tried.flatMap((fragment) => emptiestFirst(model, handOversOf(model, fragment, node))).find(admissible) ??
-    tried
-      .flatMap((fragment) =>
-        receivers.slice(0, receiversTried).flatMap((to) => moveOf(model, fragment, node, to) ?? []),
-      )
-      .find(admissible)
+    findMove(builder, tried, node, receivers.slice(0, receiversTried), admissible)
   );
 
   function admissible(option: Option): boolean {
@@ -123,10 +115,6 @@ function choose(builder: PlanBuilder, node: number, goal: Goal): Option | undefi
 function withFastestStrategy({ model, policy }: PlanBuilder, option: Option): Option {
   const isFull = utilization(model, option.from) > policy.reactive.overloadShare;
   return isFull && option.kind === "moveReplica" && option.role ? { ...option, strategy: "copy-on-write" } : option;
-}
-
-function emptiestFirst(model: LoadModel, options: Option[]): Option[] {
-  return options.sort((a, b) => utilization(model, a.to) - utilization(model, b.to) || a.to - b.to);
 }
 
 /** Fragments by descending load, to minimise the number of transfers. */
@@ -149,6 +137,8 @@ function rejectionReason(
   const now = model.input.loads.now(option.fragment);
   // Clients hold back requests for a saturated node, so its measured load may be too low.
   if (model.nodes[option.to]?.isSaturated === true) return `${model.nodes[option.to]?.id} is saturated`;
+  if (isReversal(model, option))
+    return `load was recently moved off ${model.nodes[option.to]?.id}, and the difference is too small to move it back`;
   const before = utilization(model, option.from);
   const changes = changesBy(model, option.fragment, option.next);
   // If all replicas serve reads equally, a hand-over moves no load.

@@ -11,6 +11,7 @@ import { changesBy, type LoadModel, limitOf, mayTakeLoad, summaryOf, weightOn } 
 import { chanceText } from "./number-text.js";
 import { type EvaluatedOption, handOversOf, moveOf, type Option, weigh, weighExcess } from "./options.js";
 import { largest, mayExceedWith } from "./risk.js";
+import { usesKnownSet } from "./transfer-order.js";
 
 const fragmentsTried = 12;
 const fragmentsEvened = 6;
@@ -146,7 +147,7 @@ function rejectionReason({ policy, moveBudget, model }: PlanBuilder, weighed: Ev
 
 /**
  * Order of preference: a safe destination; when consolidating, a non-empty destination; sufficient relief; more gain
- * relative to the bytes copied; lower risk at the destination.
+ * relative to the bytes copied; lower risk at the destination; a replica set that is already in use.
  */
 function isBetter({ model, policy }: PlanBuilder, one: EvaluatedOption, other: EvaluatedOption): boolean {
   const isEnough = ({ riskAfter }: EvaluatedOption): boolean => riskAfter <= policy.risk * policy.calmShare;
@@ -156,7 +157,9 @@ function isBetter({ model, policy }: PlanBuilder, one: EvaluatedOption, other: E
   if (isEnough(one) !== isEnough(other)) return isEnough(one);
   const worth = ({ gain, price }: EvaluatedOption): number => gain / (1 + price.bytes / gib);
   const difference = worth(one) - worth(other);
-  return Math.abs(difference) > 1e-9 ? difference > 0 : one.riskTo < other.riskTo;
+  if (Math.abs(difference) > 1e-9) return difference > 0;
+  if (one.riskTo !== other.riskTo) return one.riskTo < other.riskTo;
+  return usesKnownSet(model, one.option) && !usesKnownSet(model, other.option);
 }
 
 /** The node's fragments, by descending load in the steps at risk. */

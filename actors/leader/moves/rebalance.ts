@@ -5,19 +5,19 @@
 
 import type { Context } from "../../../src/kernel/context.js";
 import { isReshaping } from "../../../src/ledger/fold.js";
-import { replicasOn } from "../../../src/ledger/lookup.js";
 import type { Move, MoveCause } from "../../../src/ledger/move.js";
 import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
 import type { NodeId } from "../../../src/names/subjects.js";
-import { type Counts, countOn, countsOf } from "../../../src/placement/load.js";
-import { placeReplica } from "../../../src/placement/place.js";
+import { drainTransfers } from "../../../src/placement/drain.js";
+import { type Counts, countsOf } from "../../../src/placement/load.js";
 import { rebalance } from "../../../src/placement/rebalance.js";
 import { isFull } from "../capacity.js";
 import type { Draft } from "../draft.js";
 import { policyOf } from "../planner.js";
-import { ringOf } from "../replicas.js";
+import { loadsOf, ringOf } from "../replicas.js";
 import type { LeaderState } from "../state.js";
 import { startOf } from "./commands.js";
+import { fillingNodes, isSettling, rememberDrained } from "./settling.js";
 
 const planPauseMs = 250;
 /** Maximum concurrent moves in the cluster and on each node. */
@@ -25,12 +25,13 @@ export const perCluster = 16;
 export const perNode = 4;
 /** Minimum uptime before a node receives balancing moves, which excludes flapping nodes. */
 export const settledMs = 3000;
-/** A node that received a balancing move this recently continues to be filled. */
-const fillingMs = 30_000;
+/** How many balancing moves are planned ahead. The most useful of them start first. */
+const plannedMoves = 128;
 
 export function planMoves(state: LeaderState, draft: Draft, context: Context): void {
   if (context.nowMs < state.moves.planAtMs) return;
   state.moves.planAtMs = context.nowMs + planPauseMs;
+  rememberDrained(state.moves, draft.view);
   const budget = createBudget(draft.view, state.config.partitions);
   const counts = countsOf(draft.view);
   emptyNodes(state, draft, context, budget, counts);
@@ -55,49 +56,55 @@ function createBudget(view: ClusterView, partitions: number): Budget {
   return { left: () => left, has: (node) => (busy.get(node) ?? 0) < maxPerNode, spend };
 }
 
-/** Moves replicas off draining nodes. Those without a destination are removed by `repair`. */
 function emptyNodes(state: LeaderState, draft: Draft, context: Context, budget: Budget, counts: Counts): void {
-  const draining = [...draft.view.nodes.values()].filter((node) => node.draining && node.state === "up");
-  for (const { id: from, drainedBy: by } of draining.sort((a, b) => (a.id < b.id ? -1 : 1))) {
-    for (const fragment of replicasOn(draft.view, from)) {
-      if (budget.left() <= 0 || !budget.has(from)) break;
-      if (!isMovable(draft, fragment)) continue;
-      const taken = new Set(fragment.replicas.map(({ node }) => node));
-      const mayTake = (node: NodeId): boolean => budget.has(node) && !isFull(state, node, bytesOf(state, fragment));
-      const to = placeReplica(ringOf(state, draft), fragment.id, taken, counts, mayTake);
-      if (to === undefined) continue;
-      begin(state, draft, context, budget, { fragment, from, to, cause: "drain", by, why: `${from} is being drained` });
-      countOn(counts, from).replicas--;
-      countOn(counts, to).replicas++;
-    }
+  const transfers = drainTransfers(draft.view, counts, {
+    ring: ringOf(state, draft),
+    isMovable: (fragment) => isMovable(draft, fragment),
+    mayTake: (node, fragment) => !isFull(state, node, bytesOf(state, fragment)),
+    isBusy: (node) => budget.left() <= 0 || !budget.has(node),
+    loadOf: loadsOf(state),
+  });
+  for (const { fragment, from, to } of transfers) {
+    const by = draft.view.nodes.get(from)?.drainedBy ?? "";
+    begin(state, draft, context, budget, { fragment, from, to, cause: "drain", by, why: `${from} is being drained` });
   }
 }
 
 function fillNodes(state: LeaderState, draft: Draft, context: Context, budget: Budget, counts: Counts): void {
-  if (budget.left() <= 0 || isRebuilding(draft.view) || policyOf(draft.view).consolidation.act) return;
+  const { view } = draft;
+  const { consolidation, horizonMs } = policyOf(view);
+  if (isRebuilding(view)) {
+    state.moves.rebuiltMs = context.wallMs;
+    return;
+  }
+  if (budget.left() <= 0 || consolidation.act) return;
   const settled = (node: NodeId): boolean => {
     const session = state.sessions.get(node);
     return session?.hasFullReport === true && context.nowMs - session.sinceMs >= settledMs;
   };
-  const transfers = rebalance(draft.view, counts, {
-    ring: ringOf(state, draft),
-    limit: budget.left(),
-    mayTake: (node) => budget.has(node) && settled(node) && !isFull(state, node, 0),
-    mayGive: (node, fragment) => budget.has(node) && isMovable(draft, fragment),
-    isFilling: (node) => isFilling(draft.view, node, context.wallMs),
+  const ring = ringOf(state, draft);
+  const isComplete = [...view.held].every(([node, { size }]) => size === 0 || ring.nodes.some(({ id }) => id === node));
+  const filling = fillingNodes(view, context.wallMs, "replicas");
+  const transfers = rebalance(view, counts, {
+    ring,
+    limit: plannedMoves,
+    mayTake: (node) => settled(node) && !isFull(state, node, 0),
+    mayGive: (_, fragment) => view.moving.has(fragment.id) || isMovable(draft, fragment),
+    isFilling: (node) => filling.has(node),
+    evensAll: isComplete && isSettling(state.moves, view, context.wallMs, horizonMs),
+    isBusy: (node) => !budget.has(node),
+    formerlyOn: (node) => state.moves.formerlyOn.get(node),
+    loadOf: loadsOf(state),
   });
   for (const { fragment, from, to, held, share } of transfers) {
     if (budget.left() <= 0 || !budget.has(from) || !budget.has(to)) continue;
     if (isFull(state, to, bytesOf(state, fragment))) continue;
-    const why = `${to} holds ${held} replicas, below its fair share of ${Math.round(share)}`;
+    const why =
+      held < share
+        ? `${to} holds ${held} replicas, below its fair share of ${Math.round(share)}`
+        : "replicas are spread unevenly over the nodes or zones";
     begin(state, draft, context, budget, { fragment, from, to, cause: "join", by: state.config.member, why });
   }
-}
-
-/** Whether the node is the destination of a current or recent balancing move. */
-function isFilling({ moves, pastMoves }: ClusterView, node: NodeId, wallMs: number): boolean {
-  const joins = ({ cause, to }: Move): boolean => cause === "join" && to === node;
-  return [...moves.values()].some(joins) || pastMoves.some((move) => joins(move) && wallMs - move.endedMs < fillingMs);
 }
 
 /** Whether any replica is joining outside a move. */

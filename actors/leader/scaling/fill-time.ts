@@ -1,7 +1,8 @@
-// Estimates the time to fill or drain a node, from recent copies or else from the policy's copy rate.
+// Estimates the time to fill or drain a node, from recent joins and drains, or else from other moves or the policy's copy rate.
 
 import type { Policy } from "../../../src/config/policy.js";
 import type { PastMove } from "../../../src/ledger/move.js";
+import type { NodeId } from "../../../src/names/subjects.js";
 import { perCluster, perNode, settledMs } from "../moves/rebalance.js";
 
 export interface FillTime {
@@ -12,6 +13,8 @@ export interface FillTime {
 
 const minSamples = 3;
 const maxSamples = 31;
+/** A longer pause between two moves of a node separates two joins or drains. */
+const maxPauseMs = 2000;
 
 /** `bytes` is the total size of all replicas. */
 export function assumedFillTime(bytes: number, nodes: number, { prices }: Policy): FillTime {
@@ -27,14 +30,31 @@ export function measuredFillTime(
   nodes: number,
   policy: Policy,
 ): FillTime {
-  const durations = past
-    .filter(({ outcome, strategy }) => outcome === "done" && strategy !== "leader-only")
-    .slice(-maxSamples)
-    .map(({ startedMs, endedMs }) => endedMs - startedMs)
-    .sort((a, b) => a - b);
   const assumed = assumedFillTime(bytes, nodes, policy);
-  const median = durations[durations.length >> 1];
-  const isKnown = median !== undefined && durations.length >= minSamples;
-  const copyingMs = isKnown ? (median * Math.ceil(copies / Math.max(1, nodes))) / perNode : assumed.moveMs;
+  const copied = past.filter(({ outcome, strategy }) => outcome === "done" && strategy !== "leader-only");
+  const byCount = copied.filter(({ cause }) => cause === "join" || cause === "drain");
+  const perReplicaMs = elapsedPerMove(byCount.slice(-maxSamples)) ?? expectedPerMove(copied.slice(-maxSamples));
+  const copyingMs = perReplicaMs === undefined ? assumed.moveMs : perReplicaMs * Math.ceil(copies / Math.max(1, nodes));
   return { ...assumed, moveMs: settledMs + copyingMs };
+}
+
+/** The time that nodes spent being filled or drained, per move. It includes pauses and the actual concurrency. */
+function elapsedPerMove(moves: readonly PastMove[]): number | undefined {
+  // Fewer moves do not show how many run at once.
+  if (moves.length < perNode) return undefined;
+  const busyUntilMs = new Map<NodeId, number>();
+  let elapsedMs = 0;
+  for (const { cause, from, to, startedMs, endedMs } of [...moves].sort((a, b) => a.startedMs - b.startedMs)) {
+    const node = cause === "join" ? to : from;
+    const untilMs = busyUntilMs.get(node) ?? Number.NEGATIVE_INFINITY;
+    elapsedMs += Math.max(0, endedMs - (startedMs - untilMs <= maxPauseMs ? untilMs : startedMs));
+    busyUntilMs.set(node, Math.max(untilMs, endedMs));
+  }
+  return elapsedMs / moves.length;
+}
+
+/** The same for separate moves, assuming that as many as allowed would run at once. */
+function expectedPerMove(moves: readonly PastMove[]): number | undefined {
+  const durations = moves.map(({ startedMs, endedMs }) => endedMs - startedMs).sort((a, b) => a - b);
+  return durations.length < minSamples ? undefined : (durations[durations.length >> 1] ?? 0) / perNode;
 }

@@ -1,7 +1,8 @@
-// Tests the estimate of the copy rate from recent moves.
+// Tests the estimates of move and fill times from recent moves.
 
 import assert from "node:assert/strict";
-import { withMeasuredCopyRate } from "../../../actors/leader/planner/copy-times.js";
+import { withMeasuredMoveTimes } from "../../../actors/leader/planner/copy-times.js";
+import { measuredFillTime } from "../../../actors/leader/scaling/fill-time.js";
 import { defaultPolicy } from "../../../src/config/policy.js";
 import type { PastMove } from "../../../src/ledger/move.js";
 
@@ -16,7 +17,7 @@ function moved(fragment: number, tookS: number, more: Partial<PastMove> = {}): P
 
 describe("copy rate estimate", () => {
   const speedOf = (past: readonly PastMove[], bytes = 100 * mib): number =>
-    withMeasuredCopyRate(defaultPolicy(), past, () => bytes).prices.copyBytesPerSecond;
+    withMeasuredMoveTimes(defaultPolicy(), past, () => bytes).prices.copyBytesPerSecond;
   const usual = defaultPolicy().prices.copyBytesPerSecond;
 
   it("is the median of recent moves", () => {
@@ -34,8 +35,43 @@ describe("copy rate estimate", () => {
     for (const bytes of [0, mib]) assert.equal(speedOf([moved(1, 50), moved(2, 50), moved(3, 50)], bytes), usual);
   });
 
+  it("raises the minimum durations to those of small moves and handovers", () => {
+    const pricesAfter = (tookS: number, more: Partial<PastMove>) =>
+      withMeasuredMoveTimes(
+        defaultPolicy(),
+        [1, 2, 3].map((at) => moved(at, tookS, more)),
+        () => 14 * mib,
+      ).prices;
+    assert.equal(pricesAfter(16, {}).copyAtLeastMs, 16_000);
+    assert.equal(pricesAfter(3, { strategy: "leader-only" }).handOverMs, 3000);
+    assert.deepEqual(pricesAfter(1, {}), defaultPolicy().prices);
+  });
+
   it("leaves the rest of the policy as it is", () => {
-    const policy = withMeasuredCopyRate(defaultPolicy(), [moved(1, 50), moved(2, 50), moved(3, 50)], () => 100 * mib);
+    const policy = withMeasuredMoveTimes(defaultPolicy(), [moved(1, 50), moved(2, 50), moved(3, 50)], () => 100 * mib);
     assert.deepEqual({ ...policy, prices: { ...policy.prices, copyBytesPerSecond: usual } }, defaultPolicy());
+  });
+});
+
+describe("fill time estimate", () => {
+  /** Eight moves of 10 s to one node, `atOnce` at a time, with a pause of 1 s between them. */
+  function joined(atOnce: number, fromMs = 0): PastMove[] {
+    return Array.from({ length: 8 }, (_, at) => {
+      const startedMs = fromMs + 11_000 * Math.floor(at / atOnce);
+      return moved(at, 10, { cause: "join", startedMs, endedMs: startedMs + 10_000 });
+    });
+  }
+  /** For a node with eight replicas, without the 3 s that it waits before it is filled. */
+  const copyingMs = (past: readonly PastMove[]): number =>
+    measuredFillTime(past, 32, 0, 4, defaultPolicy()).moveMs - 3000;
+
+  it("is the time that recent joins took, including pauses", () => {
+    assert.equal(copyingMs(joined(4)), 21_000);
+    assert.equal(copyingMs(joined(1)), 87_000);
+    assert.equal(copyingMs([...joined(4), ...joined(4, 3_600_000)]), 21_000);
+  });
+
+  it("assumes full concurrency if only separate moves were seen", () => {
+    assert.equal(copyingMs([moved(1, 10), moved(2, 10), moved(3, 10)]), 20_000);
   });
 });

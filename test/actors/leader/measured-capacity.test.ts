@@ -71,6 +71,24 @@ describe("planning and scaling by measured capacity", () => {
     assert.deepEqual(["n1", "n2", "n3"].map(primaries), [3, 6, 6]);
   });
 
+  it("moves nothing while the estimates of equal nodes fluctuate, but relieves a node that stays slower", () => {
+    const { sim, run, primaries } = cluster(3, { coolDownMs: 100_000 });
+    for (let period = 0; period < 4; period++) run(20, { work: 100, noise: period % 2 ? [1, 0.55, 1] : [0.55, 1, 1] });
+    assert.deepEqual(sim.view().pastMoves, []);
+    run(100, { work: 100, noise: [0.5, 1, 1] });
+    assert.ok(primaries("n1") < 5);
+  });
+
+  it("gives a new node its share of replicas and primaries while the planner is active", () => {
+    const { sim, run, primaries } = cluster();
+    run(12, { work: 40, cores: [0.5] });
+    assert.ok(sim.view().pastMoves.some(({ cause }) => cause === "plan"));
+    sim.startNode("n4");
+    for (let second = 0; second < 15; second++) run(1, { work: 40, cores: [0.5] });
+    assert.ok((sim.view().held.get("n4")?.size ?? 0) >= 11 && primaries("n4") >= 4, `${primaries("n4")} primaries`);
+    assert.ok(primaries("n1") <= 3, "the small node was given work");
+  });
+
   it("adds nodes to a uniformly saturated cluster, without splits or moves for noise", () => {
     const { sim, run } = cluster(3, { scaling });
     const plan = run(12, { work: 260, noise: [0.75, 1, 1.3], bottleneck: "cpu" });

@@ -5,11 +5,15 @@ import fc from "fast-check";
 import type { LedgerEvent } from "../../../src/ledger/event.js";
 import { emptyView, fold } from "../../../src/ledger/fold.js";
 import type { ClusterView } from "../../../src/ledger/view.js";
-import { boundOf, type Counts, countsOf } from "../../../src/placement/load.js";
-import { placeFragments, placeReplica } from "../../../src/placement/place.js";
-import { balancePrimaries, choosePrimary } from "../../../src/placement/promote.js";
+import { Destinations } from "../../../src/placement/destination.js";
+import { balancePrimaries } from "../../../src/placement/handovers.js";
+import { Layout } from "../../../src/placement/layout.js";
+import { type Counts, countsOf } from "../../../src/placement/load.js";
+import { placeFragments } from "../../../src/placement/place.js";
+import { choosePrimary } from "../../../src/placement/promote.js";
 import { rebalance } from "../../../src/placement/rebalance.js";
 import { repair } from "../../../src/placement/repair.js";
+import { noLoad } from "../../../src/placement/skew.js";
 import { createRing, preferenceList, type RingNode } from "../../../src/ring/ring.js";
 import { testHash } from "../../hash.js";
 
@@ -91,7 +95,10 @@ describe("placement of new fragments", () => {
           if (replicas === 1) {
             const weights = nodes.reduce((sum, { weight }) => sum + weight, 0);
             for (const { id, weight } of nodes)
-              assert.ok((counts.get(id)?.replicas ?? 0) <= boundOf(count, weight, weights), "over the bound");
+              assert.ok(
+                (counts.get(id)?.replicas ?? 0) <= Math.ceil((1.1 * count * weight) / weights),
+                "over the bound",
+              );
           }
         },
       ),
@@ -107,7 +114,7 @@ describe("placement of new fragments", () => {
           Math.abs(replicas - 180 / nodes) <= 0.15 * (180 / nodes) + 1,
           `${replicas} copies on one of ${nodes}`,
         );
-        assert.ok(primaries <= boundOf(60, 1, nodes) + 1, `${primaries} primaries on one of ${nodes}`);
+        assert.ok(primaries === 60 / nodes, `${primaries} primaries on one of ${nodes}`);
       }
     }
   });
@@ -128,7 +135,9 @@ describe("placement of new fragments", () => {
     const zoneOf = new Map(nodes.map(({ id, zone }) => [id, zone]));
     for (const { nodes: on } of placeFragments(createRing(nodes, testHash), ids(40), 3, new Map()))
       assert.equal(new Set(on.map((id) => zoneOf.get(id))).size, 3);
-    const more = placeReplica(createRing(nodes, testHash), 16, new Set(["n1", "n6"]), new Map(), () => true);
+    const fragment = { id: 16, nodes: ["n1", "n6"], load: noLoad };
+    const destinations = new Destinations(new Layout(nodes, [], new Map()), createRing(nodes, testHash), [3]);
+    const more = destinations.choose(fragment, fragment.nodes, () => true);
     assert.ok(more === "n4" || more === "n5", `${more} is in a zone that has a copy`);
   });
 });
@@ -306,7 +315,7 @@ describe("rebalancing", () => {
           for (const { to } of transfers)
             assert.ok(heldBefore(to) < share / 2, `${to} held ${heldBefore(to)} of ${share}`);
           const own = transfers.filter(({ to }) => to === "n9").length;
-          assert.equal(own, Math.min(Math.floor(0.9 * share), fragments), `of ${share}`);
+          assert.ok(own >= Math.floor(share) && own <= Math.ceil(share), `${own} of ${share}`);
           for (const { fragment, from, to } of transfers) {
             assert.ok(fragment.replicas.some(({ node }) => node === from));
             assert.ok(!fragment.replicas.some(({ node }) => node === to));
@@ -329,8 +338,8 @@ describe("rebalancing", () => {
     }
   });
 
-  it("prefers fragments that the ring assigns to the new node", () => {
-    const view = joined(4, 60, 3);
+  it("prefers fragments that the ring assigns to the new node, where replica sets leave a choice", () => {
+    const view = joined(4, 180, 1);
     const ring = createRing(eligible(view), testHash);
     const transfers = rebalance(view, countsOf(view), rules(view));
     const preferred = transfers.filter(({ fragment, from }) => {

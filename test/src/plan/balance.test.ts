@@ -7,11 +7,19 @@ import { planRound } from "../../../src/plan/plan.js";
 import { gridOf, loadsOf, nodesOf, planFragment } from "./cases.js";
 
 /** `loads` lists the fragments of each node, whose capacity is 100. */
-function actionsFor(loads: Readonly<Record<string, readonly number[]>>, saturated: readonly string[]): string[] {
+function actionsFor(
+  loads: Readonly<Record<string, readonly number[]>>,
+  saturated: readonly string[],
+  lastTransfers: Readonly<Record<string, "in" | "out">> = {},
+): string[] {
   const cases = Object.entries(loads)
     .flatMap(([node, own]) => own.map((load) => ({ places: [node], load: () => load, isForecast: false })))
     .map((fragment, id) => ({ ...fragment, id }));
-  const nodes = nodesOf({ n1: 100, n2: 100 }).map((node) => ({ ...node, isSaturated: saturated.includes(node.id) }));
+  const nodes = nodesOf({ n1: 100, n2: 100 }).map((node) => ({
+    ...node,
+    isSaturated: saturated.includes(node.id),
+    lastTransfer: lastTransfers[node.id],
+  }));
   const grid = gridOf(2, 60_000);
   const input = {
     nowMs: 0,
@@ -27,6 +35,69 @@ function actionsFor(loads: Readonly<Record<string, readonly number[]>>, saturate
 describe("plan: measured capacity", () => {
   it("copies small fragments from a saturated node to an empty one", () => {
     assert.deepEqual(actionsFor({ n1: Array(100).fill(1.5) }, ["n1"]), ["moveReplica", "moveReplica"]);
+  });
+
+  const gib = 2 ** 30;
+  /** The fragments that leave n1, which is saturated, for an empty node. */
+  function relieved(fragments: readonly (readonly [load: number, bytes: number])[], more: object = {}): number[] {
+    const cases = fragments.map(([load], id) => ({ id, places: ["n1"], load: () => load, isForecast: false }));
+    const nodes = nodesOf({ n1: 100, n2: 100 }).map((node) => ({ ...node, isSaturated: node.id === "n1" }));
+    const planned = cases.map((one) => ({ ...planFragment(one), bytes: fragments[one.id]?.[1] ?? 0, ...more }));
+    const grid = gridOf(2, 60_000);
+    const input = { nowMs: 0, grid, nodes, fragments: planned, moves: [], loads: loadsOf(cases, grid, 0) };
+    const { actions } = planRound({ ...input, isMeasured: true }, defaultPolicy());
+    return actions.flatMap(({ kind, fragment }) => (kind === "moveReplica" ? fragment : []));
+  }
+
+  it("moves the fragment with the most load per byte first", () => {
+    const idle = [0, 500 * gib] as const;
+    assert.deepEqual(relieved([[50, 10 * gib], [20, gib], [40, 4 * gib], idle]), [1, 2]);
+  });
+
+  it("relieves a saturated node with one move if every fragment exceeds the budget of a round", () => {
+    assert.deepEqual(relieved(Array(4).fill([30, gib])), [0]);
+  });
+
+  it("relieves a saturated node of fragments that a join has just moved, but not of those that it placed", () => {
+    assert.notDeepEqual(relieved(Array(4).fill([30, 1000]), { movedMs: -1000 }), []);
+    assert.deepEqual(relieved(Array(4).fill([30, 1000]), { movedMs: -1000, placedMs: -1000 }), []);
+  });
+
+  it("prefers a destination that adds no replica set, among similar ones", () => {
+    const destination = (loadOnN4: number): string | undefined => {
+      const placed = [
+        ["n1", "n2", 30],
+        ["n1", "n2", 30],
+        ["n1", "n2", 30],
+        ["n2", "n1", 70],
+        ["n3", "n1", 20],
+        ["n4", "n2", loadOnN4],
+      ] as const;
+      const cases = placed.map(([a, b, load], id) => ({ id, places: [a, b], load: () => load, isForecast: false }));
+      const nodes = nodesOf({ n1: 100, n2: 100, n3: 100, n4: 100 }).map((one) => ({
+        ...one,
+        isSaturated: one.id === "n1",
+      }));
+      const fragments = cases.map((one) => ({ ...planFragment(one), followerShare: 0 }));
+      const grid = gridOf(2, 60_000);
+      const input = { nowMs: 0, grid, nodes, fragments, moves: [], loads: loadsOf(cases, grid, 0), isMeasured: true };
+      const [first] = planRound(input, defaultPolicy()).actions;
+      return first?.kind === "moveReplica" ? first.to : undefined;
+    };
+    assert.deepEqual([destination(20.5), destination(25)], ["n4", "n3"]);
+  });
+
+  it("moves load back the way it came only for a large difference", () => {
+    const movesWith = (loadOnN2: number, lastTransfers = {}): boolean =>
+      actionsFor({ n1: Array(20).fill(5), n2: Array(20).fill(loadOnN2 / 20) }, ["n1"], lastTransfers).length > 0;
+    const [forth, back] = [
+      { n1: "out", n2: "in" },
+      { n1: "in", n2: "out" },
+    ];
+    assert.deepEqual(
+      [movesWith(70), movesWith(70, forth), movesWith(70, back), movesWith(50, back)],
+      [true, true, false, true],
+    );
   });
 
   it("moves nothing between equal saturated nodes", () => {

@@ -1,0 +1,53 @@
+// Decides how strictly placement is evened out. That is done only just after a join, drain or rebuild, and gives way
+// to operators and the planner, whose moves are uneven on purpose.
+
+import type { Move } from "../../../src/ledger/move.js";
+import type { ClusterView } from "../../../src/ledger/view.js";
+import type { NodeId } from "../../../src/names/subjects.js";
+import type { MovesMemory } from "../state.js";
+
+/** How long placement continues to be evened out after the last move or rebuild. */
+const settlingMs = 30_000;
+const maxDrainedNodes = 256;
+
+const isByCount = ({ cause }: Move): boolean => cause === "join" || cause === "drain";
+
+function movesSince({ moves, pastMoves }: ClusterView, sinceMs: number): Move[] {
+  return [...pastMoves.filter(({ endedMs }) => endedMs > sinceMs), ...moves.values()];
+}
+
+/**
+ * The nodes that are being filled, or whose drain was just cancelled. Filling with `what` ends when an operator or the
+ * planner takes some away.
+ */
+export function fillingNodes(view: ClusterView, wallMs: number, what: "replicas" | "primaries"): ReadonlySet<NodeId> {
+  const filling = new Set<NodeId>();
+  const recent = movesSince(view, wallMs - settlingMs);
+  for (const { cause, from, to } of recent.filter(isByCount)) filling.add(cause === "join" ? to : from);
+  for (const move of recent)
+    if (!isByCount(move) && (what === "primaries" || move.strategy !== "leader-only")) filling.delete(move.from);
+  return filling;
+}
+
+/** Whether all nodes are to be evened out. Other moves prevent that for `respectMs`. */
+export function isSettling({ rebuiltMs }: MovesMemory, view: ClusterView, wallMs: number, respectMs: number): boolean {
+  const hasChanged = wallMs - rebuiltMs < settlingMs || movesSince(view, wallMs - settlingMs).some(isByCount);
+  return hasChanged && movesSince(view, wallMs - respectMs).every(isByCount);
+}
+
+/** Remembers what drained nodes held, for longer than the ledger keeps moves. A returning node may still have it. */
+export function rememberDrained(memory: MovesMemory, { pastMoves, fragments }: ClusterView): void {
+  const { formerlyOn } = memory;
+  const ended = pastMoves.slice(pastMoves.findIndex(({ id }) => id === memory.lastEndedMove) + 1);
+  if (ended.length === 0) return;
+  for (const { id, cause, outcome, fragment, from, to } of ended) {
+    memory.lastEndedMove = id;
+    if (outcome !== "done") continue;
+    if (cause === "drain") formerlyOn.set(from, (formerlyOn.get(from) ?? new Map()).set(fragment, to));
+    formerlyOn.get(to)?.delete(fragment);
+  }
+  for (const [node, held] of formerlyOn) {
+    for (const fragment of held.keys()) if (!fragments.has(fragment)) held.delete(fragment);
+    if (held.size === 0 || formerlyOn.size > maxDrainedNodes) formerlyOn.delete(node);
+  }
+}

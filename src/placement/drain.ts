@@ -1,0 +1,60 @@
+// Chooses destinations for the replicas of draining nodes. Those without a destination are removed by `repair`.
+
+import { replicasOn } from "../ledger/lookup.js";
+import type { ClusterView, FragmentView } from "../ledger/view.js";
+import type { FragmentId, NodeId } from "../names/subjects.js";
+import type { Ring } from "../ring/ring.js";
+import { Destinations } from "./destination.js";
+import { Layout, type LoadOf } from "./layout.js";
+import type { Counts } from "./load.js";
+import type { Transfer } from "./rebalance.js";
+import { workPerByte } from "./skew.js";
+
+export interface DrainRules {
+  readonly ring: Ring;
+  readonly isMovable: (fragment: FragmentView) => boolean;
+  readonly mayTake: (node: NodeId, fragment: FragmentView) => boolean;
+  /** Whether the node cannot start another move now. A replica waits for its best destination. */
+  readonly isBusy: (node: NodeId) => boolean;
+  readonly loadOf: LoadOf;
+}
+
+/** How many replicas of one node may be passed over in a call because their destination is busy. */
+const maxWaiting = 32;
+
+/**
+ * Yields the transfers of each node, those with the most work per byte first, and updates `counts`. The caller starts
+ * each transfer before it requests the next one.
+ */
+export function* drainTransfers(
+  view: ClusterView,
+  counts: Counts,
+  { ring, isMovable, mayTake, isBusy, loadOf }: DrainRules,
+): Generator<Pick<Transfer, "fragment" | "from" | "to">> {
+  const sources = [...view.nodes.values()]
+    .filter(({ id, draining, state }) => draining && state === "up" && !isBusy(id) && view.held.get(id)?.size)
+    .map(({ id }) => id);
+  if (sources.length === 0) return;
+  const layout = Layout.of(view, counts, loadOf);
+  const replicaCounts = [...layout.fragments.values()].map(({ nodes }) => nodes.length);
+  const destinations = new Destinations(layout, ring, replicaCounts);
+  const started = new Set<FragmentId>();
+  for (const from of sources.sort()) {
+    const fragments = replicasOn(view, from).filter((fragment) => !started.has(fragment.id) && isMovable(fragment));
+    let waiting = 0;
+    for (const fragment of fragments.sort((a, b) => workPerByte(loadOf(b)) - workPerByte(loadOf(a)))) {
+      const placement = layout.fragments.get(fragment.id);
+      if (placement === undefined || isBusy(from) || waiting >= maxWaiting) break;
+      const others = placement.nodes.filter((node) => view.nodes.get(node)?.draining === false);
+      const to = destinations.choose(placement, others, (node) => mayTake(node, fragment));
+      if (to === undefined) continue;
+      if (isBusy(to)) {
+        waiting++;
+        continue;
+      }
+      layout.move(placement, from, to);
+      started.add(fragment.id);
+      yield { fragment, from, to };
+    }
+  }
+}
