@@ -180,7 +180,8 @@ export function balance(state: LeaderState, draft: Draft, { nowMs, wallMs }: Con
     draft.view.nodes.get(to)?.draining === false &&
     state.sessions.status(to, fragment.id)?.state === "following";
   const [limit, loadOf] = [Math.max(4, Math.ceil(draft.view.fragments.size / 64)), loadsOf(state)];
-  const mayGain = (node: NodeId): boolean => settled(node) && (isForAll || filling.has(node));
+  const mayGain = (node: NodeId): boolean =>
+    (isForAll || filling.has(node)) && settled(node) && draft.view.nodes.get(node)?.draining === false;
   let shifts = balancePrimaries(draft.view, countsOf(draft.view), limit, movable, { mayGain, loadOf });
   if (shifts.length === 0 && hasResized) shifts = swapPrimaries(draft.view, limit, movable, loadOf);
   if (shifts.length === 0) return;

@@ -3,7 +3,7 @@
 // set; the ring.
 
 import type { NodeId } from "../names/subjects.js";
-import { preferenceList, type Ring } from "../ring/ring.js";
+import { firstAccepted, type Ring } from "../ring/ring.js";
 import type { Layout, Placement } from "./layout.js";
 import { bestOf, type Rank } from "./rank.js";
 import { type Bounds, replicaBounds, sum } from "./shares.js";
@@ -43,6 +43,6 @@ export class Destinations {
     const open = [...this.bounds].filter(([node]) => !fragment.nodes.includes(node) && mayTake(node));
     const best = new Set(bestOf(open, rank).map(([node]) => node));
     if (best.size <= 1) return [...best][0];
-    return preferenceList(ring, fragment.id, ring.nodes.length).find(({ id }) => best.has(id))?.id;
+    return firstAccepted(ring, fragment.id, ({ id }) => best.has(id))?.id;
   }
 }

@@ -42,7 +42,8 @@ export function balancePrimaries(
   const fullness = (node: NodeId, less = 0): number =>
     (countOn(counts, node).primaries - less) / (view.nodes.get(node)?.weight ?? Number.POSITIVE_INFINITY);
   const highest = Math.max(...[...view.nodes.keys()].map((node) => fullness(node, 1)));
-  const open = new Set([...view.held.keys()].filter((node) => fullness(node) < highest && mayGain(node)).sort());
+  const holders = [...view.held].flatMap(([node, { size }]) => (size > 0 ? node : []));
+  const open = new Set(holders.filter((node) => fullness(node) < highest && mayGain(node)).sort());
   if (open.size === 0) return [];
   const layout = Layout.of(view, counts, loadOf);
   const shifts = new Map<FragmentId, Shift>();

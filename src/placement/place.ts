@@ -6,7 +6,7 @@
 
 import type { ClusterView } from "../ledger/view.js";
 import type { FragmentId, NodeId } from "../names/subjects.js";
-import { preferenceList, type Ring } from "../ring/ring.js";
+import { firstAccepted, type Ring } from "../ring/ring.js";
 import { Layout, nodesAfterMove, type Placement } from "./layout.js";
 import type { Counts } from "./load.js";
 import { bestOf } from "./rank.js";
@@ -45,8 +45,9 @@ export function placeFragments(
   for (const [at, primary] of nodes.entries()) {
     // Ties go to the nodes whose turn is still to come, since those cannot follow themselves later.
     const others = [...nodes.slice(at + 1), ...nodes.slice(0, at)];
+    const followers = followersOf(layout, bounds, primary, others, copies);
     for (const fragment of created.filter(({ nodes: [first] }) => first === primary))
-      for (const node of followersOf(layout, bounds, primary, others, copies)) layout.move(fragment, undefined, node);
+      for (const node of followers.next().value) layout.move(fragment, undefined, node);
   }
   const isNew = new Set(created);
   const mayGive = (node: NodeId, fragment: Placement): boolean => isNew.has(fragment) && fragment.nodes[0] !== node;
@@ -71,7 +72,7 @@ function placePrimaries(layout: Layout, ring: Ring, fragments: readonly Fragment
     level = next.count++ / next.weight;
   }
   return fragments.flatMap((fragment) => {
-    const primary = preferenceList(ring, fragment, ring.nodes.length).find(({ id, weight }) => {
+    const primary = firstAccepted(ring, fragment, ({ id, weight }) => {
       const fullness = layout.primariesOn(id) / weight;
       return fullness < level || (fullness === level && spare > 0);
     });
@@ -81,26 +82,33 @@ function placePrimaries(layout: Layout, ring: Ring, fragments: readonly Fragment
   });
 }
 
-/** Followers that the primary already has and that have room, or else the nodes that lack the most replicas. */
-function followersOf(
+/** For each fragment in turn: followers that the primary already has and that have room, or else the emptiest nodes. */
+function* followersOf(
   layout: Layout,
   bounds: ReadonlyMap<NodeId, Bounds>,
   primary: NodeId,
   others: readonly NodeId[],
   copies: number,
-): NodeId[] {
+): Generator<readonly NodeId[], never> {
   const room = (node: NodeId, bound: keyof Bounds): number =>
     (bounds.get(node)?.[bound] ?? 0) - layout.replicasOn(node);
-  const fresh = [primary];
-  while (fresh.length < copies) {
-    const open = others.filter((node) => !fresh.includes(node));
-    fresh.push(...bestOf(open, (node) => [layout.inZoneOf(node, fresh), -room(node, "share")]).slice(0, 1));
-  }
+  const emptiest = (): NodeId[] => {
+    const nodes = [primary];
+    while (nodes.length < copies) {
+      const open = others.filter((node) => !nodes.includes(node));
+      nodes.push(...bestOf(open, (node) => [layout.inZoneOf(node, nodes), -room(node, "share")]).slice(0, 1));
+    }
+    return nodes;
+  };
   const crowding = (nodes: readonly NodeId[]): number => sum(nodes.map((node) => layout.inZoneOf(node, nodes, node)));
-  const usable = [...layout.setsOn(primary)]
-    .filter(({ nodes, primaries }) => nodes.length === copies && primaries.get(primary))
-    .filter(({ nodes }) => crowding(nodes) <= crowding(fresh))
-    .map(({ nodes }) => nodes.filter((node) => node !== primary))
-    .filter((followers) => followers.every((node) => room(node, "max") > 0));
-  return bestOf(usable, (followers) => [-sum(followers.map((node) => room(node, "share")))])[0] ?? fresh.slice(1);
+  const leastCrowding = crowding(emptiest());
+  for (;;) {
+    const usable = [...layout.setsOn(primary)]
+      .filter(({ nodes, primaries }) => nodes.length === copies && primaries.get(primary))
+      .filter(({ nodes }) => crowding(nodes) <= leastCrowding)
+      .map(({ nodes }) => nodes.filter((node) => node !== primary))
+      .filter((followers) => followers.every((node) => room(node, "max") > 0));
+    const [known] = bestOf(usable, (followers) => [-sum(followers.map((node) => room(node, "share")))]);
+    yield known ?? emptiest().slice(1);
+  }
 }

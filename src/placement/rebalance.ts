@@ -33,7 +33,7 @@ export interface TransferRules extends Pick<TransferGoal, "formerlyOn"> {
   readonly isFilling: (node: NodeId) => boolean;
   /** Bring all nodes within their bounds, and spread all fragments over the zones. */
   readonly evensAll?: boolean;
-  /** Whether the node cannot start another move now. Nothing is planned while that is true of all receivers. */
+  /** Whether the node cannot start another move now. Nothing is planned while that is true of all receivers or donors. */
   readonly isBusy?: (node: NodeId) => boolean;
   readonly loadOf?: LoadOf;
 }
@@ -73,7 +73,10 @@ class Planner {
 
   fill(receivers: readonly NodeId[]): Step[] {
     const { limit, isBusy = () => false } = this.rules;
-    if (receivers.every(isBusy)) return [];
+    const donors = [...this.bounds].flatMap(([node, { min }]) =>
+      countOn(this.counts, node).replicas > min ? node : [],
+    );
+    if (receivers.every(isBusy) || donors.every(isBusy)) return [];
     const turn = Math.ceil(limit / Math.min(receivers.length, receiversAtOnce));
     return firstOfEach(planTransfers(this.layout, this.goalFor(receivers), limit, turn));
   }

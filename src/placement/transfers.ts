@@ -5,7 +5,7 @@
 // - Within the bounds, even bytes and work come first, then few replica sets, then the ring's preference.
 
 import type { FragmentId, NodeId } from "../names/subjects.js";
-import { precedes, type Ring } from "../ring/ring.js";
+import { firstAccepted, type Ring } from "../ring/ring.js";
 import type { Layout, Placement, ReplicaSet } from "./layout.js";
 import { bestOf, type Rank } from "./rank.js";
 import { type Bounds, sum } from "./shares.js";
@@ -109,7 +109,9 @@ class TransferSearch {
     const needed = sum(receivers.map((node) => Math.max(0, -this.above(node, "min"))));
     const excess = sum([...bounds.keys()].map((node) => Math.max(0, this.above(node, "max"))));
     const best = bestOf(this.candidates(donors, to), (candidate) => this.rank(candidate, excess >= needed));
-    return best.find(({ fragment, from }) => precedes(ring, fragment.id, to, from)) ?? best[0];
+    const isPreferred = ({ fragment, from }: Step): boolean =>
+      firstAccepted(ring, fragment.id, ({ id }) => id === to || id === from)?.id === to;
+    return best.find(isPreferred) ?? best[0];
   }
 
   /** The shortest chain from a donor to the receiver, last hop first, by breadth-first search. Empty if none exists. */

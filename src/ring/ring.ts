@@ -63,14 +63,14 @@ export function preferenceList(ring: Ring, key: number | Bytes, count: number): 
   return rounds.slice(0, count).map(({ node }) => node);
 }
 
-/** Whether `one` comes before `other`, clockwise from the key's position. Zones are ignored. */
-export function precedes(ring: Ring, key: number, one: NodeId, other: NodeId): boolean {
+/** The first node that `accepts`, clockwise from the key's position. Zones are ignored. */
+export function firstAccepted(ring: Ring, key: number, accepts: (node: RingNode) => boolean): RingNode | undefined {
   const start = firstAtOrAfter(ring.points, ring.hash.h32(keyBytes(key)));
   for (let step = 0; step < ring.owners.length; step++) {
-    const owner = ring.owners[(start + step) % ring.owners.length]?.id;
-    if (owner === one || owner === other) return owner === one;
+    const owner = ring.owners[(start + step) % ring.owners.length];
+    if (owner !== undefined && accepts(owner)) return owner;
   }
-  return false;
+  return undefined;
 }
 
 /** Lists distinct nodes clockwise from `key`. Stops early only if zones cannot change the first `count`. */

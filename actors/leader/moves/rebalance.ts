@@ -83,7 +83,8 @@ function fillNodes(state: LeaderState, draft: Draft, context: Context, budget: B
     return session?.hasFullReport === true && context.nowMs - session.sinceMs >= settledMs;
   };
   const ring = ringOf(state, draft);
-  const isComplete = [...view.held].every(([node, { size }]) => size === 0 || ring.nodes.some(({ id }) => id === node));
+  const open = new Set(ring.nodes.map(({ id }) => id));
+  const isComplete = [...view.held].every(([node, { size }]) => size === 0 || open.has(node));
   const filling = fillingNodes(view, context.wallMs, "replicas");
   const transfers = rebalance(view, counts, {
     ring,
