@@ -188,10 +188,12 @@ function assertEven(cluster: ModelCluster, kind: Kind, replicas: number, history
     assert.equal(new Set(used).size, Math.min(replicas, new Set(zones.values()).size), `${history}: zones`);
   }
   const shares = fairShares(nodes, Array(fragments.length).fill(replicas));
+  // Creating a table moves nothing, so a node at its upper bound may get a new primary on top.
+  const extra = Number(/create \(\d+ nodes\)$/.test(history));
   const weights = sum(nodes.map(({ weight }) => weight));
   const assertNear = (what: string, count: number, share: number, slack: number): void =>
     assert.ok(
-      Math.abs(count - share) <= Math.max(slack, 0.1 * share) + 1e-6,
+      Math.abs(count - share) <= Math.max(slack, 0.1 * share) + extra + 1e-6,
       `${history}: ${count} ${what}, not ${share}`,
     );
   for (const { id, weight } of nodes) {
