@@ -211,7 +211,12 @@ describe("moves, live", () => {
           )
           .join();
       };
-      const balanced = await balancing();
+      const requested = async (): Promise<number> => {
+        const { cluster } = siege.client;
+        const moves = [...(await cluster.moves()), ...(await cluster.moves(true))];
+        return new Set(moves.flatMap(({ cause, move }) => (cause === "operator" ? move : []))).size;
+      };
+      const [balanced, requestedBefore] = [await balancing(), await requested()];
       const before = await places();
       for (const [op, body, code, words] of orders) {
         const subject = `foreshard.query._cluster.${op}`;
@@ -226,8 +231,10 @@ describe("moves, live", () => {
         assert.match(text, words);
       });
       const after = await places();
-      // The leader may rebalance after a table is created, so only an attempt without a concurrent move counts.
-      if ((await balancing()) !== balanced) return refused(...orders);
+      assert.equal(await requested(), requestedBefore, "a refused move was started");
+      // The leader may rebalance replicas and primaries, so only an attempt without such a change counts.
+      const wasHandedOver = after.some(({ primary }, at) => primary !== before[at]?.primary);
+      if (wasHandedOver || (await balancing()) !== balanced) return refused(...orders);
       assert.deepEqual(after, before);
     }
     async function spoken(command: readonly string[]): Promise<{ readonly exit: number; readonly text: string }> {
