@@ -4,7 +4,6 @@
 // - The same nodes always produce the same ring.
 // Consistent hashing after Karger et al. 1997, with virtual nodes as in Dynamo (DeCandia et al. 2007).
 
-import type { Bytes } from "../kernel/bytes.js";
 import type { Hash } from "../kernel/hash.js";
 import type { NodeId } from "../names/subjects.js";
 
@@ -46,48 +45,14 @@ function pointsOf(node: RingNode, hash: Hash): number[] {
   return Array.from({ length: count }, (_, index) => hash.h32(utf8.encode(`${node.id}#${index}`)));
 }
 
-/**
- * Up to `count` distinct nodes for `key`, best first: clockwise from the key's position, using every zone once before
- * repeating any.
- */
-export function preferenceList(ring: Ring, key: number | Bytes, count: number): RingNode[] {
-  const walk = clockwise(ring, key, count);
-  const taken = new Map<string, number>();
-  const rounds = walk.map((node, order) => {
-    const zone = node.zone === "" ? `#${node.id}` : node.zone;
-    const round = taken.get(zone) ?? 0;
-    taken.set(zone, round + 1);
-    return { node, order, round };
-  });
-  rounds.sort((a, b) => a.round - b.round || a.order - b.order);
-  return rounds.slice(0, count).map(({ node }) => node);
-}
-
-/** The first node that `accepts`, clockwise from the key's position. Zones are ignored. */
+/** The first node that `accepts`, clockwise from the key's position. */
 export function firstAccepted(ring: Ring, key: number, accepts: (node: RingNode) => boolean): RingNode | undefined {
-  const start = firstAtOrAfter(ring.points, ring.hash.h32(keyBytes(key)));
+  const start = firstAtOrAfter(ring.points, ring.hash.h32(utf8.encode(`fragment/${key}`)));
   for (let step = 0; step < ring.owners.length; step++) {
     const owner = ring.owners[(start + step) % ring.owners.length];
     if (owner !== undefined && accepts(owner)) return owner;
   }
   return undefined;
-}
-
-/** Lists distinct nodes clockwise from `key`. Stops early only if zones cannot change the first `count`. */
-function clockwise(ring: Ring, key: number | Bytes, count: number): RingNode[] {
-  const zones = ring.nodes.some(({ zone }) => zone !== "");
-  const enough = zones ? ring.nodes.length : Math.min(count, ring.nodes.length);
-  const seen = new Set<RingNode>();
-  const start = firstAtOrAfter(ring.points, ring.hash.h32(keyBytes(key)));
-  for (let step = 0; step < ring.owners.length && seen.size < enough; step++) {
-    const owner = ring.owners[(start + step) % ring.owners.length];
-    if (owner !== undefined) seen.add(owner);
-  }
-  return [...seen];
-}
-
-function keyBytes(key: number | Bytes): Bytes {
-  return typeof key === "number" ? utf8.encode(`fragment/${key}`) : key;
 }
 
 function firstAtOrAfter(points: Uint32Array, at: number): number {

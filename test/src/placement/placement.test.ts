@@ -14,7 +14,7 @@ import { choosePrimary } from "../../../src/placement/promote.js";
 import { rebalance } from "../../../src/placement/rebalance.js";
 import { repair } from "../../../src/placement/repair.js";
 import { noLoad } from "../../../src/placement/skew.js";
-import { createRing, preferenceList, type RingNode } from "../../../src/ring/ring.js";
+import { createRing, firstAccepted, type RingNode } from "../../../src/ring/ring.js";
 import { testHash } from "../../hash.js";
 
 const ringNodes = fc.uniqueArray(
@@ -342,10 +342,9 @@ describe("rebalancing", () => {
     const view = joined(4, 180, 1);
     const ring = createRing(eligible(view), testHash);
     const transfers = rebalance(view, countsOf(view), rules(view));
-    const preferred = transfers.filter(({ fragment, from }) => {
-      const order = preferenceList(ring, fragment.id, 5).map(({ id }) => id);
-      return order.indexOf("n9") < order.indexOf(from);
-    });
+    const preferred = transfers.filter(
+      ({ fragment, from }) => firstAccepted(ring, fragment.id, ({ id }) => id === "n9" || id === from)?.id === "n9",
+    );
     assert.ok(transfers.length > 20);
     assert.ok(preferred.length > 0.8 * transfers.length, `${preferred.length} of ${transfers.length}`);
   });

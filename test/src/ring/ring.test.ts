@@ -1,13 +1,13 @@
-// Tests the hash ring: key ownership, minimal movement on joins and leaves, weights and zones.
+// Tests the hash ring: key ownership, minimal movement on joins and leaves, and weights.
 
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { createRing, preferenceList, type Ring, type RingNode } from "../../../src/ring/ring.js";
+import { createRing, firstAccepted, type Ring, type RingNode } from "../../../src/ring/ring.js";
 import { testHash } from "../../hash.js";
 
 const keys = Array.from({ length: 400 }, (_, key) => key * 16);
 const ringOf = (nodes: readonly RingNode[]): Ring => createRing(nodes, testHash);
-const ownerOf = (ring: Ring, key: number): string | undefined => preferenceList(ring, key, 1)[0]?.id;
+const ownerOf = (ring: Ring, key: number): string | undefined => firstAccepted(ring, key, () => true)?.id;
 const plain = (count: number): RingNode[] =>
   Array.from({ length: count }, (_, at) => ({ id: `node${at}`, weight: 1, zone: "" }));
 
@@ -21,6 +21,17 @@ const nodes = fc
     { minLength: 1, maxLength: 8, selector: ({ id }) => id },
   )
   .filter((list) => list.length > 0);
+
+/** The first `count` nodes that the ring offers for the key if each is refused in turn. */
+function preferenceList(ring: Ring, key: number, count: number): RingNode[] {
+  const list: RingNode[] = [];
+  while (list.length < count) {
+    const next = firstAccepted(ring, key, (node) => !list.includes(node));
+    if (next === undefined) break;
+    list.push(next);
+  }
+  return list;
+}
 
 describe("ring", () => {
   it("gives every key an owner, and lists each node once", () => {
@@ -74,16 +85,5 @@ describe("ring", () => {
     const many = Array.from({ length: 4000 }, (_, key) => key);
     const heavy = many.filter((key) => ownerOf(ring, key) === "Heavy").length;
     assert.ok(heavy > 1600 * 0.8 && heavy < 1600 * 1.2, `${heavy} of 4000, where 1600 are due`);
-  });
-
-  it("takes one node of each zone before a second of any", () => {
-    fc.assert(
-      fc.property(nodes, fc.nat(), (list, key) => {
-        const zones = new Set(list.map(({ id, zone }) => (zone === "" ? `#${id}` : zone))).size;
-        const preferred = preferenceList(ringOf(list), key, zones);
-        assert.equal(new Set(preferred.map(({ id, zone }) => (zone === "" ? `#${id}` : zone))).size, zones);
-      }),
-      { numRuns: 50 },
-    );
   });
 });
