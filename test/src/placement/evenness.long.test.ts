@@ -7,7 +7,7 @@ import { fairShares, sum, zoneOf } from "../../../src/placement/shares.js";
 import type { RingNode } from "../../../src/ring/ring.js";
 import { ModelCluster } from "./model-cluster.js";
 
-const cases = Number(process.env.FORESHARD_PLACEMENT_CASES ?? 6);
+const cases = Number(process.env.FORESHARD_PLACEMENT_CASES ?? 100);
 const mib = 1024 * 1024;
 
 function equalNodes(first: number, last = first): RingNode[] {
