@@ -30,6 +30,8 @@ export interface Session {
   /** The node's last reported load and capacity. */
   power: NodeCapacity | undefined;
   signals?: Heartbeat["signals"];
+  /** The fragments of which the node has parked rows. */
+  parked?: Heartbeat["parked"];
 }
 
 /** A process that is waiting to be recorded as up in the ledger. */
@@ -85,6 +87,7 @@ export function createSessions({ nodeLeaseMs, leaseMarginMs }: Timing): Sessions
       session.diskFull = heartbeat.diskFull === true;
       session.power = heartbeat.power;
       session.signals = heartbeat.signals;
+      session.parked = heartbeat.parked;
       if (heartbeat.all) {
         session.statuses.clear();
         session.hasReportStarted = true;

@@ -30,6 +30,8 @@ export interface Comparison {
   readonly lsn: number;
   readonly sinceMs: number;
   readonly peers: Map<NodeId, PeerDigest>;
+  /** Set if only these two replicas are compared. */
+  readonly pair: readonly NodeId[] | undefined;
   /** Timer ticks so far, for backoff. */
   ticks: number;
   /** The running search for the key ranges that differ. */

@@ -1,6 +1,7 @@
 // State of transfers between replicas: full copies, and the setup and row fetches of copy-on-write moves.
 
 import type { CopyRate } from "../../src/fragment/copy-rate.js";
+import type { StoreEntry } from "../../src/fragment/store.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
 import type { Ticket } from "../../src/kernel/effect.js";
 import type { NodeId } from "../../src/names/subjects.js";
@@ -36,6 +37,15 @@ export interface CopyRun {
   /** Chunks applied so far. */
   taken: number;
   readonly durable: CopyDurable;
+  /** Set while the store may have rows beyond the cursor. */
+  delta: Delta | undefined;
+}
+
+export interface Delta {
+  /** The local rows whose fingerprints were sent with the outstanding request. */
+  offered: readonly StoreEntry[];
+  /** A damaged local row has been reported. */
+  isDamaged: boolean;
 }
 
 /** How much of a copy is on disk, and the commit latency. */

@@ -9,47 +9,27 @@
 // - Chunks must be contiguous. A retried chunk may end elsewhere, in which case the next one is requested again.
 // - The number of chunks that are applied but not on disk is bounded.
 // - The fragment's timestamp is copied too: a merge needs it, and the stored request ids may not contain it.
-// Long because requesting, throttling and applying chunks form one state machine.
+// - Rows that the store already has are compared instead of transferred, one chunk at a time (`copy-delta.ts`).
 
 import { limits } from "../../src/config/limits.js";
-import { chunkDigest, readChunk, rowsPart } from "../../src/fragment/chunk.js";
-import {
-  adjustCopyRate,
-  chunkBytesOf,
-  costBytes,
-  createCopyRate,
-  spend,
-  waitMs,
-} from "../../src/fragment/copy-rate.js";
-import {
-  lsnOfWindowKey,
-  markRange,
-  metadataKey,
-  rowKeyBytes,
-  rowRange,
-  windowRange,
-  writeRowKey,
-} from "../../src/fragment/layout.js";
+import { chunkDigest } from "../../src/fragment/chunk.js";
+import { adjustCopyRate, chunkBytesOf, createCopyRate, spend, waitMs } from "../../src/fragment/copy-rate.js";
 import { sameRange } from "../../src/fragment/range.js";
-import { type CopyProgress, metadataWrite } from "../../src/fragment/replica.js";
-import { clearsOf, overlapping } from "../../src/fragment/reshape.js";
-import type { StoreEntry } from "../../src/fragment/store.js";
-import { decodeWindowEntry } from "../../src/fragment/window.js";
-import { type Bytes, emptyBytes, joinBytes, sameBytes } from "../../src/kernel/bytes.js";
+import { metadataWrite } from "../../src/fragment/replica.js";
+import { type Bytes, emptyBytes, sameBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
-import type { AskOutcome, Effect, Effects, StoreClear, StoreWrite, Ticket } from "../../src/kernel/effect.js";
+import type { AskOutcome, Effect, Effects, Ticket } from "../../src/kernel/effect.js";
 import { type NodeId, subjects } from "../../src/names/subjects.js";
-import type { CopyChunk, PeerRequest, Shape } from "../../src/protocol/peer.js";
+import type { CopyChunk, PeerRequest } from "../../src/protocol/peer.js";
 import { empty } from "./attach.js";
+import { type Commit, takeChunk } from "./copy-apply.js";
+import { emptyFor, offerRows, startDelta } from "./copy-delta.js";
 import type { CopyRun } from "./copy-runs.js";
-import { maintainIndexes } from "./indexes.js";
 import { armLoopLag, loopLagOf } from "./loop-lag.js";
 import { readPeerAnswer } from "./peer-answer.js";
-import { notifyLeft } from "./reshape.js";
-import type { ShardReport, ShardState } from "./state.js";
+import type { ShardState } from "./state.js";
 import { publishStatus } from "./status.js";
 import { cancel, wake } from "./timers.js";
-import { trackTtlAndLocks } from "./ttl.js";
 
 /** Maximum chunks requested but not applied, which bounds memory use. */
 const windowChunks = 4;
@@ -58,9 +38,6 @@ const undurableChunks = 12;
 /** Weight of disk lag relative to event-loop lag. */
 const diskWeight = 0.4;
 const triesPerChunk = 5;
-const windowPrefix = 9;
-
-type Commit = Extract<Effect, { kind: "commit" }>;
 
 export type CopyStep =
   | { readonly kind: "more"; readonly effects: Effects }
@@ -90,9 +67,10 @@ export function startCopy(state: ShardState, source: NodeId): { readonly copy: C
     startedAtMs: stepAtMs,
     taken: 0,
     durable: { ticket: 0, reaches: 0, taken: 0, askedAtMs: 0, minLatencyMs: Number.POSITIVE_INFINITY, lateMs: 0 },
+    delta: startDelta(state),
   };
   if (replica.place === undefined && (replica.copying || replica.lsn === 0)) {
-    const clears = empty(state);
+    const clears = emptyFor(state, copy);
     return { copy, effects: [{ kind: "commit", writes: [metadataWrite(replica)], clears }, ...askMore(state, copy)] };
   }
   return { copy, effects: askMore(state, copy) };
@@ -115,7 +93,7 @@ function askMore(state: ShardState, copy: CopyRun): Effects {
 /** Picks the next chunk: retries first, once their start is known. A session's first chunk is requested alone. */
 function nextToAsk(copy: CopyRun): number | undefined {
   for (const chunk of copy.retries) if (startCursorOf(copy, chunk) !== undefined) return chunk;
-  if (copy.taken === 0 && copy.nextAsk > 0) return undefined;
+  if ((copy.taken === 0 || copy.delta !== undefined) && copy.nextAsk > copy.nextTake) return undefined;
   if (copy.taken - copy.durable.taken >= undurableChunks) return undefined;
   const isOpen = copy.nextAsk - copy.nextTake < windowChunks && (copy.last === undefined || copy.nextAsk <= copy.last);
   return isOpen ? copy.nextAsk : undefined;
@@ -127,7 +105,10 @@ function startCursorOf(copy: CopyRun, chunk: number): Bytes | undefined {
 
 function ask(state: ShardState, copy: CopyRun, chunk: number): Effect {
   const ticket = state.tickets.asks.issue("chunk");
-  const maxBytes = chunkBytesOf(copy.pace);
+  // Rows are compared only once the first chunk has confirmed the range, so that chunk is as small as possible.
+  const isProbe = copy.delta !== undefined && state.replica.place === undefined;
+  const maxBytes = isProbe ? 0 : chunkBytesOf(copy.pace);
+  const held = isProbe ? undefined : offerRows(state, copy, maxBytes);
   copy.flights.set(ticket, { chunk, chargedBytes: maxBytes });
   spend(copy.pace, maxBytes);
   const body: PeerRequest = {
@@ -137,6 +118,7 @@ function ask(state: ShardState, copy: CopyRun, chunk: number): Effect {
     chunk,
     cursor: startCursorOf(copy, chunk) ?? null,
     maxBytes,
+    ...(held === undefined ? {} : { held }),
   };
   const timeoutMs = state.config.timing.askTimeoutMs * 2;
   return { kind: "ask", subject: subjects.peer(copy.source), body, timeoutMs, ticket };
@@ -233,7 +215,7 @@ function arrive(state: ShardState, copy: CopyRun, chunk: CopyChunk, context: Con
     }
     const problem = checkChunk(state, copy, next);
     if (problem !== undefined) return { kind: "failed", effects: [...effects, ...problem.effects], why: problem.why };
-    const taken = take(state, copy, next);
+    const taken = takeChunk(state, copy, next);
     if (typeof taken === "string") return { kind: "failed", effects, why: taken };
     copy.taken++;
     effects.push(asked(state, copy, taken.commit), ...taken.notifications);
@@ -284,131 +266,4 @@ function checkChunk(state: ShardState, copy: CopyRun, chunk: CopyChunk): ChunkEr
 function restartCopy(state: ShardState): Effects {
   const clears = empty(state);
   return [{ kind: "commit", writes: [metadataWrite(state.replica)], clears }];
-}
-
-interface Taken {
-  readonly commit: Commit;
-  readonly notifications: Effects;
-}
-
-/** Builds the commit for a chunk's rows and cursor, or returns an error message. */
-function take(state: ShardState, copy: CopyRun, chunk: CopyChunk): Taken | string {
-  const { replica } = state;
-  const entries = readChunk(chunk.block);
-  if (!entries.ok) return "malformed chunk";
-  const adopted = replica.place === undefined ? adopt(state, chunk.shape) : nothingNew;
-  if (adopted === undefined) return "another local fragment still overlaps this key range";
-  copy.range = replica.range;
-  const start = replica.place ?? beginningAt(chunk);
-  replica.wholeLsn = Math.max(replica.wholeLsn, chunk.lsn);
-  copy.lagLsn = replica.wholeLsn - start.lsn;
-  copy.totalRows = chunk.rows;
-  copy.totalBytes = chunk.bytes;
-  spend(copy.pace, costBytes(chunk.block.length, entries.value.length));
-  const writes = [...adopted.writes, ...writesOf(state, entries.value)];
-  if (chunk.done) {
-    const { cursor: _cursor, stampMs, ...reached } = start;
-    Object.assign(replica, reached, { copying: false, place: undefined });
-    if (stampMs > 0) replica.stampMs = stampMs;
-    state.replication.stampedAtMs = state.stepAtMs;
-  } else replica.place = { ...start, cursor: chunk.nextCursor.slice() };
-  writes.push(metadataWrite(replica), ...trackTtlAndLocks(state, writes), ...maintainIndexes(state, writes, true));
-  const notifications = chunk.done ? [...adopted.notifications, ...notifyLeft(state)] : adopted.notifications;
-  return { commit: { kind: "commit", writes, clears: adopted.clears }, notifications };
-}
-
-/** The position from which the log is replayed. Bytes are copied because they outlive the message. */
-function beginningAt({
-  lsn,
-  seq,
-  epoch,
-  hash,
-  stampMs,
-  rows,
-  bytes,
-  shape: { changedLsn, sealed, cut, joined },
-}: CopyChunk): CopyProgress {
-  const ownCut = cut === undefined ? undefined : { ...cut, at: cut.at.slice(), hash: cut.hash.slice() };
-  return {
-    cursor: emptyBytes,
-    lsn,
-    seq,
-    epoch,
-    hash: hash.slice(),
-    stampMs,
-    rows,
-    bytes,
-    changedLsn,
-    sealed,
-    cut: ownCut,
-    joined,
-  };
-}
-
-interface Adopted {
-  readonly writes: readonly StoreWrite[];
-  readonly clears: readonly StoreClear[];
-  readonly notifications: Effects;
-}
-
-const nothingNew: Adopted = { writes: [], clears: [], notifications: [] };
-
-/**
- * Empties the replica, adopts the source's range and removes merged fragments within it. Returns undefined if a live
- * local fragment overlaps the range, which means that the source or this node's view is stale.
- */
-function adopt(state: ShardState, shape: Shape): Adopted | undefined {
-  const { replica, wiring, config } = state;
-  const range = { from: shape.from.slice(), to: shape.to?.slice() };
-  const others = overlapping(wiring.store, replica.fragment, replica.prefix, range);
-  if (others.some(({ fragment }) => !wiring.shared.retired.has(fragment))) return undefined;
-  const emptied = empty(state);
-  const changed = !sameRange(range, replica.range);
-  replica.range = range;
-  if (!changed && others.length === 0) return { writes: [], clears: emptied, notifications: [] };
-  const gone = others.map(({ fragment }) => fragment);
-  if (others.length > 0 && replica.indexes.length > 0) state.indexing.leavesOrphans = true;
-  for (const fragment of gone) wiring.shared.gone.add(fragment);
-  const message: ShardReport = { kind: "reshaped", fragment: config.fragment, gone };
-  return {
-    writes: gone.map((fragment) => ({ key: metadataKey(fragment), value: undefined })),
-    // Removed fragments may extend beyond the range. Clear those rows too, unless another replica owns them.
-    clears: [
-      ...emptied,
-      rowRange(replica.prefix, range),
-      markRange(replica.prefix, range),
-      ...others.flatMap((other) => clearsOf(wiring.store, other, other.range)),
-    ],
-    notifications: [{ kind: "tell", to: config.parent, message }],
-  };
-}
-
-/** Builds a chunk's store writes. Row keys share one allocation, and values point into the message. */
-function writesOf(state: ShardState, entries: readonly StoreEntry[]): StoreWrite[] {
-  const { replica, config } = state;
-  let size = 0;
-  for (const { key } of entries) if (key[0] === rowsPart) size += rowKeyBytes(key) - 1;
-  const slab = new Uint8Array(size);
-  let at = 0;
-  return entries.map(({ key, value }) => {
-    const suffix = key.subarray(1);
-    if (key[0] !== rowsPart) {
-      recall(state, suffix, value);
-      return { key: joinBytes(windowRange(config.fragment).from.subarray(0, windowPrefix), suffix), value };
-    }
-    const own = slab.subarray(at, at + rowKeyBytes(suffix));
-    at += own.length;
-    writeRowKey(own, replica.prefix, suffix);
-    replica.rows++;
-    replica.bytes += suffix.length + value.length;
-    return { key: own, value };
-  });
-}
-
-function recall(state: ShardState, key: Bytes, value: Bytes): void {
-  const entry = decodeWindowEntry(value);
-  if (entry === undefined) return;
-  state.window.restore({ lsn: lsnOfWindowKey(key), ...entry });
-  state.replica.stampMs = Math.max(state.replica.stampMs, entry.stampMs);
-  state.replication.stampedAtMs = state.stepAtMs;
 }

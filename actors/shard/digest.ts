@@ -1,5 +1,6 @@
 // Computes a replica's digests as of the latest `verify` record and serves them to peers.
 // Only complete replicas have digests. They are kept until the next `verify` record or a timeout.
+// At the first `verify` record of a move, only its source and destination compute them.
 
 import * as z from "zod";
 import { type DigestRequest, type DigestTree, digestJob, partsOf } from "../../src/fragment/digest.js";
@@ -28,7 +29,12 @@ const treeSchema = z.object({
 /** Starts computing digests. Call right after applying the `verify` record at `lsn`. */
 export function startDigest(state: ShardState, lsn: number): Effects {
   state.checks.digest = undefined;
-  const { mode } = state;
+  const { mode, assignment, checks } = state;
+  const { pair } = assignment;
+  if (pair !== undefined && pair.move !== checks.paired?.move) {
+    checks.paired = { move: pair.move, lsn };
+    if (!pair.nodes.includes(state.config.node)) return [];
+  }
   const readsUp = mode.kind === "behind" && (mode.catchUp?.targetLsn ?? lsn) - lsn > maxLagLsns;
   if (readsUp || !isCompleteReplica(state.replica)) return [];
   const ticket = state.tickets.next();

@@ -3,6 +3,7 @@
 // - Repair needs a majority of all replicas, not just of those that replied. Otherwise only an incident is raised.
 // - An outvoted replica is copied again. An outvoted primary first loses its role to a member of the majority.
 // - Replicas that time out are left out of the result.
+// - The first comparison of a move involves only its source and destination (see `digest.ts`).
 
 import { maxDifferences, narrow, startSearch } from "../../src/fragment/digest.js";
 import { emptyBytes } from "../../src/kernel/bytes.js";
@@ -36,9 +37,12 @@ export function wantComparison(state: ShardState): Effects {
 /** Starts comparing replicas, once the primary has stored and applied its `verify` record. */
 export function startComparison(state: ShardState): Effects {
   const peers = new Map<NodeId, PeerDigest>();
-  for (const peer of state.assignment.livePeers) peers.set(peer, { ticket: 0, answer: undefined, done: false });
   const { lsn } = state.replica;
-  state.checks.comparison = { lsn, sinceMs: state.stepAtMs, peers, ticks: 0, search: undefined, damages: new Map() };
+  const pair = state.checks.paired?.lsn === lsn ? state.assignment.pair?.nodes : undefined;
+  for (const peer of state.assignment.livePeers)
+    if (pair?.includes(peer) !== false) peers.set(peer, { ticket: 0, answer: undefined, done: false });
+  const sinceMs = state.stepAtMs;
+  state.checks.comparison = { lsn, sinceMs, peers, pair, ticks: 0, search: undefined, damages: new Map() };
   return [tick(state.checks.comparison)];
 }
 
@@ -65,6 +69,8 @@ export function onComparisonTimer(state: ShardState): Effects {
   const run = state.checks.comparison;
   if (run === undefined) return [];
   const late = state.stepAtMs - run.sinceMs > baseTimeoutMs + state.replica.bytes / minBytesPerMs;
+  if (run.pair?.includes(state.config.node) === false)
+    return late ? giveUp(state) : [tick(run), ...askPeers(state, run), ...evaluate(state, run)];
   if (state.checks.digest?.lsn !== run.lsn || (late && state.checks.digest.tree === undefined)) return giveUp(state);
   if (state.checks.digest.tree === undefined) return [tick(run)];
   if (late && !awaitsSlowPeer(state, run)) return onLate(state, run);
@@ -87,7 +93,7 @@ function onLate(state: ShardState, run: Comparison): Effects {
   return [tick(run), ...evaluate(state, run)];
 }
 
-/** Abandons the comparison because the primary could not compute its own digests. */
+/** Abandons the comparison without a result. */
 function giveUp(state: ShardState): Effects {
   state.checks.comparison = undefined;
   return [cancel("comparison"), done(state)];
@@ -160,6 +166,7 @@ interface Vote {
 
 /** Once all replies are in, finds the majority and locates the differences. */
 function evaluate(state: ShardState, run: Comparison): Effects {
+  if (run.pair !== undefined) return evaluatePair(state, run, run.pair);
   const tree = state.checks.digest?.tree;
   if (tree === undefined || run.search !== undefined || [...run.peers.values()].some((peer) => !peer.done)) return [];
   const vote = voteOf(state, run, tree.root);
@@ -172,6 +179,16 @@ function evaluate(state: ShardState, run: Comparison): Effects {
   if (!run.damages.has(own) && reference !== undefined) return searchDifferences(state, run, own, reference);
   run.damages.set(unknown, everything("at unknown keys (not searched, because the primary differs too)"));
   return evaluate(state, run);
+}
+
+/** Reports only agreement. Otherwise the leader asks again, and that comparison has all replicas, which can vote. */
+function evaluatePair(state: ShardState, run: Comparison, pair: readonly NodeId[]): Effects {
+  const own = state.config.node;
+  const tree = state.checks.digest?.tree;
+  if ((pair.includes(own) && tree === undefined) || [...run.peers.values()].some((peer) => !peer.done)) return [];
+  const [first, second] = pair.map((node) => (node === own ? tree : run.peers.get(node)?.answer)?.root);
+  if (first === undefined || first !== second) return giveUp(state);
+  return finish(state, run, { agree: pair, odd: [], majority: false });
 }
 
 function voteOf(state: ShardState, run: Comparison, ownRoot: string): Vote {

@@ -83,6 +83,7 @@ async function composeNode(
   const config = {
     ...common,
     latencyObjectiveMs: spec.latencyObjectiveMs,
+    parkedHours: spec.parkedHours,
     ...(capacityLimit === undefined ? {} : { capacityLimit }),
     ...(verify === undefined ? {} : { verify }),
     ...(userPerSecond === undefined ? {} : { userPerSecond }),

@@ -1,5 +1,5 @@
 // Starts and stops nodes on this machine to match the node count that the leader requests.
-// - Only a node that the leader has released is stopped. Its folder is deleted only after the cluster has removed the
+// - Only a node that the leader has released is stopped. Its folder is parked only after the cluster has removed the
 //   node; if the release was revoked meanwhile, the node is restarted.
 // - New nodes take the lowest free numbers.
 
@@ -15,7 +15,7 @@ export interface OwnNodes {
   leave(id: string): Promise<unknown>;
   /** Restarts a node on its existing folder. */
   startAgain(id: string): Promise<Result<void>>;
-  /** Removes a node and its folder. */
+  /** Removes a node and parks its folder. */
   forget(id: string): Promise<void>;
   /** The cluster's node list; undefined if there is no reply. */
   known(): Promise<unknown>;

@@ -13,7 +13,7 @@ export function getIn(disk: Disk, layers: readonly Layer[], key: Bytes): Bytes |
 }
 
 export function rangeIn(
-  disk: Disk,
+  disk: Pick<Disk, "range">,
   layers: readonly Layer[],
   from: Bytes,
   to: Bytes,

@@ -8,14 +8,15 @@ import { isDeepStrictEqual } from "node:util";
 import * as z from "zod";
 import { faultIn } from "../../actors/router/faults.js";
 import { fixedNodes } from "../../src/config/policy.js";
-import { fail } from "../../src/kernel/fault.js";
+import { fail, type Result } from "../../src/kernel/fault.js";
 import { subjects } from "../../src/names/subjects.js";
 import type { Log } from "../platform/log.js";
 import { askCluster } from "../runtime/ask-cluster.js";
 import type { Inbox } from "../runtime/inbox.js";
 import { scaleByCommand } from "../scaling/command.js";
 import { type OwnNodes, scaleOwnNodes } from "../scaling/own-nodes.js";
-import { followLeader } from "../scaling/scaler.js";
+import { ParkedFolders } from "../scaling/parked-folders.js";
+import { followLeader, type Scaler } from "../scaling/scaler.js";
 import { maxLocalNodes, type StartOptions } from "./options.js";
 import { folderOf, type HostEnvironment, idOf, planOf } from "./plans.js";
 import type { HostPlan, HostStatus, Supervisor } from "./processes/supervisor.js";
@@ -55,6 +56,7 @@ const minPollMs = 250;
 export async function openScaling(ports: ScalingPorts): Promise<() => Promise<void>> {
   const { options, inbox, log, supervisor } = ports;
   const isSingleMachine = options.machine === undefined;
+  await expireParked(ports);
   if (options.mostNodes === undefined && !isSingleMachine) return async () => undefined;
   await applyBounds(ports);
   if (options.mostNodes === undefined) {
@@ -73,7 +75,38 @@ export async function openScaling(ports: ScalingPorts): Promise<() => Promise<vo
       : scaleByCommand(scaleCommand, { ...own, nowMs: () => performance.now() });
   const everyMs = Math.max(minPollMs, Math.min(maxPollMs, options.sampleInterval));
   log("info", "nodesFollow", { least: options.nodes, most: options.mostNodes, nodes: nodesOf(supervisor) });
-  return followLeader(inbox, scaler, everyMs, log);
+  const follow: Scaler["follow"] = async (figures, end) => {
+    await scaler.follow(figures, end);
+    await expireParked(ports);
+  };
+  return followLeader(inbox, { follow }, everyMs, log);
+}
+
+function parkedFoldersOf({ options, ground }: ScalingPorts): ParkedFolders {
+  return new ParkedFolders(join(ground.dataDir.path, "parked"), options.parkedHours);
+}
+
+async function expireParked(ports: ScalingPorts): Promise<void> {
+  const limit = `${ports.options.parkedHours} hours (--parked-hours)`;
+  try {
+    for (const id of await parkedFoldersOf(ports).expire(Date.now()))
+      ports.notice(`the parked folder of ${id} was deleted, because it reached the limit of ${limit}`);
+  } catch (error) {
+    ports.log("warn", "parkedFolderNotDeleted", { why: error instanceof Error ? error.message : String(error) });
+  }
+}
+
+/** Starts a node on its parked folder if there is one. A folder that it cannot open is replaced by an empty one. */
+async function addNode(ports: ScalingPorts, plan: HostPlan): Promise<Result<void>> {
+  const { supervisor, ground, notice } = ports;
+  const folder = folderOf(ground.dataDir.path, "node", plan.id);
+  const wasParked = await parkedFoldersOf(ports).restore(folder);
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  const started = await supervisor.add(plan);
+  if (started.ok || !wasParked || started.fault.code !== "DATA_DIR") return started;
+  notice(`the parked folder of ${plan.id} is unusable and was deleted; it held no replica (${started.fault.message})`);
+  await rm(folder, { recursive: true, force: true });
+  return addNode(ports, plan);
 }
 
 /** The start options replace the policy only if they changed since the last start, so that `policy set` persists. */
@@ -112,7 +145,8 @@ function nodesOf(supervisor: Supervisor, counts: (line: HostStatus) => boolean =
   return supervisor.hosts().flatMap((line) => (line.role === "node" && counts(line) ? [line.id] : []));
 }
 
-function ownNodes({ options, ground, supervisor, inbox, notice }: ScalingPorts): OwnNodes {
+function ownNodes(ports: ScalingPorts): OwnNodes {
+  const { options, ground, supervisor, inbox, notice } = ports;
   const { path } = ground.dataDir;
   let noted = 0;
   return {
@@ -125,15 +159,14 @@ function ownNodes({ options, ground, supervisor, inbox, notice }: ScalingPorts):
       );
       if (index === undefined) return fail("NOT_POSSIBLE", `at most ${maxLocalNodes} nodes can run on one machine`);
       const plan = planOf(options, ground, "node", index);
-      await mkdir(folderOf(path, "node", plan.id), { recursive: true, mode: 0o700 });
-      const started = await supervisor.add(plan);
+      const started = await addNode(ports, plan);
       return started.ok ? { ok: true, value: plan.id } : started;
     },
     leave: (id) => supervisor.leave(id),
     startAgain: (id) => supervisor.restart(id),
     async forget(id) {
       supervisor.forget(id);
-      await rm(folderOf(path, "node", id), { recursive: true, force: true });
+      await parkedFoldersOf(ports).park(folderOf(path, "node", id), Date.now());
     },
     known: () => askCluster(inbox, "nodes"),
     notice,

@@ -10,6 +10,8 @@ import type { StoreEntry } from "./store.js";
 
 export const rowsPart = 0;
 export const windowKeyspace = 1;
+/** The bitmap of matched fingerprints (`delta.ts`), which is sent only in reply to them. */
+export const matchesPart = 2;
 
 const headBytes = 6;
 

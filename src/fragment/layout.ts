@@ -7,6 +7,7 @@
 //   0x07 prefix index value… position  an index entry (`indexes/value-key.ts`)
 //   0x08 prefix                        there may be orphaned index entries
 //   0x09 prefix position               there may be a transaction entry at this position (`lock-entry.ts`)
+//   0x0b                               the ranges of parked rows (`parked.ts`)
 //   0x0c                               the node's capacity estimate (float64)
 //   0x10 prefix position               a row: version (float64, big-endian), then the encoded document
 // - A table's replicas share one numeric prefix ("shelf"), so a split or merge changes only metadata. The metadata
@@ -31,6 +32,7 @@ const numberBytes = 8;
 export const documentStart = numberBytes;
 const prefixBytes = 4;
 
+export const parkedKey: Bytes = Uint8Array.of(0x0b);
 export const capacityKey: Bytes = Uint8Array.of(0x0c);
 
 export const metadataRange = {

@@ -4,6 +4,7 @@
 // - Entries from `range` may share a buffer. Callers that retain only a few should copy them.
 
 import { type Bytes, joinBytes } from "../kernel/bytes.js";
+import type { StoreClear } from "../kernel/effect.js";
 
 export interface StoreEntry {
   readonly key: Bytes;
@@ -29,6 +30,8 @@ export interface Store {
   range(from: Bytes, to: Bytes, reverse: boolean): Iterable<StoreEntry>;
   /** An optional faster forward scan that allocates no object per entry. */
   walk?(from: Bytes, to: Bytes, visit: Visit): void;
+  /** A forward scan in which a damaged value is empty. Other reads stop the node at such a value. */
+  salvage?(from: Bytes, to: Bytes): Iterable<StoreEntry>;
   /** Free disk space, measured within the last few seconds. Absent if the store cannot measure it. */
   freeBytes?(): number;
   space?(): Space;
@@ -39,6 +42,15 @@ export interface Store {
 export function walk(store: Store, from: Bytes, to: Bytes, visit: Visit): void {
   if (store.walk !== undefined) store.walk(from, to, visit);
   else visitEach(store.range(from, to, false), visit);
+}
+
+export function salvage(store: Store, { from, to }: StoreClear): Iterable<StoreEntry> {
+  return store.salvage?.(from, to) ?? store.range(from, to, false);
+}
+
+export function isEmptyRange(store: Store, keys: StoreClear): boolean {
+  for (const _entry of salvage(store, keys)) return false;
+  return true;
 }
 
 export function visitEach(entries: Iterable<StoreEntry>, visit: Visit): void {

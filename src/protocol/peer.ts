@@ -2,6 +2,7 @@
 
 import * as z from "zod";
 import { limits } from "../config/limits.js";
+import { fingerprintBytes, maxFingerprints } from "../fragment/delta.js";
 import { fanOut, maxDifferences } from "../fragment/digest.js";
 import { decoderOf } from "../kernel/decoder.js";
 import { type Fault, isFaultCode, type Result } from "../kernel/fault.js";
@@ -32,6 +33,14 @@ const damage = z.object({
   where: z.string().max(2048),
 });
 export type Damage = Immutable<z.output<typeof damage>>;
+
+/** The rows after a chunk's cursor that the destination already stores; see `src/fragment/delta.ts`. */
+const heldRows = z.object({
+  fingerprints: bytes.refine(({ length }) => length <= maxFingerprints * fingerprintBytes),
+  /** The position of the last of these rows, where the chunk should end. Null if the destination has no others. */
+  until: bytes.nullable(),
+});
+export type HeldRows = Immutable<z.output<typeof heldRows>>;
 
 const request = z.discriminatedUnion("kind", [
   /**
@@ -67,6 +76,7 @@ const request = z.discriminatedUnion("kind", [
     chunk: whole,
     cursor: bytes.nullable(),
     maxBytes: whole,
+    held: heldRows.optional(),
   }),
   /** Starts a copy-on-write replica: requests the log position and the request ids after `after` (initially empty). */
   z.object({ kind: z.literal("window"), fragment: whole, after: bytes, maxBytes: whole }),

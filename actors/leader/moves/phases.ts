@@ -85,6 +85,8 @@ function onVerifyingAgain(moveContext: MoveContext): PhaseDecision {
   const { move, fragment } = moveContext;
   if (!isActivated(moveContext)) return wait(`${fragment.primary} to serve`);
   if (fragment.primary !== move.to) return roleLost(moveContext);
+  const proof = proofBeforeHandover(moveContext);
+  if (proof !== undefined) return decommission(moveContext, proof);
   const sourceCounts = hasReplica(moveContext, move.from) && !isLost(moveContext, move.from);
   const digests = digestsOf(moveContext, sourceCounts);
   if (digests.kind === "unknown") return wait(digests.why);
@@ -98,6 +100,16 @@ function onVerifyingAgain(moveContext: MoveContext): PhaseDecision {
     );
   if (!isAble(moveContext, move.from)) return wait(`${move.from} to follow: ${note}`);
   return advance("rollingBack", 0, note, mismatch(moveContext, note), handOverTo(moveContext, move.from));
+}
+
+/**
+ * The result of the first comparison, if a single handover followed it. The destination has since applied only log
+ * records, like that of a follower's move. An operator's move is compared again, and can be rolled back meanwhile.
+ */
+function proofBeforeHandover(moveContext: MoveContext): string | undefined {
+  const { cause, phase, phases: history, to } = moveContext.move;
+  if (cause === "operator" || phase !== "verifyingAgain" || !isReady(moveContext, to)) return undefined;
+  return history.at(-3)?.phase === "verifying" ? history.at(-2)?.note : undefined;
 }
 
 function decommission(moveContext: MoveContext, note: string): PhaseDecision {

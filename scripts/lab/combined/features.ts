@@ -24,6 +24,7 @@ export const allFeatures = [
   "move",
   "clientExit",
   "faults",
+  "park",
 ] as const;
 export type Feature = (typeof allFeatures)[number];
 

@@ -10,6 +10,7 @@ import type { Environment } from "./environment.js";
 import type { Feature } from "./features.js";
 import { checkFeed, type Feed, openPublication, openWatch } from "./feeds.js";
 import { type Interval, type Operation, rowId } from "./model.js";
+import { drainRepeatedly } from "./parking.js";
 import { changePlacement } from "./placement.js";
 import { checkQuota, setRowQuota } from "./quotas.js";
 import { describeOperation, Run, readsOfScan } from "./run.js";
@@ -65,6 +66,7 @@ export class CombinedWorkload {
     for (const caller of this.callers) spawn(this.drive(caller));
     for (const kind of ["split", "merge", "move"] as const)
       if (run.has(kind)) spawn(run.whenAllowed(kind, () => changePlacement(run, kind)));
+    if (run.has("park")) spawn(run.whenAllowed("move", () => drainRepeatedly(run)));
     for (const table of run.tables) {
       if (run.has("index")) for (const field of ["flag", "n"]) spawn(maintainIndex(run, table, field, false));
       if (run.has("unique"))

@@ -10,8 +10,10 @@ import {
   metadataRange,
   positionOfRowKey,
   rowRange,
+  tablePrefix,
   windowRange,
 } from "../../../src/fragment/layout.js";
+import { prefixOfParked, readParked } from "../../../src/fragment/parked.js";
 import { contains, intersect, sameRange } from "../../../src/fragment/range.js";
 import { decodeReplicaMetadata, isCompleteReplica, type Replica } from "../../../src/fragment/replica.js";
 import { joinBytes } from "../../../src/kernel/bytes.js";
@@ -120,7 +122,7 @@ export function checkReplicas(world: World, views: readonly ClusterView[], hash:
   return { checker: "replicas agree", unit: "pairs of replicas", judged, needed: 1, violations };
 }
 
-/** Ranges must match the ledger and must not overlap in a store. Every stored row must belong to a replica. */
+/** Ranges must match the ledger and must not overlap in a store. Every stored row must belong to a replica or be parked. */
 function boundFaults(world: World, view: ClusterView): string[] {
   const faults: string[] = [];
   for (const { name, store } of world.seatsOf("node")) {
@@ -134,14 +136,22 @@ function boundFaults(world: World, view: ClusterView): string[] {
       if (known !== undefined && !replica.copying && !sameRange(known, replica.range))
         faults.push(`${name}: fragment ${replica.fragment} at LSN ${replica.lsn} has other bounds than the ledger`);
     }
-    for (const [shelf, replicas] of shelves) {
+    for (const replicas of shelves.values()) {
       for (const one of replicas)
         for (const other of replicas)
           if (one.fragment < other.fragment && intersect(one.range, other.range) !== undefined)
             faults.push(`${name}: fragments ${one.fragment} and ${other.fragment} overlap`);
+    }
+    const parked = readParked(store.bare);
+    for (const table of Array.from({ length: view.nextTableId }, (_, id) => id)) {
+      const prefix = tablePrefix(view.partition, table);
+      if (!shelves.has(prefix)) shelves.set(prefix, []);
+    }
+    for (const [shelf, replicas] of shelves) {
+      const owners = [...replicas, ...parked.filter((one) => prefixOfParked(one) === shelf)];
       const { from, to } = rowRange(shelf, { from: new Uint8Array(0), to: undefined });
       for (const { key } of store.bare.range(from, to, false))
-        if (!replicas.some(({ range }) => contains(range, positionOfRowKey(key))))
+        if (!owners.some(({ range }) => contains(range, positionOfRowKey(key))))
           faults.push(`${name}: a row with table prefix ${shelf} belongs to no replica`);
     }
   }

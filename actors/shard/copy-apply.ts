@@ -1,0 +1,169 @@
+// Turns a chunk of a copy into one commit of rows, request ids, index entries and the cursor. See also `copy.ts`.
+
+import { matchesPart, readChunk, rowsPart } from "../../src/fragment/chunk.js";
+import { costBytes, spend } from "../../src/fragment/copy-rate.js";
+import { comparedPerCopied } from "../../src/fragment/delta.js";
+import {
+  lsnOfWindowKey,
+  markRange,
+  metadataKey,
+  positionOfRowKey,
+  rowKeyBytes,
+  rowRange,
+  windowRange,
+  writeRowKey,
+} from "../../src/fragment/layout.js";
+import { sameRange } from "../../src/fragment/range.js";
+import { type CopyProgress, metadataWrite } from "../../src/fragment/replica.js";
+import { clearsOf, overlapping } from "../../src/fragment/reshape.js";
+import type { StoreEntry } from "../../src/fragment/store.js";
+import { decodeWindowEntry } from "../../src/fragment/window.js";
+import { type Bytes, emptyBytes, joinBytes } from "../../src/kernel/bytes.js";
+import type { Effect, Effects, StoreClear, StoreWrite } from "../../src/kernel/effect.js";
+import type { CopyChunk, Shape } from "../../src/protocol/peer.js";
+import { emptyFor, replaceRows } from "./copy-delta.js";
+import type { CopyRun } from "./copy-runs.js";
+import { maintainIndexes } from "./indexes.js";
+import { notifyLeft } from "./reshape.js";
+import type { ShardReport, ShardState } from "./state.js";
+import { trackTtlAndLocks } from "./ttl.js";
+
+const windowPrefix = 9;
+
+export type Commit = Extract<Effect, { kind: "commit" }>;
+
+interface Taken {
+  readonly commit: Commit;
+  readonly notifications: Effects;
+}
+
+/** Builds the commit for a chunk's rows and cursor, or returns an error message. */
+export function takeChunk(state: ShardState, copy: CopyRun, chunk: CopyChunk): Taken | string {
+  const { replica } = state;
+  const entries = readChunk(chunk.block);
+  if (!entries.ok) return "malformed chunk";
+  const adopted = replica.place === undefined ? adopt(state, copy, chunk.shape) : nothingNew;
+  if (adopted === undefined) return "another local fragment still overlaps this key range";
+  copy.range = replica.range;
+  const start = replica.place ?? beginningAt(chunk);
+  replica.wholeLsn = Math.max(replica.wholeLsn, chunk.lsn);
+  copy.lagLsn = replica.wholeLsn - start.lsn;
+  copy.totalRows = chunk.rows;
+  copy.totalBytes = chunk.bytes;
+  const matches = entries.value.at(-1)?.key[0] === matchesPart ? entries.value.pop()?.value : undefined;
+  const { kept, deletions, clears } = replaceRows(state, copy, chunk, matches);
+  const keptBytes = kept.reduce((sum, { key, value }) => sum + positionOfRowKey(key).length + value.length, 0);
+  replica.rows += kept.length;
+  replica.bytes += keptBytes;
+  spend(copy.pace, costBytes(chunk.block.length + keptBytes / comparedPerCopied, entries.value.length + kept.length));
+  const received = writesOf(state, entries.value);
+  if (chunk.done) {
+    const { cursor: _cursor, stampMs, ...reached } = start;
+    Object.assign(replica, reached, { copying: false, place: undefined });
+    if (stampMs > 0) replica.stampMs = stampMs;
+    state.replication.stampedAtMs = state.stepAtMs;
+  } else replica.place = { ...start, cursor: chunk.nextCursor.slice() };
+  const writes = [...adopted.writes, ...deletions, ...received, metadataWrite(replica)];
+  // Kept rows have lost their locks and index entries, so these are derived as for received rows.
+  const rows = kept.length === 0 ? received : [...received, ...kept];
+  writes.push(...trackTtlAndLocks(state, rows), ...maintainIndexes(state, rows, true));
+  const notifications = chunk.done ? [...adopted.notifications, ...notifyLeft(state)] : adopted.notifications;
+  return { commit: { kind: "commit", writes, clears: [...adopted.clears, ...clears] }, notifications };
+}
+
+/** The position from which the log is replayed. Bytes are copied because they outlive the message. */
+function beginningAt({
+  lsn,
+  seq,
+  epoch,
+  hash,
+  stampMs,
+  rows,
+  bytes,
+  shape: { changedLsn, sealed, cut, joined },
+}: CopyChunk): CopyProgress {
+  const ownCut = cut === undefined ? undefined : { ...cut, at: cut.at.slice(), hash: cut.hash.slice() };
+  return {
+    cursor: emptyBytes,
+    lsn,
+    seq,
+    epoch,
+    hash: hash.slice(),
+    stampMs,
+    rows,
+    bytes,
+    changedLsn,
+    sealed,
+    cut: ownCut,
+    joined,
+  };
+}
+
+interface Adopted {
+  readonly writes: readonly StoreWrite[];
+  readonly clears: readonly StoreClear[];
+  readonly notifications: Effects;
+}
+
+const nothingNew: Adopted = { writes: [], clears: [], notifications: [] };
+
+/**
+ * Empties the replica, adopts the source's range and removes merged fragments within it. Returns undefined if a live
+ * local fragment overlaps the range, which means that the source or this node's view is stale.
+ */
+function adopt(state: ShardState, copy: CopyRun, shape: Shape): Adopted | undefined {
+  const { replica, wiring, config } = state;
+  const range = { from: shape.from.slice(), to: shape.to?.slice() };
+  const others = overlapping(wiring.store, replica.fragment, replica.prefix, range);
+  if (others.some(({ fragment }) => !wiring.shared.retired.has(fragment))) return undefined;
+  const changed = !sameRange(range, replica.range);
+  if (changed || others.length > 0) copy.delta = undefined;
+  const emptied = emptyFor(state, copy);
+  replica.range = range;
+  if (!changed && others.length === 0) return { writes: [], clears: emptied, notifications: [] };
+  const gone = others.map(({ fragment }) => fragment);
+  if (others.length > 0 && replica.indexes.length > 0) state.indexing.leavesOrphans = true;
+  for (const fragment of gone) wiring.shared.gone.add(fragment);
+  const message: ShardReport = { kind: "reshaped", fragment: config.fragment, gone };
+  return {
+    writes: gone.map((fragment) => ({ key: metadataKey(fragment), value: undefined })),
+    // Removed fragments may extend beyond the range. Clear those rows too, unless another replica owns them.
+    clears: [
+      ...emptied,
+      rowRange(replica.prefix, range),
+      markRange(replica.prefix, range),
+      ...others.flatMap((other) => clearsOf(wiring.store, other, other.range)),
+    ],
+    notifications: [{ kind: "tell", to: config.parent, message }],
+  };
+}
+
+/** Builds a chunk's store writes. Row keys share one allocation, and values point into the message. */
+function writesOf(state: ShardState, entries: readonly StoreEntry[]): StoreWrite[] {
+  const { replica, config } = state;
+  let size = 0;
+  for (const { key } of entries) if (key[0] === rowsPart) size += rowKeyBytes(key) - 1;
+  const slab = new Uint8Array(size);
+  let at = 0;
+  return entries.map(({ key, value }) => {
+    const suffix = key.subarray(1);
+    if (key[0] !== rowsPart) {
+      recall(state, suffix, value);
+      return { key: joinBytes(windowRange(config.fragment).from.subarray(0, windowPrefix), suffix), value };
+    }
+    const own = slab.subarray(at, at + rowKeyBytes(suffix));
+    at += own.length;
+    writeRowKey(own, replica.prefix, suffix);
+    replica.rows++;
+    replica.bytes += suffix.length + value.length;
+    return { key: own, value };
+  });
+}
+
+function recall(state: ShardState, key: Bytes, value: Bytes): void {
+  const entry = decodeWindowEntry(value);
+  if (entry === undefined) return;
+  state.window.restore({ lsn: lsnOfWindowKey(key), ...entry });
+  state.replica.stampMs = Math.max(state.replica.stampMs, entry.stampMs);
+  state.replication.stampedAtMs = state.stepAtMs;
+}

@@ -1,0 +1,15 @@
+// Reads rows that no replica depends on. A damaged one is returned with an empty value instead of stopping the node.
+
+import type { StoreEntry } from "../../src/fragment/store.js";
+import { type Bytes, emptyBytes } from "../../src/kernel/bytes.js";
+import { checkedValue } from "./checksum.js";
+import type { Bounds, Disk } from "./disk.js";
+import type { Layer } from "./overlay.js";
+import { rangeIn } from "./reads.js";
+
+export function salvageIn({ db }: Disk, layers: readonly Layer[], from: Bytes, to: Bytes): Iterable<StoreEntry> {
+  function* range(bounds: Bounds): Generator<StoreEntry> {
+    for (const { key, value } of db.getRange(bounds)) yield { key, value: checkedValue(key, value) ?? emptyBytes };
+  }
+  return rangeIn({ range }, layers, from, to, false);
+}

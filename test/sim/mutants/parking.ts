@@ -1,0 +1,40 @@
+// Injected bugs in parking rows and in copying over them.
+
+import { isRowKey, parkedKey } from "../../../src/fragment/layout.js";
+import { sameBytes } from "../../../src/kernel/bytes.js";
+import type { Effect } from "../../../src/kernel/effect.js";
+import { type Mutant, onEffects, replicaIn } from "./tools.js";
+
+export const parking: readonly Mutant[] = [
+  {
+    name: "deletedRowReturns",
+    what: "a copy over parked rows keeps those that the source no longer has",
+    features: ["park"],
+    tamper: onEffects("shard/", (effect) => {
+      if (effect.kind !== "commit" || replicaIn(effect.writes)?.copying !== true) return effect;
+      return { ...effect, writes: effect.writes.filter(({ key, value }) => value !== undefined || !isRowKey(key)) };
+    }),
+  },
+  {
+    name: "parkedRowsForgotten",
+    what: "a node keeps the rows of a drained replica without recording that they are parked",
+    features: ["park"],
+    tamper: onEffects("node", (effect) =>
+      effect.kind === "commit"
+        ? { ...effect, writes: effect.writes.filter(({ key }) => !sameBytes(key, parkedKey)) }
+        : effect,
+    ),
+  },
+  {
+    name: "droppedTableStaysParked",
+    what: "a node forgets the parked ranges of a dropped table, but keeps their rows",
+    features: ["park", "drop"],
+    tamper: onEffects("node", (effect) => (isDiscard(effect) ? { ...effect, clears: [] } : effect)),
+  },
+];
+
+function isDiscard(effect: Effect): effect is Extract<Effect, { kind: "commit" }> {
+  if (effect.kind !== "commit") return false;
+  const [first] = effect.writes;
+  return first !== undefined && sameBytes(first.key, parkedKey);
+}
