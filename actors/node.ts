@@ -30,6 +30,7 @@ import { answerLocks } from "./node/lock-report.js";
 import { onDelivery, onNews, onSharedAnswer } from "./node/log.js";
 import { noteMixes } from "./node/mixes.js";
 import { isNameInUse } from "./node/name-owner.js";
+import { createParking } from "./node/parking.js";
 import { answerPause } from "./node/pause.js";
 import { checkDurability, noPositions, onDisk } from "./node/positions.js";
 import { onReshaped, reconcile, reopenReplica } from "./node/reconcile.js";
@@ -89,6 +90,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
     positions: noPositions(),
     scrub: createScrubRound(),
     verifying: createVerifyRound(),
+    parking: createParking(wiring.store),
     sampling:
       intervalMs > 0
         ? createSampling({ id, incarnation, intervalMs }, tickets, wiring.gauges, power, (cells, spanMs) => {

@@ -30,6 +30,7 @@ export const programs = {
     disk: lab("check/disk", "disk space returned after a table is dropped"),
     hostile: test("hostile-table", "the guarantees of docs/SECURITY.md"),
     hosts: lab("hosts", "partition and loss of machines, in network namespaces"),
+    join: lab("check/join", "the time for a node to join, and the bytes that a returning node receives"),
     overload: lab("check/overload", "goodput, memory and recovery under overload"),
     rolling: test("rolling", "a rolling restart under load", { FORESHARD_NATS_SERVERS: "3" }),
     scaling: lab("check/scaling", "throughput, traffic and placement as nodes are added"),

@@ -31,6 +31,7 @@ export function assignmentOf(
     livePeers: peers.filter((node) => view.nodes.get(node)?.state === "up"),
     copyDeadlineMs: copyDeadlineOf(state, view, fragment),
     sparse: sparseOf(state, view, fragment),
+    pair: pairOf(view, fragment),
     base: fragment.base,
     reshaped: fragment.reshaped,
     split: view.splits.get(fragment.id),
@@ -54,6 +55,14 @@ function copyDeadlineOf(state: NodeState, view: ClusterView, fragment: FragmentV
   return move?.to === state.config.id ? move.deadlineMs : 0;
 }
 
+/** An operator's move compares all replicas. */
+function pairOf(view: ClusterView, fragment: FragmentView): Assignment["pair"] {
+  const move = view.moves.get(view.moving.get(fragment.id) ?? 0);
+  if (move?.phase !== "verifying" || move.cause === "operator" || !supports(view, "pairedDigests")) return undefined;
+  const nodes = [move.from, move.to];
+  return nodes.every((node) => view.nodes.get(node)?.state === "up") ? { move: move.id, nodes } : undefined;
+}
+
 /** Sources for a copy-on-write destination. The move's source comes last, because the move is to relieve it. */
 function sparseOf(state: NodeState, view: ClusterView, fragment: FragmentView): Assignment["sparse"] {
   const move = view.moves.get(view.moving.get(fragment.id) ?? 0);
@@ -74,6 +83,7 @@ export function sameAssignment(a: Assignment, b: Assignment): boolean {
     a.peers.join() === b.peers.join() &&
     a.livePeers.join() === b.livePeers.join() &&
     a.sparse?.sources.join() === b.sparse?.sources.join() &&
+    a.pair?.move === b.pair?.move &&
     a.reshaped === b.reshaped &&
     a.split?.child === b.split?.child &&
     a.absorb === b.absorb &&

@@ -20,6 +20,7 @@ import { decodeHeartbeatAnswer, type Heartbeat, type HeartbeatAnswer } from "../
 import { salvageHeartbeatAnswer } from "../../src/protocol/heartbeat-salvage.js";
 import { reportIncident } from "../shard/status.js";
 import { mayClaimName } from "./name-owner.js";
+import { discardParked, parkedFragments } from "./parking.js";
 import { resumeTables } from "./pause.js";
 import { reportQuotas } from "./quotas.js";
 import type { Beat, NodeState, PartitionState } from "./state.js";
@@ -38,6 +39,7 @@ export function beat(state: NodeState, context: Context): Effects {
     reportIncident(state.shared, { ...incident, what: "replicaRebuilt", node: state.config.id, fragments: [] });
   const afterMs = heartbeatIntervalMs(state.config.timing, state.power.power.pressure);
   const effects: Effect[] = [{ kind: "wake", name: beatTimer, afterMs, urgent: true }];
+  effects.push(...discardParked(state, context));
   for (let partition = 0; partition < state.partitions.length; partition++)
     effects.push(...beatTo(state, partition, context, beatsUnderWay));
   return effects;
@@ -88,6 +90,7 @@ function beatTo(state: NodeState, partition: number, context: Context, maxInFlig
     ...report,
     incidents,
     leaving: state.leaving,
+    parked: parkedFragments(state, own.tail.view),
     freeBytes: state.wiring.store.freeBytes?.(),
     ...((state.wiring.store.space?.() ?? "ok") === "ok" ? {} : { diskFull: true }),
     power: state.power.power,

@@ -37,6 +37,7 @@ import { reportClosed, unregisterShard } from "./closed-replicas.js";
 import { failPartsOf } from "./jobs.js";
 import { sharedWritersIn, updateSharedWriters } from "./log.js";
 import { isAssignedToOther } from "./name-owner.js";
+import { onForeignStore, parkRows, unparkRows } from "./parking.js";
 import { applyQuotas } from "./quotas.js";
 import type { NodeState, Seen, ShardSlot } from "./state.js";
 import { subscribe } from "./subscriptions.js";
@@ -48,7 +49,7 @@ export function reconcile(state: NodeState, partition: number): Effects {
   const { view } = (state.partitions[partition] as NodeState["partitions"][number]).tail;
   if (view.createdMs === 0) return [];
   const seen = seenOf(state, partition);
-  if (seen !== undefined && seen.createdMs !== view.createdMs) return foreignLedger(seen, view);
+  if (seen !== undefined && seen.createdMs !== view.createdMs) return foreignLedger(state, seen, view);
   // The ledger is being replayed and has not reached the store's position, so the view is outdated.
   if (seen !== undefined && view.seq < seen.seq) return [];
   if (isAssignedToOther(state.config, view)) return waitForName(state, view);
@@ -123,9 +124,11 @@ function waitForName(state: NodeState, { partition, seq }: ClusterView): Effects
   ];
 }
 
-function foreignLedger(seen: Seen, { partition, createdMs, seq }: ClusterView): Effects {
+function foreignLedger(state: NodeState, seen: Seen, view: ClusterView): Effects {
+  const { partition, createdMs, seq } = view;
+  const keys = state.partitions.map((_, at) => clusterKey(at));
   const fields = { partition, ofLedger: createdMs, ofStore: seen.createdMs, seq };
-  return [{ kind: "log", level: "error", event: "ledgerForeign", fields }];
+  return [{ kind: "log", level: "error", event: "ledgerForeign", fields }, ...onForeignStore(state, view, keys)];
 }
 
 function settle(
@@ -172,6 +175,8 @@ function mayStart(state: NodeState, view: ClusterView, fragment: FragmentView, p
 function start(state: NodeState, view: ClusterView, fragment: FragmentView, assignment: Assignment): Effects {
   const table = view.tables.get(fragment.table);
   if (table === undefined) return [];
+  const unparking = unparkRows(state, view, fragment, assignment);
+  if (unparking !== undefined) return unparking;
   const slot: ShardSlot = {
     fragment: fragment.id,
     actor: `shard/${fragment.id}`,
@@ -247,7 +252,7 @@ function removeOthers(
     removed.add(fragment);
     const replica = decodeReplicaMetadata(fragment, value);
     if (replica !== undefined) prefixes.add(replica.prefix);
-    effects.push(...remove(state, fragment, replica));
+    effects.push(...remove(state, view, fragment, replica));
   }
   effects.push(...removeEntries(state, removed, prefixes));
   for (const fragment of [...state.shards.keys()]) {
@@ -305,12 +310,16 @@ function first<T>(values: Iterable<T>): T | undefined {
   return undefined;
 }
 
-function remove(state: NodeState, fragment: FragmentId, replica: Replica | undefined): Effects {
+function remove(state: NodeState, view: ClusterView, fragment: FragmentId, replica: Replica | undefined): Effects {
   const { store } = state.wiring;
   const clears = replica === undefined ? [windowRange(fragment)] : clearsOf(store, replica, replica.range);
   return [
     ...stopShard(state, fragment),
-    { kind: "commit", writes: [{ key: metadataKey(fragment), value: undefined }], clears },
+    parkRows(state, view, replica, {
+      kind: "commit",
+      writes: [{ key: metadataKey(fragment), value: undefined }],
+      clears,
+    }),
   ];
 }
 

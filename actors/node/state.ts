@@ -28,6 +28,7 @@ import type { FragmentOps, Op, OpResult } from "../../src/query/exec.js";
 import type { Marks } from "../../src/quota/meter.js";
 import type { TableDef } from "../../src/table/table.js";
 import type { Assignment, ShardReport, SharedState } from "../shard/state.js";
+import type { Parking } from "./parking.js";
 import type { Sampling } from "./sampling.js";
 import type { ShedDemandMeter } from "./shed-demand.js";
 
@@ -63,6 +64,8 @@ export interface NodeConfig {
   /** Rate limit per directly connected user, in operations per second. Default: none. */
   readonly userPerSecond?: number;
   readonly verify?: VerifyRate;
+  /** How long the rows of drained replicas are kept; 0 deletes them at once. */
+  readonly parkedHours?: number | undefined;
   /**
    * Fixes how much work is admitted at a time, and the pause after it. Work takes no time in the simulator, so requests
    * would otherwise never queue there.
@@ -238,6 +241,7 @@ export interface NodeState {
   readonly positions: Positions;
   readonly scrub: ScrubRound;
   readonly verifying: VerifyRound;
+  readonly parking: Parking;
   readonly sampling: Sampling | undefined;
   /** Workload mixes of local primaries. */
   readonly mixes: Map<FragmentId, MixMeter>;

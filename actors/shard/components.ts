@@ -107,6 +107,8 @@ export interface Feed {
 /** Replica comparison, repair and log scrubbing. */
 export interface Checks {
   wantVerify: boolean;
+  /** The latest `verify` record that was the first of its move. */
+  paired: { readonly move: number; readonly lsn: number } | undefined;
   /** This replica's digests as of the last `verify` record. */
   digest: DigestRun | undefined;
   /** The primary's running comparison of replicas. */
@@ -246,6 +248,7 @@ export function createComponents(bounds: CopyBounds): Components {
     feed: { recent: new SizedQueue(), watchedAtMs: Number.NEGATIVE_INFINITY, watchers: new Set() },
     checks: {
       wantVerify: false,
+      paired: undefined,
       digest: undefined,
       comparison: undefined,
       verified: undefined,

@@ -115,6 +115,7 @@ const componentRules: { readonly [Name in Composite]: Record<keyof Components[Na
     comparison: whenServingEnds(endComparison),
     wantVerify: whileServing,
     verified: whileServing,
+    paired: keep,
     // A repair outlasts the demotion and the copy that it causes.
     damage: keep,
     // A scrub checks the role after each read.

@@ -152,6 +152,8 @@ export interface Assignment {
   readonly copyDeadlineMs?: number;
   /** Set for the destination of a copy-on-write move. Sources are in order of preference. */
   readonly sparse?: { readonly sources: readonly NodeId[] } | undefined;
+  /** Set while a move waits for the digests of these two nodes. */
+  readonly pair?: { readonly move: number; readonly nodes: readonly NodeId[] } | undefined;
   /** The log position at which the fragment was split off. */
   readonly base?: Base | undefined;
   /** The fragment was split or merged, so an empty replica must copy instead of replaying the log. */

@@ -45,6 +45,8 @@ export interface HostSpec {
   readonly verify?: VerifyRate;
   /** Whether a node returns free pages to the file system. Default: true. */
   readonly compaction?: boolean;
+  /** How long a node keeps the rows of drained replicas. */
+  readonly parkedHours?: number;
   /** Load limit of a node; unlimited by default. */
   readonly capacityLimit?: CapacityLimit;
   /** The p99 latency that defines capacity and drives admission control. */

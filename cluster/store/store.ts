@@ -23,6 +23,7 @@ import { checkLmdbFile } from "./lmdb-file.js";
 import { Layer } from "./overlay.js";
 import { getIn, rangeIn, walkIn } from "./reads.js";
 import { type FileStats, fileStatsOf } from "./stats.js";
+import { salvageIn } from "./salvage.js";
 import { deadline, finishRedo, write, writeLayer } from "./transactions.js";
 
 export interface NodeStore {
@@ -303,6 +304,7 @@ function run(opened: Disk, dir: string, { storeId, bootCount }: Identity, startu
       get: (key) => getIn(disk, layers, key),
       range: (from, to, reverse) => rangeIn(disk, layers, from, to, reverse),
       walk: (from, to, visit) => walkIn(disk, layers, { from, to }, visit),
+      salvage: (from, to) => salvageIn(disk, layers, from, to),
       freeBytes,
       space,
       takeIncidents: () => compactor.takeIncidents(),

@@ -5,6 +5,7 @@
 
 import * as z from "zod";
 import { limits } from "../../src/config/limits.js";
+import { defaultParkedHours } from "../../src/fragment/parked.js";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import type { CapacityLimit } from "../../src/load/capacity.js";
 import { isName } from "../../src/names/subjects.js";
@@ -152,6 +153,8 @@ const schema = z.strictObject({
       oneOf("natsBalancing", balancingModes),
     )
     .default("on"),
+  /** How long the data of a drained node is kept, so that it returns quickly. 0 deletes it at once. */
+  parkedHours: whole("parkedHours", 0, 8760).default(defaultParkedHours),
   /** Address of the page and metrics: HOST:PORT or `off`. Default: 127.0.0.1:8220, or a free port if it is taken. */
   page: z.preprocess((page) => (page === false ? "off" : page), text("page")).optional(),
   /** Enables administrative actions on the page; they require the operator token. */

@@ -115,6 +115,7 @@ function specOf(options: StartOptions, { dataDir, inner, copies, version }: Host
       ceilingBytesPerS: options.copyCeiling * MiB,
       chunkBytes: defaultCopyBounds.chunkBytes,
     },
+    parkedHours: options.parkedHours,
     loadHistoryDays: options.loadHistoryDays,
     verify: { ...defaultVerifyRate, bytesPerSecond: options.scrubRate * MiB },
     compaction: options.compaction,

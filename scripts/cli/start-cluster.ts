@@ -103,6 +103,10 @@ const command = new Command("foreshard-start")
     "--nats-balancing <mode>",
     "on: balance stream leaders and move streams to added NATS servers; leaders; off (default: on)",
   )
+  .option(
+    "--parked-hours <count>",
+    "how long a drained node keeps its rows for its return; 0 disables it (default: 72)",
+  )
   .option("--sample-interval <time>", "time between two load samples of a node, e.g. 10s or 500ms (default: 10s)")
   .option("--load-history-days <count>", "how long load samples are kept (default: 30)")
   .optionsGroup("Logging and tracing:")

@@ -44,6 +44,10 @@ export const featureVersions = {
   replicaSetSubjects: 3,
   /** A fragment's log can move to another stream. */
   logMoves: 3,
+  /** Stores keep rows that belong to no replica, or that a copy has yet to compare. */
+  parkedRows: 3,
+  /** The first comparison of a move involves only its source and destination. */
+  pairedDigests: 3,
 } as const;
 export type Feature = keyof typeof featureVersions;
 

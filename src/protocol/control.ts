@@ -93,6 +93,8 @@ const heartbeat = z.object({
   incidents: z.array(incidentSchema.omit({ atMs: true })).max(1000),
   /** The node is shutting down gracefully. The leader moves its primaries away, then replies `drained`. */
   leaving: z.boolean(),
+  /** The fragments in whose range the node has parked rows, which make a copy to it cheap. */
+  parked: z.array(count).optional(),
   /** Free space on the store's disk, if known. */
   freeBytes: amount.optional(),
   /** The node rejects writes for lack of disk space. */

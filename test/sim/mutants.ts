@@ -8,6 +8,7 @@ import { interactions } from "./mutants/interactions.js";
 import { leading } from "./mutants/leading.js";
 import { logMoves } from "./mutants/log-moves.js";
 import { moving } from "./mutants/moving.js";
+import { parking } from "./mutants/parking.js";
 import { reading } from "./mutants/reading.js";
 import { reshaping } from "./mutants/reshaping.js";
 import { services } from "./mutants/services.js";
@@ -28,6 +29,7 @@ export const mutants: readonly Mutant[] = [
   ...reading,
   ...copying,
   ...compacting,
+  ...parking,
   ...moving,
   ...reshaping,
   ...services,
