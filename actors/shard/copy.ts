@@ -35,8 +35,8 @@ import { cancel, wake } from "./timers.js";
 const windowChunks = 4;
 /** Maximum chunks applied but not on disk. */
 const undurableChunks = 12;
-/** Weight of disk lag relative to event-loop lag. */
-const diskWeight = 0.4;
+/** Weight of disk lag relative to event-loop lag. A healthy disk takes tens of milliseconds to sync a few chunks. */
+const diskWeight = 0.1;
 const triesPerChunk = 5;
 
 export type CopyStep =

@@ -163,14 +163,16 @@ export function* merge(
 
 /** True if no buffered write or deletion affects the range, so that it can be read directly from disk. */
 export function untouched(layers: readonly Layer[], range: KeyRange): boolean {
-  return layers.every((layer) => {
-    const { first, end } = layer.keys(range);
-    return first === end && layer.clears.every(({ from, to }) => to <= range.from || range.to <= from);
-  });
+  return !hasClears(layers, range) && layers.map((layer) => layer.keys(range)).every(({ first, end }) => first === end);
+}
+
+/** Whether a buffered range deletion overlaps the range. */
+export function hasClears(layers: readonly Layer[], range: KeyRange): boolean {
+  return layers.some(({ clears }) => clears.some(({ from, to }) => from < range.to && range.from < to));
 }
 
 /** Yields the distinct keys written in the range, in order. Lazy, because most readers stop early. */
-function* overlaidKeys(layers: readonly Layer[], range: KeyRange, reverse: boolean): Generator<string> {
+export function* overlaidKeys(layers: readonly Layer[], range: KeyRange, reverse: boolean): Generator<string> {
   const left = layers.map((layer) => layer.keys(range));
   const headOf = ({ keys, first, end }: Stretch): string | undefined =>
     first === end ? undefined : keys[reverse ? end - 1 : first];

@@ -2,10 +2,20 @@
 
 import { type StoreEntry, type Visit, visitEach } from "../../src/fragment/store.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
-import { byteText } from "../../src/kernel/bytes.js";
+import { byteText, joinBytes } from "../../src/kernel/bytes.js";
 import { bufferOf } from "./checksum.js";
-import type { Disk } from "./disk.js";
-import { type DiskEntry, type KeyRange, type Layer, lookUp, merge, untouched } from "./overlay.js";
+import type { Bounds, Disk } from "./disk.js";
+import {
+  type DiskEntry,
+  hasClears,
+  type KeyRange,
+  keyBytes,
+  type Layer,
+  lookUp,
+  merge,
+  overlaidKeys,
+  untouched,
+} from "./overlay.js";
 
 export function getIn(disk: Disk, layers: readonly Layer[], key: Bytes): Bytes | undefined {
   const held = layers.every(isEmpty) ? undefined : lookUp(layers, key);
@@ -37,8 +47,47 @@ export function walkIn(
 ): void {
   const range: KeyRange = { from: byteText(from), to: byteText(to) };
   if (range.from >= range.to) return;
-  if (untouched(layers, range)) disk.walk({ start: bufferOf(from), end: bufferOf(to) }, visit);
-  else visitEach(rangeIn(disk, layers, from, to, false), visit);
+  const bounds = { start: bufferOf(from), end: bufferOf(to) };
+  if (untouched(layers, range)) disk.walk(bounds, visit);
+  else if (hasClears(layers, range)) visitEach(rangeIn(disk, layers, from, to, false), visit);
+  else walkMerged(disk, layers, bounds, overlaidKeys(layers, range, false), visit);
+}
+
+/** Interleaves buffered writes with a walk of the disk. Only those allocate, and they are few in a large range. */
+function walkMerged(disk: Disk, layers: readonly Layer[], bounds: Bounds, texts: Iterator<string>, visit: Visit): void {
+  const nextKey = (): Bytes | undefined => {
+    const text = texts.next();
+    return text.done ? undefined : keyBytes(text.value);
+  };
+  let key = nextKey();
+  let goesOn = true;
+  const visitBuffered = (buffered: Bytes): boolean => {
+    const value = lookUp(layers, buffered)?.value;
+    key = nextKey();
+    return value === undefined || visit(joinBytes(buffered, value), buffered.length);
+  };
+  disk.walk(bounds, (entry, keyLength) => {
+    const order = key === undefined ? 1 : compareToEntry(key, entry, keyLength);
+    if (order > 0) goesOn = visit(entry, keyLength);
+    else {
+      // A visitor may start another walk, which reuses the buffer of `entry`.
+      const kept = entry.slice();
+      let isShadowed = false;
+      while (goesOn && key !== undefined && compareToEntry(key, kept, keyLength) <= 0) {
+        isShadowed = compareToEntry(key, kept, keyLength) === 0;
+        goesOn = visitBuffered(key);
+      }
+      if (goesOn && !isShadowed) goesOn = visit(kept, keyLength);
+    }
+    return goesOn;
+  });
+  while (goesOn && key !== undefined) goesOn = visitBuffered(key);
+}
+
+function compareToEntry(key: Bytes, entry: Bytes, keyLength: number): number {
+  for (let at = 0; at < key.length && at < keyLength; at++)
+    if (key[at] !== entry[at]) return (key[at] as number) - (entry[at] as number);
+  return key.length - keyLength;
 }
 
 function* withText(entries: Iterable<StoreEntry>): Generator<DiskEntry> {

@@ -28,11 +28,14 @@ export interface CopyRate {
   credit: number;
   creditAtMs: number;
   adjustedAtMs: number;
+  decreasedAtMs: number;
 }
 
 /** Slow start: without lag, the rate reaches the ceiling within a second. */
 const startBytesPerS = 8 * mib;
 const adjustEveryMs = 50;
+/** The measured delay is a moving average, so one stall is reported several times. It must count only once. */
+const decreaseEveryMs = 250;
 /** The event-loop delay of an idle node stays below this. */
 const idleDelayMs = 4;
 const strainedLateMs = 12;
@@ -42,7 +45,7 @@ const decrease = 0.6;
 /** Maximum accumulated credit, in milliseconds at the current rate. */
 const burstMs = 12;
 /** Chunk size, in milliseconds at the current rate. */
-const chunkMs = 6;
+const chunkMs = 16;
 const smallestChunkBytes = 32 * 1024;
 /** The fixed cost of an entry, expressed in bytes. */
 const entryBytes = 64;
@@ -53,15 +56,18 @@ const maxEntries = 1024;
 
 export function createCopyRate(limits: CopyBounds, nowMs: number): CopyRate {
   const bytesPerS = clamp(limits, startBytesPerS);
-  return { limits, bytesPerS, neededBytesPerS: 0, credit: 0, creditAtMs: nowMs, adjustedAtMs: nowMs };
+  const times = { creditAtMs: nowMs, adjustedAtMs: nowMs, decreasedAtMs: Number.NEGATIVE_INFINITY };
+  return { limits, bytesPerS, neededBytesPerS: 0, credit: 0, ...times };
 }
 
 /** Adapts the rate to `lateMs`, the larger event-loop delay of the source and the destination. */
 export function adjustCopyRate(pace: CopyRate, lateMs: number, nowMs: number): void {
   if (nowMs - pace.adjustedAtMs < adjustEveryMs) return;
   pace.adjustedAtMs = nowMs;
-  if (lateMs >= strainedLateMs) pace.bytesPerS = clamp(pace.limits, pace.bytesPerS * decrease);
-  else if (lateMs <= idleDelayMs) pace.bytesPerS = clamp(pace.limits, pace.bytesPerS * growth + stepBytesPerS);
+  if (lateMs <= idleDelayMs) pace.bytesPerS = clamp(pace.limits, pace.bytesPerS * growth + stepBytesPerS);
+  if (lateMs < strainedLateMs || nowMs - pace.decreasedAtMs < decreaseEveryMs) return;
+  pace.decreasedAtMs = nowMs;
+  pace.bytesPerS = clamp(pace.limits, pace.bytesPerS * decrease);
 }
 
 export function rateOf({ limits, bytesPerS, neededBytesPerS }: CopyRate): number {
