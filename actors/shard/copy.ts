@@ -36,7 +36,7 @@ const windowChunks = 4;
 /** Maximum chunks applied but not on disk. */
 const undurableChunks = 12;
 /** Weight of disk lag relative to event-loop lag. A healthy disk takes tens of milliseconds to sync a few chunks. */
-const diskWeight = 0.1;
+const diskWeight = 0.15;
 const triesPerChunk = 5;
 
 export type CopyStep =

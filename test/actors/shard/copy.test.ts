@@ -340,7 +340,7 @@ describe("shard: copying", () => {
   it("applies reordered chunks in order, and recovers a session that the source evicted", () => {
     const { n1, n2 } = trimmed();
     n2.letAnswer(n1);
-    n2.pass(13);
+    n2.pass(24);
     assert.equal(n2.asks.length, 2, "the other two of three chunks are in flight concurrently");
     const late = n2.asks.shift();
     n1.restart();
