@@ -39,7 +39,7 @@ import { createScrubRound, onScrubDone, onScrubRead, scrubTick, scrubTimer } fro
 import { ShedDemandMeter } from "./node/shed-demand.js";
 import type { NodeConfig, NodeMessage, NodeState, NodeWiring } from "./node/state.js";
 import { readStoredCapacity, storeCapacity } from "./node/stored-capacity.js";
-import { noSubscriptions, reviewSubscriptions, subscriptionsTimer } from "./node/subscriptions.js";
+import { noSubscriptions, onStreamEnd, reviewSubscriptions, subscriptionsTimer } from "./node/subscriptions.js";
 import { createVerifyRound, onVerifyDone, verifyTick, verifyTimer } from "./node/verify.js";
 import { workSinkOf } from "./node/work.js";
 import { createSharedState } from "./shard/shared-state.js";
@@ -136,7 +136,8 @@ const handlers: Handlers<NodeState, NodeMessage> = {
   logRead: (state, message, context) =>
     onTail(state, message, context) ?? onSharedAnswer(state, message) ?? onScrubRead(state, message),
   versionsSurveyed: () => [],
-  streamRead: (state, message, context) => onTail(state, message, context) ?? [],
+  streamRead: (state, message, context) =>
+    onTail(state, message, context) ?? onStreamEnd(state, message.ticket, message.outcome),
   answered: (state, { ticket, outcome }, context) =>
     state.sampling?.answered(ticket, outcome) ?? onBeatAnswer(state, ticket, outcome, context) ?? leaveIfDrained(state),
   woke: (state, message, context) => onWoke(state, message, context),

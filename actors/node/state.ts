@@ -38,6 +38,8 @@ export interface Subscriptions {
   readonly groups: Map<number, ReadonlySet<string> | undefined>;
   /** Replicas whose subjects were added since the last review. */
   readonly added: Set<FragmentId>;
+  /** Log groups whose subscription waits for the end of the stream to be read. */
+  readonly starting: Map<number, Ticket>;
   isReviewDue: boolean;
 }
 

@@ -3,10 +3,11 @@
 //   changes no subscription.
 // - A subscription does not go back for a subject that is added. The replica reads the end of its log instead, and does
 //   so again a little later, because a lagging NATS server may have answered.
+// - Likewise, a subscription for new replicas starts at the end of the stream: their copies contain the earlier records.
 // - Subjects are removed only at that later time, which spares a consumer while replicas come and go.
 
 import { readReplica } from "../../src/fragment/reshape.js";
-import type { Effect, Effects } from "../../src/kernel/effect.js";
+import type { Effect, Effects, StreamOutcome, Ticket } from "../../src/kernel/effect.js";
 import { allSets } from "../../src/log/replica-set.js";
 import { segmentOf, streamSeqOf } from "../../src/names/log-segments.js";
 import { streams, subjects } from "../../src/names/subjects.js";
@@ -18,7 +19,7 @@ const reviewAfterMs = 2000;
 const maxSubjects = 1024;
 
 export function noSubscriptions(): Subscriptions {
-  return { groups: new Map(), added: new Set(), isReviewDue: false };
+  return { groups: new Map(), added: new Set(), starting: new Map(), isReviewDue: false };
 }
 
 /** Adds what the local replicas lack. Call after shards have started, stopped or been reassigned. */
@@ -28,8 +29,10 @@ export function subscribe(state: NodeState): Effects {
   const slots = slotsByGroup(state);
   let hasSurplus = [...subscriptions.groups.keys()].some((group) => !slots.has(group));
   for (const [group, here] of slots) {
+    if (subscriptions.starting.has(group)) continue;
     const wanted = wantedSubjects(state, group, here);
-    if (!subscriptions.groups.has(group)) effects.push(follow(state, group, here, wanted));
+    if (!subscriptions.groups.has(group))
+      effects.push(here.every(isNew(state)) ? findEnd(state, group) : follow(state, group, here, wanted));
     const current = subscriptions.groups.get(group);
     if (current !== undefined) effects.push(...widen(state, group, here, current, wanted));
     hasSurplus ||= subscriptions.groups.get(group)?.size !== wanted?.size;
@@ -37,6 +40,32 @@ export function subscribe(state: NodeState): Effects {
   if (subscriptions.isReviewDue || (!hasSurplus && subscriptions.added.size === 0)) return effects;
   subscriptions.isReviewDue = true;
   return [...effects, { kind: "wake", name: subscriptionsTimer, afterMs: reviewAfterMs }];
+}
+
+/** Whether the replica is empty and has others to copy from. */
+function isNew({ wiring, config }: NodeState): (slot: ShardSlot) => boolean {
+  return ({ fragment, assignment: { primary, activatedLsn, livePeers } }) =>
+    primary !== config.id && activatedLsn > 0 && livePeers.length > 0 && !readReplica(wiring.store, fragment)?.lsn;
+}
+
+function findEnd({ subscriptions, tickets }: NodeState, group: number): Effect {
+  const ticket = tickets.next();
+  subscriptions.starting.set(group, ticket);
+  return { kind: "readStream", stream: streams.log(group), ticket };
+}
+
+/** Starts a subscription at the end of its stream. If the end is unknown, it starts from the replicas' positions. */
+export function onStreamEnd(state: NodeState, ticket: Ticket, outcome: StreamOutcome): Effects {
+  const { starting, added } = state.subscriptions;
+  const [group] = [...starting].find(([, asked]) => asked === ticket) ?? [];
+  if (group === undefined) return [];
+  starting.delete(group);
+  const here = slotsByGroup(state).get(group);
+  if (here === undefined) return [];
+  for (const { fragment } of here) added.add(fragment);
+  const endSeq = outcome.kind === "state" ? outcome.state.lastSeq : undefined;
+  const effect = follow(state, group, here, wantedSubjects(state, group, here), endSeq);
+  return [effect, ...checkLogEnd(here), ...subscribe(state)];
 }
 
 /** Removes the subjects and streams that are no longer needed. */
@@ -79,9 +108,15 @@ function subjectsOf({ config }: NodeState, group: number, { fragment, log, assig
   return [subjects.log(group, fragment, log.segment), ...shared];
 }
 
-function follow(state: NodeState, group: number, slots: readonly ShardSlot[], wanted: Set<string> | undefined): Effect {
+function follow(
+  state: NodeState,
+  group: number,
+  slots: readonly ShardSlot[],
+  wanted: Set<string> | undefined,
+  endSeq?: number,
+): Effect {
   state.subscriptions.groups.set(group, wanted);
-  const fromSeq = slots.reduce((lowest, slot) => Math.min(lowest, appliedSeq(state, slot)), Infinity) + 1;
+  const fromSeq = (endSeq ?? slots.reduce((lowest, slot) => Math.min(lowest, appliedSeq(state, slot)), Infinity)) + 1;
   return { kind: "follow", stream: streams.log(group), fromSeq, ...(wanted && { subjects: [...wanted] }) };
 }
 
