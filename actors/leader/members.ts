@@ -29,7 +29,7 @@ export function recordMembers(state: LeaderState, draft: Draft, context: Context
   for (const node of [...draft.view.nodes.values()]) {
     if (node.state === "down" || !isGone(state, node, context)) continue;
     const down = { kind: "nodeDown", node: node.id, incarnation: node.incarnation, atMs: context.wallMs } as const;
-    draft.emit(isLoss(state, node) ? { ...down, unexpected: true } : down);
+    draft.emit(isLoss(state, draft.view, node) ? { ...down, unexpected: true } : down);
     state.sessions.end(node.id);
   }
   const restarted = new Set<FragmentId>();
@@ -63,8 +63,9 @@ export function isOutdated({ clusterVersion }: ClusterView, heartbeat: Heartbeat
   return clusterVersion > baseClusterVersion && versionOf(heartbeat) < clusterVersion;
 }
 
-/** Whether the node sent heartbeats in this term and did not announce that it was leaving. */
-function isLoss({ sessions }: LeaderState, { id, incarnation }: NodeView): boolean {
+/** Whether the node sent heartbeats in this term and did not announce that it was leaving. A drained one need not. */
+function isLoss({ sessions }: LeaderState, view: ClusterView, { id, incarnation, draining }: NodeView): boolean {
+  if (draining && replicasOn(view, id).length === 0) return false;
   const session = sessions.get(id);
   return session?.incarnation === incarnation && !session.leaving;
 }

@@ -28,7 +28,7 @@ import type { CopyRun } from "./copy-runs.js";
 import { armLoopLag, loopLagOf } from "./loop-lag.js";
 import { readPeerAnswer } from "./peer-answer.js";
 import type { ShardState } from "./state.js";
-import { publishStatus } from "./status.js";
+import { publishStatus, reportIncident } from "./status.js";
 import { cancel, wake } from "./timers.js";
 
 /** Maximum chunks requested but not applied, which bounds memory use. */
@@ -193,6 +193,10 @@ export function isDiskSpaceLow({ wiring }: ShardState): boolean {
 function giveUp(state: ShardState): CopyStep {
   state.replication.awaitsDiskSpace = true;
   const why = "the disk is nearly full";
+  const { node, fragment } = state.config;
+  const note = `the copy of fragment ${fragment} to ${node} was abandoned, because ${why}; its other replicas are unaffected`;
+  const kind = { what: "replicaRebuilt", subtype: "copyAbandoned", outcome: "noticed" } as const;
+  reportIncident(state.wiring.shared, { ...kind, node, fragments: [fragment], note });
   return { kind: "failed", effects: [...restartCopy(state), cancel("copy")], why };
 }
 

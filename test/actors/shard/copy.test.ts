@@ -137,6 +137,10 @@ describe("shard: copying", () => {
     n2.free = 1024;
     finish(n2, n1);
     assert.deepEqual([n2.state, n2.rows], ["faulted", 0]);
+    assert.deepEqual(
+      n2.shared.incidents.map(({ subtype }) => subtype),
+      ["copyAbandoned"],
+    );
     assert.equal(finish(n2, n1), 0, "it asks for nothing meanwhile");
     n2.free = Number.POSITIVE_INFINITY;
     n2.pass(5000);
