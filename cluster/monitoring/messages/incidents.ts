@@ -34,6 +34,7 @@ export const incidentMeanings: Readonly<Record<string, { readonly is: string; re
   nodeLost: { is: "The node stopped responding", cure: "check its host.log" },
   storeReplaced: { is: "The node came back with an empty or different disk", cure: "" },
   storeRolledBack: { is: "The node came back with an older copy of its disk", cure: "" },
+  copyAbandoned: { is: "A copy to a node stopped for lack of disk space", cure: "free space on the node" },
   storeForeign: { is: "The node's disk belongs to another cluster", cure: "move its folder away, start it" },
   parkedDiscarded: { is: "Parked rows were deleted, so they will be copied in full if needed", cure: "" },
   parkedDamaged: { is: "Parked rows are damaged, and are copied again", cure: "check the node's disk" },
