@@ -76,10 +76,13 @@ async function checkJoin(trial: JoinTrial): Promise<{ readonly line: CheckedLine
 }
 
 async function checkReturn(trial: JoinTrial): Promise<{ readonly line: CheckedLine; readonly facts: object }> {
+  const parked = await trial.fragments();
   await trial.drain();
   await trial.changeRows(changedShare);
   await trial.restart();
   const joined = await trial.join();
+  const others = (await trial.fragments()).filter((id) => !parked.includes(id));
+  printProgress(`${others.length} of the node's replicas were not parked`);
   const share = joined.receivedBytes / joined.heldBytes;
   const measured =
     `${(joined.receivedBytes / 1e6).toFixed(1)} of ${(joined.heldBytes / 1e6).toFixed(1)} MB ` +

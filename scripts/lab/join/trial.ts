@@ -99,6 +99,12 @@ export class JoinTrial {
     if (!(await until(isUp, timeoutMs, pollMs))) throw new Error(`${joiner} did not restart`);
   }
 
+  /** The fragments with a replica on the fourth node. */
+  async fragments(): Promise<readonly number[]> {
+    const all = await this.client.cluster.fragments(tableName);
+    return all.filter(({ replicas }) => replicas.some(({ node }) => node === joiner)).map(({ id }) => id);
+  }
+
   /** Overwrites this share of the rows, chosen at random. */
   async changeRows(share: number): Promise<void> {
     const random = seededRandom(1);

@@ -3,15 +3,16 @@
 import { isRowKey, parkedKey } from "../../../src/fragment/layout.js";
 import { sameBytes } from "../../../src/kernel/bytes.js";
 import type { Effect } from "../../../src/kernel/effect.js";
-import { type Mutant, onEffects, replicaIn } from "./tools.js";
+import { fieldsOf } from "../../../src/kernel/fields.js";
+import { type Mutant, onEffects } from "./tools.js";
 
 export const parking: readonly Mutant[] = [
   {
     name: "deletedRowReturns",
     what: "a copy over parked rows keeps those that the source no longer has",
     features: ["park"],
-    tamper: onEffects("shard/", (effect) => {
-      if (effect.kind !== "commit" || replicaIn(effect.writes)?.copying !== true) return effect;
+    tamper: onEffects("shard/", (effect, { message }) => {
+      if (effect.kind !== "commit" || !isChunk(message)) return effect;
       return { ...effect, writes: effect.writes.filter(({ key, value }) => value !== undefined || !isRowKey(key)) };
     }),
   },
@@ -32,6 +33,10 @@ export const parking: readonly Mutant[] = [
     tamper: onEffects("node", (effect) => (isDiscard(effect) ? { ...effect, clears: [] } : effect)),
   },
 ];
+
+function isChunk(message: object): boolean {
+  return "chunk" in fieldsOf(fieldsOf(fieldsOf(message).outcome).body);
+}
 
 function isDiscard(effect: Effect): effect is Extract<Effect, { kind: "commit" }> {
   if (effect.kind !== "commit") return false;
