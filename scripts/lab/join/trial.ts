@@ -1,6 +1,8 @@
 // A cluster with a hash-partitioned table on three nodes, and a fourth node that joins and leaves it.
 
 import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import * as z from "zod";
 import type { Client, NodeInfo } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
@@ -33,7 +35,7 @@ export interface Joined {
   readonly held: Share;
   /** Size of the documents in the node's replicas. */
   readonly heldBytes: number;
-  /** Everything that the node's process read from sockets and files meanwhile. */
+  /** All messages that NATS delivered to the node meanwhile. */
   readonly receivedBytes: number;
 }
 
@@ -45,6 +47,9 @@ const timeoutMs = 120_000;
 const pollMs = 200;
 const deadlineMs = 30_000;
 const writers = 16;
+const connectionList = z.object({
+  connections: z.array(z.object({ name: z.string().optional(), out_bytes: z.number() })),
+});
 
 export class JoinTrial {
   private constructor(
@@ -75,13 +80,13 @@ export class JoinTrial {
 
   /** Undrains the fourth node and waits until it has its share. */
   async join(): Promise<Joined> {
-    const [startMs, readBefore] = [performance.now(), await this.bytesRead()];
+    const [startMs, receivedBefore] = [performance.now(), await this.bytesReceived()];
     await this.client.admin.undrain(joiner);
     const hasShare = await until(() => this.hasShare(), timeoutMs, pollMs);
     const seconds = (performance.now() - startMs) / 1000;
     const held = await this.held();
     const heldBytes = (held.replicas / this.size.fragments) * this.size.rows * rowBytes;
-    return { hasShare, seconds, held, heldBytes, receivedBytes: (await this.bytesRead()) - readBefore };
+    return { hasShare, seconds, held, heldBytes, receivedBytes: (await this.bytesReceived()) - receivedBefore };
   }
 
   async drain(): Promise<void> {
@@ -165,10 +170,13 @@ export class JoinTrial {
     return { replicas: node?.replicas ?? 0, primaries: node?.primaries ?? 0 };
   }
 
-  private async bytesRead(): Promise<number> {
-    const pid = (await this.cluster.parts()).find(({ name }) => name === joiner)?.pid;
-    const bytes = /^rchar: (\d+)$/m.exec(await readFile(`/proc/${pid}/io`, "utf8"))?.[1];
-    if (bytes === undefined) throw new Error(`the kernel does not report the bytes that ${joiner} reads`);
-    return Number(bytes);
+  /** The payload bytes that the NATS server has delivered to the fourth node's connection. */
+  private async bytesReceived(): Promise<number> {
+    const config = await readFile(join(this.cluster.dataDir, "nats", "0", "nats-server.conf"), "utf8");
+    const { http } = z.object({ http: z.string() }).parse(JSON.parse(config));
+    const { connections } = connectionList.parse(await (await fetch(`http://${http}/connz`)).json());
+    const connection = connections.find(({ name }) => name === joiner);
+    if (connection === undefined) throw new Error(`${joiner} is not connected to NATS`);
+    return connection.out_bytes;
   }
 }
