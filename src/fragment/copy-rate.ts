@@ -41,6 +41,8 @@ const idleDelayMs = 4;
 const strainedLateMs = 12;
 const growth = 1.25;
 const stepBytesPerS = mib;
+/** A busy node is never idle, so the rate must also recover, slowly, while the delay is moderate. */
+const busyStepBytesPerS = mib / 4;
 const decrease = 0.6;
 /** Maximum accumulated credit, in milliseconds at the current rate. */
 const burstMs = 12;
@@ -65,6 +67,7 @@ export function adjustCopyRate(pace: CopyRate, lateMs: number, nowMs: number): v
   if (nowMs - pace.adjustedAtMs < adjustEveryMs) return;
   pace.adjustedAtMs = nowMs;
   if (lateMs <= idleDelayMs) pace.bytesPerS = clamp(pace.limits, pace.bytesPerS * growth + stepBytesPerS);
+  else if (lateMs < strainedLateMs) pace.bytesPerS = clamp(pace.limits, pace.bytesPerS + busyStepBytesPerS);
   if (lateMs < strainedLateMs || nowMs - pace.decreasedAtMs < decreaseEveryMs) return;
   pace.decreasedAtMs = nowMs;
   pace.bytesPerS = clamp(pace.limits, pace.bytesPerS * decrease);

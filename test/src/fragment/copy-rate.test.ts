@@ -55,6 +55,18 @@ describe("copy rate", () => {
     assert.ok(bytes >= 2 * 20 * mib && bytes < 2 * 40 * mib, `${bytes / mib} MiB in 20 s`);
   });
 
+  it("recovers from a stall on a node that is busy but not strained", () => {
+    const bytes = sentWithin(5000, 256 * 1024, (nowMs) => (nowMs < 1000 ? 50 : 8));
+    assert.ok(bytes > 40 * mib, `${bytes / mib} MiB in 5 s`);
+  });
+
+  it("counts one stall once", () => {
+    const pace = createCopyRate(limits, 0);
+    const before = rateOf(pace);
+    for (const nowMs of [50, 100, 150, 200]) adjustCopyRate(pace, 30, nowMs);
+    assert.ok(rateOf(pace) < before && rateOf(pace) > before / 2);
+  });
+
   it("keeps a deadline although timers are late", () => {
     const bytes = sentWithin(10_000, 256 * 1024, () => 50, 20 * mib);
     assert.ok(bytes >= 195 * mib && bytes < 240 * mib, `${bytes / mib} MiB in 10 s`);
