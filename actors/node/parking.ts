@@ -37,18 +37,9 @@ import type { PositionRange } from "../../src/table/table.js";
 import { requestOrphanSweep } from "../shard/indexes.js";
 import type { Assignment, ShardReport } from "../shard/state.js";
 import { reportIncident } from "../shard/status.js";
-import type { NodeState } from "./state.js";
+import type { NodeState, Parking } from "./state.js";
 
 type Commit = Extract<Effect, { kind: "commit" }>;
-
-export interface Parking {
-  ranges: readonly ParkedRange[];
-  /** The wall clock at the last heartbeat. */
-  wallMs: number;
-  /** The fragments with parked rows, by control partition, as of a ledger sequence. */
-  readonly fragments: Map<number, { readonly seq: number; readonly ids: readonly FragmentId[] }>;
-  hasReportedForeign: boolean;
-}
 
 const hourMs = 3_600_000;
 /** Ranges at this share of the retention limit expire with older ones, so that one drain leads to one incident. */
