@@ -2,6 +2,7 @@
 
 import type { Timing } from "../../src/config/limits.js";
 import type { CopyBounds } from "../../src/fragment/copy-rate.js";
+import type { ParkedRange } from "../../src/fragment/parked.js";
 import type { Store } from "../../src/fragment/store.js";
 import type { RecentSamples } from "../../src/health/recent-samples.js";
 import type { ActorId, LogSubject, ReplyTo, Request, Ticket, WorldMessage } from "../../src/kernel/effect.js";
@@ -28,7 +29,6 @@ import type { FragmentOps, Op, OpResult } from "../../src/query/exec.js";
 import type { Marks } from "../../src/quota/meter.js";
 import type { TableDef } from "../../src/table/table.js";
 import type { Assignment, ShardReport, SharedState } from "../shard/state.js";
-import type { Parking } from "./parking.js";
 import type { Sampling } from "./sampling.js";
 import type { ShedDemandMeter } from "./shed-demand.js";
 
@@ -77,6 +77,16 @@ export interface NodeConfig {
   readonly capacityLimit?: CapacityLimit;
   /** The p99 latency that defines capacity and drives admission control. */
   readonly latencyObjectiveMs?: number | undefined;
+}
+
+/** Rows that the store keeps without a replica; see `parking.ts`. */
+export interface Parking {
+  ranges: readonly ParkedRange[];
+  /** The wall clock at the last heartbeat. */
+  wallMs: number;
+  /** The fragments with parked rows, by control partition, as of a ledger sequence. */
+  readonly fragments: Map<number, { readonly seq: number; readonly ids: readonly FragmentId[] }>;
+  hasReportedForeign: boolean;
 }
 
 /** The rate of background replica comparisons. */
