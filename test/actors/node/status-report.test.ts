@@ -33,7 +33,7 @@ function nodeWith(replicas: number, indexes: ReplicaStatus["indexes"]): NodeStat
   return {
     config: { id: "n1", zone: "z", weight: 1, incarnation: "i", storeId: "s", bootCount: 1, timing: defaultTiming },
     partitions: [undefined, { tail, reportAll: true, unreported: new Set() }],
-    ...{ shared, tickets, beats: new Map(), pauses: new Map(), leaving: false },
+    ...{ shared, tickets, beats: new Map(), pauses: new Map(), parking: { ranges: [] }, leaving: false },
     ...{ wiring: { store: {} }, power: createCapacityMeter(undefined), recentSamples: new RecentSamples() },
   } as unknown as NodeState;
 }
