@@ -40,7 +40,7 @@ import { isAssignedToOther } from "./name-owner.js";
 import { onForeignStore, parkRows, unparkRows } from "./parking.js";
 import { applyQuotas } from "./quotas.js";
 import type { NodeState, Seen, ShardSlot } from "./state.js";
-import { subscribe } from "./subscriptions.js";
+import { isNew, subscribe } from "./subscriptions.js";
 
 const clusterKeyspace = 0x04;
 
@@ -191,6 +191,8 @@ function start(state: NodeState, view: ClusterView, fragment: FragmentView, assi
     promisedEpoch: 0,
   };
   state.shards.set(fragment.id, slot);
+  // The present primary scrubs the log in this round. Doing so again after a move would transfer all of it once more.
+  if (isNew(state)(slot)) state.scrub.done.add(fragment.id);
   return spawn(state, slot, view, fragment);
 }
 

@@ -43,7 +43,7 @@ export function subscribe(state: NodeState): Effects {
 }
 
 /** Whether the replica is empty and has others to copy from. */
-function isNew({ wiring, config }: NodeState): (slot: ShardSlot) => boolean {
+export function isNew({ wiring, config }: NodeState): (slot: ShardSlot) => boolean {
   return ({ fragment, assignment: { primary, activatedLsn, livePeers } }) =>
     primary !== config.id && activatedLsn > 0 && livePeers.length > 0 && !readReplica(wiring.store, fragment)?.lsn;
 }

@@ -22,8 +22,8 @@ import { type Identity, readIdentity } from "./identity.js";
 import { checkLmdbFile } from "./lmdb-file.js";
 import { Layer } from "./overlay.js";
 import { getIn, rangeIn, walkIn } from "./reads.js";
-import { type FileStats, fileStatsOf } from "./stats.js";
 import { salvageIn } from "./salvage.js";
+import { type FileStats, fileStatsOf } from "./stats.js";
 import { deadline, finishRedo, write, writeLayer } from "./transactions.js";
 
 export interface NodeStore {
