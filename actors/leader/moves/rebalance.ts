@@ -7,7 +7,7 @@ import type { Context } from "../../../src/kernel/context.js";
 import { isReshaping } from "../../../src/ledger/fold.js";
 import type { Move, MoveCause } from "../../../src/ledger/move.js";
 import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
-import type { NodeId } from "../../../src/names/subjects.js";
+import type { FragmentId, NodeId } from "../../../src/names/subjects.js";
 import { drainTransfers } from "../../../src/placement/drain.js";
 import { type Counts, countsOf } from "../../../src/placement/load.js";
 import { rebalance } from "../../../src/placement/rebalance.js";
@@ -86,26 +86,35 @@ function fillNodes(state: LeaderState, draft: Draft, context: Context, budget: B
   const open = new Set(ring.nodes.map(({ id }) => id));
   const isComplete = [...view.held].every(([node, { size }]) => size === 0 || open.has(node));
   const filling = fillingNodes(view, context.wallMs, "replicas");
+  const parked = new Set(ring.nodes.flatMap(({ id }) => state.sessions.get(id)?.parked ?? []));
   const transfers = rebalance(view, counts, {
     ring,
     limit: plannedMoves,
     mayTake: (node) => settled(node) && !isFull(state, node, 0),
-    mayGive: (_, fragment) => view.moving.has(fragment.id) || isMovable(draft, fragment),
+    // A parked fragment is worth waiting for, for example while its primary changes.
+    mayGive: (_, fragment) => view.moving.has(fragment.id) || parked.has(fragment.id) || isMovable(draft, fragment),
     isFilling: (node) => filling.has(node),
     evensAll: isComplete && isSettling(state.moves, view, context.wallMs, horizonMs),
     isBusy: (node) => !budget.has(node),
-    formerlyOn: (node) => state.moves.formerlyOn.get(node),
+    formerlyOn: (node) => formerReplicasOf(state, node),
     loadOf: loadsOf(state),
   });
   for (const { fragment, from, to, held, share } of transfers) {
     if (budget.left() <= 0 || !budget.has(from) || !budget.has(to)) continue;
-    if (isFull(state, to, bytesOf(state, fragment))) continue;
+    if (!isMovable(draft, fragment) || isFull(state, to, bytesOf(state, fragment))) continue;
     const why =
       held < share
         ? `${to} holds ${held} replicas, below its fair share of ${Math.round(share)}`
         : "replicas are spread unevenly over the nodes or zones";
     begin(state, draft, context, budget, { fragment, from, to, cause: "join", by: state.config.member, why });
   }
+}
+
+/** What the node reports as parked, which also holds after splits, merges and elections. Otherwise what it gave up. */
+function formerReplicasOf({ moves, sessions }: LeaderState, node: NodeId): ReadonlyMap<FragmentId, NodeId> | undefined {
+  const successors = moves.formerlyOn.get(node);
+  const parked = sessions.get(node)?.parked;
+  return parked === undefined ? successors : new Map(parked.map((id) => [id, successors?.get(id) ?? ""]));
 }
 
 /** Whether any replica is joining outside a move. */
