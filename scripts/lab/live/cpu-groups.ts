@@ -41,6 +41,13 @@ export function quotaFiles(version: 1 | 2, cores: number, periodMs: number): Rea
   return { "cpu.cfs_period_us": String(periodUs), "cpu.cfs_quota_us": String(quotaUs) };
 }
 
+/** The control file that weights a group like a container that requests these cores, with its contents. */
+export function weightFile(version: 1 | 2, cores: number): readonly [file: string, text: string] {
+  return version === 2
+    ? ["cpu.weight", String(Math.min(10_000, Math.ceil(100 * cores)))]
+    : ["cpu.shares", String(Math.max(2, Math.round(1024 * cores)))];
+}
+
 export class CpuGroups {
   private readonly folders = new Map<string, string>();
   private hasEnabledController = false;
@@ -70,6 +77,11 @@ export class CpuGroups {
   setQuota(name: string, cores: number, periodMs: number): void {
     for (const [file, text] of Object.entries(quotaFiles(this.controller.version, cores, periodMs)))
       writeFileSync(join(this.folderOf(name), file), text);
+  }
+
+  setWeight(name: string, cores: number): void {
+    const [file, text] = weightFile(this.controller.version, cores);
+    writeFileSync(join(this.folderOf(name), file), text);
   }
 
   /** Moves all threads of a process into the named group. */

@@ -12,6 +12,8 @@ export interface NodeCpuOptions {
   readonly nodeCpu?: readonly number[] | undefined;
   /** The period over which the kernel enforces the quota, in milliseconds. */
   readonly cpuPeriod?: number | undefined;
+  /** Also weights each node by its quota. Otherwise, on a full machine, each competes equally with all other processes. */
+  readonly isWeighted?: boolean;
 }
 
 const defaultPeriodMs = 20;
@@ -56,15 +58,16 @@ export class NodeCpuLimiter {
     private readonly groups: CpuGroups,
     private readonly supervisorPid: () => number | undefined,
     private readonly periodMs: number,
+    private readonly isWeighted: boolean,
   ) {}
 
   /** Limits nothing until `set` is called. Throws if control groups are unavailable. */
   static async open(
     cleanup: Cleanup,
     supervisorPid: () => number | undefined,
-    periodMs = defaultPeriodMs,
+    { cpuPeriod = defaultPeriodMs, isWeighted = false }: NodeCpuOptions = {},
   ): Promise<NodeCpuLimiter> {
-    const limiter = new NodeCpuLimiter(await CpuGroups.open(), supervisorPid, periodMs);
+    const limiter = new NodeCpuLimiter(await CpuGroups.open(), supervisorPid, cpuPeriod, isWeighted);
     const polling = limiter.poll();
     cleanup.later(async () => {
       limiter.isRunning = false;
@@ -95,6 +98,7 @@ export class NodeCpuLimiter {
       const cores = coresOf(name, this.nodeCpu);
       if (cores === undefined || this.limitedPids.get(name) === pid) continue;
       this.groups.setQuota(name, cores, this.periodMs);
+      if (this.isWeighted) this.groups.setWeight(name, cores);
       this.groups.add(name, pid);
       this.limitedPids.set(name, pid);
     }

@@ -96,7 +96,7 @@ export class TrialCluster {
     }
     if (options.nodeCpu !== undefined) {
       const supervisorPid = (): number | undefined => (cluster.hasEnded() ? undefined : cluster.pid);
-      cluster.limiter = await NodeCpuLimiter.open(cleanup, supervisorPid, options.cpuPeriod);
+      cluster.limiter = await NodeCpuLimiter.open(cleanup, supervisorPid, options);
     }
     cleanup.later(() => cluster.killAll());
     return cluster;

@@ -15,6 +15,8 @@ export interface ScalingOptions {
   readonly trafficOnly?: true;
   readonly nodeCpu: number;
   readonly cpuPeriod?: number;
+  /** Per node. */
+  readonly callers: number;
   readonly seconds: number;
   /** Seconds per node. */
   readonly warmUp: number;
@@ -42,7 +44,6 @@ export interface Measurement {
 
 /** The size of the cluster on which a table is created before it grows. */
 export const initialNodes = 3;
-const callersPerNode = 64;
 const rowBytes = 1000;
 /** Batch sizes and send windows adapt to a new load for about this long. */
 const transientMs = 2000;
@@ -50,15 +51,15 @@ const transientMs = 2000;
 const quietShare = 0.005;
 
 export async function measure(cleanup: Cleanup, nodes: number, options: ScalingOptions): Promise<Measurement> {
-  const { grown, trafficOnly, nodeCpu, cpuPeriod, seconds, warmUp } = options;
+  const { grown, trafficOnly, nodeCpu, cpuPeriod, callers, seconds, warmUp } = options;
   const added = grown ? Array.from({ length: nodes - initialNodes }, (_, at) => `n${initialNodes + at + 1}`) : [];
-  const quota = trafficOnly ? {} : { nodeCpu: [nodeCpu], cpuPeriod };
+  const quota = trafficOnly ? {} : { nodeCpu: [nodeCpu], cpuPeriod, isWeighted: true };
   const { cluster, client } = await Testbed.start(cleanup, { nodes, isolation: "processes", drained: added, ...quota });
   await client.admin.setPolicy({ mode: "static" });
   for (const node of added) await client.admin.undrain(node);
   printProgress(`  placement settled after ${((await settle(client)) / 1000).toFixed(1)} s`);
 
-  const load = new ClosedLoop(client, callersPerNode * nodes);
+  const load = new ClosedLoop(client, callers * nodes);
   const run = (operation: Operation): Promise<Throughput> =>
     load.during(operation, () => throughputOf(cluster, load, seconds));
   let gets: Throughput | undefined;

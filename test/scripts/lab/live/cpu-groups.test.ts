@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { findCpuController, quotaFiles } from "../../../../scripts/lab/live/cpu-groups.js";
+import { findCpuController, quotaFiles, weightFile } from "../../../../scripts/lab/live/cpu-groups.js";
 import { coresOf } from "../../../../scripts/lab/live/node-cpu.js";
 
 const unified = "30 23 0:26 / /cg/unified rw shared:4 - cgroup2 cgroup2 rw\n";
@@ -22,6 +22,11 @@ describe("CPU quotas", () => {
     assert.deepEqual(quotaFiles(1, 0.15, 20), { "cpu.cfs_period_us": "20000", "cpu.cfs_quota_us": "3000" });
     assert.deepEqual(quotaFiles(2, 0.15, 100), { "cpu.max": "15000 100000" });
     assert.throws(() => quotaFiles(2, 0.01, 20), /raise --cpu-period/);
+  });
+
+  it("converts cores to the weight of a container's request", () => {
+    assert.deepEqual(weightFile(1, 0.1), ["cpu.shares", "102"]);
+    assert.deepEqual(weightFile(2, 0.001), ["cpu.weight", "1"]);
   });
 
   it("limits only nodes, and gives added nodes the last quota", () => {
