@@ -170,6 +170,8 @@ export class Balancer {
     if (undoing !== undefined) return undoing;
     const moving = streams.find(({ movingTo }) => movingTo !== undefined);
     if (moving !== undefined) return { balancing: `moving ${moving.name} to ${moving.movingTo?.join(", ")}` };
+    const ending = streams.find((stream) => this.moves.get(stream.name)?.hasSurplus(stream));
+    if (ending !== undefined) return { balancing: `removing the old copy of ${ending.name}` };
     if (nowMs - this.changedAtMs < this.timing.settleMs)
       return { balancing: "waiting until servers and stream leaders are stable" };
     const move = this.move(streams, known, nowMs);

@@ -39,6 +39,11 @@ export class MoveWatch {
     return found;
   }
 
+  /** Whether the stream still lists its old copy, which it can for a moment after JetStream has ended the move. */
+  hasSurplus({ copies }: StreamPlacement): boolean {
+    return this.origin.length > 0 && copies.length > this.origin.length;
+  }
+
   lostDestination(): string | undefined {
     if (this.origin.length === 0) return undefined;
     return this.targets.find(

@@ -99,6 +99,19 @@ class Model {
 const equal = (count: number): number[] => Array.from({ length: count }, () => 100);
 
 describe("NATS balancer", () => {
+  it("takes no further step, and reports no balance, while a moved stream still lists its old copy", () => {
+    const model = new Model(equal(6));
+    model.run(10);
+    model.versions.set("s4", "2.15.1");
+    model.onStep = (step) => {
+      if (step.kind === "move") model.named(step.stream).holders.push("s4");
+    };
+    for (let polls = 0; polls < 100 && model.count("move") === 0; polls++) model.poll();
+    const { load, step } = model.poll();
+    assert.match(load.balancing, /^removing the old copy/);
+    assert.equal(step, undefined);
+  });
+
   it("spreads busy leaders by load and idle ones by number, and leaves the lease stream alone", () => {
     const model = new Model([600, 300, 300, 200, 200, 200, 0, 0, 0, 0, 0]);
     const { servers, balancing } = model.run(10);
