@@ -44,7 +44,8 @@ export function clusterMetrics({ gauge, counter }: MetricSet, monitor: ClusterMo
   function writeNodes(): void {
     const up = monitor.poller.nodes();
     const isServed = monitor.poller.partitions()?.every(({ term: held }) => held > 0) ?? false;
-    ready(isServed && up.length > 0 && up.every(({ state }) => state === "up") ? 1 : 0);
+    // No poll runs without a connection, so the last results remain.
+    ready(monitor.isConnected() && isServed && up.length > 0 && up.every(({ state }) => state === "up") ? 1 : 0);
     for (const { id, zone, state, draining: leaves } of up) {
       nodeUp(state === "up" ? 1 : 0, { node: id, zone });
       draining(leaves ? 1 : 0, { node: id });
@@ -104,7 +105,7 @@ export function clusterMetrics({ gauge, counter }: MetricSet, monitor: ClusterMo
     for (const { partition, term: held, leader, seq } of monitor.poller.partitions() ?? []) {
       const labels = { partition: String(partition) };
       term(held, labels);
-      hasLeader(held > 0 && leader !== "" ? 1 : 0, { ...labels, leader });
+      hasLeader(monitor.isConnected() && held > 0 && leader !== "" ? 1 : 0, { ...labels, leader });
       ledger(seq, labels);
     }
     for (const [partition, ageMs] of monitor.leaseAges()) leaseAge(ageMs / 1000, { partition: String(partition) });
