@@ -5,13 +5,13 @@
 import { supports } from "../../src/config/versions.js";
 import type { Context } from "../../src/kernel/context.js";
 import { isReshaping } from "../../src/ledger/fold.js";
-import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
+import type { ClusterView } from "../../src/ledger/view.js";
 import { maxSegment, segmentOf } from "../../src/names/log-segments.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import { homeStreams } from "../../src/placement/log-streams.js";
-import type { ReplicaStatus } from "../../src/protocol/control.js";
 import { type LeaderConfig, type LogMovePace, ownGroups } from "./config.js";
 import type { Draft } from "./draft.js";
+import { primaryStatus } from "./primary-status.js";
 import type { Sessions } from "./sessions.js";
 
 const defaultPace: LogMovePace = { settleMs: 10_000, minRecords: 20 };
@@ -69,7 +69,7 @@ export class LogMover {
     if (fragment === undefined || next !== undefined || segment >= maxSegment) return false;
     if (view.moving.has(id) || isReshaping(view, id) || nowMs - seen.sinceMs < this.pace.settleMs * (segment + 1))
       return false;
-    const status = primaryStatus(view, sessions, fragment);
+    const status = primaryStatus(view, sessions, id);
     if (status?.state !== "serving" || status.lsn - seen.lsn < this.pace.minRecords) return false;
     // Trimming protects only the current segment and the one before it.
     return fragment.replicas.every(
@@ -89,17 +89,9 @@ function pendingMoves({ logHistories, fragments }: ClusterView): FragmentId[] {
 function record(draft: Draft, sessions: Sessions, id: FragmentId): void {
   const { view } = draft;
   const fragment = view.fragments.get(id);
-  const redirect = fragment === undefined ? undefined : primaryStatus(view, sessions, fragment)?.redirect;
+  const redirect = primaryStatus(view, sessions, id)?.redirect;
   const { segment = 0, next } = view.logHistories.get(id) ?? {};
   if (fragment === undefined || redirect?.segment !== segment) return;
   const { lsn, hash } = redirect;
   draft.emit({ kind: "logMoved", fragment: id, group: next ?? fragment.group, epoch: fragment.epoch + 1, lsn, hash });
-}
-
-/** The status from the current epoch's primary. An earlier primary's may be wrong. */
-function primaryStatus(view: ClusterView, sessions: Sessions, fragment: FragmentView): ReplicaStatus | undefined {
-  const session = sessions.get(fragment.primary);
-  if (session === undefined || view.nodes.get(fragment.primary)?.incarnation !== session.incarnation) return undefined;
-  const status = session.statuses.get(fragment.id);
-  return status?.epoch === fragment.epoch ? status : undefined;
 }

@@ -20,6 +20,7 @@ import type { Position, TableDef } from "../../src/table/table.js";
 import type { Draft } from "./draft.js";
 import { splitRestriction } from "./indexes.js";
 import { fragmentIn } from "./moves/commands.js";
+import { primaryStatus } from "./primary-status.js";
 import type { LeaderState } from "./state.js";
 
 type Of<K extends AdminRequest["kind"]> = Extract<AdminRequest, { kind: K }>;
@@ -201,18 +202,13 @@ export function recordReshapes(state: LeaderState, draft: Draft, { wallMs }: Con
   for (const merge of [...draft.view.merges.values()]) recordMerge(state, draft, merge, wallMs);
 }
 
-/** The status from the current epoch's primary. An earlier primary's may be wrong. */
-function primaryStatus({ sessions }: LeaderState, { view }: Draft, id: number): ReplicaStatus | undefined {
-  const fragment = view.fragments.get(id);
-  if (fragment === undefined) return undefined;
-  const session = sessions.get(fragment.primary);
-  if (session === undefined || view.nodes.get(fragment.primary)?.incarnation !== session.incarnation) return undefined;
-  const status = session.statuses.get(id);
-  return status?.state === "serving" && status.epoch === fragment.epoch ? status : undefined;
+function servingStatus({ sessions }: LeaderState, { view }: Draft, id: number): ReplicaStatus | undefined {
+  const status = primaryStatus(view, sessions, id);
+  return status?.state === "serving" ? status : undefined;
 }
 
 function recordSplit(state: LeaderState, draft: Draft, { fragment, child }: Split, atMs: number): void {
-  const status = primaryStatus(state, draft, fragment);
+  const status = servingStatus(state, draft, fragment);
   const { cut, refused, upperLoad } = status ?? {};
   if (cut?.child === child) {
     const split = { fragment, child, at: cut.at, baseLsn: cut.lsn, baseHash: cut.hash, atMs };
@@ -221,7 +217,7 @@ function recordSplit(state: LeaderState, draft: Draft, { fragment, child }: Spli
 }
 
 function recordMerge(state: LeaderState, draft: Draft, { left, right }: Merge, atMs: number): void {
-  const joined = primaryStatus(state, draft, left)?.joined;
+  const joined = servingStatus(state, draft, left)?.joined;
   if (joined?.right === right) {
     const { lsn, rightLsn, changedLsn } = joined;
     draft.emit({ kind: "fragmentsMerged", left, right, lsn, rightLsn, changedLsn, atMs });
