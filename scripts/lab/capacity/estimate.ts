@@ -1,16 +1,20 @@
 // Compares the capacity that a cluster reports with the capacity found by a load ramp.
 
 import { printProgress } from "../live/figures.js";
+import { queriesPerRequest } from "./requests.js";
 import { sum, summarize, summaryText } from "./statistics.js";
 import { type Finding, percent, type Scenario, type Suite } from "./suite.js";
+import { fragments, rowsPerFragment } from "./testbed.js";
 
 const nearSaturation = 0.9;
 /** Rows per second: slow enough that loading the table reveals nothing about the capacity. */
 const preloadRate = 500;
 
 export async function checkEstimate(suite: Suite, scenario: Scenario): Promise<readonly Finding[]> {
-  const { capacity } = await suite.ramp(scenario);
-  const rate = nearSaturation * capacity;
+  const ramp = await suite.ramp(scenario);
+  const rate = nearSaturation * ramp.capacity;
+  const capacity = Math.round(ramp.capacity * queriesPerRequest(scenario.mix, fragments, rowsPerFragment));
+  const inRequests = capacity === ramp.capacity ? "" : ` (${ramp.capacity} requests/s)`;
   return suite.withCluster(scenario, { warmUpRate: rate / 3, preloadRate }, async (testbed, generator) => {
     const estimateAfter = async (offered: number, seconds: number) => {
       const load = summarize(await generator.run(scenario.mix, { rate: offered, seconds: suite.seconds(seconds) }));
@@ -22,7 +26,7 @@ export async function checkEstimate(suite: Suite, scenario: Scenario): Promise<r
     const saturated = [...testbed.saturatedNodes].join(", ");
     const heavy = await estimateAfter(rate, 60);
     const text = ({ reported, ratio }: typeof light): string =>
-      `${reported.toFixed(0)}/s, ${percent(ratio)} of ${capacity}/s`;
+      `${reported.toFixed(0)}/s, ${percent(ratio)} of ${capacity}/s${inRequests}`;
     return [
       {
         kind: "requirement",

@@ -26,6 +26,14 @@ export const mixes = {
 } as const satisfies Record<string, readonly Operation[]>;
 export type Mix = keyof typeof mixes;
 
+/** Nodes count a range read once for each fragment that it touches. */
+export function queriesPerRequest(mix: Mix, fragments: number, rowsPerFragment: number): number {
+  const operations: readonly Operation[] = mixes[mix];
+  const ranges = operations.filter((operation) => operation === "scan" || operation === "aggregate").length;
+  const crossing = ((fragments - 1) * (scanRows - 1)) / (fragments * rowsPerFragment);
+  return 1 + (crossing * ranges) / operations.length;
+}
+
 export const paths = ["library", "router"] as const;
 export type Path = (typeof paths)[number];
 

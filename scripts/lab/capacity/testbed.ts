@@ -29,8 +29,8 @@ export interface Usage {
   readonly rssBytes: number;
 }
 
-const fragments = 36;
-const rowsPerFragment = 100;
+export const fragments = 36;
+export const rowsPerFragment = 100;
 const rowsPerBatch = 20;
 export const rows = fragments * rowsPerFragment;
 
