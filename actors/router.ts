@@ -234,13 +234,14 @@ function endRequests({ admission, tracker, transactions }: RouterState, context:
 
 /** Updates the views, and resumes the work that was waiting for a change. */
 function onViews(
-  { source, dispatcher, tableChanges, requestHandler }: RouterState,
+  { admission, source, dispatcher, tableChanges, requestHandler }: RouterState,
   message: Parameters<ViewSource["on"]>[0],
   context: Context,
 ): Effects {
   const news = source.on(message);
   if (news === undefined) return none;
   if (!news.changed) return news.effects;
+  admission.viewChanged();
   const effects: Effect[] = [...news.effects];
   effects.push(
     ...dispatcher.viewChanged(context),

@@ -11,6 +11,7 @@ import type { Effect, Effects, Request } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
 import { rejected } from "../../src/kernel/rejected.js";
+import { courseOf, peakTenantOf } from "../../src/load/peak-tenant.js";
 import type { ForecastQuery, RecordNews } from "../../src/protocol/forecast.js";
 import { decodeForecastQuery } from "../../src/protocol/forecast-codec.js";
 import { type CachedForecast, pathsOf } from "./forecast-cache.js";
@@ -69,6 +70,7 @@ export function drawSums(state: ForecasterState, jobs: SumJob[], context: Contex
 function answerOf(state: ForecasterState, { query, all, largest, sum }: SumJob, context: Context): object {
   const slotMs = state.horizons.find(({ name }) => name === query.horizon)?.slotMs ?? 0;
   const page = all.slice(query.skip, query.skip + limits.forecastPage);
+  const peakTenant = query.group === undefined ? peakTenantOf(all.map(({ news }) => courseOf(news))) : undefined;
   return {
     table: query.table,
     horizon: query.horizon,
@@ -83,6 +85,7 @@ function answerOf(state: ForecasterState, { query, all, largest, sum }: SumJob, 
       recent: totalOf(all),
       record: recordOf(all.map(({ news }) => news.record)),
     },
+    ...(peakTenant !== undefined && { peakTenant }),
     series: page.map((posted) => seriesOf(posted, slotMs)),
     next: query.skip + page.length < all.length ? query.skip + page.length : null,
     forecasters: state.forecastCache.forecasters(context.nowMs),

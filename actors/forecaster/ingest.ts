@@ -14,6 +14,7 @@ import { partitionOfFragment } from "../../src/names/subjects.js";
 import { rateOf } from "./learn.js";
 import { createReplay, type Replayed } from "./replay.js";
 import type { ForecasterState } from "./state.js";
+import { surplusTenantSeries } from "./tenant-series.js";
 import { noteTotal, publishDay, publishTotal, restoreTotal } from "./total.js";
 
 /** Processes a stream record now, or queues it if the work budget of this iteration is spent. */
@@ -139,6 +140,10 @@ export function forgetOld(state: ForecasterState, { wallMs, nowMs }: Context): v
   const reachMs = Math.max(...state.horizons.map(({ slotMs, historySlots }) => slotMs * historySlots));
   for (const [key, { atMs }] of state.seen) {
     if (wallMs - atMs <= reachMs && !isGone(state, key)) continue;
+    state.seen.delete(key);
+    state.entries.delete(key);
+  }
+  for (const key of surplusTenantSeries(state.seen, wallMs - Math.max(...state.horizons.map(({ slotMs }) => slotMs)))) {
     state.seen.delete(key);
     state.entries.delete(key);
   }

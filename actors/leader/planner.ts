@@ -30,6 +30,7 @@ import { updateDemands } from "./planner/demands.js";
 import { evaluateMoves } from "./planner/evaluation.js";
 import { beginActions, plannerName } from "./planner/execute.js";
 import { buildLoadForecast, stepsAt } from "./planner/load-forecast.js";
+import { withPeakTenants } from "./planner/peak-tenants.js";
 import { type Workload, workloadOf } from "./planner/workload.js";
 import { effectivePolicy, onLoadHistory } from "./policy-trial.js";
 import type { LeaderState, PlannerMemory, Round } from "./state.js";
@@ -108,7 +109,9 @@ export function planAhead(state: LeaderState, draft: Draft, context: Context): v
   // Until a full interval of load has been observed, only rebalance, unless a node is saturated.
   const isEarly = input.loadForecast.series === 0 && !input.input.nodes.some(({ isSaturated }) => isSaturated);
   const proposed = isEarly ? planBalance(input.input, policy) : planRound(input.input, policy);
-  const plan = planner.cpuLimits.isSettled(context.nowMs) ? proposed : { ...proposed, actions: [] };
+  const plan = planner.cpuLimits.isSettled(context.nowMs)
+    ? withPeakTenants(state, draft.view, proposed)
+    : { ...proposed, actions: [] };
   planner.last = { ...input, plan, policy };
   evaluateMoves(state, draft, planner.last, context);
   if (policy.mode === "reactive" || policy.mode === "predictive") beginActions(state, draft, plan, context);

@@ -1,6 +1,7 @@
 // Validates a new table and places its fragments and replicas.
 
 import { limits } from "../../src/config/limits.js";
+import { supports } from "../../src/config/versions.js";
 import { type Fault, fail, ok, type Result } from "../../src/kernel/fault.js";
 import type { LedgerEvent } from "../../src/ledger/event.js";
 import { firstLsnOf } from "../../src/ledger/first-lsn.js";
@@ -43,6 +44,7 @@ export function makeTable(
     key: request.key,
     replicas: request.replicas === 0 ? defaultReplicas : request.replicas,
     ...(request.ttlMs === undefined ? {} : { ttlMs: request.ttlMs }),
+    ...(request.tenantKey !== undefined && { tenantKey: request.tenantKey }),
     ...(firstLsn > 1 && { firstLsn }),
     ...(valuesOf !== undefined && { valuesOf }),
   };
@@ -93,6 +95,11 @@ export function validateNewTable(
   if (tableNamed(draft.view, name) !== undefined) return fail("TABLE_EXISTS", `there is a table ${name} already`);
   if (draft.view.tables.size >= limits.tables)
     return fail("NOT_POSSIBLE", `a control partition holds at most ${limits.tables} tables; drop one first`);
+  if (request.tenantKey !== undefined && !supports(draft.view, "tenantKeys"))
+    return fail(
+      "NOT_POSSIBLE",
+      "a tenant key needs cluster version 3; finish the upgrade first (see: foreshard upgrade status)",
+    );
   if (replicas > limits.replicas)
     return fail("BAD_REQUEST", `replicas must be from 1 to ${limits.replicas}, not ${replicas}`);
   if (partitioning === "hash" && splitAt.length > 0)

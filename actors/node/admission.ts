@@ -1,5 +1,6 @@
 // Admission control by queueing delay. A node starts a slice of work and then yields, so that heartbeats, log records
-// and running operations come first. Requests wait meanwhile in a queue that is fair between client groups.
+// and running operations come first. Requests wait meanwhile in a queue that is fair between client groups,
+// and between the tenants of a group.
 // - The queue never waits for a rate: a wrong capacity estimate changes the slice size, not the throughput.
 // - A rejected operation has not been started. Commits and aborts are neither delayed nor rejected.
 // - Scans and aggregates run for an unknown time, so each group runs a limited number of them at once.
@@ -10,6 +11,7 @@ import type { Context } from "../../src/kernel/context.js";
 import { type Effect, type Effects, none } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
 import { DelayQueue } from "../../src/load/delay-queue.js";
+import { noTenant, type TenantGroup } from "../../src/load/tenant-group.js";
 import { estimatedWork } from "../../src/load/work.js";
 import { deadlinePassed } from "../shard/answer.js";
 import type { Done } from "../shard/jobs.js";
@@ -42,12 +44,12 @@ export function admit(state: NodeState, id: number, job: Job, groups: readonly s
   // A request that arrived after the last start shows that the node has yielded since.
   if (job.begunAtMs > admission.startedAtMs + (state.config.admissionSlice?.pauseMs ?? 0) && admission.queue.size === 0)
     admission.sliceWork = 0;
-  for (const group of new Set(groups)) {
+  for (const { group, tenant, own } of flowsOf(job, groups)) {
     const parts: number[] = [];
     let work = 0;
     let isScan = false;
-    job.parts.forEach(({ ops }, part) => {
-      if (groups[part] !== group) return;
+    for (const part of own) {
+      const ops = job.parts[part]?.ops ?? [];
       const places: number[] = [];
       ops.forEach((op, index) => {
         if (resolvesTransaction(op)) places.push(index);
@@ -56,15 +58,44 @@ export function admit(state: NodeState, id: number, job: Job, groups: readonly s
       });
       if (places.length > 0) effects.push(...dispatchPart(state, id, job, part, places, context.nowMs));
       if (places.length < ops.length) parts.push(part);
-    });
-    if (parts.length === 0) continue;
+    }
+    // Operations beyond a tenant's rate have been answered, and must not take the place of others in the queue.
+    if (parts.length === 0 || (tenant !== noTenant && parts.every((part) => waitingIn(job, part).length === 0)))
+      continue;
     const { begunAtMs: sinceMs, deadlineAtMs } = job;
     // One large query queues a scan for each fragment, which is no overload while its deadline is far.
     const maxWaitMs = isScan ? (deadlineAtMs - sinceMs) / 2 : objectiveOf(state.config) * ofObjective.maxWait;
     const request = { id, job, group, parts, isScan, work, sinceMs, maxWaitMs, deadlineAtMs };
-    admission.queue.add(`${isScan ? "scan" : "row"} ${group}`, request);
+    admission.queue.add(flowName(group, isScan), request, tenant);
   }
   return effects.concat(startQueued(state, context));
+}
+
+interface Flow {
+  readonly group: string;
+  readonly tenant: TenantGroup;
+  /** Indexes into the job's parts. */
+  readonly own: number[];
+}
+
+function flowsOf({ divided }: Job, groups: readonly string[]): Iterable<Flow> {
+  const flows = new Map<string, Flow>();
+  groups.forEach((group, part) => {
+    const tenant = divided?.tenants[part] ?? noTenant;
+    const key = divided === undefined ? group : `${tenant} ${group}`;
+    const known = flows.get(key);
+    if (known === undefined) flows.set(key, { group, tenant, own: [part] });
+    else known.own.push(part);
+  });
+  return flows.values();
+}
+
+function flowName(group: string, isScan: boolean): string {
+  return `${isScan ? "scan" : "row"} ${group}`;
+}
+
+export function isQueued({ admission: { queue } }: NodeState, group: string, tenant: TenantGroup): boolean {
+  return queue.has(flowName(group, false), tenant) || queue.has(flowName(group, true), tenant);
 }
 
 export function onAdmissionTimer(state: NodeState, context: Context): Effects {

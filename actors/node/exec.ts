@@ -11,15 +11,18 @@ import type { Context } from "../../src/kernel/context.js";
 import { type Effects, none, type Request } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
 import { rejected } from "../../src/kernel/rejected.js";
-import { groupOf, unnamedGroup } from "../../src/load/group.js";
+import { groupOf, otherGroup, unnamedGroup } from "../../src/load/group.js";
 import { opRequestBytes } from "../../src/load/kinds.js";
+import { isTenantGroup, noTenant } from "../../src/load/tenant-group.js";
+import { estimatedWork } from "../../src/load/work.js";
 import { type DirectAccess, partitionOfFragment } from "../../src/names/subjects.js";
 import { decodeExec } from "../../src/protocol/exec-codec.js";
 import type { ExecRequest, FragmentOps, Op, OpResult } from "../../src/query/exec.js";
-import { admit } from "./admission.js";
+import { admit, isQueued } from "./admission.js";
 import { finish, holdFor } from "./jobs.js";
 import { refuseBeyondQuota } from "./quotas.js";
-import type { Counted, Job, NodeState } from "./state.js";
+import type { Counted, Job, NodeState, TenantParts } from "./state.js";
+import { divideByTenant, tenantCell } from "./tenants.js";
 
 const fullRetryMs = 50;
 const partsPerOperation = 64;
@@ -37,7 +40,8 @@ export function onExec(state: NodeState, request: Request, access: Access | unde
       { kind: "reply", to: request.from, body: { fault: decoded.fault } },
       rejected("exec request", decoded.fault.message),
     ];
-  const exec = decoded.value;
+  const divided = divideByTenant(state, decoded.value.parts);
+  const exec = divided === undefined ? decoded.value : { ...decoded.value, parts: divided.parts };
   const user = access === undefined || request.user === "" ? undefined : request.user;
   const caller = access === undefined ? undefined : groupOf(request.user, state.config.clientGroups ?? {});
   if (exec.shed !== undefined) noteShed(state, exec, access, caller);
@@ -48,14 +52,14 @@ export function onExec(state: NodeState, request: Request, access: Access | unde
   const refused =
     accessFault(state, exec, access) ??
     full ??
-    shareFault(state, exec, user, settles) ??
+    shareFault(state, exec, user, settles ? 1 / 2 : isLight(state, divided, caller) ? 1 / 4 : 0) ??
     rateFault(state, exec, limited, context);
   if (refused !== undefined) {
-    if (refused === full) noteUnserved(state, exec, caller, context);
+    if (refused === full) noteUnserved(state, exec, divided, caller, context);
     if (refused.code === "OVERLOADED") state.sampling?.refused(countOf(exec));
     return [{ kind: "reply", to: request.from, body: { fault: refused } }];
   }
-  return begin(state, request, exec, { group: caller, user }, context);
+  return begin(state, request, exec, divided, { group: caller, user }, context);
 }
 
 /** Checks that the batch stays within the table and access type of its subject. */
@@ -103,17 +107,25 @@ function loadFault(state: NodeState, exec: ExecRequest, headroom: number): Fault
 }
 
 function noteShed(state: NodeState, exec: ExecRequest, access: Access | undefined, caller: string | undefined): void {
-  state.shedDemand.record(exec, caller, (fragment, group) => {
+  state.shedDemand.record(exec, caller, (fragment, group, { group: reported, count }) => {
     const table = state.shards.get(fragment)?.table;
     if (table === undefined || (access !== undefined && access.table !== table.name)) return undefined;
+    if (state.sampling !== undefined && table.tenantKey !== undefined && isTenantGroup(reported))
+      return tenantCell(state.sampling, { fragment, table: table.id }, caller ?? otherGroup, reported, count);
     return state.sampling?.counter.cell(fragment, table.id, group);
   });
 }
 
 /** Operations rejected for overload still count as demand. */
-function noteUnserved(state: NodeState, exec: ExecRequest, caller: string | undefined, { nowMs }: Context): void {
-  for (const part of exec.parts) {
-    const cell = cellOf(state, part, groupIn(exec, part, caller))?.cell;
+function noteUnserved(
+  state: NodeState,
+  exec: ExecRequest,
+  divided: TenantParts | undefined,
+  caller: string | undefined,
+  { nowMs }: Context,
+): void {
+  for (const [at, part] of exec.parts.entries()) {
+    const cell = cellOf(state, part, groupIn(exec, part, caller), divided?.tenants[at])?.cell;
     if (cell !== undefined) for (const op of part.ops) state.sampling?.unserved.refused(op, cell, fullRetryMs, nowMs);
   }
 }
@@ -123,15 +135,21 @@ function groupIn({ groups }: ExecRequest, { group = -1 }: FragmentOps, caller: s
   return caller ?? groups?.[group] ?? unnamedGroup;
 }
 
-/** Limits a direct client to a share of the node's outstanding operations. */
+/** Whether the batch is only for tenants that have nothing queued. */
+function isLight(state: NodeState, divided: TenantParts | undefined, group: string | undefined): boolean {
+  if (divided === undefined || group === undefined) return false;
+  return divided.tenants.every((tenant) => tenant !== noTenant && !isQueued(state, group, tenant));
+}
+
+/** Limits a direct client to a share of the node's outstanding operations, plus `reserve` of the remainder. */
 function shareFault(
   { opsOfUsers }: NodeState,
   exec: ExecRequest,
   user: string | undefined,
-  settles: boolean,
+  reserve: number,
 ): Fault | undefined {
   const held = user === undefined ? 0 : (opsOfUsers.get(user) ?? 0);
-  const share = settles ? (1 + limits.userShare) / 2 : limits.userShare;
+  const share = limits.userShare + reserve * (1 - limits.userShare);
   if (held === 0 || held + countOf(exec) <= limits.nodeOps * share) return undefined;
   return fault(
     "OVERLOADED",
@@ -163,6 +181,10 @@ function rateFault(
   return fault("OVERLOADED", note, { retryAfterMs, limit: userPerSecond ?? 0 });
 }
 
+function workOf(ops: readonly Op[]): number {
+  return ops.reduce((sum, op) => sum + estimatedWork(op), 0);
+}
+
 function countOf(exec: ExecRequest): number {
   return exec.parts.reduce((sum, part) => sum + part.ops.length, 0);
 }
@@ -172,6 +194,7 @@ function begin(
   state: NodeState,
   request: Request,
   exec: ExecRequest,
+  divided: TenantParts | undefined,
   caller: { readonly group: string | undefined; readonly user: string | undefined },
   context: Context,
 ): Effects {
@@ -184,9 +207,10 @@ function begin(
     from: request.from,
     results: exec.parts.map((part) => part.ops.map((): OpResult | undefined => undefined)),
     parts: exec.parts,
+    divided,
     deadlineAtMs: begunAtMs + Math.min(Math.max(0, exec.timeLeftMs), limits.deadlineMs),
     seenMs: exec.seenMs ?? 0,
-    cells: exec.parts.map((part, at) => cellOf(state, part, groups[at] ?? unnamedGroup)),
+    cells: exec.parts.map((part, at) => cellOf(state, part, groups[at] ?? unnamedGroup, divided?.tenants[at])),
     begunAtMs,
     queuedMs: exec.queuedMs ?? 0,
     missing: count,
@@ -204,11 +228,20 @@ function begin(
   return admit(state, id, job, groups, context);
 }
 
-function cellOf({ sampling, shards }: NodeState, { fragment }: FragmentOps, group: string): Counted | undefined {
+function cellOf(
+  { sampling, shards }: NodeState,
+  { fragment, ops }: FragmentOps,
+  group: string,
+  tenant = noTenant,
+): Counted | undefined {
   const slot = shards.get(fragment);
   if (slot === undefined || sampling === undefined) return undefined;
+  const table = slot.table.id;
   return {
-    cell: sampling.counter.cell(fragment, slot.table.id, group),
+    cell:
+      tenant === noTenant
+        ? sampling.counter.cell(fragment, table, group)
+        : tenantCell(sampling, { fragment, table }, group, tenant, workOf(ops)),
     tally: sampling.tallies.of(partitionOfFragment(fragment), slot.table.id),
   };
 }

@@ -37,8 +37,10 @@ export function offerToGate(
   context: Context,
 ): Effects {
   const decisions = places.flatMap((place) => {
-    const op = state.jobs.get(place.job)?.parts[place.part]?.ops[place.index];
-    return op === undefined ? [] : gate.admission.offer(group, gate.price(op), place, context.nowMs);
+    const job = state.jobs.get(place.job);
+    const op = job?.parts[place.part]?.ops[place.index];
+    const tenant = job?.divided?.tenants[place.part];
+    return op === undefined ? [] : gate.admission.offer(group, gate.price(op), place, context.nowMs, tenant);
   });
   return [...carryOut(state, decisions, context), ...arm(gate, context)];
 }
@@ -50,8 +52,8 @@ export function openGate(state: NodeState, gate: Gate, context: Context): Effect
 }
 
 function arm(gate: Gate, { nowMs }: Context): Effects {
-  const nextMs = gate.admission.nextMs(nowMs);
-  if (nextMs === undefined || gate.armed) return [];
+  const nextMs = gate.armed ? undefined : gate.admission.nextMs(nowMs);
+  if (nextMs === undefined) return [];
   gate.armed = true;
   return [{ kind: "wake", name: gateTimer, afterMs: Math.max(1, Math.ceil(nextMs)) }];
 }

@@ -132,7 +132,9 @@ export function finish(state: NodeState, id: number, job: Job, nowMs?: number): 
   state.bytesUnderWay -= job.bytes;
   if (nowMs !== undefined && isRowRequest(job))
     state.power.delays.replied(job.queuedMs + nowMs - job.begunAtMs, job.count);
-  const results = job.results.map((part) => part.map((result) => result ?? internal()));
+  const results =
+    job.divided?.places.map((places) => places.map(({ part, index }) => job.results[part]?.[index] ?? internal())) ??
+    job.results.map((part) => part.map((result) => result ?? internal()));
   const viewSeq = state.partitions.map(({ tail }) => tail.view.seq);
   return [{ kind: "reply", to: job.from, body: encodeExecReply({ viewSeq, results, ...timesAt(state, nowMs) }) }];
 }

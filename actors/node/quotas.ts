@@ -1,11 +1,13 @@
-// Enforces the rate quotas of client groups on a node, and reports their demand and storage use to the leader.
+// Enforces the rate quotas of client groups and tenants on a node, and reports their demand and storage use to the leader.
 
 import { resolvesTransaction } from "../../src/fragment/participant.js";
 import type { Effects } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
+import type { Fault } from "../../src/kernel/fault.js";
 import { layoutOf } from "../../src/ledger/layout.js";
 import { quotasFingerprint } from "../../src/ledger/settings.js";
 import type { ClusterView } from "../../src/ledger/view.js";
+import { noTenant } from "../../src/load/tenant-group.js";
 import type { QuotaReport } from "../../src/protocol/quota-shares.js";
 import type { Op } from "../../src/query/exec.js";
 import type { Marks } from "../../src/quota/meter.js";
@@ -24,7 +26,7 @@ export function applyQuotas(state: NodeState, view: ClusterView): Effects {
   return [...state.shards.values()].map(({ actor }) => ({ kind: "tell", to: actor, message: { kind: "pump" } }));
 }
 
-/** Rejects operations beyond their group's rate. `groups`: the client group of each part. */
+/** Rejects operations beyond the rate of their tenant or group. `groups`: the client group of each part. */
 export function refuseBeyondQuota(
   state: NodeState,
   id: number,
@@ -32,26 +34,54 @@ export function refuseBeyondQuota(
   groups: readonly string[],
   nowMs: number,
 ): Effects {
-  const { quotas } = state.shared;
   const refused: Done[] = [];
   job.parts.forEach(({ fragment, ops }, part) => {
-    const group = groups[part] ?? "";
     const isIndex = state.shards.get(fragment)?.table.valuesOf !== undefined;
     const counts = { operation: 0, part: 0, free: 0 };
     for (const op of ops) counts[chargeOf(op, isIndex)]++;
-    const waitMs = {
-      operation: counts.operation === 0 ? 0 : quotas.take(group, counts.operation, nowMs),
-      part: counts.part === 0 ? 0 : quotas.takeParts(group, counts.part, nowMs),
-      free: 0,
-    };
-    if (waitMs.operation + waitMs.part === 0) return;
-    const result = { op: "fault", fault: quotas.rateFault(group, Math.max(waitMs.operation, waitMs.part)) } as const;
-    for (const [index, op] of ops.entries())
-      if (waitMs[chargeOf(op, isIndex)] > 0) refused.push({ slot: { job: id, part, index }, result });
+    const tenant = job.divided?.tenants[part] ?? noTenant;
+    for (const charge of ["operation", "part"] as const) {
+      const count = counts[charge];
+      if (count === 0) continue;
+      // The tenant is charged first, so that its rejected operations do not use up the rate of its group.
+      const why =
+        (tenant === noTenant ? undefined : chargeTenant(state, tenant, charge, count, nowMs)) ??
+        chargeGroup(state, groups[part] ?? "", charge, count, nowMs);
+      if (why === undefined) continue;
+      const result = { op: "fault", fault: why } as const;
+      for (const [index, op] of ops.entries())
+        if (chargeOf(op, isIndex) === charge) refused.push({ slot: { job: id, part, index }, result });
+    }
   });
   if (refused.length === 0) return none;
   state.sampling?.refused(refused.length);
   return onDone(state, refused);
+}
+
+type Charge = "operation" | "part";
+
+function chargeGroup(
+  { shared: { quotas } }: NodeState,
+  group: string,
+  charge: Charge,
+  count: number,
+  nowMs: number,
+): Fault | undefined {
+  const waitMs = charge === "operation" ? quotas.take(group, count, nowMs) : quotas.takeParts(group, count, nowMs);
+  return waitMs === 0 ? undefined : quotas.rateFault(group, waitMs);
+}
+
+function chargeTenant(
+  state: NodeState,
+  tenant: string,
+  charge: Charge,
+  count: number,
+  nowMs: number,
+): Fault | undefined {
+  return (
+    chargeGroup(state, tenant, charge, count, nowMs) ??
+    (charge === "operation" ? state.shared.quotas.tenantRate.take(tenant, count, nowMs) : undefined)
+  );
 }
 
 /**
@@ -59,7 +89,7 @@ export function refuseBeyondQuota(
  * participant needed a token at the same moment, a large one would never pass. `isIndex`: the table stores a unique
  * index.
  */
-function chargeOf(op: Op, isIndex: boolean): "operation" | "part" | "free" {
+function chargeOf(op: Op, isIndex: boolean): Charge | "free" {
   if (resolvesTransaction(op)) return "free";
   const isAwayFromHome = op.op === "write" && op.phase?.kind === "prepare" && op.phase.others === undefined;
   return isIndex || isAwayFromHome ? "part" : "operation";

@@ -11,6 +11,7 @@ import type { CapacityMeter } from "../../src/load/capacity.js";
 import { type CountedCell, createCounter, type LoadCounter } from "../../src/load/counter.js";
 import { type GaugeReading, type Gauges, silentGauges } from "../../src/load/gauges.js";
 import { loadKinds, unservedKind } from "../../src/load/kinds.js";
+import { LargestTenants } from "../../src/load/largest-tenants.js";
 import { encodeSample, type LoadCell, type NodeLoad, type Sample } from "../../src/load/sample.js";
 import { createTallies, type Tallies } from "../../src/load/tally.js";
 import { createUnservedLoad, type UnservedLoad } from "../../src/load/unserved.js";
@@ -21,6 +22,7 @@ const askTimeoutMs = 2000;
 
 export interface Sampling {
   readonly counter: LoadCounter;
+  readonly tenants: LargestTenants;
   readonly tallies: Tallies;
   readonly unserved: UnservedLoad;
   /** Counts operations rejected at admission. */
@@ -51,6 +53,7 @@ export function createSampling(
   onInterval: (cells: readonly CountedCell[], spanMs: number) => void = () => undefined,
 ): Sampling {
   const counter = createCounter();
+  const tenants = new LargestTenants();
   const tallies = createTallies();
   const unserved = createUnservedLoad();
   const inFlight = new Map<Ticket, unknown>();
@@ -92,6 +95,7 @@ export function createSampling(
     cpuUse = spanMs > 0 ? load.threadCpuMs / spanMs : 0;
     unserved.settle(context.nowMs);
     const cells = counter.take();
+    tenants.age();
     const sumOf = (amount: (cell: CountedCell) => number): number => cells.reduce((sum, cell) => sum + amount(cell), 0);
     power?.note({
       spanMs,
@@ -127,6 +131,7 @@ export function createSampling(
 
   return {
     counter,
+    tenants,
     tallies,
     unserved,
     refused(count) {

@@ -1,11 +1,11 @@
 // Adds the demand that routers and clients have shed to this node's load, and tracks senders that are saturated.
-// A client can report only for its own group and the table of its request, and in proportion to what it sends.
+// A client can report only for its own group or a tenant, for the table of its request, and in proportion to what it sends.
 
 import type { SaturatedSender } from "../../src/health/signals.js";
 import { addUnserved, type Cell } from "../../src/load/counter.js";
 import { loadKinds } from "../../src/load/kinds.js";
 import type { ExecRequest } from "../../src/query/exec.js";
-import { maxShedPerOperation } from "../../src/query/exec-options.js";
+import { maxShedPerOperation, type ShedDemand } from "../../src/query/exec-options.js";
 
 const maxSenders = 32;
 
@@ -18,14 +18,15 @@ export class ShedDemandMeter {
   record(
     { shed = [], router = "unknown", parts }: ExecRequest,
     clientGroup: string | undefined,
-    cellOf: (fragment: number, group: string) => Cell | undefined,
+    cellOf: (fragment: number, group: string, demand: ShedDemand) => Cell | undefined,
   ): void {
     const counts = clientGroup === undefined ? this.counts.router : this.counts.client;
     const name = clientGroup ?? router;
     let allowance = maxShedPerOperation * parts.reduce((sum, { ops }) => sum + ops.length, 0);
-    for (const { fragment, group, kind, count, bySender } of shed) {
+    for (const demand of shed) {
+      const { fragment, group, kind, count, bySender } = demand;
       if (kind >= loadKinds.length || count > allowance) continue;
-      const cell = cellOf(fragment, clientGroup ?? group);
+      const cell = cellOf(fragment, clientGroup ?? group, demand);
       if (cell === undefined) continue;
       allowance -= count;
       addUnserved(cell, kind, count, 0);

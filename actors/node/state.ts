@@ -20,6 +20,7 @@ import type { MixMeter } from "../../src/load/mix.js";
 import type { Rate } from "../../src/load/rate.js";
 import type { ResourceGauge } from "../../src/load/resources.js";
 import type { Tally } from "../../src/load/tally.js";
+import type { TenantGroup } from "../../src/load/tenant-group.js";
 import type { SharedReader } from "../../src/log/shared-reader.js";
 import type { SharedWriter, Sharing } from "../../src/log/shared-writer.js";
 import type { LogLocation } from "../../src/names/log-segments.js";
@@ -132,11 +133,21 @@ export interface Counted {
   readonly tally: Tally;
 }
 
+/** A batch divided into parts of one tenant each. */
+export interface TenantParts {
+  readonly parts: readonly FragmentOps[];
+  readonly tenants: readonly TenantGroup[];
+  /** Where each operation of the request is in `parts`. */
+  readonly places: readonly (readonly Omit<Place, "job">[])[];
+}
+
 /** A request whose parts are being executed by shards. */
 export interface Job {
   readonly from: ReplyTo;
   readonly results: (OpResult | undefined)[][];
   readonly parts: readonly FragmentOps[];
+  /** Set if a table of the request has a tenant key. */
+  readonly divided: TenantParts | undefined;
   /** Monotonic time after which operations are no longer started. */
   readonly deadlineAtMs: number;
   /** The latest cluster time that the requester has seen, or 0. */
@@ -283,7 +294,7 @@ export interface Place {
   readonly index: number;
 }
 
-/** The parts of a job that belong to one client group. */
+/** The parts of a job that belong to one client group and tenant. */
 export interface GroupRequest extends Queued {
   readonly id: number;
   readonly job: Job;

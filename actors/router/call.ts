@@ -4,6 +4,7 @@ import type { Context } from "../../src/kernel/context.js";
 import type { Effects } from "../../src/kernel/effect.js";
 import type { Fault } from "../../src/kernel/fault.js";
 import type { FragmentView } from "../../src/ledger/view.js";
+import type { TenantGroup } from "../../src/load/tenant-group.js";
 import type { NodeId } from "../../src/names/subjects.js";
 import type { Op, OpResult } from "../../src/query/exec.js";
 import type { Located } from "./locations.js";
@@ -55,6 +56,8 @@ export interface Operation {
 /** An operation in progress. */
 export interface Call {
   readonly operation: Operation;
+  /** Undefined until the call is routed, and for a table without a tenant key. */
+  tenant?: TenantGroup;
   /** An attempt got no reply, so the write may have been applied. */
   maybeDone: boolean;
   ended: boolean;
@@ -76,4 +79,9 @@ export interface Call {
   epochTried: number;
   dueMs: number;
   lastFault: Fault | undefined;
+}
+
+/** Rejections are tracked by client group and tenant, so that those of one tenant do not throttle another. */
+export function flowOf({ operation: { group }, tenant }: Call): string {
+  return tenant === undefined ? group : `${tenant} ${group}`;
 }

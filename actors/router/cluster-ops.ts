@@ -124,6 +124,7 @@ function tableLine(view: ClusterView, table: TableDef) {
     fragments: fragments.length,
     serving: fragments.filter((fragment) => fragment.activatedEpoch === fragment.epoch).length,
     ...(table.ttlMs === undefined ? {} : { ttlMs: table.ttlMs }),
+    ...(table.tenantKey === undefined ? {} : { tenantKey: table.tenantKey }),
     ...(table.indexes === undefined ? {} : { indexes: table.indexes.map(indexLine) }),
   };
 }

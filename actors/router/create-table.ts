@@ -7,6 +7,7 @@ import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import type { BodyOf } from "../../src/protocol/operations.js";
 import { decodeBound, splitRange } from "../../src/table/key.js";
 import type { KeySchema, KeyType, Partitioning, RowKey, TableDef } from "../../src/table/table.js";
+import { tenantKeyProblem } from "../../src/table/tenant.js";
 
 export type CreateTable = Extract<AdminRequest, { kind: "createTable" }>;
 
@@ -14,13 +15,15 @@ const defaultFragments = 16;
 const keyTypes: readonly KeyType[] = ["string", "number", "date", "bytes", "tuple", "any"];
 
 export function createTableRequest(
-  { name, partitioning: given, key: keyTypes, replicas, ttlMs, minVersion, ...rest }: BodyOf<"createTable">,
+  { name, partitioning: given, key: keyTypes, replicas, ttlMs, tenantKey, minVersion, ...rest }: BodyOf<"createTable">,
   hash: Hash,
   defaultReplicas = 0,
 ): Result<CreateTable> {
   const partitioning = given ?? "hash";
   const key = keySchema(keyTypes);
   if (!key.ok) return key;
+  const problem = tenantKey === undefined ? undefined : tenantKeyProblem(tenantKey, key.value);
+  if (problem !== undefined) return fail("BAD_REQUEST", problem);
   const splitAt = splitKeys(partitioning, key.value, rest.splitAt ?? [], hash);
   if (!splitAt.ok) return splitAt;
   const fragments = fragmentCount(partitioning, rest.fragments, splitAt.value.length);
@@ -34,6 +37,7 @@ export function createTableRequest(
     splitAt: splitAt.value,
     replicas: replicas ?? defaultReplicas,
     ...(ttlMs === undefined ? {} : { ttlMs }),
+    ...(tenantKey === undefined ? {} : { tenantKey }),
     ...(minVersion === undefined ? {} : { minVersion }),
   });
 }
@@ -49,6 +53,7 @@ export function differenceFrom(found: TableDef, request: CreateTable, replicas: 
     ["key", keyText(found.key), keyText(request.key)],
     ["replicas", found.replicas, replicas === 0 ? found.replicas : replicas],
     ["ttlMs", found.ttlMs ?? "none", request.ttlMs ?? "none"],
+    ["tenantKey", found.tenantKey ?? "none", request.tenantKey ?? "none"],
   ] as const;
   const differing = settings.filter(([, has, wanted]) => has !== wanted);
   if (differing.length === 0) return undefined;

@@ -9,10 +9,11 @@ import type { AskOutcome, Effect, Effects, Ticket } from "../../src/kernel/effec
 import { none } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
 import { rejected } from "../../src/kernel/rejected.js";
+import { tenantOfOp } from "../../src/load/tenant-group.js";
 import { decodeExecReply } from "../../src/protocol/exec-codec.js";
 import type { ExecReply, OpResult } from "../../src/query/exec.js";
 import { limitsOf } from "./batching.js";
-import type { Call, Operation, Outcome } from "./call.js";
+import { type Call, flowOf, type Operation, type Outcome } from "./call.js";
 import type { RouterConfig } from "./config.js";
 import { tableGone } from "./errors.js";
 import { faultIn } from "./faults.js";
@@ -79,11 +80,13 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
         ? locations.readerOf(operation.table, fragment, context.random)
         : fragment.primary;
     call.node = node;
+    if (operation.table.def.tenantKey !== undefined)
+      call.tenant ??= tenantOfOp(operation.table.def, operation.opFor(fragment));
     call.epochTried = fragment.epoch;
     call.sent = false;
     const isThrottled = call.attempts === 0 || (call.overloads > 0 && !call.maybeDone && waitsOutOverload(call));
     if (operation.lane === "quick" && isThrottled) {
-      const rejection = throttle.refusal(node, operation.group, context.nowMs, context.random);
+      const rejection = throttle.refusal(node, flowOf(call), context.nowMs, context.random);
       if (rejection !== undefined) return overloaded(call, rejection, false, context);
     }
     return queues.add(call, context);
@@ -153,7 +156,7 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
   }
 
   function settle(call: Call, result: OpResult, context: Context): Effects {
-    if (result.op !== "fault") throttle.accepted(call.node, call.operation.group, context.nowMs);
+    if (result.op !== "fault") throttle.accepted(call.node, flowOf(call), context.nowMs);
     if (call.ended) return none;
     if (result.op !== "fault") {
       if (call.fragment === undefined) return none;
@@ -166,7 +169,7 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
     if (call.ended) return none;
     switch (decision.kind) {
       case "final":
-        throttle.accepted(call.node, call.operation.group, context.nowMs);
+        throttle.accepted(call.node, flowOf(call), context.nowMs);
         return end(call, { fault: why, fragment: call.fragment }, context);
       case "stale": {
         if (call.toPrimary) return pause(call, 0, why, context);
@@ -174,8 +177,8 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
         return place(call, context);
       }
       case "overloaded": {
-        const { group } = call.operation;
-        if (isRateLimit(why)) reports.noteRateLimit(group, context.nowMs);
+        const group = flowOf(call);
+        if (isRateLimit(why)) reports.noteRateLimit(call.tenant || call.operation.group, context.nowMs);
         return overloaded(call, why, throttle.refused(call.node, group, retryAfterMsOf(why), context.nowMs), context);
       }
       case "unknown":

@@ -19,7 +19,7 @@ import { createQuota } from "./quota.js";
 /** Describes a query that has passed admission control. */
 export interface Arrival {
   readonly arrivedMs: number;
-  readonly detector: OverloadDetector;
+  readonly detector: Pick<OverloadDetector, "finished">;
 }
 
 export interface PendingRequest {

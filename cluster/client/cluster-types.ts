@@ -13,6 +13,8 @@ export interface TableInfo {
   readonly serving: number;
   /** Default TTL of new rows, if any. */
   readonly ttlMs?: number;
+  /** The part of the partition key that names the tenant, if any. */
+  readonly tenantKey?: "partition" | `prefix:${string}`;
   /** Absent if there are none. `Cluster.indexes` reports build progress. */
   readonly indexes?: readonly Pick<IndexInfo, "name" | "fields" | "unique">[];
 }
@@ -138,7 +140,12 @@ export interface CreateTableOptions extends Deadline {
   readonly replicas?: number;
   /** Default TTL of new rows, in milliseconds. A write can override it. */
   readonly ttlMs?: number;
-  /** Accepts an existing table with the same partitioning, key, `ttlMs` and (if given) `replicas`. */
+  /**
+   * The part of the partition key that names the tenant: `partition` for all of it, or `prefix:/` for the text before
+   * the first `/`. Of an array, only the first element counts. Load is then queued, limited and forecast by tenant.
+   */
+  readonly tenantKey?: "partition" | `prefix:${string}`;
+  /** Accepts an existing table with the same partitioning, key, `ttlMs`, `tenantKey` and (if given) `replicas`. */
   readonly ifAbsent?: boolean;
   /** All row versions will be at least this large: for a table that replaces one of another cluster. */
   readonly minVersion?: number;

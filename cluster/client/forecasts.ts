@@ -3,6 +3,7 @@
 export interface ForecastOptions {
   readonly table: string;
   readonly fragment?: number;
+  /** A client group, or `tenant:NAME` for one of the largest tenants. */
   readonly group?: string;
   /** `short` (default): twelve steps of a minute; `long`: twelve of five minutes, at the default sample interval. */
   readonly horizon?: "short" | "long";
@@ -88,6 +89,8 @@ export interface ForecastResult {
   readonly levels: readonly number[];
   /** Sum of all series, using their recent correlation. */
   readonly total: ForecastQuantiles & { readonly series: number; readonly summed: number };
+  /** The tenant behind the peak and its share of the load then, if one stands out. */
+  readonly peakTenant?: { readonly tenant: string; readonly share: number };
   readonly series: readonly SeriesForecastInfo[];
   /** Pass as `skip` to get more series; null after the last page. */
   readonly next: number | null;

@@ -2,7 +2,6 @@
 // and the load timeline.
 
 import { highIndex, lowIndex, medianIndex, quantileCount } from "../../src/forecast/quantiles.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
 import type { PlanInfo } from "../client/index.js";
 import type { ClusterMonitor } from "../monitoring/collector/monitor.js";
 import type { Band } from "../monitoring/collector/node-forecasts.js";
@@ -12,6 +11,7 @@ import { nodeDetails, planSummary } from "../monitoring/messages/health.js";
 import { natsCells, natsHeads } from "../monitoring/messages/nats-load.js";
 import { moveStep, plannedSteps, type Step } from "../monitoring/messages/plan.js";
 import { packageVersion } from "../platform/version.js";
+import { busiestOf } from "./busiest.js";
 import { nodeOutlook, withoutStarted } from "./outlook.js";
 import { quotaLines } from "./quota-lines.js";
 import type {
@@ -31,7 +31,6 @@ const dayMs = 24 * hourMs;
 const historyPoints = 120;
 const maxSteps = 12;
 const maxMarks = 200;
-const maxBusiest = 3;
 const closedGraceMs = 3_000;
 
 /**
@@ -203,26 +202,6 @@ export function clientsOf(monitor: ClusterMonitor): Clients {
     busiest: busiestOf(monitor),
     quotas: quotaLines(monitor.poller.quotas()),
   };
-}
-
-function busiestOf({ traffic, poller }: ClusterMonitor): string[] {
-  const fragmentName = (id: number): string => {
-    const view = poller.views().get(partitionOfFragment(id));
-    return `${view?.tables.get(view.fragments.get(id)?.table ?? -1)?.name ?? "?"}/${id}`;
-  };
-  return [
-    ...largestShares("Busiest client groups by work", traffic.groupWork(), String),
-    ...largestShares("Busiest fragments by work", traffic.fragmentWork(), fragmentName),
-  ];
-}
-
-function largestShares<K>(title: string, rates: ReadonlyMap<K, number>, nameOf: (key: K) => string): string[] {
-  const active = [...rates].filter(([, rate]) => rate > 0).sort(([, a], [, b]) => b - a);
-  const total = active.reduce((sum, [, rate]) => sum + rate, 0);
-  const shares = active
-    .slice(0, maxBusiest)
-    .map(([key, rate]) => `${nameOf(key)} (${Math.round((rate / total) * 100)} %)`);
-  return shares.length === 0 ? [] : [`${title}: ${shares.join(", ")}`];
 }
 
 export function plannerSummaryOf(monitor: ClusterMonitor): PlannerSummary {

@@ -251,7 +251,7 @@ export interface Clients {
   }[];
   /** Demand rejected before execution, which the tables' figures omit. */
   readonly shedPerSecond?: number;
-  /** The client groups and fragments with the most requests. */
+  /** The client groups, tenants and fragments with the most requests, and the tenants behind peaks. */
   readonly busiest?: readonly string[];
   /** Quota usage of client groups, highest first. */
   readonly quotas: readonly string[];

@@ -11,6 +11,7 @@ import * as z from "zod";
 import { FaultError } from "../../cluster/client/index.js";
 import { fault } from "../../src/kernel/fault.js";
 import { valueOfJson } from "../../src/kernel/json-text.js";
+import { tenantKeySchema } from "../../src/table/tenant.js";
 
 export const backupFormat = 1;
 const manifestName = "manifest.json";
@@ -33,6 +34,7 @@ const table = z.object({
   fragments: count,
   /** Default TTL of new rows. */
   ttlMs: count.optional(),
+  tenantKey: tenantKeySchema.optional(),
   /** Definitions only; a restore rebuilds the indexes from the rows. */
   indexes: z
     .array(

@@ -11,10 +11,11 @@ import { damaged, type TableEntry } from "./manifest.js";
 export type TableOptions = CreateTableOptions & KeyedTable & { readonly fragments: number };
 
 export function tableOptionsOf(entry: TableEntry, name: string, hash: Hash): TableOptions {
-  const { partitioning, replicas, fragments, ttlMs } = entry;
+  const { partitioning, replicas, fragments, ttlMs, tenantKey } = entry;
   const { partition, sort } = entry.key;
   const key = sort === undefined ? { partition } : { partition, sort };
-  const options = { name, partitioning, key, replicas, fragments, ...(ttlMs === undefined ? {} : { ttlMs }) };
+  const settings = { ...(ttlMs !== undefined && { ttlMs }), ...(tenantKey !== undefined && { tenantKey }) };
+  const options = { name, partitioning, key, replicas, fragments, ...settings };
   if (partitioning === "hash") return options;
   const splitAt = splitKeys(options, boundsIn(entry), hash);
   return { ...options, splitAt, fragments: splitAt.length + 1 };

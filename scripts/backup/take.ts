@@ -118,7 +118,7 @@ interface Draft {
 
 type Definition = Pick<
   TableEntry,
-  "name" | "partitioning" | "key" | "replicas" | "fragments" | "ttlMs" | "indexes" | "splitAt"
+  "name" | "partitioning" | "key" | "replicas" | "fragments" | "ttlMs" | "tenantKey" | "indexes" | "splitAt"
 >;
 
 interface Defined extends Draft {
@@ -203,7 +203,7 @@ async function pageOf(client: Client, table: string, cursor: string | undefined,
 
 async function definitionOf(client: Client, name: string): Promise<Definition> {
   const { table } = await withRetries(() => client.cluster.table(name));
-  const { partitioning, key, replicas, ttlMs } = table;
+  const { partitioning, key, replicas, ttlMs, tenantKey } = table;
   const fragments = await withRetries(() => client.cluster.fragments(name));
   const indexes = await readIndexes(client, table);
   return {
@@ -213,6 +213,7 @@ async function definitionOf(client: Client, name: string): Promise<Definition> {
     replicas,
     fragments: fragments.length,
     ...(ttlMs === undefined ? {} : { ttlMs }),
+    ...(tenantKey === undefined ? {} : { tenantKey }),
     ...(indexes.length === 0 ? {} : { indexes }),
     splitAt: toBase64(pack(partitioning === "range" ? cutsOf(fragments) : [])),
   };

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import type { QuotaInfo, QuotaUsage } from "../../cluster/client/index.js";
+import { everyTenant } from "../../src/load/tenant-group.js";
 import { readSize } from "../../src/text/size.js";
 import { listArgument } from "./arguments.js";
 import { UsageError } from "./failure.js";
@@ -17,8 +18,10 @@ interface SetOptions extends CommonOptions {
 }
 
 const example = `
-A group is that of a user in the configuration, else the user's name.
+A group is that of a user in the configuration, else the user's name. In tables with a tenant key, tenant:NAME is
+one tenant, and tenant:* sets the rate per node of every other tenant.
   $ foreshard quota set acme --rate 500
+  $ foreshard quota set tenant:globex --rate 200
   $ foreshard quota set acme --rows 1M --bytes 2GiB --keys 'orders:acme/*,acme_notes'
 --keys selects the rows charged to the group, for any writer: a table, TABLE:KEY for one partition key, TABLE:PREFIX* for keys
 with that prefix. --rate none removes the limit.`;
@@ -50,7 +53,8 @@ async function set(group: string, options: SetOptions): Promise<void> {
   if (options.json === true) return writeJson(made);
   const uses = [useText("operations/s", made.perSecond), useText("rows", made.rows), useText("bytes", made.bytes)];
   await write(`group ${group} has ${uses.filter((use) => use !== "").join(", ")}\n`);
-  if (made.perSecond.limit !== null && !made.isSeen)
+  if (group === everyTenant) await write("this rate applies on each node to each tenant without a rate of its own\n");
+  else if (made.perSecond.limit !== null && !made.isSeen)
     await write("this group has made no recent requests; check its name (a user's group defaults to the user name)\n");
   const over = (["rows", "bytes"] as const).filter((field) => isFull(made[field]));
   if (over.length > 0) await write(`the group can store no more ${over.join(" or ")} until some are deleted\n`);

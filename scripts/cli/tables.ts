@@ -2,6 +2,8 @@
 
 import type { Command } from "commander";
 import type { CreateTableOptions, Key, KeyTypeName } from "../../cluster/client/index.js";
+import type { TenantKey } from "../../src/table/table.js";
+import { isTenantKey, tenantKeyRule } from "../../src/table/tenant.js";
 import { keyArgument, listArgument } from "./arguments.js";
 import { UsageError } from "./failure.js";
 import { commandOf } from "./operation-command.js";
@@ -15,6 +17,7 @@ interface CreateOptions extends CommonOptions {
   readonly fragments?: number;
   readonly split?: string;
   readonly replicas?: number;
+  readonly tenantKey?: string;
 }
 
 const keyTypes: readonly KeyTypeName[] = ["string", "number", "date", "bytes", "tuple", "any"];
@@ -34,6 +37,10 @@ export function addTableCommands(program: Command): void {
       "replicas per fragment (default: 3, or as many as there are nodes)",
       positive("--replicas"),
     )
+    .option(
+      "--tenant-key <part>",
+      "what names the tenant: partition (the partition key), or prefix:/ (its text before /)",
+    )
     .action(acting(create));
   withCommon(commandOf(table, "tables")).action(acting(list));
   withCommon(commandOf(table, "table").argument("<name>")).action(acting(describe));
@@ -51,6 +58,7 @@ async function create(name: string, options: CreateOptions): Promise<void> {
     ...(options.fragments === undefined ? {} : { fragments: options.fragments }),
     ...(options.split === undefined ? {} : { splitAt: splitKeys(options.split) }),
     ...(options.replicas === undefined ? {} : { replicas: options.replicas }),
+    ...(options.tenantKey === undefined ? {} : { tenantKey: tenantKeyOf(options.tenantKey) }),
     ...deadlineOf(options),
   };
   const made = await withClient(options, (client) => client.admin.createTable(request));
@@ -71,6 +79,11 @@ function keyTypesOf(text: string): { partition: KeyTypeName; sort?: KeyTypeName 
   if (partition === undefined || more.length > 0)
     throw new UsageError("--key takes one type, or two for partition and sort key");
   return sort === undefined ? { partition } : { partition, sort };
+}
+
+function tenantKeyOf(text: string): TenantKey {
+  if (!isTenantKey(text)) throw new UsageError(`--tenant-key ${tenantKeyRule}`);
+  return text;
 }
 
 function splitKeys(text: string): readonly Key[] {
@@ -94,8 +107,9 @@ async function describe(name: string, options: CommonOptions): Promise<void> {
   const { table, fragments } = await withClient(options, (client) => client.cluster.table(name));
   if (options.json === true) return writeJson({ table, fragments });
   const { partition, sort } = table.key;
+  const tenant = table.tenantKey === undefined ? "" : `, tenant key ${table.tenantKey}`;
   await write(
-    `${table.name}: partitioned by ${table.partitioning}, key ${partition}${sort === undefined ? "" : `, then ${sort}`}, ${table.replicas} replicas, ${table.serving} of ${table.fragments} fragments available\n\n`,
+    `${table.name}: partitioned by ${table.partitioning}, key ${partition}${sort === undefined ? "" : `, then ${sort}`}${tenant}, ${table.replicas} replicas, ${table.serving} of ${table.fragments} fragments available\n\n`,
   );
   await writeTable(
     ["FRAGMENT", "FROM", "TO", "PRIMARY", "EPOCH", "REPLICAS"],

@@ -30,6 +30,8 @@ export const featureVersions = {
   settingsEvents: 3,
   /** The operations that show, hold and release the cluster version. */
   versionOperations: 3,
+  /** Tables with a tenant key. */
+  tenantKeys: 3,
   /** Nodes reject new transactions on a table that is being dropped. */
   dropFence: 3,
   /** Tagged sections in log records, and tagged lock entries. */

@@ -10,6 +10,7 @@ import type { Bytes } from "../kernel/bytes.js";
 import type { Immutable } from "../kernel/immutable.js";
 import { isName, type NodeId } from "../names/subjects.js";
 import { orderSchema } from "../scaling/order.js";
+import { tenantKeySchema } from "../table/tenant.js";
 import { moveCauses, moveOutcomes, movePhases, strategies } from "./move.js";
 
 const count = z.int().min(0);
@@ -33,6 +34,7 @@ export const tableSchema = z
     ttlMs: z.number().positive().optional(),
     firstLsn: count.optional(),
     valuesOf: name.optional(),
+    tenantKey: tenantKeySchema.optional(),
   })
   .transform(({ key: { partition, sort }, ...table }) => ({
     ...table,

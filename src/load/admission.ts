@@ -4,7 +4,11 @@
 // - No operation waits longer than `waitMs` plus one poll, and the number of queued operations is bounded. If a group's
 //   backlog exceeds what its share serves in `waitMs`, new operations are rejected with the time to drain it.
 // - Groups that demand more than their share get equal shares; a group that demands less is admitted first.
+// - A group's share is divided among its tenants in the same way.
 // - Every operation is admitted or rejected exactly once.
+
+import { noTenant, type TenantGroup } from "./tenant-group.js";
+import { TenantQueue } from "./tenant-queue.js";
 
 export interface AdmissionShape {
   /** Budget per second, in whatever unit the prices are. */
@@ -21,7 +25,7 @@ export type AdmissionDecision<T> =
 
 export interface Admission<T> {
   /** Submits an operation. Returns the decisions made now, which need not include this operation. */
-  offer(group: string, price: number, item: T, nowMs: number): readonly AdmissionDecision<T>[];
+  offer(group: string, price: number, item: T, nowMs: number, tenant?: TenantGroup): readonly AdmissionDecision<T>[];
   /** Refills the budget, then admits or expires queued operations. */
   pump(nowMs: number): readonly AdmissionDecision<T>[];
   /** Milliseconds until `pump` can make progress; undefined if nothing is queued. */
@@ -37,9 +41,7 @@ interface Waiting<T> {
 
 interface Queue<T> {
   readonly group: string;
-  readonly line: Waiting<T>[];
-  head: number;
-  backlog: number;
+  readonly line: TenantQueue<Waiting<T>>;
   deficit: number;
   /** The queue has received its quantum in the current round. */
   served: boolean;
@@ -60,6 +62,7 @@ export function createAdmission<T>({ perSecond, burstMs, waitMs, maxWaiting }: A
   let tokens = burst;
   let atMs = Number.NEGATIVE_INFINITY;
   let count = 0;
+  let expiredAtMs = Number.NaN;
 
   function fill(nowMs: number): void {
     if (nowMs > atMs) {
@@ -81,37 +84,28 @@ export function createAdmission<T>({ perSecond, burstMs, waitMs, maxWaiting }: A
   function line(group: string): Queue<T> {
     let queue = queues.get(group);
     if (queue === undefined) {
-      queue = { group, line: [], head: 0, backlog: 0, deficit: 0, served: false };
+      queue = { group, line: new TenantQueue<Waiting<T>>(({ price }) => price), deficit: 0, served: false };
       queues.set(group, queue);
       turns.push(queue);
     }
     return queue;
   }
 
-  function drop(queue: Queue<T>): void {
+  function removed(queue: Queue<T>, operations: number): void {
+    count -= operations;
+    if (queue.line.length > 0) return;
     queues.delete(queue.group);
     turns.splice(turns.indexOf(queue), 1);
   }
 
-  function shift(queue: Queue<T>): Waiting<T> | undefined {
-    const first = queue.line[queue.head];
-    if (first === undefined) return undefined;
-    queue.head++;
-    queue.backlog -= first.price;
-    count--;
-    if (queue.head >= queue.line.length) drop(queue);
-    else if (queue.head > 64 && queue.head * 2 > queue.line.length)
-      queue.head -= queue.line.splice(0, queue.head).length;
-    return first;
-  }
-
   function expire(nowMs: number, decisions: AdmissionDecision<T>[]): void {
-    for (const queue of [...turns])
-      for (let first = queue.line[queue.head]; first !== undefined && nowMs - first.sinceMs > waitMs; ) {
-        shift(queue);
-        decisions.push(refusal(first.item, queue.backlog));
-        first = queue.line[queue.head];
-      }
+    if (nowMs === expiredAtMs) return;
+    expiredAtMs = nowMs;
+    for (const queue of [...turns]) {
+      const expired = queue.line.shiftWhile(({ sinceMs }) => nowMs - sinceMs > waitMs);
+      removed(queue, expired.length);
+      for (const { item } of expired) decisions.push(refusal(item, queue.line.work));
+    }
   }
 
   /**
@@ -126,11 +120,12 @@ export function createAdmission<T>({ perSecond, burstMs, waitMs, maxWaiting }: A
         queue.deficit += quantum();
         queue.served = true;
       }
-      const first = queue.line[queue.head];
+      const { first } = queue.line;
       if (first !== undefined && first.price <= queue.deficit) {
         queue.deficit -= first.price;
         tokens -= first.price;
-        shift(queue);
+        queue.line.shift();
+        removed(queue, 1);
         decisions.push({ kind: "admitted", item: first.item });
         continue;
       }
@@ -141,7 +136,7 @@ export function createAdmission<T>({ perSecond, burstMs, waitMs, maxWaiting }: A
 
   function quantum(): number {
     let max = 0;
-    for (const { line: waiting, head } of turns) max = Math.max(max, waiting[head]?.price ?? 0);
+    for (const { line: waiting } of turns) max = Math.max(max, waiting.first?.price ?? 0);
     return max;
   }
 
@@ -157,30 +152,26 @@ export function createAdmission<T>({ perSecond, burstMs, waitMs, maxWaiting }: A
   /** Makes room by rejecting the newest operation of the longest queue. */
   function pushOut(): AdmissionDecision<T> | undefined {
     let longest: Queue<T> | undefined;
-    for (const queue of turns) if (queue.backlog > (longest?.backlog ?? -1)) longest = queue;
-    const last = longest?.line.pop();
+    for (const queue of turns) if (queue.line.work > (longest?.line.work ?? -1)) longest = queue;
+    const last = longest?.line.popLargest();
     if (longest === undefined || last === undefined) return undefined;
-    longest.backlog -= last.price;
-    count--;
-    const decision = refusal(last.item, longest.backlog);
-    if (longest.head >= longest.line.length) drop(longest);
+    const decision = refusal(last.item, longest.line.work);
+    removed(longest, 1);
     return decision;
   }
 
   return {
-    offer(group, price, item, nowMs) {
+    offer(group, price, item, nowMs, tenant = noTenant) {
       fill(nowMs);
       if (count === 0 && tokens > 0) {
         tokens -= price;
         return [{ kind: "admitted", item }];
       }
       const decisions = pump(nowMs);
-      const backlog = queues.get(group)?.backlog ?? 0;
+      const backlog = queues.get(group)?.line.aheadOf(tenant) ?? 0;
       const others = queues.has(group) ? 0 : 1;
       if ((backlog * (turns.length + others)) / perMs > waitMs) return [...decisions, refusal(item, backlog)];
-      const queue = line(group);
-      queue.line.push({ item, price, sinceMs: nowMs });
-      queue.backlog += price;
+      line(group).line.push(tenant, { item, price, sinceMs: nowMs });
       count++;
       if (count > maxWaiting) {
         const out = pushOut();
@@ -194,7 +185,11 @@ export function createAdmission<T>({ perSecond, burstMs, waitMs, maxWaiting }: A
       if (count === 0) return undefined;
       const budgetMs = tokens > 0 ? 0 : -tokens / perMs;
       let oldestMs = Number.POSITIVE_INFINITY;
-      for (const { line: waiting, head } of turns) oldestMs = Math.min(oldestMs, waiting[head]?.sinceMs ?? oldestMs);
+      for (const queue of turns)
+        oldestMs = Math.min(
+          oldestMs,
+          queue.line.minOfOldest(({ sinceMs }) => sinceMs),
+        );
       return Math.max(0, Math.min(budgetMs - (nowMs - atMs), oldestMs + waitMs - nowMs));
     },
     waiting: () => count,

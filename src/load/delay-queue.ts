@@ -1,8 +1,12 @@
-// A fair queue that sheds by queueing delay. Each flow is FIFO, and the flow that has received the least work is served
+// A fair queue that sheds by queueing delay. The flow that has received the least work is served
 // next (start-time fair queuing: Goyal, Vin, Cheng, SIGCOMM 1996). As in CoDel (RFC 8289), a flow is overloaded once
 // its delay has stayed above the target for a whole interval, so a burst is absorbed and a standing queue is not.
 // - Every item is taken or shed exactly once.
 // - One flow's backlog never causes another flow's items to be shed.
+// - Within a flow, tenants take turns, so only those with a standing backlog wait long enough to be shed.
+
+import { noTenant, type TenantGroup } from "./tenant-group.js";
+import { TenantQueue } from "./tenant-queue.js";
 
 export interface Queued {
   readonly work: number;
@@ -13,11 +17,14 @@ export interface Queued {
 }
 
 interface Flow<T> {
-  readonly items: T[];
+  readonly items: TenantQueue<T>;
   /** Work received, in virtual time. */
   served: number;
   belowTargetAtMs: number;
 }
+
+const workOf = ({ work }: Queued): number => work;
+const sinceMsOf = ({ sinceMs }: Queued): number => sinceMs;
 
 export class DelayQueue<T extends Queued> {
   private readonly flows = new Map<string, Flow<T>>();
@@ -33,10 +40,18 @@ export class DelayQueue<T extends Queued> {
     return this.count;
   }
 
-  add(name: string, item: T): void {
-    const flow = this.flows.get(name) ?? { items: [], served: 0, belowTargetAtMs: item.sinceMs };
+  has(name: string, tenant: TenantGroup): boolean {
+    return this.flows.get(name)?.items.has(tenant) === true;
+  }
+
+  add(name: string, item: T, tenant: TenantGroup = noTenant): void {
+    const flow = this.flows.get(name) ?? {
+      items: new TenantQueue<T>(workOf),
+      served: 0,
+      belowTargetAtMs: item.sinceMs,
+    };
     this.flows.set(name, flow);
-    flow.items.push(item);
+    flow.items.push(tenant, item);
     this.count++;
   }
 
@@ -44,15 +59,16 @@ export class DelayQueue<T extends Queued> {
   take(nowMs: number, canStart: (item: T) => boolean): T | undefined {
     let next: Flow<T> | undefined;
     for (const flow of this.flows.values()) {
-      const [first] = flow.items;
+      const { first } = flow.items;
       if (first !== undefined && (next === undefined || flow.served < next.served) && canStart(first)) next = flow;
     }
+    const isOldest = next?.items.tenants === 1;
     const item = next?.items.shift();
     if (next === undefined || item === undefined) return undefined;
     this.count--;
     this.virtualTime = Math.max(this.virtualTime, next.served);
     next.served = this.virtualTime + item.work;
-    if (nowMs - item.sinceMs <= this.targetMs) next.belowTargetAtMs = nowMs;
+    if (isOldest && nowMs - item.sinceMs <= this.targetMs) next.belowTargetAtMs = nowMs;
     if (this.count === 0) this.flows.clear();
     return item;
   }
@@ -66,12 +82,12 @@ export class DelayQueue<T extends Queued> {
         if (flow.served <= this.virtualTime) this.flows.delete(name);
         continue;
       }
+      if (flow.items.tenants > 1 && nowMs - flow.items.minOfOldest(sinceMsOf) <= this.targetMs)
+        flow.belowTargetAtMs = nowMs;
       const isOverloaded = nowMs - flow.belowTargetAtMs > this.intervalMs;
-      const kept = flow.items.findIndex(
-        ({ sinceMs, maxWaitMs, deadlineAtMs }) =>
-          nowMs < deadlineAtMs && !(isOverloaded && nowMs - sinceMs > maxWaitMs),
-      );
-      for (const item of flow.items.splice(0, kept < 0 ? flow.items.length : kept)) shed.push(item);
+      const isLate = ({ sinceMs, maxWaitMs, deadlineAtMs }: T): boolean =>
+        nowMs >= deadlineAtMs || (isOverloaded && nowMs - sinceMs > maxWaitMs);
+      for (const item of flow.items.shiftWhile(isLate)) shed.push(item);
     }
     this.count -= shed.length;
     if (this.count === 0) this.flows.clear();

@@ -1,6 +1,6 @@
 // Per-caller token-bucket rate limiter with a burst of one second.
 // - A request larger than the burst passes when the bucket is full, and later requests pay off the debt.
-// - Memory is bounded.
+// - Memory is proportional to the callers of the last second.
 
 export interface Rate {
   /** Returns 0 if `count` operations are admitted, otherwise the milliseconds to wait before retrying. */
@@ -17,6 +17,7 @@ const maxCallers = 1024;
 /** `pace` is in operations per second: a constant, or a per-caller function whose result may change. */
 export function createRate(pace: number | ((caller: string) => number)): Rate {
   const accounts = new Map<string, Account>();
+  let sweepAtSize = maxCallers;
 
   function accountOf(caller: string, perSecond: number, nowMs: number): Account {
     const held = accounts.get(caller);
@@ -26,8 +27,10 @@ export function createRate(pace: number | ((caller: string) => number)): Rate {
       return held;
     }
     // A bucket that was idle for a second has refilled, so it is equivalent to a new one.
-    if (accounts.size >= maxCallers)
+    if (accounts.size >= sweepAtSize) {
       for (const [name, { atMs }] of accounts) if (nowMs - atMs >= 1000) accounts.delete(name);
+      sweepAtSize = Math.max(maxCallers, 2 * accounts.size);
+    }
     const created = { tokens: perSecond, atMs: nowMs };
     accounts.set(caller, created);
     return created;

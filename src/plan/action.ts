@@ -71,6 +71,8 @@ export interface Finding {
 
 const whyLength = 256;
 
-export function shorten(why: string): string {
-  return why.length <= whyLength ? why : `${why.slice(0, whyLength - 1)}…`;
+/** Truncates a reason so that it fits together with `suffix`. */
+export function shorten(why: string, suffix = ""): string {
+  const room = whyLength - suffix.length;
+  return (why.length <= room ? why : `${why.slice(0, room - 1)}…`) + suffix;
 }

@@ -8,6 +8,7 @@ import type { Immutable } from "../kernel/immutable.js";
 import { profileSchema } from "../ledger/event.js";
 import { maxFirstVersion } from "../ledger/first-lsn.js";
 import { moveOutcomes, movePhases, strategies } from "../ledger/move.js";
+import { tenantKeySchema } from "../table/tenant.js";
 import { count, name, progress, uniqueScope, verified, word } from "./fields.js";
 
 const keyType = z.enum(["string", "number", "date", "bytes", "tuple", "any"]);
@@ -34,6 +35,7 @@ export const leaderRequests = [
     replicas: count.nullish().transform((given) => given ?? 0),
     /** Default TTL of new rows. If absent, rows do not expire. */
     ttlMs: z.number().positive().max(limits.ttlMs).optional(),
+    tenantKey: tenantKeySchema.optional(),
     minVersion: count.max(maxFirstVersion).optional(),
   }),
   z.object({

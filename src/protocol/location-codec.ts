@@ -10,6 +10,7 @@ import type { AbsorbedFragment, Base } from "../ledger/reshape.js";
 import type { ClusterView, FragmentView, NodeView, ReplicaView } from "../ledger/view.js";
 import { isName } from "../names/subjects.js";
 import type { IndexDef, KeySchema, KeyType, TableDef } from "../table/table.js";
+import { isTenantKey } from "../table/tenant.js";
 
 /** Keeps a page well below the maximum message size. */
 export const locationPageFragments = 1500;
@@ -87,15 +88,16 @@ export function encodeLocations(view: ClusterView, skip: number): unknown {
   ];
 }
 
-/** Empty for a table without TTL or indexes. */
-function settingsOut({ ttlMs, indexes, valuesOf }: TableDef): readonly unknown[] {
-  if (ttlMs === undefined && indexes === undefined && valuesOf === undefined) return [];
-  if (indexes === undefined && valuesOf === undefined) return [ttlMs ?? null];
+/** Empty for a table without TTL, indexes or tenant key. */
+function settingsOut({ ttlMs, indexes, valuesOf, tenantKey }: TableDef): readonly unknown[] {
+  if (indexes === undefined && valuesOf === undefined && tenantKey === undefined)
+    return ttlMs === undefined ? [] : [ttlMs];
   // The fifth element is always false: libraries of 0.2 read it as `enforced`, and would then look up nulls, which
   // unique indexes no longer contain.
   const kept = (indexes ?? []).map(({ id, name, fields, values, enforced }) =>
     values === undefined ? [id, name, fields] : [id, name, fields, values, false, enforced === true],
   );
+  if (tenantKey !== undefined) return [ttlMs ?? null, kept, valuesOf ?? null, tenantKey];
   return valuesOf === undefined ? [ttlMs ?? null, kept] : [ttlMs ?? null, kept, valuesOf];
 }
 
@@ -193,9 +195,8 @@ function indexFrom([id, name, fields, values, wasEnforced, isEnforced = wasEnfor
   return { id, name, fields: paths, unique: "table", values, ...(isEnforced === true ? { enforced: isEnforced } : {}) };
 }
 
-function tableFrom([id, name, partitioning, partition, sort, replicas, ttlMs, kept, valuesOf]: readonly unknown[]):
-  | TableDef
-  | undefined {
+function tableFrom(item: readonly unknown[]): TableDef | undefined {
+  const [id, name, partitioning, partition, sort, replicas, ttlMs, kept, valuesOf, tenantKey] = item;
   if (!isCount(id) || !isName(name) || !isCount(replicas) || !isKeyType(partition)) return undefined;
   if (partitioning !== "hash" && partitioning !== "range") return undefined;
   const key: KeySchema = isKeyType(sort) ? { partition, sort } : { partition };
@@ -205,6 +206,7 @@ function tableFrom([id, name, partitioning, partition, sort, replicas, ttlMs, ke
     ...(isCount(ttlMs) ? { ttlMs } : {}),
     ...(indexes === undefined || indexes.length === 0 ? {} : { indexes }),
     ...(typeof valuesOf === "string" ? { valuesOf } : {}),
+    ...(isTenantKey(tenantKey) ? { tenantKey } : {}),
   };
 }
 

@@ -14,6 +14,7 @@ import { strategies } from "../ledger/move.js";
 import { isGroup } from "../load/group.js";
 import { isName } from "../names/subjects.js";
 import { reservedUsers } from "../names/users.js";
+import { tenantKeySchema } from "../table/tenant.js";
 import { count, name as plainName, uniqueScope } from "./fields.js";
 import { at, atLeaders, atLeadersAs, type Operation, type Place } from "./operation.js";
 
@@ -92,6 +93,7 @@ export const operations = {
       replicas: z.int().min(0).max(limits.replicas).nullish(),
       /** Default TTL of new rows. */
       ttlMs: from1to(limits.ttlMs),
+      tenantKey: tenantKeySchema.optional(),
       /** All row versions will be at least this large. */
       minVersion: z.int().min(0).max(maxFirstVersion).optional(),
       /** Succeeds if an identical table already exists. */

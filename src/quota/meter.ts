@@ -12,6 +12,7 @@ import { type Amount, amountFields, larger, minus, nothing, plus, positive } fro
 import { type Ownership, ownershipOf } from "./ownership.js";
 import type { Quota } from "./quota.js";
 import { type GroupReport, type GroupShare, maxReportedParts, type PartAmount } from "./report.js";
+import { DefaultTenantRate } from "./tenant-rate.js";
 import { WaitingParts } from "./waiting-parts.js";
 
 /** The storage that a write adds to a group's usage. */
@@ -82,6 +83,7 @@ export class QuotaMeter {
   private readonly owners = new Map<string, Ownership | undefined>();
   private readonly rate: Rate = createRate((group) => this.perSecond(group));
   private readonly partRate: Rate = createRate((group) => (this.quotas.get(group)?.perSecond ?? 0) * partsPerOperation);
+  readonly tenantRate = new DefaultTenantRate((group) => this.quotas.get(group));
   private reports = 0;
   /** Replies to reports up to this number may be based on previous limits. */
   private declaredAt = 0;

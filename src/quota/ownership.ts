@@ -1,7 +1,8 @@
 // Finds the client group charged for a row, by partition key: exact match, then longest prefix, then the table.
 
 import { type KeyedTable, keyOfPosition } from "../table/key.js";
-import type { KeyValue, Position } from "../table/table.js";
+import type { Position } from "../table/table.js";
+import { leadingText } from "../table/tenant.js";
 import { ownedKeys, type Quota } from "./quota.js";
 
 export interface Ownership {
@@ -29,7 +30,7 @@ export function ownershipOf(quotas: readonly Quota[], name: string, table: Keyed
     whole: undefined,
     of(position) {
       const key = keyOfPosition(table, position);
-      const text = key.ok ? textOf(key.value[0]) : undefined;
+      const text = key.ok ? leadingText(key.value[0]) : undefined;
       if (text === undefined) return rest;
       const own = keys.get(text);
       if (own !== undefined) return own;
@@ -40,12 +41,4 @@ export function ownershipOf(quotas: readonly Quota[], name: string, table: Keyed
       return rest;
     },
   };
-}
-
-/** A composite key is matched by its first element, which is usually the tenant. */
-function textOf(value: KeyValue | undefined): string | undefined {
-  if (typeof value === "string") return value;
-  if (typeof value === "number") return String(value);
-  if (value instanceof Date) return value.toISOString();
-  return Array.isArray(value) ? textOf((value as readonly KeyValue[])[0]) : undefined;
 }

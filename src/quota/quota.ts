@@ -6,6 +6,7 @@ import { limits } from "../config/limits.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import { quoted } from "../kernel/quoted.js";
 import { isGroup } from "../load/group.js";
+import { correctedTenantGroup, everyTenant } from "../load/tenant-group.js";
 import { isName } from "../names/subjects.js";
 
 export interface Quota {
@@ -44,6 +45,9 @@ export function ownedKeys(text: string): OwnedKeys {
 /** Validates an update and applies it to the group's current quota, `known`. */
 export function quotaAfter(known: Quota | undefined, update: QuotaUpdate): Result<Quota> {
   const { group } = update;
+  const corrected = known === undefined && typeof group === "string" ? correctedTenantGroup(group) : undefined;
+  if (corrected !== undefined)
+    return fail("BAD_REQUEST", `this tenant's name is long or has special characters; write it as ${corrected}`);
   if (!isGroup(group))
     return fail("BAD_REQUEST", `group must be the name of a client group, at most ${limits.nameLength}`);
   const quota: { -readonly [F in keyof Quota]: Quota[F] } = { keys: [], ...known, group };
@@ -62,6 +66,8 @@ export function quotaAfter(known: Quota | undefined, update: QuotaUpdate): Resul
     if (!keys.ok) return keys;
     quota.keys = keys.value;
   }
+  if (group === everyTenant && (quota.keys.length > 0 || (quota.rows ?? quota.bytes) !== undefined))
+    return fail("BAD_REQUEST", `${everyTenant} takes only a rate; set storage limits for individual tenants`);
   if (quota.keys.length === 0 && (quota.rows ?? quota.bytes) !== undefined)
     return fail(
       "BAD_REQUEST",

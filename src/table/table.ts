@@ -12,6 +12,12 @@ export interface KeySchema {
   readonly sort?: KeyType;
 }
 
+/**
+ * The part of the partition key that names the tenant: all of it, or with `prefix:/` the text before the first `/`. Of
+ * an array, only the first element counts.
+ */
+export type TenantKey = "partition" | `prefix:${string}`;
+
 /** `partition`: among the rows of one partition key. `table`: among all rows. */
 export type UniqueScope = "partition" | "table";
 
@@ -44,6 +50,7 @@ export interface TableDef {
   readonly replicas: number;
   /** Default TTL of new rows, in milliseconds. If absent, rows do not expire by default. */
   readonly ttlMs?: number | undefined;
+  readonly tenantKey?: TenantKey | undefined;
   /** The LSN at which the logs of the table's fragments begin; 1 if absent. See `ledger/first-lsn.ts`. */
   readonly firstLsn?: number | undefined;
   readonly indexes?: readonly IndexDef[] | undefined;

@@ -1,6 +1,6 @@
 // Admission control for queries, before they are validated or encoded.
 // - Only a limited number start per turn of the event loop, so that replies and timers are never starved. The rest wait
-//   in one queue per client group, and the groups take turns.
+//   in one queue per client group, and the groups take turns, as do the tenants of a group.
 // - A query normally waits for as long as its deadline allows. While its group is overloaded (`detector.ts`), queues
 //   are kept short instead, and the excess is rejected on arrival.
 // - A query is shed as a whole and before it has any effect.
@@ -9,16 +9,19 @@ import { limits } from "../../../src/config/limits.js";
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effect, type Effects, none, type Request } from "../../../src/kernel/effect.js";
 import type { Fault } from "../../../src/kernel/fault.js";
+import { Fifo } from "../../../src/load/fifo.js";
 import { groupOf } from "../../../src/load/group.js";
+import { noTenant, type TenantGroup } from "../../../src/load/tenant-group.js";
+import { TenantQueue } from "../../../src/load/tenant-queue.js";
 import type { RouterConfig } from "../config.js";
 import { parseSubject, timeoutOf } from "../query-subject.js";
 import type { Arrival, RequestTracker } from "../request-tracker.js";
 import { OverloadDetector } from "./detector.js";
-import { Fifo } from "./fifo.js";
 import { type Rejection, rejections, type ShedCause } from "./rejections.js";
 import type { SendWindows } from "./send-window.js";
 import type { ShedReports } from "./shed-reports.js";
 import { type Target, type TargetSources, targetsOf } from "./targets.js";
+import { TenantSlots, TenantTables } from "./tenants.js";
 
 export const admissionTimer = "router/admit";
 export const admissionSweepTimer = "router/admission-sweep";
@@ -42,7 +45,8 @@ export interface AdmissionPorts extends TargetSources {
 interface Group {
   readonly name: string;
   readonly detector: OverloadDetector;
-  readonly queue: Fifo<Query>;
+  readonly queue: TenantQueue<Query>;
+  readonly slots: TenantSlots;
   queuedBytes: number;
   /** Requests that passed `shedEarly` and are still in the mailbox. */
   inMailbox: number;
@@ -54,6 +58,8 @@ interface Query extends Arrival {
   /** The runtime adds the encoded size to requests that arrive over the network. */
   readonly request: Request & { readonly sizeBytes?: number };
   readonly group: Group;
+  readonly detector: OverloadDetector;
+  readonly tenant: TenantGroup;
   /** After this, too little time would remain to execute the query. */
   readonly startByMs: number;
 }
@@ -77,6 +83,7 @@ export class Admission implements EarlyShedding {
   private readonly groups = new Map<string, Group>();
   /** Groups with queued queries, in round-robin order. */
   private readonly turns = new Fifo<Group>();
+  private readonly tenantTables = new TenantTables();
   private budget = startsPerTurn();
   private isResumeArmed = false;
   private isSweepArmed = false;
@@ -88,30 +95,40 @@ export class Admission implements EarlyShedding {
   constructor(private readonly ports: AdmissionPorts) {}
 
   accept(request: Request, context: Context): Effects {
-    if (!parseSubject(request.subject).isSheddable) return this.ports.start(request, context);
+    const subject = parseSubject(request.subject);
+    if (!subject.isSheddable) return this.ports.start(request, context);
     const { nowMs } = context;
     const group = this.groupOf(request.user);
     const { detector } = group;
     const timeoutMs = timeoutOf(request.body) ?? limits.defaultDeadlineMs;
     const arrivedMs = request.arrivedAtMs ?? nowMs;
     const startByMs = arrivedMs + timeoutMs - Math.min(executionReserveMs, timeoutMs / 4);
-    const query: Query = { request, group, detector, arrivedMs, startByMs };
+    const tenant = this.tenantTables.tenantOf(subject, request.body);
+    const query: Query = { request, group, detector, tenant, arrivedMs, startByMs };
     detector.arrived(timeoutMs, nowMs);
     if (detector.isOverloaded(nowMs)) this.overloadedMs = nowMs;
     group.inMailbox = 0;
-    if (group.unreported > 0) this.reportSample(query, context);
-    if (group.queue.length === 0 && this.budget > 0 && !this.isBlocked()) return this.start(query, context);
+    if (group.unreported > 0 && tenant === noTenant) this.reportSample(query, context);
+    if (group.queue.length === 0 && this.budget > 0 && !this.isBlocked() && !this.waitsForSlot(group, tenant))
+      return this.start(query, context);
     return this.shedForNode(query, context) ?? this.enqueue(query, context);
   }
 
   mayShed(subject: string, nowMs: number): boolean {
-    return nowMs - this.overloadedMs < maxWaitMs && parseSubject(subject).isSheddable;
+    if (nowMs - this.overloadedMs >= maxWaitMs) return false;
+    const parsed = parseSubject(subject);
+    // The tenant is in the body, and shedding without it would hit all tenants alike.
+    return parsed.isSheddable && !this.tenantTables.covers(parsed);
+  }
+
+  viewChanged(): void {
+    this.tenantTables.update(this.ports.locations.views());
   }
 
   shedEarly(user: string, nowMs: number): Rejection | undefined {
     const group = this.groupOf(user);
     if (!group.detector.isOverloaded(nowMs)) return undefined;
-    const excess = group.queue.length + ++group.inMailbox - shortQueueLength(group);
+    const excess = group.queue.aheadOf(noTenant) + ++group.inMailbox - shortQueueLength(group);
     if (excess <= 0 || group.inMailbox % samplingPeriod === 0) return undefined;
     group.unreported++;
     group.detector.prolong(nowMs);
@@ -133,7 +150,7 @@ export class Admission implements EarlyShedding {
     this.isResumeArmed = false;
     this.budget = startsPerTurn();
     const effects: Effect[] = [];
-    while (this.budget > 0 && !this.isBlocked()) {
+    while (this.budget > 0 && this.canResume()) {
       const group = this.turns.shift();
       const query = group?.queue.shift();
       if (group === undefined || query === undefined) break;
@@ -167,7 +184,7 @@ export class Admission implements EarlyShedding {
   arm({ nowMs }: Context): Effects {
     if (this.queued === 0) return none;
     const effects: Effect[] = [];
-    if (this.isBlocked()) this.blockedMs = nowMs;
+    if (!this.canResume()) this.blockedMs = nowMs;
     else if (!this.isResumeArmed) {
       this.isResumeArmed = true;
       effects.push({ kind: "wake", name: admissionTimer, afterMs: 0 });
@@ -182,25 +199,39 @@ export class Admission implements EarlyShedding {
     return this.ports.config.reach === "edge" && !this.ports.tracker.hasRoom("");
   }
 
+  /** Like `isBlocked`, for one tenant's share. */
+  private waitsForSlot(group: Group, tenant: TenantGroup): boolean {
+    return this.ports.config.reach === "edge" && !hasSlot(group, tenant);
+  }
+
+  /** Whether the next group has a query that can start. A client has only one group. */
+  private canResume(): boolean {
+    const group = this.turns.first;
+    return !this.isBlocked() && group?.queue.turnTo((tenant) => !this.waitsForSlot(group, tenant)) === true;
+  }
+
   private start(query: Query, context: Context): Effects {
     const { tracker, start } = this.ports;
-    const hasRoom = tracker.hasRoom(query.request.user);
+    const hasRoom =
+      tracker.hasRoom(query.request.user) && (this.ports.config.reach === "edge" || hasSlot(query.group, query.tenant));
     const rejection = hasRoom ? this.shedForNode(query, context) : this.shed(query, context, "node");
     this.budget -= rejection === undefined ? 1 : rejectionCost;
     if (rejection !== undefined) this.blockedMs = context.nowMs;
-    return rejection ?? start(query.request, context, query);
+    return rejection ?? start(query.request, context, query.tenant === noTenant ? query : holdSlot(query));
   }
 
   private enqueue(query: Query, context: Context): Effects {
-    const { group } = query;
+    const { group, tenant } = query;
+    const backlog = group.queue.backlogFor(tenant);
+    const backlogBytes = backlog === 0 ? 0 : group.queuedBytes * (backlog / group.queue.length);
     // A group's own use counts twice, which leaves room for other groups.
     const isFull =
-      this.queued + group.queue.length >= 2 * maxQueued[this.ports.config.reach] ||
-      this.queuedBytes + group.queuedBytes >= 2 * limits.routerBytes ||
-      (group.detector.isOverloaded(context.nowMs) && group.queue.length >= shortQueueLength(group));
+      this.queued + backlog >= 2 * maxQueued[this.ports.config.reach] ||
+      this.queuedBytes + backlogBytes >= 2 * limits.routerBytes ||
+      (group.detector.isOverloaded(context.nowMs) && group.queue.aheadOf(tenant) >= shortQueueLength(group));
     if (isFull) return this.shed(query, context);
     if (group.queue.length === 0) this.turns.push(group);
-    group.queue.push(query);
+    group.queue.push(tenant, query);
     this.count(query, 1);
     this.earliestStartByMs = Math.min(this.earliestStartByMs, query.startByMs);
     return none;
@@ -223,9 +254,9 @@ export class Admission implements EarlyShedding {
   private shedForNode(query: Query, context: Context): Effects | undefined {
     const { windows } = this.ports;
     const { name, detector } = query.group;
-    if (!detector.isOverloaded(context.nowMs) || !windows.isAnyFull(name)) return undefined;
+    if (!detector.isOverloaded(context.nowMs) || !windows.isAnyFull(name, query.tenant)) return undefined;
     const targets = this.targetsOf(query, context);
-    return targets.some(({ node }) => windows.isFull(node, name))
+    return targets.some(({ node }) => windows.isFull(node, name, query.tenant))
       ? this.shed(query, context, "node", targets)
       : undefined;
   }
@@ -236,7 +267,8 @@ export class Admission implements EarlyShedding {
     cause: ShedCause = this.cause(context.nowMs),
     targets: readonly Target[] = this.targetsOf(query, context),
   ): Effects {
-    for (const target of targets) this.ports.reports.add(target, query.group.name, cause !== "node", context.nowMs);
+    for (const target of targets)
+      this.ports.reports.add(target, query.group.name, cause !== "node", context.nowMs, query.tenant);
     query.detector.finished(true);
     query.detector.prolong(context.nowMs);
     return [{ kind: "reply", to: query.request.from, body: rejections[cause] }];
@@ -268,10 +300,33 @@ export class Admission implements EarlyShedding {
     if (this.groups.size >= maxIdleGroups)
       for (const other of this.groups.values()) if (other.detector.backlog === 0) this.groups.delete(other.name);
     const detector = new OverloadDetector();
-    const group: Group = { name, detector, queue: new Fifo(), queuedBytes: 0, inMailbox: 0, unreported: 0 };
+    const slots = new TenantSlots(limits.routerRequests * (user === "" ? 1 : limits.userShare));
+    const group: Group = {
+      name,
+      detector,
+      queue: new TenantQueue(),
+      slots,
+      queuedBytes: 0,
+      inMailbox: 0,
+      unreported: 0,
+    };
     this.groups.set(name, group);
     return group;
   }
+}
+
+function hasSlot({ slots, detector, queue }: Group, tenant: TenantGroup): boolean {
+  return tenant === noTenant || slots.hasRoom(tenant, detector.backlog - queue.length);
+}
+
+/** Counts the query for its tenant until it is answered. */
+function holdSlot({ group: { slots }, detector, tenant, arrivedMs }: Query): Arrival {
+  slots.count(tenant, 1);
+  const finished = (wasDropped: boolean): void => {
+    slots.count(tenant, -1);
+    detector.finished(wasDropped);
+  };
+  return { arrivedMs, detector: { finished } };
 }
 
 function startsPerTurn(): number {

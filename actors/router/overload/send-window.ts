@@ -1,14 +1,16 @@
 // Limits the operations in flight to each node. The excess waits here, where it costs the node nothing.
 // - Reads, writes and scans have separate windows, so that stalled writes or long scans do not block reads.
-// - Client groups take turns, and the operations of one group stay in order.
+// - Client groups take turns, as do the tenants of a group. The operations of one group and tenant stay in order.
 // - Commits, aborts and watches have no window. Prepares are counted but never delayed, because their transaction may
 //   already hold locks on other nodes.
 
 import { limits } from "../../../src/config/limits.js";
+import { Fifo } from "../../../src/load/fifo.js";
+import { noTenant, type TenantGroup } from "../../../src/load/tenant-group.js";
+import { TenantQueue } from "../../../src/load/tenant-queue.js";
 import type { NodeId } from "../../../src/names/subjects.js";
 import type { Call, Operation } from "../call.js";
 import { ConcurrencyLimit, type LimitRange } from "./concurrency-limit.js";
-import { Fifo } from "./fifo.js";
 
 /** Limits as shares of `limits.routerRequests`. */
 const ranges = {
@@ -30,7 +32,9 @@ const maxIdleGroups = 64;
 
 interface GroupState {
   inFlight: number;
-  readonly waiting: Fifo<Call>;
+  /** The part of `inFlight` that belongs to each tenant. */
+  readonly tenants: Map<TenantGroup, number>;
+  readonly waiting: TenantQueue<Call>;
 }
 
 export class SendWindow {
@@ -57,21 +61,20 @@ export class SendWindow {
     if (
       this.kind === "prepare" ||
       (call.maybeDone && this.inFlight < 2 * value) ||
-      (hasRoom && group.waiting.length === 0)
+      (hasRoom && group.waiting.length === 0) ||
+      this.isLightTenant(group, call)
     ) {
-      group.inFlight++;
-      this.inFlight++;
+      this.count(group, call, 1);
       return true;
     }
     if (group.waiting.length === 0) this.turns.push(group);
-    group.waiting.push(call);
+    group.waiting.push(call.tenant ?? noTenant, call);
     return false;
   }
 
   release(call: Call): void {
     const group = this.groupOf(call);
-    group.inFlight--;
-    this.inFlight--;
+    this.count(group, call, -1);
     if (this.groups.size > maxIdleGroups && group.inFlight + group.waiting.length === 0)
       this.groups.delete(call.operation.group);
   }
@@ -81,18 +84,21 @@ export class SendWindow {
     const group = this.inFlight < this.limit.value ? this.turns.shift() : undefined;
     if (group === undefined) return undefined;
     if (group.waiting.length > 1) this.turns.push(group);
-    group.inFlight++;
-    this.inFlight++;
-    return group.waiting.shift();
+    const call = group.waiting.shift();
+    if (call !== undefined) this.count(group, call, 1);
+    return call;
   }
 
   /** Whether the group has enough calls waiting to keep the node busy. */
-  isFull(name: string): boolean {
+  isFull(name: string, tenant: TenantGroup): boolean {
     const group = this.groups.get(name);
     if (group === undefined) return false;
-    if (this.kind === "prepare") return group.inFlight >= this.limit.value;
+    if (this.kind === "prepare") {
+      const held = tenant === noTenant ? group.inFlight : ((group.tenants.get(tenant) ?? 0) + 1) * group.tenants.size;
+      return Math.min(held, group.inFlight) >= this.limit.value;
+    }
     return (
-      group.waiting.length * this.turns.length >=
+      group.waiting.aheadOf(tenant) * this.turns.length >=
       Math.min(this.limit.value / 2, limits.routerRequests * maxWaitingShare)
     );
   }
@@ -101,10 +107,26 @@ export class SendWindow {
     return this.turns.extract(() => true).flatMap(({ waiting }) => waiting.extract(() => true));
   }
 
+  /** A light tenant passes the backlog of a few heavy ones. If many tenants wait, it takes its turn like them. */
+  private isLightTenant({ tenants, waiting }: GroupState, { tenant = noTenant }: Call): boolean {
+    if (tenant === noTenant || waiting.has(tenant) || waiting.tenants >= 1 / lightShare) return false;
+    const { value } = this.limit;
+    return (tenants.get(tenant) ?? 0) < value * lightShare && this.inFlight < 2 * value * (1 - lightShare);
+  }
+
+  private count(group: GroupState, { tenant = noTenant }: Call, sign: 1 | -1): void {
+    group.inFlight += sign;
+    this.inFlight += sign;
+    if (tenant === noTenant) return;
+    const held = (group.tenants.get(tenant) ?? 0) + sign;
+    if (held === 0) group.tenants.delete(tenant);
+    else group.tenants.set(tenant, held);
+  }
+
   private groupOf({ operation }: Call): GroupState {
     let group = this.groups.get(operation.group);
     if (group === undefined) {
-      group = { inFlight: 0, waiting: new Fifo() };
+      group = { inFlight: 0, tenants: new Map(), waiting: new TenantQueue() };
       this.groups.set(operation.group, group);
     }
     return group;
@@ -124,13 +146,13 @@ export class SendWindows {
   }
 
   /** Any full window counts, so that shedding preserves the group's mix of operations instead of starving one kind. */
-  isFull(node: NodeId, group: string): boolean {
-    for (const window of this.nodes.get(node)?.values() ?? []) if (window.isFull(group)) return true;
+  isFull(node: NodeId, group: string, tenant: TenantGroup): boolean {
+    for (const window of this.nodes.get(node)?.values() ?? []) if (window.isFull(group, tenant)) return true;
     return false;
   }
 
-  isAnyFull(group: string): boolean {
-    for (const node of this.nodes.keys()) if (this.isFull(node, group)) return true;
+  isAnyFull(group: string, tenant: TenantGroup): boolean {
+    for (const node of this.nodes.keys()) if (this.isFull(node, group, tenant)) return true;
     return false;
   }
 

@@ -3,6 +3,7 @@
 // - A report is sent at most once. If its message is lost, so is the report.
 
 import { kindOf } from "../../../src/load/kinds.js";
+import { noTenant } from "../../../src/load/tenant-group.js";
 import type { NodeId } from "../../../src/names/subjects.js";
 import { maxShedPerOperation, type ShedDemand } from "../../../src/query/exec-options.js";
 import type { Call } from "../call.js";
@@ -20,36 +21,51 @@ const minAgeMs = 100;
 const maxAgeMs = 3000;
 const maxEntries = 4096;
 const maxEntriesPerMessage = 256;
+/** Beyond this many entries for a node, further tenants are reported as their client group. */
+const maxTenantEntries = 128;
 
 export class ShedReports {
   private readonly nodes = new Map<NodeId, Map<string, Entry>>();
   private readonly rateLimitedMs = new Map<string, number>();
 
-  /** Demand beyond a group's configured rate is not load. */
+  /** Demand beyond a group's or tenant's configured rate is not load. */
   noteRateLimit(group: string, nowMs: number): void {
     if (this.rateLimitedMs.size >= maxEntries) this.rateLimitedMs.clear();
     this.rateLimitedMs.set(group, nowMs);
   }
 
-  add({ node, table, fragment, kind, count }: Target, group: string, bySender: boolean, nowMs: number): void {
-    if (nowMs - (this.rateLimitedMs.get(group) ?? Number.NEGATIVE_INFINITY) < maxAgeMs) return;
+  add(
+    { node, table, fragment, kind, count }: Target,
+    caller: string,
+    bySender: boolean,
+    nowMs: number,
+    tenant = noTenant,
+  ): void {
+    if (this.isRateLimited(caller, nowMs) || this.isRateLimited(tenant, nowMs)) return;
     let entries = this.nodes.get(node);
     if (entries === undefined) {
       entries = new Map();
       this.nodes.set(node, entries);
     }
-    const key = `${fragment} ${kind} ${bySender} ${group}`;
+    const prefix = `${fragment} ${kind} ${bySender} `;
+    const group =
+      tenant !== noTenant && (entries.size < maxTenantEntries || entries.has(prefix + tenant)) ? tenant : caller;
+    const key = prefix + group;
     const entry = entries.get(key);
     if (entry !== undefined) entry.count += count;
     else if (entries.size < maxEntries)
       entries.set(key, { table, fragment, kind, group, bySender, count, sinceMs: nowMs });
   }
 
-  addCall({ node, fragment, operation, reachedNode }: Call, nowMs: number): void {
+  addCall({ node, fragment, operation, reachedNode, tenant }: Call, nowMs: number): void {
     if (fragment === undefined || reachedNode) return;
     const kind = kindOf(operation.opFor(fragment));
     const target = { node, table: operation.table.def.name, fragment: fragment.id, kind, count: 1 };
-    this.add(target, operation.group, false, nowMs);
+    this.add(target, operation.group, false, nowMs, tenant);
+  }
+
+  private isRateLimited(group: string, nowMs: number): boolean {
+    return nowMs - (this.rateLimitedMs.get(group) ?? Number.NEGATIVE_INFINITY) < maxAgeMs;
   }
 
   /** Removes the counts for a message of `operations` to carry. A client may report only on the message's `table`. */

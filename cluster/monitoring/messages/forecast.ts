@@ -3,6 +3,7 @@
 import { defaultPolicy } from "../../../src/config/policy.js";
 import { horizonSteps } from "../../../src/forecast/horizons.js";
 import { highIndex, lowIndex, medianIndex } from "../../../src/forecast/quantiles.js";
+import { peakTenantText } from "../../../src/load/peak-tenant.js";
 import { formatDuration } from "../../../src/text/duration.js";
 import type { ForecastResult } from "../../client/forecasts.js";
 import { timeOfDay } from "./plan.js";
@@ -32,7 +33,7 @@ export function learningText(
   return leftMs === 0 ? "" : `The forecast is still learning: it will be reliable in about ${formatDuration(leftMs)}.`;
 }
 
-export function forecastSentences({ table, total, stepMs, series }: ForecastResult): string[] {
+export function forecastSentences({ table, total, stepMs, series, peakTenant }: ForecastResult): string[] {
   const now = total.recent.findLast((value) => value !== null) ?? 0;
   const column = (at: number): number[] => total.steps.map((row) => row[at] ?? 0);
   const [low, median, high] = [column(lowIndex), column(medianIndex), column(highIndex)];
@@ -52,6 +53,7 @@ export function forecastSentences({ table, total, stepMs, series }: ForecastResu
   const leftMs = learningMs(busiest?.record.matured ?? total.record.matured, stepMs);
   return [
     `${table} receives ${short(now)} queries/s now. ${expected}`,
+    ...(peakTenant === undefined ? [] : [`In ${table}, ${peakTenantText(peakTenant)}.`]),
     leftMs > 0
       ? `The forecast is still learning: it will be reliable in about ${formatDuration(leftMs)}. Until then the planner uses the current load.`
       : accuracyText(total.record),

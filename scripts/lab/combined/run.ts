@@ -40,7 +40,7 @@ export class Run {
     readonly db: Client,
   ) {
     this.tenants = drawTenants(random.fork("tenants"), features, env.batchBytes);
-    const initial = features.filter((feature) => feature !== "ttl" || !this.defers(feature));
+    const initial = features.filter((feature) => (feature !== "ttl" && feature !== "tenants") || !this.defers(feature));
     this.tables = drawTables(random.fork("tables"), initial, this.tenants);
   }
 

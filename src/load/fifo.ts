@@ -10,6 +10,14 @@ export class Fifo<T> {
     return this.items.length - this.head;
   }
 
+  get first(): T | undefined {
+    return this.items[this.head];
+  }
+
+  pop(): T | undefined {
+    return this.length === 0 ? undefined : this.items.pop();
+  }
+
   push(item: T): void {
     this.items.push(item);
   }
