@@ -7,7 +7,7 @@ import type { Session } from "./environment.js";
 import type { Feature } from "./features.js";
 import { type Doc, type Operation, type Read, type Step, stampOf } from "./model.js";
 import { asFault, collect, describeOperation, type Run, readOf, readsOfScan } from "./run.js";
-import { keyText, pick, readOnlyTable, type Tenant, type TestTable } from "./scenario.js";
+import { keyText, pick, readOnlyTable, type Tenant, type TestTable, throttledTenant } from "./scenario.js";
 import { libraryStep, type StepSource } from "./steps.js";
 
 export type Action =
@@ -295,6 +295,7 @@ export class Caller {
       steps.some(({ op }) => op === "change") && "counters",
       user === "restricted" && "roles",
       user === "throttled" && "rateQuota",
+      request.tables.some(({ definition }) => definition.tenantKey !== undefined) && "tenants",
     ];
     for (const feature of features) if (feature) run.overlaps.record(feature, names, run.since(startMs));
     const endMs = Math.max(0, ...steps.map(({ ttlMs, expiresAtMs }) => expiresAtMs ?? (ttlMs ? startMs + ttlMs : 0)));
@@ -325,9 +326,14 @@ export class Caller {
     if (error.code === "FORBIDDEN") return this.writesForbiddenTable(request);
     if (error.code === "TOO_LARGE") return request.action === "bulk";
     if (error.code === "OVERLOADED" && (kind === "plain" || user === "throttled")) return true;
+    if (error.code === "OVERLOADED" && this.isThrottledTenant()) return true;
     if (this.isStarved(request, error)) return true;
     const isDisturbed = request.startMs < this.run.healthySinceMs || request.tables.some(({ isOpen }) => !isOpen);
     return isDisturbed && (error.retry !== "no" || error.code === "UNKNOWN_TABLE");
+  }
+
+  private isThrottledTenant(): boolean {
+    return this.options.tenant.name === throttledTenant && this.run.has("rateQuota") && this.run.has("tenants");
   }
 
   /** Transaction functions are optimistic: under contention they may use up their deadline. */

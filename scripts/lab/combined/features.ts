@@ -25,12 +25,13 @@ export const allFeatures = [
   "clientExit",
   "faults",
   "park",
+  "tenants",
 ] as const;
 export type Feature = (typeof allFeatures)[number];
 
 /** The features and request shapes that an environment can postpone. */
 export type Deferrable =
-  | Extract<Feature, "ttl" | "unique" | "bulk" | "rateQuota" | "drop" | "split" | "merge" | "move">
+  | Extract<Feature, "ttl" | "unique" | "bulk" | "rateQuota" | "drop" | "split" | "merge" | "move" | "tenants">
   | "spanningBatches"
   | "plainFunctions"
   | "repeatedKeys"

@@ -50,6 +50,9 @@ export const readOnlyTable = tableNames[1];
 /** The table that is dropped and recreated. */
 export const droppedTable = tableNames[2];
 
+/** With tenant keys and rate quotas, this tenant has a rate of its own. */
+export const throttledTenant = "t2";
+
 const smallTenants = 3;
 const bulkRowBytes = 450;
 
@@ -80,7 +83,7 @@ export function drawTenants(random: Random, features: readonly Feature[], batchB
 }
 
 export function drawTables(random: Random, features: readonly Feature[], tenants: readonly Tenant[]): TestTable[] {
-  return tableNames.slice(0, features.includes("drop") ? 3 : 2).map((name) => {
+  return tableNames.slice(0, features.includes("drop") ? 3 : 2).map((name, at) => {
     const hasSortKey = random.next() < 0.3;
     const cuts = new Set(Array.from({ length: random.below(4) }, () => pick(random, pick(random, tenants).keys)));
     const layout =
@@ -89,6 +92,8 @@ export function drawTables(random: Random, features: readonly Feature[], tenants
         : ({ partitioning: "range", splitAt: [...cuts].sort().map((cut) => keyOf(cut, hasSortKey)) } as const);
     const key = hasSortKey ? ({ partition: "string", sort: "string" } as const) : "string";
     const ttl = features.includes("ttl") && random.next() < 0.3 ? { ttlMs: pick(random, [3000, 86_400_000]) } : {};
-    return new TestTable({ name, key, ...layout, ...ttl }, hasSortKey);
+    // The second table has no tenant key, so that batches and transactions mix both kinds.
+    const tenancy = features.includes("tenants") && at !== 1 ? ({ tenantKey: "prefix:/" } as const) : {};
+    return new TestTable({ name, key, ...layout, ...ttl, ...tenancy }, hasSortKey);
   });
 }

@@ -3,6 +3,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { seededRandom } from "../../../src/kernel/random.js";
+import { tenantGroup } from "../../../src/load/tenant-group.js";
 import type { CheckResult } from "../consistency/history.js";
 import { Backups } from "./backups.js";
 import { type Action, actionFeatures, Caller, type CallerOptions } from "./caller.js";
@@ -14,7 +15,15 @@ import { drainRepeatedly } from "./parking.js";
 import { changePlacement } from "./placement.js";
 import { checkQuota, setRowQuota } from "./quotas.js";
 import { describeOperation, Run, readsOfScan } from "./run.js";
-import { droppedTable, pick, readOnlyTable, type Tenant, type TestTable, tableNames } from "./scenario.js";
+import {
+  droppedTable,
+  pick,
+  readOnlyTable,
+  type Tenant,
+  type TestTable,
+  tableNames,
+  throttledTenant,
+} from "./scenario.js";
 import { checkIndexes, createTable, maintainIndex, recreateRepeatedly } from "./schema.js";
 import { type DeadEnd, findDeadEnd } from "./serial-order.js";
 import { maxTtlMs, StepSource, uniqueFields } from "./steps.js";
@@ -131,6 +140,8 @@ export class CombinedWorkload {
       if (run.defers("rateQuota")) this.tasks.push(this.guard(run.whenAllowed("rateQuota", throttle)));
       else await throttle();
     }
+    if (run.has("rateQuota") && run.has("tenants") && !run.defers("tenants"))
+      await run.retry(() => run.db.admin.setQuota({ group: tenantGroup(throttledTenant), perSecond }));
     for (const options of run.tenants.flatMap((tenant) => this.callersOf(tenant))) {
       const session = await run.env.connect(options.kind, options.user);
       this.callers.push(new Caller(run, options, run.random.fork(options.name), session));

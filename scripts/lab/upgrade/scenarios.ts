@@ -14,6 +14,7 @@ const always: Deferrals = {
   merge: "a merge ends watches that lag, and expired rows are not deleted after it",
   repeatedKeys: "a transaction can insert one key twice",
   racingWrites: "the change feed shows only the last write of a row in one log record",
+  tenants: "tables have no tenant key",
   tightQuotas: "locks are charged to a quota as rows",
 };
 

@@ -15,7 +15,7 @@ import { streams, subjects } from "../../../src/names/subjects.js";
 import { decodeExec, encodeExecReply } from "../../../src/protocol/exec-codec.js";
 import type { ExecReply, ExecRequest, OpResult } from "../../../src/query/exec.js";
 import { hashRange, splitRange } from "../../../src/table/key.js";
-import type { KeySchema, Partitioning } from "../../../src/table/table.js";
+import type { KeySchema, Partitioning, TableDef } from "../../../src/table/table.js";
 
 export const hash = await loadHash();
 
@@ -31,6 +31,7 @@ export interface TableOptions {
   readonly name: string;
   readonly partitioning?: Partitioning;
   readonly key?: KeySchema;
+  readonly tenantKey?: TableDef["tenantKey"];
   readonly fragments?: number;
   readonly splitAt?: readonly unknown[];
 }
@@ -173,7 +174,14 @@ export class ScriptedWorld implements World {
       group: 0,
       replicas: [0, 1, 2].map((step) => nodes[(index + step) % 3] ?? "n1"),
     }));
-    const table = { id: this.nextTable++, name: options.name, partitioning, key, replicas: 3 };
+    const table = {
+      id: this.nextTable++,
+      name: options.name,
+      partitioning,
+      key,
+      replicas: 3,
+      tenantKey: options.tenantKey,
+    };
     this.append({ kind: "tableCreated", table, fragments });
     const ids = fragments.map(({ id }) => id);
     if (activated) this.activate(ids);

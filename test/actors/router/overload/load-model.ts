@@ -4,6 +4,7 @@ import { faultIn } from "../../../../actors/router/faults.js";
 import { protocolVersion } from "../../../../src/config/versions.js";
 import type { Fault } from "../../../../src/kernel/fault.js";
 import type { ShedDemand } from "../../../../src/query/exec-options.js";
+import type { TenantKey } from "../../../../src/table/table.js";
 import { type Ask, execOf, ScriptedWorld } from "../scripted-world.js";
 
 export interface Reply {
@@ -30,10 +31,10 @@ export class LoadModel {
   private readonly nodes = new Map<string, { credit: number; readonly queue: { ask: Ask; count: number }[] }>();
 
   /** Keys below "m" are on one node, the others on a second. */
-  constructor(reach: "core" | "edge") {
+  constructor(reach: "core" | "edge", tenantKey?: TenantKey) {
     const core = new ScriptedWorld().begin();
     core.append({ kind: "clusterVersionRaised", version: protocolVersion });
-    core.table({ name: "t", partitioning: "range", splitAt: ["m"] });
+    core.table({ name: "t", partitioning: "range", splitAt: ["m"], tenantKey });
     const world = reach === "core" ? core : new ScriptedWorld({ reach, partitions: 0 });
     for (const ask of world.asks)
       world.answer(ask, { kind: "answer", body: core.body(core.ask(ask.subject, ask.body)) });
