@@ -5,13 +5,13 @@
 import { limits } from "../../src/config/limits.js";
 import { horizonNames } from "../../src/forecast/horizons.js";
 import { addPaths, emptySum, maxQuantiles, type PathSum, sumQuantiles } from "../../src/forecast/paths.js";
+import { courseOf, peakTenantOf } from "../../src/forecast/peak-tenant.js";
 import { quantileCount, quantileLevels } from "../../src/forecast/quantiles.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effect, Effects, Request } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
 import { rejected } from "../../src/kernel/rejected.js";
-import { courseOf, peakTenantOf } from "../../src/load/peak-tenant.js";
 import type { ForecastQuery, RecordNews } from "../../src/protocol/forecast.js";
 import { decodeForecastQuery } from "../../src/protocol/forecast-codec.js";
 import { type CachedForecast, pathsOf } from "./forecast-cache.js";

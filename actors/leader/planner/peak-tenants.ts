@@ -1,8 +1,8 @@
 // Adds the tenant behind a peak to the reasons of a plan's actions. A move keeps its reason for `foreshard explain`.
 
 import { horizonSteps } from "../../../src/forecast/horizons.js";
+import { type Course, courseOf, peakTenantOf, peakTenantText } from "../../../src/forecast/peak-tenant.js";
 import type { ClusterView } from "../../../src/ledger/view.js";
-import { type Course, courseOf, peakTenantOf, peakTenantText } from "../../../src/load/peak-tenant.js";
 import type { FragmentId } from "../../../src/names/subjects.js";
 import { type Action, shorten } from "../../../src/plan/action.js";
 import type { Plan } from "../../../src/plan/plan.js";

@@ -2,8 +2,8 @@
 
 import { defaultPolicy } from "../../../src/config/policy.js";
 import { horizonSteps } from "../../../src/forecast/horizons.js";
+import { peakTenantText } from "../../../src/forecast/peak-tenant.js";
 import { highIndex, lowIndex, medianIndex } from "../../../src/forecast/quantiles.js";
-import { peakTenantText } from "../../../src/load/peak-tenant.js";
 import { formatDuration } from "../../../src/text/duration.js";
 import type { ForecastResult } from "../../client/forecasts.js";
 import { timeOfDay } from "./plan.js";

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
+import { type Course, peakTenantOf } from "../../../src/forecast/peak-tenant.js";
 import { seededRandom } from "../../../src/kernel/random.js";
 import { createAdmission } from "../../../src/load/admission.js";
 import { DelayQueue, type Queued } from "../../../src/load/delay-queue.js";
 import { LargestTenants, maxSelectedTenants } from "../../../src/load/largest-tenants.js";
-import { type Course, peakTenantOf } from "../../../src/load/peak-tenant.js";
 import { TenantQueue } from "../../../src/load/tenant-queue.js";
 
 describe("a tenant queue", () => {

@@ -1,8 +1,8 @@
 // Finds the tenant behind a peak: the one whose load rises the most between the quietest moment and the peak, which
 // need not be the largest. If the load is level, it is the largest tenant.
 
-import { medianIndex, quantileCount } from "../forecast/quantiles.js";
-import { isTenantGroup, tenantName } from "./tenant-group.js";
+import { isTenantGroup, tenantName } from "../load/tenant-group.js";
+import { medianIndex, quantileCount } from "./quantiles.js";
 
 /** The load of a series at consecutive moments. */
 export interface Course {
