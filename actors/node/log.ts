@@ -60,6 +60,7 @@ export function onDelivery(state: NodeState, message: Followed, context: Context
   const { stream, subject, record } = message;
   const { nowMs } = context;
   noteDelivery(state.shared, stream, record, context);
+  state.sharedReader.watched.delivered(subject);
   if (isSharedLog(subject)) return onShared(state, message, nowMs);
   const start = segmentStart(segmentOfSubject(subject));
   return deliver(

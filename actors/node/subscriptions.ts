@@ -116,6 +116,7 @@ function follow(
   endSeq?: number,
 ): Effect {
   state.subscriptions.groups.set(group, wanted);
+  state.sharedReader.watched.setFilter(group, wanted);
   const fromSeq = (endSeq ?? slots.reduce((lowest, slot) => Math.min(lowest, appliedSeq(state, slot)), Infinity)) + 1;
   return { kind: "follow", stream: streams.log(group), fromSeq, ...(wanted && { subjects: [...wanted] }) };
 }
@@ -141,8 +142,7 @@ function widen(
 
 function refilter(state: NodeState, group: number, wanted: ReadonlySet<string> | undefined): Effect {
   state.subscriptions.groups.set(group, wanted);
-  // The node is not told when a stream loses messages that it did not receive, so their cached directories must go.
-  state.sharedReader.forget();
+  state.sharedReader.watched.setFilter(group, wanted);
   return { kind: "refilter", stream: streams.log(group), ...(wanted && { subjects: [...wanted] }) };
 }
 
@@ -150,7 +150,7 @@ function unfollow(state: NodeState, group: number): Effect {
   const stream = streams.log(group);
   state.subscriptions.groups.delete(group);
   state.shared.backlogs.delete(stream);
-  state.sharedReader.forget();
+  state.sharedReader.watched.setFilter(group, new Set());
   return { kind: "unfollow", stream };
 }
 

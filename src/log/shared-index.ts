@@ -37,6 +37,12 @@ export class SharedIndex {
     return this.directories.get(subject, seq);
   }
 
+  /** Drops the entries of all other subjects. */
+  retain(isKept: (subject: string) => boolean): void {
+    this.directories.retain(isKept);
+    this.messages.retain(isKept);
+  }
+
   /** Caches a message, because other fragments are likely to read their records from it. */
   keep(subject: string, seq: number, message: SharedMessage): void {
     const size = message.entries.reduce((sum, entry) => sum + entryBytes(entry), 0);
@@ -58,6 +64,11 @@ class Cache<T> {
 
   get(subject: string, seq: number): T | undefined {
     return this.young.get(subject)?.get(seq) ?? this.old.get(subject)?.get(seq);
+  }
+
+  retain(isKept: (subject: string) => boolean): void {
+    for (const generation of [this.young, this.old])
+      for (const subject of generation.keys()) if (!isKept(subject)) generation.delete(subject);
   }
 
   set(subject: string, seq: number, value: T, sizeBytes: number): void {

@@ -24,6 +24,7 @@ import type { Tickets } from "../kernel/tickets.js";
 import type { FragmentId } from "../names/subjects.js";
 import { type Directory, lineWidth, SharedIndex } from "./shared-index.js";
 import { decodeShared, encodeBarrier, released, type SharedMessage } from "./shared-message.js";
+import { WatchedSubjects } from "./watched-subjects.js";
 
 /** A record on a fragment's own subject that names the shared messages in which its log continues. */
 export interface Anchor extends Continuation {
@@ -72,6 +73,7 @@ interface Call {
 const maxRejections = 16;
 
 export class SharedReader {
+  readonly watched = new WatchedSubjects((isKept) => this.index.retain(isKept));
   private index = new SharedIndex();
   private readonly calls = new Map<Ticket, Call>();
   private readonly callsByKey = new Map<string, Call>();

@@ -81,6 +81,30 @@ describe("node: log subscriptions and moves", function () {
     cluster.close();
   });
 
+  it("does not read delivered shared messages again after a subscription has changed", () => {
+    const cluster = new SmallCluster({ sharing });
+    cluster.admin("setPolicy", { policy: { mode: "static" } });
+    cluster.createTable("t", []);
+    const { id, primary } = cluster.fragment("t");
+    const writes = 40;
+    const seen = { appends: 0, refilters: 0, reads: 0 };
+    cluster.onEffect = (_host, effect) => {
+      if (effect.kind === "refilter") seen.refilters++;
+      if (!("log" in effect) || !isLogStream(effect.log.stream) || !isSharedLog(effect.log.subject)) return;
+      if (effect.kind === "append") seen.appends++;
+      if (effect.kind === "readLog" && effect.background !== true) seen.reads++;
+    };
+    for (let n = 0; n < writes; n++) cluster.put("t", "a", n);
+    cluster.createTable("others", []);
+    cluster.admin("move", { table: "t", fragment: id, to: nodes.find((node) => node !== primary), role: true });
+    cluster.until("the handover", () => cluster.status(primary, id)?.state === "following");
+    cluster.put("t", "a", writes);
+
+    assert.ok(seen.appends > writes / 2 && seen.refilters > 0, JSON.stringify(seen));
+    assert.ok(seen.reads < writes / 4, JSON.stringify(seen));
+    cluster.close();
+  });
+
   it("moves a log to its primary's stream without failing a write or breaking a watch", () => {
     const { cluster, id, stored } = misplacedLog();
     const watch = (cursor?: unknown) => cluster.request(subjects.query("t", "watch"), { cursor, waitMs: 0 });
