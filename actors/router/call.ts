@@ -53,32 +53,39 @@ export interface Operation {
   done(outcome: Outcome, context: Context): Effects;
 }
 
-/** An operation in progress. */
-export interface Call {
-  readonly operation: Operation;
+/** An operation in progress. See `PendingRequest` for why this is a class. */
+export class Call {
   /** Undefined until the call is routed, and for a table without a tenant key. */
-  tenant?: TenantGroup;
+  tenant: TenantGroup | undefined;
   /** An attempt got no reply, so the write may have been applied. */
   maybeDone: boolean;
-  ended: boolean;
-  sent: boolean;
+  ended = false;
+  sent = false;
   /** Some attempt was sent, so a node accounts for this demand. */
-  reachedNode: boolean;
+  reachedNode = false;
   /** When the current attempt began to wait for a slot in the send window, and how long it waited. */
   queuedSinceMs: number | undefined;
-  queuedMs: number;
-  attempts: number;
-  overloads: number;
+  queuedMs = 0;
+  attempts = 0;
+  overloads = 0;
   /** Reduced after a batch's reply exceeded the message size limit. */
   maxBatchOps: number;
   /** Set after a follower rejected the read as too stale. */
-  toPrimary: boolean;
+  toPrimary = false;
   fragment: FragmentView | undefined;
   /** The node to which the latest attempt was routed. */
-  node: NodeId;
-  epochTried: number;
-  dueMs: number;
+  node: NodeId = "";
+  epochTried = 0;
+  dueMs = 0;
   lastFault: Fault | undefined;
+
+  constructor(
+    readonly operation: Operation,
+    maxBatchOps: number,
+  ) {
+    this.maybeDone = operation.isCommitted === true;
+    this.maxBatchOps = maxBatchOps;
+  }
 }
 
 /** Rejections are tracked by client group and tenant, so that those of one tenant do not throttle another. */

@@ -13,7 +13,7 @@ import { tenantOfOp } from "../../src/load/tenant-group.js";
 import { decodeExecReply } from "../../src/protocol/exec-codec.js";
 import type { ExecReply, OpResult } from "../../src/query/exec.js";
 import { limitsOf } from "./batching.js";
-import { type Call, flowOf, type Operation, type Outcome } from "./call.js";
+import { Call, flowOf, type Operation, type Outcome } from "./call.js";
 import type { RouterConfig } from "./config.js";
 import { tableGone } from "./errors.js";
 import { faultIn } from "./faults.js";
@@ -273,24 +273,7 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
 
   return {
     submit(operation, context) {
-      const call: Call = {
-        operation,
-        maybeDone: operation.isCommitted === true,
-        ended: false,
-        sent: false,
-        attempts: 0,
-        overloads: 0,
-        maxBatchOps: limitsOf(operation).ops,
-        reachedNode: false,
-        queuedSinceMs: undefined,
-        queuedMs: 0,
-        toPrimary: false,
-        fragment: undefined,
-        node: "",
-        epochTried: 0,
-        dueMs: 0,
-        lastFault: undefined,
-      };
+      const call = new Call(operation, limitsOf(operation).ops);
       return { call, effects: place(call, context) };
     },
     cancel(call) {

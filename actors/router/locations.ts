@@ -68,16 +68,20 @@ export function createLocations(source: ViewSource, hash: Hash): Locations {
   // This runs for every request, so hashing is skipped if there is only one partition.
   const partitionOf = (name: string): number =>
     source.partitions() <= 1 ? 0 : partitionOfTable(hash.h32(utf8.encode(name)), source.partitions());
+  /** Consecutive requests for a table share one result. */
+  let latest: Located | undefined;
   return {
     ready: () => source.partitions() > 0 && everyView().length === source.partitions(),
     views: everyView,
     partitionOf,
     table(name) {
-      if (!isName(name)) return undefined;
+      if (name !== latest?.def.name && !isName(name)) return undefined;
       const partition = partitionOf(name);
       const view = source.view(partition);
       const def = view === undefined ? undefined : tableNamed(view, name);
-      return def === undefined ? undefined : { def, partition };
+      if (def === undefined) return undefined;
+      if (def !== latest?.def || partition !== latest.partition) latest = { def, partition };
+      return latest;
     },
     fragmentAt(table, position) {
       const view = viewOf(table);

@@ -22,9 +22,11 @@ export interface Arrival {
   readonly detector: Pick<OverloadDetector, "finished">;
 }
 
-export interface PendingRequest {
-  readonly number: number;
-  readonly from: ReplyTo;
+/**
+ * Objects that live as long as a request are class instances. When many requests are in flight, V8 starts to allocate
+ * object literals of that lifetime in the old generation, where they retain all they refer to until a full collection.
+ */
+export class PendingRequest {
   readonly arrival: Arrival | undefined;
   /** The caller's client group. */
   readonly group: string;
@@ -32,24 +34,60 @@ export interface PendingRequest {
   readonly user: string;
   /** Trace handle, if the request is traced. */
   readonly trace: string | undefined;
-  /** The deadline, on this host's monotonic clock. */
-  deadlineMs: number;
-  timeoutMs: number;
-  bytes: number;
-  finished: boolean;
+  timeoutMs: number = limits.defaultDeadlineMs;
+  bytes = emptyRequestBytes;
+  finished = false;
   /** Set for writes. The client needs it to retry after an unknown outcome. */
   requestId: string | undefined;
   /** The write is or may be applied, so any fault is reported as UNKNOWN_OUTCOME. */
-  inDoubt: boolean;
+  inDoubt = false;
   /** The fault to report at the deadline instead of a plain timeout. */
   obstacle: Fault | undefined;
   /** The number of administrative changes that were sent to a leader and may have taken effect. */
-  adminChanges: number;
+  adminChanges = 0;
   /** What the request is waiting for, to explain a timeout when no call is in flight. */
   waitingFor: string | undefined;
   /** Restarts the request after its table was dropped, in case the table has been recreated. */
   restart: (() => Effects) | undefined;
-  calls: Call[];
+  /** Most requests make a single call, which needs no list. */
+  private firstCall: Call | undefined;
+  private laterCalls: Call[] | undefined;
+
+  constructor(
+    readonly number: number,
+    readonly from: ReplyTo,
+    caller: Caller,
+    /** The deadline, on this host's monotonic clock. */
+    public deadlineMs: number,
+  ) {
+    this.arrival = caller.arrival;
+    this.group = caller.group;
+    this.user = caller.user;
+    this.trace = caller.trace;
+  }
+
+  addCall(call: Call): void {
+    if (this.firstCall === undefined) {
+      this.firstCall = call;
+      return;
+    }
+    this.laterCalls ??= [];
+    if (this.laterCalls.length > longCallList) this.laterCalls = this.laterCalls.filter(({ ended }) => !ended);
+    this.laterCalls.push(call);
+  }
+
+  /** The calls that have not ended, oldest first. */
+  openCalls(): readonly Call[] {
+    const { firstCall, laterCalls } = this;
+    if (firstCall === undefined || (firstCall.ended && laterCalls === undefined)) return noCalls;
+    return [firstCall, ...(laterCalls ?? [])].filter(({ ended }) => !ended);
+  }
+
+  cancelCalls(dispatcher: Dispatcher): void {
+    for (const call of this.openCalls()) dispatcher.cancel(call);
+    this.firstCall = undefined;
+    this.laterCalls = undefined;
+  }
 }
 
 export interface Caller extends Pick<PendingRequest, "user" | "group" | "trace" | "arrival"> {
@@ -83,6 +121,8 @@ export const routerStopping = fault(
   "this router is stopping and did not execute the request; try again to reach another router",
 );
 const emptyRequestBytes = 256;
+const longCallList = 2 * limits.getManyKeys;
+const noCalls: readonly Call[] = [];
 const reserveShare = 1 / 16;
 /** A sweep visits every request, so the minimum time between sweeps grows with their number. */
 const requestsPerSweepMs = 128;
@@ -120,39 +160,20 @@ export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimit
     pending.arrival?.detector.finished(body.fault !== undefined && isShed(body.fault));
     quota.free(pending.user);
     bytes -= pending.bytes;
-    for (const call of pending.calls) if (!call.ended) dispatcher.cancel(call);
-    pending.calls = [];
+    pending.cancelCalls(dispatcher);
     return [{ kind: "reply", to: pending.from, body }];
   }
 
   return {
     hasRoom: (user) =>
       open.size < maxRequests && bytes + limits.requestBytes <= limits.routerBytes && quota.hasRoom(user),
-    admit(from, { user, group, trace, arrival, usesReserve }, context) {
-      const reserve = usesReserve ? maxRequests * reserveShare : 0;
+    admit(from, caller, context) {
+      const reserve = caller.usesReserve ? maxRequests * reserveShare : 0;
       if (open.size >= maxRequests + reserve) return overloaded("requests");
       if (bytes + emptyRequestBytes > limits.routerBytes) return overloaded("bytes");
-      const refused = quota.take(user, context.nowMs, reserve);
+      const refused = quota.take(caller.user, context.nowMs, reserve);
       if (refused !== undefined) return { ok: false, fault: refused };
-      const pending: PendingRequest = {
-        number: admitted++,
-        from,
-        arrival,
-        group,
-        user,
-        trace,
-        deadlineMs: context.nowMs + limits.defaultDeadlineMs,
-        timeoutMs: limits.defaultDeadlineMs,
-        bytes: emptyRequestBytes,
-        finished: false,
-        requestId: undefined,
-        inDoubt: false,
-        obstacle: undefined,
-        adminChanges: 0,
-        waitingFor: undefined,
-        restart: undefined,
-        calls: [],
-      };
+      const pending = new PendingRequest(admitted++, from, caller, context.nowMs + limits.defaultDeadlineMs);
       bytes += pending.bytes;
       open.set(pending.number, pending);
       earliestMs = Math.min(earliestMs, pending.deadlineMs);
@@ -173,8 +194,7 @@ export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimit
     reject(pending, why) {
       if (pending.inDoubt) return close(pending, { fault: unknownWrite(pending, `no result (${why.code})`) });
       if (why !== tableGone || pending.restart === undefined || pending.finished) return close(pending, { fault: why });
-      for (const call of pending.calls) if (!call.ended) dispatcher.cancel(call);
-      pending.calls = [];
+      pending.cancelCalls(dispatcher);
       return pending.restart();
     },
     sweep(context) {
@@ -208,7 +228,7 @@ function shutdownFault(pending: PendingRequest): Fault {
 function timeoutFault(pending: PendingRequest): Fault {
   const { timeoutMs, adminChanges, waitingFor } = pending;
   if (mayHaveWritten(pending)) return unknownWrite(pending, `no reply within ${timeoutMs} ms`);
-  const obstacle = pendingOf(pending).find((call) => call.lastFault !== undefined)?.lastFault;
+  const obstacle = pending.openCalls().find((call) => call.lastFault !== undefined)?.lastFault;
   if (obstacle !== undefined && isWorthReporting(obstacle)) return obstacle;
   if (pending.obstacle !== undefined) return pending.obstacle;
   const why = obstacle?.message ?? waitingFor;
@@ -229,13 +249,9 @@ export function isWorthReporting({ code }: Fault): boolean {
 
 const outcomeUnknown = "may have completed or still be running; check before repeating it";
 
-function pendingOf({ calls }: PendingRequest): readonly Call[] {
-  return calls.filter((call) => !call.ended);
-}
-
 function mayHaveWritten(pending: PendingRequest): boolean {
   if (pending.inDoubt) return true;
-  return pendingOf(pending).some((call) => call.operation.access === "write" && (call.maybeDone || call.sent));
+  return pending.openCalls().some((call) => call.operation.access === "write" && (call.maybeDone || call.sent));
 }
 
 function unknownWrite({ requestId }: PendingRequest, why: string): Fault {

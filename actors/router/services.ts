@@ -1,6 +1,5 @@
 // The components shared by a router's query handlers, and functions for sending a request's operations.
 
-import { limits } from "../../src/config/limits.js";
 import type { Context } from "../../src/kernel/context.js";
 import { type Effects, none } from "../../src/kernel/effect.js";
 import type { Fault } from "../../src/kernel/fault.js";
@@ -89,13 +88,9 @@ export function sendOperation(
 ): Effects {
   if (pending.finished) return none;
   const { call, effects } = services.dispatcher.submit(operation, context);
-  if (call.ended) return effects;
-  if (pending.calls.length > longCallList) pending.calls = pending.calls.filter((other) => !other.ended);
-  pending.calls.push(call);
+  if (!call.ended) pending.addCall(call);
   return effects;
 }
-
-const longCallList = 2 * limits.getManyKeys;
 
 /** One attempt at a scan may use most of the timeout, because a large fragment could otherwise never be read. */
 function tryTime(services: Services, pending: PendingRequest, lane: Lane): number {

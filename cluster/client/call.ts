@@ -8,6 +8,7 @@ import { faultIn } from "../../actors/router/faults.js";
 import { isRejection, isShed } from "../../actors/router/overload/rejections.js";
 import { limits } from "../../src/config/limits.js";
 import { type Fault, fault, retryOf } from "../../src/kernel/fault.js";
+import { isFields } from "../../src/kernel/fields.js";
 import { errorWithoutStack, FaultError } from "../platform/fault-error.js";
 import { snapshot } from "./snapshot.js";
 
@@ -40,20 +41,30 @@ export function createCall(ask: Ask, shed?: (subject: string) => Fault | undefin
     return rejection;
   }
 
+  function recover(asked: Asked, answer: unknown): Fields | Promise<Fields> {
+    const refused = faultIn(answer);
+    if (refused === undefined) return fieldsOf(answer);
+    if (!isRetried(refused)) throw errorOf(refused, asked.body);
+    return tryAgain(ask, asked, refused);
+  }
+
+  /** Recovery waits two microtasks, by which time its promise is linked to the caller's for the stack trace. */
+  function failed(asked: Asked, answer: unknown): Promise<Fields> {
+    if (isRejection(answer)) return rejectSoon(answer.fault);
+    return Promise.resolve()
+      .then()
+      .then(() => recover(asked, answer));
+  }
+
   return (subject, fields) => {
     const early = shed?.(subject);
     if (early !== undefined) return rejectSoon(early);
-    const askedMs = performance.now();
-    let body = fields;
     return new Promise((resolve) => {
-      body = snapshot(fields);
-      ask(subject, body, resolve);
-    }).then((answer) => {
-      if (isRejection(answer)) return rejectSoon(answer.fault);
-      const refused = faultIn(answer);
-      if (refused === undefined) return fieldsOf(answer);
-      if (!isRetried(refused)) throw errorOf(refused, body);
-      return tryAgain(ask, { subject, body, askedMs }, refused);
+      const askedMs = performance.now();
+      const body = snapshot(fields);
+      ask(subject, body, (answer) =>
+        resolve(isFields(answer) && !("fault" in answer) ? answer : failed({ subject, body, askedMs }, answer)),
+      );
     });
   };
 }
@@ -108,7 +119,7 @@ export function newRequestId(): string {
 }
 
 function fieldsOf(answer: unknown): Fields {
-  if (typeof answer === "object" && answer !== null && !Array.isArray(answer)) return answer as Fields;
+  if (isFields(answer)) return answer;
   throw new FaultError(
     fault("UNDECODABLE", "the reply is not an object; check that the library and cluster versions are compatible"),
   );

@@ -10,7 +10,7 @@ import { faultIn } from "../../actors/router/faults.js";
 import type { EarlyShedding } from "../../actors/router/overload/admission.js";
 import { createRouter, type RouterStop, routerActorId } from "../../actors/router.js";
 import { defaultTiming } from "../../src/config/limits.js";
-import type { AskOutcome, ReplyTo } from "../../src/kernel/effect.js";
+import type { AskOutcome, ReplyTo, Request } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
 import { IdMap } from "../../src/kernel/id-map.js";
 import { Kernel, type Outward, type World } from "../../src/kernel/kernel.js";
@@ -32,10 +32,35 @@ export interface EdgeWorld {
   close(): Promise<void>;
 }
 
+/** A call of the application, and its own return address. See `PendingRequest` for why this is a class. */
+class LocalRequest implements Request, ReplyTo {
+  readonly kind = "request";
+  readonly user = "";
+  readonly from: ReplyTo = this;
+  declare readonly trace?: string;
+
+  constructor(
+    readonly reply: number,
+    readonly subject: string,
+    readonly body: unknown,
+    trace: string | undefined,
+    private done: ((answer: unknown) => void) | undefined,
+  ) {
+    if (trace !== undefined) this.trace = trace;
+  }
+
+  /** Drops the callback, through which a finished request would keep the caller's result alive. */
+  settle(answer: unknown): void {
+    const { done } = this;
+    this.done = undefined;
+    done?.(answer);
+  }
+}
+
 export async function openEdgeWorld(connection: Connection): Promise<EdgeWorld> {
   const hash = await loadHash();
   const id = randomUUID().replaceAll("-", "");
-  const waiting = new IdMap<{ readonly subject: string; readonly done: (body: unknown) => void }>();
+  const waiting = new IdMap<LocalRequest>();
   const asked = new IdMap<string>();
   /** Subjects that have been answered, so publishing on them was permitted at some time. */
   const permitted = new Set<string>();
@@ -57,9 +82,9 @@ export async function openEdgeWorld(connection: Connection): Promise<EdgeWorld> 
 
   function settle({ reply }: ReplyTo, body: unknown): void {
     if (typeof reply !== "number") return;
-    const asking = waiting.get(reply);
+    const request = waiting.get(reply);
     waiting.delete(reply);
-    asking?.done(closed && faultIn(body)?.code === "UNAVAILABLE" ? { fault: closedFault } : body);
+    request?.settle(closed && faultIn(body)?.code === "UNAVAILABLE" ? { fault: closedFault } : body);
   }
   function settleAll(why: ReturnType<typeof fault>, concerns = (_subject: string): boolean => true): void {
     for (const [reply, { subject }] of waiting.entries()) if (concerns(subject)) settle({ reply }, { fault: why });
@@ -158,10 +183,9 @@ export async function openEdgeWorld(connection: Connection): Promise<EdgeWorld> 
 
   function ask(subject: string, body: unknown, done: (answer: unknown) => void, trace?: string): void {
     if (closed) return queueMicrotask(() => done({ fault: closedFault }));
-    const reply = replies++;
-    waiting.set(reply, { subject, done });
-    const request = { kind: "request", subject, body, from: { reply }, user: "" } as const;
-    kernel.request(routerActorId, trace === undefined ? request : { ...request, trace });
+    const request = new LocalRequest(replies++, subject, body, trace, done);
+    waiting.set(request.reply, request);
+    kernel.request(routerActorId, request);
   }
 
   return {

@@ -40,6 +40,7 @@ const noField = "_";
  */
 export class Table<Doc extends object = Fields> {
   private readonly subject: string;
+  private readonly getSubject: string;
   private readonly subjects: Record<string, string> = {};
 
   constructor(
@@ -47,14 +48,14 @@ export class Table<Doc extends object = Fields> {
     readonly name: string,
   ) {
     this.subject = `foreshard.query.${name}.`;
+    this.getSubject = this.subjectOf("get");
   }
 
   /** Returns the row, or null if it does not exist. */
   get(key: Key, options?: GetOptions): Promise<Row<Doc> | null> {
     // Adding a field to a spread object is several times slower in V8.
-    const body: Record<string, unknown> = options ? withoutUndefined(options) : {};
-    body.key = key;
-    return this.call(this.subjectOf("get"), body).then(rowIn<Doc>);
+    const body = options ? Object.assign(withoutUndefined(options), { key }) : { key };
+    return this.call(this.getSubject, body).then(rowIn<Doc>);
   }
 
   /** Returns up to 1,000 rows in the order of `keys`, with null for missing ones. The result is not a snapshot. */

@@ -32,8 +32,12 @@ export interface KeyWriter {
   readonly reserved: number;
 }
 
+/** Most keys fit in this, which spares them a buffer of their own. */
+const scratch = new Uint8Array(256);
+
+/** The writer is valid until the next call. */
 export function keyWriter(reserved = 0): KeyWriter {
-  return { bytes: allocate(128), length: reserved, reserved };
+  return { bytes: scratch, length: reserved, reserved };
 }
 
 export function writtenBytes(writer: KeyWriter): Bytes {

@@ -1,12 +1,11 @@
 // Point reads (get and getMany). Each key is one operation, and rows are returned in the order of the keys.
 
 import { limits } from "../../../src/config/limits.js";
-import type { Context } from "../../../src/kernel/context.js";
 import type { Effect, Effects } from "../../../src/kernel/effect.js";
 import { fault } from "../../../src/kernel/fault.js";
 import type { FragmentView } from "../../../src/ledger/view.js";
 import type { Op } from "../../../src/query/exec.js";
-import { createProjection } from "../../../src/query/projection.js";
+import { createProjection, type Projection } from "../../../src/query/projection.js";
 import type { ReadLevel } from "../../../src/query/query.js";
 import type { Position } from "../../../src/table/table.js";
 import type { Operation, Outcome } from "../call.js";
@@ -15,31 +14,36 @@ import type { PendingRequest } from "../request-tracker.js";
 import { type Row, rowOf } from "../rows.js";
 import { type QueryHandler, rejectForFragment, type Services, sendOperation } from "../services.js";
 
-export const startGet: QueryHandler<"get"> = (services, pending, table, query, context) => {
-  const { position, read, fields } = query;
+export const startGet: QueryHandler<"get"> = (services, pending, table, { position, read, fields }, context) => {
   const projection = fields === undefined ? undefined : createProjection(fields);
-  const operation = new GetOperation(services, pending, table, position, read, (outcome) => {
-    if ("fault" in outcome) return services.tracker.reject(pending, outcome.fault);
-    if (outcome.result.op !== "get") return none;
-    const { row } = outcome.result;
-    return services.tracker.reply(pending, {
-      row: row === undefined ? null : rowOf(table.def, position, row, projection),
-    });
-  });
+  const operation = new GetOperation(services, pending, table, position, read, projection, replyWithRow);
   return sendOperation(services, pending, operation, context);
 };
+
+function replyWithRow(outcome: Outcome, { services, pending, table, position, projection }: GetOperation): Effects {
+  if ("fault" in outcome) return services.tracker.reject(pending, outcome.fault);
+  if (outcome.result.op !== "get") return none;
+  const { row } = outcome.result;
+  return services.tracker.reply(pending, {
+    row: row === undefined ? null : rowOf(table.def, position, row, projection),
+  });
+}
 
 /** A class rather than closures, because gets are the most frequent operation and this allocates one small object. */
 class GetOperation implements Operation {
   constructor(
-    private readonly services: Services,
-    private readonly pending: PendingRequest,
+    readonly services: Services,
+    readonly pending: PendingRequest,
     readonly table: Located,
-    private readonly position: Position,
+    readonly position: Position,
     private readonly read: ReadLevel,
-    readonly done: (outcome: Outcome, context: Context) => Effects,
+    readonly projection: Projection | undefined,
+    private readonly onOutcome: (outcome: Outcome, operation: GetOperation) => Effects,
   ) {}
 
+  done(outcome: Outcome): Effects {
+    return this.onOutcome(outcome, this);
+  }
   get access(): "read" {
     return "read";
   }
@@ -80,7 +84,7 @@ export const startGetMany: QueryHandler<"getMany"> = (services, pending, table, 
   if (left === 0) return services.tracker.reply(pending, { rows });
   const effects: Effect[] = [];
   for (const [index, position] of query.positions.entries()) {
-    const operation = new GetOperation(services, pending, table, position, query.read, (outcome) => {
+    const operation = new GetOperation(services, pending, table, position, query.read, projection, (outcome) => {
       if ("fault" in outcome) return rejectForFragment(services, pending, outcome);
       if (outcome.result.op !== "get") return none;
       const { row } = outcome.result;
