@@ -54,14 +54,21 @@ interface Group {
   unreported: number;
 }
 
-interface Query extends Arrival {
-  /** The runtime adds the encoded size to requests that arrive over the network. */
-  readonly request: Request & { readonly sizeBytes?: number };
-  readonly group: Group;
-  readonly detector: OverloadDetector;
-  readonly tenant: TenantGroup;
-  /** After this, too little time would remain to execute the query. */
-  readonly startByMs: number;
+/** See `PendingRequest` for why this is a class. */
+class Query implements Arrival {
+  constructor(
+    /** The runtime adds the encoded size to requests that arrive over the network. */
+    readonly request: Request & { readonly sizeBytes?: number },
+    readonly group: Group,
+    readonly tenant: TenantGroup,
+    readonly arrivedMs: number,
+    /** After this, too little time would remain to execute the query. */
+    readonly startByMs: number,
+  ) {}
+
+  get detector(): OverloadDetector {
+    return this.group.detector;
+  }
 }
 
 /** The cost of a rejection, relative to starting a query. */
@@ -104,7 +111,7 @@ export class Admission implements EarlyShedding {
     const arrivedMs = request.arrivedAtMs ?? nowMs;
     const startByMs = arrivedMs + timeoutMs - Math.min(executionReserveMs, timeoutMs / 4);
     const tenant = this.tenantTables.tenantOf(subject, request.body);
-    const query: Query = { request, group, detector, tenant, arrivedMs, startByMs };
+    const query = new Query(request, group, tenant, arrivedMs, startByMs);
     detector.arrived(timeoutMs, nowMs);
     if (detector.isOverloaded(nowMs)) this.overloadedMs = nowMs;
     group.inMailbox = 0;
