@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, InvalidArgumentError } from "commander";
 import type { Cleanup } from "./cleanup.js";
 import { CpuGroups } from "./cpu-groups.js";
-import { namedProcessesOf, processTreeOf } from "./processes.js";
+import { allProcessIds, namedProcessesOf, processTreeOf } from "./processes.js";
 
 export interface NodeCpuOptions {
   /** Cores for n1, n2 and so on. The last value applies to all further nodes. */
@@ -18,6 +18,8 @@ export interface NodeCpuOptions {
 
 const defaultPeriodMs = 20;
 const pollMs = 200;
+/** A process that has just been forked does not have its name yet. */
+const pollsPerChange = 5;
 
 export function withNodeCpuOptions(command: Command): Command {
   return command
@@ -86,9 +88,15 @@ export class NodeCpuLimiter {
     await this.limitNewProcesses();
   }
 
+  /** Reading every process takes CPU from the measurement, so that is done only for a while after the list changes. */
   private async poll(): Promise<void> {
-    for (; this.isRunning; await sleep(pollMs))
-      await this.limitNewProcesses().catch((error) => process.stderr.write(`a node has no CPU quota: ${error}\n`));
+    for (let known = "", pollsLeft = 0; this.isRunning; await sleep(pollMs)) {
+      const current = allProcessIds().join();
+      if (current !== known) pollsLeft = pollsPerChange;
+      known = current;
+      if (pollsLeft-- > 0)
+        await this.limitNewProcesses().catch((error) => process.stderr.write(`a node has no CPU quota: ${error}\n`));
+    }
   }
 
   private async limitNewProcesses(): Promise<void> {

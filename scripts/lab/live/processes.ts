@@ -101,8 +101,12 @@ function nameOf({ args }: ProcessInfo): string | undefined {
 
 /** Reads synchronously, which takes a fraction of the CPU time. Measurements poll this on the machine under test. */
 function allProcesses(): readonly Omit<ProcessInfo, "args">[] {
+  return allProcessIds().flatMap((name) => readProcess(name) ?? []);
+}
+
+export function allProcessIds(): readonly string[] {
   if (!existsSync("/proc")) throw new Error("this command requires Linux because it reads /proc");
-  return readdirSync("/proc").flatMap((name) => (/^\d+$/.test(name) ? (readProcess(name) ?? []) : []));
+  return readdirSync("/proc").filter((name) => /^\d+$/.test(name));
 }
 
 /** Returns undefined if the process has exited. */
