@@ -2,7 +2,7 @@
 // of forecasters divide the series among themselves; each caches all forecasts and can answer any query.
 // - Forecasters are not on the data path: a cluster without them keeps serving.
 // - Fitting never delays a sample.
-// - After a restart or takeover, a forecaster reads the history of its series from the stream.
+// - After a restart or takeover, a forecaster reads the history of its series from the roll-ups and the stream.
 
 import { limits } from "../src/config/limits.js";
 import { horizonsOf } from "../src/forecast/horizons.js";
@@ -15,22 +15,24 @@ import { rejected } from "../src/kernel/rejected.js";
 import { countingTickets } from "../src/kernel/tickets.js";
 import type { LedgerEvent } from "../src/ledger/event.js";
 import { createTail } from "../src/ledger/tail.js";
-import { createLoadAggregator } from "../src/load/aggregator.js";
 import { streams, subjects } from "../src/names/subjects.js";
 import type { ForecasterAlive } from "../src/protocol/forecast.js";
 import { decodeAlive, decodeNews } from "../src/protocol/forecast-codec.js";
 import { drawSums, onForecastRequest, type SumJob, sumTimer } from "./forecaster/answers.js";
 import { Calendar } from "./forecaster/calendar.js";
+import { createAggregators, followClock } from "./forecaster/clock.js";
 import { collectHistory, curvesTimer, firstCurvesMs, onGathered } from "./forecaster/curves.js";
-import { onComputed, pump } from "./forecaster/fits.js";
+import { onComputed, pump, rebuildOutdated } from "./forecaster/fits.js";
 import { createForecastCache } from "./forecaster/forecast-cache.js";
 import { closeSlots, forgetOld, onReplayed, onSample, reassignSeries } from "./forecaster/ingest.js";
 import { inheritMerge, inheritSplit } from "./forecaster/inheritance.js";
 import { aliveEveryMs, createMembers } from "./forecaster/members.js";
 import { declare } from "./forecaster/profiles.js";
+import { armRollups, isRollupWriter, rollupTimer, startRollups } from "./forecaster/rollups.js";
 import { createSampleQueue } from "./forecaster/sample-queue.js";
+import { refreshCalendar } from "./forecaster/special-days.js";
 import type { ForecasterConfig, ForecasterMessage, ForecasterState } from "./forecaster/state.js";
-import { createTotal, onTotalFitted } from "./forecaster/total.js";
+import { createTotal, onTotalFitted, refitTotal } from "./forecaster/total.js";
 import { armTurn, onTurn, turnTimer } from "./forecaster/work-loop.js";
 
 export type { ForecasterConfig, ForecasterMessage } from "./forecaster/state.js";
@@ -72,11 +74,10 @@ function initialState(config: ForecasterConfig, hash: Hash): ForecasterState {
     tickets,
     tails: Array.from({ length: config.partitions }, (_, partition) => createTail({ partition, tickets })),
     members: createMembers(config.id, hash),
-    // A slot stays open for the samples of its last interval, plus time for their delivery.
-    aggregators: horizons.map(({ slotMs }) =>
-      createLoadAggregator(slotMs, Math.min(slotMs, config.sampleIntervalMs + 500)),
-    ),
+    aggregators: createAggregators(horizons, config.sampleIntervalMs),
+    latestWallMs: 0,
     calendar: new Calendar(),
+    specialCalendar: undefined,
     total: createTotal(),
     forecastCache: createForecastCache(limits.forecastsKnown),
     entries: new Map(),
@@ -98,7 +99,7 @@ function initialState(config: ForecasterConfig, hash: Hash): ForecasterState {
 }
 
 const handlers: Handlers<Own, ForecasterMessage> = {
-  start: ({ state }) => [
+  start: ({ state }, _message, context) => [
     ...state.tails.flatMap((tail) => tail.start()),
     ...findStream(state),
     ...sendHeartbeat(state, false),
@@ -106,10 +107,12 @@ const handlers: Handlers<Own, ForecasterMessage> = {
     wake(settleTimer, settleMs),
     wake(sweepTimer, sweepMs),
     wake(curvesTimer, firstCurvesMs(state)),
+    armRollups(state, context),
   ],
   stop: ({ state }) => [...sendHeartbeat(state, true), { kind: "stop", id: forecasterActorId }],
   request: (own, request, context) => onRequest(own, request, context),
   replayed: ({ state }, message, context) => [...onReplayed(state, message, context), ...armTurn(state)],
+  rolledUp: ({ state }, _message, context) => [armRollups(state, context)],
   followed({ state }, message, context) {
     if (message.stream !== streams.load) return onTail(state, message, context);
     return [...onSample(state, message.record, context), ...armTurn(state)];
@@ -125,6 +128,11 @@ const handlers: Handlers<Own, ForecasterMessage> = {
     onComputed(state, message, context),
   woke: (own, message, context) => onWoke(own, message, context),
   childFailed({ state }, { id, error }, context) {
+    if (isRollupWriter(id))
+      return [
+        { kind: "log", level: "error", event: "rollupFailed", fields: { id, error } },
+        armRollups(state, context),
+      ];
     const effects: Effect[] = [{ kind: "log", level: "error", event: "replayFailed", fields: { id, error } }];
     // Without history, series start from the live samples.
     return [...effects, ...onReplayed(state, { kind: "replayed", pasts: [], records: 0 }, context), ...armTurn(state)];
@@ -162,16 +170,20 @@ function onWoke(own: Own, { name }: Extract<WorldMessage, { kind: "woke" }>, con
       return drawSums(state, own.sums, context);
     case closeTimer: {
       declare(state, context.wallMs);
-      const total = closeSlots(state, context);
+      const jumped = followClock(state, context);
+      rebuildOutdated(state, context);
+      const total = [...jumped, ...closeSlots(state, context)];
       return [...total, ...armTurn(state), ...pump(state, context), wake(closeTimer, closeEveryMs(state))];
     }
     case aliveTimer:
       return [...sendHeartbeat(state, false), ...checkMembership(state, context)];
     case settleTimer:
       state.members.changed(context.nowMs);
-      return [...reassignSeries(state), ...armTurn(state)];
+      return [...reassignSeries(state, context), ...armTurn(state)];
     case curvesTimer:
       return collectHistory(state);
+    case rollupTimer:
+      return startRollups(state);
     case streamTimer:
       return findStream(state);
     case sweepTimer:
@@ -182,12 +194,12 @@ function onWoke(own: Own, { name }: Extract<WorldMessage, { kind: "woke" }>, con
   }
 }
 
-function checkMembership(state: ForecasterState, { nowMs }: Context): Effects {
-  if (!state.settled || !state.members.changed(nowMs)) return none;
+function checkMembership(state: ForecasterState, context: Context): Effects {
+  if (!state.settled || !state.members.changed(context.nowMs)) return none;
   const fields = { members: state.members.ids() };
   return [
     { kind: "log", level: "info", event: "forecastersChanged", fields },
-    ...reassignSeries(state),
+    ...reassignSeries(state, context),
     ...armTurn(state),
   ];
 }
@@ -222,7 +234,8 @@ function onTail(state: ForecasterState, message: WorldMessage, context: Context)
     if (step === undefined) continue;
     // No series is owned until membership has settled; the replay covers what happened before.
     if (state.settled) for (const event of step.events) onEvent(state, event, context);
-    return [...step.effects, ...armTurn(state)];
+    const total = refreshCalendar(state) ? refitTotal(state, context) : none;
+    return [...step.effects, ...total, ...armTurn(state)];
   }
   return none;
 }

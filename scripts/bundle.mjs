@@ -24,8 +24,9 @@ const programs = [
 /** Only the CLI is minified: it never prints stack traces, and smaller code loads faster. Servers stay readable. */
 const minifiedEntry = "scripts/cli/main.js";
 
-/** Not bundled: native code, packages that load adjacent files, and packages shared with the application. */
+/** Not bundled: native code, and packages that are rarely used, load adjacent files or serve the application. */
 const external = [
+  "ical.js",
   "lmdb",
   "msgpackr-extract",
   "piscina",

@@ -4,9 +4,16 @@
 // - The demand is deterministic and includes each series' whole load.
 // - Loads are scaled so that the total peaks at `peakQps` (the 99.9th percentile of slots).
 
+import type { SpecialCalendar } from "../../src/forecast/calendar.js";
 import type { Samples } from "../../src/forecast/replay.js";
 import { slotOf } from "../../src/forecast/replay.js";
 import { seededRandom } from "../../src/kernel/random.js";
+
+/** Special days, and the time at which a series begins. */
+export interface SeriesCalendar {
+  readonly calendar: SpecialCalendar;
+  readonly startMs: number;
+}
 
 /** One recorded series on an even grid; NaN: nothing was recorded. */
 export interface Series {
@@ -14,6 +21,7 @@ export interface Series {
   readonly values: Float64Array;
   /** Weight relative to the other series. Default: 1. */
   readonly weight?: number;
+  readonly dated?: SeriesCalendar | undefined;
 }
 
 /** How to treat gaps. `hold`: keep the previous value. `zero`: no load. `skip`: treat the rows as consecutive. */

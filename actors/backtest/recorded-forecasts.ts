@@ -3,10 +3,12 @@
 // - One forecast serves all parts of a series, scaled by their shares.
 // - Forecasts do not depend on the policy, so they are computed once, in shared memory.
 
+import { CalendarIndex } from "../../src/forecast/calendar.js";
 import { medianIndex, quantileCount, quantileLevels } from "../../src/forecast/quantiles.js";
 import { cellsOf, createRanks, noteActual, noteForecast } from "../../src/forecast/ranks.js";
 import { fitSeries } from "../../src/forecast/rebuild.js";
 import { createSeries, forecast, isRefitDue, observe, record, type SeriesRecord } from "../../src/forecast/series.js";
+import { SpecialDays } from "../../src/forecast/special-days.js";
 import type { RecordNews } from "../../src/protocol/forecast.js";
 import type { Series } from "./demand.js";
 
@@ -18,6 +20,8 @@ export interface RecordedForecasts {
   /** The forecast made at `origin`, laid out as [step × quantile], in the unit of the series. */
   rows(origin: number): Float32Array;
   record(origin: number): RecordNews;
+  /** Whether the forecast covers a special day that has no earlier one of its kind. */
+  isGuess?(origin: number): boolean;
   /** The quantile ranks of the value observed at `origin` within the earlier forecasts; see `cellsOf`. */
   ranks(origin: number): Uint8Array;
 }
@@ -29,13 +33,13 @@ export interface ForecastColumns {
   /** Quantile ranks of the actual values, laid out as [slot × step]. */
   readonly ranks: Uint8Array;
   /**
-   * Accuracy for each slot: forecasts evaluated, pinball loss, naive pinball loss, 1 while drifting, and the coverage
-   * of each quantile.
+   * Accuracy for each slot: forecasts evaluated, pinball loss, naive pinball loss, 1 while drifting, 1 for a guess,
+   * and the coverage of each quantile.
    */
   readonly records: Float64Array;
 }
 
-const recordWidth = 4 + quantileCount;
+const recordWidth = 5 + quantileCount;
 
 export function forecastColumns(slots: number): ForecastColumns {
   return {
@@ -47,23 +51,27 @@ export function forecastColumns(slots: number): ForecastColumns {
 
 /** Runs the forecaster over a series; NaN is a gap. `onProgress` receives the number of completed slots. */
 export function recordForecasts(
-  { values }: Pick<Series, "values">,
+  { values, dated }: Pick<Series, "values" | "dated">,
   intervalMs: number,
   onProgress: (slot: number) => void = () => undefined,
   into: ForecastColumns = forecastColumns(values.length),
 ): RecordedForecasts {
   const series = createSeries({ intervalMs, horizonSteps: forecastSteps });
+  const special =
+    dated &&
+    new SpecialDays({ calendar: new CalendarIndex(dated.calendar), startMs: dated.startMs, slotMs: intervalMs });
   const ring = createRanks(forecastSteps);
   for (let slot = 0; slot < values.length; slot++) {
     const value = values[slot] ?? Number.NaN;
-    observe(series, slot, value);
+    observe(series, slot, special?.take(series.history, slot, value) ?? value);
     noteActual(ring, slot, value);
     if (isRefitDue(series)) fitSeries(series);
     const predicted = forecast(series);
+    const isGuess = special?.correct(series.history, predicted) ?? false;
     if (predicted.origin === slot) noteForecast(ring, slot, predicted.steps);
     into.rows.set(predicted.steps, slot * width);
     into.ranks.set(cellsOf(ring, slot), slot * forecastSteps);
-    writeRecord(record(series), into.records, slot * recordWidth);
+    writeRecord(record(series), isGuess, into.records, slot * recordWidth);
     onProgress(slot + 1);
   }
   return recordedForecastsOf(into);
@@ -71,19 +79,21 @@ export function recordForecasts(
 
 function writeRecord(
   { matured, pinball, naivePinball, isDrifting, coverage }: SeriesRecord,
+  isGuess: boolean,
   into: Float64Array,
   at: number,
 ): void {
-  into.set([matured, pinball, naivePinball, isDrifting ? 1 : 0, ...coverage], at);
+  into.set([matured, pinball, naivePinball, isDrifting ? 1 : 0, isGuess ? 1 : 0, ...coverage], at);
 }
 
 export function recordedForecastsOf({ rows, ranks, records }: ForecastColumns): RecordedForecasts {
   return {
     rows: (origin) => rows.subarray(origin * width, (origin + 1) * width),
     ranks: (origin) => ranks.subarray(origin * forecastSteps, (origin + 1) * forecastSteps),
+    isGuess: (origin) => records[origin * recordWidth + 4] === 1,
     record(origin) {
       if (origin < 0 || (origin + 1) * recordWidth > records.length) return unknown;
-      const [matured = 0, pinball = 0, naivePinball = 0, drifting = 0, ...coverage] = records.subarray(
+      const [matured = 0, pinball = 0, naivePinball = 0, drifting = 0, _guess, ...coverage] = records.subarray(
         origin * recordWidth,
         (origin + 1) * recordWidth,
       );

@@ -8,6 +8,7 @@ import type { Context } from "../../src/kernel/context.js";
 import { partsOfKey, type SeriesKey } from "../../src/load/aggregator.js";
 import { enqueue, shapeOf } from "./fits.js";
 import { priorFor } from "./priors.js";
+import { specialDaysFor } from "./special-days.js";
 import type { Adoption, Entry, ForecasterState, Lane } from "./state.js";
 
 /** Creates the entry if needed, and queues a rebuild if its history has been read. */
@@ -42,6 +43,7 @@ export function adopt(state: ForecasterState, key: SeriesKey, table: number, isN
       usualAt: -1,
       reliability: createReliability(),
       taken: new Map(),
+      special: specialDaysFor(state, { horizon }),
     };
     if (isNew) lane.series = createSeries(shapeOf(lane), priorFor(state, lane, table));
     return lane;

@@ -4,7 +4,7 @@
 // - Under overload, series are fitted less often. Each is queued at most once, and the queue length is reported.
 
 import { createReliability, replayDeclared } from "../../src/forecast/declared-demand.js";
-import { isSeen, lastSlot, stretchOf, valueAt } from "../../src/forecast/history.js";
+import { isSeen, lastSlot, valueAt } from "../../src/forecast/history.js";
 import { copyPrior, type PooledPrior } from "../../src/forecast/pooled-prior.js";
 import { forgetRanks, noteActual, type RankRing, takeRanks } from "../../src/forecast/ranks.js";
 import {
@@ -19,9 +19,11 @@ import type { SeriesState } from "../../src/forecast/series-state.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
+import type { PastStretch } from "../../src/load/past.js";
 import { onPooled, priorFor, pumpPools } from "./priors.js";
 import { declaredIn, profilesOf } from "./profiles.js";
 import { publish, publishForecast } from "./publish.js";
+import { hasOldCalendar, observedHistory, specialDaysFor, usualValue } from "./special-days.js";
 import type { Entry, FitBatch, FitJob, ForecasterState, Lane } from "./state.js";
 
 export interface RefitInput {
@@ -63,6 +65,14 @@ export function enqueue(
   const queue = kind === "refit" ? state.fits.refits : state.fits.rebuilds;
   if (kind === "rebuild") priorFor(state, lane, entry.table);
   queue.push({ entry, lane, queuedAtMs: nowMs });
+}
+
+/** Queues the series that were built with an earlier calendar, or inherited a history while they were being fitted. */
+export function rebuildOutdated(state: ForecasterState, context: Context): void {
+  for (const entry of state.entries.values())
+    for (const lane of entry.lanes)
+      if (lane.series !== undefined && lane.fit === "none" && (lane.past !== undefined || hasOldCalendar(state, lane)))
+        enqueue(state, "rebuild", entry, lane, context);
 }
 
 /** Sends the next batch unless one is running. Rebuilds go first, because their series have no forecast yet. */
@@ -113,14 +123,22 @@ function refitInput(jobs: readonly FitJob[]): RefitInput {
 function rebuildInput(state: ForecasterState, jobs: readonly FitJob[]): RebuildInput {
   return {
     series: jobs.map(({ entry, lane }) => {
-      const stretch = lane.past ?? state.pasts[lane.index]?.stretch(entry.key);
-      const first = stretch?.first ?? 0;
-      const values = withoutDeclaredDemand(state, entry, lane, first, stretch?.values ?? new Float32Array(0));
+      const { first, values: observed } = historyOf(state, entry, lane);
+      lane.special = specialDaysFor(state, lane);
+      const values = lane.special?.takeAll(first, observed) ?? observed;
       const prior = priorFor(state, lane, entry.table);
       const whole = { shape: shapeOf(lane), first, values: values.slice().buffer };
       return prior === undefined ? whole : { ...whole, prior: copyPrior(prior) };
     }),
   };
+}
+
+/** The load to rebuild a series from, without declared demand. */
+function historyOf(state: ForecasterState, entry: Entry, lane: Lane): PastStretch {
+  if (lane.past === undefined && lane.series !== undefined) return observedHistory(lane, lane.series);
+  const stretch = lane.past ?? state.pasts[lane.index]?.stretch(entry.key);
+  const first = stretch?.first ?? 0;
+  return { first, values: withoutDeclaredDemand(state, entry, lane, first, stretch?.values ?? new Float32Array(0)) };
 }
 
 /** Subtracts the demand declared in load profiles from a history, and recomputes the reliability of each profile. */
@@ -150,7 +168,7 @@ export function onComputed(
   const newborn = onPooled(state, { kind: "computed", ticket, outcome }, context);
   if (newborn !== undefined) {
     for (const { entry, lane } of newborn) {
-      if (lane.series !== undefined) lane.past = stretchOf(lane.series.history);
+      if (lane.series !== undefined) lane.past = observedHistory(lane, lane.series);
       enqueue(state, "rebuild", entry, lane, context);
     }
     return pump(state, context);
@@ -193,8 +211,9 @@ function settle(
     lane.failures++;
     if (kind === "rebuild" && lane.failures < maxRebuildAttempts) enqueue(state, "rebuild", entry, lane, context);
     else if (kind === "rebuild") {
+      const kept = lane.past === undefined ? lane.series : undefined;
       lane.past = undefined;
-      begin(state, entry, lane, createSeries(shapeOf(lane), priorFor(state, lane, entry.table)));
+      begin(state, entry, lane, kept ?? createSeries(shapeOf(lane), priorFor(state, lane, entry.table)));
     }
     return;
   }
@@ -216,7 +235,7 @@ export function begin(state: ForecasterState, entry: Entry, lane: Lane, series: 
   lane.series = series;
   for (const { slot, value } of lane.waiting.splice(0)) {
     noteActual(lane.ranks, slot, value);
-    observe(series, slot, value);
+    observe(series, slot, usualValue(lane, series, slot, value));
   }
   publishForecast(state, entry, lane, series);
 }

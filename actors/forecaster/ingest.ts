@@ -68,7 +68,7 @@ function noteSeries(state: ForecasterState, key: SeriesKey, table: number, wallM
 }
 
 /** Reassigns series at start-up or after a membership change, and reads the history of newly owned ones. */
-export function reassignSeries(state: ForecasterState): Effects {
+export function reassignSeries(state: ForecasterState, { wallMs }: Context): Effects {
   for (const key of [...state.entries.keys()]) if (!state.members.owns(key)) state.entries.delete(key);
   let gained = 0;
   for (const [key, { table }] of state.seen) {
@@ -78,10 +78,10 @@ export function reassignSeries(state: ForecasterState): Effects {
   }
   const first = !state.settled;
   state.settled = true;
-  return first || gained > 0 ? readPast(state) : none;
+  return first || gained > 0 ? readPast(state, wallMs) : none;
 }
 
-function readPast(state: ForecasterState): Effects {
+function readPast(state: ForecasterState, wallMs: number): Effects {
   if (state.replay !== undefined) {
     state.replay.again = true;
     return none;
@@ -90,7 +90,8 @@ function readPast(state: ForecasterState): Effects {
   state.replay = { id, again: false };
   const ready = (key: SeriesKey): boolean =>
     state.entries.get(key)?.lanes.every(({ series }) => series !== undefined) === true;
-  const replay = createReplay(id, "forecaster", state.horizons, (key) => state.members.owns(key) && !ready(key));
+  const wants = (key: SeriesKey): boolean => state.members.owns(key) && !ready(key);
+  const replay = createReplay(id, "forecaster", state.horizons, wants, wallMs);
   return [
     { kind: "spawn", id, actor: replay },
     { kind: "tell", to: id, message: { kind: "start" } },
@@ -113,7 +114,7 @@ export function onReplayed(state: ForecasterState, { pasts, records }: Replayed,
   }
   const fields = { records, series: state.pendingWork.adoptions.length };
   const effects: Effect[] = [{ kind: "log", level: "info", event: "pastRead", fields }];
-  return again ? [...effects, ...readPast(state)] : effects;
+  return again ? [...effects, ...readPast(state, wallMs)] : effects;
 }
 
 function tableOf(state: ForecasterState, key: SeriesKey): number | undefined {

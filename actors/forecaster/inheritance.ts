@@ -2,13 +2,13 @@
 // - The owner of each resulting series uses the parents' full history if it has it, else their last published values.
 // - A split divides the history by key range width; a merge adds the histories.
 
-import { stretchOf } from "../../src/forecast/history.js";
 import type { Context } from "../../src/kernel/context.js";
 import { partsOfKey, type SeriesKey, seriesKey } from "../../src/load/aggregator.js";
 import { mergeValues, type Stretch, shareOf, splitValues, widthOf } from "../../src/load/inherit.js";
 import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
 import { adopt } from "./adopt.js";
 import { enqueue } from "./fits.js";
+import { observedHistory } from "./special-days.js";
 import type { ForecasterState } from "./state.js";
 
 /** Handles the split of `fragment`, whose upper part is now `child`. The view already contains both. */
@@ -53,8 +53,8 @@ function groupsOf({ seen }: ForecasterState, fragments: readonly FragmentId[]): 
 
 /** A series' full history if this forecaster owns it, otherwise its last published values. */
 function pastOf(state: ForecasterState, key: SeriesKey, index: number): Stretch {
-  const series = state.entries.get(key)?.lanes[index]?.series;
-  if (series !== undefined) return stretchOf(series.history);
+  const lane = state.entries.get(key)?.lanes[index];
+  if (lane?.series !== undefined) return observedHistory(lane, lane.series);
   const { fragment } = partsOfKey(key);
   const cached = state.forecastCache.of([fragment], index).find((posted) => posted.key === key)?.news;
   return cached === undefined

@@ -12,6 +12,7 @@ import { partitionOfFragment } from "../../src/names/subjects.js";
 import { enqueue } from "./fits.js";
 import { declaredIn, profilesOf } from "./profiles.js";
 import { publishForecast } from "./publish.js";
+import { usualValue } from "./special-days.js";
 import type { Entry, ForecasterState, Lane, Observation } from "./state.js";
 
 /** The next pending observation; late corrections come first. */
@@ -59,8 +60,8 @@ export function learn(state: ForecasterState, { entry, lane, slot, value }: Obse
   }
   noteActual(lane.ranks, slot, value);
   const known = lastSlot(lane.series.history);
-  if (observe(lane.series, slot, slot > known ? undeclaredLoad(state, entry, lane, slot, value) : value) !== "learnt")
-    return;
+  const undeclared = slot > known ? undeclaredLoad(state, entry, lane, slot, value) : value;
+  if (observe(lane.series, slot, usualValue(lane, lane.series, slot, undeclared)) !== "learnt") return;
   publishForecast(state, entry, lane, lane.series);
   const isYoung = slotsPushed(lane.series.history) < coldStartSlots;
   const hasWaited = isYoung || context.nowMs - lane.fittedAtMs >= state.refitEveryMs;

@@ -24,8 +24,10 @@ const ringEverySlots = 30;
 
 /** Queues the series' current forecast for publication. */
 export function publishForecast(state: ForecasterState, entry: Entry, lane: Lane, series: SeriesState): void {
-  const { origin, steps, max, weights } = forecast(series);
+  const predicted = forecast(series);
+  const { origin, steps, max, weights } = predicted;
   if (origin < 0) return;
+  lane.special?.correct(series.history, predicted);
   lane.usual = steps[medianIndex] ?? 0;
   lane.usualAt = origin;
   const profiles = addDeclaredDemand(state, entry, lane, origin, steps, max);
@@ -73,12 +75,13 @@ function addDeclaredDemand(
 }
 
 /** Recent values as observed, with the subtracted declared demand added back. */
-function recentOf({ taken }: Lane, { history }: SeriesState): Float32Array {
-  const last = lastSlot(history);
-  return Float32Array.from({ length: recentSlots }, (_, at) => {
-    const slot = last - recentSlots + 1 + at;
-    return isSeen(history, slot) ? valueAt(history, slot) + (taken.get(slot) ?? 0) : Number.NaN;
-  });
+function recentOf({ taken, special }: Lane, { history }: SeriesState): Float32Array {
+  const first = lastSlot(history) - recentSlots + 1;
+  const values = Float32Array.from({ length: recentSlots }, (_, at) =>
+    isSeen(history, first + at) ? valueAt(history, first + at) : Number.NaN,
+  );
+  special?.restore(first, values);
+  return values.map((value, at) => value + (taken.get(first + at) ?? 0));
 }
 
 function recordNews(series: SeriesState): RecordNews {

@@ -1,16 +1,22 @@
 // Reads the load stream once, up to its end at the start of the replay, to recover the history of newly owned series.
 // Runs as a child actor so that live samples never wait for old ones.
+// - Roll-ups supply the long history. Samples are read only as far back as the short horizon needs, or the roll-ups end.
+// - Records dated in the future are skipped.
 // - The replay terminates, at the end of the stream or after an idle timeout.
 // - Time advances per node with its samples, capped at the server's timestamps, so a fast clock has no effect.
 // - Backfilled history (from another cluster or a trace) is counted at its original time.
 
 import type { Horizon } from "../../src/forecast/horizons.js";
-import type { Actor, ActorId, Effects, LogRecord, WorldMessage } from "../../src/kernel/effect.js";
+import type { Context } from "../../src/kernel/context.js";
+import type { Actor, ActorId, Effect, Effects, LogRecord, WorldMessage } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import { createLoadAggregator, type LoadAggregator, type SeriesKey } from "../../src/load/aggregator.js";
 import { createPast, type Past } from "../../src/load/past.js";
+import { RolledPast } from "../../src/load/rolled-past.js";
+import { decodeRollup, endMsOf, type LoadPosition } from "../../src/load/rollup.js";
 import { decodeSample } from "../../src/load/sample.js";
 import { type NodeId, streams } from "../../src/names/subjects.js";
+import { firstSeqToRead } from "./rollup-writer.js";
 import { createSampleQueue, type SampleQueue } from "./sample-queue.js";
 
 /** Result sent to the parent: one history per horizon. */
@@ -31,6 +37,8 @@ interface NodePast {
 /** Samples from nodes beyond this limit are ignored. */
 const maxNodes = 4096;
 const turnTimer = "turn";
+const retryTimer = "retry";
+const retryMs = 500;
 const watchdogMs = 5000;
 const maxIdleChecks = 3;
 
@@ -41,6 +49,12 @@ interface State {
   /** Kept per node, so that sample order matters only within a node. */
   readonly nodePasts: Map<NodeId, NodePast>;
   readonly pasts: readonly Past[];
+  readonly rolled: RolledPast | undefined;
+  /** The stream being read: first the roll-ups, then the samples. */
+  stream: string;
+  /** Samples before this time are needed only where roll-ups are missing. */
+  readonly samplesFromMs: number;
+  resume: LoadPosition | undefined;
   records: number;
   /** Record count at the last watchdog check; `quiet` counts consecutive checks without progress. */
   seen: number;
@@ -58,13 +72,23 @@ export function createReplay(
   parent: ActorId,
   horizons: readonly Horizon[],
   wants: (key: SeriesKey) => boolean,
+  wallMs: number,
 ): Actor<ReplayMessage> {
+  const pasts = horizons.map(({ name, slotMs, historySlots }) => {
+    const samples = createPast(slotMs, historySlots, wants);
+    return name === "long" ? new RolledPast(samples, slotMs, historySlots, wallMs, wants) : samples;
+  });
+  const short = horizons.find(({ name }) => name === "short");
   const state: State = {
     self,
     parent,
     horizons,
     nodePasts: new Map(),
-    pasts: horizons.map(({ slotMs, historySlots }) => createPast(slotMs, historySlots, wants)),
+    pasts,
+    rolled: pasts.find((past) => past instanceof RolledPast),
+    stream: streams.history,
+    samplesFromMs: wallMs - (short?.slotMs ?? 0) * (short?.historySlots ?? 0),
+    resume: undefined,
     records: 0,
     seen: 0,
     quiet: 0,
@@ -74,46 +98,80 @@ export function createReplay(
     turnArmed: false,
     done: false,
   };
-  return { mailboxLimit: 1, step: (message) => (state.done ? none : onMessage(state, message)) };
+  return { mailboxLimit: 1, step: (message, context) => (state.done ? none : onMessage(state, message, context)) };
 }
 
-function onMessage(state: State, message: ReplayMessage): Effects {
+function onMessage(state: State, message: ReplayMessage, context: Context): Effects {
   switch (message.kind) {
     case "start":
-      return [
-        { kind: "readStream", stream: streams.load, ticket: 1 },
-        { kind: "wake", name: "watch", afterMs: watchdogMs },
-      ];
+      return [readStream(state), { kind: "wake", name: "watch", afterMs: watchdogMs }];
     case "streamRead":
       return onStream(state, message);
     case "followed":
-      return onRecord(state, message);
+      if (message.stream !== state.stream) return none;
+      return state.stream === streams.load ? onRecord(state, message, context) : onRollup(state, message);
     case "followNews":
+      if (message.stream !== state.stream) return none;
+      if (state.stream === streams.history) return message.news === "idle" ? readSamples(state) : none;
       state.isEnd ||= message.news === "idle";
       return arm(state);
     case "woke":
-      return message.name === turnTimer ? onTurn(state) : watch(state);
+      if (message.name === retryTimer) return [readStream(state)];
+      return message.name === turnTimer ? onTurn(state, context) : watch(state);
     default:
       return none;
   }
 }
 
-function onStream(state: State, { outcome }: Extract<WorldMessage, { kind: "streamRead" }>): Effects {
-  if (outcome.kind !== "state" || outcome.state.messages === 0) return finish(state);
-  state.endSeq = outcome.state.lastSeq;
-  return [{ kind: "follow", stream: streams.load, fromSeq: Math.max(1, outcome.state.firstSeq) }];
+function ticketOf({ stream }: State): number {
+  return stream === streams.history ? 1 : 2;
 }
 
-function onRecord(state: State, { record, pending }: Extract<WorldMessage, { kind: "followed" }>): Effects {
+function readStream(state: State): Effect {
+  return { kind: "readStream", stream: state.stream, ticket: ticketOf(state) };
+}
+
+function onStream(state: State, { ticket, outcome }: Extract<WorldMessage, { kind: "streamRead" }>): Effects {
+  if (ticket !== ticketOf(state)) return none;
+  // The watchdog limits these retries.
+  if (outcome.kind === "unknown") return [{ kind: "wake", name: retryTimer, afterMs: retryMs }];
+  if (outcome.kind !== "state" || outcome.state.messages === 0) return endStream(state);
+  state.endSeq = outcome.state.lastSeq;
+  return [{ kind: "follow", stream: state.stream, fromSeq: firstSeqToRead(outcome.state, state.resume) }];
+}
+
+function onRollup(state: State, { record, pending }: Extract<WorldMessage, { kind: "followed" }>): Effects {
+  state.records++;
+  const rollup = decodeRollup(record.bytes);
+  if (rollup.ok) state.rolled?.addRollup(rollup.value);
+  if (rollup.ok && endMsOf(rollup.value) <= state.samplesFromMs) state.resume = rollup.value.resume;
+  return record.seq >= state.endSeq || pending === 0 ? readSamples(state) : none;
+}
+
+function readSamples(state: State): Effects {
+  state.stream = streams.load;
+  state.quiet = 0;
+  return [{ kind: "unfollow", stream: streams.history }, { kind: "unwake", name: retryTimer }, readStream(state)];
+}
+
+function endStream(state: State): Effects {
+  return state.stream === streams.history ? readSamples(state) : finish(state);
+}
+
+function onRecord(
+  state: State,
+  { record, pending }: Extract<WorldMessage, { kind: "followed" }>,
+  context: Context,
+): Effects {
   state.isEnd = record.seq >= state.endSeq || pending === 0;
   const due = state.sampleQueue.offer(record);
-  if (due !== undefined) read(state, due);
+  if (due !== undefined) read(state, due, context);
   return state.isEnd && state.sampleQueue.isEmpty() ? finish(state) : arm(state);
 }
 
-function onTurn(state: State): Effects {
+function onTurn(state: State, context: Context): Effects {
   state.turnArmed = false;
-  for (const record of state.sampleQueue.due()) read(state, record);
+  for (const record of state.sampleQueue.due()) read(state, record, context);
   return state.isEnd && state.sampleQueue.isEmpty() ? finish(state) : arm(state);
 }
 
@@ -123,13 +181,15 @@ function arm(state: State): Effects {
   return [{ kind: "wake", name: turnTimer, afterMs: 1 }];
 }
 
-function read(state: State, record: LogRecord): void {
+function read(state: State, record: LogRecord, { wallMs }: Context): void {
   state.records++;
   const sample = decodeSample(record.bytes);
   const nodePast = sample.ok ? nodePastOf(state, sample.value.node) : undefined;
   if (!sample.ok || nodePast === undefined) return;
   const { interval, intervalMs } = sample.value;
-  nodePast.nowMs = Math.max(nodePast.nowMs, Math.min(record.timeMs, (interval + 1) * intervalMs));
+  const atMs = Math.min(record.timeMs, (interval + 1) * intervalMs);
+  if (atMs > wallMs + (state.horizons.at(-1)?.slotMs ?? 0)) return;
+  nodePast.nowMs = Math.max(nodePast.nowMs, atMs);
   closeUpTo(state, nodePast, nodePast.nowMs);
   for (const aggregator of nodePast.aggregators) aggregator.take(sample.value);
 }
@@ -150,8 +210,8 @@ function closeUpTo(state: State, { aggregators }: NodePast, wallMs: number): voi
 function watch(state: State): Effects {
   state.quiet = state.records === state.seen ? state.quiet + 1 : 0;
   state.seen = state.records;
-  if (state.quiet >= maxIdleChecks) return finish(state);
-  return [{ kind: "wake", name: "watch", afterMs: watchdogMs }];
+  const again: Effect = { kind: "wake", name: "watch", afterMs: watchdogMs };
+  return state.quiet >= maxIdleChecks ? [again, ...endStream(state)] : [again];
 }
 
 /** Slots still open at the end of the stream are left to live ingestion. */

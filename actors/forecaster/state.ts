@@ -1,11 +1,13 @@
 // Types of a forecaster's state: its series, its peers, and the jobs running on worker threads.
 
 import type { Timing } from "../../src/config/limits.js";
+import type { CalendarIndex } from "../../src/forecast/calendar.js";
 import type { Reliability } from "../../src/forecast/declared-demand.js";
 import type { Horizon } from "../../src/forecast/horizons.js";
 import type { PooledPrior } from "../../src/forecast/pooled-prior.js";
 import type { RankRing } from "../../src/forecast/ranks.js";
 import type { SeriesState } from "../../src/forecast/series-state.js";
+import type { SpecialDays } from "../../src/forecast/special-days.js";
 import type { Request, Ticket, WorldMessage } from "../../src/kernel/effect.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
 import type { Tail } from "../../src/ledger/tail.js";
@@ -17,6 +19,7 @@ import type { Calendar } from "./calendar.js";
 import type { ForecastCache } from "./forecast-cache.js";
 import type { Members } from "./members.js";
 import type { Replayed } from "./replay.js";
+import type { RolledUp } from "./rollup-writer.js";
 import type { SampleQueue } from "./sample-queue.js";
 
 export interface ForecasterConfig {
@@ -51,6 +54,8 @@ export interface Lane {
   reliability: Reliability;
   /** Declared demand subtracted from recent slots before learning. */
   readonly taken: Map<number, number>;
+  /** Undefined without a calendar. */
+  special: SpecialDays | undefined;
 }
 
 export interface Entry {
@@ -115,7 +120,14 @@ export interface TotalMemory {
   readonly means: Map<number, number>;
   /** Mean number of reporting nodes per slot. */
   readonly nodes: Map<number, number>;
-  running: { readonly ticket: Ticket; readonly slotMs: number; readonly origin: number } | undefined;
+  running:
+    | {
+        readonly ticket: Ticket;
+        readonly slotMs: number;
+        readonly origin: number;
+        readonly special: SpecialDays | undefined;
+      }
+    | undefined;
   said: TotalNews | undefined;
 }
 
@@ -126,8 +138,12 @@ export interface ForecasterState {
   readonly tickets: Tickets;
   readonly tails: readonly Tail[];
   readonly members: Members;
-  readonly aggregators: readonly LoadAggregator[];
+  aggregators: readonly LoadAggregator[];
+  /** The latest time that the wall clock has shown. */
+  latestWallMs: number;
   readonly calendar: Calendar;
+  /** The cluster's special days. */
+  specialCalendar: CalendarIndex | undefined;
   readonly total: TotalMemory;
   readonly forecastCache: ForecastCache;
   readonly entries: Map<SeriesKey, Entry>;
@@ -158,4 +174,5 @@ export type ForecasterMessage =
   | { readonly kind: "stop"; readonly leave: boolean; readonly withinMs: number }
   | Request
   | Replayed
+  | RolledUp
   | WorldMessage;

@@ -4,6 +4,7 @@
 // - Slots are long, so the series is rebuilt from its full history for each one, on a worker thread. A restart
 //   therefore needs no other state.
 
+import { dependsOnGap } from "../../src/forecast/gaps.js";
 import { horizonNames, horizonSteps } from "../../src/forecast/horizons.js";
 import { forecast, record } from "../../src/forecast/series.js";
 import type { Context } from "../../src/kernel/context.js";
@@ -15,6 +16,7 @@ import { subjects } from "../../src/names/subjects.js";
 import type { ForecastNews } from "../../src/protocol/forecast.js";
 import { encodeNews } from "../../src/protocol/forecast-codec.js";
 import { type RebuildInput, readOutput } from "./fits.js";
+import { specialDaysOf } from "./special-days.js";
 import type { ForecasterState, TotalMemory } from "./state.js";
 import { stateNews } from "./status.js";
 
@@ -78,26 +80,36 @@ export function publishTotal(state: ForecasterState, context: Context): Effects 
   const slotMs = each * eachMs;
   const { said, running } = total;
   const known = said?.slotMs === slotMs ? publish(state, context, { total: said }) : none;
-  const peaks = peaksOf(total.means, each);
+  const peaks = peaksOf(total.means, each, horizons[long]?.historySlots ?? 0);
   const origin = peaks.first + peaks.values.length - 1;
   const isPublished = said?.slotMs === slotMs && said.origin >= origin;
   const isRunning = running?.slotMs === slotMs && running.origin >= origin;
   if (isPublished || isRunning || peaks.values.length < minSlots) return known;
   const ticket = tickets.next();
-  total.running = { ticket, slotMs, origin };
+  const special = specialDaysOf(state, slotMs);
+  const values = special?.takeAll(peaks.first, peaks.values) ?? peaks.values;
+  total.running = { ticket, slotMs, origin, special };
   const shape = {
     intervalMs: slotMs,
     horizonSteps,
     historySlots: Math.ceil((horizons[long]?.historySlots ?? 0) / each),
   };
-  const input: RebuildInput = { series: [{ shape, first: peaks.first, values: peaks.values.slice().buffer }] };
+  const input: RebuildInput = { series: [{ shape, first: peaks.first, values: values.slice().buffer }] };
   return [...known, { kind: "compute", job: "rebuildSeries", input, ticket }];
+}
+
+/** Discards the forecast, whose calendar has changed, and computes it again. */
+export function refitTotal(state: ForecasterState, context: Context): Effects {
+  state.total.running = undefined;
+  state.total.said = undefined;
+  return state.settled && state.replay === undefined ? publishTotal(state, context) : none;
 }
 
 /** The highest slot mean within each completed step; NaN if too few slots were observed. */
 function peaksOf(
   means: ReadonlyMap<number, number>,
   each: number,
+  historySlots: number,
 ): { readonly first: number; readonly values: Float32Array } {
   let [first, last] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY];
   for (const slot of means.keys()) {
@@ -105,12 +117,12 @@ function peaksOf(
     last = Math.max(last, slot);
   }
   if (means.size === 0) return { first: 0, values: new Float32Array(0) };
-  const from = Math.floor(first / each);
+  const from = Math.floor(Math.max(first, last - historySlots) / each);
   const values = new Float32Array(Math.max(0, Math.floor((last + 1) / each) - from)).fill(Number.NaN);
   const seen = new Uint32Array(values.length);
   for (const [slot, mean] of means) {
     const at = Math.floor(slot / each) - from;
-    if (at >= values.length) continue;
+    if (at < 0 || at >= values.length) continue;
     seen[at] = (seen[at] ?? 0) + 1;
     values[at] = Math.max(values[at] || 0, mean);
   }
@@ -132,10 +144,19 @@ export function onTotalFitted(
   total.running = undefined;
   const packed = outcome.ok ? readOutput(outcome.output)?.[0] : undefined;
   if (packed === undefined) return [{ kind: "log", level: "warn", event: "totalFitFailed" }];
-  const { origin, steps } = forecast(packed.series);
+  const predicted = forecast(packed.series);
+  const { origin, steps } = predicted;
   if (origin < 0) return none;
+  const isUnknownDay = running.special?.correct(packed.series.history, predicted) ?? false;
+  const guess = isUnknownDay ? "specialDay" : dependsOnGap(packed.series) ? "gap" : undefined;
   const { duplicate: _duplicate, ...news } = record(packed.series);
-  total.said = { slotMs: running.slotMs, origin, steps: Float32Array.from(steps), record: news };
+  total.said = {
+    slotMs: running.slotMs,
+    origin,
+    steps: Float32Array.from(steps),
+    record: news,
+    ...(guess && { guess }),
+  };
   return publish(state, context, { total: total.said });
 }
 

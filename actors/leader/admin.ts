@@ -14,6 +14,7 @@ import { lastLsnOf } from "../../src/ledger/first-lsn.js";
 import { replicasOn, tableNamed } from "../../src/ledger/lookup.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
+import { setCalendar } from "./calendar.js";
 import type { LeaderConfig } from "./config.js";
 import type { Draft } from "./draft.js";
 import { createIndex, dropIndex, dropValues } from "./indexes.js";
@@ -96,6 +97,7 @@ const evaluators: Evaluators = {
     if (draft.view.profiles.has(name)) return ok([{ kind: "profileRemoved", name }]);
     return fail("UNKNOWN_PROFILE", `there is no profile ${quoted(name)}`);
   },
+  setCalendar: (_state, draft, { calendar }) => setCalendar(draft.view, calendar),
   moveFragment: onMoveCommand,
   cancelMove: onCancelCommand,
   rollbackMove: onRollbackCommand,

@@ -16,6 +16,7 @@ import { pathText } from "../../src/query/path.js";
 import { ownedKeys } from "../../src/quota/quota.js";
 import { keyOfPosition } from "../../src/table/key.js";
 import type { IndexDef, KeyValue, RowKey, TableDef } from "../../src/table/table.js";
+import { calendarReply, decodeCalendar } from "./calendar.js";
 import { unknownTable } from "./errors.js";
 import { listHotKeys } from "./hot.js";
 import type { Leaders } from "./leaders.js";
@@ -71,6 +72,15 @@ export const clusterOps: ClusterOps = {
   merge: ({ tableChanges }, pending, body, context) => tableChanges.merge(pending, body, context),
   profiles: ({ tracker, locations }, pending, _body, { wallMs }) =>
     tracker.reply(pending, { profiles: profileLines(locations.views(), wallMs) }),
+  calendar: ({ tracker, locations }, pending) => tracker.reply(pending, calendarReply(locations.views()[0])),
+  setCalendar({ tracker, locations, leaders }, pending, body, context) {
+    const decoded = decodeCalendar(locations.views()[0], body);
+    if (!decoded.ok) return tracker.reject(pending, decoded.fault);
+    const calendar = decoded.value;
+    const done = (): Effects => tracker.reply(pending, { timeZone: calendar.timeZone, days: calendar.periods.length });
+    const request = { kind: "setCalendar", calendar } as const;
+    return leaders.submit({ pending, partition: 0, request, changes: true, done }, context);
+  },
   putProfile: onPutProfile,
   setQuota: onSetQuota,
 };

@@ -6,6 +6,7 @@ import { fault } from "../../src/kernel/fault.js";
 import { subjects } from "../../src/names/subjects.js";
 import { type OperationName, operationOf } from "../../src/protocol/operations.js";
 import { afterPartialWork, FaultError } from "../platform/fault-error.js";
+import { type CalendarOptions, withDays } from "./calendar.js";
 import type { Call, Fields } from "./call.js";
 import type {
   AddUserOptions,
@@ -117,6 +118,14 @@ export class Admin {
   ): Promise<{ readonly quiet: boolean; readonly kept: boolean }> {
     const { quiet, kept } = await this.ask("pauseTransactions", { token, forMs, tables });
     return { quiet: quiet === true, kept: kept === true };
+  }
+  /** Replaces the calendar of special days. Throws `BAD_REQUEST` if it is malformed. */
+  async setCalendar(request: CalendarOptions): Promise<void> {
+    await this.ask("setCalendar", await withDays(request));
+  }
+  /** Removes the calendar of special days, if there is one. */
+  async clearCalendar(): Promise<void> {
+    await this.ask("clearCalendar", {});
   }
   /** Creates or replaces a profile, which declares expected load. */
   async putProfile(request: ProfileOptions): Promise<void> {

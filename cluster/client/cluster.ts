@@ -4,6 +4,7 @@ import type { FieldNames } from "../../src/config/renamed-fields.js";
 import type { HealthReport } from "../../src/health/report.js";
 import { subjects } from "../../src/names/subjects.js";
 import type { OperationName } from "../../src/protocol/operations.js";
+import type { CalendarInfo } from "./calendar.js";
 import { type Call, withoutUndefined } from "./call.js";
 import type {
   AuditEntry,
@@ -157,6 +158,11 @@ export class Cluster {
   /** Lists the quotas of client groups, with their usage and when they are expected to be reached. */
   async quotas(): Promise<readonly QuotaInfo[]> {
     return (await this.ask<{ quotas: readonly QuotaInfo[] }>("quotas")).quotas;
+  }
+
+  /** Returns the calendar of special days, or null if none is set. */
+  async calendar(): Promise<CalendarInfo | null> {
+    return (await this.ask<{ calendar: CalendarInfo | null }>("calendar")).calendar;
   }
 
   /** Lists the profiles and their next occurrences. */

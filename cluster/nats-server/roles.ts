@@ -141,6 +141,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
     publish: [
       ...reading,
       ...making,
+      "foreshard.history",
       "foreshard.forecaster.alive",
       "foreshard.forecaster.said",
       ...inboxesOf("router", "core"),

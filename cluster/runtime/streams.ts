@@ -3,12 +3,13 @@
 // - A full stream rejects new messages instead of dropping old ones.
 // - An existing stream is never deleted; only its byte and age limits are updated.
 // - The load stream is an exception: it drops its oldest samples by age and size.
-// - The audit stream denies purges and deletes; it drops its oldest messages beyond a fixed count.
+// - The audit and history streams deny purges and deletes; they drop their oldest messages beyond a fixed count.
 
 import { setTimeout as pause } from "node:timers/promises";
 import { type Fault, fail, fault, ok, type Result } from "../../src/kernel/fault.js";
 import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
 import { withoutNotice } from "../../src/legacy/processes.js";
+import { rollupsKept } from "../../src/load/rollup.js";
 import { streams, subjects } from "../../src/names/subjects.js";
 import type { Inbox } from "./inbox.js";
 import { type ApiError, callApiLater, jsErrors, nsPerMs } from "./jetstream.js";
@@ -71,6 +72,15 @@ export function wantedStreams(options: StreamsOptions): readonly StreamSpec[] {
     ...groups.map((group) => logStream(group, options.maxLogBytes)),
   ];
 }
+
+/** Not among `wantedStreams`, because a cluster runs without it if its account allows no further stream. */
+export const historyStream: StreamSpec = {
+  name: streams.history,
+  subjects: [subjects.history],
+  maxPerSubject: -1,
+  maxBytes: -1,
+  keptMessages: rollupsKept,
+};
 
 /** Maximum audit entries retained, of about 400 bytes each. */
 const auditKept = 1_000_000;
@@ -167,11 +177,12 @@ export async function ensureStreams(inbox: Inbox, options: StreamsOptions): Prom
 }
 
 /**
- * Returns the spec of a lost stream if it may be recreated. Log streams, which replicas refill, and the load stream
- * always qualify. Metadata streams need `restoresMetadata`: a leader continues from its view and the snapshots, but any
- * other process would mistake an empty ledger for a new cluster.
+ * Returns the spec of a lost stream if it may be recreated. Log streams, which replicas refill, and the load and
+ * history streams always qualify. Metadata streams need `restoresMetadata`: a leader continues from its view and the
+ * snapshots, but any other process would mistake an empty ledger for a new cluster.
  */
 export function restorableStream(name: string, options: StreamsOptions): StreamSpec | undefined {
+  if (name === streams.history) return historyStream;
   const spec = wantedStreams(options).find((wanted) => wanted.name === name);
   const always = spec?.name.startsWith(logPrefix) === true || name === streams.load;
   return options.restoresMetadata === true || always ? spec : undefined;

@@ -37,6 +37,7 @@ import { waitUntilReady } from "./readiness.js";
 import type { RunningCluster } from "./running.js";
 import { heldNodes, openScaling } from "./scaling.js";
 import { type ClusterWatcher, openServers } from "./servers.js";
+import { readStartCalendar, storeCalendar } from "./start-calendar.js";
 import { openVersionGuard, type VersionGuard } from "./version-guard.js";
 
 export type { ClusterWatcher };
@@ -76,6 +77,8 @@ async function bringUp(
   const begunMs = performance.now();
   const exportable = options.traces === undefined ? ok(undefined) : await checkExporter();
   if (!exportable.ok) return exportable;
+  const calendar = await readStartCalendar(options);
+  if (!calendar.ok) return calendar;
   // Restarts change pids, so the connection files must be rewritten.
   let refresh = async (): Promise<void> => undefined;
   let notifyPage = (_notice: string): void => undefined;
@@ -208,6 +211,7 @@ async function bringUp(
   closers.push(async () => balancing.close());
   balancing.start();
   closers.push(await openScaling({ options, ground, supervisor, inbox, log, notice }));
+  if (calendar.value !== undefined) await storeCalendar(inbox, calendar.value, notice);
   const files = connectionFiles(options, access.value, cluster);
   closers.push(() => files.remove());
   await files.write();

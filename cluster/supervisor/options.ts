@@ -139,6 +139,9 @@ const schema = z.strictObject({
   /** Time between two load samples of a node, in milliseconds once decoded. */
   sampleInterval: sampleInterval.default(10_000),
   loadHistoryDays: whole("loadHistoryDays", 1, 366).default(30),
+  /** A file of special days, which replaces the stored calendar, and its time zone. */
+  calendar: text("calendar").optional(),
+  timeZone: text("timeZone").optional(),
   /** Minimum and maximum rate of copying fragments to one node, in MiB per second. */
   copyFloor: whole("copyFloor", 1, 10_000).default(2),
   copyCeiling: whole("copyCeiling", 1, 10_000).default(256),
@@ -237,6 +240,8 @@ function machineError({ machine, nats, routers, control }: StartOptions): string
 function contradiction(options: StartOptions, chosen: Readonly<Record<string, unknown>>): string | undefined {
   if (options.holdVersion === true && options.control === 0)
     return "holdVersion needs a control host: use it on a machine that runs one";
+  if (options.timeZone !== undefined && options.calendar === undefined)
+    return "timeZone applies to a calendar: specify it with --calendar FILE";
   if ((options.tlsCert === undefined) !== (options.tlsKey === undefined))
     return "tlsCert and tlsKey must be set together";
   if (options.nats === undefined) {

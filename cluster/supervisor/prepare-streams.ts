@@ -6,7 +6,14 @@ import { streams } from "../../src/names/subjects.js";
 import { type EngineAccess, severalServers } from "../nats-server/access.js";
 import type { Inbox } from "../runtime/inbox.js";
 import { raiseCopies } from "../runtime/stream-copies.js";
-import { checkClusterLayout, ensureStreams, type StreamsOptions, wantedStreams } from "../runtime/streams.js";
+import {
+  checkClusterLayout,
+  ensureStream,
+  ensureStreams,
+  historyStream,
+  type StreamsOptions,
+  wantedStreams,
+} from "../runtime/streams.js";
 import { checkAccount } from "./account-limits.js";
 import { checkOwner } from "./cluster-identity.js";
 import type { DataDir } from "./data-dir.js";
@@ -45,7 +52,9 @@ export async function prepareStreams(setup: StreamSetup): Promise<Result<StreamC
     : access.copies;
   const ensured = await ensureStreams(inbox, { ...layout, replicas: wanted });
   if (!ensured.ok) return ensured;
-  const names = wantedStreams(layout).map(({ name }) => name);
+  const history = await ensureStream(inbox, historyStream, wanted);
+  if (!history.ok) notice(`no long load history is kept, because ${history.fault.message}`);
+  const names = [...wantedStreams(layout), historyStream].map(({ name }) => name);
   const { copies, raised, why } = await raiseCopies(inbox, names, wanted);
   if (raised > 0) notice(`raised the replica count of ${raised} streams to ${wanted}`);
   if (why !== "") notice(`some streams have only ${copies} of ${wanted} copies: ${why}`);

@@ -57,9 +57,9 @@ export async function compare(
   async function forecastAll(): Promise<readonly ForecastColumns[]> {
     const { intervalMs } = demand;
     return Promise.all(
-      shared.recorded.map(async ({ values }) => {
+      shared.recorded.map(async ({ values, dated }) => {
         const into = forecastColumns(values.length);
-        await workers.run("foresay", { values, intervalMs, into }, values.length * costs.foresay);
+        await workers.run("foresay", { values, dated, intervalMs, into }, values.length * costs.foresay);
         return into;
       }),
     );

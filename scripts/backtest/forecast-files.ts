@@ -1,5 +1,5 @@
 // Caches forecasts on disk between backtests. They dominate the running time and do not depend on the policy.
-// - A file's name is a hash of all inputs: the values, the grid and the forecasting code.
+// - A file's name is a hash of all inputs: the values, the grid, the calendar and the forecasting code.
 // - After any file error, the forecasts are recomputed.
 // - The folder is per user and bounded in size, with LRU eviction.
 
@@ -8,6 +8,7 @@ import { lstat, mkdir, readdir, readFile, rename, rm, utimes, writeFile } from "
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import type { SeriesCalendar } from "../../actors/backtest/demand.js";
 import { type ForecastColumns, forecastSteps } from "../../actors/backtest/recorded-forecasts.js";
 
 export interface ForecastFiles {
@@ -23,8 +24,11 @@ export async function forecastFilesOf(
   values: Float64Array,
   intervalMs: number,
   folder = ownFolder,
+  dated?: SeriesCalendar,
 ): Promise<ForecastFiles> {
-  const hash = createHash("sha256").update(`${intervalMs} ${forecastSteps} ${process.version} `);
+  const hash = createHash("sha256").update(
+    `${intervalMs} ${forecastSteps} ${process.version} ${JSON.stringify(dated)} `,
+  );
   await addCode(hash);
   const path = join(folder, `${hash.update(bytesOf(values)).digest("hex").slice(0, 40)}.said`);
   return {

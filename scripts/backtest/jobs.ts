@@ -37,7 +37,7 @@ export interface StaticPeak {
 }
 
 export interface Jobs {
-  readonly foresay: { readonly values: Float64Array; readonly intervalMs: number; readonly into: ForecastColumns };
+  readonly foresay: Pick<Series, "values" | "dated"> & { readonly intervalMs: number; readonly into: ForecastColumns };
   /** `said` holds the forecasts per series; if undefined, oracle forecasts are used. */
   readonly live: {
     readonly trial: Trial;
@@ -60,8 +60,8 @@ export interface JobDone {
 type OnProgress = (share: number) => void;
 
 const jobs: { readonly [K in keyof Jobs]: (job: Jobs[K], onProgress: OnProgress) => Promise<JobDone[K]> } = {
-  foresay: async ({ values, intervalMs, into }, onProgress) => {
-    await forecastCached(values, intervalMs, into, onProgress);
+  foresay: async (job, onProgress) => {
+    await forecastCached(job, onProgress);
     return undefined;
   },
   live: runPolicy,
@@ -70,14 +70,12 @@ const jobs: { readonly [K in keyof Jobs]: (job: Jobs[K], onProgress: OnProgress)
 };
 
 async function forecastCached(
-  values: Float64Array,
-  intervalMs: number,
-  into: ForecastColumns,
+  { values, dated, intervalMs, into }: Jobs["foresay"],
   onProgress: OnProgress,
 ): Promise<void> {
-  const cache = await forecastFilesOf(values, intervalMs);
+  const cache = await forecastFilesOf(values, intervalMs, undefined, dated);
   if (await cache.recall(into)) return;
-  recordForecasts({ values }, intervalMs, (slot) => onProgress(slot / values.length), into);
+  recordForecasts({ values, dated }, intervalMs, (slot) => onProgress(slot / values.length), into);
   await cache.keep(into);
 }
 
@@ -93,7 +91,8 @@ async function scaling({ trial, plots }: Jobs["scaling"], onProgress: OnProgress
   const load = { intervalMs: demand.intervalMs, values: wholeLoad(demand, peakQps) };
   const peaks = peaksOf(load);
   const into = forecastColumns(peaks.values.length);
-  await forecastCached(peaks.values, peaks.intervalMs, into, (share) => onProgress(share / 2));
+  // The total adds the series from their first samples, so it takes the dates of the first one.
+  await forecastCached({ ...peaks, dated: trial.recorded[0]?.dated, into }, (share) => onProgress(share / 2));
   const scalingShape = {
     capacityQps: shape.capacityQps,
     bytes: demand.fragments * shape.replicas * shape.fragmentBytes,

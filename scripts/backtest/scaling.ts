@@ -183,5 +183,6 @@ function outlookAt(
   return {
     endsMs: Array.from({ length: forecastSteps }, (_, step) => first + step * slotMs),
     quantiles: forecasts.rows(origin).subarray(0, forecastSteps * quantileCount),
+    guess: forecasts.isGuess?.(origin) === true ? "specialDay" : undefined,
   };
 }

@@ -26,6 +26,7 @@ import { maxStaticNodes, type PolicyName, policyNames } from "../backtest/jobs.j
 import { reportPage } from "../backtest/report.js";
 import { scalingCharts, scalingHeads, scalingNotes, scalingRows } from "../backtest/scaling-table.js";
 import { listArgument } from "./arguments.js";
+import { type CalendarFlags, calendarFor, withCalendar } from "./calendar-options.js";
 import { UsageError } from "./failure.js";
 import { write, writeJson, writeTable } from "./output.js";
 import { policyChange } from "./policy-fields.js";
@@ -40,7 +41,7 @@ import {
   seriesArgument,
 } from "./trace-file.js";
 
-interface Flags {
+interface Flags extends CalendarFlags {
   readonly trace?: string;
   readonly series?: string;
   readonly repeats?: string;
@@ -78,7 +79,7 @@ const shortTraceMs = 2 * dayMs;
 const defaultWindowMs = 300_000;
 
 export function addBacktestCommand(program: Command): void {
-  program
+  const command = program
     .command("backtest")
     .description(
       "replay a load trace (CSV or JSON from a monitoring tool) against a simulated cluster to compare policies",
@@ -112,8 +113,8 @@ export function addBacktestCommand(program: Command): void {
     .option("--shuffle-days [seed]", "shuffle the hours to make the load unpredictable (default seed: 1)")
     .option("--steady", "hold every series at its mean, which should cause no moves")
     .option("--json", "machine-readable output")
-    .option("--report <file>", "write an HTML report with plots")
-    .action(acting(backtest));
+    .option("--report <file>", "write an HTML report with plots");
+  withCalendar(command).action(acting(backtest));
 }
 
 async function backtest(flags: Flags): Promise<void> {
@@ -244,9 +245,13 @@ async function recordedOf(
     throw new UsageError(`--gaps must be one of ${gapKinds.join(", ")}, not ${JSON.stringify(flags.gaps)}`);
   const daysSlots = Math.ceil((number("--days", flags.days, 0.1, 36_600, false) * dayMs) / intervalMs);
   const seed = flags.shuffleDays === undefined ? undefined : seedOf(flags.shuffleDays);
+  if (flags.calendar !== undefined && (seed !== undefined || gaps === "skip"))
+    throw new UsageError("--shuffle-days and --gaps skip move the load to other dates; leave them out, or --calendar");
+  const calendar = await calendarFor(flags, chosen);
   const recorded = chosen.map(({ name, samples, ownMs, path }, at) => {
+    const dated = calendar && { calendar, startMs: samples.timesMs[0] ?? 0 };
     const weight = 1 / chosen.filter((other) => other.path === path).length;
-    const grid = { ...onGrid(name, samples, ownMs, intervalMs, gaps, daysSlots + leadOf(demandShape)), weight };
+    const grid = { ...onGrid(name, samples, ownMs, intervalMs, gaps, daysSlots + leadOf(demandShape)), weight, dated };
     if (flags.steady === true) return { ...grid, values: grid.values.map(() => 1) };
     return seed === undefined ? grid : shuffled(grid, intervalMs, seed + at);
   });

@@ -5,6 +5,7 @@ import { writeFile } from "node:fs/promises";
 import { performance } from "node:perf_hooks";
 import { stringify } from "csv-stringify/sync";
 import { FaultError } from "../../cluster/client/index.js";
+import type { SpecialCalendar } from "../../src/forecast/calendar.js";
 import { highIndex, lowIndex, medianIndex, quantileLevels } from "../../src/forecast/quantiles.js";
 import { intervalOf, replay } from "../../src/forecast/replay.js";
 import { forecast, partNames, refit, type SeriesForecast, unpackSeries } from "../../src/forecast/series.js";
@@ -12,13 +13,14 @@ import type { SeriesState } from "../../src/forecast/series-state.js";
 import { maxHorizonSteps } from "../../src/forecast/shape.js";
 import { fault } from "../../src/kernel/fault.js";
 import { listArgument } from "./arguments.js";
+import { type CalendarFlags, calendarFor } from "./calendar-options.js";
 import { UsageError } from "./failure.js";
 import { type Origin, readOrigins } from "./origins-file.js";
 import { writeJson, writeTable } from "./output.js";
 import { startShare } from "./progress.js";
 import { type RecordedSeries, readTraces, repeatsOf, seriesArgument } from "./trace-file.js";
 
-export interface TraceOptions {
+export interface TraceOptions extends CalendarFlags {
   readonly trace?: string;
   readonly series?: string;
   readonly repeats?: string;
@@ -48,6 +50,7 @@ interface Shape {
   readonly horizonSteps: number;
   readonly only: readonly string[] | undefined;
   readonly isTimed: boolean;
+  readonly calendar: SpecialCalendar | undefined;
 }
 
 export async function forecastTrace(path: string, options: TraceOptions): Promise<void> {
@@ -61,13 +64,14 @@ export async function forecastTrace(path: string, options: TraceOptions): Promis
   const chosen = series === undefined ? given?.map((origin) => origin.series) : seriesArgument(series);
   const repeats = repeatsOf(options.repeats);
   const recorded = await readTraces([path], { ...repeats, ...(chosen === undefined ? {} : { series: chosen }) });
+  const calendar = await calendarFor(options, recorded);
   const byName = new Map(recorded.map((one) => [one.name, one]));
   const asked = [...bySeries(given ?? recorded.map(endOf))];
   const progress = startShare(options.json !== true, "forecast");
   const recordedForecasts = asked.flatMap(([name, origins], at) => {
     const one = byName.get(name);
     const onProgress = (share: number): void => progress.update((at + share) / asked.length);
-    return one === undefined ? [] : forecastSeries(one, origins, shape, onProgress);
+    return one === undefined ? [] : forecastSeries(one, origins, { ...shape, calendar }, onProgress);
   });
   progress.end();
   await writeFiles(recordedForecasts, options);
@@ -92,7 +96,7 @@ function endOf({ name, path, samples }: RecordedSeries): Origin {
 function forecastSeries(
   { samples }: RecordedSeries,
   origins: readonly Origin[],
-  { horizonSteps, only, isTimed }: Shape,
+  { horizonSteps, only, isTimed, calendar }: Shape,
   onProgress: (share: number) => void,
 ): readonly RecordedForecast[] {
   const [first] = origins;
@@ -105,7 +109,7 @@ function forecastSeries(
       ),
     );
   const intervalMs = intervalOf(samples, first.atMs) ?? fallbackIntervalMs;
-  const shape = { intervalMs, horizonSteps, ...(only === undefined ? {} : { only }) };
+  const shape = { intervalMs, horizonSteps, calendar, ...(only === undefined ? {} : { only }) };
   const recordedForecasts: RecordedForecast[] = [];
   replay(
     samples,

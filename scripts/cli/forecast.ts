@@ -1,6 +1,7 @@
 // Defines `foreshard forecast`, for a running cluster or, with --trace, for a recorded trace.
 
 import type { Command } from "commander";
+import { withCalendar } from "./calendar-options.js";
 import { UsageError } from "./failure.js";
 import { type LiveOptions, showForecast } from "./forecast-live.js";
 import { forecastTrace, type TraceOptions } from "./forecast-trace.js";
@@ -8,7 +9,7 @@ import { acting, withCommon } from "./session.js";
 import { repeatsHelp, repeatsOption } from "./trace-file.js";
 
 export function addForecastCommand(program: Command): void {
-  withCommon(program.command("forecast").argument("[table[/fragment]]"))
+  withCalendar(withCommon(program.command("forecast").argument("[table[/fragment]]")))
     .description("forecast queries per second for a table, a fragment or, with --trace, a file")
     .option("--group <name>", "only this client group")
     .option("--horizon <which>", "short (minutes) or long (an hour); with --trace a number of steps (12)")
@@ -36,6 +37,10 @@ export function addForecastCommand(program: Command): void {
           return forecastTrace(options.trace, options);
         }
         if (target === undefined) throw new UsageError("specify a table such as users or users/64, or --trace FILE");
+        if (options.calendar !== undefined || options.timeZone !== undefined)
+          throw new UsageError(
+            "--calendar and --time-zone need --trace; for a cluster, use: foreshard calendar set FILE",
+          );
         return showForecast(target, options);
       }),
     );

@@ -24,7 +24,9 @@ export const commandGroups: Readonly<Record<string, readonly string[]>> = {
   "Cluster status:": [
     ...["doctor", "health", "top", "nodes", "fragments", "hot", "transactions", "moves", "incidents", "ring", "verify"],
   ],
-  "Forecasting and planning:": [...["forecast", "plan", "explain", "advise", "policy", "profile", "quota", "backtest"]],
+  "Forecasting and planning:": [
+    ...["forecast", "plan", "explain", "advise", "policy", "profile", "calendar", "quota", "backtest"],
+  ],
   "Data placement:": ["move", "drain", "undrain", "remove", "replicas", "split", "merge"],
   "Administration:": [
     "backup",

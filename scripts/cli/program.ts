@@ -81,6 +81,10 @@ const files: readonly CommandFile[] = [
     load: async () => (await import("./profiles.js")).addProfileCommands,
   },
   {
+    commands: ["calendar"],
+    load: async () => (await import("./calendar.js")).addCalendarCommands,
+  },
+  {
     commands: ["quota"],
     load: async () => (await import("./quotas.js")).addQuotaCommands,
   },

@@ -109,6 +109,11 @@ const command = new Command("foreshard-start")
   )
   .option("--sample-interval <time>", "time between two load samples of a node, e.g. 10s or 500ms (default: 10s)")
   .option("--load-history-days <count>", "how long load samples are kept (default: 30)")
+  .option(
+    "--calendar <file>",
+    "special days for forecasts: an iCalendar file or a list of dates (default: the stored one)",
+  )
+  .option("--time-zone <name>", "time zone of --calendar, such as Europe/Oslo (default: that of the file, or UTC)")
   .optionsGroup("Logging and tracing:")
   .option("--ready-file <file>", "write addresses and pids to this JSON file once the cluster is ready")
   .option("--log-level <level>", "debug, info, warn or error (default: info)")

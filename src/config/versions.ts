@@ -32,6 +32,8 @@ export const featureVersions = {
   versionOperations: 3,
   /** Tables with a tenant key. */
   tenantKeys: 3,
+  /** The calendar of special days. */
+  calendar: 3,
   /** Nodes reject new transactions on a table that is being dropped. */
   dropFence: 3,
   /** Tagged sections in log records, and tagged lock entries. */

@@ -12,8 +12,8 @@ export interface Horizon {
 }
 
 const samplesPerSlot = { short: 6, long: 30 } as const;
-/** By default one day (short) and thirty days (long). */
-const historySlots = { short: 1440, long: 8640 } as const;
+/** By default one day (short) and eight weeks (long). */
+const historySlots = { short: 1440, long: 16_128 } as const;
 export const horizonSteps = 12;
 
 export function horizonsOf(sampleIntervalMs: number): readonly Horizon[] {

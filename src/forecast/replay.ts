@@ -1,9 +1,11 @@
 // Runs the production forecaster over a recorded history and forecasts from given origins.
 // - Neither a forecast nor the inferred interval depends on samples after the origin.
 
+import { CalendarIndex, type SpecialCalendar } from "./calendar.js";
 import { fitSeries } from "./rebuild.js";
 import { createSeries, forecast, isRefitDue, observe, type SeriesForecast } from "./series.js";
 import type { SeriesState } from "./series-state.js";
+import { SpecialDays } from "./special-days.js";
 
 /** A recorded load: ascending times and their values (NaN if unknown). 16 bytes per sample. */
 export interface Samples {
@@ -16,6 +18,7 @@ export interface ReplayShape {
   readonly intervalMs: number;
   /** Restricts the point and distribution models, by name prefix. */
   readonly only?: readonly string[];
+  readonly calendar?: SpecialCalendar | undefined;
 }
 
 /** The most common distance between samples; the smallest of those, if several. Undefined if there is none. */
@@ -53,23 +56,26 @@ export function replay(
   onForecast: (origin: number, forecast: SeriesForecast, state: SeriesState) => void,
   onProgress: (rows: number) => void = () => undefined,
 ): void {
-  const { intervalMs, horizonSteps, only } = shape;
+  const { intervalMs, horizonSteps, only, calendar } = shape;
   const state = createSeries({ intervalMs, horizonSteps }, undefined, only);
   const firstMs = timesMs[0] ?? 0;
+  const special =
+    calendar && new SpecialDays({ calendar: new CalendarIndex(calendar), startMs: firstMs, slotMs: intervalMs });
+  const take = (slot: number, value: number): void => {
+    observe(state, slot, special?.take(state.history, slot, value) ?? value);
+    if (isRefitDue(state)) fitSeries(state);
+  };
   let next = 0;
   originsMs.forEach((originMs, origin) => {
     for (; next < timesMs.length && (timesMs[next] ?? 0) <= originMs; next++) {
-      take(state, slotOf(timesMs[next] ?? 0, firstMs, intervalMs), values[next] ?? Number.NaN);
+      take(slotOf(timesMs[next] ?? 0, firstMs, intervalMs), values[next] ?? Number.NaN);
       if (next % progressEveryRows === 0) onProgress(next);
     }
     const slot = slotOf(originMs, firstMs, intervalMs);
     // The value at the forecast origin may itself be missing.
-    if (state.past.last < slot) take(state, slot, Number.NaN);
-    onForecast(origin, forecast(state), state);
+    if (state.past.last < slot) take(slot, Number.NaN);
+    const predicted = forecast(state);
+    special?.correct(state.history, predicted);
+    onForecast(origin, predicted, state);
   });
-}
-
-function take(state: SeriesState, slot: number, value: number): void {
-  observe(state, slot, value);
-  if (isRefitDue(state)) fitSeries(state);
 }

@@ -11,6 +11,7 @@ import type { Immutable } from "../kernel/immutable.js";
 import { isName, type NodeId } from "../names/subjects.js";
 import { orderSchema } from "../scaling/order.js";
 import { tenantKeySchema } from "../table/tenant.js";
+import { calendarSchema } from "./calendar.js";
 import { moveCauses, moveOutcomes, movePhases, strategies } from "./move.js";
 
 const count = z.int().min(0);
@@ -223,6 +224,8 @@ const event = z.discriminatedUnion("kind", [
   /** Creates or replaces a profile. Profiles are stored in the ledger of the first control partition. */
   z.object({ kind: z.literal("profilePut"), profile: profileSchema }),
   z.object({ kind: z.literal("profileRemoved"), name }),
+  /** Replaces or clears the calendar of special days, which the first control partition stores. */
+  z.object({ kind: z.literal("calendarChanged"), calendar: calendarSchema.optional() }),
   /** Requests a `split` record from the primary, and allocates the child's id. */
   z.object({
     kind: z.literal("splitStarted"),

@@ -245,6 +245,10 @@ const appliers: Appliers = {
   profileRemoved(view, { name }) {
     view.profiles.delete(name);
   },
+  calendarChanged(view, { calendar }) {
+    if (calendar === undefined) delete view.calendar;
+    else view.calendar = calendar;
+  },
   splitStarted(view, { fragment, child, at, by, startedMs }) {
     if (numberOf(child) < view.nextFragment) return;
     view.nextFragment = numberOf(child) + 1;

@@ -13,6 +13,7 @@ import type { Hash } from "../kernel/hash.js";
 import { inOrder, listed, maybe } from "../kernel/listed.js";
 import { pack } from "../kernel/msgpack.js";
 import { orderSchema } from "../scaling/order.js";
+import { calendarSchema } from "./calendar.js";
 import { applyStreamEntry } from "./conversion.js";
 import {
   bytesSchema,
@@ -120,6 +121,7 @@ const viewSchema = z.object({
   policy: maybe(policySchema),
   // The target node count; present only with autoscaling.
   scaling: orderSchema.optional().transform((given) => given),
+  calendar: calendarSchema.optional(),
   nextMove: count.default(1),
   moves: z.array(moving).default([]),
   pastMoves: z.array(pastMoveSchema).default([]),
@@ -185,6 +187,7 @@ export function encodeSnapshot(view: ClusterView): Bytes {
     }),
     ...(view.losses.length === 0 ? {} : { losses: view.losses.map(lossWire) }),
     ...(view.scaling === undefined ? {} : { scaling: orderWire(view.scaling) }),
+    ...(view.calendar === undefined ? {} : { calendar: calendarSchema.parse(view.calendar) }),
   });
 }
 

@@ -3,6 +3,7 @@
 
 import type { Policy } from "../config/policy.js";
 import type { ChosenChange } from "../config/policy-change.js";
+import type { SpecialCalendar } from "../forecast/calendar.js";
 import type { Profile } from "../forecast/profile.js";
 import type { Bytes } from "../kernel/bytes.js";
 import type { FragmentId, MemberId, NodeId } from "../names/subjects.js";
@@ -116,6 +117,8 @@ export interface ClusterView {
   scaling: ScalingOrder | undefined;
   /** Declared demand, by name. */
   readonly profiles: Map<string, Profile>;
+  /** Special days, such as holidays. */
+  calendar?: SpecialCalendar | undefined;
   nextMove: number;
   /** Running moves, by id. */
   readonly moves: Map<number, MoveView>;

@@ -40,6 +40,7 @@ export const streams = {
   lease: "FORESHARD_LEASE",
   log: (group: number) => `FORESHARD_LOG_${index(group)}`,
   load: "FORESHARD_LOAD",
+  history: "FORESHARD_HISTORY",
   audit: "FORESHARD_AUDIT",
 } as const;
 
@@ -61,6 +62,8 @@ export const subjects = {
   /** Node → load stream: the load of one interval. */
   load: (node: NodeId) => `foreshard.load.${token(node)}`,
   loads: "foreshard.load.*",
+  /** Forecasters → history stream: the roll-up of an hour's load. */
+  history: "foreshard.history",
   /** Heartbeats between forecasters. */
   forecasterAlive: "foreshard.forecaster.alive",
   /** Forecasters → subscribers: forecasts after each slot. */

@@ -5,6 +5,7 @@ import * as z from "zod";
 import { limits } from "../config/limits.js";
 import { type Detail, type Fault, isFaultCode } from "../kernel/fault.js";
 import type { Immutable } from "../kernel/immutable.js";
+import { calendarSchema } from "../ledger/calendar.js";
 import { profileSchema } from "../ledger/event.js";
 import { maxFirstVersion } from "../ledger/first-lsn.js";
 import { moveOutcomes, movePhases, strategies } from "../ledger/move.js";
@@ -65,6 +66,8 @@ export const leaderRequests = [
     why: word,
   }),
   z.object({ kind: z.literal("putProfile"), profile: profileSchema }),
+  /** Without `calendar`, clears it. */
+  z.object({ kind: z.literal("setCalendar"), calendar: calendarSchema.optional() }),
   /** Sent to every leader. `change` holds the policy fields to override. */
   z.object({ kind: z.literal("setPolicy"), change: z.unknown(), by: word }),
   /** Returns the actions and reasons of the last planning round. */

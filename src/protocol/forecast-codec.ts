@@ -17,6 +17,8 @@ export function encodeNews({ total, day, curves, ...news }: ForecastNews): unkno
     ...news,
     series: news.series.map(seriesWire),
     ...(total === undefined ? {} : { total: totalWire(total) }),
+    // Earlier versions reject a longer list for the total.
+    ...(total?.guess === undefined ? {} : { totalGuess: total.guess }),
     ...(day === undefined
       ? {}
       : { day: dayNews.cells({ ...day, loads: bytesOf(day.loads), nodes: bytesOf(day.nodes) }) }),
@@ -129,15 +131,20 @@ const curvesSchema = loadCurves.schema.refine(
   ({ curves, parts }) =>
     parts.every(({ curve }) => curve < curves.length) && curves.every(({ length }) => length === curves[0]?.length),
 );
-const newsSchema = z.object({
-  forecaster: forecasterSchema,
-  slotMs: z.array(z.number().positive()).length(horizonNames.length),
-  models: z.array(z.string().max(64)).max(64),
-  series: z.array(seriesNews.schema).max(1024),
-  total: totalNews.schema.optional(),
-  day: dayNews.schema.optional(),
-  curves: curvesSchema.optional(),
-});
+const newsSchema = z
+  .object({
+    forecaster: forecasterSchema,
+    slotMs: z.array(z.number().positive()).length(horizonNames.length),
+    models: z.array(z.string().max(64)).max(64),
+    series: z.array(seriesNews.schema).max(1024),
+    total: totalNews.schema.optional(),
+    totalGuess: word.optional(),
+    day: dayNews.schema.optional(),
+    curves: curvesSchema.optional(),
+  })
+  .transform(({ totalGuess: guess, ...news }) =>
+    guess === undefined || news.total === undefined ? news : { ...news, total: { ...news.total, guess } },
+  );
 const aliveSchema = z.object({ id: name, incarnation: word, leaving: z.boolean() });
 const querySchema = z.object({
   table: name,

@@ -39,6 +39,8 @@ export interface TotalNews {
   /** Forecast peak queries per second within each step, laid out as [step × quantile]. */
   readonly steps: Float32Array;
   readonly record: RecordNews;
+  /** Why the forecast justifies no scale-in: `specialDay` or `gap`. Ignored by earlier versions. */
+  readonly guess?: string | undefined;
 }
 
 /** Total load and node count over the last day. */

@@ -15,6 +15,7 @@ import { isGroup } from "../load/group.js";
 import { isName } from "../names/subjects.js";
 import { reservedUsers } from "../names/users.js";
 import { tenantKeySchema } from "../table/tenant.js";
+import { calendarOperations } from "./calendar-operations.js";
 import { count, name as plainName, uniqueScope } from "./fields.js";
 import { at, atLeaders, atLeadersAs, type Operation, type Place } from "./operation.js";
 
@@ -344,6 +345,7 @@ export const operations = {
     toReply: ({ name }) => ({ removed: name }),
     wasDone: ({ code }) => code === "UNKNOWN_PROFILE",
   }),
+  ...calendarOperations,
   setQuota: at("router", {
     description: "set a client group's rate and storage limits; omitted fields are unchanged, null removes a limit",
     command: "quota set",

@@ -2,7 +2,7 @@
 // resizing. A new node helps only once it has its data, so it is requested that far ahead of the load. Nodes are
 // removed when the saving exceeds the cost of removing and re-adding them. If the horizon is too short to show that,
 // past idle time also counts (ski rental: at most twice the cost of the offline optimum).
-// - No scale-in without a trusted forecast.
+// - No scale-in without a trusted forecast, or on one that is a guess.
 // - Never fewer nodes than the current load needs. If load outgrows the cluster, the forecast was wrong and the peak is
 //   unknown, so the count jumps straight to the highest recent requirement.
 // - Scale-in leaves headroom, because forecasts vary slightly between evaluations.
@@ -19,6 +19,8 @@ export interface Outlook {
   readonly endsMs: readonly number[];
   /** Forecast load, laid out as [step × quantile]. */
   readonly quantiles: ArrayLike<number>;
+  /** Set if the forecast lacks evidence; see `TotalNews`. */
+  readonly guess?: string | undefined;
 }
 
 export interface ScalingInput {
@@ -114,7 +116,7 @@ export function wantedNodes(needs: ScalingInput): ScalingDecision {
     return required > present
       ? answer(required, surprise)
       : answer(present, "no reliable forecast; keeping the node count");
-  const steps = stepsOf(needs, outlook, required);
+  const steps = stepsOf(outlook.guess === undefined ? needs : { ...needs, least: present }, outlook, required);
   const { nodes } = cheapestSchedule(
     steps.map(({ beginMs, endMs, need }) => ({ ms: endMs - beginMs, need })),
     present,
@@ -127,6 +129,11 @@ export function wantedNodes(needs: ScalingInput): ScalingDecision {
   const at = wanted === present ? -1 : nodes.indexOf(planned);
   const beginMs = steps[at]?.beginMs ?? 0;
   const orderMs = beginMs - leadMs(needs, wanted - present);
+  if (at < 0 && outlook.guess !== undefined) {
+    const cause =
+      outlook.guess === "specialDay" ? "a special day has no earlier one of its kind" : "the load history has a gap";
+    return answer(present, `${cause}; keeping the node count`);
+  }
   if (at < 0)
     return answer(
       present,

@@ -32,7 +32,13 @@ const incident: Incident = {
 const ids = { fragment: 16, child: 32 };
 
 /** Written only from cluster version 3 on. */
-type Newer = "clusterVersionRaised" | "nodeTargetChanged" | `index${string}` | `quota${string}` | `logMove${string}`;
+type Newer =
+  | "calendarChanged"
+  | "clusterVersionRaised"
+  | "nodeTargetChanged"
+  | `index${string}`
+  | `quota${string}`
+  | `logMove${string}`;
 const events: { readonly [K in Exclude<LedgerEvent["kind"], Newer>]: Extract<LedgerEvent, { kind: K }> } = {
   clusterCreated: { kind: "clusterCreated", logGroups: 16, partitions: 1, createdMs: 1000 },
   leaderElected: { kind: "leaderElected", term: 3, member: "c1" },

@@ -18,6 +18,7 @@ import { decodeLeaseRecord } from "../../src/ledger/lease-record.js";
 import { decodeLedgerRecord } from "../../src/ledger/record.js";
 import { decodeSnapshotPart } from "../../src/ledger/snapshot.js";
 import { decodeVersionRecord } from "../../src/ledger/version-record.js";
+import { decodeRollup } from "../../src/load/rollup.js";
 import { decodeSample } from "../../src/load/sample.js";
 import { decodeShared } from "../../src/log/shared-message.js";
 import { Bench, unwrap } from "../cluster/nats-server/support.js";
@@ -38,6 +39,7 @@ const contents: readonly (readonly [prefix: string, reads: (bytes: Uint8Array) =
   ["FORESHARD_SNAPSHOT_", decodeSnapshotPart],
   ["FORESHARD_LEASE", (bytes) => (decodeVersionRecord(bytes).ok ? ok(undefined) : decodeLeaseRecord(bytes))],
   ["FORESHARD_LOAD", decodeSample],
+  ["FORESHARD_HISTORY", decodeRollup],
   ["FORESHARD_AUDIT", decodeNote],
 ];
 

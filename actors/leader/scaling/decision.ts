@@ -245,11 +245,12 @@ function ageOf({ slotMs, origin }: TotalNews, wallMs: number): number {
 
 function outlookOf(total: TotalNews | undefined, wallMs: number, price: number): Outlook | undefined {
   if (total === undefined) return undefined;
-  const { slotMs, origin, steps } = total;
+  const { slotMs, origin, steps, guess } = total;
   const over = Math.max(0, Math.floor(ageOf(total, wallMs)));
   const levels = steps.length / horizonSteps;
   return {
     endsMs: Array.from({ length: horizonSteps - over }, (_, step) => (origin + 2 + over + step) * slotMs - wallMs),
     quantiles: steps.subarray(over * levels).map((qps) => qps * price),
+    guess,
   };
 }

@@ -62,7 +62,8 @@ async function upgrade(cleanup: Cleanup, previousBuild: string, scenario: Scenar
   const rollout = new Rollout({ previousBuild, machines, newcomer: machine("south"), db, core, application, dwellMs });
   workload.start();
   const allowAllButGated = (): void => {
-    for (const name of deferred) if (name !== "spanningBatches" && name !== "uniqueNulls") deferred.delete(name);
+    for (const name of deferred)
+      if (name !== "spanningBatches" && name !== "uniqueNulls" && name !== "calendar") deferred.delete(name);
   };
   await rollout.run(allowAllButGated, () => deferred.clear());
 

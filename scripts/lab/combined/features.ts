@@ -26,12 +26,14 @@ export const allFeatures = [
   "faults",
   "park",
   "tenants",
+  "calendar",
 ] as const;
 export type Feature = (typeof allFeatures)[number];
 
 /** The features and request shapes that an environment can postpone. */
 export type Deferrable =
-  | Extract<Feature, "ttl" | "unique" | "bulk" | "rateQuota" | "drop" | "split" | "merge" | "move" | "tenants">
+  | Extract<Feature, "ttl" | "unique" | "bulk" | "rateQuota" | "drop" | "split" | "merge" | "move">
+  | Extract<Feature, "tenants" | "calendar">
   | "spanningBatches"
   | "plainFunctions"
   | "repeatedKeys"

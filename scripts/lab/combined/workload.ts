@@ -6,6 +6,7 @@ import { seededRandom } from "../../../src/kernel/random.js";
 import { tenantGroup } from "../../../src/load/tenant-group.js";
 import type { CheckResult } from "../consistency/history.js";
 import { Backups } from "./backups.js";
+import { CalendarChanges } from "./calendar.js";
 import { type Action, actionFeatures, Caller, type CallerOptions } from "./caller.js";
 import type { Environment } from "./environment.js";
 import type { Feature } from "./features.js";
@@ -55,9 +56,11 @@ export class CombinedWorkload {
   private readonly feeds: Feed[] = [];
   private readonly tasks: Promise<void>[] = [];
   private readonly backups: Backups;
+  private readonly calendar: CalendarChanges;
 
   private constructor(private readonly run: Run) {
     this.backups = new Backups(run);
+    this.calendar = new CalendarChanges(run);
   }
 
   /** Creates the tables, users and feeds. */
@@ -85,6 +88,7 @@ export class CombinedWorkload {
         spawn(run.whenAllowed("drop", () => recreateRepeatedly(run, table, () => this.watch(table))));
     }
     if (run.has("rowQuota")) for (const tenant of run.tenants.slice(1)) spawn(setRowQuota(run, tenant));
+    if (run.has("calendar")) spawn(run.whenAllowed("calendar", () => this.calendar.changeRepeatedly()));
     if (run.has("backup")) spawn(this.backups.takeRepeatedly());
   }
 
@@ -118,6 +122,7 @@ export class CombinedWorkload {
       run.result("indexes", 1),
       run.result("feeds", Number(run.has("watch") || run.has("publish"))),
       run.result("backups", Number(run.has("backup"))),
+      run.result("calendar", Number(run.has("calendar"))),
       run.result("quotas", Number(run.has("rowQuota"))),
     ];
     return { verdicts, outcomes: Object.fromEntries(run.outcomes), overlaps: run.overlaps.pairs() };
@@ -202,6 +207,7 @@ export class CombinedWorkload {
     await this.readEverything();
     for (const table of run.tables) await checkIndexes(run, table);
     await Promise.all(this.feeds.map((feed) => checkFeed(run, feed)));
+    if (run.has("calendar")) await this.calendar.check();
     await Promise.all(run.tenants.filter(({ quotas }) => quotas.length > 0).map((tenant) => checkQuota(run, tenant)));
   }
 

@@ -30,16 +30,24 @@ const epochMs = 1_700_000_000_000 - (1_700_000_000_000 % 30_000);
 /** One table of `fragments` fragments, all on three nodes, n1 their primary. */
 export class Ensemble {
   readonly stream: LogRecord[] = [];
+  readonly rollups: LogRecord[] = [];
+  /** Added to the wall clock. */
+  skewMs = 0;
   readonly members = new Map<string, Member>();
   /** If set, worker jobs fail with this fault. */
   computeFault: Fault | undefined;
+  /** If set, appends are stored but time out. */
+  losesAcks = false;
   jobsRun = 0;
   nowMs = 0;
   /** Receives the messages that forecasters publish. */
   onNews: (news: ForecastNews) => void = () => undefined;
   private readonly ledger: LogRecord[] = [];
 
-  constructor(fragments = 2) {
+  constructor(
+    fragments = 2,
+    readonly sampleIntervalMs = intervalMs,
+  ) {
     const events = [
       { kind: "clusterCreated", logGroups: 1, partitions: 1, createdMs: 1 },
       ...nodes.map((node) => ({ kind: "nodeJoined", node, zone: "", weight: 1, storeId: node, bootCount: 1 }) as const),
@@ -67,7 +75,7 @@ export class Ensemble {
   }
 
   get wallMs(): number {
-    return epochMs + this.nowMs;
+    return epochMs + this.nowMs + this.skewMs;
   }
 
   begin(...ids: string[]): this {
@@ -87,12 +95,12 @@ export class Ensemble {
   }
 
   ledgerFor(stream: string): readonly LogRecord[] {
-    return stream === streams.load ? this.stream : this.ledger;
+    return stream === streams.load ? this.stream : stream === streams.history ? this.rollups : this.ledger;
   }
 
   /** Appends bytes to the load stream and notifies its subscribers. */
   store(bytes: Uint8Array): void {
-    const record: LogRecord = { seq: this.stream.length + 1, bytes, timeMs: this.wallMs };
+    const record: LogRecord = { seq: (this.stream.at(-1)?.seq ?? 0) + 1, bytes, timeMs: this.wallMs };
     this.stream.push(record);
     for (const member of this.members.values()) member.hear(record);
   }
@@ -102,9 +110,9 @@ export class Ensemble {
     return {
       node: "n1",
       incarnation: "i1",
-      interval: Math.floor(this.wallMs / intervalMs) - 1,
-      intervalMs,
-      spanMs: intervalMs,
+      interval: Math.floor(this.wallMs / this.sampleIntervalMs) - 1,
+      intervalMs: this.sampleIntervalMs,
+      spanMs: this.sampleIntervalMs,
       part: 0,
       parts: 1,
       load: noLoad,
@@ -163,7 +171,8 @@ class Member implements World {
     readonly id: string,
   ) {
     this.kernel = new Kernel(this, seededRandom(3));
-    const config = { id, incarnation: `${id}-1`, partitions: 1, sampleIntervalMs: intervalMs, timing: defaultTiming };
+    const { sampleIntervalMs } = ensemble;
+    const config = { id, incarnation: `${id}-1`, partitions: 1, sampleIntervalMs, timing: defaultTiming };
     this.kernel.spawn(forecasterActorId, createForecaster(config, { hash: testHash }));
     this.kernel.deliver(forecasterActorId, { kind: "start" });
   }
@@ -191,11 +200,26 @@ class Member implements World {
           name: effect.name,
           atMs: this.ensemble.nowMs + effect.afterMs,
         });
-      case "readLog":
-        return answer({ kind: "logRead", ticket: effect.ticket, outcome: { kind: "none" } });
+      case "unwake":
+        return void this.timers.delete(`${actor} ${effect.name}`);
+      case "readLog": {
+        const record = effect.log.stream === streams.history ? this.ensemble.rollups.at(-1) : undefined;
+        const outcome = record === undefined ? ({ kind: "none" } as const) : ({ kind: "record", record } as const);
+        return answer({ kind: "logRead", ticket: effect.ticket, outcome });
+      }
+      case "append": {
+        const { rollups, wallMs } = this.ensemble;
+        const lastSeq = rollups.length;
+        if (effect.expectedSeq !== lastSeq)
+          return answer({ kind: "appended", ticket: effect.ticket, outcome: { kind: "refused", lastSeq } });
+        const seq = rollups.push({ seq: lastSeq + 1, bytes: effect.bytes, timeMs: wallMs });
+        const outcome = this.ensemble.losesAcks ? ({ kind: "unknown" } as const) : ({ kind: "stored", seq } as const);
+        return answer({ kind: "appended", ticket: effect.ticket, outcome });
+      }
       case "readStream": {
-        const { length } = this.ensemble.stream;
-        const state = { firstSeq: 1, lastSeq: length, messages: length, bytes: 0, created: "now" };
+        const records = this.ensemble.ledgerFor(effect.stream);
+        const [firstSeq, lastSeq] = [records[0]?.seq ?? 1, records.at(-1)?.seq ?? 0];
+        const state = { firstSeq, lastSeq, messages: records.length, bytes: 0, created: "now" };
         return answer({ kind: "streamRead", ticket: effect.ticket, outcome: { kind: "state", state } });
       }
       case "follow": {

@@ -77,7 +77,8 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
   const main = async (): Promise<void> => {
     world.open();
     await sleep(2500);
-    const deferred = new Set<Deferrable>(shape.holdVersion ? ["uniqueNulls", "spanningBatches", "tenants"] : []);
+    const held: Deferrable[] = ["uniqueNulls", "spanningBatches", "tenants", "calendar"];
+    const deferred = new Set(shape.holdVersion ? held : []);
     const env = Object.assign(environment(world, new Sessions(world, time, hash), profile, folder), { deferred });
     workload = await CombinedWorkload.open(env, seed, features);
     faults.onStrike = () => workload?.recordFault({ startMs: Date.now(), endMs: Date.now() });

@@ -1,0 +1,17 @@
+// Turns a request to set or clear the calendar of special days into a ledger event.
+
+import { supports } from "../../src/config/versions.js";
+import type { SpecialCalendar } from "../../src/forecast/calendar.js";
+import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import type { LedgerEvent } from "../../src/ledger/event.js";
+import type { ClusterView } from "../../src/ledger/view.js";
+
+export function setCalendar(view: ClusterView, calendar: SpecialCalendar | undefined): Result<readonly LedgerEvent[]> {
+  if (view.partition !== 0)
+    return fail("BAD_REQUEST", "the calendar is stored in the first control partition; send the request to its leader");
+  // An event would make the forecasters rebuild every series.
+  if (JSON.stringify(calendar) === JSON.stringify(view.calendar)) return ok([]);
+  if (!supports(view, "calendar"))
+    return fail("NOT_POSSIBLE", "a calendar needs cluster version 3; see: foreshard upgrade status");
+  return ok([{ kind: "calendarChanged", ...(calendar && { calendar }) }]);
+}

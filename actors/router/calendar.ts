@@ -1,0 +1,27 @@
+// Handles the operations that set and show the calendar of special days.
+
+import { calendarOf, daysOf } from "../../src/calendar/days.js";
+import { baseClusterVersion, featureVersions } from "../../src/config/versions.js";
+import type { SpecialCalendar } from "../../src/forecast/calendar.js";
+import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import type { ClusterView } from "../../src/ledger/view.js";
+import type { BodyOf } from "../../src/protocol/operations.js";
+
+/** `view` is that of the first control partition, which stores the calendar. */
+export function decodeCalendar(
+  view: ClusterView | undefined,
+  { timeZone, days }: BodyOf<"setCalendar">,
+): Result<SpecialCalendar> {
+  // An older leader would not know the request. A current one checks the cluster version itself.
+  if ((view?.leaderVersion ?? baseClusterVersion) < featureVersions.calendar)
+    return fail("NOT_POSSIBLE", "a calendar needs cluster version 3; see: foreshard upgrade status");
+  const calendar = calendarOf({
+    timeZone: timeZone ?? "UTC",
+    days: days.map((day) => (typeof day === "string" ? { from: day } : day)),
+  });
+  return calendar.ok ? ok(calendar.value) : fail("BAD_REQUEST", calendar.why);
+}
+
+export function calendarReply(view: ClusterView | undefined): object {
+  return { calendar: view?.calendar === undefined ? null : daysOf(view.calendar) };
+}

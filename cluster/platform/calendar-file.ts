@@ -1,0 +1,48 @@
+// Reads a calendar of special days from a file or text, which is either iCalendar or a list of dates.
+
+import { readDateList } from "../../src/calendar/date-list.js";
+import { type CalendarDays, calendarOf, readTimeZone } from "../../src/calendar/days.js";
+import type { TimeRange } from "../../src/calendar/icalendar.js";
+import type { SpecialCalendar } from "../../src/forecast/calendar.js";
+import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { type Parsed, parsed } from "../../src/text/parsed.js";
+import { dayMs } from "../../src/text/time-zone.js";
+import { readWholeText } from "./text-file.js";
+
+const maxFileBytes = 4 * 1024 * 1024;
+const yearMs = 366 * dayMs;
+
+/** The range for which a cluster's recurring events are expanded. */
+export function clusterRange(nowMs: number): TimeRange {
+  return { fromMs: nowMs - yearMs, toMs: nowMs + 10 * yearMs };
+}
+
+/** Fails with CONFIG. */
+export async function readCalendarFile(
+  path: string,
+  timeZone: string | undefined,
+  range: TimeRange,
+): Promise<Result<SpecialCalendar>> {
+  const text = await readWholeText(path, maxFileBytes);
+  if (!text.ok) return text;
+  const calendar = await readCalendarText(text.value, timeZone, range);
+  return calendar.ok ? ok(calendar.value) : fail("CONFIG", `${path}: ${calendar.why}`);
+}
+
+export async function readCalendarText(
+  text: string,
+  timeZone: string | undefined,
+  range: TimeRange,
+): Promise<Parsed<SpecialCalendar>> {
+  const days = await daysIn(text.replace(/^\uFEFF/, ""), timeZone, range);
+  return days.ok ? calendarOf(days.value) : days;
+}
+
+async function daysIn(text: string, timeZone: string | undefined, range: TimeRange): Promise<Parsed<CalendarDays>> {
+  if (/^\s*BEGIN:/i.test(text))
+    return (await import("../../src/calendar/icalendar.js")).readICalendar(text, timeZone, range);
+  const zone = readTimeZone(timeZone ?? "UTC");
+  if (!zone.ok) return zone;
+  const days = readDateList(text, zone.value);
+  return days.ok ? parsed({ timeZone: zone.value.name, days: days.value }) : days;
+}

@@ -1,0 +1,112 @@
+// Reads special days from a list of dates: one per line, or CSV with or without a header.
+// - Without a known header, a line has a date, optionally an end, and optionally a kind, in any order.
+// - Dates such as 3/4/2026 are accepted only if another one in the file shows which number is the month.
+
+import { maxPeriods } from "../forecast/calendar.js";
+import { quoted } from "../kernel/quoted.js";
+import { createTimestampReader, type TimestampReader } from "../recorded/timestamps.js";
+import { type CsvRecord, createCsvParser } from "../text/csv.js";
+import { headerCells, layoutOf } from "../text/csv-layout.js";
+import { type Parsed, parsed, parseError } from "../text/parsed.js";
+import { dateText, dateTimeText, dayMs, type TimeZone } from "../text/time-zone.js";
+import { type SpecialDay, spanOf, tooManyDays } from "./days.js";
+
+/** Column names without case or punctuation, in the order of preference. */
+const columns = {
+  from: ["from", "start", "startdate", "begin", "date", "dates", "day", "ds"],
+  fromTime: ["starttime"],
+  to: ["to", "end", "enddate", "until"],
+  toTime: ["endtime"],
+  kind: ["kind", "category", "categories", "type", "name", "holiday", "event", "subject", "summary", "title"],
+} as const;
+
+interface Cells {
+  readonly from: string;
+  readonly to: string;
+  readonly kind: string;
+}
+
+const sampleChars = 16_384;
+
+export function readDateList(given: string, zone: TimeZone): Parsed<SpecialDay[]> {
+  const text = given.replace(/^[ \t]*#.*$/gm, "");
+  const isHead = (cells: readonly string[]): boolean =>
+    cells.some((cell) => isNamed(cell, columns.from)) && !cells.some(isDateLike);
+  const layout = layoutOf(text.slice(0, sampleChars), isHead);
+  // Only some lines may have a kind, which `layoutOf` takes for lines above a header.
+  const separator = layout.ok ? layout.value.separator : (/[,;\t|]/.exec(text)?.[0] ?? ",");
+  const parser = createCsvParser({ separator, maxChars: sampleChars });
+  const [begun, rest] = [parser.push(text), parser.end()];
+  if (!begun.ok) return begun;
+  if (!rest.ok) return rest;
+  const records = [...begun.value, ...rest.value];
+  const headAt = records.findIndex((record) => isHead(headerCells(record)));
+  const firstAt = records.findIndex(({ cells }) => cells.some(isDateLike));
+  if (firstAt < 0)
+    return parseError("no dates were found; give an iCalendar file, or one date such as 2026-12-25 per line");
+  const hasHead =
+    headAt >= 0 &&
+    records.slice(0, headAt).every(({ cells }) => !cells.some((cell) => momentIn(cell, createTimestampReader())));
+  const head = hasHead ? records[headAt] : undefined;
+  const rows = records.slice(hasHead ? headAt + 1 : firstAt);
+  if (rows.length > maxPeriods) return parseError(tooManyDays);
+  // A first pass establishes the order of day and month.
+  const survey = createTimestampReader();
+  for (const row of rows) for (const cell of Object.values(cellsOf(row, head))) momentIn(cell, survey);
+  const doubtful = survey.doubtful();
+  if (doubtful !== undefined)
+    return parseError(`${quoted(doubtful)} may have the day or the month first; write dates as 2026-12-25`);
+  const reader = createTimestampReader(survey.order());
+  const days: SpecialDay[] = [];
+  for (const row of rows) {
+    const day = dayOf(cellsOf(row, head), reader);
+    const span = spanOf(day, zone);
+    if (!span.ok) return parseError(`line ${row.line}: ${span.why}`);
+    days.push({ ...day, kind: span.value.kind });
+  }
+  return parsed(days);
+}
+
+function isNamed(cell: string, names: readonly string[]): boolean {
+  return names.includes(cell.toLowerCase().replace(/[^a-z]/g, ""));
+}
+
+/** Whether the cell is meant as a date, even an invalid one. */
+function isDateLike(cell: string): boolean {
+  return /^\s*(?:\d{8}|\d+[-./]\d+[-./]\d|(?:\p{L}+,? )?(?:\d\d?[ -]\p{L}+\.?[ -]|\p{L}+\.? \d\d?,? )\d{4})/u.test(
+    cell,
+  );
+}
+
+function cellsOf(row: CsvRecord, head: CsvRecord | undefined): Cells {
+  const cells = headerCells(row);
+  if (head === undefined) {
+    // A kind may follow its date after a space.
+    const parts = cells.flatMap((cell) => /^([\d./-]{8,10})\s+(\D.*)$/.exec(cell)?.slice(1) ?? [cell]);
+    const [from = parts[0] ?? "", to = "", ...more] = parts.filter(isDateLike);
+    const kind = parts.find((cell) => cell !== "" && !isDateLike(cell)) ?? "";
+    // More than two dates are not a range, and fail as one invalid date.
+    return { from: more.length > 0 ? cells.join(" ") : from, to, kind };
+  }
+  const cell = (names: readonly string[]): string =>
+    names.map((name) => cells[head.cells.findIndex((title) => isNamed(title, [name]))] ?? "").find(Boolean) ?? "";
+  const [from, toTime] = [cell(columns.from), cell(columns.toTime)];
+  const to = cell(columns.to) || (toTime === "" ? "" : from);
+  return { from: `${from} ${cell(columns.fromTime)}`.trim(), to: `${to} ${toTime}`.trim(), kind: cell(columns.kind) };
+}
+
+function dayOf(cells: Cells, reader: TimestampReader): SpecialDay {
+  const [from = cells.from, to = cells.to] = [momentIn(cells.from, reader), momentIn(cells.to, reader)];
+  const { kind } = cells;
+  // Spreadsheets and databases write a date as its midnight.
+  return to === "" || to === from ? { from: from.replace(/T00:00:00Z?$/, ""), kind } : { from, to, kind };
+}
+
+/** The cell in ISO 8601; undefined if it is not a date. */
+function momentIn(cell: string, reader: TimestampReader): string | undefined {
+  const atMs = isDateLike(cell) ? reader.read(cell.trim()) : Number.NaN;
+  if (Number.isNaN(atMs)) return undefined;
+  // Digits that are not a date are read as seconds since 1970.
+  if (!/\d:\d|\dT\d/.test(cell)) return atMs % dayMs === 0 ? dateText(atMs) : undefined;
+  return `${dateTimeText(atMs)}${/[:T]\d.*(?:Z|UTC|GMT|[+-]\d\d(?::?\d\d)?)$/i.test(cell) ? "Z" : ""}`;
+}

@@ -1,0 +1,129 @@
+// Roll-ups of the load history: what is written, and what a restarted forecaster makes of it.
+
+import assert from "node:assert/strict";
+import { horizonsOf } from "../../../src/forecast/horizons.js";
+import type { Slot } from "../../../src/load/aggregator.js";
+import { createPast } from "../../../src/load/past.js";
+import { RolledPast } from "../../../src/load/rolled-past.js";
+import {
+  codeAt,
+  decodeRollup,
+  encodeRollup,
+  maxRollupBytes,
+  type Rollup,
+  rateOfCode,
+  rollUp,
+  rollupsKept,
+} from "../../../src/load/rollup.js";
+import { packSample } from "../../../src/load/sample.js";
+import { must } from "../../results.js";
+import type { Ensemble } from "./ensemble.js";
+import { assertNear, dayMs, hourMs, Office, slotMs, startMs, stepOf } from "./office.js";
+
+const resume = { created: "now", seq: 1 };
+const rollupsOf = ({ rollups }: Ensemble): Rollup[] => rollups.map(({ bytes }) => must(decodeRollup(bytes)));
+const hoursOf = (office: Office): number[] => rollupsOf(office).map(({ first }) => (first * slotMs - startMs) / hourMs);
+
+function pastOf(rollups: readonly Rollup[], nowMs: number, ownSlotMs = slotMs): RolledPast {
+  const slots = horizonsOf(10_000)[1]?.historySlots ?? 0;
+  const past = new RolledPast(
+    createPast(ownSlotMs, slots, () => true),
+    ownSlotMs,
+    slots,
+    nowMs,
+    () => true,
+  );
+  for (const rollup of rollups) past.addRollup(rollup);
+  return past;
+}
+
+/** An hour from slot `first`, in which every slot has the given rates. */
+function hourOf(first: number, rates: readonly (readonly [string, number])[]): Rollup {
+  const counts = new Map(rates.map(([key, rate]) => [key, (rate * slotMs) / 1000]));
+  const slots = Array.from(
+    { length: 12 },
+    (_, at): Slot => ({ slot: first + at, heardMs: new Map([["n1", slotMs]]), counts }),
+  );
+  return rollUp(slotMs, first, slots, resume);
+}
+
+describe("roll-ups of the load history", () => {
+  it("reach back eight weeks", () => {
+    const hours = Array.from({ length: rollupsKept }, (_, hour) => hourOf(12 * hour, [["0/shop", hour + 1]]));
+    const values = pastOf(hours, rollupsKept * hourMs).stretch("0/shop")?.values ?? [];
+    assert.equal(values.length * slotMs, 56 * dayMs);
+    assert.ok(values.every((value, at) => Math.abs(value / (7 * 24 + Math.floor(at / 12) + 1) - 1) < 0.0005));
+  });
+
+  it("are written once each, by several forecasters whose appends time out", () => {
+    const office = new Office(3, () => 300).runUntil(0, 3);
+    office.losesAcks = true;
+    office.begin("f1", "f2").runUntil(0, 5.75);
+    assert.deepEqual(hoursOf(office), [0, 1, 2, 3, 4]);
+    for (const rollup of rollupsOf(office))
+      for (let at = 0; at < 12; at++) {
+        assertNear(rollup.totals[at] ?? 0, 300, 0.05);
+        assertNear(rateOfCode(codeAt(rollup, 0, at)), rollup.totals[at] ?? 0, 0.0005);
+        assert.equal(rollup.nodes[at], 3);
+      }
+  });
+
+  it("count a repeated sample once and a late one in its slot, and skip what they cannot read", () => {
+    const office = new Office(1, () => 100).runUntil(0, 1);
+    const last = office.stream.at(-1)?.bytes ?? new Uint8Array();
+    const late = packSample(office.sample({ "0/shop": 300 * 900 }, { node: "n2", spanMs: slotMs }));
+    office.runUntil(0, 1 + 1 / 12);
+    for (const bytes of [last, late, Uint8Array.of(0xc1)]) office.store(bytes);
+    office.rollups.push({ seq: 1, bytes: Uint8Array.of(0xc1), timeMs: 0 });
+    office.begin("f1").runUntil(0, 2);
+    assertNear(must(decodeRollup(office.rollups[1]?.bytes ?? last)).totals[11] ?? 0, 1000, 0.01);
+    assertNear(stepOf(office.restart().series, 1).median, 100, 0.2);
+  });
+
+  it("keep a time without samples as a gap", () => {
+    const isDown = (atMs: number): boolean => atMs > startMs + 1.5 * hourMs && atMs < startMs + 3 * hourMs;
+    const office = new Office(1, (atMs) => (isDown(atMs) ? undefined : 100))
+      .runUntil(0, 4)
+      .begin("f1")
+      .runUntil(0, 4.75);
+    assert.deepEqual(hoursOf(office), [0, 1, 3]);
+    const values = pastOf(rollupsOf(office), office.wallMs).stretch("0/shop")?.values ?? [];
+    assert.deepEqual(
+      [values.length, values.filter(Number.isNaN).length, values.some((value) => value === 0)],
+      [48, 18, false],
+    );
+  });
+
+  it("go on after the clock was a year ahead, and so do forecasts", () => {
+    const office = new Office(1, () => 100).runUntil(0, 2).begin("f1");
+    office.skewMs += 365 * dayMs;
+    office.runUntil(365, 4);
+    assert.ok(!office.allowsScaleIn());
+    office.skewMs -= 365 * dayMs;
+    office.runUntil(0, 6.75);
+    assert.ok(office.member("f1").logged.includes("clockSetBack"));
+    assert.deepEqual(hoursOf(office).slice(-2), [4, 5]);
+    assert.equal(office.series?.origin, Math.floor(office.wallMs / slotMs) - 1);
+    assertNear(stepOf(office.total, 1).median, 100, 0.2);
+    assert.equal(pastOf(rollupsOf(office), office.wallMs).total()?.first, startMs / slotMs);
+  });
+
+  it("stay within their size with any number of series, and leave the omitted ones unknown", () => {
+    const many = Array.from({ length: 20_000 }, (_, at) => [`${at}/${"é".repeat(at % 60)}`, at + 1] as const);
+    const full = hourOf(12, many);
+    assert.ok(encodeRollup(full).length <= maxRollupBytes && maxRollupBytes * rollupsKept <= 256 * 2 ** 20);
+    assert.equal(full.keys[0], many.at(-1)?.[0]);
+    assertNear(full.totals[0] ?? 0, (20_000 * 20_001) / 2, 1e-6);
+    const values = pastOf([hourOf(0, [["0/", 1]]), full, hourOf(24, [])], 36 * slotMs).stretch("0/")?.values ?? [];
+    assert.deepEqual(
+      [0, 12, 24].map((at) => Math.round(values[at] ?? -1)),
+      [1, Number.NaN, 0],
+    );
+  });
+
+  it("are read after the sample interval has changed", () => {
+    const rollups = [hourOf(0, [["0/a", 10]]), hourOf(12, [["0/a", 20]])];
+    const values = pastOf(rollups, 2 * hourMs, 6 * slotMs).stretch("0/a")?.values ?? [];
+    assert.deepEqual([...values].map(Math.round), [10, 10, 20, 20]);
+  });
+});

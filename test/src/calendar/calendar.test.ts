@@ -1,0 +1,189 @@
+// Reading calendars of special days: lists of dates, iCalendar exports and malformed files.
+
+import assert from "node:assert/strict";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { readCalendarFile, readCalendarText } from "../../../cluster/platform/calendar-file.js";
+import { calendarOf, daysOf } from "../../../src/calendar/days.js";
+import { seededRandom } from "../../../src/kernel/random.js";
+import { dateTimeText, dayMs } from "../../../src/text/time-zone.js";
+import { must } from "../../results.js";
+
+const range = { fromMs: Date.UTC(2026, 0, 1), toMs: Date.UTC(2029, 0, 1) };
+
+/** The days as text, or the error. */
+async function read(text: string, timeZone?: string): Promise<string> {
+  const calendar = await readCalendarText(text, timeZone, range);
+  if (!calendar.ok) return calendar.why;
+  return daysOf(calendar.value)
+    .days.map(({ from, to, kind }) => [from, to, kind].filter(Boolean).join(" "))
+    .join(", ");
+}
+
+const ics = (...lines: string[]): string =>
+  ["BEGIN:VCALENDAR", "VERSION:2.0", ...lines, "END:VCALENDAR", ""].join("\r\n");
+const event = (...lines: string[]): string => ["BEGIN:VEVENT", "UID:1", ...lines, "END:VEVENT"].join("\r\n");
+const repeating = (rule: string): string => ics(event("DTSTART;VALUE=DATE:20260105", "SUMMARY:x", `RRULE:${rule}`));
+const outlookZone = (rule: string): string[] => [
+  ...["BEGIN:VTIMEZONE", "TZID:W. Europe Standard Time", "BEGIN:STANDARD", "DTSTART:16011028T030000"],
+  ...["RRULE:FREQ=YEARLY;BYDAY=-1SU;BYMONTH=10", "TZOFFSETFROM:+0200", "TZOFFSETTO:+0100", "END:STANDARD"],
+  ...["BEGIN:DAYLIGHT", "DTSTART:16010325T020000", `RRULE:${rule}`, "TZOFFSETFROM:+0100", "TZOFFSETTO:+0200"],
+  ...["END:DAYLIGHT", "END:VTIMEZONE"],
+];
+const outlookEvent = event(
+  'DTSTART;TZID="W. Europe Standard Time":20260327T080000',
+  'DTEND;TZID="W. Europe Standard Time":20260327T100000',
+  ...["RRULE:FREQ=WEEKLY;COUNT=2;BYDAY=FR", "CATEGORIES:Sale,Shop", "SUMMARY;LANGUAGE=en-us:Spring sale"],
+);
+
+describe("a list of dates", () => {
+  for (const [form, text] of Object.entries({
+    "with commas": "2026-12-24,eve\n2026-12-25,2026-12-26,holiday\n",
+    "with spaces and comments": "# days off\r\n2026-12-24 eve\r\n\r\n2026-12-25 holiday\r\n2026-12-26 holiday",
+    "under a title and a header": "\uFEFFHolidays\nName;Date;End\neve;24.12.2026;\nholiday;25.12.2026;26.12.2026\n",
+    "under an unknown header": "Datum\tAnlass\n2026-12-24 00:00:00\teve\n20261225\tholiday\n26 Dec 2026\tholiday\n",
+    "from Outlook":
+      '"Subject","Start Date","Start Time","End Date","End Time"\n"eve","12/24/2026","12:00:00 AM","12/25/2026","12:00:00 AM"\n"holiday","12/25/2026","12:00:00 AM","12/27/2026","12:00:00 AM"\n',
+  }))
+    it(`is read ${form}`, async () => {
+      assert.equal(await read(text, "Europe/Oslo"), "2026-12-24 eve, 2026-12-25 holiday, 2026-12-26 holiday");
+    });
+
+  it("has local days, even of 23 hours or without a midnight", async () => {
+    for (const [date, zone, fromMs] of [
+      ["2026-03-29", "Europe/Oslo", Date.UTC(2026, 2, 28, 23)],
+      ["2026-09-06", "America/Santiago", Date.UTC(2026, 8, 6, 4)],
+    ] as const) {
+      const calendar = await readCalendarText(date, zone, range);
+      assert.deepEqual(calendar.ok && calendar.value.periods, [
+        { kind: "special", fromMs, toMs: fromMs + 23 * 3_600_000 },
+      ]);
+    }
+  });
+
+  it("prefers the shorter of two overlapping entries", async () => {
+    assert.equal(
+      await read("2026-11-27,a\n2026-11-27T20:00,2026-11-28T00:00Z,b", "Europe/Oslo"),
+      "2026-11-27T00:00:00+01:00 2026-11-27T20:00:00+01:00 a, 2026-11-27T20:00:00+01:00 2026-11-28T00:00:00+01:00 b, 2026-11-28T00:00:00+01:00 2026-11-28T01:00:00+01:00 b",
+    );
+  });
+
+  it("gives sorted, disjoint periods that survive being shown and set again", () => {
+    for (let seed = 1; seed <= 40; seed++) {
+      const random = seededRandom(seed);
+      const timeZone = ["Europe/Oslo", "America/St_Johns", "Australia/Lord_Howe", "America/Santiago"][seed % 4] ?? "";
+      const days = Array.from({ length: 60 }, () => {
+        const fromMs = range.fromMs + random.below(365 * 24) * 3_600_000;
+        const [from = "", to = ""] = [fromMs, fromMs + (2 + random.below(90)) * 3_600_000].map(dateTimeText);
+        return { from: from.slice(0, random.next() < 0.5 ? 10 : 19), to, kind: `k${random.below(3)}` };
+      });
+      const calendar = calendarOf({ timeZone, days });
+      assert.ok(calendar.ok, `seed ${seed}`);
+      const { periods } = calendar.value;
+      const isSound = periods.every(
+        ({ fromMs, toMs }, at) =>
+          fromMs >= (periods[at - 1]?.toMs ?? 0) && toMs > fromMs && toMs - fromMs < 1.1 * dayMs,
+      );
+      assert.ok(periods.length > 60 && isSound, `seed ${seed}`);
+      assert.deepEqual(calendarOf(daysOf(calendar.value)), calendar, `seed ${seed}`);
+    }
+  });
+});
+
+describe("an iCalendar file", () => {
+  const google = ics(
+    "X-WR-TIMEZONE:America/New_York",
+    event("DTSTART;VALUE=DATE:20261224", "DTEND;VALUE=DATE:20261226", "SUMMARY:Jul\\, No", " ël"),
+    event("DTSTART:20261127T130000Z", "DURATION:PT2H", "SUMMARY:Sale"),
+    event("DTSTART;VALUE=DATE:20260704", "STATUS:CANCELLED"),
+  );
+
+  it("is read in its own time zone, with folded lines and events of several days", async () => {
+    assert.equal(
+      await read(google),
+      "2026-11-27T08:00:00-05:00 2026-11-27T10:00:00-05:00 Sale, 2026-12-24 Jul, Noël, 2026-12-25 Jul, Noël",
+    );
+  });
+
+  it("is read in UTF-16, with a byte order mark, and with other line ends", async () => {
+    const folder = await mkdtemp(join(tmpdir(), "foreshard-calendar-"));
+    const readAs = async (bytes: Buffer) => {
+      await writeFile(join(folder, "days.ics"), bytes);
+      return must(await readCalendarFile(join(folder, "days.ics"), undefined, range));
+    };
+    try {
+      const plain = await readAs(Buffer.from(google));
+      assert.deepEqual(await readAs(Buffer.from(`\uFEFF${google}`, "utf16le")), plain);
+      assert.deepEqual(await readAs(Buffer.from(`\uFEFF${google.replaceAll("\r\n", "\n")}`)), plain);
+    } finally {
+      await rm(folder, { recursive: true });
+    }
+  });
+
+  it("may define its time zone, as Outlook does", async () => {
+    assert.equal(
+      await read(ics(...outlookZone("FREQ=YEARLY;BYDAY=-1SU;BYMONTH=3"), outlookEvent), "UTC"),
+      "2026-03-27T07:00:00+00:00 2026-03-27T09:00:00+00:00 Sale, 2026-04-03T06:00:00+00:00 2026-04-03T08:00:00+00:00 Sale",
+    );
+  });
+
+  it("has its rules expanded within the range, with exceptions", async () => {
+    const yearly = event(
+      "DTSTART;VALUE=DATE:19701126",
+      "RRULE:FREQ=YEARLY;BYMONTH=11;BYDAY=4TH",
+      "EXDATE;VALUE=DATE:20271125",
+      "SUMMARY:t",
+    );
+    assert.equal(await read(ics(yearly)), "2026-11-26 t, 2028-11-23 t");
+    const moved = event("RECURRENCE-ID;VALUE=DATE:20261126", "DTSTART:20261127", "SUMMARY:t");
+    assert.equal(await read(ics(yearly, moved)), "2026-11-27 t, 2028-11-23 t");
+    assert.equal(
+      await read(repeating("FREQ=DAILY;INTERVAL=2;UNTIL=20260109")),
+      "2026-01-05 x, 2026-01-07 x, 2026-01-09 x",
+    );
+    assert.equal(
+      await read(ics(event("DTSTART;VALUE=DATE:20240229", "RRULE:FREQ=YEARLY", "RDATE;VALUE=DATE:20260301"))),
+      "2026-03-01 special, 2028-02-29 special",
+    );
+  });
+});
+
+describe("a malformed calendar", () => {
+  const never = "FREQ=DAILY;BYMONTH=2;BYMONTHDAY=30;COUNT=2";
+  for (const [what, text, message, zone] of [
+    ["an empty file", "", /no dates were found; give/],
+    ["a date that does not exist", "2026-01-01\n2026-02-30", /line 2: "2026-02-30" is not a valid date; write/],
+    ["a line without a date", "2026-01-01\ntomorrow", /line 2: "tomorrow" is not a valid date/],
+    ["ambiguous dates", "3/4/2026", /day or the month first; write/],
+    ["an end before the start", "2026-01-05,2026-01-01", /not after the start/],
+    ["a range of centuries", "2026-01-01,9999-01-01", /more than 2000 special days; remove/],
+    ["an unknown time zone", "2026-01-01", /unknown time zone "Oslo"; use a name such as/, "Oslo"],
+    [
+      "an unknown TZID",
+      ics(outlookEvent),
+      /event 1 \("Spring sale"\): unknown time zone "W. Europe Standard Time"; use/,
+    ],
+    [
+      "a truncated file",
+      ics(event("DTSTART:20260101")).slice(0, -20),
+      /does not end with END:VCALENDAR; export it again/,
+    ],
+    ["a line that is no property", ics("nonsense"), /not a valid iCalendar file: .*nonsense/],
+    ["an event without a start", ics(event("SUMMARY:x")), /no DTSTART; add/],
+    ["an event on 30 February", ics(event("DTSTART;VALUE=DATE:20260230")), /not a valid date/],
+    ["an endless daily rule", repeating("FREQ=DAILY"), /without an end; add UNTIL or COUNT/],
+    ["a rule for every second", repeating("FREQ=SECONDLY;COUNT=999999999"), /must have FREQ=DAILY/],
+    ["a huge interval", repeating("FREQ=DAILY;INTERVAL=999999999;COUNT=2"), /INTERVAL above 1000/],
+    ["a rule that never matches", repeating(never), /takes too long to expand; correct it/],
+    ["such a rule in a time zone", ics(...outlookZone(never), outlookEvent), /takes too long to expand/],
+    [
+      "a huge rule",
+      ics(event("DTSTART:20260101", "DTEND:20260201", "RRULE:FREQ=DAILY;COUNT=999999999")),
+      /more than 2000/,
+    ],
+  ] as const)
+    it(`is rejected for ${what}`, async () => {
+      assert.match(await read(text, zone), message);
+    });
+});
