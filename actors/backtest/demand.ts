@@ -193,15 +193,9 @@ function totals(
   return sums;
 }
 
-/** Total cluster load in queries per second, without the groups' time offsets. */
-export function wholeLoad({ series, parts, slots }: Demand, peakQps: number): Float64Array {
-  const sums = new Float64Array(slots);
-  series.forEach(({ values }, at) => {
-    const scale = parts.reduce((sum, part) => sum + (part.series === at ? part.scale : 0), 0);
-    for (let slot = 0; slot < slots; slot++) sums[slot] = (sums[slot] ?? 0) + scale * (values[slot] ?? 0);
-  });
-  const peak = peakOf(sums);
-  return sums.map((value) => (value * peakQps) / peak);
+/** The cluster's total load in each slot, in queries per second. */
+export function totalLoad({ parts, lanes, series, leadSlots, slots }: Demand): Float64Array {
+  return totals(parts, lanes, series, leadSlots, slots);
 }
 
 /** Fragments differ in size, from half to one and a half times the mean. */

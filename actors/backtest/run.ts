@@ -1,17 +1,20 @@
-// Runs one policy over a recorded trace, with a simulated cluster and the leader's production planning code.
+// Runs one policy over a recorded trace, with a simulated cluster and the leader's production code for planning,
+// placement and, if the node count may change, scaling.
 // - Runs are deterministic.
 // - Decisions use only past observations, except with oracle forecasts.
 
 import type { Policy } from "../../src/config/policy.js";
 import type { Hash } from "../../src/kernel/hash.js";
-import type { PlanNode } from "../../src/plan/load-model.js";
+import { type FragmentLoad, noLoad } from "../../src/placement/skew.js";
 import { planRound } from "../../src/plan/plan.js";
 import { stepsAt } from "../leader/planner/load-forecast.js";
 import type { Demand } from "./demand.js";
+import { Fleet } from "./fleet.js";
 import { createForecastSource, earlierSlots } from "./forecast-source.js";
-import { mixLoads, mixOf } from "./mix.js";
+import { mixLoads, mixOf, rateOf } from "./mix.js";
 import { simulateQueue } from "./queue.js";
 import type { RecordedForecasts } from "./recorded-forecasts.js";
+import { createScaler, type ScalingOptions, type WindowLoad } from "./scaler.js";
 import { createScore, type Outcome } from "./score.js";
 import { type ClusterShape, createSimulatedCluster, nodeNames, type SimulatedCluster } from "./simulated-cluster.js";
 
@@ -28,29 +31,52 @@ export interface BacktestOptions {
   readonly policy: Policy;
   readonly shape: RunShape;
   readonly hash: Hash;
+  /** Lets the node count change, starting from `shape.nodes`. */
+  readonly scaling?: ScalingOptions | undefined;
   /** Progress callback, from 0 to 1. */
   readonly onProgress?: (share: number) => void;
   /** Stops the run early once there are more violations than this. */
   readonly maxViolations?: number;
 }
 
+type LoadShape = Pick<ClusterShape, "spreadShare" | "writeShare">;
+
 const progressEveryWindows = 100;
+const ticksPerWindow = 5;
 
 export function runBacktest(life: BacktestOptions): Outcome {
   const { name, demand, forecasts: recordedForecasts, policy, shape, hash, onProgress = () => undefined } = life;
   const { maxViolations = Number.POSITIVE_INFINITY } = life;
-  const names = nodeNames(shape);
-  const nodes: PlanNode[] = names.map((id) => ({ id, zone: "", capacity: shape.capacityQps, isOpen: true }));
+  const { scaling } = life;
+  const names = nodeNames({ nodes: Math.max(shape.nodes, scaling?.most ?? 0) });
   const simulated = createSimulatedCluster(demand, shape, policy, hash);
   const forecastSource = createForecastSource(demand, recordedForecasts, mixOf(demand.parts));
-  const ratesAt = createNodeRates(simulated, demand, names, policy.applyShare, shape.spreadShare);
+  const followerShare = followerShareOf(shape, policy);
+  const laneRates = new Float64Array(demand.lanes.length);
+  const nodeRatesOf = createNodeRates(simulated, demand, names, followerShare, shape.spreadShare);
   const backlog = new Float64Array(names.length);
   const totalMs = demand.slots * demand.intervalMs;
   const score = createScore(name, shape, Math.ceil(totalMs / shape.windowMs));
   const seconds = shape.windowMs / 1000;
+  const fleet = new Fleet(simulated, names, shape.nodes, {
+    startMs: scaling?.startMs ?? 0,
+    tickMs: shape.windowMs / ticksPerWindow,
+    hash,
+    loadOf,
+    onMove: score.begun,
+  });
+  const scaler = scaling && createScaler(fleet, simulated, { ...scaling, policy, capacityQps: shape.capacityQps });
 
-  function measure(nowMs: number): void {
-    const nodeRates = ratesAt(nowMs + shape.windowMs / 2);
+  function loadOf({ id }: { readonly id: number }): FragmentLoad {
+    const fragment = simulated.fragment(id);
+    if (fragment === undefined) return noLoad;
+    const work = rateOf(fragment.mix, laneRates);
+    return { bytes: fragment.bytes, work, followerWork: work * followerShare };
+  }
+
+  function measure(nowMs: number): WindowLoad {
+    for (const lane of laneRates.keys()) laneRates[lane] = demand.laneAt(lane, nowMs + shape.windowMs / 2);
+    const nodeRates = nodeRatesOf(laneRates);
     const passed = names.map((node, at) => {
       const rate = nodeRates[at] ?? 0;
       const one = simulateQueue(backlog[at] ?? 0, rate, shape.capacityQps, 1 - simulated.copying(node), seconds);
@@ -61,9 +87,10 @@ export function runBacktest(life: BacktestOptions): Outcome {
       atMs: nowMs,
       nodes: passed,
       moving: simulated.moves().length,
-      nodesInUse: simulated.inUse().size,
+      nodesInUse: scaling === undefined ? simulated.inUse().size : fleet.billed,
       forecast: forecastSource.total(nowMs),
     });
+    return { load: nodeRates.reduce((sum, rate) => sum + rate, 0), isSaturated: passed.some((one) => one.refused > 0) };
   }
 
   function plan(nowMs: number): void {
@@ -71,10 +98,11 @@ export function runBacktest(life: BacktestOptions): Outcome {
     const wallMs = nowMs + earlierSlots * demand.intervalMs;
     const steps = stepsAt(wallMs, [demand.intervalMs], policy);
     const mixes = simulated.fragments.map(({ mix }) => mix);
+    const capacity = shape.capacityQps;
     const input = {
       nowMs: wallMs,
       grid: steps,
-      nodes,
+      nodes: fleet.joined.map(({ id, isDraining }) => ({ id, zone: "", capacity, isOpen: !isDraining })),
       fragments: simulated.planned(wallMs - nowMs),
       moves: simulated.moves(),
       loads: mixLoads(forecastSource.loads(steps, wallMs, policy), mixes),
@@ -94,33 +122,44 @@ export function runBacktest(life: BacktestOptions): Outcome {
   }
 
   for (let nowMs = 0; nowMs < totalMs && score.violations() <= maxViolations; nowMs += shape.windowMs) {
-    simulated.land(nowMs);
-    measure(nowMs);
+    fleet.advance(nowMs);
+    const measured = measure(nowMs);
     const thenMs = nowMs + shape.windowMs;
     forecastSource.publish(thenMs, shape.windowMs);
+    fleet.advance(thenMs);
+    scaler?.(thenMs, measured);
     plan(thenMs);
     if ((nowMs / shape.windowMs) % progressEveryWindows === 0) onProgress(nowMs / totalMs);
   }
   onProgress(1);
-  return score.outcome(simulated.hasty());
+  return score.outcome({ hasty: simulated.hasty(), resizes: fleet.resizes });
+}
+
+/** The fraction of a fragment's load that each follower repeats. */
+function followerShareOf({ spreadShare, writeShare = 0.5 * (1 - spreadShare) }: LoadShape, policy: Policy): number {
+  return writeShare * policy.applyShare;
+}
+
+/** The load on all nodes together per query. It exceeds 1 because followers apply writes. */
+export function loadPerQuery(shape: LoadShape & Pick<ClusterShape, "nodes" | "replicas">, policy: Policy): number {
+  return 1 + (Math.min(shape.replicas, shape.nodes) - 1) * followerShareOf(shape, policy);
 }
 
 /**
- * Returns a function giving each node's requests per second at a given time. Followers apply writes and share the reads
+ * Returns a function giving each node's requests per second for the given lane rates. Followers apply writes and share the reads
  * that any replica may serve. The weight of each series on each node is cached until the placement changes.
  */
 function createNodeRates(
   simulated: SimulatedCluster,
   demand: Demand,
   names: readonly string[],
-  applyShare: number,
+  followerShare: number,
   spreadShare: number,
-): (atMs: number) => Float64Array {
+): (rates: Float64Array) => Float64Array {
   const lanes = demand.lanes.length;
   const places = new Map(names.map((name, at) => [name, at]));
   const scales = new Float64Array(names.length * lanes);
   const nodeRates = new Float64Array(names.length);
-  const rates = new Float64Array(lanes);
   let version = -1;
 
   function add(node: string, share: number, { mix }: SimulatedCluster["fragments"][number]): void {
@@ -135,17 +174,15 @@ function createNodeRates(
     for (const fragment of simulated.fragments) {
       const spread = spreadShare / Math.max(1, fragment.places.length);
       fragment.places.forEach((node, at) => {
-        const share =
-          at === 0 ? 1 - spread * (fragment.places.length - 1) : spread + 0.5 * (1 - spreadShare) * applyShare;
+        const share = at === 0 ? 1 - spread * (fragment.places.length - 1) : spread + followerShare;
         add(node, share, fragment);
       });
     }
   }
 
-  return (atMs) => {
+  return (rates) => {
     if (version !== simulated.version()) sumUp();
     version = simulated.version();
-    for (let lane = 0; lane < lanes; lane++) rates[lane] = demand.laneAt(lane, atMs);
     for (let node = 0; node < names.length; node++) {
       let sum = 0;
       for (let lane = 0; lane < lanes; lane++) sum += (scales[node * lanes + lane] ?? 0) * (rates[lane] ?? 0);

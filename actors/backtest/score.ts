@@ -54,6 +54,8 @@ export interface Outcome {
   /** Moves of a fragment within its cool-down. */
   readonly hasty: number;
   readonly lastMoveMs: number;
+  /** Changes of the target node count. */
+  readonly resizes: number;
 }
 
 export interface Score {
@@ -61,7 +63,7 @@ export interface Score {
   begun(one: StartedAction): void;
   round(movedShare: number): void;
   violations(): number;
-  outcome(hasty: number): Outcome;
+  outcome(counts: Pick<Outcome, "hasty" | "resizes">): Outcome;
 }
 
 const minRequestShare = 0.01;
@@ -112,7 +114,7 @@ export function createScore(
       mostMovedShare = Math.max(mostMovedShare, movedShare);
     },
     violations: () => violations,
-    outcome: (hasty) => ({
+    outcome: (counts) => ({
       policy,
       windows,
       course,
@@ -128,7 +130,7 @@ export function createScore(
       nodeHours: (nodeWindows * windowMs) / millisPerHour,
       begun,
       mostMovedShare,
-      hasty,
+      ...counts,
       lastMoveMs: begun.at(-1)?.atMs ?? 0,
     }),
   };

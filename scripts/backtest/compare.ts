@@ -9,7 +9,8 @@ import { type ForecastColumns, forecastColumns } from "../../actors/backtest/rec
 import type { Outcome } from "../../actors/backtest/score.js";
 import { entryFile } from "../../cluster/platform/entry-file.js";
 import type { JobDone, Jobs, PolicyName, StaticPeak, Task, Trial } from "./jobs.js";
-import type { ScalingStudy } from "./scaling-study.js";
+import { peaksOf, type Strategy } from "./scaling-run.js";
+import { expectedRuns, type ScalingStudy, studyScaling } from "./scaling-study.js";
 
 export interface Comparison {
   readonly outcomes: readonly Outcome[];
@@ -32,7 +33,7 @@ export interface ComparisonOptions {
 }
 
 /** Approximate relative job costs: per trace sample for forecasting, per simulated time window for the others. */
-const costs = { foresay: 10, live: 3, static: 0.2, scaling: 1 } as const;
+const costs = { foresay: 10, live: 3, static: 0.2, scaling: 5 } as const;
 const progressEveryMs = 250;
 
 export async function compare(
@@ -51,7 +52,7 @@ export async function compare(
   const allCosts =
     names.reduce((sum, name) => sum + costOf(name), 0) +
     (needsForecasts ? slots * costs.foresay : 0) +
-    (scales ? windows * costs.scaling : 0);
+    (scales ? windows * costs.scaling * expectedRuns(plots) : 0);
   const workers = createWorkers(allCosts, told);
 
   async function forecastAll(): Promise<readonly ForecastColumns[]> {
@@ -65,16 +66,34 @@ export async function compare(
     );
   }
 
+  const forecasts = needsForecasts ? forecastAll() : undefined;
+
+  async function runScaling(): Promise<ScalingStudy> {
+    const { values, intervalMs } = peaksOf(demand, trial.shape, trial.policy);
+    const peaks = forecastColumns(values.length);
+    // The total adds the series from their first samples, so it takes the dates of the first one.
+    const first = trial.recorded[0]?.dated;
+    const dated = first && { ...first, startMs: first.startMs + demand.leadSlots * demand.intervalMs };
+    const [said] = await Promise.all([
+      forecasts,
+      workers.run("foresay", { values, dated, intervalMs, into: peaks }, 0),
+    ]);
+    const run = (strategy: Strategy): Promise<Outcome> =>
+      workers.run("scaling", { trial: shared, said, peaks, strategy }, windows * costs.scaling);
+    return studyScaling(run, trial.shape, plots);
+  }
+
   async function runPolicy(name: PolicyName): Promise<Outcome> {
-    const said = name === "predictive" && needsForecasts ? await forecastAll() : undefined;
+    const said = name === "predictive" ? await forecasts : undefined;
     return workers.run("live", { trial: shared, name, said }, costOf(name));
   }
 
   try {
     // Start the longest dependency chain first.
+    const study = scales ? runScaling() : undefined;
     const predictive = names.includes("predictive") ? runPolicy("predictive") : undefined;
     const [scaling, ...outcomes] = await Promise.all([
-      scales ? workers.run("scaling", { trial: shared, plots }, windows * costs.scaling) : undefined,
+      study,
       ...names.map((name) => (name === "predictive" && predictive) || runPolicy(name)),
     ]);
     const violations = (await predictive)?.violations;
@@ -102,7 +121,8 @@ function createWorkers(allCosts: number, onProgress: (share: number) => void): W
   });
   const begun: { readonly cost: number; readonly done: Float64Array }[] = [];
   const timer = setInterval(() => {
-    onProgress(begun.reduce((sum, { cost, done }) => sum + cost * (done[0] ?? 0), 0) / allCosts);
+    const sum = begun.reduce((all, { cost, done }) => all + cost * (done[0] ?? 0), 0);
+    onProgress(Math.min(1, sum / allCosts));
   }, progressEveryMs);
   return {
     run(kind, job, cost) {

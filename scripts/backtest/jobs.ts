@@ -1,11 +1,10 @@
 // Worker-thread jobs of a backtest: forecasting a series, running a policy, finding the equivalent static cluster, and
-// the autoscaling study.
+// running a scaling strategy.
 // - Jobs write shared results to memory supplied by the caller, and their progress to a cell of their own.
 
-import { createDemand, type Demand, type DemandOptions, type Series, wholeLoad } from "../../actors/backtest/demand.js";
+import { createDemand, type Demand, type DemandOptions, type Series } from "../../actors/backtest/demand.js";
 import {
   type ForecastColumns,
-  forecastColumns,
   oracleForecasts,
   type RecordedForecasts,
   recordedForecastsOf,
@@ -16,8 +15,8 @@ import type { Outcome } from "../../actors/backtest/score.js";
 import { loadHash } from "../../cluster/platform/hash.js";
 import type { Policy } from "../../src/config/policy.js";
 import { forecastFilesOf } from "./forecast-files.js";
-import { peaksOf } from "./scaling.js";
-import { type ScalingStudy, studyScaling } from "./scaling-study.js";
+import { runStrategy, type Strategy } from "./scaling-run.js";
+import { maxStaticNodes } from "./scaling-study.js";
 
 export const policyNames = ["static", "reactive", "predictive", "oracle"] as const;
 export type PolicyName = (typeof policyNames)[number];
@@ -45,15 +44,14 @@ export interface Jobs {
     readonly said: readonly ForecastColumns[] | undefined;
   };
   readonly staticPeak: { readonly trial: Trial; readonly violations: number };
-  /** With `plots`, each scaler also runs at several settings. */
-  readonly scaling: { readonly trial: Trial; readonly plots: boolean };
+  readonly scaling: Omit<Jobs["live"], "name"> & { readonly peaks: ForecastColumns; readonly strategy: Strategy };
 }
 
 export interface JobDone {
   readonly foresay: undefined;
   readonly live: Outcome;
   readonly staticPeak: StaticPeak | undefined;
-  readonly scaling: ScalingStudy;
+  readonly scaling: Outcome;
 }
 
 /** Progress callback, from 0 to 1. */
@@ -79,36 +77,11 @@ async function forecastCached(
   await cache.keep(into);
 }
 
-/** Time from requesting a node until it accepts data: seconds for a process, minutes for a machine. */
-const nodeStartMs = 120_000;
-/** Cost of a resize, as running time of the whole cluster. It keeps resizes rare. */
-const changeMs = 7_200_000;
-const usualTargetUse = 0.7;
-
-async function scaling({ trial, plots }: Jobs["scaling"], onProgress: OnProgress): Promise<ScalingStudy> {
-  const { shape, policy, peakQps } = trial;
+async function scaling({ trial, said, peaks, strategy }: Jobs["scaling"], onProgress: OnProgress): Promise<Outcome> {
+  const { shape, policy } = trial;
   const demand = demandOf(trial);
-  const load = { intervalMs: demand.intervalMs, values: wholeLoad(demand, peakQps) };
-  const peaks = peaksOf(load);
-  const into = forecastColumns(peaks.values.length);
-  // The total adds the series from their first samples, so it takes the dates of the first one.
-  await forecastCached({ ...peaks, dated: trial.recorded[0]?.dated, into }, (share) => onProgress(share / 2));
-  const scalingShape = {
-    capacityQps: shape.capacityQps,
-    bytes: demand.fragments * shape.replicas * shape.fragmentBytes,
-    startMs: nodeStartMs,
-    windowMs: shape.windowMs,
-    least: shape.replicas,
-    most: 2 * Math.max(shape.nodes, shape.replicas),
-    nodes: Math.max(shape.nodes, shape.replicas),
-    policy,
-    target: usualTargetUse,
-    changeMs,
-    plots,
-  };
-  return studyScaling(load, recordedForecastsOf(into), oracleForecasts(peaks), scalingShape, (share) =>
-    onProgress((1 + share) / 2),
-  );
+  const forecasts = { forecasts: forecastsFor("predictive", demand, said), peaks: recordedForecastsOf(peaks) };
+  return runStrategy({ ...forecasts, demand, policy, shape, onProgress, hash: await loadHash() }, strategy);
 }
 
 export interface Task<K extends keyof Jobs = keyof Jobs> {
@@ -123,8 +96,6 @@ export default function work<K extends keyof Jobs>({ kind, job, done }: Task<K>)
     done[0] = share;
   });
 }
-
-export const maxStaticNodes = 64;
 
 function demandOf({ recorded, demandShape, peakQps }: Trial): Demand {
   return createDemand(recorded, demandShape, peakQps);
@@ -164,7 +135,7 @@ async function staticPeak(
   const hash = await loadHash();
   const policy: Policy = { ...trial.policy, mode: "static" };
   const most = Math.min(maxStaticNodes, demand.fragments * trial.shape.replicas);
-  for (let nodes = 1; nodes <= most; nodes++) {
+  for (let nodes = Math.min(trial.shape.replicas, trial.shape.nodes); nodes <= most; nodes++) {
     const shape = { ...trial.shape, nodes };
     const fixed = { name: "static", demand, forecasts: undefined, policy, shape, hash };
     const outcome = runBacktest({ ...fixed, maxViolations: violations });

@@ -1,12 +1,19 @@
-// Compares scaling strategies: how many nodes each uses, when, and how much it saves.
+// Compares ways to choose the node count, all in the simulated cluster of `runBacktest`.
 // - A fixed cluster is compared at equal violations, and a reactive one also at equal node-hours, since either metric
 //   alone can be made to look good.
 
-import type { RecordedForecasts } from "../../actors/backtest/recorded-forecasts.js";
-import { type ScalingOutcome, type ScalingShape, scale, type TotalLoad } from "./scaling.js";
+import type { RunShape } from "../../actors/backtest/run.js";
+import { dayMs, type Outcome } from "../../actors/backtest/score.js";
+import { reactiveTarget } from "../../src/scaling/settings.js";
+import { leastNodes, type Strategy } from "./scaling-run.js";
 
-export interface ScalingRow extends Omit<ScalingOutcome, "scaler"> {
+export interface ScalingRow extends Pick<Outcome, "violations" | "windows" | "nodeHours" | "bytes"> {
   readonly name: string;
+  readonly fewest: number;
+  readonly highest: number;
+  readonly changesADay: number;
+  /** Billed nodes per window. */
+  readonly nodes: Float32Array;
   /** Mean node count for each hour of the day, with hour 0 at the start of the trace. */
   readonly byHour: readonly number[];
 }
@@ -21,96 +28,110 @@ export interface ScalingPoint {
 export interface ScalingStudy {
   readonly rows: readonly ScalingRow[];
   readonly points: readonly ScalingPoint[];
+  /** Load per window, in node capacities. */
+  readonly filled: Float32Array;
 }
 
-const targets = [0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9] as const;
-const risks = [0.3, 0.2, 0.1, 0.05, 0.02, 0.01] as const;
-const maxStaticNodes = 64;
-const bisections = 10;
+type Run = (strategy: Strategy) => Promise<Outcome>;
+
+export const lowerBound = "lower bound";
+export const maxStaticNodes = 64;
+const plottedTargets = [0.5, 0.9];
+const plottedRisks = [0.2, 0.01];
+const maxTargetSearches = 2;
+/** Node-hours count as equal within this fraction. */
+const hoursTolerance = 0.01;
+const hourMs = 3_600_000;
 const hoursADay = 24;
 
-export function studyScaling(
-  load: TotalLoad,
-  forecasts: RecordedForecasts,
-  truth: RecordedForecasts,
-  shape: ScalingShape & { readonly plots: boolean },
-  onProgress: (share: number) => void = () => undefined,
-): ScalingStudy {
-  const rowOf = (name: string, { scaler: _scaler, ...outcome }: ScalingOutcome): ScalingRow => ({
-    ...outcome,
-    name,
-    byHour: byHourOf(outcome.nodes, shape.windowMs),
-  });
-  const pointOf = ({ scaler, nodeHours, violations }: ScalingOutcome): ScalingPoint => ({
-    name: scaler,
-    nodeHours,
-    violations,
-  });
-  const predictive = scale("predictive", load, forecasts, shape);
-  const oracle = scale("oracle", load, truth, shape);
-  const reactive = scale("reactive", load, undefined, shape);
-  onProgress(0.3);
-  const fixed = fixedUpTo(load, predictive.violations, shape);
-  const enough = fixed.at(-1);
-  onProgress(0.4);
-  const level = atEqualHours(load, predictive.nodeHours, shape);
-  onProgress(0.6);
-  const reacting = (shape.plots ? targets : []).map((target) =>
-    scale("reactive", load, undefined, { ...shape, target }),
-  );
-  onProgress(0.8);
-  const predicting = (shape.plots ? risks : []).map((risk) =>
-    scale("predictive", load, forecasts, { ...shape, policy: { ...shape.policy, risk } }),
-  );
-  const isEnough = enough !== undefined && enough.violations <= predictive.violations;
+/** About how many runs a study takes. */
+export function expectedRuns(plots: boolean): number {
+  return 4 + maxTargetSearches + (plots ? plottedTargets.length + plottedRisks.length : 0);
+}
+
+/** With `plots`, the strategies also run at further settings. */
+export async function studyScaling(run: Run, shape: RunShape, plots: boolean): Promise<ScalingStudy> {
+  const [predictive, reactive, oracle] = await Promise.all([
+    run({ kind: "predictive" }),
+    run({ kind: "reactive", target: reactiveTarget }),
+    run({ kind: "oracle" }),
+  ]);
+  const filled = predictive.course.load.map((load) => load / shape.capacityQps);
+  const [level, fixed, ...more] = await Promise.all([
+    atEqualHours(run, reactive, predictive.nodeHours),
+    smallestFixed(run, shape, filled, predictive.violations),
+    ...(plots ? plottedTargets : []).map((target) => run({ kind: "reactive", target })),
+    ...(plots ? plottedRisks : []).map((risk) => run({ kind: "predictive", risk })),
+  ]);
+  const outcomes = [...fixed, ...new Set([reactive, level]), predictive, oracle];
   return {
-    rows: [
-      ...(isEnough ? [rowOf("static", enough)] : []),
-      rowOf(`reactive at ${Math.round(shape.target * 100)} %`, reactive),
-      rowOf(`reactive at ${Math.round(level.target * 100)} %`, level.outcome),
-      rowOf("predictive", predictive),
-      rowOf("oracle", oracle),
-    ],
-    points: [...fixed, ...reacting, ...predicting, oracle].map(pointOf),
+    rows: [...outcomes.map((outcome) => rowOf(outcome, shape)), lowerBoundOf(filled, leastNodes(shape), shape)],
+    points: [...outcomes, ...more].map(({ policy: name, nodeHours, violations }) => ({
+      name: name.split(" ")[0] ?? name,
+      nodeHours,
+      violations,
+    })),
+    filled,
   };
 }
 
-/** Runs fixed clusters of increasing size, up to the first with at most `violations` violations. */
-function fixedUpTo(load: TotalLoad, violations: number, shape: ScalingShape): readonly ScalingOutcome[] {
-  const found: ScalingOutcome[] = [];
-  for (let nodes = shape.least; nodes <= maxStaticNodes; nodes++) {
-    found.push(scale("static", load, undefined, { ...shape, nodes }));
-    if ((found.at(-1)?.violations ?? 0) <= violations) break;
+/** The smallest fixed cluster with at most `maxViolations` violations, if there is one. */
+async function smallestFixed(
+  run: Run,
+  shape: RunShape,
+  filled: Float32Array,
+  maxViolations: number,
+): Promise<Outcome[]> {
+  // A smaller cluster is overloaded too often even if the load is spread perfectly.
+  const needed = Math.ceil(filled.toSorted().at(-1 - maxViolations) ?? 0);
+  for (let nodes = Math.max(leastNodes(shape), needed); nodes <= Math.max(maxStaticNodes, shape.nodes); nodes++) {
+    const outcome = await run({ kind: "static", nodes, maxViolations });
+    if (outcome.violations <= maxViolations) return [outcome];
   }
-  return found;
+  return [];
 }
 
-/** Finds the target utilisation at which reactive scaling uses `nodeHours`. */
-function atEqualHours(
-  load: TotalLoad,
-  nodeHours: number,
-  shape: ScalingShape,
-): { readonly target: number; readonly outcome: ScalingOutcome } {
-  let [low, high] = [0.05, 2];
-  let best = { target: shape.target, outcome: scale("reactive", load, undefined, shape) };
-  for (let turn = 0; turn < bisections; turn++) {
-    const target = (low + high) / 2;
-    const outcome = scale("reactive", load, undefined, { ...shape, target });
-    if (outcome.nodeHours > nodeHours) low = target;
-    else high = target;
-    if (Math.abs(outcome.nodeHours - nodeHours) < Math.abs(best.outcome.nodeHours - nodeHours))
-      best = { target, outcome };
+/** Looks for the target utilization at which reactive scaling uses `nodeHours`, which vary about inversely with it. */
+async function atEqualHours(run: Run, first: Outcome, nodeHours: number): Promise<Outcome> {
+  const error = (outcome: Outcome): number => Math.abs(outcome.nodeHours / nodeHours - 1);
+  let [best, last, target] = [first, first, reactiveTarget];
+  for (let turn = 0; turn < maxTargetSearches && error(best) > hoursTolerance; turn++) {
+    target = Math.min(2, Math.max(0.05, target * (last.nodeHours / nodeHours) ** 1.2));
+    last = await run({ kind: "reactive", target });
+    if (error(last) < error(best)) best = last;
   }
   return best;
 }
 
-function byHourOf(nodes: Float32Array, windowMs: number): number[] {
+function rowOf(outcome: Outcome, { windowMs }: RunShape): ScalingRow {
+  const { policy: name, violations, windows, nodeHours, bytes, resizes, course } = outcome;
+  const changesADay = (resizes * dayMs) / (windows * windowMs);
+  return { name, violations, windows, nodeHours, bytes, changesADay, ...countsOf(course.nodesInUse, windowMs) };
+}
+
+/** The nodes that the load requires in each window, if they were fully used and resizing took no time. */
+function lowerBoundOf(filled: Float32Array, least: number, { windowMs }: RunShape): ScalingRow {
+  const nodes = filled.map((load) => Math.max(least, Math.ceil(load)));
+  const changes = nodes.filter((count, window) => window > 0 && count !== nodes[window - 1]).length;
+  return {
+    ...{ name: lowerBound, violations: 0, windows: nodes.length, bytes: 0, ...countsOf(nodes, windowMs) },
+    nodeHours: (nodes.reduce((sum, count) => sum + count, 0) * windowMs) / hourMs,
+    changesADay: (changes * dayMs) / (nodes.length * windowMs),
+  };
+}
+
+function countsOf(nodes: Float32Array, windowMs: number): Pick<ScalingRow, "nodes" | "fewest" | "highest" | "byHour"> {
   const sums = new Float64Array(hoursADay);
   const counts = new Float64Array(hoursADay);
   nodes.forEach((count, window) => {
-    const hour = Math.floor((window * windowMs) / 3_600_000) % hoursADay;
+    const hour = Math.floor((window * windowMs) / hourMs) % hoursADay;
     sums[hour] = (sums[hour] ?? 0) + count;
     counts[hour] = (counts[hour] ?? 0) + 1;
   });
-  return Array.from(sums, (sum, hour) => sum / Math.max(1, counts[hour] ?? 0));
+  return {
+    nodes,
+    fewest: nodes.reduce((least, count) => Math.min(least, count), Number.POSITIVE_INFINITY),
+    highest: nodes.reduce((most, count) => Math.max(most, count), 0),
+    byHour: Array.from(sums, (sum, hour) => sum / Math.max(1, counts[hour] ?? 0)),
+  };
 }

@@ -15,15 +15,17 @@ import {
   shuffled,
 } from "../../actors/backtest/demand.js";
 import { forecastSteps } from "../../actors/backtest/recorded-forecasts.js";
-import type { RunShape } from "../../actors/backtest/run.js";
+import { loadPerQuery, type RunShape } from "../../actors/backtest/run.js";
 import { dayMs, type Outcome } from "../../actors/backtest/score.js";
+import { defaultChangedShare } from "../../actors/backtest/simulated-cluster.js";
 import { FaultError } from "../../cluster/client/index.js";
 import { decodePolicy, type Policy } from "../../src/config/policy.js";
 import { intervalOf } from "../../src/forecast/replay.js";
 import { fault } from "../../src/kernel/fault.js";
 import { type Comparison, compare } from "../backtest/compare.js";
-import { maxStaticNodes, type PolicyName, policyNames } from "../backtest/jobs.js";
+import { type PolicyName, policyNames } from "../backtest/jobs.js";
 import { reportPage } from "../backtest/report.js";
+import { maxStaticNodes } from "../backtest/scaling-study.js";
 import { scalingCharts, scalingHeads, scalingNotes, scalingRows } from "../backtest/scaling-table.js";
 import { listArgument } from "./arguments.js";
 import { type CalendarFlags, calendarFor, withCalendar } from "./calendar-options.js";
@@ -60,6 +62,8 @@ interface Flags extends CalendarFlags {
   readonly replicas: string;
   readonly fragmentGib: string;
   readonly reads: string;
+  readonly writes?: string;
+  readonly changed: string;
   readonly window?: string;
   readonly shuffleDays?: string | true;
   readonly steady?: boolean;
@@ -99,16 +103,18 @@ export function addBacktestCommand(program: Command): void {
     .option("--days <count>", "use only this many days from the start", "21")
     .option("--nodes <count>", "number of nodes", "6")
     .option("--capacity <qps>", "node capacity in queries per second; the trace is scaled to it", "2000")
-    .option("--fill <share>", "peak load as a fraction of total capacity", "0.75")
+    .option("--fill <share>", "peak load, with the work of followers, as a fraction of total capacity", "0.75")
     .option("--policies <names>", `policies to compare: ${policyNames.join(", ")}`, policyNames.join(","))
     .option("--set <change...>", "fields of the policy, such as risk=0.1 consolidation.act=true", [])
     .option("--fragments <count>", "fragments per series (default: 48 in total, at least 4 each)")
     .option("--groups <count>", "client groups of each series", "4")
-    .option("--lag <hours>", "time offset between consecutive client groups, in hours", "6")
+    .option("--lag <hours>", "time offset between consecutive client groups, in hours", "0")
     .option("--home <share>", "share of each fragment's load that comes from one of the groups", "0.8")
-    .option("--replicas <count>", "replicas per fragment", "1")
+    .option("--replicas <count>", "replicas per fragment", "3")
     .option("--fragment-gib <size>", "size of each replica in GiB", "10")
     .option("--reads <share>", "share of the load that any replica may serve", "0")
+    .option("--writes <share>", "share of the load that is writes (default: half of what only primaries serve)")
+    .option("--changed <share>", "share of the rows that is rewritten in a day", String(defaultChangedShare))
     .option("--window <seconds>", "planning and scoring interval (default: 300, at most one forecast step)")
     .option("--shuffle-days [seed]", "shuffle the hours to make the load unpredictable (default seed: 1)")
     .option("--steady", "hold every series at its mean, which should cause no moves")
@@ -122,12 +128,13 @@ async function backtest(flags: Flags): Promise<void> {
   const names = policiesOf(flags.policies);
   const simulated = simulatedOf(flags);
   const { recorded, demandShape } = await recordedOf(flags.trace, flags);
-  const peakQps = simulated.nodes * simulated.capacityQps * number("--fill", flags.fill, 0.01, 2, false);
+  const windowMs = windowOf(flags, demandShape);
+  const shape: RunShape = { ...simulated, windowMs };
+  const policy = policyFor(demandShape, windowMs, flags.set);
+  const peakLoad = simulated.nodes * simulated.capacityQps * number("--fill", flags.fill, 0.01, 2, false);
+  const peakQps = peakLoad / loadPerQuery(shape, policy);
   const demand = createDemand(recorded, demandShape, peakQps);
   refuseShort(demand, flags.trace);
-  const windowMs = windowOf(flags, demand);
-  const shape: RunShape = { ...simulated, windowMs };
-  const policy = policyFor(demand, windowMs, flags.set);
   const progress = startShare(flags.json !== true, "backtest");
   const compared = await compare(
     { recorded, demandShape, peakQps, policy, shape },
@@ -150,7 +157,7 @@ async function backtest(flags: Flags): Promise<void> {
   }
   if (flags.json === true) {
     const policies = outcomes.map(({ course: _course, ...rest }) => rest);
-    const plain = scaling?.rows.map(({ nodes: _nodes, filled: _filled, ...rest }) => rest);
+    const plain = scaling?.rows.map(({ nodes: _nodes, ...rest }) => rest);
     return writeJson({ setting, policies, notes, scaling: plain });
   }
   await write(`${setting}\n\n`);
@@ -169,6 +176,8 @@ function simulatedOf(flags: Flags): Omit<RunShape, "windowMs"> {
     replicas: number("--replicas", flags.replicas, 1, 9, true),
     fragmentBytes: number("--fragment-gib", flags.fragmentGib, 0, 1e6, false) * gib,
     spreadShare: number("--reads", flags.reads, 0, 1, false),
+    changedShare: number("--changed", flags.changed, 0, 1, false),
+    ...(flags.writes === undefined ? {} : { writeShare: number("--writes", flags.writes, 0, 1, false) }),
   };
 }
 
@@ -284,7 +293,7 @@ async function seriesOf(paths: readonly string[], { series, repeats }: Flags): P
   });
 }
 
-function windowOf({ window }: Flags, { intervalMs }: Demand): number {
+function windowOf({ window }: Flags, { intervalMs }: DemandOptions): number {
   if (window === undefined) return Math.min(defaultWindowMs, intervalMs);
   return Math.min(intervalMs, number("--window", window, 1, 3600, false) * 1000);
 }
@@ -293,7 +302,7 @@ function windowOf({ window }: Flags, { intervalMs }: Demand): number {
  * The default policy, with planning interval and horizon adapted to the trace. Only the first half of the forecast is
  * used: with steps this long, the second half is too uncertain to justify moves.
  */
-function policyFor({ intervalMs }: Demand, windowMs: number, changes: readonly string[]): Policy {
+function policyFor({ intervalMs }: DemandOptions, windowMs: number, changes: readonly string[]): Policy {
   const base = decodePolicy({ roundMs: windowMs, horizonMs: Math.min(dayMs, (forecastSteps / 2) * intervalMs) });
   if (!base.ok) throw new FaultError(base.fault);
   const decoded = decodePolicy(changes.length === 0 ? {} : policyChange(changes), base.value);

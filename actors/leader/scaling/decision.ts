@@ -16,6 +16,7 @@ import { capacityUncertainty } from "../../../src/plan/capacities.js";
 import type { TotalNews } from "../../../src/protocol/forecast.js";
 import { activeNodes, type ScaledNode } from "../../../src/scaling/nodes.js";
 import type { ScalingOrder } from "../../../src/scaling/order.js";
+import { evaluationsPerSlot, reactiveTarget, resizeCostSlots, startsPerSlot } from "../../../src/scaling/settings.js";
 import { defaultTargetOptions, targetNodes } from "../../../src/scaling/target.js";
 import { noMemory, type Outlook, type ScalingDecision, wantedNodes } from "../../../src/scaling/wanted.js";
 import { capacityReports } from "../capacity.js";
@@ -42,14 +43,6 @@ export function createScalingMemory(): ScalingMemory {
   };
 }
 
-/** Target utilization of the reactive policy, a common setting of the Kubernetes autoscaler. */
-const reactiveTarget = 0.7;
-/** Evaluations per forecast slot. The current load is averaged over the time between two of them. */
-const evaluationsPerSlot = 6;
-/** Fixed cost of a resize, in slots of running the whole cluster: two hours by default. */
-const resizeCostSlots = 4;
-/** Until it is measured, start-up time is a slot divided by this: two minutes by default. */
-const startsPerSlot = 15;
 /** A requested node is overdue after this multiple of the usual start-up time. */
 const lateStarts = 5;
 /** Sample intervals until the nodes' reports reflect a change of placement. */

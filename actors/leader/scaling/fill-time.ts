@@ -11,6 +11,8 @@ export interface FillTime {
   readonly movedAtOnce: number;
 }
 
+export type TimedMove = Pick<PastMove, "cause" | "from" | "to" | "strategy" | "outcome" | "startedMs" | "endedMs">;
+
 const minSamples = 3;
 const maxSamples = 31;
 /** A longer pause between two moves of a node separates two joins or drains. */
@@ -24,7 +26,7 @@ export function assumedFillTime(bytes: number, nodes: number, { prices }: Policy
 
 /** `copies` is the total number of replicas. */
 export function measuredFillTime(
-  past: readonly PastMove[],
+  past: readonly TimedMove[],
   copies: number,
   bytes: number,
   nodes: number,
@@ -39,7 +41,7 @@ export function measuredFillTime(
 }
 
 /** The time that nodes spent being filled or drained, per move. It includes pauses and the actual concurrency. */
-function elapsedPerMove(moves: readonly PastMove[]): number | undefined {
+function elapsedPerMove(moves: readonly TimedMove[]): number | undefined {
   // Fewer moves do not show how many run at once.
   if (moves.length < perNode) return undefined;
   const busyUntilMs = new Map<NodeId, number>();
@@ -54,7 +56,7 @@ function elapsedPerMove(moves: readonly PastMove[]): number | undefined {
 }
 
 /** The same for separate moves, assuming that as many as allowed would run at once. */
-function expectedPerMove(moves: readonly PastMove[]): number | undefined {
+function expectedPerMove(moves: readonly TimedMove[]): number | undefined {
   const durations = moves.map(({ startedMs, endedMs }) => endedMs - startedMs).sort((a, b) => a - b);
   return durations.length < minSamples ? undefined : (durations[durations.length >> 1] ?? 0) / perNode;
 }

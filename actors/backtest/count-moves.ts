@@ -1,0 +1,96 @@
+// Starts the moves that fill and drain the nodes of a simulated cluster. The production placement code chooses them,
+// from a cluster view in which running moves count as completed.
+
+import { emptyView, hold } from "../../src/ledger/fold.js";
+import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
+import { drainTransfers } from "../../src/placement/drain.js";
+import { balancePrimaries } from "../../src/placement/handovers.js";
+import type { LoadOf } from "../../src/placement/layout.js";
+import { countsOf } from "../../src/placement/load.js";
+import { rebalance } from "../../src/placement/rebalance.js";
+import { swapPrimaries } from "../../src/placement/swaps.js";
+import { placesAfter } from "../../src/plan/load-model.js";
+import type { Ring } from "../../src/ring/ring.js";
+import { perCluster, perNode } from "../leader/moves/rebalance.js";
+import type { CountMove, SimulatedCluster, StartedAction } from "./simulated-cluster.js";
+
+export interface JoinedNode {
+  readonly id: string;
+  isDraining: boolean;
+  isFilling: boolean;
+}
+
+/** The leader plans further ahead, which is too slow for weeks of resizes. */
+const plannedMoves = 2 * perCluster;
+
+/** `ring` has the nodes that are not draining. */
+export function startCountMoves(
+  cluster: SimulatedCluster,
+  nodes: readonly JoinedNode[],
+  { ring, loadOf }: { readonly ring: Ring; readonly loadOf: LoadOf },
+  nowMs: number,
+): StartedAction[] {
+  const view = viewOf(cluster, nodes);
+  const counts = countsOf(view);
+  const open = nodes.filter(({ isDraining }) => !isDraining);
+  const parked = parkedByNode(cluster);
+  const started: StartedAction[] = [];
+  const start = (move: CountMove): number => started.push(cluster.transfer(move, nowMs));
+  const isMovable = ({ id }: FragmentView): boolean => !cluster.moves().some(({ fragment }) => fragment === id);
+  const isBusy = (node: string): boolean => {
+    const moves = cluster.moves();
+    return moves.length >= perCluster || moves.filter(({ from, to }) => from === node || to === node).length >= perNode;
+  };
+
+  for (const { fragment, from, to } of drainTransfers(view, counts, { ring, isMovable, mayTake, isBusy, loadOf }))
+    start({ fragment: fragment.id, from, to, copies: true, cause: "drain" });
+  const transfers = rebalance(view, counts, {
+    ...{ ring, limit: plannedMoves, mayTake, isBusy, loadOf },
+    mayGive: (_, fragment) => isMovable(fragment),
+    isFilling: (node) => nodes.some(({ id, isFilling }) => id === node && isFilling),
+    evensAll: cluster.moves().length === 0 && open.length === nodes.length,
+    formerlyOn: (node) => parked.get(node),
+  });
+  for (const { fragment, from, to } of transfers)
+    if (!isBusy(from) && !isBusy(to)) start({ fragment: fragment.id, from, to, copies: true, cause: "join" });
+  if (cluster.moves().some(({ copies }) => copies)) return started;
+
+  const mayGain = (node: string): boolean => open.some(({ id }) => id === node);
+  const movable = (fragment: FragmentView, to: string): boolean => isMovable(fragment) && mayGain(to);
+  const limit = view.fragments.size;
+  let shifts = balancePrimaries(view, countsOf(view), limit, movable, { mayGain, loadOf });
+  if (shifts.length === 0 && cluster.moves().length === 0) shifts = swapPrimaries(view, limit, movable, loadOf);
+  for (const { fragment, to } of shifts)
+    start({ fragment: fragment.id, from: fragment.primary, to, copies: false, cause: "join" });
+  return started;
+}
+
+/** Simulated disks never fill. */
+function mayTake(): boolean {
+  return true;
+}
+
+function parkedByNode({ fragments }: SimulatedCluster): ReadonlyMap<string, ReadonlyMap<number, string>> {
+  const byNode = new Map<string, Map<number, string>>();
+  for (const { id, parked } of fragments)
+    for (const [node, { successor }] of parked) byNode.set(node, (byNode.get(node) ?? new Map()).set(id, successor));
+  return byNode;
+}
+
+function viewOf(cluster: SimulatedCluster, nodes: readonly JoinedNode[]): ClusterView {
+  const view = emptyView(0);
+  const identity = { zone: "", weight: 1, storeId: "", bootCount: 0, incarnation: "", drainedBy: "", downSinceMs: 0 };
+  for (const { id, isDraining } of nodes) view.nodes.set(id, { ...identity, id, state: "up", draining: isDraining });
+  const moves = new Map(cluster.moves().map((move) => [move.fragment, move]));
+  const range = { table: 1, from: new Uint8Array(), to: undefined, group: 0, base: undefined, reshaped: false };
+  const log = { epoch: 1, activatedEpoch: 1, activatedLsn: 0 };
+  for (const { id, places, spare } of cluster.fragments) {
+    const move = moves.get(id);
+    const holders = move === undefined ? places : placesAfter(places, move);
+    const replicas = holders.map((node) => ({ node, state: "ready" as const }));
+    const wanted = { replicasWanted: 0, replicasSpare: spare };
+    view.fragments.set(id, { ...range, ...log, ...wanted, id, primary: holders[0] ?? "", replicas });
+    for (const node of holders) hold(view, node, id);
+  }
+  return view;
+}
