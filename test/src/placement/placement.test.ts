@@ -349,6 +349,34 @@ describe("rebalancing", () => {
     assert.ok(preferred.length > 0.8 * transfers.length, `${preferred.length} of ${transfers.length}`);
   });
 
+  it("refills a node with the fragments that it has parked, up to its share", () => {
+    const view = joined(4, 40, 2);
+    const share = 16;
+    const chosen = (parked: readonly number[]): number[] => {
+      const former = new Map(parked.map((id) => [id, ""]));
+      const formerlyOn = (node: string) => (node === "n9" ? former : undefined);
+      return rebalance(view, countsOf(view), { ...rules(view), formerlyOn }).map(({ fragment }) => fragment.id);
+    };
+    const others = ids(40).filter((id) => !chosen([]).includes(id));
+    for (const count of [1, 6, others.length]) {
+      const parked = others.slice(0, count);
+      const moved = chosen(parked);
+      assert.deepEqual(
+        [moved.length, moved.filter((id) => parked.includes(id)).length],
+        [share, Math.min(count, share)],
+      );
+    }
+  });
+
+  it("takes a parked fragment back from the node that received it", () => {
+    const view = joined(4, 40, 2);
+    for (const { id, replicas } of view.fragments.values())
+      for (const { node } of replicas) {
+        const transfers = rebalance(view, countsOf(view), { ...rules(view), formerlyOn: () => new Map([[id, node]]) });
+        assert.equal(transfers.find(({ fragment }) => fragment.id === id)?.from, node);
+      }
+  });
+
   it("keeps zones apart", () => {
     const view = joined(4, 40, 2);
     for (const [id, zone] of [
