@@ -9,7 +9,7 @@ import type { Context } from "../../src/kernel/context.js";
 import { type Fault, fail, ok, type Result } from "../../src/kernel/fault.js";
 import { quoted } from "../../src/kernel/quoted.js";
 import { fenceHolds } from "../../src/ledger/drop-fence.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
+import type { Incident, LedgerEvent } from "../../src/ledger/event.js";
 import { lastLsnOf } from "../../src/ledger/first-lsn.js";
 import { replicasOn, tableNamed } from "../../src/ledger/lookup.js";
 import type { ClusterView } from "../../src/ledger/view.js";
@@ -115,11 +115,13 @@ const evaluators: Evaluators = {
   setQuota: (_state, draft, request) => setQuota(draft, request),
   removeQuota: (_state, draft, request) => removeQuota(draft, request),
   listQuotas: () => nothing,
-  streamMoveInterrupted(_state, draft, { kind: subtype, note }, { wallMs }) {
-    // The supervisor repeats the request if the reply is lost.
-    if (draft.view.incidents.some((known) => known.note === note && wallMs - known.atMs < repeatMs)) return nothing;
-    const kind = { what: "replicaRebuilt", subtype, outcome: "noticed" } as const;
-    return ok([{ kind: "incidentReported", incident: { ...kind, atMs: wallMs, node: "nats", fragments: [], note } }]);
+  streamMoveInterrupted: (_state, { view }, { kind: subtype, note }, { wallMs: atMs }) =>
+    reported(view, { what: "replicaRebuilt", subtype, outcome: "noticed", atMs, node: "nats", fragments: [], note }),
+  parkedFolderDeleted(_state, { view }, { node, isDamaged, note }, { wallMs: atMs }) {
+    const kind = isDamaged
+      ? ({ what: "storeCorrupt", subtype: "parkedDamaged", outcome: "noticed" } as const)
+      : ({ what: "storeReplaced", subtype: "parkedDiscarded", outcome: "healed" } as const);
+    return reported(view, { ...kind, atMs, node, fragments: [], note });
   },
   showPlan: () => nothing,
   health: () => nothing,
@@ -144,6 +146,12 @@ const evaluators: Evaluators = {
   splitFragment: (state, draft, request, { wallMs }) => splitFragment(state, draft, request, wallMs),
   mergeFragments: (state, draft, request, { wallMs }) => mergeFragments(state, draft, request, wallMs),
 };
+
+/** Records a supervisor's incident once, although it repeats the request if the reply is lost. */
+function reported({ incidents }: ClusterView, incident: Incident): Result<readonly LedgerEvent[]> {
+  const isKnown = incidents.some(({ note, atMs }) => note === incident.note && incident.atMs - atMs < repeatMs);
+  return isKnown ? nothing : ok([{ kind: "incidentReported", incident }]);
+}
 
 function dropTable(
   { sessions, clock }: LeaderState,

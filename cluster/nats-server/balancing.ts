@@ -3,14 +3,12 @@
 //   control partition acts.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { pack, unpack } from "../../src/kernel/msgpack.js";
-import { subjects } from "../../src/names/subjects.js";
 import { Balancer, type BalancingMode, type Decision, type NatsLoad, type Step } from "../../src/nats/balancer.js";
-import { decodeAdminAnswer } from "../../src/protocol/admin-codec.js";
 import type { Log } from "../platform/log.js";
 import { askCluster, nodesAnswer } from "../runtime/ask-cluster.js";
 import type { Connection } from "../runtime/connection.js";
 import { type Inbox, openInbox } from "../runtime/inbox.js";
+import { reportOnce } from "../runtime/incident-reporter.js";
 import { callApiLater } from "../runtime/jetstream.js";
 import { KnownServers } from "./known-servers.js";
 import { listStreams, type StreamList } from "./stream-list.js";
@@ -128,15 +126,7 @@ export class NatsBalancing {
   private async report(): Promise<void> {
     const [note, ...rest] = this.unreported;
     if (note === undefined) return;
-    const isRecorded = await new Promise<boolean>((resolve) => {
-      const request = pack({ kind: "streamMoveInterrupted", note });
-      this.inbox.ask(subjects.admin(0), request, { timeoutMs: 1000 }, (answer) => {
-        const body = answer.kind === "message" ? unpack(answer.msg.data) : undefined;
-        const decoded = body?.ok === true ? decodeAdminAnswer(body.value) : undefined;
-        resolve(decoded?.ok === true && "done" in decoded.value);
-      });
-    });
-    if (isRecorded) this.unreported = rest;
+    if (await reportOnce(this.inbox, { kind: "streamMoveInterrupted", note })) this.unreported = rest;
   }
 }
 

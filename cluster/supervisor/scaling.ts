@@ -13,6 +13,7 @@ import { subjects } from "../../src/names/subjects.js";
 import type { Log } from "../platform/log.js";
 import { askCluster } from "../runtime/ask-cluster.js";
 import type { Inbox } from "../runtime/inbox.js";
+import { IncidentReporter } from "../runtime/incident-reporter.js";
 import { scaleByCommand } from "../scaling/command.js";
 import { type OwnNodes, scaleOwnNodes } from "../scaling/own-nodes.js";
 import { ParkedFolders } from "../scaling/parked-folders.js";
@@ -28,6 +29,10 @@ export interface ScalingPorts {
   readonly inbox: Inbox;
   readonly log: Log;
   notice(text: string): void;
+}
+
+interface Parts extends ScalingPorts {
+  readonly incidents: IncidentReporter;
 }
 
 /** With local autoscaling, the nodes above the minimum that exist in the data folder. */
@@ -48,12 +53,22 @@ async function extraNodesWithData(options: StartOptions, ground: HostEnvironment
 const plansAnswer = z.object({
   plans: z.array(z.object({ partition: z.number(), policy: z.object({ scaling: z.unknown() }) })),
 });
+const maxNoteLength = 2048;
 const maxAttempts = 5;
 const maxPollMs = 2_000;
 const minPollMs = 250;
 
 /** Returns a stop function. */
 export async function openScaling(ports: ScalingPorts): Promise<() => Promise<void>> {
+  const incidents = new IncidentReporter(ports.inbox);
+  const stop = await startScaling({ ...ports, incidents });
+  return async () => {
+    await stop();
+    incidents.close();
+  };
+}
+
+async function startScaling(ports: Parts): Promise<() => Promise<void>> {
   const { options, inbox, log, supervisor } = ports;
   const isSingleMachine = options.machine === undefined;
   await expireParked(ports);
@@ -86,25 +101,31 @@ function parkedFoldersOf({ options, ground }: ScalingPorts): ParkedFolders {
   return new ParkedFolders(join(ground.dataDir.path, "parked"), options.parkedHours);
 }
 
-async function expireParked(ports: ScalingPorts): Promise<void> {
+async function expireParked(ports: Parts): Promise<void> {
   const limit = `${ports.options.parkedHours} hours (--parked-hours)`;
   try {
     for (const id of await parkedFoldersOf(ports).expire(Date.now()))
-      ports.notice(`the parked folder of ${id} was deleted, because it reached the limit of ${limit}`);
+      reportDeleted(ports, id, false, `was deleted, because it reached the limit of ${limit}`);
   } catch (error) {
     ports.log("warn", "parkedFolderNotDeleted", { why: error instanceof Error ? error.message : String(error) });
   }
 }
 
+function reportDeleted({ notice, incidents }: Parts, node: string, isDamaged: boolean, what: string): void {
+  const note = `the parked folder of ${node} ${what}`.slice(0, maxNoteLength);
+  notice(note);
+  incidents.report({ kind: "parkedFolderDeleted", node, isDamaged, note });
+}
+
 /** Starts a node on its parked folder if there is one. A folder that it cannot open is replaced by an empty one. */
-async function addNode(ports: ScalingPorts, plan: HostPlan): Promise<Result<void>> {
-  const { supervisor, ground, notice } = ports;
+async function addNode(ports: Parts, plan: HostPlan): Promise<Result<void>> {
+  const { supervisor, ground } = ports;
   const folder = folderOf(ground.dataDir.path, "node", plan.id);
   const wasParked = await parkedFoldersOf(ports).restore(folder);
   await mkdir(folder, { recursive: true, mode: 0o700 });
   const started = await supervisor.add(plan);
   if (started.ok || !wasParked || started.fault.code !== "DATA_DIR") return started;
-  notice(`the parked folder of ${plan.id} is unusable and was deleted; it held no replica (${started.fault.message})`);
+  reportDeleted(ports, plan.id, true, `is unusable and was deleted; it held no replica (${started.fault.message})`);
   await rm(folder, { recursive: true, force: true });
   return addNode(ports, plan);
 }
@@ -145,7 +166,7 @@ function nodesOf(supervisor: Supervisor, counts: (line: HostStatus) => boolean =
   return supervisor.hosts().flatMap((line) => (line.role === "node" && counts(line) ? [line.id] : []));
 }
 
-function ownNodes(ports: ScalingPorts): OwnNodes {
+function ownNodes(ports: Parts): OwnNodes {
   const { options, ground, supervisor, inbox, notice } = ports;
   const { path } = ground.dataDir;
   let noted = 0;

@@ -103,8 +103,9 @@ export const leaderRequests = [
     ...{ perSecond: z.unknown(), rows: z.unknown(), bytes: z.unknown(), keys: z.unknown() },
   }),
   z.object({ kind: z.literal("listQuotas") }),
-  /** Sent by a supervisor, to be recorded as an incident. */
+  // A supervisor sends the next two, to be recorded as incidents.
   z.object({ kind: z.literal("streamMoveInterrupted"), note: z.string().max(2048) }),
+  z.object({ kind: z.literal("parkedFolderDeleted"), node: name, isDamaged: z.boolean(), note: z.string().max(2048) }),
   z.object({ kind: z.literal("clusterVersion") }),
   z.object({ kind: z.literal("holdVersion") }),
 ] as const;

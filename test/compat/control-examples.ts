@@ -14,6 +14,7 @@ import { aProfile, bytes, verified } from "./parts.js";
 type Newer =
   | ("clusterVersion" | "holdVersion" | "releaseVersion" | "dropDrainedTable" | "streamMoveInterrupted")
   | "setCalendar"
+  | "parkedFolderDeleted"
   | ("createIndex" | "dropIndex" | "listIndexes" | "explainRead")
   | ("setQuota" | "removeQuota" | "listQuotas" | "health");
 type Admins = { readonly [K in Exclude<AdminRequest["kind"], Newer>]: Extract<AdminRequest, { kind: K }> };
