@@ -23,6 +23,7 @@ import { policyOf } from "./planner.js";
 import { forgetTrial } from "./policy-trial.js";
 import { removeQuota, setQuota } from "./quotas.js";
 import { mergeFragments, splitFragment } from "./reshape.js";
+import { releaseAbsent } from "./scaling/absent-nodes.js";
 import type { LeaderState } from "./state.js";
 import { makeTable, validateNewTable } from "./tables.js";
 
@@ -80,6 +81,7 @@ const evaluators: Evaluators = {
       );
     return ok([{ kind: "nodeRemoved", node }]);
   },
+  releaseNode: (_state, { view }, { node }, { wallMs }) => releaseAbsent(view, node, wallMs),
   putProfile({ config }, draft, { profile }, { wallMs }) {
     if (config.partition !== 0)
       return fail("BAD_REQUEST", "profiles are stored in the first control partition; send the request to its leader");

@@ -16,11 +16,9 @@ import { figuresOf, nextScalingStep, type ScalingOrder } from "../../src/scaling
 import { scalingStatusText, scalingWarnings } from "../../src/scaling/status-text.js";
 import type { Draft } from "./draft.js";
 import { policyOf } from "./planner.js";
+import { expiredAbsent, isAbsent, releasedAbsent, scalerName } from "./scaling/absent-nodes.js";
 import { boundsOf, createScalingMemory, decide, lateMs } from "./scaling/decision.js";
 import type { LeaderState } from "./state.js";
-
-/** The requester recorded for automatic drains. */
-export const scalerName = "scaling";
 
 const checkIntervalMs = 1000;
 const settledMs = 5000;
@@ -33,6 +31,7 @@ export function scaleNodes(state: LeaderState, draft: Draft, context: Context): 
   const policy = policyOf(draft.view);
   const scaling = policy.scaling;
   memory.nextAtMs = context.nowMs + Math.min(checkIntervalMs, policy.roundMs);
+  for (const node of expiredAbsent(draft.view, context.wallMs)) draft.emit({ kind: "nodeRemoved", node });
   if (scaling === undefined) return cancelDrains(draft);
   if (memory.term !== term) state.scaling = { ...createScalingMemory(), term, total: memory.total };
   const isSettled = leadership.kind === "leading" && context.nowMs - leadership.sinceMs >= settledMs;
@@ -43,7 +42,7 @@ export function scaleNodes(state: LeaderState, draft: Draft, context: Context): 
   const step = nextScalingStep(before, wanted, nodes, context.wallMs, lateMs(state, scaling, before));
   for (const node of step.undrain) draft.emit({ kind: "nodeDraining", node, draining: false, by: scalerName });
   for (const node of step.drain) draft.emit({ kind: "nodeDraining", node, draining: true, by: scalerName });
-  for (const node of step.remove) draft.emit({ kind: "nodeRemoved", node });
+  for (const node of step.remove) if (!isAbsent(draft.view.nodes.get(node))) draft.emit({ kind: "nodeRemoved", node });
   if (!isSame(step.order, draft.view.scaling)) draft.emit({ kind: "nodeTargetChanged", target: step.order });
 }
 
@@ -122,6 +121,7 @@ export function scalingReport(state: LeaderState, wallMs: number): object | unde
     least,
     most,
     ...figures,
+    release: [...figures.release, ...releasedAbsent(view, wallMs)],
     next: answer?.next ?? null,
     why,
     changedWhy: order.why,

@@ -204,6 +204,13 @@ export class Admin {
   async removeNode(node: string): Promise<void> {
     await this.ask("removeNode", { node });
   }
+  /**
+   * For autoscalers: releases a node that was started but has not joined. It may be stopped once the plan lists it in
+   * `release`. Throws `CONFLICT` if it has joined.
+   */
+  async releaseNode(node: string): Promise<void> {
+    await this.ask("releaseNode", { node });
+  }
 
   /** Returns the cluster version. Throws `NOT_POSSIBLE` while a leader runs release 0.2, which implies version 2. */
   async clusterVersion(): Promise<ClusterVersionInfo> {

@@ -1,5 +1,6 @@
 // Sets the replica count of a StatefulSet to the pod count that the leader requests.
-// - It stops a pod only if the leader has released its node, or if the pod has failed to join the cluster.
+// - It stops a pod only if the leader has released its node. That includes a pod that has failed to join, because it
+//   could join and receive data before it stops.
 // - It reads the StatefulSet before the cluster and writes conditionally, so two controllers cannot undo each other.
 // - Nothing changes while the leader or the Kubernetes API does not reply.
 
@@ -17,6 +18,8 @@ export interface ClusterState {
 export interface ControllerPorts {
   readonly api: ScaleApi;
   cluster(): Promise<Result<ClusterState>>;
+  /** Asks the leader to release a node that has not joined. */
+  release(node: string): Promise<Result<void>>;
   nowMs(): number;
 }
 
@@ -24,7 +27,8 @@ export interface ControllerPorts {
 export const joinGraceMs = 60_000;
 
 /** Returns a function that reconciles once, and describes the state that it found or the change that it made. */
-export function podController(set: string, { api, cluster, nowMs }: ControllerPorts): () => Promise<Result<string>> {
+export function podController(set: string, ports: ControllerPorts): () => Promise<Result<string>> {
+  const { api, cluster, nowMs } = ports;
   /** Since when each surplus pod has been unknown to the cluster, by ordinal. */
   let unknownSinceMs = new Map<number, number>();
 
@@ -32,9 +36,7 @@ export function podController(set: string, { api, cluster, nowMs }: ControllerPo
     const surplus = Array.from({ length: Math.max(0, replicas - scaled) }, (_, index) => scaled + index);
     const unknown = surplus.filter((ordinal) => !nodes.includes(podNode(set, ordinal)));
     unknownSinceMs = new Map(unknown.map((ordinal) => [ordinal, unknownSinceMs.get(ordinal) ?? nowMs()]));
-    const mayStop = (ordinal: number): boolean =>
-      release.includes(podNode(set, ordinal)) || nowMs() - (unknownSinceMs.get(ordinal) ?? nowMs()) >= joinGraceMs;
-    const highestNeeded = surplus.findLast((ordinal) => !mayStop(ordinal));
+    const highestNeeded = surplus.findLast((ordinal) => !release.includes(podNode(set, ordinal)));
     return highestNeeded === undefined ? scaled : highestNeeded + 1;
   }
 
@@ -46,6 +48,10 @@ export function podController(set: string, { api, cluster, nowMs }: ControllerPo
     const { scaled, why } = state.value.figures;
     const before = scale.value.replicas;
     const replicas = allowedCount(before, state.value);
+    if (replicas === before && nowMs() - (unknownSinceMs.get(replicas - 1) ?? nowMs()) >= joinGraceMs) {
+      const released = await ports.release(podNode(set, replicas - 1));
+      if (!released.ok) return released;
+    }
     if (replicas === before)
       return ok(
         replicas === scaled

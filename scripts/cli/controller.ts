@@ -76,8 +76,12 @@ async function control(options: ControllerOptions): Promise<void> {
   try {
     const bounds = { minNodes: keep.length + pods.min, maxNodes: keep.length + pods.max, keep: keep.join(",") };
     await setBounds(client, bounds, log);
-    const ports = { api: api.value, cluster: () => stateOf(client), nowMs: () => performance.now() };
-    const reconcile = podController(statefulSet, ports);
+    const reconcile = podController(statefulSet, {
+      api: api.value,
+      cluster: () => stateOf(client),
+      release: (node) => client.admin.releaseNode(node).then(ok, (error) => ({ ok: false, fault: faultOf(error) })),
+      nowMs: () => performance.now(),
+    });
     for (;;) {
       const outcome = await reconcile();
       await log(outcome.ok ? outcome.value : `not scaling: ${outcome.fault.message}`);

@@ -52,6 +52,8 @@ export const featureVersions = {
   parkedRows: 3,
   /** The first comparison of a move involves only its source and destination. */
   pairedDigests: 3,
+  /** The operation that releases a node which has not joined. */
+  absentNodes: 3,
 } as const;
 export type Feature = keyof typeof featureVersions;
 

@@ -182,6 +182,14 @@ export const operations = {
     leaders: "all",
     wasDone: ({ code }) => code === "UNKNOWN_NODE",
   }),
+  releaseNode: atLeaders({
+    description: "let an autoscaler stop a node that has not joined",
+    body: z.strictObject({ node: name }),
+    answer: "{done}",
+    audited: ["node"],
+    leaders: "first",
+    requires: "absentNodes",
+  }),
   split: at("router", {
     description: "split a fragment at its load midpoint or at a key, without copying rows",
     body: z.object({ table, fragment: count, at: anything }),

@@ -13,8 +13,7 @@ import { aProfile, bytes, verified } from "./parts.js";
 /** Version 0.1 has no indexes or quotas, so its leaders reject these. */
 type Newer =
   | ("clusterVersion" | "holdVersion" | "releaseVersion" | "dropDrainedTable" | "streamMoveInterrupted")
-  | "setCalendar"
-  | "parkedFolderDeleted"
+  | ("parkedFolderDeleted" | "releaseNode" | "setCalendar")
   | ("createIndex" | "dropIndex" | "listIndexes" | "explainRead")
   | ("setQuota" | "removeQuota" | "listQuotas" | "health");
 type Admins = { readonly [K in Exclude<AdminRequest["kind"], Newer>]: Extract<AdminRequest, { kind: K }> };

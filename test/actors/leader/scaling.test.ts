@@ -214,6 +214,34 @@ describe("the leader's autoscaling of a StatefulSet", () => {
     assert.equal(copiesOn("data-0-n1"), 6);
   });
 
+  it("gives no replicas to a pod that joins after it was released, but does not release one that has joined", () => {
+    const { sim, start, told, live, want, copiesOn } = pods(1);
+    want(3);
+    live(4, 10);
+    const refused = sim.admin({ kind: "releaseNode", node: "data-0-n1" });
+    assert.equal("fault" in refused && refused.fault.code, "CONFLICT");
+    assert.ok("done" in sim.admin({ kind: "releaseNode", node: "data-1-n1" }));
+    want(4);
+    live(2, 10);
+    assert.deepEqual([told().scaled, told().release], [1, ["data-1-n1"]]);
+    live(20, 10);
+    assert.deepEqual([told().scaled, told().release], [1, []], "too little time is left to stop it");
+    start("data-1-n1");
+    live(20, 10);
+    assert.deepEqual([told().scaled, told().release, copiesOn("data-1-n1")], [1, ["data-1-n1"], 0]);
+    assert.deepEqual(sim.view().incidents, []);
+  });
+
+  it("forgets a released pod that never joins, and then requests it again", () => {
+    const { sim, told, live, want } = pods(0);
+    want(3);
+    assert.ok("done" in sim.admin({ kind: "releaseNode", node: "data-0-n1" }));
+    live(28, 10);
+    assert.equal(told().scaled, 0);
+    live(4, 10);
+    assert.deepEqual([told().scaled, sim.view().nodes.has("data-0-n1")], [1, false]);
+  });
+
   it("replaces a lost low ordinal, and keeps the higher ones that hold replicas", () => {
     const { told, live, want, stop, copiesOn } = pods(3);
     want(5);

@@ -7,7 +7,7 @@ import { fail, ok } from "../../../src/kernel/fault.js";
 import { podNode } from "../../../src/scaling/stateful-set.js";
 
 function controlled(replicas: number) {
-  const world = { replicas, version: 1, nowMs: 0, meanwhile: (): void => undefined };
+  const world = { replicas, version: 1, nowMs: 0, asked: [] as string[], meanwhile: (): void => undefined };
   const api: ScaleApi = {
     read: async () => ok({ replicas: world.replicas, resourceVersion: String(world.version) }),
     async write(scale) {
@@ -21,6 +21,10 @@ function controlled(replicas: number) {
   const reconcile = podController("data", {
     api,
     nowMs: () => world.nowMs,
+    async release(node) {
+      world.asked.push(node);
+      return ok(undefined);
+    },
     async cluster() {
       world.meanwhile();
       if (leader === undefined) return fail("UNAVAILABLE", "no leader");
@@ -47,14 +51,26 @@ describe("the StatefulSet controller", () => {
     assert.equal(await countAfter({ scaled: 0, known: [0, 1], release: [0, 1] }), 0);
   });
 
-  it("gives a surplus pod time to join, and then stops it only if it has not joined", async () => {
+  it("gives a surplus pod time to join, and then stops it only once the leader has released it", async () => {
     const { world, countAfter } = controlled(3);
     assert.equal(await countAfter({ scaled: 1, known: [0], release: [] }), 3);
     world.nowMs = joinGraceMs - 1;
     assert.equal(await countAfter({ scaled: 1, known: [0], release: [] }), 3);
+    assert.equal(world.asked.length, 0);
     world.nowMs = joinGraceMs;
-    assert.equal(await countAfter({ scaled: 1, known: [0, 1], release: [] }), 2);
-    assert.equal(await countAfter({ scaled: 1, known: [0], release: [] }), 2, "the wait begins again");
+    assert.equal(await countAfter({ scaled: 1, known: [0, 1], release: [] }), 3);
+    assert.deepEqual(world.asked, ["data-2-n1"]);
+    assert.equal(await countAfter({ scaled: 1, known: [0, 1, 2], release: [2] }), 2);
+    assert.equal(await countAfter({ scaled: 1, known: [0], release: [] }), 2);
+    assert.equal(world.asked.length, 1, "the wait begins again");
+  });
+
+  it("keeps a pod that joins just as its time runs out", async () => {
+    const { world, countAfter } = controlled(2);
+    await countAfter({ scaled: 1, known: [0], release: [] });
+    world.nowMs = joinGraceMs;
+    assert.equal(await countAfter({ scaled: 1, known: [0], release: [] }), 2, "this node list may be outdated");
+    assert.equal(await countAfter({ scaled: 2, known: [0, 1], release: [] }), 2);
   });
 
   it("changes nothing without a leader, or if the StatefulSet changed meanwhile", async () => {
