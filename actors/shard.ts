@@ -21,7 +21,7 @@ import { onDurable } from "./shard/apply.js";
 import { takeWatcher } from "./shard/changes.js";
 import { armClaims, onClaimsTurn } from "./shard/claims.js";
 import { createComponents } from "./shard/components.js";
-import { onCopyRequest } from "./shard/copy-source.js";
+import { onChunksRead, onCopyRequest } from "./shard/copy-source.js";
 import { armExpiry } from "./shard/deadlines.js";
 import { onDigest, onDigestRequest } from "./shard/digest.js";
 import { diskFullFault } from "./shard/disk-space.js";
@@ -190,7 +190,8 @@ const handlers: Handlers<ShardState, ShardMessage> = {
   streamRead: () => [],
   followed: () => [],
   followNews: () => [],
-  computed: (state, message) => (onDigest(state, message.ticket, message.outcome) ? onOwnDigest(state) : []),
+  computed: (state, message) =>
+    onChunksRead(state, message) ?? (onDigest(state, message.ticket, message.outcome) ? onOwnDigest(state) : []),
   childFailed: () => [],
 };
 

@@ -35,6 +35,7 @@ const urgentEveryMs = 20;
 export function beat(state: NodeState, context: Context): Effects {
   state.beatAtMs = context.nowMs;
   state.power.readCpuLimit();
+  state.shared.cpuLimit = state.power.power.cpuLimit;
   for (const incident of state.wiring.store.takeIncidents?.() ?? [])
     reportIncident(state.shared, { ...incident, what: "replicaRebuilt", node: state.config.id, fragments: [] });
   const afterMs = heartbeatIntervalMs(state.config.timing, state.power.power.pressure);

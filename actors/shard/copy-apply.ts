@@ -16,6 +16,7 @@ import {
 import { sameRange } from "../../src/fragment/range.js";
 import { type CopyProgress, metadataWrite } from "../../src/fragment/replica.js";
 import { clearsOf, overlapping } from "../../src/fragment/reshape.js";
+import { SealedWrite } from "../../src/fragment/sealed-write.js";
 import type { StoreEntry } from "../../src/fragment/store.js";
 import { decodeWindowEntry } from "../../src/fragment/window.js";
 import { type Bytes, emptyBytes, joinBytes } from "../../src/kernel/bytes.js";
@@ -28,6 +29,7 @@ import { notifyLeft } from "./reshape.js";
 import type { ShardReport, ShardState } from "./state.js";
 import { trackTtlAndLocks } from "./ttl.js";
 
+const rowPrefix = 5;
 const windowPrefix = 9;
 
 export type Commit = Extract<Effect, { kind: "commit" }>;
@@ -138,14 +140,20 @@ function adopt(state: ShardState, copy: CopyRun, shape: Shape): Adopted | undefi
   };
 }
 
-/** Builds a chunk's store writes. Row keys share one allocation, and values point into the message. */
+/** Builds a chunk's store writes. Values and sealed rows point into the message, and other row keys share a block. */
 function writesOf(state: ShardState, entries: readonly StoreEntry[]): StoreWrite[] {
   const { replica, config } = state;
   let size = 0;
   for (const { key } of entries) if (key[0] === rowsPart) size += rowKeyBytes(key) - 1;
   const slab = new Uint8Array(size);
   let at = 0;
-  return entries.map(({ key, value }) => {
+  return entries.map((entry) => {
+    const { key, value } = entry;
+    if (entry instanceof SealedWrite) {
+      replica.rows++;
+      replica.bytes += key.length - rowPrefix + value.length;
+      return entry;
+    }
     const suffix = key.subarray(1);
     if (key[0] !== rowsPart) {
       recall(state, suffix, value);

@@ -1,11 +1,12 @@
 // State of transfers between replicas: full copies, and the setup and row fetches of copy-on-write moves.
 
+import type { ChunkContents } from "../../src/fragment/chunk-reader.js";
 import type { CopyRate } from "../../src/fragment/copy-rate.js";
 import type { StoreEntry } from "../../src/fragment/store.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
-import type { Ticket } from "../../src/kernel/effect.js";
+import type { ReplyTo, Ticket } from "../../src/kernel/effect.js";
 import type { NodeId } from "../../src/names/subjects.js";
-import type { CopyChunk, PullRange, WindowSlice } from "../../src/protocol/peer.js";
+import type { CopyChunk, PeerRequest, PullRange, WindowSlice } from "../../src/protocol/peer.js";
 import type { Position, PositionRange } from "../../src/table/table.js";
 
 /** The destination's state of a running copy. */
@@ -61,8 +62,35 @@ export interface CopyDurable {
   lateMs: number;
 }
 
+export type CopyRequest = Extract<PeerRequest, { kind: "copy" }>;
+
+/** The source's state of a running copy. */
 export interface CopySession {
   readonly startCursors: Map<number, Bytes>;
+  /** Unanswered requests, in order of arrival. */
+  readonly waiting: { readonly request: CopyRequest; readonly from: ReplyTo }[];
+  ahead: ReadAhead | undefined;
+  /** No worker thread is used before this time. */
+  onLoopUntilMs: number;
+}
+
+/** The state of the source's replica when a chunk was read. */
+export type ChunkOrigin = Pick<CopyChunk, "rows" | "bytes" | "shape" | "lsn" | "seq" | "epoch" | "hash" | "stampMs">;
+
+export interface ReadChunk extends ChunkContents {
+  readonly origin: ChunkOrigin;
+  readonly isOffLoop: boolean;
+}
+
+export interface ReadAhead {
+  readonly range: PositionRange;
+  /** Where the first of `chunks` begins. */
+  cursor: Bytes;
+  readonly chunks: ReadChunk[];
+  /** The job that reads the chunks after those. */
+  job: { readonly ticket: Ticket; readonly origin: ChunkOrigin } | undefined;
+  /** When the job is given up or, without one, the chunks are discarded. */
+  dueAtMs: number;
 }
 
 /** A transfer of request ids and the log position to the destination of a copy-on-write move. */

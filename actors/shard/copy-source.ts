@@ -3,69 +3,111 @@
 //   extra request.
 // - Only a complete replica can be a source, and only while it is not requesting a copy itself. Otherwise replicas that
 //   all differ from the log could empty each other, because the first chunk replaces the destination's rows.
-// - A chunk is bounded in bytes and rows and is read in one step, so no read transaction outlives a step.
+// - A worker thread reads the chunks (`copy-read-ahead.ts`), and requests wait for it in order. Any other chunk is read
+//   in one step, so no read transaction outlives a step.
 
-import {
-  type ChunkWriter,
-  chunkDigest,
-  chunkWriter,
-  matchesPart,
-  rowsPart,
-  windowKeyspace,
-} from "../../src/fragment/chunk.js";
-import { entriesWithin } from "../../src/fragment/copy-rate.js";
-import { RowMatcher } from "../../src/fragment/delta.js";
-import { rowRange, windowRange } from "../../src/fragment/layout.js";
-import { contains } from "../../src/fragment/range.js";
+import { readChunkAt } from "../../src/fragment/chunk-reader.js";
 import { isCompleteReplica } from "../../src/fragment/replica.js";
-import { type Store, walk } from "../../src/fragment/store.js";
-import { afterBytes, type Bytes, emptyBytes, joinBytes } from "../../src/kernel/bytes.js";
-import type { Effect, Effects, ReplyTo, StoreClear } from "../../src/kernel/effect.js";
-import type { CopyChunk, PeerAnswer, PeerRequest } from "../../src/protocol/peer.js";
+import { type Bytes, emptyBytes } from "../../src/kernel/bytes.js";
+import type { Effect, Effects, ReplyTo, WorldMessage } from "../../src/kernel/effect.js";
+import type { PeerAnswer } from "../../src/protocol/peer.js";
 import { replicaIncomplete } from "./answer.js";
-import type { CopySession } from "./copy-runs.js";
-import { armLoopLag, loopLagOf } from "./loop-lag.js";
-import { shapeOf } from "./reshape.js";
+import {
+  armReadAhead,
+  expireReadAhead,
+  onJobDone,
+  originOf,
+  readOnLoop,
+  readsAhead,
+  takeAhead,
+} from "./copy-read-ahead.js";
+import type { CopyRequest, CopySession, ReadChunk } from "./copy-runs.js";
+import { armLoopLag, hasWholeCore, loopLagOf } from "./loop-lag.js";
 import type { ShardState } from "./state.js";
 
-const minChunkBytes = 256;
-const maxChunkBytes = 384 * 1024;
-/** Room for the entry that fills a chunk, so that the block rarely has to grow. */
-const spareBytes = 8 * 1024;
 const maxSessions = 8;
 /** How many chunk start cursors a session keeps. */
 const maxStartCursors = 32;
-/** Prefix lengths of store keys: before the position of a row, and before the LSN of a request id entry. */
-const rowPrefix = 5;
-const windowPrefix = 9;
-
-type CopyRequest = Extract<PeerRequest, { kind: "copy" }>;
+/** Maximum requests of a session that wait for the worker thread. */
+const maxWaiting = 16;
 
 export function onCopyRequest(state: ShardState, request: CopyRequest, from: ReplyTo): Effects {
-  const { replica } = state;
-  if (!isCompleteReplica(replica) || isBeingReplaced(state)) return [reply(from, { fault: replicaIncomplete(state) })];
-  const beginnings = copySessionFor(state, request).startCursors;
-  const cursor = request.cursor ?? beginnings.get(request.chunk);
-  if (cursor === undefined)
-    return [reply(from, { early: { fragment: replica.fragment, chunk: request.chunk } }), ...armLoopLag(state)];
-  const { block, nextCursor } = readChunkAt(state, cursor, request);
-  if (nextCursor !== undefined) beginnings.set(request.chunk + 1, nextCursor);
-  for (const number of beginnings.keys()) {
-    if (beginnings.size <= maxStartCursors) break;
-    beginnings.delete(number);
-  }
-  const { fragment, rows, bytes, lsn, seq, epoch, hash, stampMs } = replica;
-  const chunk: CopyChunk = {
-    ...{ fragment, chunk: request.chunk, block, cursor, nextCursor: nextCursor ?? emptyBytes },
-    ...{ done: nextCursor === undefined },
-    ...{ rows: Math.max(0, rows), bytes: Math.max(0, bytes), shape: shapeOf(replica) },
-    ...{ lsn, seq, epoch, hash, stampMs, lateMs: loopLagOf(state), digest: chunkDigest(block, state.wiring.hash) },
-  };
-  return [reply(from, { chunk }), ...armLoopLag(state)];
+  if (!isSource(state)) return [reply(from, { fault: replicaIncomplete(state) })];
+  const session = copySessionFor(state, request);
+  if (session.waiting.push({ request, from }) > maxWaiting) readOnLoop(state, session);
+  return [...serve(state, session), ...armLoopLag(state)];
 }
 
-function isBeingReplaced({ mode }: ShardState): boolean {
-  return (mode.kind === "behind" || mode.kind === "opening") && mode.copy !== undefined;
+/** Undefined if no session waits for this result. */
+export function onChunksRead(
+  state: ShardState,
+  done: Extract<WorldMessage, { kind: "computed" }>,
+): Effects | undefined {
+  const session = onJobDone(state, done);
+  return session === undefined ? undefined : [...serve(state, session), ...armReadAhead(state)];
+}
+
+export function onReadAheadTimer(state: ShardState): Effects {
+  const sessions = [...state.replication.copySessions.values()];
+  for (const session of sessions) expireReadAhead(state, session);
+  return [...sessions.flatMap((session) => serve(state, session)), ...armReadAhead(state)];
+}
+
+/** Answers the waiting requests, up to the first whose chunk is still being read. */
+function serve(state: ShardState, session: CopySession): Effects {
+  const { waiting, startCursors } = session;
+  if (!isSource(state)) {
+    session.ahead = undefined;
+    return waiting.splice(0).map(({ from }) => reply(from, { fault: replicaIncomplete(state) }));
+  }
+  const effects: Effect[] = [];
+  for (let next = waiting[0]; next !== undefined; next = waiting[0]) {
+    const { request, from } = next;
+    const cursor = request.cursor ?? startCursors.get(request.chunk);
+    if (cursor === undefined)
+      effects.push(reply(from, { early: { fragment: request.fragment, chunk: request.chunk } }));
+    else {
+      const read = (readsAhead(state, session, request) ? takeAhead : readNow)(state, session, request, cursor);
+      effects.push(...read.effects);
+      if (read.chunk === undefined) break;
+      effects.push(reply(from, answerWith(state, session, request, cursor, read.chunk)));
+    }
+    waiting.shift();
+  }
+  return effects;
+}
+
+function readNow(
+  { replica, wiring }: ShardState,
+  session: CopySession,
+  { maxBytes, held }: CopyRequest,
+  cursor: Bytes,
+): ReturnType<typeof takeAhead> {
+  session.ahead = undefined;
+  const contents = readChunkAt(wiring.store, replica, cursor, { maxBytes, held }, wiring.hash);
+  return { chunk: { ...contents, origin: originOf(replica), isOffLoop: false }, effects: [] };
+}
+
+function answerWith(
+  state: ShardState,
+  { startCursors }: CopySession,
+  { fragment, chunk }: CopyRequest,
+  cursor: Bytes,
+  { block, digest, nextCursor, origin, isOffLoop }: ReadChunk,
+): PeerAnswer {
+  if (nextCursor !== null) startCursors.set(chunk + 1, nextCursor);
+  for (const number of startCursors.keys()) {
+    if (startCursors.size <= maxStartCursors) break;
+    startCursors.delete(number);
+  }
+  const load = { lateMs: loopLagOf(state), isOffLoop: isOffLoop && hasWholeCore(state) };
+  const end = { nextCursor: nextCursor ?? emptyBytes, done: nextCursor === null };
+  return { chunk: { fragment, chunk, block, cursor, ...end, ...origin, ...load, digest } };
+}
+
+function isSource({ replica, mode }: ShardState): boolean {
+  const isBeingReplaced = (mode.kind === "behind" || mode.kind === "opening") && mode.copy !== undefined;
+  return isCompleteReplica(replica) && !isBeingReplaced;
 }
 
 function reply(to: ReplyTo, body: PeerAnswer): Effect {
@@ -74,7 +116,12 @@ function reply(to: ReplyTo, body: PeerAnswer): Effect {
 
 /** Finds or creates the session, evicting the least recently used one. */
 function copySessionFor({ replication: { copySessions } }: ShardState, { session }: CopyRequest): CopySession {
-  const known = copySessions.get(session) ?? { startCursors: new Map() };
+  const known = copySessions.get(session) ?? {
+    startCursors: new Map(),
+    waiting: [],
+    ahead: undefined,
+    onLoopUntilMs: Number.NEGATIVE_INFINITY,
+  };
   copySessions.delete(session);
   copySessions.set(session, known);
   for (const oldest of copySessions.keys()) {
@@ -82,62 +129,4 @@ function copySessionFor({ replication: { copySessions } }: ShardState, { session
     copySessions.delete(oldest);
   }
   return known;
-}
-
-/** A cursor is a keyspace byte followed by the last key read, without its prefix. */
-function readChunkAt(state: ShardState, cursor: Bytes, request: CopyRequest): { block: Bytes; nextCursor?: Bytes } {
-  const maxBytes = Math.min(Math.max(minChunkBytes, request.maxBytes), maxChunkBytes);
-  const { held } = request;
-  const writer = chunkWriter(held === undefined ? maxBytes + spareBytes : spareBytes);
-  const matcher = held === undefined ? undefined : new RowMatcher(held.fingerprints, state.wiring.hash);
-  const reading: Reading = { store: state.wiring.store, writer, maxBytes, matcher };
-  const keyspace = cursor[0] ?? rowsPart;
-  const after = cursor.subarray(1);
-  const inRows = keyspace === rowsPart ? rowsAfter(state, after, held?.until ?? undefined, reading) : undefined;
-  const next = inRows ?? windowAfter(state, keyspace === windowKeyspace ? after : emptyBytes, reading);
-  if (matcher !== undefined) writer.add(matchesPart, emptyBytes, matcher.bitmap);
-  const block = writer.block();
-  return next === undefined ? { block } : { block, nextCursor: next };
-}
-
-interface Reading {
-  readonly store: Store;
-  readonly writer: ChunkWriter;
-  readonly maxBytes: number;
-  readonly matcher: RowMatcher | undefined;
-}
-
-/** The chunk ends at the position `until`, if that is in the replica's range. */
-function rowsAfter(state: ShardState, after: Bytes, until: Bytes | undefined, reading: Reading): Bytes | undefined {
-  const { prefix, range } = state.replica;
-  const from = after.length === 0 ? range.from : afterBytes(after);
-  if (until === undefined || !contains({ from, to: range.to }, until))
-    return collect(reading, rowRange(prefix, { from, to: range.to }), rowsPart);
-  const keys = rowRange(prefix, { from, to: afterBytes(until) });
-  return collect(reading, keys, rowsPart) ?? joinBytes(Uint8Array.of(rowsPart), until);
-}
-
-function windowAfter(state: ShardState, after: Bytes, reading: Reading): Bytes | undefined {
-  const range = windowRange(state.config.fragment);
-  const from = after.length === 0 ? range.from : afterBytes(joinBytes(range.from.subarray(0, windowPrefix), after));
-  return collect({ ...reading, matcher: undefined }, { from, to: range.to }, windowKeyspace);
-}
-
-/** Returns the next cursor if the chunk is full, or undefined at the end of the keys. */
-function collect(
-  { store, writer, maxBytes, matcher }: Reading,
-  { from, to }: StoreClear,
-  keyspace: number,
-): Bytes | undefined {
-  const prefix = keyspace === rowsPart ? rowPrefix : windowPrefix;
-  const maxEntries = entriesWithin(maxBytes);
-  let next: Bytes | undefined;
-  walk(store, from, to, (entry, keyLength) => {
-    if (matcher?.match(entry.subarray(prefix)) === true) return true;
-    const key = entry.subarray(prefix, keyLength);
-    writer.add(keyspace, key, entry.subarray(keyLength));
-    if (writer.bytes >= maxBytes || writer.count >= maxEntries) next = joinBytes(Uint8Array.of(keyspace), key);
-    return next === undefined;
-  });
-  return next;
 }

@@ -13,7 +13,15 @@
 
 import { limits } from "../../src/config/limits.js";
 import { chunkDigest } from "../../src/fragment/chunk.js";
-import { adjustCopyRate, chunkBytesOf, createCopyRate, spend, waitMs } from "../../src/fragment/copy-rate.js";
+import {
+  adjustCopyRate,
+  adjustFloor,
+  chunkBytesOf,
+  createCopyRate,
+  sealedChunkBytesOf,
+  spend,
+  waitMs,
+} from "../../src/fragment/copy-rate.js";
 import { sameRange } from "../../src/fragment/range.js";
 import { metadataWrite } from "../../src/fragment/replica.js";
 import { type Bytes, emptyBytes, sameBytes } from "../../src/kernel/bytes.js";
@@ -25,7 +33,7 @@ import { empty } from "./attach.js";
 import { type Commit, takeChunk } from "./copy-apply.js";
 import { emptyFor, offerRows, startDelta } from "./copy-delta.js";
 import type { CopyRun } from "./copy-runs.js";
-import { armLoopLag, loopLagOf } from "./loop-lag.js";
+import { armLoopLag, hasWholeCore, loopLagOf } from "./loop-lag.js";
 import { readPeerAnswer } from "./peer-answer.js";
 import type { ShardState } from "./state.js";
 import { publishStatus, reportIncident } from "./status.js";
@@ -107,7 +115,7 @@ function ask(state: ShardState, copy: CopyRun, chunk: number): Effect {
   const ticket = state.tickets.asks.issue("chunk");
   // Rows are compared only once the first chunk has confirmed the range, so that chunk is as small as possible.
   const isProbe = copy.delta !== undefined && state.replica.place === undefined;
-  const maxBytes = isProbe ? 0 : chunkBytesOf(copy.pace);
+  const maxBytes = isProbe ? 0 : (copy.delta === undefined ? sealedChunkBytesOf : chunkBytesOf)(copy.pace);
   const held = isProbe ? undefined : offerRows(state, copy, maxBytes);
   copy.flights.set(ticket, { chunk, chargedBytes: maxBytes });
   spend(copy.pace, maxBytes);
@@ -118,6 +126,7 @@ function ask(state: ShardState, copy: CopyRun, chunk: number): Effect {
     chunk,
     cursor: startCursorOf(copy, chunk) ?? null,
     maxBytes,
+    prefix: state.replica.prefix,
     ...(held === undefined ? {} : { held }),
   };
   const timeoutMs = state.config.timing.askTimeoutMs * 2;
@@ -210,6 +219,9 @@ function arrive(state: ShardState, copy: CopyRun, chunk: CopyChunk, context: Con
   if (chunk.done) copy.last = chunk.chunk;
   copy.arrived.set(chunk.chunk, chunk);
   adjustCopyRate(copy.pace, Math.max(chunk.lateMs, loopLagOf(state), diskLagOf(copy)), context.nowMs);
+  // Index entries are derived on the event loop.
+  const isOffLoop = chunk.isOffLoop === true && hasWholeCore(state) && state.replica.indexes.length === 0;
+  adjustFloor(copy.pace, isOffLoop, diskLagOf(copy));
   copy.pace.neededBytesPerS = neededBytesPerS(state, chunk, context);
   const effects: Effect[] = [];
   for (let next = copy.arrived.get(copy.nextTake); next !== undefined; next = copy.arrived.get(copy.nextTake)) {

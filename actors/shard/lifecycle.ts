@@ -88,8 +88,9 @@ const componentRules: { readonly [Name in Composite]: Record<keyof Components[Na
     durableSeq: untilEmptied,
     blockedAtLsn: { ...untilEmptied, opened: "reset" },
     awaitsDiskSpace: keep,
-    // Each chunk names the source's range, and the destination restarts if that changes.
-    copySessions: keep,
+    // Each chunk names the source's range, and the destination restarts if that changes. Chunks that were read ahead
+    // must not outlive the rows, which may have been wrong.
+    copySessions: untilEmptied,
     loopLag: keep,
   },
   // A partially copied replica fetches its missing rows in any role.

@@ -15,6 +15,11 @@ export function loopLagOf({ replication: { loopLag } }: ShardState): number {
   return loopLag.lateMs;
 }
 
+/** Under a smaller CPU quota, a worker thread takes its time from the event loop. */
+export function hasWholeCore({ wiring }: ShardState): boolean {
+  return (wiring.shared.cpuLimit ?? 1) >= 1;
+}
+
 export function armLoopLag({ replication: { loopLag }, stepAtMs }: ShardState): Effects {
   loopLag.untilMs = stepAtMs + keptMs;
   if (loopLag.armed) return [];

@@ -9,6 +9,7 @@ import { onWatcherRead } from "./changes.js";
 import { onClaimsAnswer, onClaimsTimer } from "./claims.js";
 import { type CopyStep, onCopyAnswer, onCopyDurable, onCopyTimer } from "./copy.js";
 import type { CopyRun } from "./copy-runs.js";
+import { onReadAheadTimer } from "./copy-source.js";
 import { onExpiry } from "./deadlines.js";
 import { forgetDigest } from "./digest.js";
 import { onConfirmRead, onFlightDone } from "./flight.js";
@@ -111,6 +112,7 @@ const timerHandlers: Record<Timer, (state: ShardState, context: Context) => Effe
   ownedRows: onOwnedRowsTimer,
   pull: onPullTimer,
   pullRetry: onPullRetry,
+  readAhead: onReadAheadTimer,
   recount(state, context) {
     onRecountTimer(state);
     return pump(state, context);

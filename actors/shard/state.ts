@@ -73,6 +73,8 @@ export interface SharedState {
   readonly waits: Map<FragmentId, ActorId>;
   /** Recent CPU use, as a fraction of a core. Written by the node. */
   cpuUse: number;
+  /** The CPU quota in cores, if there is one. Written by the node. */
+  cpuLimit?: number | undefined;
   /** Receives the work that shards measure. Set by the node. */
   work?: WorkSink;
   /** Key samples of local primaries. Written by the shards. */

@@ -17,6 +17,7 @@ export type Timer =
   | "ownedRows"
   | "pull"
   | "pullRetry"
+  | "readAhead"
   | "recount"
   | "recovery"
   | "throttle"

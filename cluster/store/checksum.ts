@@ -1,11 +1,13 @@
 // Checksums detect damage to stored values, since LMDB does not verify what it reads. Each value is followed by zlib's
 // CRC-32 in four big-endian bytes.
 // - The checksum covers key and value, so a value under the wrong key is detected too.
+// - Copies transfer it with sealed rows, so it is also part of the protocol between nodes.
 
 import { crc32 } from "node:zlib";
+import { sealBytes } from "../../src/fragment/sealed-write.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
 
-export const checksumBytes = 4;
+export const checksumBytes = sealBytes;
 
 /** `entry` is the key followed by the value; `sealed` is the value followed by space for the checksum. */
 export function writeChecksum(entry: Bytes, sealed: Bytes): void {

@@ -3,9 +3,11 @@
 // - A chunk stores each entry as key, value and space for the checksum. A returned value is never overwritten.
 // - A value that was never returned is replaced in place if the new one fits, as is usual for replica metadata and for
 //   hot rows on a follower.
+// - The memory of a sealed row becomes a chunk itself, which is only read.
 
 import { randomInt } from "node:crypto";
 import { rowValueBytes, writeRowValue } from "../../src/fragment/layout.js";
+import type { SealedWrite } from "../../src/fragment/sealed-write.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
 import { checksumBytes } from "./checksum.js";
 
@@ -36,7 +38,9 @@ export class EntryTable {
   /** Open-addressing hash slots, at most half full. Each holds an entry number plus 1, or 0 if it is empty. */
   private slots = new Int32Array(2 * firstEntries);
   private numbers = new Int32Array(width * firstEntries);
-  private readonly chunks: { readonly memory: ArrayBuffer; readonly all: Bytes }[] = [];
+  private readonly chunks: { readonly memory: ArrayBufferLike; readonly all: Bytes; readonly isSealed: boolean }[] = [];
+  /** The chunk that takes new entries, and how much of it is used. */
+  private current = -1;
   private used = 0;
 
   /** The entry with this key, or -1. */
@@ -54,6 +58,24 @@ export class EntryTable {
   setRow(key: Bytes, version: number, document: Bytes): void {
     const entry = this.reserve(key, rowValueBytes(document));
     writeRowValue(this.chunkOf(entry).all, this.number(entry, offsetAt) + key.length, version, document);
+  }
+
+  /** Like `set`, without copying. */
+  adopt({ memory, offset, key, value }: SealedWrite): void {
+    if (this.chunks.at(-1)?.memory !== memory)
+      this.chunks.push({ memory, all: new Uint8Array(memory), isSealed: true });
+    const line = this.entryFor(key) * width;
+    const { numbers } = this;
+    numbers[line + chunkAt] = this.chunks.length - 1;
+    numbers[line + offsetAt] = offset;
+    numbers[line + valueLengthAt] = value.length;
+    numbers[line + roomAt] = noRoom;
+    this.bytes += key.length + value.length + checksumBytes;
+  }
+
+  /** Whether the entry's checksum has been written already. */
+  isSealed(entry: number): boolean {
+    return this.chunkOf(entry).isSealed;
   }
 
   key(entry: number): Bytes {
@@ -78,27 +100,34 @@ export class EntryTable {
 
   /** Returns the key's entry, with space for a value of this length. */
   private reserve(key: Bytes, valueLength: number): number {
-    if (2 * this.size === this.slots.length) this.grow();
-    const hash = hashOfKey(key);
-    const slot = this.slotOf(key, hash);
-    const isNew = this.slots[slot] === 0;
-    if (isNew) this.slots[slot] = ++this.size;
-    const entry = (this.slots[slot] as number) - 1;
+    const entry = this.entryFor(key);
     const line = entry * width;
     this.numbers[line + valueLengthAt] = valueLength;
-    if (!isNew && valueLength <= this.number(entry, roomAt)) return entry;
+    if (valueLength <= this.number(entry, roomAt)) return entry;
     const size = key.length + (valueLength === deleted ? 0 : valueLength + checksumBytes);
     const chunk = this.chunkFor(size);
     const { numbers, used } = this;
     for (let at = 0; at < key.length; at++) chunk[used + at] = key[at] as number;
-    numbers[line + hashAt] = hash;
-    numbers[line + chunkAt] = this.chunks.length - 1;
+    numbers[line + chunkAt] = this.current;
     numbers[line + offsetAt] = used;
-    numbers[line + keyLengthAt] = key.length;
     numbers[line + roomAt] = valueLength;
     this.used += size;
     this.bytes += size;
     return entry;
+  }
+
+  /** Finds the key's entry or adds one, which the caller must then place in a chunk. */
+  private entryFor(key: Bytes): number {
+    if (2 * this.size === this.slots.length) this.grow();
+    const hash = hashOfKey(key);
+    const slot = this.slotOf(key, hash);
+    if (this.slots[slot] !== 0) return (this.slots[slot] as number) - 1;
+    const line = this.size * width;
+    this.numbers[line + hashAt] = hash;
+    this.numbers[line + keyLengthAt] = key.length;
+    this.numbers[line + roomAt] = noRoom;
+    this.slots[slot] = ++this.size;
+    return this.size - 1;
   }
 
   private number(entry: number, field: number): number {
@@ -131,12 +160,12 @@ export class EntryTable {
   }
 
   private chunkFor(size: number): Bytes {
-    const last = this.chunks.at(-1)?.all;
+    const last = this.current < 0 ? undefined : this.chunks[this.current]?.all;
     if (last !== undefined && this.used + size <= last.length) return last;
     const usual = Math.min(maxChunkBytes, Math.max(minChunkBytes, this.bytes));
     const memory = Buffer.allocUnsafeSlow(Math.max(size, usual)).buffer;
     const all = new Uint8Array(memory);
-    this.chunks.push({ memory, all });
+    this.current = this.chunks.push({ memory, all, isSealed: false }) - 1;
     this.used = 0;
     return all;
   }

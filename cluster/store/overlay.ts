@@ -5,6 +5,7 @@
 // Range keys are strings with one character per byte, so that string order equals byte order.
 
 import { RowWrite } from "../../src/fragment/row-write.js";
+import { SealedWrite } from "../../src/fragment/sealed-write.js";
 import type { StoreEntry } from "../../src/fragment/store.js";
 import { byteText } from "../../src/kernel/bytes.js";
 import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
@@ -53,6 +54,7 @@ export class Layer {
     for (const { from, to } of clears) this.clear({ from: byteText(from), to: byteText(to) });
     for (const write of writes) {
       if (write instanceof RowWrite) this.writes.setRow(write.key, write.version, write.document);
+      else if (write instanceof SealedWrite) this.writes.adopt(write);
       else this.writes.set(write.key, write.value);
     }
   }

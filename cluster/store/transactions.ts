@@ -33,6 +33,7 @@ async function sealed({ writes }: Layer): Promise<EntryTable> {
 
 function seal(writes: EntryTable, first: number, end: number): void {
   for (let entry = first; entry < end; entry++) {
+    if (writes.isSealed(entry)) continue;
     const [whole, value] = [writes.whole(entry), writes.value(entry, checksumBytes)];
     if (whole !== undefined && value !== undefined) writeChecksum(whole, value);
   }

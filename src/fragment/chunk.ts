@@ -1,11 +1,15 @@
 // Encodes store entries for transfer between replicas as one block, which avoids an object per byte string.
 // An entry is u16 key length, u32 value length (big-endian), key, value. The key is a keyspace byte followed by the
 // position or the request window's LSN.
+// A sealed row is in the form in which the destination stores it: the key is its store key, and the store's checksum
+// follows the value. It is sent only to a destination that has named its key prefix.
 // Corruption yields a fault, never an exception: the block's digest (XXH64) is verified before entries are read.
 
-import type { Bytes } from "../kernel/bytes.js";
+import { type Bytes, write32 } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
+import { rowKeyspace } from "./layout.js";
+import { type Seal, SealedWrite, sealBytes } from "./sealed-write.js";
 import type { StoreEntry } from "./store.js";
 
 export const rowsPart = 0;
@@ -14,13 +18,17 @@ export const windowKeyspace = 1;
 export const matchesPart = 2;
 
 const headBytes = 6;
+/** The key prefix and the checksum. */
+const sealedRowExtraBytes = 4 + sealBytes;
 
-/** Appends entries to a block. `bytes` is the block's current size. */
+/** Appends entries to a block. `bytes` is their size, with sealed rows counted like plain ones. */
 export interface ChunkWriter {
   readonly bytes: number;
   readonly count: number;
   /** Copies an entry into the block. `key` excludes the prefix that the receiver adds. */
   add(keyspace: number, key: Bytes, value: Bytes): void;
+  /** Copies a stored row (key, then value) into the block as a sealed row with another key prefix. */
+  addSealed(entry: Bytes, keyLength: number, prefix: number, seal: Seal): void;
   /** Returns the encoded entries without copying. The bytes are valid until the next `add`. */
   block(): Bytes;
 }
@@ -30,6 +38,7 @@ export function chunkWriter(expectedBytes: number): ChunkWriter {
   let view = new DataView(buffer.buffer);
   let at = 0;
   let count = 0;
+  let sealingBytes = 0;
   function reserve(more: number): void {
     if (at + more <= buffer.length) return;
     const grown = new Uint8Array(Math.max(buffer.length * 2, at + more));
@@ -39,7 +48,7 @@ export function chunkWriter(expectedBytes: number): ChunkWriter {
   }
   return {
     get bytes() {
-      return at;
+      return at - sealingBytes;
     },
     get count() {
       return count;
@@ -54,21 +63,38 @@ export function chunkWriter(expectedBytes: number): ChunkWriter {
       at += headBytes + 1 + key.length + value.length;
       count++;
     },
+    addSealed(entry, keyLength, prefix, seal) {
+      reserve(headBytes + entry.length + sealBytes);
+      view.setUint16(at, keyLength);
+      view.setUint32(at + 2, entry.length - keyLength + sealBytes);
+      const start = at + headBytes;
+      buffer.set(entry, start);
+      write32(buffer, start + 1, prefix);
+      at = start + entry.length + sealBytes;
+      seal(buffer.subarray(start, at - sealBytes), buffer.subarray(start, at));
+      sealingBytes += sealedRowExtraBytes;
+      count++;
+    },
     block: () => buffer.subarray(0, at),
   };
 }
 
-/** Decodes the entries, which share memory with `block`. */
+/** Decodes the entries, which share memory with `block`. A sealed row is returned as a `SealedWrite`. */
 export function readChunk(block: Bytes): Result<StoreEntry[]> {
-  const view = new DataView(block.buffer, block.byteOffset, block.byteLength);
+  const { buffer, byteOffset } = block;
+  const view = new DataView(buffer, byteOffset, block.byteLength);
   const entries: StoreEntry[] = [];
   let at = 0;
   while (at < block.length) {
     if (at + headBytes > block.length) return endsEarly;
-    const keyEnd = at + headBytes + view.getUint16(at);
+    const keyAt = at + headBytes;
+    const keyEnd = keyAt + view.getUint16(at);
     const valueEnd = keyEnd + view.getUint32(at + 2);
-    if (keyEnd === at + headBytes || valueEnd > block.length) return endsEarly;
-    entries.push({ key: block.subarray(at + headBytes, keyEnd), value: block.subarray(keyEnd, valueEnd) });
+    if (keyEnd === keyAt || valueEnd > block.length) return endsEarly;
+    if (block[keyAt] !== rowKeyspace)
+      entries.push({ key: block.subarray(keyAt, keyEnd), value: block.subarray(keyEnd, valueEnd) });
+    else if (valueEnd - keyEnd < sealBytes) return endsEarly;
+    else entries.push(new SealedWrite(buffer, byteOffset + keyAt, keyEnd - keyAt, valueEnd - keyEnd - sealBytes));
     at = valueEnd;
   }
   return ok(entries);

@@ -24,6 +24,8 @@ export interface CopyRate {
   bytesPerS: number;
   /** The rate required to meet the deadline, or 0 if there is none. */
   neededBytesPerS: number;
+  /** The rate that applies regardless of event-loop delay. */
+  floorBytesPerS: number;
   /** Bytes that may be sent now; negative if more has been sent than the rate allows. */
   credit: number;
   creditAtMs: number;
@@ -44,10 +46,12 @@ const stepBytesPerS = mib;
 /** A busy node is never idle, so the rate must also recover, slowly, while the delay is moderate. */
 const busyStepBytesPerS = mib / 4;
 const decrease = 0.6;
+const offLoopFloors = 4;
 /** Maximum accumulated credit, in milliseconds at the current rate. */
 const burstMs = 12;
 /** Chunk size, in milliseconds at the current rate. */
 const chunkMs = 16;
+const sealedChunkMs = 64;
 const smallestChunkBytes = 32 * 1024;
 /** The fixed cost of an entry, expressed in bytes. */
 const entryBytes = 64;
@@ -59,7 +63,7 @@ const maxEntries = 1024;
 export function createCopyRate(limits: CopyBounds, nowMs: number): CopyRate {
   const bytesPerS = clamp(limits, startBytesPerS);
   const times = { creditAtMs: nowMs, adjustedAtMs: nowMs, decreasedAtMs: Number.NEGATIVE_INFINITY };
-  return { limits, bytesPerS, neededBytesPerS: 0, credit: 0, ...times };
+  return { limits, bytesPerS, neededBytesPerS: 0, floorBytesPerS: limits.floorBytesPerS, credit: 0, ...times };
 }
 
 /** Adapts the rate to `lateMs`, the larger event-loop delay of the source and the destination. */
@@ -73,8 +77,16 @@ export function adjustCopyRate(pace: CopyRate, lateMs: number, nowMs: number): v
   pace.bytesPerS = clamp(pace.limits, pace.bytesPerS * decrease);
 }
 
-export function rateOf({ limits, bytesPerS, neededBytesPerS }: CopyRate): number {
-  return clamp(limits, Math.max(bytesPerS, neededBytesPerS));
+/**
+ * Raises the floor while the rows bypass both event loops and the disk keeps up. Event-loop delay then comes mostly from
+ * requests, and slowing down would only postpone the relief that the copy brings.
+ */
+export function adjustFloor(pace: CopyRate, isOffLoop: boolean, diskLateMs: number): void {
+  pace.floorBytesPerS = pace.limits.floorBytesPerS * (isOffLoop && diskLateMs < strainedLateMs ? offLoopFloors : 1);
+}
+
+export function rateOf({ limits, bytesPerS, neededBytesPerS, floorBytesPerS }: CopyRate): number {
+  return clamp(limits, Math.max(bytesPerS, neededBytesPerS, floorBytesPerS));
 }
 
 /** Milliseconds until the next chunk may be requested. */
@@ -89,9 +101,18 @@ export function spend(pace: CopyRate, bytes: number): void {
   pace.credit -= bytes;
 }
 
+/** The size of a chunk whose rows are read or compared on the event loop. */
 export function chunkBytesOf(pace: CopyRate): number {
-  const { chunkBytes } = pace.limits;
-  return Math.min(chunkBytes, Math.max(smallestChunkBytes, Math.round((rateOf(pace) * chunkMs) / 1000)));
+  return bytesWithin(pace, chunkMs);
+}
+
+/** The size of a chunk that a worker thread prepares. Most of what it costs the event loops is independent of its size. */
+export function sealedChunkBytesOf(pace: CopyRate): number {
+  return bytesWithin(pace, sealedChunkMs);
+}
+
+function bytesWithin(pace: CopyRate, ms: number): number {
+  return Math.min(pace.limits.chunkBytes, Math.max(smallestChunkBytes, Math.round((rateOf(pace) * ms) / 1000)));
 }
 
 /** The credit consumed by `count` entries with a total size of `bytes`. */

@@ -26,7 +26,7 @@ const expiryKeyspace = 0x06;
 const indexKeyspace = 0x07;
 const orphanKeyspace = 0x08;
 const lockKeyspace = 0x09;
-const rowKeyspace = 0x10;
+export const rowKeyspace = 0x10;
 const numberBytes = 8;
 /** The offset of the document in a row's value. */
 export const documentStart = numberBytes;

@@ -77,6 +77,8 @@ const request = z.discriminatedUnion("kind", [
     cursor: bytes.nullable(),
     maxBytes: whole,
     held: heldRows.optional(),
+    /** The destination's key prefix. If it is present, the source may send sealed rows (`fragment/chunk.ts`). */
+    prefix: whole.optional(),
   }),
   /** Starts a copy-on-write replica: requests the log position and the request ids after `after` (initially empty). */
   z.object({ kind: z.literal("window"), fragment: whole, after: bytes, maxBytes: whole }),
@@ -152,6 +154,8 @@ const chunk = z.object({
   stampMs: z.number().default(0),
   /** The source's timer lag, a measure of its load. */
   lateMs: z.number().nonnegative(),
+  /** A worker thread read the chunk, on a source that has at least one core. */
+  isOffLoop: z.boolean().optional(),
   /** XXH64 over the block. */
   digest: bytes,
 });

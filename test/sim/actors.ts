@@ -3,6 +3,7 @@
 import { createLeader } from "../../actors/leader.js";
 import { createNode } from "../../actors/node.js";
 import { createRouter } from "../../actors/router.js";
+import { type ChunksRequest, chunksJob, readChunks } from "../../src/fragment/chunk-reader.js";
 import { type DigestRequest, digestJob, digestTree } from "../../src/fragment/digest.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { defaultSharing } from "../../src/log/shared-writer.js";
@@ -67,6 +68,11 @@ export function realCast(hash: Hash): Cast {
       ),
     jobs: {},
     storeJobs: {
+      [chunksJob]: (input, store) => {
+        // The simulated store has no checksums.
+        const read = readChunks(store, input as ChunksRequest, hash, () => undefined);
+        return read.ok ? { ok: true, output: read.value } : read;
+      },
       [digestJob]: (input, store) => {
         const tree = digestTree(store, input as DigestRequest, hash);
         return tree.ok ? { ok: true, output: tree.value } : tree;

@@ -38,7 +38,7 @@ async function run({ job, input, store }: Task): Promise<Result<unknown>> {
     if (store === undefined) return (await jobNamed(jobs, job)?.(input, hashing)) ?? unknownJob(job);
     const work = jobNamed(storeJobs, job);
     if (work === undefined) return unknownJob(job);
-    return await withStoreSnapshot(store, (rows, stopped) => work(input, hashing, rows, stopped));
+    return await withStoreSnapshot(store, (rows, stopped) => work.run(input, hashing, rows, stopped), work.purpose);
   } catch (error) {
     return fail("INTERNAL", `the job ${job} failed: ${error instanceof Error ? error.message : String(error)}`);
   }

@@ -1,14 +1,21 @@
 // The table of jobs that worker threads can run. A job is a pure function of its input.
 // - A job decodes its own input and returns faults as values, because errors lose their fields between threads.
 
+import { type ChunksRequest, chunksJob, readChunks } from "../../../src/fragment/chunk-reader.js";
 import { type DigestRequest, digestJob, digestTree } from "../../../src/fragment/digest.js";
 import type { Store } from "../../../src/fragment/store.js";
 import { fail, ok, type Result } from "../../../src/kernel/fault.js";
+import { isFields } from "../../../src/kernel/fields.js";
 import type { Hash } from "../../../src/kernel/hash.js";
+import { writeChecksum } from "../../store/checksum.js";
+import type { ReadPurpose } from "./store-reader.js";
 
 export type Job = (input: unknown, hash: Hash) => Result<unknown> | Promise<Result<unknown>>;
-/** `stopped` returns true when the host is shutting down and the job should abort. */
-export type StoreJob = (input: unknown, hash: Hash, store: Store, stopped: () => boolean) => Result<unknown>;
+export interface StoreJob {
+  /** `stopped` returns true when the host is shutting down and the job should abort. */
+  run(input: unknown, hash: Hash, store: Store, stopped: () => boolean): Result<unknown>;
+  readonly purpose: ReadPurpose;
+}
 
 export const jobs: Readonly<Record<string, Job>> = {
   digest,
@@ -19,7 +26,24 @@ export const jobs: Readonly<Record<string, Job>> = {
   gatherCurves: async (input) => (await import("./forecast-jobs.js")).gatherJob(input),
   tryPolicies: async (input, hash) => (await import("./trial-job.js")).trialJob(input, hash),
 };
-export const storeJobs: Readonly<Record<string, StoreJob>> = { [digestJob]: fragmentDigest };
+export const storeJobs: Readonly<Record<string, StoreJob>> = {
+  [digestJob]: { run: fragmentDigest, purpose: "compare" },
+  [chunksJob]: { run: copyChunks, purpose: "copy" },
+};
+
+function copyChunks(input: unknown, hash: Hash, store: Store): Result<unknown> {
+  if (!isChunksRequest(input))
+    return fail("BAD_REQUEST", `${chunksJob} expects {fragment, lsn, cursor, maxBytes, count, prefix}`);
+  const read = readChunks(store, input, hash, writeChecksum);
+  // Naming the blocks' buffers has them transferred instead of copied.
+  return read.ok ? ok({ ...read.value, buffers: read.value.chunks.map(({ block }) => block.buffer) }) : read;
+}
+
+function isChunksRequest(input: unknown): input is ChunksRequest {
+  if (!isFields(input)) return false;
+  const { fragment, lsn, cursor, maxBytes, count, prefix } = input;
+  return cursor instanceof Uint8Array && [fragment, lsn, maxBytes, count, prefix ?? 0].every(Number.isInteger);
+}
 
 function fragmentDigest(input: unknown, hash: Hash, store: Store, stopped: () => boolean): Result<unknown> {
   const request = decodeRequest(input);

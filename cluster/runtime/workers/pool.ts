@@ -79,8 +79,9 @@ export function createCompute(
     const previous = last;
     const result = pool.then(async (piscina) => {
       // Under a small CPU quota, starting another thread takes longer than most jobs and slows requests for seconds.
-      const cores = quotaCores() ?? 1;
-      if (cores < 1 && piscina.threads.length < bounds.threads)
+      // The same holds for the many short jobs of a copy on any machine.
+      const cores = Math.min(1, quotaCores() ?? 1);
+      if ((cores < 1 || task.store !== undefined) && piscina.threads.length < bounds.threads)
         await Promise.race([previous, sleep(Math.min(maxWaitMs, threadStartCpuMs / cores), undefined, { ref: false })]);
       return piscina.run(task, { transferList });
     });

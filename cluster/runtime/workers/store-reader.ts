@@ -1,7 +1,5 @@
 // Reads a node's LMDB from a worker thread, in one read transaction per job. The writer is notified once it is open.
 // - Access is read-only, and the opening thread closes the environment: LMDB deadlocks if a thread exits while writing.
-// - A value with a bad checksum is returned as one that no healthy replica can have. The digests then differ and the
-//   replica is repaired, whereas an ordinary read would stop the node.
 
 import type { MessagePort } from "node:worker_threads";
 import { open } from "lmdb";
@@ -19,15 +17,27 @@ export interface StoreToRead {
   readonly activity: Int32Array;
 }
 
+/**
+ * - `compare`: a value with a bad checksum is returned as one that no healthy replica can have. The digests then differ
+ *   and the replica is repaired, whereas an ordinary read would stop the node. The job yields to the host's requests.
+ * - `copy`: such a value fails the job, so it is never sent. The job does not yield, because the copy's rate is limited.
+ */
+export type ReadPurpose = "compare" | "copy";
+
 export async function withStoreSnapshot(
   { dir, port, stop, activity }: StoreToRead,
   job: (store: Store, stopped: () => boolean) => Result<unknown>,
+  purpose: ReadPurpose = "compare",
 ): Promise<Result<unknown>> {
   try {
     const blocks = new Blocks();
     const { encoder, keyEncoder } = blocks;
     const db = open<Buffer, Buffer>({ path: dir, encoder, keyEncoder, readOnly: true, cache: false });
-    const throttle = createThrottle(activity, stop);
+    const throttle = purpose === "compare" ? createThrottle(activity, stop) : undefined;
+    const spoiled = (bytes: Uint8Array): Buffer => {
+      if (purpose === "copy") throw new Error("a stored value is damaged");
+      return Buffer.concat([bytes, damaged]);
+    };
     try {
       db.resetReadTxn();
       const transaction = db.useReadTransaction();
@@ -39,14 +49,14 @@ export async function withStoreSnapshot(
           },
           *range(from, to) {
             for (const { key, value } of db.getRange({ start: bufferOf(from), end: bufferOf(to), transaction }))
-              yield { key, value: checkedValue(key, value) ?? Buffer.concat([value, damaged]) };
+              yield { key, value: checkedValue(key, value) ?? spoiled(value) };
           },
           walk(from, to, visit) {
             blocks.lendEach(db.getRange({ start: bufferOf(from), end: bufferOf(to), transaction }), () => {
-              throttle();
+              throttle?.();
               const { lent, keyLength, entryLength } = blocks;
               const entry = checkedEntry(lent, keyLength, entryLength);
-              return visit(entry ?? Buffer.concat([lent.subarray(0, entryLength), damaged]), keyLength);
+              return visit(entry ?? spoiled(lent.subarray(0, entryLength)), keyLength);
             });
           },
         };

@@ -7,6 +7,7 @@ import type { Assignment, ShardMessage, ShardReport, SharedState } from "../../.
 import { createShard } from "../../../actors/shard.js";
 import { defaultTiming } from "../../../src/config/limits.js";
 import { protocolVersion } from "../../../src/config/versions.js";
+import { type ChunksRequest, chunksJob, readChunks } from "../../../src/fragment/chunk-reader.js";
 import { defaultCopyBounds } from "../../../src/fragment/copy-rate.js";
 import { type DigestRequest, digestJob, digestTree } from "../../../src/fragment/digest.js";
 import {
@@ -158,7 +159,7 @@ export class Node implements World {
   readonly store = new MapStore();
   private readonly timers = new Map<string, number>();
   private readonly results = new Map<number, OpResult[]>();
-  private readonly replies = new Map<number, unknown>();
+  readonly replies = new Map<number, unknown>();
   private readonly held: Extract<Effect, { kind: "append" }>[] = [];
   private readonly computing: Extract<Effect, { kind: "compute" }>[] = [];
   /** Digests, computed at the time of each request. */
@@ -291,6 +292,7 @@ export class Node implements World {
         this.asks.push(effect);
         return;
       case "compute":
+        if (effect.job === chunksJob) return this.readChunks(effect);
         assert.ok(effect.job === digestJob && effect.onStore === true);
         this.computing.push(effect);
         this.digestAsOf.push(digestTree(this.store, effect.input as DigestRequest, testHash));
@@ -309,6 +311,17 @@ export class Node implements World {
       default:
         return;
     }
+  }
+
+  /** Results of chunk jobs that `workerIsSlow` has withheld. */
+  readonly chunkResults: Extract<ShardMessage, { kind: "computed" }>[] = [];
+  workerIsSlow = false;
+  private readChunks({ input, ticket }: Extract<Effect, { kind: "compute" }>): void {
+    const read = readChunks(this.store, input as ChunksRequest, testHash, () => undefined);
+    const outcome = read.ok ? ({ ok: true, output: read.value } as const) : read;
+    const result = { kind: "computed", ticket, outcome } as const;
+    if (this.workerIsSlow) this.chunkResults.push(result);
+    else this.kernel.deliver("shard", result);
   }
 
   /** Silently corrupts a stored row. */

@@ -85,6 +85,7 @@ export const copying: readonly Mutant[] = [
     what: "digests are computed from a later state of the store",
     prepare: (world) => {
       world.compute.readsLate = (work, input, store) => {
+        if ("cursor" in (input as Fields)) return work(input, store);
         const { fragment, lsn } = input as { fragment: number; lsn: number };
         const kept = store.get(metadataKey(fragment));
         const now = kept === undefined ? undefined : decodeReplicaMetadata(fragment, kept)?.lsn;

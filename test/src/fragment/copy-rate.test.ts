@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import {
   adjustCopyRate,
+  adjustFloor,
   chunkBytesOf,
   createCopyRate,
   entriesWithin,
@@ -88,5 +89,18 @@ describe("copy rate", () => {
     waitMs(pace, 60_000);
     spend(pace, 10 * mib);
     assert.ok(waitMs(pace, 60_000) > 0);
+  });
+
+  it("has a higher floor only while rows bypass the event loops and the disk keeps up", () => {
+    const rateWith = (isOffLoop: boolean, diskLateMs: number, ceilingBytesPerS = 100 * mib): number => {
+      const pace = createCopyRate({ ...limits, ceilingBytesPerS }, 0);
+      for (let nowMs = 0; nowMs < 5000; nowMs += 50) adjustCopyRate(pace, 100, nowMs);
+      adjustFloor(pace, isOffLoop, diskLateMs);
+      return rateOf(pace) / mib;
+    };
+    assert.deepEqual(
+      [rateWith(true, 0), rateWith(false, 0), rateWith(true, 50), rateWith(true, 0, 3 * mib)],
+      [8, 2, 2, 3],
+    );
   });
 });

@@ -1,0 +1,110 @@
+// Has a worker thread read the next chunks of a copy, so that the source's event loop only sends them.
+// - A chunk carries the log position and range of the snapshot from which it was read. To the destination it is
+//   therefore the same as a chunk that was delayed in the network.
+// - A request for anything but the next chunk discards all others, so a session never goes back to an earlier LSN.
+// - If a job fails or is late, the session's chunks are read on the event loop for a while.
+
+import * as z from "zod";
+import { type ChunkContents, type ChunksRequest, chunksJob } from "../../src/fragment/chunk-reader.js";
+import { sameRange } from "../../src/fragment/range.js";
+import type { Replica } from "../../src/fragment/replica.js";
+import { type Bytes, sameBytes } from "../../src/kernel/bytes.js";
+import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
+import type { ChunkOrigin, CopyRequest, CopySession, ReadAhead, ReadChunk } from "./copy-runs.js";
+import { shapeOf } from "./reshape.js";
+import type { ShardState } from "./state.js";
+import { cancel, wake } from "./timers.js";
+
+/** Chunks per job. Each job flushes the store, and at most two jobs' chunks are in memory. */
+const chunksPerJob = 8;
+/** A replica with fewer chunks costs less to read than the flush and the job. */
+const minChunks = 4;
+/** How long chunks are kept for a destination that has stopped asking. */
+const keptMs = 10_000;
+const onLoopMs = 10_000;
+
+const bytes = z.custom<Bytes>((value) => value instanceof Uint8Array);
+const output = z.object({
+  chunks: z.array(z.object({ block: bytes, digest: bytes, nextCursor: bytes.nullable() })).min(1),
+}) satisfies z.ZodType<{ chunks: readonly ChunkContents[] }>;
+
+export function originOf(replica: Replica): ChunkOrigin {
+  const { lsn, seq, epoch, hash, stampMs } = replica;
+  const [rows, size] = [Math.max(0, replica.rows), Math.max(0, replica.bytes)];
+  return { rows, bytes: size, shape: shapeOf(replica), lsn, seq, epoch, hash, stampMs };
+}
+
+/** A chunk that is compared with the destination's rows depends on its request, so it cannot be read ahead. */
+export function readsAhead({ replica, stepAtMs }: ShardState, session: CopySession, request: CopyRequest): boolean {
+  const { held, maxBytes } = request;
+  if (held !== undefined || maxBytes === 0 || stepAtMs < session.onLoopUntilMs) return false;
+  return session.ahead !== undefined || replica.bytes >= minChunks * maxBytes;
+}
+
+/** Takes the chunk at `cursor` if it has been read, and starts the job for the following ones. */
+export function takeAhead(
+  state: ShardState,
+  session: CopySession,
+  request: CopyRequest,
+  cursor: Bytes,
+): { readonly chunk: ReadChunk | undefined; readonly effects: Effects } {
+  const { range } = state.replica;
+  if (session.ahead === undefined || !sameBytes(session.ahead.cursor, cursor) || !sameRange(session.ahead.range, range))
+    session.ahead = { range, cursor, chunks: [], job: undefined, dueAtMs: 0 };
+  const { ahead } = session;
+  const chunk = ahead.chunks.shift();
+  if (chunk?.nextCursor === null) {
+    session.ahead = undefined;
+    return { chunk, effects: armReadAhead(state) };
+  }
+  ahead.cursor = chunk?.nextCursor ?? cursor;
+  return { chunk, effects: startJob(state, ahead, request) };
+}
+
+function startJob(state: ShardState, ahead: ReadAhead, { maxBytes, prefix }: CopyRequest): Effects {
+  const last = ahead.chunks.at(-1);
+  const cursor = last === undefined ? ahead.cursor : last.nextCursor;
+  if (ahead.job !== undefined || cursor === null || ahead.chunks.length > chunksPerJob) return [];
+  const { replica, config } = state;
+  const ticket = state.tickets.next();
+  ahead.job = { ticket, origin: originOf(replica) };
+  // The destination waits twice as long.
+  ahead.dueAtMs = state.stepAtMs + config.timing.askTimeoutMs;
+  const { fragment, lsn } = replica;
+  const input: ChunksRequest = { fragment, lsn, cursor, maxBytes, count: chunksPerJob, prefix: prefix ?? null };
+  return [{ kind: "compute", job: chunksJob, input, ticket, onStore: true }, ...armReadAhead(state)];
+}
+
+/** Returns the session that waited for this result, if any. */
+export function onJobDone(
+  state: ShardState,
+  { ticket, outcome }: Extract<WorldMessage, { kind: "computed" }>,
+): CopySession | undefined {
+  const session = [...state.replication.copySessions.values()].find(({ ahead }) => ahead?.job?.ticket === ticket);
+  if (session?.ahead?.job === undefined) return undefined;
+  const { ahead } = session;
+  const { origin } = session.ahead.job;
+  const read = outcome.ok ? output.safeParse(outcome.output).data : undefined;
+  if (read === undefined) readOnLoop(state, session);
+  else ahead.chunks.push(...read.chunks.map((contents) => ({ ...contents, origin, isOffLoop: true })));
+  ahead.job = undefined;
+  ahead.dueAtMs = state.stepAtMs + keptMs;
+  return session;
+}
+
+export function readOnLoop({ stepAtMs }: ShardState, session: CopySession): void {
+  session.ahead = undefined;
+  session.onLoopUntilMs = stepAtMs + onLoopMs;
+}
+
+/** Gives up a late job, or discards chunks that were not requested in time. */
+export function expireReadAhead(state: ShardState, session: CopySession): void {
+  if (session.ahead === undefined || session.ahead.dueAtMs > state.stepAtMs) return;
+  if (session.ahead.job === undefined) session.ahead = undefined;
+  else readOnLoop(state, session);
+}
+
+export function armReadAhead({ replication, stepAtMs }: ShardState): Effects {
+  const dueAtMs = Math.min(...[...replication.copySessions.values()].flatMap(({ ahead }) => ahead?.dueAtMs ?? []));
+  return [Number.isFinite(dueAtMs) ? wake("readAhead", Math.max(1, dueAtMs - stepAtMs)) : cancel("readAhead")];
+}

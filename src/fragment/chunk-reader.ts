@@ -1,0 +1,138 @@
+// Reads the chunks of a copy from a store, either in a shard's step or as a job on a worker thread.
+// A chunk is bounded in bytes and entries. A cursor is a keyspace byte followed by the last key read, without its prefix.
+
+import { afterBytes, type Bytes, emptyBytes, joinBytes } from "../kernel/bytes.js";
+import type { StoreClear } from "../kernel/effect.js";
+import { fail, ok, type Result } from "../kernel/fault.js";
+import type { Hash } from "../kernel/hash.js";
+import type { FragmentId } from "../names/subjects.js";
+import { type ChunkWriter, chunkDigest, chunkWriter, matchesPart, rowsPart, windowKeyspace } from "./chunk.js";
+import { entriesWithin } from "./copy-rate.js";
+import { RowMatcher } from "./delta.js";
+import { metadataKey, rowRange, windowRange } from "./layout.js";
+import { contains } from "./range.js";
+import { decodeReplicaMetadata, isCompleteReplica, type Replica } from "./replica.js";
+import type { Seal } from "./sealed-write.js";
+import { type Store, walk } from "./store.js";
+
+/** Name of the job that runs `readChunks` on a node's store. */
+export const chunksJob = "readChunks";
+
+const minChunkBytes = 256;
+const maxChunkBytes = 384 * 1024;
+/** Room for the entry that fills a chunk and for sealing, so that the block rarely has to grow. */
+const spareBytes = 16 * 1024;
+/** Prefix lengths of store keys: before the position of a row, and before the LSN of a request id entry. */
+const rowPrefix = 5;
+const windowPrefix = 9;
+
+export interface ChunkContents {
+  readonly block: Bytes;
+  readonly digest: Bytes;
+  /** Null after the last chunk. */
+  readonly nextCursor: Bytes | null;
+}
+
+export interface ChunkOptions {
+  readonly maxBytes: number;
+  /** The destination's own rows, which are left out (`delta.ts`). */
+  readonly held?: { readonly fingerprints: Bytes; readonly until: Bytes | null } | undefined;
+  /** If set, rows are sealed for a store with this key prefix. */
+  readonly sealing?: { readonly prefix: number; readonly seal: Seal } | undefined;
+}
+
+export interface ChunksRequest {
+  readonly fragment: FragmentId;
+  /** The replica must be at exactly this LSN. */
+  readonly lsn: number;
+  readonly cursor: Bytes;
+  readonly maxBytes: number;
+  readonly count: number;
+  /** The destination's key prefix, if it accepts sealed rows. */
+  readonly prefix: number | null;
+}
+
+/** Reads up to `count` consecutive chunks. UNAVAILABLE if the replica is incomplete or at another LSN. */
+export function readChunks(
+  store: Store,
+  { fragment, lsn, cursor, maxBytes, count, prefix }: ChunksRequest,
+  hash: Hash,
+  seal: Seal,
+): Result<{ readonly chunks: readonly ChunkContents[] }> {
+  const stored = store.get(metadataKey(fragment));
+  const replica = stored === undefined ? undefined : decodeReplicaMetadata(fragment, stored);
+  if (replica === undefined || replica.lsn !== lsn || !isCompleteReplica(replica))
+    return fail("UNAVAILABLE", `the local replica of fragment ${fragment} is incomplete or not at LSN ${lsn}`);
+  const options = { maxBytes, sealing: prefix === null ? undefined : { prefix, seal } };
+  const chunks: ChunkContents[] = [];
+  for (let next: Bytes | null = cursor; next !== null && chunks.length < count; ) {
+    const chunk = readChunkAt(store, replica, next, options, hash);
+    chunks.push(chunk);
+    next = chunk.nextCursor;
+  }
+  return ok({ chunks });
+}
+
+export function readChunkAt(
+  store: Store,
+  replica: Replica,
+  cursor: Bytes,
+  { held, sealing, ...options }: ChunkOptions,
+  hash: Hash,
+): ChunkContents {
+  const maxBytes = Math.min(Math.max(minChunkBytes, options.maxBytes), maxChunkBytes);
+  const writer = chunkWriter(held === undefined ? maxBytes + spareBytes : spareBytes);
+  const matcher = held === undefined ? undefined : new RowMatcher(held.fingerprints, hash);
+  const reading: Reading = { store, writer, maxBytes, matcher, sealing };
+  const keyspace = cursor[0] ?? rowsPart;
+  const after = cursor.subarray(1);
+  const inRows = keyspace === rowsPart ? rowsAfter(replica, after, held?.until ?? undefined, reading) : undefined;
+  const next = inRows ?? windowAfter(replica, keyspace === windowKeyspace ? after : emptyBytes, reading);
+  if (matcher !== undefined) writer.add(matchesPart, emptyBytes, matcher.bitmap);
+  const block = writer.block();
+  return { block, digest: chunkDigest(block, hash), nextCursor: next ?? null };
+}
+
+interface Reading {
+  readonly store: Store;
+  readonly writer: ChunkWriter;
+  readonly maxBytes: number;
+  readonly matcher: RowMatcher | undefined;
+  readonly sealing: ChunkOptions["sealing"];
+}
+
+/** The chunk ends at the position `until`, if that is in the replica's range. */
+function rowsAfter(replica: Replica, after: Bytes, until: Bytes | undefined, reading: Reading): Bytes | undefined {
+  const { prefix, range } = replica;
+  const from = after.length === 0 ? range.from : afterBytes(after);
+  if (until === undefined || !contains({ from, to: range.to }, until))
+    return collect(reading, rowRange(prefix, { from, to: range.to }), rowsPart);
+  const keys = rowRange(prefix, { from, to: afterBytes(until) });
+  return collect(reading, keys, rowsPart) ?? joinBytes(Uint8Array.of(rowsPart), until);
+}
+
+function windowAfter({ fragment }: Replica, after: Bytes, reading: Reading): Bytes | undefined {
+  const range = windowRange(fragment);
+  const from = after.length === 0 ? range.from : afterBytes(joinBytes(range.from.subarray(0, windowPrefix), after));
+  return collect({ ...reading, matcher: undefined, sealing: undefined }, { from, to: range.to }, windowKeyspace);
+}
+
+/** Returns the next cursor if the chunk is full, or undefined at the end of the keys. */
+function collect(
+  { store, writer, maxBytes, matcher, sealing }: Reading,
+  { from, to }: StoreClear,
+  keyspace: number,
+): Bytes | undefined {
+  const prefix = keyspace === rowsPart ? rowPrefix : windowPrefix;
+  const maxEntries = entriesWithin(maxBytes);
+  let next: Bytes | undefined;
+  walk(store, from, to, (entry, keyLength) => {
+    if (matcher?.match(entry.subarray(prefix)) === true) return true;
+    if (sealing === undefined) writer.add(keyspace, entry.subarray(prefix, keyLength), entry.subarray(keyLength));
+    else writer.addSealed(entry, keyLength, sealing.prefix, sealing.seal);
+    if (writer.bytes < maxBytes && writer.count < maxEntries) return true;
+    next = joinBytes(Uint8Array.of(keyspace), entry.subarray(prefix, keyLength));
+    return false;
+  });
+  return next;
+}
