@@ -2,7 +2,7 @@
 // - A chunk carries the log position and range of the snapshot from which it was read. To the destination it is
 //   therefore the same as a chunk that was delayed in the network.
 // - A request for anything but the next chunk discards all others, so a session never goes back to an earlier LSN.
-// - If a job fails or is late, the session's chunks are read on the event loop for a while.
+// - The session's chunks are read on the event loop while a job is late, and for some time after one has failed.
 
 import * as z from "zod";
 import { type ChunkContents, type ChunksRequest, chunksJob } from "../../src/fragment/chunk-reader.js";
@@ -22,6 +22,8 @@ const minChunks = 4;
 /** How long chunks are kept for a destination that has stopped asking. */
 const keptMs = 10_000;
 const onLoopMs = 10_000;
+/** A job is late after this share of the timeout for requests between nodes. */
+const timeoutShare = 0.5;
 
 const bytes = z.custom<Bytes>((value) => value instanceof Uint8Array);
 const output = z.object({
@@ -68,8 +70,7 @@ function startJob(state: ShardState, ahead: ReadAhead, { maxBytes, prefix }: Cop
   const { replica, config } = state;
   const ticket = state.tickets.next();
   ahead.job = { ticket, origin: originOf(replica) };
-  // The destination waits twice as long.
-  ahead.dueAtMs = state.stepAtMs + config.timing.askTimeoutMs;
+  ahead.dueAtMs = state.stepAtMs + config.timing.askTimeoutMs * timeoutShare;
   const { fragment, lsn } = replica;
   const input: ChunksRequest = { fragment, lsn, cursor, maxBytes, count: chunksPerJob, prefix: prefix ?? null };
   return [{ kind: "compute", job: chunksJob, input, ticket, onStore: true }, ...armReadAhead(state)];
@@ -80,19 +81,23 @@ export function onJobDone(
   state: ShardState,
   { ticket, outcome }: Extract<WorldMessage, { kind: "computed" }>,
 ): CopySession | undefined {
-  const session = [...state.replication.copySessions.values()].find(({ ahead }) => ahead?.job?.ticket === ticket);
+  const sessions = [...state.replication.copySessions.values()];
+  const delayed = sessions.find(({ lateJob }) => lateJob === ticket);
+  if (delayed !== undefined && outcome.ok) delayed.onLoopUntilMs = state.stepAtMs;
+  const session = sessions.find(({ ahead }) => ahead?.job?.ticket === ticket);
   if (session?.ahead?.job === undefined) return undefined;
   const { ahead } = session;
   const { origin } = session.ahead.job;
   const read = outcome.ok ? output.safeParse(outcome.output).data : undefined;
   if (read === undefined) readOnLoop(state, session);
-  else ahead.chunks.push(...read.chunks.map((contents) => ({ ...contents, origin, isOffLoop: true })));
+  else ahead.chunks.push(...read.chunks.map((contents) => ({ ...contents, origin })));
   ahead.job = undefined;
   ahead.dueAtMs = state.stepAtMs + keptMs;
   return session;
 }
 
 export function readOnLoop({ stepAtMs }: ShardState, session: CopySession): void {
+  session.lateJob = session.ahead?.job?.ticket;
   session.ahead = undefined;
   session.onLoopUntilMs = stepAtMs + onLoopMs;
 }

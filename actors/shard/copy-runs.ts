@@ -72,6 +72,8 @@ export interface CopySession {
   ahead: ReadAhead | undefined;
   /** No worker thread is used before this time. */
   onLoopUntilMs: number;
+  /** A job that was given up. Its result shows that the worker thread is free again. */
+  lateJob: Ticket | undefined;
 }
 
 /** The state of the source's replica when a chunk was read. */
@@ -79,7 +81,6 @@ export type ChunkOrigin = Pick<CopyChunk, "rows" | "bytes" | "shape" | "lsn" | "
 
 export interface ReadChunk extends ChunkContents {
   readonly origin: ChunkOrigin;
-  readonly isOffLoop: boolean;
 }
 
 export interface ReadAhead {

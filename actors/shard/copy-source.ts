@@ -85,22 +85,22 @@ function readNow(
 ): ReturnType<typeof takeAhead> {
   session.ahead = undefined;
   const contents = readChunkAt(wiring.store, replica, cursor, { maxBytes, held }, wiring.hash);
-  return { chunk: { ...contents, origin: originOf(replica), isOffLoop: false }, effects: [] };
+  return { chunk: { ...contents, origin: originOf(replica) }, effects: [] };
 }
 
 function answerWith(
   state: ShardState,
   { startCursors }: CopySession,
-  { fragment, chunk }: CopyRequest,
+  { fragment, chunk, held }: CopyRequest,
   cursor: Bytes,
-  { block, digest, nextCursor, origin, isOffLoop }: ReadChunk,
+  { block, digest, nextCursor, origin }: ReadChunk,
 ): PeerAnswer {
   if (nextCursor !== null) startCursors.set(chunk + 1, nextCursor);
   for (const number of startCursors.keys()) {
     if (startCursors.size <= maxStartCursors) break;
     startCursors.delete(number);
   }
-  const load = { lateMs: loopLagOf(state), isOffLoop: isOffLoop && hasWholeCore(state) };
+  const load = { lateMs: loopLagOf(state), isOffLoop: held === undefined && hasWholeCore(state) };
   const end = { nextCursor: nextCursor ?? emptyBytes, done: nextCursor === null };
   return { chunk: { fragment, chunk, block, cursor, ...end, ...origin, ...load, digest } };
 }
@@ -120,6 +120,7 @@ function copySessionFor({ replication: { copySessions } }: ShardState, { session
     startCursors: new Map(),
     waiting: [],
     ahead: undefined,
+    lateJob: undefined,
     onLoopUntilMs: Number.NEGATIVE_INFINITY,
   };
   copySessions.delete(session);

@@ -221,7 +221,7 @@ function arrive(state: ShardState, copy: CopyRun, chunk: CopyChunk, context: Con
   adjustCopyRate(copy.pace, Math.max(chunk.lateMs, loopLagOf(state), diskLagOf(copy)), context.nowMs);
   // Index entries are derived on the event loop.
   const isOffLoop = chunk.isOffLoop === true && hasWholeCore(state) && state.replica.indexes.length === 0;
-  adjustFloor(copy.pace, isOffLoop, diskLagOf(copy));
+  adjustFloor(copy.pace, isOffLoop, copy.durable.lateMs);
   copy.pace.neededBytesPerS = neededBytesPerS(state, chunk, context);
   const effects: Effect[] = [];
   for (let next = copy.arrived.get(copy.nextTake); next !== undefined; next = copy.arrived.get(copy.nextTake)) {

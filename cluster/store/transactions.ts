@@ -24,19 +24,18 @@ export async function writeLayer(db: Database, layer: Layer): Promise<void> {
 
 /** Adds the checksums. Yielding is safe, because a batch that is being written takes no more commits. */
 async function sealed({ writes }: Layer): Promise<EntryTable> {
-  for (let first = 0; first < writes.size; first += sealSlice) {
-    if (first > 0) await turnPassed();
-    seal(writes, first, Math.min(writes.size, first + sealSlice));
+  let count = 0;
+  for (let entry = 0; entry < writes.size; entry++) {
+    if (writes.isSealed(entry)) continue;
+    seal(writes, entry);
+    if (++count % sealSlice === 0) await turnPassed();
   }
   return writes;
 }
 
-function seal(writes: EntryTable, first: number, end: number): void {
-  for (let entry = first; entry < end; entry++) {
-    if (writes.isSealed(entry)) continue;
-    const [whole, value] = [writes.whole(entry), writes.value(entry, checksumBytes)];
-    if (whole !== undefined && value !== undefined) writeChecksum(whole, value);
-  }
+function seal(writes: EntryTable, entry: number): void {
+  const [whole, value] = [writes.whole(entry), writes.value(entry, checksumBytes)];
+  if (whole !== undefined && value !== undefined) writeChecksum(whole, value);
 }
 
 /** Deletes the ranges in several transactions; the last also applies the writes and deletes the redo record. */

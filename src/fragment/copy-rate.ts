@@ -47,6 +47,8 @@ const stepBytesPerS = mib;
 const busyStepBytesPerS = mib / 4;
 const decrease = 0.6;
 const offLoopFloors = 4;
+/** Commit latency above the minimum. Less than this is also caused by a busy CPU, or by the size of the commits. */
+const overloadedDiskMs = 500;
 /** Maximum accumulated credit, in milliseconds at the current rate. */
 const burstMs = 12;
 /** Chunk size, in milliseconds at the current rate. */
@@ -82,7 +84,7 @@ export function adjustCopyRate(pace: CopyRate, lateMs: number, nowMs: number): v
  * requests, and slowing down would only postpone the relief that the copy brings.
  */
 export function adjustFloor(pace: CopyRate, isOffLoop: boolean, diskLateMs: number): void {
-  pace.floorBytesPerS = pace.limits.floorBytesPerS * (isOffLoop && diskLateMs < strainedLateMs ? offLoopFloors : 1);
+  pace.floorBytesPerS = pace.limits.floorBytesPerS * (isOffLoop && diskLateMs < overloadedDiskMs ? offLoopFloors : 1);
 }
 
 export function rateOf({ limits, bytesPerS, neededBytesPerS, floorBytesPerS }: CopyRate): number {

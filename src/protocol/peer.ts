@@ -154,7 +154,7 @@ const chunk = z.object({
   stampMs: z.number().default(0),
   /** The source's timer lag, a measure of its load. */
   lateMs: z.number().nonnegative(),
-  /** A worker thread read the chunk, on a source that has at least one core. */
+  /** The source has at least one core, and reads such chunks on a worker thread whenever one is free. */
   isOffLoop: z.boolean().optional(),
   /** XXH64 over the block. */
   digest: bytes,

@@ -69,7 +69,10 @@ describe("shard: reading a copy's chunks ahead", () => {
       if (fate === "late") n1.pass(1000);
       n1.tell(fate === "late" ? result : { ...result, outcome: { ok: false, fault: fault("OVERLOADED", "busy") } });
       assert.equal(isSealed(first()), false, fate);
-      assert.deepEqual(ask(1)()?.cursor, first()?.nextCursor);
+      n1.workerIsSlow = false;
+      const second = ask(1)();
+      assert.deepEqual(second?.cursor, first()?.nextCursor);
+      assert.equal(isSealed(second), fate === "late", "a worker that was merely late is used again");
     }
   });
 

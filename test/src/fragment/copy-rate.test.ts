@@ -99,7 +99,7 @@ describe("copy rate", () => {
       return rateOf(pace) / mib;
     };
     assert.deepEqual(
-      [rateWith(true, 0), rateWith(false, 0), rateWith(true, 50), rateWith(true, 0, 3 * mib)],
+      [rateWith(true, 100), rateWith(false, 0), rateWith(true, 500), rateWith(true, 0, 3 * mib)],
       [8, 2, 2, 3],
     );
   });
