@@ -37,10 +37,12 @@ export function originOf(replica: Replica): ChunkOrigin {
 }
 
 /** A chunk that is compared with the destination's rows depends on its request, so it cannot be read ahead. */
-export function readsAhead({ replica, stepAtMs }: ShardState, session: CopySession, request: CopyRequest): boolean {
-  const { held, maxBytes } = request;
-  if (held !== undefined || maxBytes === 0 || stepAtMs < session.onLoopUntilMs) return false;
-  return session.ahead !== undefined || replica.bytes >= minChunks * maxBytes;
+export function suitsWorker({ replica }: ShardState, { held, maxBytes }: CopyRequest): boolean {
+  return held === undefined && maxBytes > 0 && replica.bytes >= minChunks * maxBytes;
+}
+
+export function readsAhead(state: ShardState, session: CopySession, request: CopyRequest): boolean {
+  return suitsWorker(state, request) && state.stepAtMs >= session.onLoopUntilMs;
 }
 
 /** Takes the chunk at `cursor` if it has been read, and starts the job for the following ones. */

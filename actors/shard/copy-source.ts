@@ -19,6 +19,7 @@ import {
   originOf,
   readOnLoop,
   readsAhead,
+  suitsWorker,
   takeAhead,
 } from "./copy-read-ahead.js";
 import type { CopyRequest, CopySession, ReadChunk } from "./copy-runs.js";
@@ -91,16 +92,17 @@ function readNow(
 function answerWith(
   state: ShardState,
   { startCursors }: CopySession,
-  { fragment, chunk, held }: CopyRequest,
+  request: CopyRequest,
   cursor: Bytes,
   { block, digest, nextCursor, origin }: ReadChunk,
 ): PeerAnswer {
+  const { fragment, chunk } = request;
   if (nextCursor !== null) startCursors.set(chunk + 1, nextCursor);
   for (const number of startCursors.keys()) {
     if (startCursors.size <= maxStartCursors) break;
     startCursors.delete(number);
   }
-  const load = { lateMs: loopLagOf(state), isOffLoop: held === undefined && hasWholeCore(state) };
+  const load = { lateMs: loopLagOf(state), isOffLoop: suitsWorker(state, request) && hasWholeCore(state) };
   const end = { nextCursor: nextCursor ?? emptyBytes, done: nextCursor === null };
   return { chunk: { fragment, chunk, block, cursor, ...end, ...origin, ...load, digest } };
 }

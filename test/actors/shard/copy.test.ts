@@ -296,7 +296,7 @@ describe("shard: copying", () => {
 
   it("slows down when disk latency rises, because log appends share the disk", () => {
     const rounds = (diskMs: number): number => {
-      const { n1, n2 } = trimmed(512, { floorBytesPerS: 4096, ceilingBytesPerS: 512 * 1024 });
+      const { n1, n2 } = trimmed(512, { floorBytesPerS: 1024, ceilingBytesPerS: 512 * 1024 });
       n2.diskIsSlow = true;
       for (let round = 1; round < 10_000; round++) {
         n2.letAnswer(n1);
