@@ -122,13 +122,12 @@ export function runBacktest(life: BacktestOptions): Outcome {
   }
 
   for (let nowMs = 0; nowMs < totalMs && score.violations() <= maxViolations; nowMs += shape.windowMs) {
-    fleet.advance(nowMs);
     const measured = measure(nowMs);
     const thenMs = nowMs + shape.windowMs;
     forecastSource.publish(thenMs, shape.windowMs);
+    plan(thenMs);
     fleet.advance(thenMs);
     scaler?.(thenMs, measured);
-    plan(thenMs);
     if ((nowMs / shape.windowMs) % progressEveryWindows === 0) onProgress(nowMs / totalMs);
   }
   onProgress(1);
