@@ -64,7 +64,9 @@ describe("quotas of two tenants", function () {
     assert.equal(await write(acme, "acme/new"), "NOT_POSSIBLE");
     await db.admin.merge({ table: "notes", left: first.id, right: child });
     assert.equal(await write(acme, "acme/new"), "NOT_POSSIBLE");
-    const to = first.replicas.find(({ node }) => node !== first.primary)?.node ?? "";
+    // The merge, or balancing after it, may have changed the primary.
+    const [merged = first] = (await db.cluster.table("notes")).fragments;
+    const to = merged.replicas.find(({ node }) => node !== merged.primary)?.node ?? "";
     await db.admin.move({ table: "notes", fragment: first.id, to });
     assert.equal(await write(acme, "acme/new"), "NOT_POSSIBLE");
     const lower = await db.admin.setQuota({ group: "acme", rows: 4 });
