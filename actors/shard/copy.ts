@@ -45,6 +45,7 @@ const windowChunks = 4;
 const undurableChunks = 12;
 /** Weight of disk lag relative to event-loop lag. A healthy disk takes tens of milliseconds to sync a few chunks. */
 const diskWeight = 0.15;
+const diskCheckMs = 1000;
 const triesPerChunk = 5;
 
 export type CopyStep =
@@ -89,7 +90,8 @@ function askMore(state: ShardState, copy: CopyRun): Effects {
   const effects: Effect[] = [...armLoopLag(state)];
   for (;;) {
     const chunk = nextToAsk(copy);
-    if (chunk === undefined) return effects;
+    // A full disk never completes the commit that the copy waits for.
+    if (chunk === undefined) return awaitsDisk(copy) ? [...effects, wake("copy", diskCheckMs)] : effects;
     const pauseMs = waitMs(copy.pace, state.stepAtMs);
     if (pauseMs > 0) return [...effects, wake("copy", Math.max(1, Math.ceil(pauseMs)))];
     copy.retries.delete(chunk);
@@ -102,9 +104,13 @@ function askMore(state: ShardState, copy: CopyRun): Effects {
 function nextToAsk(copy: CopyRun): number | undefined {
   for (const chunk of copy.retries) if (startCursorOf(copy, chunk) !== undefined) return chunk;
   if ((copy.taken === 0 || copy.delta !== undefined) && copy.nextAsk > copy.nextTake) return undefined;
-  if (copy.taken - copy.durable.taken >= undurableChunks) return undefined;
+  if (awaitsDisk(copy)) return undefined;
   const isOpen = copy.nextAsk - copy.nextTake < windowChunks && (copy.last === undefined || copy.nextAsk <= copy.last);
   return isOpen ? copy.nextAsk : undefined;
+}
+
+function awaitsDisk({ taken, durable }: CopyRun): boolean {
+  return taken - durable.taken >= undurableChunks;
 }
 
 function startCursorOf(copy: CopyRun, chunk: number): Bytes | undefined {
@@ -156,6 +162,7 @@ function asked({ tickets, stepAtMs }: ShardState, copy: CopyRun, commit: Commit)
 }
 
 export function onCopyTimer(state: ShardState, copy: CopyRun): CopyStep {
+  if (awaitsDisk(copy) && isDiskSpaceLow(state)) return giveUp(state);
   return { kind: "more", effects: askMore(state, copy) };
 }
 

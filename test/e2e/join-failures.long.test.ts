@@ -14,6 +14,7 @@ import { unwrap } from "../cluster/nats-server/support.js";
 import { hangMs } from "../hang.js";
 
 const rows = 320;
+const diskMiB = 640;
 const doc = { text: "x".repeat(50_000) };
 
 describe("a join that fails", () => {
@@ -27,7 +28,7 @@ describe("a join that fails", () => {
     const dataDir = await mkdtemp(join(tmpdir(), "foreshard-join-"));
     cleanups.push(() => rm(dataDir, { recursive: true, force: true }));
     await mkdir(join(dataDir, "nodes", "n4"), { recursive: true });
-    const disk = await SmallDisk.mount(join(dataDir, "nodes", "n4"), 640);
+    const disk = await SmallDisk.mount(join(dataDir, "nodes", "n4"), diskMiB);
     if (typeof disk === "string") {
       process.stdout.write(`\n  skipped: ${disk}\n`);
       return this.skip();
@@ -59,8 +60,11 @@ describe("a join that fails", () => {
 
     await db.admin.undrain("n4");
     await waitFor("a copy", isCopying);
+    // Filling the whole disk can take longer than the copy.
+    await disk.resize(32);
     await disk.fill();
     await waitFor("the report of the full disk", hasIncident("copyAbandoned"));
+    await disk.resize(diskMiB);
     await disk.free();
     await waitFor("another copy", isCopying);
     cluster.kill("n4");

@@ -43,6 +43,11 @@ export class SmallDisk {
     return bytes;
   }
 
+  /** Fails if more than that is in use. */
+  async resize(sizeMiB: number): Promise<void> {
+    await run("mount", ["-o", `remount,size=${sizeMiB}m`, this.folder]);
+  }
+
   async free(): Promise<void> {
     await rm(join(this.folder, ballastName), { force: true });
   }

@@ -149,6 +149,16 @@ describe("shard: copying", () => {
     assertSame(n2, n1);
   });
 
+  it("reports a disk that fills up while the copy waits for it", () => {
+    const { n1, n2 } = trimmed(512);
+    n2.diskIsSlow = true;
+    finish(n2, n1);
+    assert.deepEqual([n2.state, n2.asks.length], ["copying", 0]);
+    n2.free = 0;
+    n2.pass(2000);
+    assert.deepEqual([n2.state, ...n2.shared.incidents.map(({ subtype }) => subtype)], ["faulted", "copyAbandoned"]);
+  });
+
   it("reads only the records that precede the buffered ones", () => {
     const { log, n1, n2 } = trimmed();
     n2.letAnswer(n1);
