@@ -35,6 +35,7 @@ export type Deferrable =
   | Extract<Feature, "ttl" | "unique" | "bulk" | "rateQuota" | "drop" | "split" | "merge" | "move">
   | Extract<Feature, "tenants" | "calendar">
   | "spanningBatches"
+  | "startingRouters"
   | "plainFunctions"
   | "repeatedKeys"
   | "racingWrites"

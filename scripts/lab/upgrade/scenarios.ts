@@ -15,6 +15,7 @@ const always: Deferrals = {
   calendar: "there is no calendar of special days",
   repeatedKeys: "a transaction can insert one key twice",
   racingWrites: "the change feed shows only the last write of a row in one log record",
+  startingRouters: "a router that has just started reports a cluster without nodes",
   tenants: "tables have no tenant key",
   tightQuotas: "locks are charged to a quota as rows",
 };
