@@ -33,7 +33,7 @@ export function peaksOf(demand: Demand, shape: RunShape, policy: Policy): { inte
   return { intervalMs: demand.intervalMs * each, values };
 }
 
-export function leastNodes({ replicas, nodes }: RunShape): number {
+export function minNodes({ replicas, nodes }: RunShape): number {
   return Math.min(replicas, nodes);
 }
 
@@ -41,7 +41,7 @@ export function runStrategy(options: StrategyOptions, strategy: Strategy): Outco
   const { demand, shape, peaks } = options;
   const policy: Policy = { ...options.policy, mode: strategy.kind === "reactive" ? "reactive" : "predictive" };
   const truth = peaksOf(demand, shape, policy);
-  const bounds = { least: leastNodes(shape), most: 2 * shape.nodes };
+  const bounds = { least: minNodes(shape), most: 2 * shape.nodes };
   const times = { slotMs: truth.intervalMs, startMs: peakSlotMs / startsPerSlot };
   const scaling = { ...bounds, ...times, target: reactiveTarget, peaks };
   const run = (changes: Partial<BacktestOptions>): Outcome =>

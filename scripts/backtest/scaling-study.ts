@@ -5,7 +5,7 @@
 import type { RunShape } from "../../actors/backtest/run.js";
 import { dayMs, type Outcome } from "../../actors/backtest/score.js";
 import { reactiveTarget } from "../../src/scaling/settings.js";
-import { leastNodes, type Strategy } from "./scaling-run.js";
+import { minNodes, type Strategy } from "./scaling-run.js";
 
 export interface ScalingRow extends Pick<Outcome, "violations" | "windows" | "nodeHours" | "bytes"> {
   readonly name: string;
@@ -65,7 +65,7 @@ export async function studyScaling(run: Run, shape: RunShape, plots: boolean): P
   ]);
   const outcomes = [...fixed, ...new Set([reactive, level]), predictive, oracle];
   return {
-    rows: [...outcomes.map((outcome) => rowOf(outcome, shape)), lowerBoundOf(filled, leastNodes(shape), shape)],
+    rows: [...outcomes.map((outcome) => rowOf(outcome, shape)), lowerBoundOf(filled, minNodes(shape), shape)],
     points: [...outcomes, ...more].map(({ policy: name, nodeHours, violations }) => ({
       name: name.split(" ")[0] ?? name,
       nodeHours,
@@ -84,7 +84,7 @@ async function smallestFixed(
 ): Promise<Outcome[]> {
   // A smaller cluster is overloaded too often even if the load is spread perfectly.
   const needed = Math.ceil(filled.toSorted().at(-1 - maxViolations) ?? 0);
-  for (let nodes = Math.max(leastNodes(shape), needed); nodes <= Math.max(maxStaticNodes, shape.nodes); nodes++) {
+  for (let nodes = Math.max(minNodes(shape), needed); nodes <= Math.max(maxStaticNodes, shape.nodes); nodes++) {
     const outcome = await run({ kind: "static", nodes, maxViolations });
     if (outcome.violations <= maxViolations) return [outcome];
   }
