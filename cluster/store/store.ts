@@ -214,9 +214,10 @@ function run(opened: Disk, dir: string, { storeId, bootCount }: Identity, startu
   /** Flushes the batches buffered at the time of the call or, when closing, all batches. */
   async function drain(): Promise<void> {
     try {
-      await unheld();
       const last = layers[layers.length - 1];
       for (let layer = layers[0]; layer !== undefined && !layer.empty; layer = layers[0]) {
+        // Wait only with a batch to write: new snapshots then queue behind it, so the wait ends.
+        await unheld();
         if (layers.length === 1) layers.push(new Layer());
         await writeLayer(disk.db, layer);
         compactor.flushed(layer);
@@ -224,7 +225,7 @@ function run(opened: Disk, dir: string, { storeId, bootCount }: Identity, startu
         disk.db.resetReadTxn();
         layers.shift();
         settle(layer, undefined);
-        await openSnapshots(layer);
+        openSnapshots(layer);
         if (abandoned || (layer === last && !closing)) break;
       }
     } catch (error) {
@@ -248,13 +249,11 @@ function run(opened: Disk, dir: string, { storeId, bootCount }: Identity, startu
     disk = next;
     disk.onDamage = giveUp;
   }
-  /** Opens the snapshots that waited for this batch's flush, and delays further writes until they are released. */
-  async function openSnapshots(layer: Layer): Promise<void> {
-    const opens = snapshots.get(layer);
-    if (opens === undefined) return;
+  /** Opens the snapshots that waited for this batch's flush. */
+  function openSnapshots(layer: Layer): void {
+    const opens = snapshots.get(layer) ?? [];
     snapshots.delete(layer);
     for (const open of opens) hold(open);
-    await unheld();
   }
   function hold(open: (snapshot: Snapshot | Fault) => void): void {
     const release = (): void => {

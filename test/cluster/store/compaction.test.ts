@@ -3,11 +3,13 @@ import { mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promise
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MessageChannel } from "node:worker_threads";
+import { until } from "../../../cluster/nats-server/until.js";
 import { withStoreSnapshot } from "../../../cluster/runtime/workers/store-reader.js";
-import { type NodeStore, openStore } from "../../../cluster/store/store.js";
+import { type NodeStore, openStore, type Snapshot } from "../../../cluster/store/store.js";
 import type { Store } from "../../../src/fragment/store.js";
-import { ok } from "../../../src/kernel/fault.js";
+import { type Fault, ok } from "../../../src/kernel/fault.js";
 import { seededRandom } from "../../../src/kernel/random.js";
+import { hangMs } from "../../hang.js";
 import { must } from "../../results.js";
 import { SimStore } from "../../sim/store.js";
 import {
@@ -77,6 +79,24 @@ describe("store compaction", () => {
     store = must(await openStore(dir, () => "other"));
     assert.deepEqual([store.storeId, store.bootCount, store.store.takeIncidents?.()], ["id", 3, []]);
     assert.deepEqual(contentsOf(store.store), contentsOf(model));
+  });
+
+  it("finishes while snapshots overlap without a break", async () => {
+    const kept = rowsOf(0x10, 10, 100);
+    await createSparseStore(dir, kept, 10);
+    store = await openCompacting(dir);
+    const snapshot = () => new Promise<Snapshot | Fault>((resolve) => store.snapshot(resolve));
+    store.commit(rowsOf(0x20, 1, 1), []);
+    let held = await snapshot();
+    const isCompacted = async (): Promise<boolean> => {
+      const previous = held;
+      held = await snapshot();
+      assert.ok("release" in previous);
+      previous.release();
+      return store.figures().compaction.completed > 0;
+    };
+    assert.ok(await until(isCompacted, hangMs, 1));
+    assertHolds(store, kept);
   });
 
   it("keeps a damaged value detectable", async () => {
