@@ -125,10 +125,12 @@ describe("balancing of NATS servers", () => {
     await group.add(4);
     if (canMove) {
       const { servers } = await loadWhen(db, (load) => load.balancing === "balanced" && load.servers.length === 4);
-      // The five metadata streams stay where they are.
+      // Only log streams move. The new server gets a copy of each, and each old server gives up a third of them.
+      const names = await (await (await operatorOf(group)).jetstreamManager()).streams.names().next();
+      const kept = names.length - logGroups / 3;
       assert.deepEqual(
         servers.map(({ copies }) => copies),
-        [9, 9, 9, logGroups],
+        [kept, kept, kept, logGroups],
       );
       assert.ok(
         servers.every(({ leaders }) => leaders > 0),
