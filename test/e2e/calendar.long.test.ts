@@ -87,12 +87,13 @@ describe("special days and long history", function () {
   it("writes roll-ups, also to a lost stream, and a restarted forecaster reads them", async () => {
     const manager = await (await siege.insider()).jetstreamManager();
     await manager.streams.delete(streams.history);
+    // The first roll-ups may predate this polling, and hold only the set-up's single write.
     const hasLoad = async (): Promise<boolean> => {
       await siege.client.table("kept").get("witness");
       const last = await manager.streams
         .getMessage(streams.history, { last_by_subj: "foreshard.history" })
         .catch(() => undefined);
-      return last !== undefined && must(decodeRollup(last.data)).keys.length > 0;
+      return last !== undefined && must(decodeRollup(last.data)).totals.some((rate) => (rate ?? 0) > 5);
     };
     assert.ok(await until(hasLoad, limitMs));
     await manager.streams.purge(streams.load);
