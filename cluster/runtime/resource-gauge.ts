@@ -23,7 +23,7 @@ export function openResourceGauge(counts: RuntimeCounts): ResourceGauge {
     take() {
       const { turns, appends, appendMs, isDiskBehind } = counts;
       Object.assign(counts, zeroCounts());
-      return { cpu: cpu.take(), turns, appendMs: appendMs / Math.max(1, appends), isDiskBehind };
+      return { cpu: cpu.take(), turns, appends, appendMs: appendMs / Math.max(1, appends), isDiskBehind };
     },
   };
 }

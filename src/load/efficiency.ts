@@ -1,8 +1,8 @@
 // Estimates the work per second that one core sustains within the latency objective.
 // CPU per request falls with load, because batches grow: a node may use all of its CPU at a fifth of its capacity.
 // - While the node is saturated, the estimate follows the throughput that it achieves.
-// - Otherwise the CPU spent per wake-up, which larger batches would save, is separated from that spent per unit of
-//   work.
+// - Otherwise the CPU spent per wake-up and log append, which larger batches would save, is separated from that spent
+//   per unit of work.
 // - The estimate is never below a load that the node has just served within the objective.
 // - Intervals weigh by their load, so a quiet night hardly changes what a busy day has shown.
 
@@ -29,8 +29,10 @@ export interface Observation {
   readonly spanMs: number;
   readonly work: number;
   readonly turns: number;
-  /** The p99 latency as a fraction of the objective. */
+  readonly appends: number;
+  /** The p99 latency as a fraction of the objective, in this interval and the previous one. */
   readonly latency: number;
+  readonly previousLatency: number;
   readonly cpu: Pick<CpuUse, "own" | "thread">;
   readonly coresAvailable: number;
   /** How long the node has been saturated, including this interval. */
@@ -39,6 +41,8 @@ export interface Observation {
 
 /** The cost of a turn of the event loop in work: a wake-up, its system calls and cold caches. */
 const turnWork = 65;
+/** The cost of a log append in work: encoding it, its acknowledgement, and its delivery to the followers. */
+const appendWork = 50;
 /** Latency exceeds the objective somewhat below the peak throughput. */
 const sustainedShare = 0.9;
 /** A shorter saturation may be a pause for garbage collection or compilation. */
@@ -72,17 +76,19 @@ export function afterLimitChange(before: Estimate): Estimate {
 }
 
 export function observe(before: Estimate, seen: Observation): Estimate {
-  const { spanMs, work, turns, cpu, coresAvailable } = seen;
+  const { spanMs, work, turns, appends, cpu, coresAvailable } = seen;
   if (!(work > 0 && cpu.thread > 0)) return before;
   const achieved = work / cpu.own;
   const isSaturated = seen.saturatedMs >= minSaturatedMs;
   // The event loop's CPU time leaves out compilation, which is temporary.
-  const withoutWakeUps = (work + turnWork * turns) / cpu.thread;
-  const extrapolated = Math.max(achieved, before.usefulShare * withoutWakeUps);
-  // Larger batches take longer to fill and to run, so there must be latency to spare.
+  const fullyBatched = (work + turnWork * turns + appendWork * appends) / cpu.thread;
+  const extrapolated = Math.max(achieved, before.usefulShare * fullyBatched);
+  // Larger batches take longer to fill and to run, so there must be latency to spare. A pause for garbage collection or
+  // compilation raises the latency of one interval at any load.
+  const lastingLatency = Math.min(1, seen.latency, seen.previousLatency);
   const workPerCore = isSaturated
     ? sustainedShare * Math.min(achieved, work / coresAvailable)
-    : Math.min(extrapolated, achieved / Math.min(1, seen.latency));
+    : Math.min(extrapolated, achieved / lastingLatency);
   // A stalled node looks fully loaded by its own figures, so the earlier estimate gets equal weight.
   const reference = Math.sqrt(extrapolated * Math.max(extrapolated, before.workPerCore));
   const load = Math.min(1, work / (reference * coresAvailable));
@@ -100,7 +106,7 @@ export function observe(before: Estimate, seen: Observation): Estimate {
     ),
     evidenceMs: Math.min(maxEvidenceMs, before.evidenceMs + weightMs),
     usefulShare: isSaturated
-      ? blend(before.usefulShare, (workPerCore * compilation) / withoutWakeUps)
+      ? blend(before.usefulShare, (workPerCore * compilation) / fullyBatched)
       : before.usefulShare,
     peakLoad: Math.max(before.peakLoad, load),
   };

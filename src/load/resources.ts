@@ -22,6 +22,8 @@ export interface ResourceUse {
   readonly cpu: CpuUse;
   /** Turns of the event loop in which actors ran. */
   readonly turns: number;
+  /** Log appends, and their mean duration. */
+  readonly appends: number;
   readonly appendMs: number;
   /** The store had a backlog that called for backpressure. */
   readonly isDiskBehind: boolean;

@@ -32,7 +32,7 @@ class BatchingNode {
     const own = this.served * coresPerWork + messages * coresPerMessage;
     const pools = { machine: { cores: 8, used: 1 }, quota: { cores: this.cores, used: own } };
     const cpu = { own, thread: own, waiting: 0, ...pools };
-    return { cpu, turns: messages, appendMs: this.appendMs, isDiskBehind: false };
+    return { cpu, turns: messages, appends: 0, appendMs: this.appendMs, isDiskBehind: false };
   }
 }
 
@@ -101,7 +101,7 @@ describe("measured capacity", () => {
       const cpu = { own: 0.1, thread, waiting: 0, machine: { cores: 8, used: 1 }, quota: { cores: 0.1, used: 0.1 } };
       return bottleneckOf({
         ...{ load, unserved, served: 100, objectiveMs: 1000, isAtLimit: false },
-        use: { cpu, turns: 10, appendMs: 1, isDiskBehind: false },
+        use: { cpu, turns: 10, appends: 0, appendMs: 1, isDiskBehind: false },
         available: availableCpu(cpu, 1),
         waits: { queueP99Ms: 0, latencyP99Ms: 1500 },
       });
