@@ -3,7 +3,7 @@
 import { nodeLost } from "../../../actors/router/cluster-ops.js";
 import { defaultTiming, limits } from "../../../src/config/limits.js";
 import { mebibytes, printProgress } from "../live/figures.js";
-import { notSent, type SecondStats, type Summary, sum, summarize, summaryText } from "./statistics.js";
+import { notSent, type SecondStats, type Summary, summarize, summaryText } from "./statistics.js";
 import { type Finding, observing, percent, type Scenario, type Suite } from "./suite.js";
 import type { Testbed } from "./testbed.js";
 
@@ -14,6 +14,7 @@ const maxRecoverySeconds = 5;
 const steadySeconds = 3;
 /** Allowed growth of peak memory from the middle third of the overload to the last. */
 const maxMemoryGrowth = 1.1;
+const memorySampleSeconds = 2;
 
 export async function checkOverload(suite: Suite, scenario: Scenario): Promise<readonly Finding[]> {
   const { capacity, peak } = await suite.ramp(scenario);
@@ -26,10 +27,12 @@ export async function checkOverload(suite: Suite, scenario: Scenario): Promise<r
       { rate: capacity / 2, seconds: maxRecoverySeconds + steadySeconds },
     );
     const bytesByThird: number[] = [];
+    let nextSample = 0;
     const seconds = await observing(load, async (elapsed) => {
       const third = Math.floor((3 * elapsed) / duration);
-      const bytes = sum([...(await testbed.usage()).values()].map(({ rssBytes }) => rssBytes));
-      if (third < 3) bytesByThird[third] = Math.max(bytesByThird[third] ?? 0, bytes);
+      if (third >= 3 || elapsed < nextSample) return;
+      nextSample = elapsed + memorySampleSeconds;
+      bytesByThird[third] = Math.max(bytesByThird[third] ?? 0, await testbed.memoryBytes());
     });
     const twofold = summarize(seconds.slice(0, duration));
     printProgress(`  ${summaryText(twofold)}`);

@@ -10,12 +10,13 @@ import { subjects } from "../../../src/names/subjects.js";
 import { decodeHeartbeat, type Heartbeat } from "../../../src/protocol/control.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { connectCore } from "../live/nats-admin.js";
-import { namedProcessesOf, processTreeOf } from "../live/processes.js";
+import { namedProcessesOf, processTreeOf, proportionalBytesOf } from "../live/processes.js";
 import { TrialCluster, type TrialClusterOptions } from "../live/trial-cluster.js";
 import { keyOf } from "../load/keys.js";
 import { OpenLoopGenerator } from "./generator.js";
 import type { GeneratorOptions } from "./messages.js";
 import { document, tableName } from "./requests.js";
+import { sum } from "./statistics.js";
 
 export interface TestbedOptions extends TrialClusterOptions {
   /** Rows per second at which the table is loaded. Default: as fast as one caller can. */
@@ -80,6 +81,12 @@ export class Testbed {
       usage.set(name, { cpuMs: known.cpuMs + cpuMs, rssBytes: known.rssBytes + rssBytes });
     }
     return usage;
+  }
+
+  /** Memory of the cluster's processes and the generators. */
+  async memoryBytes(): Promise<number> {
+    const processes = [...(await this.cluster.family()), ...this.generators];
+    return sum(processes.map(({ pid }) => proportionalBytesOf(pid)));
   }
 
   /** Incidents and moves, either of which can explain an unusual result. */

@@ -47,6 +47,14 @@ export function namedProcessesOf(family: readonly ProcessInfo[]): readonly Named
   });
 }
 
+/**
+ * Resident memory, with each page counted once (PSS). RSS counts a store twice after it has grown, because LMDB maps
+ * the file again and keeps the old mapping. This takes milliseconds for a large process.
+ */
+export function proportionalBytesOf(pid: number): number {
+  return 1024 * Number(/^Pss:\s+(\d+)/m.exec(readProcFile(pid, "smaps_rollup") ?? "")?.[1]);
+}
+
 /** Returns false if `pid` has exited or is not in the process tree of `root`. */
 export async function signal(root: number, pid: number, how: NodeJS.Signals): Promise<boolean> {
   const family = await processTreeOf(root);
