@@ -10,16 +10,24 @@ import { keyOf } from "../load/keys.js";
 
 export type Operation = "get" | "put";
 
-export class ClosedLoop {
+export class Tally {
   succeeded = 0;
   /** Failed requests by error code. */
   readonly errors: Record<string, number> = {};
+
+  countError(code: string, count = 1): void {
+    this.errors[code] = (this.errors[code] ?? 0) + count;
+  }
+}
+
+export class ClosedLoop {
   private readonly keys = Array.from({ length: rows }, (_, row) => keyOf(row));
   private readonly random = seededRandom(1);
 
   constructor(
     private readonly client: Client,
     private readonly callers: number,
+    private readonly tally: Tally,
   ) {}
 
   /** Keeps all callers busy while `work` runs, then waits for their last replies. */
@@ -39,17 +47,13 @@ export class ClosedLoop {
     while (!run.isOver) {
       const key = this.keys[Math.floor(this.random.next() * rows)] ?? "";
       try {
-        if (await (operation === "get" ? table.get(key) : table.put(key, document))) this.succeeded++;
-        else this.countError("MISSING_ROW");
+        if (await (operation === "get" ? table.get(key) : table.put(key, document))) this.tally.succeeded++;
+        else this.tally.countError("MISSING_ROW");
       } catch (error) {
-        this.countError(error instanceof FaultError ? error.code : String(error));
+        this.tally.countError(error instanceof FaultError ? error.code : String(error));
         // A request can fail without I/O, and a loop of those would starve the timers.
         await sleep(1);
       }
     }
-  }
-
-  private countError(code: string): void {
-    this.errors[code] = (this.errors[code] ?? 0) + 1;
   }
 }

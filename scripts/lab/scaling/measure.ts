@@ -1,12 +1,15 @@
 // Measures the throughput, traffic and placement of one cluster size on a fresh cluster.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { connect } from "nats";
 import { until } from "../../../cluster/nats-server/until.js";
+import { tableName } from "../capacity/requests.js";
 import { Testbed } from "../capacity/testbed.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
 import type { TrialCluster } from "../live/trial-cluster.js";
-import { ClosedLoop, type Operation } from "./closed-loop.js";
+import { BatchedGets } from "./batched-gets.js";
+import { ClosedLoop, type Operation, Tally } from "./closed-loop.js";
 import { type Counters, readCounters } from "./counters.js";
 import { type Layout, readLayout, settle } from "./layout.js";
 
@@ -32,6 +35,7 @@ export interface Measurement {
   readonly nodes: number;
   /** Absent if only traffic is measured. */
   readonly gets: Throughput | undefined;
+  readonly batchedGets: Throughput | undefined;
   readonly puts: Throughput;
   /** Includes the warm-up. */
   readonly errors: Readonly<Record<string, number>>;
@@ -59,26 +63,33 @@ export async function measure(cleanup: Cleanup, nodes: number, options: ScalingO
   for (const node of added) await client.admin.undrain(node);
   printProgress(`  placement settled after ${((await settle(client)) / 1000).toFixed(1)} s`);
 
-  const load = new ClosedLoop(client, callers * nodes);
+  const tally = new Tally();
+  const load = new ClosedLoop(client, callers * nodes, tally);
   const run = (operation: Operation): Promise<Throughput> =>
-    load.during(operation, () => throughputOf(cluster, load, seconds));
+    load.during(operation, () => throughputOf(cluster, tally, seconds));
   let gets: Throughput | undefined;
+  let batchedGets: Throughput | undefined;
   if (!trafficOnly) {
     // Without quotas the machine limits the total rate, so each node gets the same number of requests at every size.
     await load.during("put", () => sleep(600 * warmUp * nodes));
     await load.during("get", () => sleep(400 * warmUp * nodes));
     await cluster.limitNodes();
     gets = await run("get");
+    const nats = await connect({ ...cluster.login, servers: [...cluster.login.servers] });
+    cleanup.later(() => nats.close());
+    const batched = new BatchedGets(nats, await client.cluster.fragments(tableName), callers * nodes, tally);
+    batchedGets = await batched.during(() => throughputOf(cluster, tally, seconds));
   }
-  const [before, succeededBefore] = [await readCounters(cluster), load.succeeded];
+  const [before, succeededBefore] = [await readCounters(cluster), tally.succeeded];
   const puts = await run("put");
-  const writes = load.succeeded - succeededBefore;
+  const writes = tally.succeeded - succeededBefore;
   const after = await countersAtRest(cluster, before);
   return {
     nodes,
     gets,
+    batchedGets,
     puts,
-    errors: load.errors,
+    errors: tally.errors,
     amplification: (after.receivedBytes - before.receivedBytes) / (writes * rowBytes),
     messagesPerWrite: (after.messages - before.messages) / writes,
     layout: await readLayout(client),
@@ -86,15 +97,15 @@ export async function measure(cleanup: Cleanup, nodes: number, options: ScalingO
   };
 }
 
-async function throughputOf(cluster: TrialCluster, load: ClosedLoop, seconds: number): Promise<Throughput> {
+async function throughputOf(cluster: TrialCluster, tally: Tally, seconds: number): Promise<Throughput> {
   await sleep(transientMs);
-  const [before, succeededBefore] = [await readCounters(cluster), load.succeeded];
+  const [before, succeededBefore] = [await readCounters(cluster), tally.succeeded];
   await sleep(1000 * seconds);
   const after = await readCounters(cluster);
   const elapsedMs = after.atMs - before.atMs;
   const rate = (name: keyof Counters): number => (after[name] - before[name]) / elapsedMs;
   return {
-    perSecond: (1000 * (load.succeeded - succeededBefore)) / elapsedMs,
+    perSecond: (1000 * (tally.succeeded - succeededBefore)) / elapsedMs,
     cores: { nodes: rate("nodesCpuMs"), nats: rate("natsCpuMs"), client: rate("clientCpuMs"), idle: rate("idleMs") },
   };
 }

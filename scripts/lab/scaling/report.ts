@@ -28,6 +28,7 @@ function errorsText({ errors }: Measurement): string {
 
 const figures: Readonly<Record<string, (measurement: Measurement) => string>> = {
   "gets/s": ({ gets }) => rateText(gets),
+  "gets/s in prepared batches": ({ batchedGets }) => rateText(batchedGets),
   "puts/s": ({ puts }) => rateText(puts),
   "failed requests": errorsText,
   "bytes received per byte written": ({ amplification }) => amplification.toFixed(2),
@@ -37,6 +38,7 @@ const figures: Readonly<Record<string, (measurement: Measurement) => string>> = 
   "replica sets": ({ layout }) => String(layout.sets),
   "replica sets per primary": ({ layout }) => rangeText(layout.setsLed),
   "cores for gets: nodes, NATS, client, idle": ({ gets }) => coresText(gets),
+  "cores for prepared batches": ({ batchedGets }) => coresText(batchedGets),
   "cores for puts: nodes, NATS, client, idle": ({ puts }) => coresText(puts),
 };
 
@@ -50,7 +52,7 @@ export function verdicts(measurements: readonly Measurement[]): CheckedLine[] {
   const [base] = measurements;
   return measurements.flatMap((one) => [
     ...sizeVerdicts(one),
-    ...(base?.gets === undefined || one === base ? [] : [speedUp("gets", base, one), speedUp("puts", base, one)]),
+    ...(base?.gets === undefined || one === base ? [] : speedUps(base, one)),
   ]);
 }
 
@@ -72,13 +74,26 @@ function sizeVerdicts(measurement: Measurement): CheckedLine[] {
   ];
 }
 
-function speedUp(operation: "gets" | "puts", base: Measurement, larger: Measurement): CheckedLine {
+type Load = "gets" | "batchedGets" | "puts";
+
+function speedUps(base: Measurement, larger: Measurement): CheckedLine[] {
   const required = (minEfficiency * larger.nodes) / base.nodes;
-  const ratio = (larger[operation]?.perSecond ?? 0) / (base[operation]?.perSecond ?? 0);
-  const isMachineFull = (larger[operation]?.cores.idle ?? 0) < minIdleCores;
-  return [
-    `${larger.nodes} nodes serve at least ${required.toFixed(1)} times the ${operation} of ${base.nodes}`,
-    `${ratio.toFixed(2)}${isMachineFull ? " (the machine was full)" : ""}`,
-    Number.isFinite(ratio) && ratio >= required,
+  const ratioOf = (load: Load): number => (larger[load]?.perSecond ?? 0) / (base[load]?.perSecond ?? 0);
+  const isMachineFull = (load: Load): boolean => (larger[load]?.cores.idle ?? 0) < minIdleCores;
+  const line = (load: Load, name: string, remark = ""): CheckedLine => [
+    `${larger.nodes} nodes serve at least ${required.toFixed(1)} times the ${name} of ${base.nodes}`,
+    `${ratioOf(load).toFixed(2)}${isMachineFull(load) ? " (the machine was full)" : ""}${remark}`,
+    Number.isFinite(ratioOf(load)) && ratioOf(load) >= required,
   ];
+  // A get costs the library about as much as the node. On a full machine, that rate therefore measures the client.
+  const gets = isMachineFull("gets")
+    ? [
+        line(
+          "batchedGets",
+          "batched gets",
+          `; ${ratioOf("gets").toFixed(2)} with the library, which filled the machine`,
+        ),
+      ]
+    : [line("batchedGets", "batched gets"), line("gets", "gets")];
+  return [...gets, line("puts", "puts")];
 }
