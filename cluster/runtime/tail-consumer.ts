@@ -1,7 +1,8 @@
 // The JetStream consumer behind a tail: an unacknowledged push consumer with flow control and heartbeats.
 
 import type { Msg } from "nats";
-import { nsPerMs } from "./jetstream.js";
+import { fieldsOf } from "../../src/kernel/fields.js";
+import { type ApiAnswer, nsPerMs, stringOf } from "./jetstream.js";
 
 const heartbeatMs = 1000;
 const inactiveMs = 30_000;
@@ -36,4 +37,9 @@ export function consumerConfig({ name, deliverSubject, fromSeq, subjects, metada
 /** Heartbeats and flow control have status 100 and no data. Records always have data, so skip header parsing. */
 export function isStatus(msg: Msg): boolean {
   return msg.data.length === 0 && msg.headers?.code === 100;
+}
+
+/** Whether a read returned a record stored at another time. A delivery's timestamp is rounded differently. */
+export function isOtherRecord(read: ApiAnswer, timeMs: number): boolean {
+  return read.kind === "ok" && Math.abs(Date.parse(stringOf(fieldsOf(read.body.message).time)) - timeMs) > 1;
 }

@@ -7,7 +7,7 @@
 //   buffer for the connection (max_pending), and the server would disconnect it.
 // - Every call has a short timeout and every backoff is bounded, so nothing blocks on a dead server.
 // - A new consumer starts at the last delivered record. If a different record now has that sequence, the stream was
-//   truncated, which is reported as a regression.
+//   truncated, which is reported as a regression. The filter may exclude that record, so it is also read directly.
 
 import type { Msg, Subscription } from "nats";
 import type { ActorId, StreamState, WorldMessage } from "../../src/kernel/effect.js";
@@ -15,7 +15,7 @@ import type { Connection } from "./connection.js";
 import type { Inbox } from "./inbox.js";
 import { type ApiAnswer, callApi, jsErrors, placeOf } from "./jetstream.js";
 import { streamOutcome } from "./log.js";
-import { consumerConfig, isStatus } from "./tail-consumer.js";
+import { consumerConfig, isOtherRecord, isStatus } from "./tail-consumer.js";
 
 export interface TailPorts {
   readonly connection: Connection;
@@ -155,12 +155,28 @@ export function createTails(ports: TailPorts): Tails {
     callApi(inbox, call, { stream_name: tail.stream, config, action: "create" }, callTimeoutMs, (answer) => {
       if (tail.attempt !== attempt) return;
       if (answer.kind !== "ok") return isGone(answer) ? onGone(tail) : restart(tail, false);
-      checkStream(tail, attempt, (state) => {
-        trust(tail, consumer);
-        const isAtEnd = state.lastSeq === tail.nextSeq - 1;
-        if (isAtEnd || answer.body.num_pending === 0) endTurn(tail);
-        if (isAtEnd) notify(tail, "idle", state);
-      });
+      checkStream(tail, attempt, (state) =>
+        checkLastRecord(tail, consumer, state, () => {
+          trust(tail, consumer);
+          const isAtEnd = state.lastSeq === tail.nextSeq - 1;
+          if (isAtEnd || answer.body.num_pending === 0) endTurn(tail);
+          if (isAtEnd) notify(tail, "idle", state);
+        }),
+      );
+    });
+  }
+
+  /** Calls `then` unless a record that the consumer does not deliver has replaced the last delivered one. */
+  function checkLastRecord(tail: Tail, { early: [first] }: Consumer, state: StreamState, then: () => void): void {
+    const { attempt, lastTimeMs } = tail;
+    const seq = tail.nextSeq - 1;
+    if (lastTimeMs === undefined || seq < state.firstSeq || placeOf(first?.reply ?? "")?.streamSeq === seq)
+      return then();
+    callApi(inbox, `STREAM.MSG.GET.${tail.stream}`, { seq }, callTimeoutMs, (answer) => {
+      if (tail.attempt !== attempt) return;
+      if (answer.kind !== "ok" && answer.kind !== "error") return restart(tail, false);
+      if (isOtherRecord(answer, lastTimeMs)) startOver(tail, "regressed", state);
+      else then();
     });
   }
 

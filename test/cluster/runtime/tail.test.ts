@@ -151,6 +151,28 @@ describe("log tail", () => {
     assert.ok(await until(() => follower.told.includes("record 3 e"), hangMs));
   });
 
+  it("reports a rollback after which other subjects have reused the sequences", async () => {
+    const dataDir = await bench.folder();
+    const engine = await bench.engine({}, dataDir);
+    const { connection, inbox, log } = await bench.streams(engine);
+    await log.surely(1, "a", 0);
+    const [store, kept] = [join(dataDir, "nats", "0", "jetstream"), join(dataDir, "kept")];
+    await cp(store, kept, { recursive: true });
+    await log.surely(1, "lost", 1);
+    const follower = bench.follower(connection, inbox);
+    follower.tails.follow("node", streams.log(0), 1, [subjects.log(0, 1)]);
+    assert.ok(await until(() => follower.told.includes("idle 2"), hangMs));
+    await engine.stop();
+    await rm(store, { recursive: true });
+    await cp(kept, store, { recursive: true });
+    // On another port, so that the stream has grown again before the follower reconnects.
+    const hidden = await bench.engine({}, dataDir);
+    await (await bench.streams(hidden)).log.surely(2, "other", 0);
+    await hidden.stop();
+    await bench.engine({ port: engine.servers()[0]?.port ?? 0 }, dataDir);
+    assert.ok(await until(() => follower.told.includes("regressed 2"), hangMs));
+  });
+
   it("reads a large stream completely under flow control", async () => {
     const engine = await bench.engine({ durability: "interval" });
     const { connection, inbox, log } = await bench.streams(engine);
