@@ -14,7 +14,7 @@ import type { Tickets } from "../../src/kernel/tickets.js";
 import { logLocationOf } from "../../src/ledger/log-moves.js";
 import type { AbsorbedFragment } from "../../src/ledger/reshape.js";
 import type { ClusterView, FragmentView, ReplicaView } from "../../src/ledger/view.js";
-import { groupOfSegment, segmentStart } from "../../src/names/log-segments.js";
+import { groupOfSegment, segmentOf, segmentStart } from "../../src/names/log-segments.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import { streams } from "../../src/names/subjects.js";
 import { type LeaderConfig, ownGroups } from "./config.js";
@@ -97,13 +97,14 @@ function trim(config: LeaderConfig, look: TrimContext): Effects {
     if (start === undefined) continue;
     const held = heldSeq(config, look, fragment, crowded, look.stream.bytes > lastReplicaLagFactor * retainBytes);
     const isCurrent = fragment.group === look.group;
-    // The last record of a segment fences it until the ledger has recorded the move.
+    // The last record of a segment fences it until the ledger has recorded the move. Until that record is stored,
+    // trimming must go on, because a full stream would reject it.
     const isEnding = isCurrent && look.view.logHistories.get(fragment.id)?.next !== undefined;
-    if (isEnding) return none;
+    if (isEnding && segmentOf(held) > segmentOf(start)) return none;
     if (held - start >= wantSeq) continue;
     belowSeq = Math.min(belowSeq, held - start);
-    if (isCurrent && checkpoints < shares * checkpointsAtOnce && askCheckpoint(look, fragment, start + wantSeq))
-      checkpoints++;
+    if (!isCurrent || isEnding) continue;
+    if (checkpoints < shares * checkpointsAtOnce && askCheckpoint(look, fragment, start + wantSeq)) checkpoints++;
   }
   if (belowSeq <= look.stream.firstSeq) return none;
   const effects: Effect[] = [{ kind: "trimStream", stream: streams.log(look.group), belowSeq }];
