@@ -1,7 +1,7 @@
 // A node's free disk space and query capacity, as reported in its heartbeats.
 
 import { limits } from "../../src/config/limits.js";
-import type { ClusterView } from "../../src/ledger/view.js";
+import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
 import type { NodeCapacity } from "../../src/load/capacity-report.js";
 import type { NodeId } from "../../src/names/subjects.js";
 import type { LeaderState } from "./state.js";
@@ -10,6 +10,13 @@ import type { LeaderState } from "./state.js";
 export function isFull({ sessions }: LeaderState, node: NodeId, bytes: number): boolean {
   const free = sessions.get(node)?.freeBytes;
   return free !== undefined && free - bytes < limits.diskFloorBytes;
+}
+
+/** Whether a copy of the fragment does not fit on the node. One that replaces parked rows needs no further space. */
+export function lacksRoomFor(state: LeaderState, node: NodeId, { id, primary }: FragmentView): boolean {
+  const { sessions } = state;
+  const isParked = sessions.get(node)?.parked?.includes(id) === true;
+  return isFull(state, node, isParked ? 0 : (sessions.status(primary, id)?.bytes ?? 0));
 }
 
 /** This control partition's equal share of a node's queries per second, or 0 if unknown. */

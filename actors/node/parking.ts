@@ -112,19 +112,19 @@ export function parkedFragments({ parking }: NodeState, view: ClusterView): read
 }
 
 /**
- * Handles a store that was written under another cluster's ledger. If it has only parked rows, they are deleted together
- * with the ledger positions in `positionKeys`, and the node joins empty. A store with replicas is left alone.
+ * Handles a store that was written under another cluster's ledger. Any parked rows are deleted together with the
+ * ledger positions in `positionKeys`, and the node joins empty. A store with replicas is left alone.
  */
 export function onForeignStore(state: NodeState, { partition }: ClusterView, positionKeys: Uint8Array[]): Effects {
   const { parking, config, wiring } = state;
   const found = `the disk of ${config.id} belongs to another cluster`;
-  if (parking.ranges.length === 0 || !isEmptyRange(wiring.store, metadataRange)) {
+  if (!isEmptyRange(wiring.store, metadataRange)) {
     const remedy = "it runs no replicas until you return the disk or move the node's folder away";
     if (!parking.hasReportedForeign) report(state, "storeForeign", "noticed", `${found}; ${remedy}`);
     parking.hasReportedForeign = true;
     return none;
   }
-  report(state, "parkedDiscarded", "healed", `${found}; its parked rows were deleted, and it joins empty`);
+  report(state, "parkedDiscarded", "healed", `${found}; any parked rows were deleted, and it joins empty`);
   for (const own of state.partitions) own.seen = undefined;
   const forget: Commit = { kind: "commit", writes: positionKeys.map((key) => ({ key, value: undefined })) };
   const message: ShardReport = { kind: "reshaped", fragment: partition, gone: [] };

@@ -9,7 +9,7 @@ import { tableNamed } from "../../../src/ledger/lookup.js";
 import { type Move, moveNumber, moveOfNumber, type Strategy } from "../../../src/ledger/move.js";
 import type { FragmentView, NodeView } from "../../../src/ledger/view.js";
 import type { AdminRequest } from "../../../src/protocol/admin-codec.js";
-import { isFull } from "../capacity.js";
+import { lacksRoomFor } from "../capacity.js";
 import type { Draft } from "../draft.js";
 import type { LeaderState } from "../state.js";
 import { handOverTo, isActivated, isUp, type MoveContext, moveContextOf } from "./context.js";
@@ -214,7 +214,7 @@ function zoneRefusal({ view }: Draft, fragment: FragmentView, { from, to }: Move
 
 function spaceRefusal(state: LeaderState, fragment: FragmentView, to: string): Refused | undefined {
   const bytes = state.sessions.status(fragment.primary, fragment.id)?.bytes ?? 0;
-  if (!isFull(state, to, bytes)) return undefined;
+  if (!lacksRoomFor(state, to, fragment)) return undefined;
   const free = state.sessions.get(to)?.freeBytes ?? 0;
   return fail(
     "NOT_POSSIBLE",

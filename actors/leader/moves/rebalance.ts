@@ -11,7 +11,7 @@ import type { FragmentId, NodeId } from "../../../src/names/subjects.js";
 import { drainTransfers } from "../../../src/placement/drain.js";
 import { type Counts, countsOf } from "../../../src/placement/load.js";
 import { rebalance } from "../../../src/placement/rebalance.js";
-import { isFull } from "../capacity.js";
+import { isFull, lacksRoomFor } from "../capacity.js";
 import type { Draft } from "../draft.js";
 import { policyOf } from "../planner.js";
 import { loadsOf, ringOf } from "../replicas.js";
@@ -60,7 +60,7 @@ function emptyNodes(state: LeaderState, draft: Draft, context: Context, budget: 
   const transfers = drainTransfers(draft.view, counts, {
     ring: ringOf(state, draft),
     isMovable: (fragment) => isMovable(draft, fragment),
-    mayTake: (node, fragment) => !isFull(state, node, bytesOf(state, fragment)),
+    mayTake: (node, fragment) => !lacksRoomFor(state, node, fragment),
     isBusy: (node) => budget.left() <= 0 || !budget.has(node),
     loadOf: loadsOf(state),
   });
@@ -101,7 +101,7 @@ function fillNodes(state: LeaderState, draft: Draft, context: Context, budget: B
   });
   for (const { fragment, from, to, held, share } of transfers) {
     if (budget.left() <= 0 || !budget.has(from) || !budget.has(to)) continue;
-    if (!isMovable(draft, fragment) || isFull(state, to, bytesOf(state, fragment))) continue;
+    if (!isMovable(draft, fragment) || lacksRoomFor(state, to, fragment)) continue;
     const why =
       held < share
         ? `${to} holds ${held} replicas, below its fair share of ${Math.round(share)}`
@@ -128,10 +128,6 @@ function isRebuilding({ fragments, moving, moves }: ClusterView): boolean {
 function isMovable({ view }: Draft, { id, epoch, activatedEpoch, replicas }: FragmentView): boolean {
   if (view.moving.has(id) || isReshaping(view, id)) return false;
   return activatedEpoch === epoch && replicas.every(({ state }) => state === "ready");
-}
-
-function bytesOf({ sessions }: LeaderState, { id, primary }: FragmentView): number {
-  return sessions.status(primary, id)?.bytes ?? 0;
 }
 
 interface MoveOptions {

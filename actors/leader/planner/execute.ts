@@ -10,7 +10,7 @@ import type { NodeId } from "../../../src/names/subjects.js";
 import { wantedReplicas } from "../../../src/placement/repair.js";
 import type { Action } from "../../../src/plan/action.js";
 import type { Plan } from "../../../src/plan/plan.js";
-import { isFull } from "../capacity.js";
+import { lacksRoomFor } from "../capacity.js";
 import type { Draft } from "../draft.js";
 import { startOf } from "../moves/commands.js";
 import { mergeFragments, splitFragment } from "../reshape.js";
@@ -55,8 +55,7 @@ function beginAction(state: LeaderState, draft: Draft, action: Action, context: 
       const held = replicaOn(fragment, to);
       if (strategy === "leader-only" ? held?.state !== "ready" : held !== undefined) return;
       if (replicaOn(fragment, from) === undefined || (role && fragment.primary !== from)) return;
-      const bytes = state.sessions.status(fragment.primary, fragment.id)?.bytes ?? 0;
-      if (strategy !== "leader-only" && isFull(state, to, bytes)) return;
+      if (strategy !== "leader-only" && lacksRoomFor(state, to, fragment)) return;
       const move: Move = {
         id: view.nextMove,
         fragment: fragment.id,

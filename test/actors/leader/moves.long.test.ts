@@ -155,6 +155,15 @@ describe("moves", () => {
     assert.deepEqual([replicasOf(at), fragmentOf(at).primary, fragmentOf(at).epoch], [before, at.from, 1]);
   });
 
+  it("needs no space for a fragment whose rows are parked on the destination", () => {
+    const at = stage();
+    node(at, at.from).odd.set(at.id, { bytes: 2 ** 30 });
+    Object.assign(node(at, at.to), { freeBytes: 2 ** 30, parked: [at.id] });
+    at.sim.pass(1000);
+    start(at);
+    assert.equal(ended(at).outcome, "done");
+  });
+
   it("moves a follower without changing the primary", () => {
     const at = stage();
     start(at, { from: at.other });

@@ -444,6 +444,7 @@ export class ScriptedNode {
   private readonly verified = new Map<number, Verified>();
   private readonly appended = new Map<number, number>();
   freeBytes: number | undefined;
+  parked: number[] | undefined;
   /** The load and capacity that the node reports. */
   power: NodeCapacity | undefined;
   /** Longest lease granted to this process so far, by the node's own count. */
@@ -526,6 +527,7 @@ export class ScriptedNode {
       incidents: [],
       leaving: this.leaving,
       freeBytes: this.freeBytes,
+      parked: this.parked,
       power: this.power,
     };
   }

@@ -183,6 +183,14 @@ describe("parked rows", () => {
     assert.deepEqual([n1.hasRow, n1.spawned], [false, 1]);
   });
 
+  it("of another cluster do not keep the node from joining after they have expired", () => {
+    const n1 = new Process(parked().disk);
+    n1.wallMs = 10 * hourMs;
+    n1.heartbeat();
+    n1.fold(...ledger(6, 3));
+    assert.deepEqual([n1.hasRow, n1.spawned], [false, 1]);
+  });
+
   it("differ from the replicas of another cluster, which are reported once and kept", () => {
     const n1 = new Process(holding().disk);
     n1.fold(...ledger(6, 3));
