@@ -10,6 +10,8 @@ import { markDamage } from "./damage.js";
 
 export type Database = RootDatabase<Buffer, Buffer>;
 export type Bounds = NonNullable<Parameters<Database["getRange"]>[0]>;
+/** Whether a buffered commit replaces the key's value, so that damage to it does not matter. */
+export type IsReplaced = (key: Bytes) => boolean;
 
 /** Opens the store of `dir`, or a copy in `path` that is to replace it. */
 export function openDisk(dir: string, path: string = dir): Disk {
@@ -51,21 +53,26 @@ export class Disk {
   }
 
   /** The caller may retain the keys and values. */
-  *range(bounds: Bounds): Generator<StoreEntry> {
-    for (const { key, value } of this.db.getRange(bounds)) yield { key, value: this.open(key, value) };
+  *range(bounds: Bounds, isReplaced?: IsReplaced): Generator<StoreEntry> {
+    for (const { key, value: sealed } of this.db.getRange(bounds)) {
+      const value = checkedValue(key, sealed);
+      if (value !== undefined) yield { key, value };
+      else this.skipOrStop(key, isReplaced);
+    }
   }
 
   /** Visits each entry (key, then value) in a reused buffer, until `visit` returns false. */
-  walk(bounds: Bounds, visit: (entry: Bytes, keyLength: number) => boolean): void {
+  walk(bounds: Bounds, visit: (entry: Bytes, keyLength: number) => boolean, isReplaced?: IsReplaced): void {
     const { blocks } = this;
     blocks.lendEach(this.db.getRange(bounds), () => {
       const { lent, keyLength, entryLength } = blocks;
-      return visit(checkedEntry(lent, keyLength, entryLength) ?? this.stop(lent.subarray(0, keyLength)), keyLength);
+      const entry = checkedEntry(lent, keyLength, entryLength);
+      return entry === undefined ? this.skipOrStop(lent.subarray(0, keyLength), isReplaced) : visit(entry, keyLength);
     });
   }
 
-  private open(key: Bytes, sealed: Buffer): Bytes {
-    return checkedValue(key, sealed) ?? this.stop(key);
+  private skipOrStop(key: Bytes, isReplaced: IsReplaced | undefined): true {
+    return isReplaced?.(key) === true || this.stop(key);
   }
 
   private stop(key: Bytes): never {

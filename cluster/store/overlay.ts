@@ -66,7 +66,7 @@ export class Layer {
   }
 
   /** Whether a range deletion in this layer covers the key. */
-  hides(key: string): boolean {
+  private hides(key: string): boolean {
     return this.clears.some(({ from, to }) => from <= key && key < to);
   }
 
@@ -135,28 +135,36 @@ export interface DiskEntry {
   readonly value: Uint8Array;
 }
 
-/** Merges the disk's entries (in order, reversed when `reverse`) with the layers. */
+/** The parts of the range that no buffered range deletion covers, in order. */
+export function unclearedParts(layers: readonly Layer[], range: KeyRange): KeyRange[] {
+  const clears = layers.flatMap(({ clears }) => clears.filter(({ from, to }) => from < range.to && range.from < to));
+  const parts: KeyRange[] = [];
+  let { from } = range;
+  for (const clear of clears.sort((a, b) => (a.from < b.from ? -1 : 1))) {
+    if (from < clear.from) parts.push({ from, to: clear.from });
+    if (from < clear.to) from = clear.to;
+  }
+  return from < range.to ? [...parts, { from, to: range.to }] : parts;
+}
+
+/** Merges the disk's entries from `unclearedParts` (in order, reversed when `reverse`) with the layers. */
 export function* merge(
   layers: readonly Layer[],
   disk: Iterator<DiskEntry>,
   range: KeyRange,
   reverse: boolean,
 ): Generator<StoreEntry> {
-  // A key without a buffered write can be affected only by a range deletion.
-  const cleared = layers.filter(({ clears }) => clears.length > 0);
-  const isCleared = (text: string): boolean => cleared.some((layer) => layer.hides(text));
   const ahead = reverse ? (a: string, b: string) => a > b : (a: string, b: string) => a < b;
   try {
     let next = disk.next();
     for (const key of overlaidKeys(layers, range, reverse)) {
-      for (; !next.done && ahead(next.value.text, key); next = disk.next())
-        if (!isCleared(next.value.text)) yield next.value;
+      for (; !next.done && ahead(next.value.text, key); next = disk.next()) yield next.value;
       if (!next.done && next.value.text === key) next = disk.next();
       const bytes = keyBytes(key);
       const value = lookUp(layers, bytes)?.value;
       if (value !== undefined) yield { key: bytes, value };
     }
-    for (; !next.done; next = disk.next()) if (!isCleared(next.value.text)) yield next.value;
+    for (; !next.done; next = disk.next()) yield next.value;
   } finally {
     // Release the disk cursor if the consumer stops early.
     disk.return?.();

@@ -4,7 +4,7 @@ import { type StoreEntry, type Visit, visitEach } from "../../src/fragment/store
 import type { Bytes } from "../../src/kernel/bytes.js";
 import { byteText, joinBytes } from "../../src/kernel/bytes.js";
 import { bufferOf } from "./checksum.js";
-import type { Bounds, Disk } from "./disk.js";
+import type { Bounds, Disk, IsReplaced } from "./disk.js";
 import {
   type DiskEntry,
   hasClears,
@@ -14,6 +14,7 @@ import {
   lookUp,
   merge,
   overlaidKeys,
+  unclearedParts,
   untouched,
 } from "./overlay.js";
 
@@ -31,12 +32,31 @@ export function rangeIn(
 ): Iterable<StoreEntry> {
   const range: KeyRange = { from: byteText(from), to: byteText(to) };
   if (range.from >= range.to) return [];
-  const bounds = reverse
-    ? { start: bufferOf(to), exclusiveStart: true, end: bufferOf(from), inclusiveEnd: true, reverse: true }
-    : { start: bufferOf(from), end: bufferOf(to) };
-  const entries = disk.range(bounds);
-  if (untouched(layers, range)) return entries;
-  return merge(layers, withText(entries), range, reverse);
+  if (untouched(layers, range)) return disk.range(boundsOf(bufferOf(from), bufferOf(to), reverse));
+  return merge(layers, unclearedEntries(disk, layers, range, reverse), range, reverse);
+}
+
+function boundsOf(from: Buffer, to: Buffer, reverse: boolean): Bounds {
+  return reverse
+    ? { start: to, exclusiveStart: true, end: from, inclusiveEnd: true, reverse: true }
+    : { start: from, end: to };
+}
+
+/** Seeks past buffered range deletions, which may hide a whole fragment. */
+function* unclearedEntries(
+  disk: Pick<Disk, "range">,
+  layers: readonly Layer[],
+  range: KeyRange,
+  reverse: boolean,
+): Generator<DiskEntry> {
+  const parts = unclearedParts(layers, range);
+  for (const { from, to } of reverse ? parts.reverse() : parts)
+    for (const { key, value } of disk.range(boundsOf(keyBytes(from), keyBytes(to), reverse), replacedBy(layers)))
+      yield { text: byteText(key), key, value };
+}
+
+function replacedBy(layers: readonly Layer[]): IsReplaced {
+  return (key) => lookUp(layers, key) !== undefined;
 }
 
 export function walkIn(
@@ -66,7 +86,7 @@ function walkMerged(disk: Disk, layers: readonly Layer[], bounds: Bounds, texts:
     key = nextKey();
     return value === undefined || visit(joinBytes(buffered, value), buffered.length);
   };
-  disk.walk(bounds, (entry, keyLength) => {
+  const visitStored: Visit = (entry, keyLength) => {
     const order = key === undefined ? 1 : compareToEntry(key, entry, keyLength);
     if (order > 0) goesOn = visit(entry, keyLength);
     else {
@@ -80,7 +100,8 @@ function walkMerged(disk: Disk, layers: readonly Layer[], bounds: Bounds, texts:
       if (goesOn && !isShadowed) goesOn = visit(kept, keyLength);
     }
     return goesOn;
-  });
+  };
+  disk.walk(bounds, visitStored, replacedBy(layers));
   while (goesOn && key !== undefined) goesOn = visitBuffered(key);
 }
 
@@ -88,10 +109,6 @@ function compareToEntry(key: Bytes, entry: Bytes, keyLength: number): number {
   for (let at = 0; at < key.length && at < keyLength; at++)
     if (key[at] !== entry[at]) return (key[at] as number) - (entry[at] as number);
   return key.length - keyLength;
-}
-
-function* withText(entries: Iterable<StoreEntry>): Generator<DiskEntry> {
-  for (const { key, value } of entries) yield { text: byteText(key), key, value };
 }
 
 function isEmpty(layer: Layer): boolean {

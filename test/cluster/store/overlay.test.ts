@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
+import type { Bounds } from "../../../cluster/store/disk.js";
 import { Layer, lookUp } from "../../../cluster/store/overlay.js";
+import { rangeIn } from "../../../cluster/store/reads.js";
 import { rowValue } from "../../../src/fragment/layout.js";
 import { RowWrite } from "../../../src/fragment/row-write.js";
 import type { Bytes } from "../../../src/kernel/bytes.js";
@@ -13,6 +15,18 @@ describe("a layer of buffered commits", () => {
     const { bytes } = layer;
     layer.add([new RowWrite(key, 2, new Uint8Array(100))], []);
     assert.equal(layer.bytes, bytes);
+  });
+
+  it("keeps reads off the part of the disk that it clears", () => {
+    const layer = new Layer();
+    layer.add([], [{ from: Uint8Array.of(3), to: Uint8Array.of(9) }]);
+    const read: unknown[] = [];
+    function* range({ start, end }: Bounds) {
+      read.push([start, end]);
+      yield* [];
+    }
+    assert.deepEqual([...rangeIn({ range }, [layer], Uint8Array.of(1), Uint8Array.of(7), false)], []);
+    assert.deepEqual(read, [[Buffer.of(1), Buffer.of(3)]]);
   });
 
   it("returns the latest value and never changes one that it has returned", () => {

@@ -346,6 +346,30 @@ describe("store on LMDB", () => {
     assert.match(refused.ok ? "" : refused.fault.message, /the value at key 0201.*Move the node's folder away/);
   });
 
+  for (const [how, writes, clears, expected] of [
+    ["overwrites", [{ key: key(1), value: Uint8Array.of(1) }], [], [1, 2]],
+    ["clears", [], [{ from: key(0), to: key(2) }], [2]],
+  ] as const)
+    it(`reads past a corrupt value that a buffered commit ${how}`, async () => {
+      const dir = await folder();
+      const store = await opened(dir);
+      const text = Buffer.from("the words of a row");
+      store.commit([{ key: key(1), value: text }], []);
+      store.commit([{ key: key(2), value: Uint8Array.of(2) }], []);
+      await store.close(true);
+      const bytes = await readFile(join(dir, "data.mdb"));
+      for (let at = bytes.indexOf(text); at > 0; at = bytes.indexOf(text)) bytes[at] = 0;
+      await writeFile(join(dir, "data.mdb"), bytes);
+      const hurt = await opened(dir);
+      hurt.commit(writes, clears);
+      const firstBytes = (reverse: boolean) =>
+        [...hurt.store.range(key(0), key(9), reverse)].map(({ value }) => value[0]);
+      const walked: unknown[] = [];
+      walk(hurt.store, key(0), key(9), (entry, keyLength) => walked.push(entry[keyLength]) > 0);
+      assert.deepEqual([firstBytes(false), firstBytes(true).reverse(), walked], [expected, expected, expected]);
+      await hurt.close(false);
+    });
+
   it("rejects a non-LMDB or truncated file with a fault", async () => {
     const strange = await folder();
     await writeFile(join(strange, "data.mdb"), Buffer.alloc(20_000, 7));
