@@ -5,7 +5,9 @@ import { highIndex, lowIndex, medianIndex, quantileCount } from "../../src/forec
 import type { PlanInfo } from "../client/index.js";
 import type { ClusterMonitor } from "../monitoring/collector/monitor.js";
 import type { Band } from "../monitoring/collector/node-forecasts.js";
-import { checksOf, type Findings } from "../monitoring/health/checks.js";
+import { type Check, checksOf, type Findings } from "../monitoring/health/checks.js";
+import { natsStatusChecks } from "../monitoring/health/nats-checks.js";
+import { publicationChecks } from "../monitoring/health/publications.js";
 import { learningText } from "../monitoring/messages/forecast.js";
 import { nodeDetails, planSummary } from "../monitoring/messages/health.js";
 import { natsCells, natsHeads } from "../monitoring/messages/nats-load.js";
@@ -55,12 +57,16 @@ export function createHealth(monitor: ClusterMonitor): () => Health {
     const sinceMs = (id: number): number =>
       closedSinceMs === undefined ? nowMs - closedGraceMs : (closedSinceMs.get(id) ?? nowMs);
     closedSinceMs = new Map(findings.fragments.filter(({ serving }) => !serving).map(({ id }) => [id, sinceMs(id)]));
-    return healthOf({ ...findings, fragments });
+    const { poller } = monitor;
+    return healthOf([
+      ...checksOf({ ...findings, fragments }),
+      ...publicationChecks(poller.publications()),
+      ...natsStatusChecks(poller.natsStatus()),
+    ]);
   };
 }
 
-function healthOf(findings: Findings): Health {
-  const checks = checksOf(findings);
+function healthOf(checks: readonly Check[]): Health {
   const has = (state: string): boolean => checks.some((one) => one.state === state);
   return { state: has("wrong") ? "wrong" : has("warning") ? "warning" : "well", checks };
 }
@@ -100,6 +106,7 @@ function findingsOf(monitor: ClusterMonitor): Findings {
     ownVersion: packageVersion(),
     metrics: metricsFor(monitor),
     ...(scaling === undefined ? {} : { scaling }),
+    held: poller.longLocks(),
     skewMs: 0,
   };
 }
@@ -169,7 +176,7 @@ export function utilizationOf(monitor: ClusterMonitor): Utilization {
   });
   const isUrgent = (node: (typeof nodes)[number]): number => Number(node.state === "down" || node.isSaturated);
   nodes.sort((a, b) => isUrgent(b) - isUrgent(a) || b.utilization - a.utilization);
-  const load = monitor.poller.natsLoad();
+  const load = monitor.poller.natsStatus()?.load;
   if (load === undefined) return { nodes };
   return { nodes, nats: { heads: natsHeads, rows: load.servers.map(natsCells), empty: "", balancing: load.balancing } };
 }

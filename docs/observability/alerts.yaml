@@ -130,6 +130,13 @@ groups:
         annotations:
           summary: "{{ $labels.node }} has {{ $value }} bytes left on its disk"
           action: "Free disk space: JetStream stops writing on a full disk"
+      - alert: ForeshardNatsServerDown
+        expr: max by (server) (foreshard_nats_server_up) == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "NATS server {{ $labels.server }} is down"
+          action: "Restart or replace it; foreshard top shows each server"
       - alert: ForeshardSilent
         expr: absent(foreshard_build_info)
         for: 2m

@@ -18,8 +18,10 @@ export class RecentSamples {
   add(sample: HealthSample): void {
     this.samples = [sample, ...this.samples].slice(0, windowSamples);
     const saturated = this.latestRecurring(({ pressure }) => (pressure?.saturatedMs ?? 0) > 0);
+    const shedding = this.latestRecurring(({ pressure }) => pressure?.saturatedMs === 0 && pressure.shedQps > 0);
     this.signals = {
       saturation: saturated?.pressure,
+      unexplainedShedQps: shedding?.pressure?.shedQps,
       hotKey: (saturated ?? sample).hotKey,
       senders: this.latestRecurring(({ senders = [] }) => senders.length > 0)?.senders,
     };

@@ -6,7 +6,7 @@ export const bottlenecks = ["cpu", "machine", "disk", "nats", "limit", "hotKey",
 export type Bottleneck = (typeof bottlenecks)[number];
 
 export interface HealthVerdict {
-  /** `unknown` until a node has reported measurements. */
+  /** `unknown` until a node has reported measurements, or, with a `remedy`, if they do not explain a problem. */
   readonly state: "ok" | "saturated" | "unknown";
   /** Null unless the cluster is saturated. */
   readonly bottleneck: Bottleneck | null;

@@ -33,6 +33,8 @@ export const healthSignalsSchema = z.object({
   intervalMs: amount,
   /** The latest saturated sample, while saturation recurs (`recent-samples.ts`). */
   saturation: pressureSchema.optional(),
+  /** Queries per second shed while none of the node's resources was exhausted, if that recurs. */
+  unexplainedShedQps: amount.optional(),
   hotKey: hotKeySchema.optional(),
   senders: z.array(saturatedSenderSchema).optional(),
 });

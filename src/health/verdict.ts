@@ -17,8 +17,8 @@ export interface NodeSignals extends NodeCapacity, Partial<HealthSignals> {
 const sustainedSamples = 1.5;
 /** Utilization up to which a node can take over load from another. */
 const targetUtilization = 0.8;
-/** Routers and clients that reject a smaller fraction of the cluster's demand are not its bottleneck. */
-const minSenderShedShare = 0.02;
+/** Unless a node is saturated, shedding a smaller fraction of the cluster's demand causes no warning. */
+const minShedShare = 0.02;
 /** A node with less than this fraction of a hot key's queries is taken to be saturated as its follower. */
 const maxFollowerShare = 0.05;
 const defaultUncertainty = 2;
@@ -67,6 +67,12 @@ export function delayedVerdict(delayMs: number): HealthVerdict {
 }
 
 function unsaturatedVerdict(nodes: readonly NodeSignals[], lines: readonly NodeHealth[]): HealthVerdict {
+  const shedQps = sum(nodes, ({ unexplainedShedQps = 0 }) => unexplainedShedQps);
+  if (shedQps >= minShedQpsOf(nodes))
+    return {
+      ...unknownVerdict(`${Math.round(shedQps)} queries/s are rejected, although no node is short of CPU or disk`),
+      remedy: "Check the CPU and network of the NATS servers, and the network between them and the clients",
+    };
   return nodes.some(({ pressure }) => pressure !== undefined)
     ? { ...unknownVerdict(healthySummary(lines)), state: "ok" }
     : unknownVerdict("No node has reported load measurements yet");
@@ -120,8 +126,12 @@ function nodeCauses(assessed: readonly Assessed[]): Cause[] {
   });
 }
 
+function minShedQpsOf(nodes: readonly NodeSignals[]): number {
+  return Math.max(1, minShedShare * sum(nodes, ({ qps }) => qps));
+}
+
 function senderCauses(nodes: readonly NodeSignals[]): Cause[] {
-  const minShedQps = Math.max(1, minSenderShedShare * sum(nodes, ({ qps }) => qps));
+  const minShedQps = minShedQpsOf(nodes);
   return (["router", "client"] as const).flatMap((kind) => {
     const shed = new Map<string, number>();
     for (const sender of nodes.flatMap(({ senders }) => senders ?? []))

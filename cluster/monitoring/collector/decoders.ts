@@ -1,4 +1,4 @@
-// Decoders for moves, incidents and profiles. They tolerate fields and enum values added by newer versions.
+// Decoders for moves, incidents, locks and profiles. They tolerate fields and enum values of newer versions.
 
 import * as z from "zod";
 import { incidentSchema } from "../../../src/ledger/event.js";
@@ -26,3 +26,6 @@ export const profileLine = z.object({
   nextMs: count.nullish(),
 });
 export type ProfileLine = z.output<typeof profileLine>;
+
+export const lockLine = z.object({ table: z.string(), fragment: count, heldMs: count });
+export type LockLine = z.output<typeof lockLine>;

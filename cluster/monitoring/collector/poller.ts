@@ -5,15 +5,24 @@
 import type { z } from "zod";
 import { type Fields, isFields } from "../../../src/kernel/fields.js";
 import type { ClusterView, NodeView } from "../../../src/ledger/view.js";
-import type { NatsLoad } from "../../../src/nats/balancer.js";
 import { type QuotaLine, quotaLine } from "../../../src/protocol/admin.js";
 import { decodeLocations, type LocationPage, viewOfPages } from "../../../src/protocol/location-codec.js";
 import type { OperationName } from "../../../src/protocol/operations.js";
-import { natsStatusSchema } from "../../nats-server/status.js";
+import { type NatsStatus, natsStatusSchema } from "../../nats-server/status.js";
 import { askCluster, nodesAnswer } from "../../runtime/ask-cluster.js";
 import type { Inbox } from "../../runtime/inbox.js";
+import { longLockMs } from "../health/checks.js";
 import { type PublicationHealth, publicationHealth } from "../health/publications.js";
-import { type IncidentLine, incidentLine, type MoveLine, moveLine, type ProfileLine, profileLine } from "./decoders.js";
+import {
+  type IncidentLine,
+  incidentLine,
+  type LockLine,
+  lockLine,
+  type MoveLine,
+  moveLine,
+  type ProfileLine,
+  profileLine,
+} from "./decoders.js";
 
 export interface PartitionNow {
   readonly partition: number;
@@ -35,7 +44,9 @@ export interface StatePoller {
   profiles(): readonly ProfileLine[];
   publications(): readonly PublicationHealth[];
   quotas(): readonly QuotaLine[];
-  natsLoad(): NatsLoad | undefined;
+  natsStatus(): NatsStatus | undefined;
+  /** Rows locked for at least `longLockMs`; undefined if unknown. */
+  longLocks(): readonly LockLine[] | undefined;
   /** The leader's plan; undefined if there is no planner or it has not replied. */
   plan(): unknown;
 }
@@ -55,7 +66,8 @@ export function createStatePoller(inbox: Inbox): StatePoller {
   let quotas: readonly QuotaLine[] = [];
   let publications: readonly PublicationHealth[] = [];
   let plan: unknown;
-  let natsLoad: NatsLoad | undefined;
+  let natsStatus: NatsStatus | undefined;
+  let longLocks: readonly LockLine[] | undefined;
   let round: Promise<void> | undefined;
   let roundAtMs = Number.NEGATIVE_INFINITY;
   let slowAtMs = Number.NEGATIVE_INFINITY;
@@ -120,7 +132,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
     moves = (await listOf("moves", "moves", moveLine)) ?? moves;
     if (!changed && nowMs - slowAtMs < slowEveryMs) return;
     slowAtMs = nowMs;
-    const [past, found, declared, allowed, published, planned, nats] = await Promise.all([
+    const [past, found, declared, allowed, published, planned, nats, locks] = await Promise.all([
       listOf("moves", "moves", moveLine, { history: true }),
       listOf("incidents", "incidents", incidentLine),
       listOf("profiles", "profiles", profileLine),
@@ -128,6 +140,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
       listOf("publications", "publications", publicationHealth),
       ask("plan"),
       ask("natsStatus"),
+      listOf("transactions", "rows", lockLine, { heldMs: longLockMs }),
     ]);
     pastMoves = past ?? pastMoves;
     incidents = found ?? incidents;
@@ -135,7 +148,8 @@ export function createStatePoller(inbox: Inbox): StatePoller {
     quotas = allowed ?? quotas;
     publications = published ?? publications;
     plan = planned;
-    natsLoad = natsStatusSchema.safeParse(nats).data?.load;
+    natsStatus = natsStatusSchema.safeParse(nats).data;
+    longLocks = locks;
   }
 
   return {
@@ -157,7 +171,8 @@ export function createStatePoller(inbox: Inbox): StatePoller {
     profiles: () => profiles,
     quotas: () => quotas,
     publications: () => publications,
-    natsLoad: () => natsLoad,
+    natsStatus: () => natsStatus,
+    longLocks: () => longLocks,
     plan: () => plan,
   };
 }

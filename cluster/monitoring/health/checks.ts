@@ -57,6 +57,8 @@ export interface Findings {
 /** Locks are normally released within milliseconds, or by recovery within seconds. */
 export const longLockMs = 10_000;
 const recentMs = 24 * 3_600_000;
+/** These need no action once they are over. */
+const routineIncidents: readonly string[] = ["nodeLost", "parkedDiscarded"];
 const stalledMs = 10 * 60_000;
 const minFreeBytes = 2 * 1024 ** 3;
 const maxSkewMs = 2_000;
@@ -177,7 +179,7 @@ function replicationRemedy(nodes: readonly Node[], wanted: number): string {
 
 function incidents({ incidents: all, nowMs }: Findings): Check {
   const refused = all.filter(({ outcome }) => outcome === "refused");
-  const recent = all.filter(({ atMs, what }) => nowMs - atMs < recentMs && what !== "nodeLost");
+  const recent = all.filter(({ atMs, what }) => nowMs - atMs < recentMs && !routineIncidents.includes(what));
   const lost = all.filter(({ atMs, what }) => nowMs - atMs < recentMs && what === "nodeLost").map(({ node }) => node);
   if (refused.length > 0)
     return check(

@@ -1,4 +1,4 @@
-// What `foreshard doctor` concludes about the NATS servers: version, durability and account limits.
+// Health checks of the NATS servers: version, durability, account limits, availability and balance.
 
 import type { NatsLoad } from "../../../src/nats/balancer.js";
 import { installAdvice, isOutdated, recommendedVersion } from "../../nats-server/server-version.js";
@@ -10,9 +10,22 @@ const storageWarningShare = 0.8;
 
 /** `status` is undefined if no supervisor answered. */
 export function natsChecks(version: string, status: NatsStatus | undefined): Check[] {
-  const server = serverCheck(version, status?.source);
-  const checks = status?.source === "external" ? [server, durabilityCheck, accountCheck(status.account)] : [server];
-  return status?.load === undefined || status.load.servers.length < 2 ? checks : [...checks, balanceCheck(status.load)];
+  const durability = status?.source === "external" ? [durabilityCheck] : [];
+  return [serverCheck(version, status?.source), ...durability, ...natsStatusChecks(status)];
+}
+
+/** The checks whose result can change while the cluster runs. */
+export function natsStatusChecks(status: NatsStatus | undefined): Check[] {
+  const account = status?.source === "external" ? [accountCheck(status.account)] : [];
+  const load = status?.load;
+  return load === undefined || load.servers.length < 2 ? account : [...account, downCheck(load) ?? balanceCheck(load)];
+}
+
+function downCheck({ servers }: NatsLoad): Check | undefined {
+  const down = servers.flatMap(({ name, isUp }) => (isUp ? [] : name));
+  if (down.length === 0) return undefined;
+  const remedy = "Restart or replace it: a stream stops when most of its servers are down";
+  return { name: "nats servers", state: "warning", found: `down: ${down.join(", ")}`, remedy };
 }
 
 /** Imbalance costs only capacity, so it yields advice rather than a failure. */

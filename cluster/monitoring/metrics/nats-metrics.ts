@@ -13,7 +13,7 @@ export function natsMetrics({ gauge }: MetricSet, monitor: ClusterMonitor): () =
   const appended = perServer("foreshard_nats_appended_bytes_per_second", "Estimated size of those appends");
   const blocked = gauge("foreshard_nats_balancing_blocked", "1 if the NATS servers cannot be balanced");
   return () => {
-    const load = monitor.poller.natsLoad();
+    const load = monitor.poller.natsStatus()?.load;
     if (load === undefined) return;
     blocked(load.isBlocked ? 1 : 0);
     for (const { name: server, ...one } of load.servers) {

@@ -1,6 +1,7 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import type { FragmentInfo, NodeInfo, TableInfo } from "../../../cluster/client/index.js";
 import { type Check, checksOf, type Findings } from "../../../cluster/monitoring/health/checks.js";
+import { natsStatusChecks } from "../../../cluster/monitoring/health/nats-checks.js";
 import { drainEffect, drainWarning } from "../../../scripts/cli/drain.js";
 import { fetchHealth } from "../../../scripts/cli/health.js";
 import { screenOf, type TopSnapshot } from "../../../scripts/cli/top-screen.js";
@@ -150,6 +151,24 @@ describe("foreshard doctor", () => {
     const found = judged({ incidents: [lost] }, "incidents");
     strictEqual(found.state, "well");
     match(found.found, /n1/);
+  });
+
+  it("does not warn about parked rows that have expired", () => {
+    const expired = { atMs: well.nowMs - 5, node: "n1", what: "parkedDiscarded", outcome: "healed" } as const;
+    strictEqual(judged({ incidents: [expired] }, "incidents").state, "well");
+  });
+
+  it("warns about a NATS server that is down", () => {
+    const server = { leaders: 1, copies: 1, storedBytes: 0, messagesPerS: 0, bytesPerS: 0 };
+    const statesWith = (isUp: boolean): string[] => {
+      const servers = [
+        { ...server, name: "s1", isUp: true },
+        { ...server, name: "s2", isUp },
+      ];
+      const load = { servers, balancing: "balanced", isBlocked: false };
+      return natsStatusChecks({ source: "installed", load }).map(({ state, found }) => `${state} ${found}`);
+    };
+    deepStrictEqual([statesWith(true), statesWith(false)], [["well balanced"], ["warning down: s2"]]);
   });
 
   it("reports checks without data as unknown", () => {

@@ -61,6 +61,17 @@ describe("health verdict", () => {
     }
   });
 
+  it("warns if demand is shed repeatedly although no resource of a node is exhausted", () => {
+    const recent = new RecentSamples();
+    const node = idle("n1", 500);
+    const verdicts = [200, 0, 200, 0, 0, 2, 2].map((shedQps) => {
+      recent.add({ pressure: node.pressure && { ...node.pressure, shedQps } });
+      return assessHealth([{ ...node, ...recent.signals }]).verdict;
+    });
+    strictEqual(verdicts.map(({ state }) => state).join(" "), "ok ok unknown ok ok ok ok");
+    match(`${verdicts[2]?.summary} ${verdicts[2]?.remedy}`, /^200 queries.s are rejected.*NATS servers/);
+  });
+
   it("adds up what a router reported to different nodes", () => {
     const { verdict } = assessHealth(["n1", "n2"].map((id) => withSender(idle(id), "router", 300)));
     match(verdict.evidence.join(), /^router a: 600 queries/);
