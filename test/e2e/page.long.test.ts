@@ -42,7 +42,9 @@ describe("monitoring of a running cluster", () => {
     let text = "";
     const counted = async (): Promise<boolean> => {
       text = await metrics();
-      return figureIn(text, `foreshard_operations_total{${labels},outcome="done"}`) === 30;
+      // The insert follows the last get, so it can be in a later sample.
+      const hasInsert = text.includes('operation="insert",outcome="refused"');
+      return hasInsert && figureIn(text, `foreshard_operations_total{${labels},outcome="done"}`) === 30;
     };
     assert.ok(await until(counted, limitMs), text.match(/^foreshard_operations_total.*$/gm)?.join("\n"));
     assert.equal(figureIn(text, 'foreshard_operations_total{table="kept",operation="put",outcome="done"}'), 21);
