@@ -18,6 +18,7 @@ import { limits } from "../../../src/config/limits.js";
 import { type Random, seededRandom } from "../../../src/kernel/random.js";
 import { MemoryStream } from "../../cluster/changes/memory-stream.js";
 import { checkIndexes } from "../check/indexes.js";
+import { checkPrimaries } from "../check/primaries.js";
 import { checkReplicas } from "../check/replicas.js";
 import { followLedgers } from "../check/views.js";
 import { witnessOf } from "../check/witness.js";
@@ -69,7 +70,8 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
   };
   const world = new World({ seed, shape, cast, trace: new Trace(options.tell), tamper: mutant?.tamper?.() });
   mutant?.prepare?.(world);
-  const ledgers = followLedgers(witnessOf(world.log), shape.partitions);
+  const witness = witnessOf(world.log);
+  const ledgers = followLedgers(witness, shape.partitions);
   const faults = new Faults(world, profile, faultsRandom(random), [], [], ledgers);
   const time = new VirtualTime(world.clock, random.fork("process"));
   const problems: string[] = [];
@@ -107,6 +109,7 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
       ...checkIndexes(world, ledgers()),
       needed: 0,
     });
+    verdicts.push(checkPrimaries(witness, hash, world.log.counts.lostRecords > 0));
   }
   const violations = [...world.thrown, ...problems];
   verdicts.push({ checker: "run completed", unit: "events", judged: world.clock.steps, needed: 1, violations });
