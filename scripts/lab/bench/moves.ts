@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 
-// Benchmarks the impact of moves on clients. Moves one fragment with each strategy under closed-loop load, and compares
+// Benchmarks the impact of moves on clients. Moves one fragment with each strategy under load, and compares
 // with an equally long baseline taken just before. Each host is a separate process and every write is synced.
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -26,6 +26,7 @@ interface Choice extends NodeCpuOptions {
   readonly rows: number;
   readonly bytes: number;
   readonly think: number;
+  readonly rate?: number;
   readonly only?: Strategy;
 }
 
@@ -65,10 +66,12 @@ async function moves(choice: Choice, cleanup: Cleanup): Promise<boolean> {
   await generator.load(0, choice.rows, true);
   const answers: Answer[] = [];
   let isOver = false;
+  const pace = choice.rate === undefined ? { thinkMs: choice.think } : { perSecond: choice.rate };
   const running = generator.run(
-    { workload, callers: choice.clients, thinkMs: choice.think, rows: choice.rows, seed: 1 },
+    { workload, callers: choice.clients, ...pace, rows: choice.rows, seed: 1 },
     () => !isOver,
-    (answer) => answers.push(answer),
+    // An open loop numbers every request, so gaps are measured between the writes of all clients together.
+    (answer) => answers.push(choice.rate === undefined ? answer : { ...answer, client: 0 }),
   );
   await sleep(1000);
   const rounds: Round[] = [];
@@ -229,11 +232,12 @@ function notNegative(text: string): number {
 }
 
 const command = withNodeCpuOptions(new Command("bench moves"))
-  .description("Moves one fragment with each strategy under closed-loop load, and reports latency and write pauses.")
+  .description("Moves one fragment with each strategy under load, and reports latency and write pauses.")
   .option("--json", "print the results as JSON")
   .option("--rounds <count>", "measurements per strategy", positive, 5)
   .option("--seconds <seconds>", "how long each measurement lasts, without a move and with one", positive, 3)
   .option("--clients <count>", "number of closed-loop clients", positive, 8)
+  .option("--rate <requests/s>", "send requests on a fixed schedule instead, and count latency from it", positive)
   .option("--connections <count>", "number of connections that the clients share", positive, 4)
   .option("--rows <count>", "rows of the fragment", positive, 20_000)
   .option("--bytes <count>", "bytes of each row's value", positive, 200)

@@ -5,6 +5,9 @@ import { sum, summarize, summaryText } from "./statistics.js";
 import { type Finding, observing, percent, type Scenario, type Suite } from "./suite.js";
 
 const scaleOutSeconds = 60;
+const reliefSeconds = 90;
+/** A new node has relieved the others once it serves this fraction of the cluster's earlier capacity. */
+const minServedShare = 0.05;
 /** Health is polled, and a sample reaches the leader with the next heartbeat. */
 const reportingDelaySeconds = 1;
 
@@ -15,14 +18,16 @@ export async function checkScaleOut(suite: Suite, scenario: Scenario): Promise<r
   const options = { nodes: "3..6", warmUpRate: capacity / 3, sampleInterval };
   return suite.withCluster(scenario, options, async ({ client, reports }, generator) => {
     if (reports.size > 3) throw new Error("the cluster added a node before it was saturated");
-    const figures = { warnedSeconds: Number.NaN, joinedSeconds: Number.NaN, warning: "" };
+    const figures = { warnedSeconds: Number.NaN, joinedSeconds: Number.NaN, servingSeconds: Number.NaN, warning: "" };
     const load = generator.run(scenario.mix, {
       rate: 2 * capacity,
-      seconds: suite.options.short ? 30 : scaleOutSeconds,
+      seconds: suite.options.short ? 60 : reliefSeconds,
     });
     await Promise.all([
       observing(load, (elapsed) => {
         if (reports.size > 3) figures.joinedSeconds ||= elapsed;
+        const served = [...reports.values()].slice(3).map(({ qps, pressure }) => qps - (pressure?.shedQps ?? 0));
+        if (sum(served) >= minServedShare * capacity) figures.servingSeconds ||= elapsed;
       }),
       observing(load, async (elapsed) => {
         const startMs = performance.now();
@@ -46,6 +51,12 @@ export async function checkScaleOut(suite: Suite, scenario: Scenario): Promise<r
         criterion: "another node runs within a minute",
         measured: after(figures.joinedSeconds),
         passed: figures.joinedSeconds <= scaleOutSeconds,
+      },
+      {
+        kind: "requirement",
+        criterion: "a new node takes load while the overload lasts",
+        measured: after(figures.servingSeconds),
+        passed: figures.servingSeconds <= reliefSeconds,
       },
     ];
   });
