@@ -18,6 +18,7 @@ import { groupOfSegment, segmentOf, segmentStart } from "../../src/names/log-seg
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import { streams } from "../../src/names/subjects.js";
 import { type LeaderConfig, ownGroups } from "./config.js";
+import { LogRetention } from "./log-retention.js";
 import type { Sessions } from "./sessions.js";
 import { createUnusedStreams } from "./unused-streams.js";
 
@@ -49,6 +50,7 @@ export function createTrimmer(config: LeaderConfig, tickets: Tickets): Trimmer {
   const due = new Map<number, number>();
   const dueAtMs = (group: number): number => due.get(group) ?? Number.NEGATIVE_INFINITY;
   let nextAtMs = 0;
+  const retention = new LogRetention(groups.length);
   const unused = createUnusedStreams(tickets);
   return {
     sightings,
@@ -69,7 +71,9 @@ export function createTrimmer(config: LeaderConfig, tickets: Tickets): Trimmer {
       const stream = message.outcome.state;
       sightings.set(group, stream.created);
       due.set(group, context.nowMs + groups.length * (stream.lastSeq === 0 ? unusedPauseMs : usedPauseMs));
-      const trimmed = trim(config, { group, stream, view, sessions, wallMs: context.wallMs });
+      retention.observe(group, stream, view);
+      const look = { group, stream, view, sessions, wallMs: context.wallMs };
+      const trimmed = trim(config, look, retention.sharesOf(group, view));
       return [...trimmed, ...unused.observe(group, stream, view)];
     },
   };
@@ -83,8 +87,7 @@ interface TrimContext {
   readonly wallMs: number;
 }
 
-function trim(config: LeaderConfig, look: TrimContext): Effects {
-  const shares = sharesOf(config, look);
+function trim(config: LeaderConfig, look: TrimContext, shares: number): Effects {
   const retainBytes = shares * config.logRetainBytes;
   const wantSeq = wantedSeq(look.stream, retainBytes, config.logTailKept);
   if (wantSeq <= look.stream.firstSeq) return none;
@@ -116,13 +119,6 @@ function segmentStartIn({ view, group }: TrimContext, fragment: FragmentView): n
   const log = logLocationOf(view, fragment.id, fragment.group);
   const segment = log.group === group ? log.segment : log.segment - 1;
   return groupOfSegment(log, segment) === group ? segmentStart(segment) : undefined;
-}
-
-/** Scales this stream's limit, so that its fragments keep as much history as with an even spread over streams. */
-function sharesOf(config: LeaderConfig, { view, group }: TrimContext): number {
-  let here = 0;
-  for (const fragment of view.fragments.values()) if (fragment.group === group) here++;
-  return Math.max(1, here * Math.min(1, ownGroups(config).length / view.fragments.size));
 }
 
 /** Whether a live, ready replica has not applied the merge yet. */

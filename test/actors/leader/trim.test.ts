@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { LogRetention } from "../../../actors/leader/log-retention.js";
 import type { Sessions } from "../../../actors/leader/sessions.js";
 import { createTrimmer } from "../../../actors/leader/trim.js";
 import { defaultTiming } from "../../../src/config/limits.js";
@@ -41,5 +42,22 @@ describe("trimming while a log moves", () => {
 
   it("keeps that record until the ledger has the move", () => {
     assert.deepEqual(trimDuringMove(segmentStart(1)), []);
+  });
+});
+
+describe("retention after a log has moved", () => {
+  it("keeps the fragment's share of the previous stream until the new one is trimmed past the move", () => {
+    const view: ClusterView = {
+      ...emptyView(0),
+      fragments: new Map([0, 0, 1].map((group, id) => [id, { id, group } as FragmentView])),
+      logHistories: new Map([[2, { fragment: 2, segment: 1, earlier: [0] }]]),
+    };
+    const retention = new LogRetention(16);
+    const sharesAfter = (firstSeq: number, lastSeq: number): number => {
+      retention.observe(1, { firstSeq, lastSeq, messages: 1, bytes: 1, created: "a" }, view);
+      return retention.sharesOf(0, view);
+    };
+    const beforeReading = retention.sharesOf(0, view);
+    assert.deepEqual([beforeReading, sharesAfter(40, 100), sharesAfter(100, 900), sharesAfter(101, 900)], [3, 3, 3, 2]);
   });
 });
