@@ -1,5 +1,6 @@
 // Reads special days from a list of dates: one per line, or CSV with or without a header.
 // - Without a known header, a line has a date, optionally an end, and optionally a kind, in any order.
+// - A cell that may be the end or the kind is never ignored. If its meaning is unclear, the file is rejected.
 // - Dates such as 3/4/2026 are accepted only if another one in the file shows which number is the month.
 
 import { maxPeriods } from "../forecast/calendar.js";
@@ -15,7 +16,7 @@ import { type SpecialDay, spanOf, tooManyDays } from "./days.js";
 const columns = {
   from: ["from", "start", "startdate", "begin", "date", "dates", "day", "ds"],
   fromTime: ["starttime"],
-  to: ["to", "end", "enddate", "until"],
+  to: ["to", "end", "enddate", "lastdate", "lastday", "finish", "until"],
   toTime: ["endtime"],
   kind: ["kind", "category", "categories", "type", "name", "holiday", "event", "subject", "summary", "title"],
 } as const;
@@ -47,9 +48,11 @@ export function readDateList(given: string, zone: TimeZone): Parsed<SpecialDay[]
   const hasHead =
     headAt >= 0 &&
     records.slice(0, headAt).every(({ cells }) => !cells.some((cell) => momentIn(cell, createTimestampReader())));
-  const head = hasHead ? records[headAt] : undefined;
   const rows = records.slice(hasHead ? headAt + 1 : firstAt);
   if (rows.length > maxPeriods) return parseError(tooManyDays);
+  const titles = titlesOf(hasHead ? records[headAt] : undefined, rows);
+  if (!titles.ok) return titles;
+  const head = titles.value;
   // A first pass establishes the order of day and month.
   const survey = createTimestampReader();
   for (const row of rows) for (const cell of Object.values(cellsOf(row, head))) momentIn(cell, survey);
@@ -78,18 +81,51 @@ function isDateLike(cell: string): boolean {
   );
 }
 
-function cellsOf(row: CsvRecord, head: CsvRecord | undefined): Cells {
+/** The column names, in which a single unknown text column becomes the kind. Undefined without a header. */
+function titlesOf(head: CsvRecord | undefined, rows: readonly CsvRecord[]): Parsed<readonly string[] | undefined> {
+  if (head === undefined) {
+    const unclear = rows.find((row) => !isClear(partsOf(headerCells(row))));
+    const remedy = "write a start, an optional end and one kind, or add a header such as Start,End,Kind";
+    return unclear === undefined ? parsed(undefined) : parseError(`line ${unclear.line} is ambiguous; ${remedy}`);
+  }
+  const titles = headerCells(head);
+  const has = (names: readonly string[]): boolean => titles.some((title) => isNamed(title, names));
+  const unknownWith = (holds: (cell: string) => boolean): string[] =>
+    titles.filter(
+      (title, at) => !isNamed(title, Object.values(columns).flat()) && rows.some(({ cells }) => holds(cells[at] ?? "")),
+    );
+  const [dates] = has(columns.to) ? [] : unknownWith(isDateLike);
+  if (dates !== undefined) return parseError(`column ${quoted(dates)} holds dates; name it End, or remove it`);
+  const texts = has(columns.kind) ? [] : unknownWith((cell) => /\p{L}/u.test(cell) && !isDateLike(cell));
+  if (texts.length > 1)
+    return parseError(`the kind may be in ${texts.map((one) => quoted(one)).join(" or ")}; name one column Kind`);
+  return parsed(titles.map((title) => (texts.includes(title) ? "kind" : title)));
+}
+
+/** Splits a range such as `2026-12-24 to 2026-12-26`, and a kind that follows its date after a space. */
+function partsOf(cells: readonly string[]): string[] {
+  return cells
+    .flatMap((cell) => cell.split(/(?<=\d)\s+(?:to|[-–])\s+(?=\d+[-./]\d+[-./]\d)/))
+    .flatMap((cell) => /^([\d./-]{8,10})\s+(\D.*)$/.exec(cell)?.slice(1) ?? [cell]);
+}
+
+/** Whether at most one part is left for the kind, and that is no time and contains no date. */
+function isClear(parts: readonly string[]): boolean {
+  const [kind = "", ...more] = parts.filter((part) => part !== "" && !isDateLike(part));
+  return !parts.some(isDateLike) || (more.length === 0 && !/^\d\d?:\d\d|\d[-./]\d\d?[-./]\d/.test(kind));
+}
+
+function cellsOf(row: CsvRecord, head: readonly string[] | undefined): Cells {
   const cells = headerCells(row);
   if (head === undefined) {
-    // A kind may follow its date after a space.
-    const parts = cells.flatMap((cell) => /^([\d./-]{8,10})\s+(\D.*)$/.exec(cell)?.slice(1) ?? [cell]);
+    const parts = partsOf(cells);
     const [from = parts[0] ?? "", to = "", ...more] = parts.filter(isDateLike);
     const kind = parts.find((cell) => cell !== "" && !isDateLike(cell)) ?? "";
     // More than two dates are not a range, and fail as one invalid date.
     return { from: more.length > 0 ? cells.join(" ") : from, to, kind };
   }
   const cell = (names: readonly string[]): string =>
-    names.map((name) => cells[head.cells.findIndex((title) => isNamed(title, [name]))] ?? "").find(Boolean) ?? "";
+    names.map((name) => cells[head.findIndex((title) => isNamed(title, [name]))] ?? "").find(Boolean) ?? "";
   const [from, toTime] = [cell(columns.from), cell(columns.toTime)];
   const to = cell(columns.to) || (toTime === "" ? "" : from);
   return { from: `${from} ${cell(columns.fromTime)}`.trim(), to: `${to} ${toTime}`.trim(), kind: cell(columns.kind) };

@@ -43,6 +43,9 @@ describe("a list of dates", () => {
     "with spaces and comments": "# days off\r\n2026-12-24 eve\r\n\r\n2026-12-25 holiday\r\n2026-12-26 holiday",
     "under a title and a header": "\uFEFFHolidays\nName;Date;End\neve;24.12.2026;\nholiday;25.12.2026;26.12.2026\n",
     "under an unknown header": "Datum\tAnlass\n2026-12-24 00:00:00\teve\n20261225\tholiday\n26 Dec 2026\tholiday\n",
+    "with a range in words": "2026-12-24 eve\n2026-12-25 to 2026-12-26 holiday\n",
+    "with a range with a dash": "24.12.2026;eve\n25.12.2026 - 26.12.2026;holiday\n",
+    "with an unknown name for the kind": "Date,Last date,Description\n2026-12-24,,eve\n2026-12-25,2026-12-26,holiday\n",
     "from Outlook":
       '"Subject","Start Date","Start Time","End Date","End Time"\n"eve","12/24/2026","12:00:00 AM","12/25/2026","12:00:00 AM"\n"holiday","12/25/2026","12:00:00 AM","12/27/2026","12:00:00 AM"\n',
   }))
@@ -155,6 +158,11 @@ describe("a malformed calendar", () => {
     ["an empty file", "", /no dates were found; give/],
     ["a date that does not exist", "2026-01-01\n2026-02-30", /line 2: "2026-02-30" is not a valid date; write/],
     ["a line without a date", "2026-01-01\ntomorrow", /line 2: "tomorrow" is not a valid date/],
+    ["times in cells of their own", "2026-11-27,08:00,12:00,sale", /line 1 is ambiguous; write/],
+    ["two possible kinds", "Datum;Tag;Anlass\n25.12.2026;Freitag;Weihnachten", /line 2 is ambiguous/],
+    ["a date within the kind", "2026-12-24 bis 2026-12-26", /line 1 is ambiguous/],
+    ["an unknown column of dates", "Date,Ende\n2026-12-24,2026-12-26", /"Ende" holds dates; name it End/],
+    ["two unknown text columns", "Date,Weekday,Note\n2026-12-25,Fri,Yule", /"Weekday" or "Note"; name one/],
     ["ambiguous dates", "3/4/2026", /day or the month first; write/],
     ["an end before the start", "2026-01-05,2026-01-01", /not after the start/],
     ["a range of centuries", "2026-01-01,9999-01-01", /more than 2000 special days; remove/],
