@@ -10,11 +10,11 @@ import { type Effect, type Effects, type LogRecord, none } from "../../src/kerne
 import { rejected } from "../../src/kernel/rejected.js";
 import { partsOfKey, type SeriesKey, type Slot, seriesKey } from "../../src/load/aggregator.js";
 import { decodeSample } from "../../src/load/sample.js";
+import { surplusTenantSeries } from "../../src/load/tenant-series.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
 import { rateOf } from "./learn.js";
 import { createReplay, type Replayed } from "./replay.js";
 import type { ForecasterState } from "./state.js";
-import { surplusTenantSeries } from "./tenant-series.js";
 import { noteTotal, publishDay, publishTotal, restoreTotal } from "./total.js";
 
 /** Processes a stream record now, or queues it if the work budget of this iteration is spent. */
@@ -68,7 +68,7 @@ function noteSeries(state: ForecasterState, key: SeriesKey, table: number, wallM
 }
 
 /** Reassigns series at start-up or after a membership change, and reads the history of newly owned ones. */
-export function reassignSeries(state: ForecasterState, { wallMs }: Context): Effects {
+export function reassignSeries(state: ForecasterState, { wallMs }: Context, needsTotal = !state.settled): Effects {
   for (const key of [...state.entries.keys()]) if (!state.members.owns(key)) state.entries.delete(key);
   let gained = 0;
   for (const [key, { table }] of state.seen) {
@@ -76,9 +76,8 @@ export function reassignSeries(state: ForecasterState, { wallMs }: Context): Eff
     state.pendingWork.adoptions.push({ key, table, start: "wait" });
     gained++;
   }
-  const first = !state.settled;
   state.settled = true;
-  return first || gained > 0 ? readPast(state, wallMs) : none;
+  return needsTotal || gained > 0 ? readPast(state, wallMs) : none;
 }
 
 function readPast(state: ForecasterState, wallMs: number): Effects {

@@ -166,15 +166,15 @@ function read(state: State, { seq, bytes, timeMs }: LogRecord, wallMs: number): 
   // The aggregator goes on adding late samples to a slot that it has closed.
   for (const closed of aggregator.close(state.clockMs)) keep(state, closed);
   const slot = Math.floor((interval * intervalMs) / slotMs);
-  const taken = slot < state.firstSlot ? undefined : aggregator.take(sample.value);
-  if (taken !== undefined && taken.kind !== "stray" && !drafts.has(firstOfRollup(slot)))
+  const taken = aggregator.take(sample.value);
+  if (slot >= state.firstSlot && taken.kind !== "stray" && !drafts.has(firstOfRollup(slot)))
     drafts.set(firstOfRollup(slot), { firstSeq: seq, slots: new Map() });
-  if (taken?.kind === "late") keep(state, taken.slot);
+  if (taken.kind === "late") keep(state, taken.slot);
   if (drafts.size > 0) completeRollup(state, seq);
 }
 
-function keep({ drafts }: State, slot: Slot): void {
-  drafts.get(firstOfRollup(slot.slot))?.slots.set(slot.slot, slot);
+function keep({ drafts, firstSlot }: State, slot: Slot): void {
+  if (slot.slot >= firstSlot) drafts.get(firstOfRollup(slot.slot))?.slots.set(slot.slot, slot);
 }
 
 /** Encodes the oldest draft if its time has passed. */

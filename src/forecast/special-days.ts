@@ -103,7 +103,8 @@ export class SpecialDays {
     const usual = firstKnown(this.usualAt(learned, slot, 7), this.usualAt(learned, slot, 1), value);
     day.actual[slot - day.first] = value >= 0 ? value : Number.NaN;
     day.usual[slot - day.first] = usual;
-    return usual;
+    // A gap must stay one, because it prevents scale-in.
+    return value >= 0 ? usual : Number.NaN;
   }
 
   private begin(learned: ValueAt, period: SpecialPeriod, first: number): Observed {

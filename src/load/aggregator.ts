@@ -2,6 +2,7 @@
 // - A sample counts once, regardless of duplicates and arrival order.
 // - Slots close once, in order; samples that arrive afterwards are late.
 // - A slot in which a fragment's nodes did not report is a gap, not a zero.
+// - So is the total of a slot in which a node reported load only with a wrong clock.
 // - Memory is bounded: open slots, message ids per node, and nodes.
 
 import type { FragmentId, NodeId } from "../names/subjects.js";
@@ -24,6 +25,8 @@ export interface Slot {
   /** Milliseconds of the slot covered by each node's samples. */
   readonly heardMs: ReadonlyMap<NodeId, number>;
   readonly counts: ReadonlyMap<SeriesKey, number>;
+  /** Nodes whose samples arrived during the slot, but were dated too far from it. */
+  readonly strayNodes?: ReadonlySet<NodeId>;
 }
 
 export type Taken =
@@ -44,6 +47,7 @@ interface Draft {
   readonly slot: number;
   readonly heardMs: Map<NodeId, number>;
   readonly counts: Map<SeriesKey, number>;
+  strayNodes?: Set<NodeId>;
 }
 
 /** Recent messages from one incarnation of a node. */
@@ -91,10 +95,19 @@ export function createLoadAggregator(slotMs: number, waitMs: number): LoadAggreg
     return draft;
   }
 
+  function noteStray(node: NodeId): void {
+    const draft = draftOf(lastSlot);
+    draft.strayNodes ??= new Set();
+    if (draft.strayNodes.size < sendersKept) draft.strayNodes.add(node);
+  }
+
   return {
     take(sample) {
       const slot = Math.floor((sample.interval * sample.intervalMs) / slotMs);
-      if (lastSlot > 0 && (slot < closedBefore - slotsKept || slot > lastSlot + slotsAhead)) return { kind: "stray" };
+      if (lastSlot > 0 && (slot < closedBefore - slotsKept || slot > lastSlot + slotsAhead)) {
+        if (sample.cells.length > 0) noteStray(sample.node);
+        return { kind: "stray" };
+      }
       if (isKnown(sample)) return { kind: "duplicate" };
       const draft = draftOf(slot);
       if (sample.part === 0) draft.heardMs.set(sample.node, (draft.heardMs.get(sample.node) ?? 0) + sample.spanMs);
@@ -123,8 +136,9 @@ export function createLoadAggregator(slotMs: number, waitMs: number): LoadAggreg
 /** Fraction of a slot that samples must cover for its value to count. */
 const minCoverage = 0.5;
 
-/** Total queries per second; NaN if no node covered enough of the slot. */
-export function totalIn({ heardMs, counts }: Slot, slotMs: number): number {
+/** Total queries per second; NaN if no node covered enough of the slot, or a node's load is missing. */
+export function totalIn({ heardMs, counts, strayNodes }: Slot, slotMs: number): number {
+  for (const node of strayNodes ?? []) if (!heardMs.has(node)) return Number.NaN;
   const longest = Math.max(0, ...heardMs.values());
   let sum = 0;
   for (const count of counts.values()) sum += count;

@@ -1,12 +1,15 @@
 // Assembles load history from roll-ups, and completes it with the slots that only the samples have.
 // - Slots in the future or older than the requested history are dropped, so a wrong clock cannot displace real ones.
+// - Of a fragment's former tenants, only those listed last are kept.
 // - A roll-up replaces an earlier one for the same slots.
 // - Roll-ups that were written with another sample interval are resampled.
 
 import { limits } from "../config/limits.js";
-import type { SeriesKey, Slot } from "./aggregator.js";
+import { partsOfKey, type SeriesKey, type Slot } from "./aggregator.js";
 import type { Past, PastStretch, TotalStretch } from "./past.js";
 import { codeAt, endMsOf, type Rollup, rateOfCode } from "./rollup.js";
+import { isTenantGroup } from "./tenant-group.js";
+import { surplusTenantSeries } from "./tenant-series.js";
 
 export class RolledPast implements Past {
   private readonly first: number;
@@ -16,6 +19,7 @@ export class RolledPast implements Past {
   private readonly isPartial: Uint8Array;
   /** One more than the coded rate, or 0 if the series is not listed. */
   private readonly series = new Map<SeriesKey, Uint16Array>();
+  private readonly listedTenants = new Map<SeriesKey, { readonly atMs: number }>();
   private sampledTotal: PastStretch | undefined;
 
   constructor(
@@ -40,11 +44,20 @@ export class RolledPast implements Past {
       this.isPartial[into] = Number(rollup.isPartial);
     }
     if (places.length === 0) return;
+    const atMs = endMsOf(rollup);
+    const tenantsBefore = this.listedTenants.size;
     for (const [index, key] of rollup.keys.entries()) {
       if (!this.series.has(key) && this.series.size < limits.forecastSeries && this.wants(key))
         this.series.set(key, new Uint16Array(this.totals.length));
       const codes = this.series.get(key);
-      if (codes !== undefined) for (const [into, at] of places) codes[into] = 1 + codeAt(rollup, index, at);
+      if (codes === undefined) continue;
+      for (const [into, at] of places) codes[into] = 1 + codeAt(rollup, index, at);
+      if (isTenantGroup(partsOfKey(key).group)) this.listedTenants.set(key, { atMs });
+    }
+    if (this.listedTenants.size === tenantsBefore) return;
+    for (const key of surplusTenantSeries(this.listedTenants, atMs)) {
+      this.listedTenants.delete(key);
+      this.series.delete(key);
     }
   }
 

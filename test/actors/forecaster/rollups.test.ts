@@ -16,6 +16,7 @@ import {
   rollupsKept,
 } from "../../../src/load/rollup.js";
 import { packSample } from "../../../src/load/sample.js";
+import { tenantGroup } from "../../../src/load/tenant-group.js";
 import { must } from "../../results.js";
 import type { Ensemble } from "./ensemble.js";
 import { assertNear, dayMs, hourMs, Office, slotMs, startMs, stepOf } from "./office.js";
@@ -106,6 +107,36 @@ describe("roll-ups of the load history", () => {
     assert.equal(office.series?.origin, Math.floor(office.wallMs / slotMs) - 1);
     assertNear(stepOf(office.total, 1).median, 100, 0.2);
     assert.equal(pastOf(rollupsOf(office), office.wallMs).total()?.first, startMs / slotMs);
+  });
+
+  it("are read again after the clock is set back, also by a forecaster without a series", () => {
+    const office = new Office(1, () => 100).runUntil(0, 2).begin("f1", "f2").runUntil(0, 3);
+    const reads = (): number[] =>
+      ["f1", "f2"].map((id) => office.member(id).logged.filter((event) => event === "pastRead").length);
+    const before = reads();
+    office.skewMs -= hourMs;
+    office.runUntil(0, 2.5);
+    assert.deepEqual(
+      reads(),
+      before.map((count) => count + 1),
+    );
+  });
+
+  it("have no total while a node reports with a wrong clock", () => {
+    const office = new Office(1, () => 100).runUntil(0, 0.5);
+    const sample = office.sample({ "0/shop": 900 }, { node: "n2" });
+    office.store(packSample({ ...sample, interval: sample.interval - hourMs / sample.intervalMs }));
+    office.runUntil(0, 1).begin("f1").runUntil(0, 2);
+    assert.equal(rollupsOf(office)[0]?.totals.filter((total) => total === null).length, 1);
+  });
+
+  it("restore only the latest of a fragment's changing tenants", () => {
+    const keyOf = (hour: number): string => `0/${tenantGroup(`t${hour}`)}`;
+    const hours = Array.from({ length: 200 }, (_, hour) => hourOf(12 * hour, [[keyOf(hour), 5]]));
+    assert.deepEqual(
+      [...pastOf(hours, 200 * hourMs).keys()],
+      Array.from({ length: 24 }, (_, at) => keyOf(176 + at)),
+    );
   });
 
   it("stay within their size with any number of series, and leave the omitted ones unknown", () => {

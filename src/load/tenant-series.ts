@@ -1,8 +1,8 @@
 // Bounds the series of tenants. Nodes report only the largest tenants of a fragment, but those change over time.
 
-import { partsOfKey, type SeriesKey } from "../../src/load/aggregator.js";
-import { maxSelectedTenants } from "../../src/load/largest-tenants.js";
-import { isTenantGroup } from "../../src/load/tenant-group.js";
+import { partsOfKey, type SeriesKey } from "./aggregator.js";
+import { maxSelectedTenants } from "./largest-tenants.js";
+import { isTenantGroup } from "./tenant-group.js";
 
 const maxPerFragment = 3 * maxSelectedTenants;
 
