@@ -80,20 +80,10 @@ function speedUps(base: Measurement, larger: Measurement): CheckedLine[] {
   const required = (minEfficiency * larger.nodes) / base.nodes;
   const ratioOf = (load: Load): number => (larger[load]?.perSecond ?? 0) / (base[load]?.perSecond ?? 0);
   const isMachineFull = (load: Load): boolean => (larger[load]?.cores.idle ?? 0) < minIdleCores;
-  const line = (load: Load, name: string, remark = ""): CheckedLine => [
+  const line = (load: Load, name: string): CheckedLine => [
     `${larger.nodes} nodes serve at least ${required.toFixed(1)} times the ${name} of ${base.nodes}`,
-    `${ratioOf(load).toFixed(2)}${isMachineFull(load) ? " (the machine was full)" : ""}${remark}`,
+    `${ratioOf(load).toFixed(2)}${isMachineFull(load) ? " (the machine was full)" : ""}`,
     Number.isFinite(ratioOf(load)) && ratioOf(load) >= required,
   ];
-  // A get costs the library about as much as the node. On a full machine, that rate therefore measures the client.
-  const gets = isMachineFull("gets")
-    ? [
-        line(
-          "batchedGets",
-          "batched gets",
-          `; ${ratioOf("gets").toFixed(2)} with the library, which filled the machine`,
-        ),
-      ]
-    : [line("batchedGets", "batched gets"), line("gets", "gets")];
-  return [...gets, line("puts", "puts")];
+  return [line("gets", "gets"), line("batchedGets", "batched gets"), line("puts", "puts")];
 }
