@@ -23,6 +23,22 @@ async function opened(dir: string): Promise<NodeStore> {
   if (!result.ok) assert.fail(result.fault.message);
   return result.value;
 }
+/** The value of key 1 is corrupt, and that of key 2 is intact. */
+async function folderWithCorruptRow(): Promise<string> {
+  const dir = await folder();
+  const store = await opened(dir);
+  const text = Buffer.from("the words of a row");
+  store.commit([{ key: key(1), value: text }], []);
+  store.commit([{ key: key(2), value: Uint8Array.of(2) }], []);
+  await store.close(true);
+  const file = join(dir, "data.mdb");
+  const bytes = await readFile(file);
+  const found = bytes.indexOf(text);
+  assert.ok(found > 0, "the row is not in the file");
+  for (let at = found; at > 0; at = bytes.indexOf(text, at + 1)) bytes[at] = (bytes[at] ?? 0) ^ 4;
+  await writeFile(file, bytes);
+  return dir;
+}
 function flushed(store: NodeStore): Promise<Fault | undefined> {
   return new Promise((resolve) => store.commit([], [{ from: key(255, 1), to: key(255, 2) }], resolve, true));
 }
@@ -313,18 +329,7 @@ describe("store on LMDB", () => {
   });
 
   it("never returns a corrupt value, and refuses to reopen after finding one", async () => {
-    const dir = await folder();
-    const store = await opened(dir);
-    const text = Buffer.from("the words of a row");
-    store.commit([{ key: key(1), value: text }], []);
-    store.commit([{ key: key(2), value: Uint8Array.of(2) }], []);
-    await store.close(true);
-    const file = join(dir, "data.mdb");
-    const bytes = await readFile(file);
-    const found = bytes.indexOf(text);
-    assert.ok(found > 0, "the row is not in the file");
-    for (let at = found; at > 0; at = bytes.indexOf(text, at + 1)) bytes[at] = (bytes[at] ?? 0) ^ 4;
-    await writeFile(file, bytes);
+    const dir = await folderWithCorruptRow();
     const hurt = await opened(dir);
     const told: Fault[] = [];
     hurt.onFailure((why) => told.push(why));
@@ -351,16 +356,7 @@ describe("store on LMDB", () => {
     ["clears", [], [{ from: key(0), to: key(2) }], [2]],
   ] as const)
     it(`reads past a corrupt value that a buffered commit ${how}`, async () => {
-      const dir = await folder();
-      const store = await opened(dir);
-      const text = Buffer.from("the words of a row");
-      store.commit([{ key: key(1), value: text }], []);
-      store.commit([{ key: key(2), value: Uint8Array.of(2) }], []);
-      await store.close(true);
-      const bytes = await readFile(join(dir, "data.mdb"));
-      for (let at = bytes.indexOf(text); at > 0; at = bytes.indexOf(text)) bytes[at] = 0;
-      await writeFile(join(dir, "data.mdb"), bytes);
-      const hurt = await opened(dir);
+      const hurt = await opened(await folderWithCorruptRow());
       hurt.commit(writes, clears);
       const firstBytes = (reverse: boolean) =>
         [...hurt.store.range(key(0), key(9), reverse)].map(({ value }) => value[0]);
