@@ -120,6 +120,7 @@ export function createRouter(config: RouterConfig, { hash }: RouterPorts): Route
     shedding: admission,
     mailboxLimit: config.reach === "edge" ? maxQueued.edge : limits.mailbox,
     step(message, context) {
+      admission.nowMs = context.nowMs;
       const effects = concat(dispatch(handlers, state, message, context), dispatcher.refill(context));
       if (state.stopping && isIdle()) return [...effects, ...leave];
       return concat(effects, concat(tracker.arm(context), admission.arm(context)));

@@ -51,7 +51,7 @@ interface Queue extends Traffic {
   readonly lane: Lane;
   readonly access: DirectAccess;
   readonly subject: string;
-  /** The table of the first operation. In a router inside the cluster, one queue serves all tables. */
+  /** The table named in the subject. In a router inside the cluster, one queue serves all tables. */
   readonly table: string;
   open: Call[];
   /** When the open batch must be sent, if it is being delayed. */
@@ -127,7 +127,7 @@ export function createNodeQueues(config: RouterConfig, ports: NodeQueuePorts): N
         lane,
         access,
         subject,
-        table: table.def.name,
+        table: valuesOf,
         open: [],
         window: windows.of(node, operation),
         messagesInFlight: 0,

@@ -176,9 +176,10 @@ export function createRequestHandler(
       if (request.subject === subjects.settle && rows === undefined)
         return [{ kind: "reply", to: request.from, body: {} }, ...transactions.recover(request.body, context)];
       const group = groupOf(request.user, services.config.clientGroups ?? noGroups);
-      const { table, op, isWellFormed } = parseSubject(request.subject);
-      const usesReserve = table === clusterTable && op !== transactOp;
-      const caller = { user: request.user, group, trace: request.trace, arrival, usesReserve };
+      const { table, op, isWellFormed, isSheddable } = parseSubject(request.subject);
+      // Requests that are never shed must find room among queries. Watches last long, so they get only half of it.
+      const reserveAccess = isSheddable ? 0 : table === clusterTable ? 1 : 0.5;
+      const caller = { user: request.user, group, trace: request.trace, arrival, reserveAccess };
       const admitted = tracker.admit(request.from, caller, context);
       if (!admitted.ok) {
         arrival?.detector.finished(false);

@@ -91,8 +91,8 @@ export class PendingRequest {
 }
 
 export interface Caller extends Pick<PendingRequest, "user" | "group" | "trace" | "arrival"> {
-  /** Cluster operations may exceed the limits slightly, so that an overloaded cluster can be examined. */
-  readonly usesReserve: boolean;
+  /** The part of the reserve beyond the limits that the request may use, from 0 to 1. */
+  readonly reserveAccess: number;
 }
 
 export interface RequestTracker {
@@ -168,7 +168,7 @@ export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimit
     hasRoom: (user) =>
       open.size < maxRequests && bytes + limits.requestBytes <= limits.routerBytes && quota.hasRoom(user),
     admit(from, caller, context) {
-      const reserve = caller.usesReserve ? maxRequests * reserveShare : 0;
+      const reserve = maxRequests * reserveShare * caller.reserveAccess;
       if (open.size >= maxRequests + reserve) return overloaded("requests");
       if (bytes + emptyRequestBytes > limits.routerBytes) return overloaded("bytes");
       const refused = quota.take(caller.user, context.nowMs, reserve);

@@ -73,8 +73,8 @@ class Query implements Arrival {
 
 /** The cost of a rejection, relative to starting a query. */
 const rejectionCost = 1 / 8;
-/** Under overload: the intended and the maximum time in the queue. */
-const targetWaitMs = 100;
+/** Under overload: the intended and the max time in the queue. A shorter queue runs empty when the process is paused. */
+const targetWaitMs = 250;
 const maxWaitMs = 1000;
 const sweepIntervalMs = 200;
 const executionReserveMs = 100;
@@ -86,6 +86,8 @@ const maxIdleGroups = 1024;
 
 export class Admission implements EarlyShedding {
   queued = 0;
+  /** The time of the router's current step. */
+  nowMs = 0;
   private queuedBytes = 0;
   private readonly groups = new Map<string, Group>();
   /** Groups with queued queries, in round-robin order. */
@@ -214,7 +216,12 @@ export class Admission implements EarlyShedding {
   /** Whether the next group has a query that can start. A client has only one group. */
   private canResume(): boolean {
     const group = this.turns.first;
-    return !this.isBlocked() && group?.queue.turnTo((tenant) => !this.waitsForSlot(group, tenant)) === true;
+    if (group === undefined || this.isBlocked()) return false;
+    return group.queue.first?.tenant === noTenant || this.turnToReadyTenant(group);
+  }
+
+  private turnToReadyTenant(group: Group): boolean {
+    return group.queue.turnTo((tenant) => !this.waitsForSlot(group, tenant));
   }
 
   private start(query: Query, context: Context): Effects {
@@ -306,7 +313,7 @@ export class Admission implements EarlyShedding {
     if (known !== undefined) return known;
     if (this.groups.size >= maxIdleGroups)
       for (const other of this.groups.values()) if (other.detector.backlog === 0) this.groups.delete(other.name);
-    const detector = new OverloadDetector();
+    const detector = new OverloadDetector(this);
     const slots = new TenantSlots(limits.routerRequests * (user === "" ? 1 : limits.userShare));
     const group: Group = {
       name,

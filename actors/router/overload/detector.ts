@@ -11,6 +11,11 @@ const minGrowingIntervals = 3;
 const deadlineShare = 0.5;
 /** Overload ends when nothing has been shed for this long. */
 const holdMs = 1000;
+/**
+ * It also ends when the group has had no backlog for this share of an interval. Otherwise the short queue of an overload
+ * would keep cutting bursts that could be served, and each of them would prolong it.
+ */
+const idleShare = 0.25;
 
 export class OverloadDetector {
   /** Requests that have arrived and have no reply yet. */
@@ -26,19 +31,30 @@ export class OverloadDetector {
   private startMs = Number.NEGATIVE_INFINITY;
   private growingIntervals = 0;
   private overloadedUntilMs = Number.NEGATIVE_INFINITY;
+  /** Time without a backlog in this interval, and when the backlog last ended. */
+  private idleMs = 0;
+  private emptySinceMs = 0;
+
+  /** `clock` holds the time of the router's current step. */
+  constructor(private readonly clock: { readonly nowMs: number }) {}
 
   isOverloaded(nowMs: number): boolean {
-    return nowMs < this.overloadedUntilMs;
+    return nowMs < this.overloadedUntilMs && !this.hasSpareTime(nowMs);
   }
 
   arrived(timeoutMs: number, nowMs: number): void {
+    if (this.backlog === 0) {
+      if (this.hasSpareTime(nowMs)) this.overloadedUntilMs = Number.NEGATIVE_INFINITY;
+      this.idleMs += nowMs - this.emptySinceMs;
+      this.emptySinceMs = nowMs;
+    }
     if (nowMs - this.startMs >= intervalMs) this.closeInterval(timeoutMs, nowMs);
     this.backlog++;
     this.deficit++;
   }
 
   finished(wasDropped: boolean): void {
-    this.backlog--;
+    if (--this.backlog === 0) this.emptySinceMs = this.clock.nowMs;
     if (wasDropped) {
       this.dropped++;
       return;
@@ -52,10 +68,14 @@ export class OverloadDetector {
     if (this.isOverloaded(nowMs)) this.overloadedUntilMs = nowMs + holdMs;
   }
 
+  private hasSpareTime(nowMs: number): boolean {
+    return this.backlog === 0 && this.idleMs + nowMs - this.emptySinceMs >= idleShare * intervalMs;
+  }
+
   private closeInterval(timeoutMs: number, nowMs: number): void {
     const { served, dropped } = this;
     const spanMs = nowMs - this.startMs;
-    const hasPaused = this.backlog === 0 && spanMs > 2 * intervalMs;
+    const hasPaused = this.idleMs >= idleShare * intervalMs;
     const hasGrown = !hasPaused && served > 0 && this.minDeficit - this.previousMinDeficit > served * minGrowth;
     this.growingIntervals = hasGrown ? this.growingIntervals + 1 : 0;
     this.servedPerMs = served / spanMs;
@@ -66,6 +86,7 @@ export class OverloadDetector {
     this.minDeficit = this.deficit;
     this.served = 0;
     this.dropped = 0;
+    this.idleMs = 0;
     this.startMs = nowMs;
   }
 }

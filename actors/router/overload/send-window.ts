@@ -55,20 +55,21 @@ export class SendWindow {
   /** Takes a slot for the call, or queues the call and returns false. */
   enter(call: Call): boolean {
     const group = this.groupOf(call);
+    const { tenant = noTenant } = call;
     const { value } = this.limit;
-    const hasRoom = this.inFlight < value || (group.inFlight < value * lightShare && this.inFlight < 2 * value);
+    const hasRoom = this.inFlight < value || this.isLightGroup(group);
     // A write with an unknown outcome has had its turn. Queuing it again could leave the outcome unknown for good.
     if (
       this.kind === "prepare" ||
       (call.maybeDone && this.inFlight < 2 * value) ||
       (hasRoom && group.waiting.length === 0) ||
-      this.isLightTenant(group, call)
+      (!group.waiting.has(tenant) && this.isLightTenant(group, tenant))
     ) {
       this.count(group, call, 1);
       return true;
     }
     if (group.waiting.length === 0) this.turns.push(group);
-    group.waiting.push(call.tenant ?? noTenant, call);
+    group.waiting.push(tenant, call);
     return false;
   }
 
@@ -81,7 +82,7 @@ export class SendWindow {
 
   /** Gives a free slot, if there is one, to the next waiting call. */
   next(): Call | undefined {
-    const group = this.inFlight < this.limit.value ? this.turns.shift() : undefined;
+    const group = this.inFlight < this.limit.value || this.turnToLightCall() ? this.turns.shift() : undefined;
     if (group === undefined) return undefined;
     if (group.waiting.length > 1) this.turns.push(group);
     const call = group.waiting.shift();
@@ -107,9 +108,25 @@ export class SendWindow {
     return this.turns.extract(() => true).flatMap(({ waiting }) => waiting.extract(() => true));
   }
 
+  /** Light groups and tenants can keep the window above its limit for good, so a waiting one has the same right. */
+  private turnToLightCall(): boolean {
+    for (let left = this.turns.length; left > 0; left--) {
+      const group = this.turns.first as GroupState;
+      if (this.isLightGroup(group)) return true;
+      const hasFewTenants = group.waiting.tenants < 1 / lightShare;
+      if (hasFewTenants && group.waiting.turnTo((tenant) => this.isLightTenant(group, tenant))) return true;
+      this.turns.push(this.turns.shift() as GroupState);
+    }
+    return false;
+  }
+
+  private isLightGroup({ inFlight }: GroupState): boolean {
+    return inFlight < this.limit.value * lightShare && this.inFlight < 2 * this.limit.value;
+  }
+
   /** A light tenant passes the backlog of a few heavy ones. If many tenants wait, it takes its turn like them. */
-  private isLightTenant({ tenants, waiting }: GroupState, { tenant = noTenant }: Call): boolean {
-    if (tenant === noTenant || waiting.has(tenant) || waiting.tenants >= 1 / lightShare) return false;
+  private isLightTenant({ tenants, waiting }: GroupState, tenant: TenantGroup): boolean {
+    if (tenant === noTenant || waiting.tenants >= 1 / lightShare) return false;
     const { value } = this.limit;
     return (tenants.get(tenant) ?? 0) < value * lightShare && this.inFlight < 2 * value * (1 - lightShare);
   }

@@ -27,6 +27,8 @@ export class LoadModel {
   nowMs = 0;
   sent = 0;
   isStalled = false;
+  /** Operations per second of each node. */
+  rate = nodeRate;
   private readonly pending = new Map<unknown, Omit<Reply, "atMs" | "fault">>();
   private readonly nodes = new Map<string, { credit: number; readonly queue: { ask: Ask; count: number }[] }>();
 
@@ -84,7 +86,7 @@ export class LoadModel {
 
   private serve(): void {
     for (const node of this.nodes.values()) {
-      node.credit += (nodeRate * tickMs) / 1000;
+      node.credit += (this.rate * tickMs) / 1000;
       for (let next = node.queue[0]; next !== undefined && next.count <= node.credit; next = node.queue[0]) {
         node.credit -= next.count;
         node.queue.shift();

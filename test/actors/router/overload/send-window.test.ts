@@ -12,4 +12,18 @@ describe("send window", () => {
     while (window.enter(call(true)));
     assert.equal(window.inFlight, 2 * window.limit.value);
   });
+
+  const callers = {
+    group: (group: string): Call => ({ operation: { group } }) as Call,
+    tenant: (tenant: string): Call => ({ tenant, operation: { group: "g" } }) as Call,
+  };
+  for (const [kind, callOf] of Object.entries(callers))
+    it(`serves a waiting ${kind} while light ones keep the window above its limit`, () => {
+      const window = new SendWindow("scan");
+      for (let index = 0; index < 70; index++) assert.ok(window.enter(callOf(`light${index % 12}`)));
+      while (window.enter(callOf("other")));
+      assert.equal(window.next(), undefined);
+      window.release(callOf("other"));
+      assert.deepEqual([window.next(), window.next()], [callOf("other"), undefined]);
+    });
 });

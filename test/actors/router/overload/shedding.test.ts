@@ -46,6 +46,17 @@ for (const reach of ["core", "edge"] as const) {
       assert.ok([...model.executed].every((key, index) => key === `a${index}`));
     });
 
+    it("stops shedding bursts that it can serve once an overload has ended", () => {
+      const model = new LoadModel(reach);
+      model.run(6, 5);
+      assert.ok(model.failures.length > 0);
+      model.rate = 100 * nodeRate;
+      model.run(6, 0, () => model.put(model.nowMs % 500 === 0 ? 2000 : 0));
+      model.run(1);
+      assert.equal(model.replies.length, model.sent);
+      assert.equal(model.failures.filter(({ sentMs }) => sentMs >= 8000).length, 0);
+    });
+
     it("serves closed-loop callers that keep a long queue", () => {
       const model = new LoadModel(reach);
       model.run(8, 0, () => model.put(3 * nodeRate - model.sent + model.replies.length));
@@ -88,6 +99,15 @@ describe("overload", () => {
     world.answer(world.onlyAsk, { kind: "answer", body: {} });
     model.run(24);
     assert.deepEqual([model.replies.length, model.failures.length], [model.sent, 1]);
+  });
+
+  it("does not keep a client from watching while queries fill its request limit", () => {
+    const model = new LoadModel("edge");
+    const { world } = model;
+    model.put(limits.routerRequests + 300, { deadlineMs: 60_000 });
+    model.run(0.6);
+    world.ask("foreshard.query.t.watch", {});
+    assert.ok(world.asks.some((ask) => execOf(ask).parts.some(({ ops }) => ops[0]?.op === "changes")));
   });
 
   it("extends the timeout of attempts while a node replies slowly", () => {
