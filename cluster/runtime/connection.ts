@@ -21,6 +21,7 @@ import {
 import { type Fault, fault, ok, type Result } from "../../src/kernel/fault.js";
 import { type Boundary, createBoundary } from "../platform/boundary.js";
 import { type NatsAddress, tlsOptionsOf } from "./nats-address.js";
+import { usePooledCommands } from "./pooled-commands.js";
 
 export interface OpenConnectionOptions {
   readonly address: NatsAddress;
@@ -65,7 +66,9 @@ const connectTimeoutMs = 3000;
 export async function openConnection(options: OpenConnectionOptions): Promise<Result<Connection>> {
   try {
     const backoff = createBackoff();
-    return ok(watch(await connect(natsOptionsOf(options, backoff)), options, backoff));
+    const nats = await connect(natsOptionsOf(options, backoff));
+    usePooledCommands(nats);
+    return ok(watch(nats, options, backoff));
   } catch (error) {
     return { ok: false, fault: refusalOf(error, options.address) };
   }

@@ -14,27 +14,31 @@ export interface Sender {
 const maxCacheEntries = 1024;
 const maxCachedBytes = 1024;
 
-export function createSenderReader(): (msg: Msg) => Result<Sender> {
-  const cache = new Map<string, Result<Sender>>();
-  return (msg) => {
-    const key = rawHeadersOf(msg);
-    if (key === undefined) return parseSender(msg);
-    const cached = cache.get(key);
-    if (cached !== undefined) return cached;
-    if (cache.size >= maxCacheEntries) cache.clear();
-    const sender = parseSender(msg);
-    cache.set(key, sender);
-    return sender;
-  };
+interface Entry {
+  readonly headers: Buffer;
+  readonly sender: Result<Sender>;
 }
 
-/** Uses private fields of the NATS library. If they are missing, nothing is cached. */
-function rawHeadersOf(msg: Msg): string | undefined {
-  const { _rdata: bytes, _msg: frame } = msg as { _rdata?: unknown; _msg?: { hdr?: number } };
-  const length = frame?.hdr ?? 0;
-  if (!(bytes instanceof Uint8Array) || length <= 0 || length > Math.min(bytes.length, maxCachedBytes))
-    return undefined;
-  return Buffer.from(bytes.buffer, bytes.byteOffset, length).toString("latin1");
+export function createSenderReader(): (msg: Msg) => Result<Sender> {
+  const cache = new Map<string, Entry>();
+  /** Messages of one connection arrive in runs, and a comparison is much cheaper than building a key. */
+  let last: Entry | undefined;
+  return (msg) => {
+    // These fields of the NATS library are private. If they are missing, nothing is cached.
+    const { _rdata: bytes, _msg: frame } = msg as { _rdata?: unknown; _msg?: { hdr?: number } };
+    const length = frame?.hdr ?? 0;
+    if (!(bytes instanceof Uint8Array) || length <= 0 || length > Math.min(bytes.length, maxCachedBytes))
+      return parseSender(msg);
+    if (last?.headers.compare(bytes, 0, length) === 0) return last.sender;
+    const key = Buffer.from(bytes.buffer, bytes.byteOffset, length).toString("latin1");
+    last = cache.get(key);
+    if (last === undefined) {
+      if (cache.size >= maxCacheEntries) cache.clear();
+      last = { headers: Buffer.alloc(length, key, "latin1"), sender: parseSender(msg) };
+      cache.set(key, last);
+    }
+    return last.sender;
+  };
 }
 
 function parseSender(msg: Msg): Result<Sender> {

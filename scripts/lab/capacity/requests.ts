@@ -2,7 +2,9 @@
 
 import { connect as connectNats, createInbox } from "nats";
 import { connect, FaultError } from "../../../cluster/client/index.js";
+import { usePooledCommands } from "../../../cluster/runtime/pooled-commands.js";
 import { isFields } from "../../../src/kernel/fields.js";
+import { IdMap } from "../../../src/kernel/id-map.js";
 import { packMessage, unpack } from "../../../src/kernel/msgpack.js";
 import { subjects } from "../../../src/names/subjects.js";
 import type { Login } from "../live/query-client.js";
@@ -75,8 +77,9 @@ async function librarySender({ login, deadlineMs }: SenderOptions): Promise<Send
 /** Avoids `nats.request`, whose promise and timer per request would take CPU from the cluster. */
 async function routerSender({ login, deadlineMs }: SenderOptions): Promise<Sender> {
   const nats = await connectNats({ ...login, servers: [...login.servers], maxReconnectAttempts: -1 });
+  usePooledCommands(nats);
   const inbox = `${createInbox(login.inboxPrefix)}.`;
-  const pending = new Map<number, { readonly done: Done; readonly sentMs: number }>();
+  const pending = new IdMap<Done>();
   const bodies: Record<Operation, (row: number) => object> = {
     get: (row) => ({ key: keyOf(row), deadlineMs }),
     put: (row) => ({ key: keyOf(row), doc: document, deadlineMs }),
@@ -93,7 +96,7 @@ async function routerSender({ login, deadlineMs }: SenderOptions): Promise<Sende
     return code;
   };
   const finish = (id: number, code: string | undefined): void => {
-    pending.get(id)?.done(code);
+    pending.get(id)?.(code);
     pending.delete(id);
   };
   nats.subscribe(`${inbox}*`, {
@@ -102,16 +105,14 @@ async function routerSender({ login, deadlineMs }: SenderOptions): Promise<Sende
       finish(Number(reply.subject.slice(inbox.length)), codeOf(reply.data));
     },
   });
-  setInterval(() => {
-    const cutoffMs = performance.now() - deadlineMs - replyGraceMs;
-    for (const [id, { sentMs }] of pending) {
-      if (sentMs > cutoffMs) break;
-      finish(id, "NO_REPLY");
-    }
-  }, 250).unref();
   let lastId = 0;
+  let expiredId = 0;
+  const expireUpTo = (id: number): void => {
+    while (expiredId < id) finish(++expiredId, "NO_REPLY");
+  };
+  setInterval(() => setTimeout(expireUpTo, deadlineMs + replyGraceMs, lastId).unref(), 250).unref();
   return (operation, row, done) => {
-    pending.set(++lastId, { done, sentMs: performance.now() });
+    pending.set(++lastId, done);
     encoded[operation][row] ??= Buffer.from(packMessage(bodies[operation](row)));
     nats.publish(subjects.query(tableName, operation), encoded[operation][row], { reply: inbox + lastId });
   };

@@ -1,0 +1,32 @@
+// Tests the optimizations that depend on private parts of the NATS library, against a real server.
+
+import assert from "node:assert/strict";
+import { headers, type Msg } from "nats";
+import { usePooledCommands } from "../../../cluster/runtime/pooled-commands.js";
+import { createSenderReader } from "../../../cluster/runtime/sender.js";
+import { Bench, unwrap } from "../nats-server/support.js";
+
+describe("NATS library fast paths", () => {
+  const bench = new Bench();
+  after(() => bench.close());
+
+  it("keep subjects intact, and tell senders apart in any order", async () => {
+    const nats = await bench.connection(await bench.engine(), "core");
+    assert.ok(usePooledCommands(nats));
+    const messages: Msg[] = [];
+    nats.subscribe("foreshard.größe.*", { callback: (_error, message) => void messages.push(message) });
+    const users = ["ann", "ann", "bob", "anna", "ann", "bob", "bob"];
+    for (const user of users) {
+      const named = headers();
+      named.set("Nats-Request-Info", JSON.stringify({ user }));
+      nats.publish(`foreshard.größe.${user}`, "body", { headers: named });
+    }
+    await nats.flush();
+    const senders = messages.map(createSenderReader());
+    assert.deepEqual(
+      messages.map(({ subject }, at) => `${subject} ${unwrap(senders[at] ?? assert.fail()).user}`),
+      users.map((user) => `foreshard.größe.${user} ${user}`),
+    );
+    assert.equal(senders[0], senders[4], "the result is cached");
+  });
+});
