@@ -56,7 +56,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
   const power = createCapacityMeter(capacityLimit, {
     objectiveMs: objectiveOf(config),
     resources: wiring.resources,
-    storedWorkPerCore: readStoredCapacity(wiring.store),
+    stored: readStoredCapacity(wiring.store),
   });
   const reportDemand = createDemandReporter();
   const state: NodeState = {

@@ -33,7 +33,10 @@ export function scaleNodes(state: LeaderState, draft: Draft, context: Context): 
   memory.nextAtMs = context.nowMs + Math.min(checkIntervalMs, policy.roundMs);
   for (const node of expiredAbsent(draft.view, context.wallMs)) draft.emit({ kind: "nodeRemoved", node });
   if (scaling === undefined) return cancelDrains(draft);
-  if (memory.term !== term) state.scaling = { ...createScalingMemory(), term, total: memory.total };
+  if (memory.term !== term) {
+    const inherited = draft.view.scaling === undefined ? {} : { inheritedAtMs: context.nowMs };
+    state.scaling = { ...createScalingMemory(), ...inherited, term, total: memory.total };
+  }
   const isSettled = leadership.kind === "leading" && context.nowMs - leadership.sinceMs >= settledMs;
   const nodes = scaledNodes(state, draft.view, scaling, context.wallMs);
   if (!isSettled || nodes === undefined) return;

@@ -163,8 +163,10 @@ export interface ScalingMemory {
   /** Recent total demand, as reported by the nodes. */
   loads: readonly { readonly atMs: number; readonly qps: number; readonly work: number }[];
   price: MeanPrice | undefined;
-  /** When the cluster was last saturated. */
+  /** When the cluster was last saturated, or rejected queries for no known reason. */
   saturatedAtMs: number;
+  /** When this leader took over from another, whose record of saturation is lost. */
+  readonly inheritedAtMs: number;
   /** When nodes were last starting or being filled. */
   growingAtMs: number;
   answer: ScalingDecision | undefined;

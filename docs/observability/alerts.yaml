@@ -65,6 +65,13 @@ groups:
         annotations:
           summary: "The cluster is saturated; the bottleneck is {{ $labels.resource }}"
           action: "foreshard health shows the evidence and the remedy"
+      - alert: ForeshardRejecting
+        expr: max(foreshard_unexplained_rejections) == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Queries are rejected, although no node is short of CPU or disk"
+          action: "foreshard health; check the NATS servers and the network"
       - alert: ForeshardNeedsNodes
         expr: max(foreshard_more_nodes_help) == 1
         for: 5m

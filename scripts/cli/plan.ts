@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import type { HealthReport, MoveInfo, PlanInfo } from "../../cluster/client/index.js";
 import { planSummary } from "../../cluster/monitoring/messages/health.js";
 import { adviceSentences, plannedSteps, timeOfDay } from "../../cluster/monitoring/messages/plan.js";
+import { isTroubled } from "../../src/health/verdict.js";
 import { isLegacyLearningReason } from "../../src/legacy/messages.js";
 import { formatDuration } from "../../src/text/duration.js";
 import { UsageError } from "./failure.js";
@@ -150,8 +151,8 @@ async function advise(options: CommonOptions): Promise<void> {
   if (options.json === true) return writeJson(scaling === undefined ? { advice, health } : { advice, scaling, health });
   await writeVerdict(health);
   for (const { scaling: own } of plans) if (own?.text !== undefined) await write(`${own.text}\n`);
-  // Give no advice while saturated: the forecast may predate the overload, and nodes may not be the bottleneck.
-  if (health.verdict.state === "saturated") return;
+  // Give no advice under overload: the forecast may predate the overload, and nodes may not be the bottleneck.
+  if (isTroubled(health.verdict)) return;
   const silent = plans.find(({ silence }) => silence !== undefined);
   if (advice.length === 0)
     return note(`no advice: ${silent?.silence ?? "no node has reported its capacity"}; try again later`);

@@ -19,7 +19,7 @@ export const adviceFor: Readonly<Record<Bottleneck, Advice>> = {
   machine: {
     addNodes: "elsewhere",
     effectOfNodes: "More nodes on the same machine would not help",
-    action: "Add nodes on another machine, or move other processes off this one",
+    action: "Add nodes on another machine, raise the container's CPU limit, or move other processes away",
   },
   disk: {
     addNodes: "elsewhere",

@@ -39,7 +39,7 @@ export function assessHealth(nodes: readonly NodeSignals[]): HealthReport {
   const shortage = causes.find((cause) => cause.bottleneck === "cpu" || cause.bottleneck === "limit");
   const isUneven = shortage !== undefined && othersHaveRoom(assessed);
   const advice = main === shortage && isUneven ? imbalanceAdvice : adviceFor[bottleneck];
-  const alsoShort = shortage !== undefined && main !== shortage && !isUneven && advice.addNodes === "no";
+  const alsoShort = shortage !== undefined && advice.addNodes !== "yes" && !isUneven && bottleneck !== "machine";
   const verdict: HealthVerdict = {
     state: "saturated",
     bottleneck,
@@ -52,6 +52,11 @@ export function assessHealth(nodes: readonly NodeSignals[]): HealthReport {
       : `${advice.effectOfNodes}. ${advice.action}`,
   };
   return { verdict, nodes: lines };
+}
+
+/** Whether the cluster is saturated or has an unexplained problem. Either rules out fewer nodes. */
+export function isTroubled({ state, remedy }: Pick<HealthVerdict, "state" | "remedy">): boolean {
+  return state === "saturated" || remedy !== "";
 }
 
 export function unknownVerdict(summary: string): HealthVerdict {

@@ -40,6 +40,10 @@ export type NodeCapacity = Readonly<z.output<typeof nodeCapacitySchema>>;
 export const peerCapacitySchema = z.object({
   /** Median capacity per core of the nodes that have measured it, if there are any. */
   workPerCore: positive.optional(),
+  /** The uncertainty of that estimate. */
+  uncertainty: positive.optional(),
+  /** Median work per query of the nodes that serve queries, if there are any. */
+  workPerQuery: positive.optional(),
   /** Nodes on the same machine, including this one. */
   nodesOnMachine: positive,
 });
@@ -49,10 +53,14 @@ export type PeerCapacity = Readonly<z.output<typeof peerCapacitySchema>>;
 export function peerCapacityOf(own: NodeCapacity, all: readonly NodeCapacity[]): PeerCapacity {
   const measured = all
     .filter(({ source }) => source === "saturation" || source === "extrapolated" || source === "stored")
-    .flatMap(({ workPerCore }) => workPerCore ?? [])
+    .flatMap(({ workPerCore, uncertainty }) => (workPerCore === undefined ? [] : { workPerCore, uncertainty }))
+    .sort((a, b) => a.workPerCore - b.workPerCore);
+  const prices = all
+    .flatMap(({ qps, capacityWork, capacityQps }) => (qps > 0 && capacityWork ? capacityWork / capacityQps : []))
     .sort((a, b) => a - b);
   return {
-    workPerCore: measured[(measured.length - 1) >> 1],
+    ...measured[(measured.length - 1) >> 1],
+    workPerQuery: prices[(prices.length - 1) >> 1],
     nodesOnMachine: Math.max(1, all.filter(({ machine }) => machine === own.machine).length),
   };
 }

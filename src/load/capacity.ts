@@ -10,7 +10,7 @@ import { type CapacityLimit, ConfiguredCapacity } from "./capacity-limit.js";
 import type { NodeCapacity, PeerCapacity } from "./capacity-report.js";
 import type { WorkDone } from "./cost-model.js";
 import { Delays } from "./delays.js";
-import { afterLimitChange, assumedEstimate, observe, priorEstimate } from "./efficiency.js";
+import { afterLimitChange, assumedEstimate, observe, type Prior, priorEstimate } from "./efficiency.js";
 import type { Pressure } from "./pressure.js";
 import { availableCpu, type ResourceGauge } from "./resources.js";
 import { bottleneckOf } from "./saturation.js";
@@ -36,7 +36,7 @@ export interface MeterOptions {
   /** Without a gauge, the node is assumed to have one core. */
   readonly resources?: ResourceGauge | undefined;
   /** The estimate of the node's previous run. */
-  readonly storedWorkPerCore?: number | undefined;
+  readonly stored?: Prior | undefined;
 }
 
 /** Utilisation at which a modelled node reaches its capacity. Queueing delay grows quickly above it. */
@@ -48,11 +48,13 @@ const mixMs = 4000;
 const coresMs = 10_000;
 
 export function createCapacityMeter(limit: CapacityLimit | undefined, options: MeterOptions = {}): CapacityMeter {
-  const { objectiveMs = limits.defaultLatencyObjectiveMs, resources, storedWorkPerCore } = options;
+  const { objectiveMs = limits.defaultLatencyObjectiveMs, resources, stored } = options;
   const configured = limit === undefined ? undefined : new ConfiguredCapacity(limit);
   const delays = new Delays();
   const slowdown = createSlowdown();
-  let efficiency = storedWorkPerCore === undefined ? assumedEstimate : priorEstimate(storedWorkPerCore, "stored");
+  let efficiency = stored === undefined ? assumedEstimate : priorEstimate(stored, "stored");
+  /** Applies until this node has served queries of its own. */
+  let peersWorkPerQuery = 1;
   let nodesOnMachine = 1;
   let cores = Math.min(1, resources?.take().cpu.quota?.cores ?? 1);
   let pressure: Pressure | undefined;
@@ -80,7 +82,8 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
     const saturatedMs = bottleneck === undefined ? 0 : (pressure?.saturatedMs ?? 0) + spanMs;
     // A window in which the limit changed mixes two different nodes, and the first includes start-up.
     if (isNewLimit) efficiency = afterLimitChange(efficiency);
-    else
+    // While NATS is the bottleneck, throughput and latency say nothing about this node.
+    else if (bottleneck !== "nats")
       efficiency = observe(efficiency, {
         spanMs,
         work: work * perSecond,
@@ -112,7 +115,7 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
     if (configured !== undefined)
       return { ...common, capacityQps: configured.qps, basis: "configured", source: "configured", uncertainty: 1 };
     const capacityWork = cores * efficiency.workPerCore;
-    const capacityQps = mix.work > 0 ? (capacityWork * mix.queries) / mix.work : capacityWork;
+    const capacityQps = mix.work > 0 ? (capacityWork * mix.queries) / mix.work : capacityWork / peersWorkPerQuery;
     const basis = efficiency.source === "assumed" ? "assumed" : "learned";
     const { workPerCore, source, uncertainty } = efficiency;
     return { ...common, workPerCore, source, uncertainty, capacityWork, capacityQps, basis };
@@ -133,10 +136,11 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
     readCpuLimit() {
       cpuLimit = resources?.cpuLimit?.();
     },
-    notePeers({ nodesOnMachine: nodes, workPerCore }) {
+    notePeers({ nodesOnMachine: nodes, workPerCore, uncertainty, workPerQuery }) {
       nodesOnMachine = nodes;
+      peersWorkPerQuery = workPerQuery ?? peersWorkPerQuery;
       if (workPerCore !== undefined && (efficiency.source === "assumed" || efficiency.source === "peers"))
-        efficiency = priorEstimate(workPerCore, "peers");
+        efficiency = priorEstimate({ workPerCore, uncertainty }, "peers");
     },
     note(interval) {
       const { spanMs, unserved = 0, followerWork = 0, unservedWork = 0 } = interval;

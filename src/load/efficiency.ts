@@ -52,27 +52,32 @@ const usualThreadShare = 0.8;
 const maxEvidenceMs = 10_000;
 const minLoad = 0.01;
 const saturatedUncertainty = 1.25;
+/** The min uncertainty of an estimate that was measured under other conditions. */
+const priorUncertainty = 2;
+
+/** An estimate that was not measured by this process. */
+export interface Prior {
+  readonly workPerCore: number;
+  readonly uncertainty?: number | undefined;
+}
 
 export const assumedEstimate: Estimate = {
-  ...priorEstimate(100_000, "assumed"),
-  uncertainty: 4,
+  ...priorEstimate({ workPerCore: 100_000, uncertainty: 4 }, "assumed"),
   evidenceMs: 0,
   peakLoad: 0,
 };
 
-/** An estimate that was not measured by this process. It holds until there is a substantial load. */
-export function priorEstimate(workPerCore: number, source: Efficiency["source"]): Estimate {
-  return { workPerCore, source, uncertainty: 2, evidenceMs: 1000, peakLoad: 0.5, usefulShare: 0.65 };
+/** A prior holds until there is a substantial load. */
+export function priorEstimate(prior: Prior, source: Efficiency["source"]): Estimate {
+  const { workPerCore } = prior;
+  const uncertainty = Math.max(priorUncertainty, prior.uncertainty ?? 0);
+  return { workPerCore, source, uncertainty, evidenceMs: 1000, peakLoad: 0.5, usefulShare: 0.65 };
 }
 
 /** Work per core depends on the CPU limit, because a throttled node works in larger batches. */
 export function afterLimitChange(before: Estimate): Estimate {
-  const prior = priorEstimate(before.workPerCore, before.source);
-  return {
-    ...before,
-    uncertainty: Math.max(before.uncertainty, prior.uncertainty),
-    evidenceMs: Math.min(before.evidenceMs, prior.evidenceMs),
-  };
+  const { uncertainty, evidenceMs } = priorEstimate(before, before.source);
+  return { ...before, uncertainty, evidenceMs: Math.min(before.evidenceMs, evidenceMs) };
 }
 
 export function observe(before: Estimate, seen: Observation): Estimate {

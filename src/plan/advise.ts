@@ -2,6 +2,7 @@
 
 import type { Policy } from "../config/policy.js";
 import type { HealthVerdict } from "../health/report.js";
+import { isTroubled } from "../health/verdict.js";
 import { capacityOf, type LoadModel, matrixOf } from "./load-model.js";
 import { beginOf } from "./price.js";
 
@@ -38,19 +39,19 @@ export function advise(model: LoadModel, { risk }: Policy): readonly Advice[] {
 }
 
 /**
- * Advises fewer nodes only if they suffice at the low end of the capacity estimate. Observed saturation overrides the
+ * Advises fewer nodes only if they suffice at the low end of the capacity estimate. Observed trouble overrides the
  * estimate: the advice is then never fewer nodes, and for the present more only if they would help.
  */
 export function cautiousAdvice(
   advice: readonly Advice[],
   uncertainty: number,
-  { state, addNodes }: Pick<HealthVerdict, "state" | "addNodes">,
+  verdict: Pick<HealthVerdict, "state" | "addNodes" | "remedy">,
 ): readonly Advice[] {
   return advice.map((step, at) => {
     const { nodesNeeded: needed, nodesThere: present } = step;
-    if (state !== "saturated")
+    if (!isTroubled(verdict))
       return { ...step, nodesNeeded: Math.max(needed, Math.min(present, needed * uncertainty)) };
-    if (addNodes !== "no") return { ...step, nodesNeeded: Math.max(needed, present + 1) };
+    if (verdict.addNodes !== "no") return { ...step, nodesNeeded: Math.max(needed, present + 1) };
     return { ...step, nodesNeeded: at === 0 ? present : Math.max(needed, present) };
   });
 }

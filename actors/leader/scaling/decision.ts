@@ -8,6 +8,7 @@ import type { Policy, ScalingPolicy } from "../../../src/config/policy.js";
 import { horizonSteps } from "../../../src/forecast/horizons.js";
 import { clusterHealth } from "../../../src/health/cluster.js";
 import type { HealthVerdict } from "../../../src/health/report.js";
+import { isTroubled } from "../../../src/health/verdict.js";
 import type { Context } from "../../../src/kernel/context.js";
 import type { ClusterView } from "../../../src/ledger/view.js";
 import type { NodeCapacity } from "../../../src/load/capacity-report.js";
@@ -35,6 +36,7 @@ export function createScalingMemory(): ScalingMemory {
     loads: [],
     price: undefined,
     saturatedAtMs: Number.NEGATIVE_INFINITY,
+    inheritedAtMs: Number.NEGATIVE_INFINITY,
     growingAtMs: Number.NEGATIVE_INFINITY,
     answer: undefined,
     asked: [],
@@ -82,6 +84,7 @@ export function decide(state: LeaderState, view: ClusterView, facts: Facts, cont
   if (before.awaitedMs > 0 || [...view.moves.values()].some(({ cause }) => cause === "join"))
     memory.growingAtMs = context.nowMs;
   const { verdict } = clusterHealth(view, state.sessions);
+  if (isTroubled(verdict)) memory.saturatedAtMs = context.nowMs;
   const answer = verdict.state === "saturated" ? underSaturation(inputs, verdict) : byLoad(inputs);
   if (answer === undefined) return before;
   const acts = policy.mode === "reactive" || policy.mode === "predictive";
@@ -124,11 +127,20 @@ function underSaturation(inputs: Inputs, verdict: HealthVerdict): ScalingDecisio
   });
   // The load and its forecast may call for more nodes than the saturation does.
   const planned = verdict.addNodes === "yes" ? byLoad(inputs) : undefined;
-  memory.saturatedAtMs = context.nowMs;
   memory.recomputeAtMs = 0;
   memory.needed = planned === undefined ? nodes : Math.max(nodes, memory.needed);
   if (planned !== undefined) memory.answer = planned;
-  return planned !== undefined && planned.wanted > nodes ? planned : answerOf(inputs, nodes, why);
+  if (planned === undefined) return withPlannedGrowth(inputs, nodes, why);
+  return planned.wanted > nodes ? planned : answerOf(inputs, nodes, why);
+}
+
+/** Load that more nodes could not serve must not drive the count, but growth that was planned before it goes ahead. */
+function withPlannedGrowth(inputs: Inputs, nodes: number, why: string): ScalingDecision {
+  const next = inputs.state.scaling.answer?.next;
+  if (next === undefined || next.nodes <= nodes) return answerOf(inputs, nodes, why);
+  return next.atMs > inputs.context.wallMs
+    ? { ...answerOf(inputs, nodes, why), next }
+    : answerOf(inputs, next.nodes, `the forecast calls for ${next.nodes} nodes`);
 }
 
 /** Returns undefined if no evaluation is due. */
@@ -150,6 +162,8 @@ function byLoad(inputs: Inputs): ScalingDecision | undefined {
   if (answer.wanted >= before.nodes) return answer;
   if (context.nowMs - memory.saturatedAtMs < slotMs || reports.some(isSaturated))
     return answerOf(inputs, before.nodes, "the cluster was saturated recently; keeping the node count");
+  if (context.nowMs - memory.inheritedAtMs < slotMs)
+    return answerOf(inputs, before.nodes, "the leader changed recently; keeping the node count");
   const safe = Math.min(before.nodes, nodesFor(inputs, load * capacityUncertainty(reports)));
   return safe > answer.wanted
     ? answerOf(inputs, safe, "the capacity estimate is too uncertain for fewer nodes")

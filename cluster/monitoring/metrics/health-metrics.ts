@@ -1,11 +1,13 @@
 // Metrics of the health verdict, and of each node's capacity and pressure.
 
 import { bottlenecks } from "../../../src/health/report.js";
+import { isTroubled } from "../../../src/health/verdict.js";
 import type { ClusterMonitor } from "../collector/monitor.js";
 import type { MetricSet } from "./metric-set.js";
 
 export function healthMetrics({ gauge }: MetricSet, monitor: Pick<ClusterMonitor, "health">): () => void {
   const saturated = gauge("foreshard_saturated", "1 while the cluster is saturated");
+  const unexplained = gauge("foreshard_unexplained_rejections", "1 while queries are rejected without a bottleneck");
   const bottleneck = gauge("foreshard_bottleneck", "1 for the resource that limits the cluster", ["resource"]);
   const helps = gauge("foreshard_more_nodes_help", "1 if more nodes would relieve the bottleneck", ["where"]);
   const source = gauge("foreshard_node_capacity_source", "1 for the source of the capacity estimate", [
@@ -28,6 +30,7 @@ export function healthMetrics({ gauge }: MetricSet, monitor: Pick<ClusterMonitor
 
   return () => {
     const { verdict, nodes } = monitor.health();
+    unexplained(Number(verdict.state === "unknown" && isTroubled(verdict)));
     if (verdict.state !== "unknown") {
       saturated(Number(verdict.state === "saturated"));
       for (const resource of bottlenecks) bottleneck(Number(verdict.bottleneck === resource), { resource });

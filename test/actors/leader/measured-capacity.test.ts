@@ -108,6 +108,26 @@ describe("planning and scaling by measured capacity", () => {
     assert.equal(run(2, { work: 20 }).scaling?.nodes, 3);
   });
 
+  it("neither removes nodes nor advises fewer while queries are rejected for no known reason", () => {
+    const { sim, run } = cluster(4, { mode: "reactive", scaling: { ...scaling, horizonMs: 12_000 } });
+    for (const node of sim.nodes.values()) node.signals = { intervalMs: 1000, unexplainedShedQps: 50 };
+    const troubled = run(12, { work: 20 });
+    assert.deepEqual([troubled.scaling?.nodes, troubled.advice?.[0]?.nodesNeeded], [4, 4]);
+    for (const node of sim.nodes.values()) node.signals = undefined;
+    assert.equal(run(4, { work: 20 }).scaling?.nodes, 3);
+  });
+
+  it("keeps the hold after saturation when the leader changes", () => {
+    const { sim, run } = cluster(4, { mode: "reactive", scaling: { ...scaling, horizonMs: 12 * 60_000 } });
+    sim.startMember("c2");
+    run(8, { work: 200 });
+    run(3, { work: 200, bottleneck: "nats" });
+    sim.kill("c1");
+    sim.until("another leader", () => sim.elected().length > 1);
+    assert.equal(run(40, { work: 20 }).scaling?.nodes, 4);
+    assert.equal(run(40, { work: 20 }).scaling?.nodes, 3);
+  });
+
   it("scales in only if the low end of the estimate allows it", () => {
     const { run } = cluster(4, { mode: "reactive", scaling: { ...scaling, horizonMs: 12_000 } });
     const uncertain = run(12, { work: 100, uncertainty: 3 });

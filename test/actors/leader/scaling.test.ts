@@ -7,6 +7,7 @@ import { subjects } from "../../../src/names/subjects.js";
 import { quietForecaster, type RecordNews } from "../../../src/protocol/forecast.js";
 import { encodeNews } from "../../../src/protocol/forecast-codec.js";
 import { goodRecord } from "../../src/forecast/records.js";
+import { saturated } from "../../src/health/nodes.js";
 import { createTable, Sim } from "./world.js";
 
 const slotMs = 2000;
@@ -36,11 +37,13 @@ function cluster(nodes: number, copies = 2, nameOf = (at: number): string => `n$
     const up = [...sim.nodes.values()].filter(({ alive }) => alive);
     for (const one of up) one.power = { qps: load / up.length, capacityQps, basis: "configured" };
   };
-  const say = (load: number, ageSlots = 0, record: RecordNews = goodRecord): void => {
+  const say = (load: number | ((step: number) => number), ageSlots = 0, record: RecordNews = goodRecord): void => {
     const total = {
       slotMs,
       origin: Math.floor((1_700_000_000_000 + sim.nowMs) / slotMs) - 1 - ageSlots,
-      steps: new Float32Array(horizonSteps * quantileCount).fill(load),
+      steps: Float32Array.from({ length: horizonSteps * quantileCount }, (_, at) =>
+        typeof load === "number" ? load : load(Math.floor(at / quantileCount)),
+      ),
       record,
     };
     const news = { forecaster, slotMs: [1000, 5000], models: [], series: [], total };
@@ -78,6 +81,22 @@ describe("the leader's autoscaling", () => {
     live(4, 100, 330);
     assert.ok([...(sim.view().held.get("n4") ?? [])].length > 0, "it has its part of the data");
     assert.doesNotMatch(told().text, /starting/);
+  });
+
+  it("requests the nodes that it had planned, although another bottleneck saturates the cluster", () => {
+    const { sim, ask, say, told, follow } = cluster(2);
+    follow(2, 6);
+    ask(100);
+    for (let slot = 0; slot < 4; slot++) {
+      say((step) => (step < 8 ? 100 : 330));
+      sim.pass(slotMs);
+    }
+    assert.equal(told().nodes, 2);
+    for (const node of sim.nodes.values()) node.power = saturated(node.id, { bottleneck: "nats" });
+    sim.pass(slotMs);
+    assert.match(told().text, /NATS.*would not help/);
+    sim.pass(8 * slotMs);
+    assert.equal(told().nodes, 4);
   });
 
   it("drains, releases and removes surplus nodes without losing a replica", () => {

@@ -447,6 +447,7 @@ export class ScriptedNode {
   parked: number[] | undefined;
   /** The load and capacity that the node reports. */
   power: NodeCapacity | undefined;
+  signals: Heartbeat["signals"];
   /** Longest lease granted to this process so far, by the node's own count. */
   grants = 0;
 
@@ -529,6 +530,7 @@ export class ScriptedNode {
       freeBytes: this.freeBytes,
       parked: this.parked,
       power: this.power,
+      signals: this.signals,
     };
   }
 }

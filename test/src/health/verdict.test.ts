@@ -26,6 +26,7 @@ describe("health verdict", () => {
     "a configured limit": [[saturated("n1", { bottleneck: "limit" })], "limit yes"],
     "a shared machine": [[saturated("n1", { bottleneck: "machine" })], "machine elsewhere"],
     "a full disk": [[{ ...idle("n1"), diskFull: true }], "disk elsewhere"],
+    "a full disk and a lack of CPU": [[{ ...idle("n1"), diskFull: true }, saturated("n2", { shedQps: 0 })], "disk yes"],
     "slow appends": [[saturated("n1", { bottleneck: "nats" })], "nats no"],
     "a key that fills its node": [[withKey(saturated("n1"), 0.9), idle("n2")], "hotKey no"],
     "a key that would fit on its own node": [[withKey(saturated("n1"), 0.55)], "cpu yes"],

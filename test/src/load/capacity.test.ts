@@ -10,12 +10,14 @@ const peakPerCore = 100_000;
 class BatchingNode {
   cores = 0.2;
   appendMs = 1;
+  maxMessages = Number.POSITIVE_INFINITY;
   private served = 0;
   readonly meter;
 
-  constructor(storedWorkPerCore?: number) {
+  constructor(workPerCore?: number, uncertainty?: number) {
+    const stored = workPerCore === undefined ? undefined : { workPerCore, uncertainty };
     const resources = { machine: "m", take: () => this.use(), cpuLimit: () => this.cores };
-    this.meter = createCapacityMeter(undefined, { resources, storedWorkPerCore });
+    this.meter = createCapacityMeter(undefined, { resources, stored });
   }
 
   run(seconds: number, offered: number, maxServed = peakPerCore * this.cores): NodeCapacity {
@@ -28,7 +30,11 @@ class BatchingNode {
 
   private use(): ResourceUse {
     const [coresPerWork, coresPerMessage] = [0.6 / peakPerCore, 30 / peakPerCore];
-    const messages = Math.min(5 + this.served, (this.cores - this.served * coresPerWork) / coresPerMessage);
+    const messages = Math.min(
+      5 + this.served,
+      this.maxMessages,
+      (this.cores - this.served * coresPerWork) / coresPerMessage,
+    );
     const own = this.served * coresPerWork + messages * coresPerMessage;
     const pools = { machine: { cores: 8, used: 1 }, quota: { cores: this.cores, used: own } };
     const cpu = { own, thread: own, waiting: 0, ...pools };
@@ -94,6 +100,30 @@ describe("measured capacity", () => {
       reports.map(({ source, capacityQps }) => `${source} ${Math.round(capacityQps)}`),
       ["peers 10000", "stored 16000"],
     );
+  });
+
+  it("is no more certain for being stored or passed to a peer", () => {
+    const restarted = new BatchingNode(50_000, 3).run(2, 0);
+    const added = new BatchingNode();
+    added.meter.notePeers(peerCapacityOf(added.meter.power, [restarted]));
+    const certain = new BatchingNode(50_000, 1.25).run(2, 0);
+    assert.deepEqual([restarted.uncertainty, added.run(2, 0).uncertainty, certain.uncertainty], [3, 3, 2]);
+  });
+
+  it("assumes the query mix of its peers until it has served queries", () => {
+    const peer = { ...new BatchingNode(50_000).run(2, 0), qps: 100, capacityQps: 500 };
+    const added = new BatchingNode();
+    added.meter.notePeers(peerCapacityOf(added.meter.power, [peer]));
+    assertWithin(added.run(2, 0), 500, 1.01);
+  });
+
+  it("is unchanged by a period in which NATS is the bottleneck", () => {
+    const node = new BatchingNode();
+    const { capacityQps } = node.run(60, 40_000);
+    node.appendMs = 400;
+    node.maxMessages = 10;
+    assert.equal(node.run(300, 15_000, 8000).pressure?.bottleneck, "nats");
+    assertWithin(node.run(1, 0), capacityQps, 1.01);
   });
 
   it("does not mistake compilation at a moderate load for saturation", () => {
