@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Cleanup, withCleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
+import { reportingSteal } from "../live/steal.js";
 import type { OpenLoopGenerator } from "./generator.js";
 import { findCapacity, type Ramp } from "./ramp.js";
 import type { Mix, Path } from "./requests.js";
@@ -74,7 +75,7 @@ export class Suite {
       const rate = options.warmUpRate ?? 2 * startRates[mix];
       await generator.run(mix, { rate, seconds: this.seconds(warmUpSeconds) });
       await testbed.cluster.limitNodes();
-      const result = await work(testbed, generator);
+      const result = await reportingSteal(() => work(testbed, generator));
       if (!testbed.cluster.hasEnded()) for (const line of await testbed.events()) printProgress(`  ${line}`);
       return result;
     });

@@ -1,0 +1,23 @@
+// Reports CPU time that the hypervisor gave to other virtual machines, which makes throughput figures unreliable.
+
+import { readFile } from "node:fs/promises";
+import { printProgress } from "./figures.js";
+
+const minReportedShare = 0.02;
+/** The columns of /proc/stat up to `steal`. Later ones are included in these. */
+const columns = 8;
+
+export async function reportingSteal<T>(work: () => Promise<T>): Promise<T> {
+  const before = await readTicks();
+  const result = await work();
+  const ticks = (await readTicks()).map((count, at) => count - (before[at] ?? 0));
+  const share = (ticks[columns - 1] ?? 0) / ticks.reduce((sum, count) => sum + count, 0);
+  if (share >= minReportedShare) printProgress(`  the hypervisor took ${(100 * share).toFixed(0)} % of the CPU time`);
+  return result;
+}
+
+/** Empty without /proc. */
+async function readTicks(): Promise<number[]> {
+  const [, ...ticks] = (await readFile("/proc/stat", "utf8").catch(() => "")).split(/\s+/, columns + 1);
+  return ticks.map(Number);
+}
