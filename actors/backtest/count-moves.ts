@@ -6,7 +6,8 @@ import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
 import { drainTransfers } from "../../src/placement/drain.js";
 import { balancePrimaries } from "../../src/placement/handovers.js";
 import type { LoadOf } from "../../src/placement/layout.js";
-import { countsOf } from "../../src/placement/load.js";
+import { countOn, countsOf } from "../../src/placement/load.js";
+import { choosePrimary } from "../../src/placement/promote.js";
 import { rebalance } from "../../src/placement/rebalance.js";
 import { swapPrimaries } from "../../src/placement/swaps.js";
 import { placesAfter } from "../../src/plan/load-model.js";
@@ -42,6 +43,19 @@ export function startCountMoves(
     return moves.length >= perCluster || moves.filter(({ from, to }) => from === node || to === node).length >= perNode;
   };
 
+  // Like the leader, hand over a draining node's primaries before its replicas are copied.
+  const isOpen = (node: string): boolean => open.some(({ id }) => id === node);
+  for (const fragment of view.fragments.values()) {
+    const { id, primary: from } = fragment;
+    if (isOpen(from) || !isMovable(fragment)) continue;
+    const to = choosePrimary(view, fragment, counts, { able: isOpen, lsnOf: () => 0 });
+    if (to === undefined || !isOpen(to)) continue;
+    countOn(counts, from).primaries--;
+    countOn(counts, to).primaries++;
+    start({ fragment: id, from, to, copies: false, cause: "drain" });
+  }
+  if (started.length > 0) return started;
+
   for (const { fragment, from, to } of drainTransfers(view, counts, { ring, isMovable, mayTake, isBusy, loadOf }))
     start({ fragment: fragment.id, from, to, copies: true, cause: "drain" });
   const transfers = rebalance(view, counts, {
@@ -55,10 +69,9 @@ export function startCountMoves(
     if (!isBusy(from) && !isBusy(to)) start({ fragment: fragment.id, from, to, copies: true, cause: "join" });
   if (cluster.moves().some(({ copies }) => copies)) return started;
 
-  const mayGain = (node: string): boolean => open.some(({ id }) => id === node);
-  const movable = (fragment: FragmentView, to: string): boolean => isMovable(fragment) && mayGain(to);
+  const movable = (fragment: FragmentView, to: string): boolean => isMovable(fragment) && isOpen(to);
   const limit = view.fragments.size;
-  let shifts = balancePrimaries(view, countsOf(view), limit, movable, { mayGain, loadOf });
+  let shifts = balancePrimaries(view, countsOf(view), limit, movable, { mayGain: isOpen, loadOf });
   if (shifts.length === 0 && cluster.moves().length === 0) shifts = swapPrimaries(view, limit, movable, loadOf);
   for (const { fragment, to } of shifts)
     start({ fragment: fragment.id, from: fragment.primary, to, copies: false, cause: "join" });

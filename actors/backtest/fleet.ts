@@ -72,7 +72,7 @@ export class Fleet {
     this.step(nowMs);
   }
 
-  /** Completes the starts and moves that end by `nowMs`, in order, each of which may allow further moves. */
+  /** During a resize, completes the starts and moves that end by `nowMs`, in order, each of which may allow further moves. */
   advance(nowMs: number): void {
     while (this.isResizing) {
       const nextMs = Math.min(this.cluster.nextLandingMs(), ...this.starting.map(({ readyMs }) => readyMs));
@@ -81,7 +81,6 @@ export class Fleet {
       this.cluster.land(atMs);
       this.step(atMs);
     }
-    this.cluster.land(nowMs);
   }
 
   private step(nowMs: number): void {

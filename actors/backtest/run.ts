@@ -125,8 +125,9 @@ export function runBacktest(life: BacktestOptions): Outcome {
     const measured = measure(nowMs);
     const thenMs = nowMs + shape.windowMs;
     forecastSource.publish(thenMs, shape.windowMs);
-    plan(thenMs);
     fleet.advance(thenMs);
+    plan(thenMs);
+    simulated.land(thenMs);
     scaler?.(thenMs, measured);
     if ((nowMs / shape.windowMs) % progressEveryWindows === 0) onProgress(nowMs / totalMs);
   }

@@ -117,4 +117,13 @@ describe("backtest: nodes", () => {
     const warm = bytesAfter(12);
     assert.ok(warm > 0 && warm < 0.15 * share, `${warm / share} of a full copy`);
   });
+
+  it("hands over a draining node's primaries before it copies anything, as the leader does", () => {
+    const { fleet, moves } = start();
+    fleet.resize(shape.nodes - 1, 0);
+    assert.deepEqual(
+      moves.map(({ kind }) => kind),
+      new Array(fragments / shape.nodes).fill("handOver"),
+    );
+  });
 });
