@@ -3,7 +3,7 @@
 
 import type { Policy } from "../../src/config/policy.js";
 import { quantileCount } from "../../src/forecast/quantiles.js";
-import { evaluationsPerSlot, resizeCostSlots } from "../../src/scaling/settings.js";
+import { evaluationsPerSlot } from "../../src/scaling/settings.js";
 import { defaultTargetOptions, type Recommendation, targetNodes } from "../../src/scaling/target.js";
 import { noMemory, type Outlook, wantedNodes } from "../../src/scaling/wanted.js";
 import { accuracyProblem } from "../leader/planner/load-forecast.js";
@@ -79,7 +79,7 @@ function byForecast(fleet: Fleet, cluster: SimulatedCluster, options: Options): 
       risk: policy.risk,
       horizonMs: forecastSteps * slotMs,
       present: fleet.target,
-      changeMs: resizeCostSlots * slotMs,
+      fullShare: policy.fullShare,
     });
     memory = answer.memory;
     return answer.wanted;

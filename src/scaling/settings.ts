@@ -5,7 +5,5 @@
 export const reactiveTarget = 0.7;
 /** Evaluations per slot. The current load is averaged over the time between two of them. */
 export const evaluationsPerSlot = 6;
-/** Fixed cost of a resize, in slots of running the whole cluster. */
-export const resizeCostSlots = 4;
 /** Until it is measured, start-up time is a slot divided by this: two minutes by default. */
 export const startsPerSlot = 15;

@@ -3,9 +3,10 @@
 // removed when the saving exceeds the cost of removing and re-adding them. If the horizon is too short to show that,
 // past idle time also counts (ski rental: at most twice the cost of the offline optimum).
 // - No scale-in without a trusted forecast, or on one that is a guess.
-// - Never fewer nodes than the current load needs. If load outgrows the cluster, the forecast was wrong and the peak is
-//   unknown, so the count jumps straight to the highest recent requirement.
-// - Scale-in leaves headroom, because forecasts vary slightly between evaluations.
+// - Never fewer nodes than the current load needs. If load outgrows both the cluster and the forecast's interval, the
+//   peak is unknown, so the count jumps straight to the highest recent requirement.
+// - Headroom is the forecast's upper quantile, which the forecaster derives from its own errors. A scale-in must hold
+//   at a higher quantile than a scale-out, so that the count does not flap.
 // - The result is within the configured bounds.
 
 import { valueAt } from "../forecast/paths.js";
@@ -31,7 +32,9 @@ export interface ScalingInput {
   readonly outlook: Outlook | undefined;
   /** Load at which one node is full. */
   readonly nodeLoad: number;
-  /** The factor by which `nodeLoad` may be too high. Scale-in assumes that it is. Default: 1. */
+  /** `nodeLoad` as a share of the node's capacity. The rest absorbs imbalance and errors. Default: 1. */
+  readonly fullShare?: number;
+  /** The factor by which the capacity may be overestimated. Scale-in assumes that it is. Default: 1. */
   readonly uncertainty?: number;
   /** Accepted probability, per step, that load exceeds total capacity. */
   readonly risk: number;
@@ -46,8 +49,8 @@ export interface ScalingInput {
   readonly most: number;
   /** Current node count, including requested nodes and excluding leaving ones. */
   readonly present: number;
-  /** Fixed cost of a resize, as running time of the whole cluster. Filling and draining are charged separately. */
-  readonly changeMs: number;
+  /** Fixed cost of a resize, as running time of the whole cluster. Default: a multiple of `moveMs`. */
+  readonly changeMs?: number;
   readonly memory: ScalingMemory;
 }
 
@@ -83,12 +86,21 @@ const distrustHorizons = 1 / 6;
 const sampleHorizons = 1 / 72;
 /** Growth is extrapolated only above this forecast quantile; below it, changes are expected fluctuation. */
 const surpriseLevel = 0.9;
-/** Multiplier on the accepted risk. Growth detection and remembered peaks correct a shortfall quickly. */
+/** Load above this forecast quantile shows that the forecast is wrong. */
+const missLevel = 0.99;
+/** Multipliers on the accepted risk: for adding nodes, where growth detection corrects a shortfall, and for removing. */
 const riskFactor = 2;
+const scaleInRiskFactor = 1;
+/** Errors may use this part of the capacity above `nodeLoad`. Imbalance between nodes takes the rest. */
+const errorReserve = 0.5;
+/** The fixed cost of a resize in fill times, and its bounds in horizons. */
+const changeFills = 1;
+const minChangeHorizons = 1 / 72;
+const maxChangeHorizons = 1 / 3;
+/** The min factor on the median for a scale-in, even with an exact forecast: a drain leaves the load uneven at first. */
+const minScaleInHeadroom = 1.1;
 /** Quantile used beyond the provisioning lead time. The median would remove nodes only to add them again. */
 const farLevel = 0.75;
-/** Factor on the forecast load for scale-in. Prevents flapping when load is near a node-count boundary. */
-const scaleInHeadroom = 1.1;
 
 export function wantedNodes(needs: ScalingInput): ScalingDecision {
   const { nowMs, present, memory, least, most, horizonMs } = needs;
@@ -99,7 +111,8 @@ export function wantedNodes(needs: ScalingInput): ScalingDecision {
   );
   const isWithinForecast = outlook !== undefined && needs.load <= valueAt(outlook.quantiles, 0, surpriseLevel);
   const soon = nodesFor(needs, needs.load + (isWithinForecast ? 0 : growthOf(needs)));
-  const missedMs = soon > present ? nowMs : memory.missedMs;
+  const isForeseen = outlook !== undefined && needs.load <= valueAt(outlook.quantiles, 0, missLevel);
+  const missedMs = soon > present && !isForeseen ? nowMs : memory.missedMs;
   const answer = (wanted: number, why: string, next?: ScalingDecision["next"]): ScalingDecision => ({
     wanted,
     next,
@@ -110,7 +123,7 @@ export function wantedNodes(needs: ScalingInput): ScalingDecision {
   if (present > most) return answer(most, `${counted(most)} the maximum`);
   const missedRecently = nowMs - missedMs < distrustHorizons * horizonMs;
   const remembered = neededMs.findLastIndex((atMs) => nowMs - atMs < rememberedHorizons * horizonMs);
-  const required = missedRecently ? Math.max(soon, Math.min(most, remembered)) : now;
+  const required = missedRecently ? Math.max(soon, Math.min(most, remembered)) : Math.max(now, Math.min(soon, most));
   const surprise = `the load is about to need ${soon} nodes, more than forecast; it recently needed ${remembered}`;
   if (outlook === undefined)
     return required > present
@@ -188,20 +201,28 @@ function needWithHeadroom(steps: readonly Step[], nodes: readonly number[], plan
  * determine whether a resize pays off.
  */
 function stepsOf(needs: ScalingInput, { endsMs, quantiles }: Outlook, now: number): Step[] {
-  const needAt = (step: number, level: number, room = 1): number =>
-    nodesFor(needs, room * valueAt(quantiles, step * quantileCount, level));
-  const sureLevel = Math.max(farLevel, 1 - riskFactor * needs.risk);
+  const { fullShare = 1, uncertainty = 1, risk } = needs;
+  const loadAt = (step: number, level: number): number => valueAt(quantiles, step * quantileCount, level);
+  const coveredAt = (step: number, level: number): number =>
+    Math.max(loadAt(step, 0.5), loadAt(step, level) * fullShare ** errorReserve);
+  const needAt = (step: number, level: number): number => nodesFor(needs, coveredAt(step, level));
+  const sureLevel = Math.max(farLevel, 1 - riskFactor * risk);
+  const scaleInLevel = Math.max(farLevel, 1 - scaleInRiskFactor * risk);
   const highest = endsMs.reduce((most, _, step) => Math.max(most, needAt(step, 1 - needs.risk)), now);
   const sureMs = leadMs(needs, highest - needs.least);
   return endsMs.map((endMs, step) => {
     const beginMs = step === 0 ? 0 : (endsMs[step - 1] ?? 0);
     const level = beginMs <= sureMs ? sureLevel : farLevel;
     const need = needAt(step, level);
+    const firmLoad = Math.max(
+      coveredAt(step, beginMs <= sureMs ? scaleInLevel : level),
+      loadAt(step, 0.5) * Math.max(minScaleInHeadroom, uncertainty * fullShare),
+    );
     return {
       beginMs,
       endMs,
       need: step === 0 ? Math.max(now, need) : need,
-      firmNeed: needAt(step, level, Math.max(scaleInHeadroom, needs.uncertainty ?? 1)),
+      firmNeed: nodesFor(needs, firmLoad),
     };
   });
 }
@@ -223,14 +244,21 @@ function fillMs({ moveMs, movedAtOnce }: ScalingInput, nodes: number): number {
 /** Node time spent starting, filling or draining, plus the fixed cost of a resize. */
 function changeCost(needs: ScalingInput, from: number, to: number): number {
   const moving = to > from ? leadMs(needs, to - from) : fillMs(needs, from - to);
-  return Math.abs(to - from) * moving + needs.changeMs * Math.max(from, to);
+  return Math.abs(to - from) * moving + changeMsOf(needs) * Math.max(from, to);
+}
+
+/** Moves slow the cluster down while they run, so nodes that return with their data make a resize cheap. */
+function changeMsOf({ changeMs, moveMs, horizonMs }: ScalingInput): number {
+  const costMs = Math.max(minChangeHorizons * horizonMs, changeFills * moveMs);
+  return changeMs ?? Math.min(maxChangeHorizons * horizonMs, costMs);
 }
 
 /** Node time wasted on surplus nodes since the last resize, capped at the fixed cost of a resize. */
-function idleCost({ nowMs, present, memory, changeMs }: ScalingInput, neededMs: readonly number[], to: number): number {
+function idleCost(needs: ScalingInput, neededMs: readonly number[], to: number): number {
+  const { nowMs, present, memory } = needs;
   if (to >= present) return 0;
   const sinceMs = Math.max(neededMs[to + 1] ?? memory.changedMs, memory.changedMs);
-  return Math.min(changeMs * present, (present - to) * (nowMs - sinceMs));
+  return Math.min(changeMsOf(needs) * present, (present - to) * (nowMs - sinceMs));
 }
 
 function counted(nodes: number): string {

@@ -17,7 +17,7 @@ import { capacityUncertainty } from "../../../src/plan/capacities.js";
 import type { TotalNews } from "../../../src/protocol/forecast.js";
 import { activeNodes, type ScaledNode } from "../../../src/scaling/nodes.js";
 import type { ScalingOrder } from "../../../src/scaling/order.js";
-import { evaluationsPerSlot, reactiveTarget, resizeCostSlots, startsPerSlot } from "../../../src/scaling/settings.js";
+import { evaluationsPerSlot, reactiveTarget, startsPerSlot } from "../../../src/scaling/settings.js";
 import { defaultTargetOptions, targetNodes } from "../../../src/scaling/target.js";
 import { noMemory, type Outlook, type ScalingDecision, wantedNodes } from "../../../src/scaling/wanted.js";
 import { capacityReports } from "../capacity.js";
@@ -164,7 +164,7 @@ function byLoad(inputs: Inputs): ScalingDecision | undefined {
     return answerOf(inputs, before.nodes, "the cluster was saturated recently; keeping the node count");
   if (context.nowMs - memory.inheritedAtMs < slotMs)
     return answerOf(inputs, before.nodes, "the leader changed recently; keeping the node count");
-  const safe = Math.min(before.nodes, nodesFor(inputs, load * capacityUncertainty(reports)));
+  const safe = Math.min(before.nodes, nodesFor(inputs, load * capacityUncertainty(reports) * policy.fullShare));
   return safe > answer.wanted
     ? answerOf(inputs, safe, "the capacity estimate is too uncertain for fewer nodes")
     : answer;
@@ -191,7 +191,7 @@ function byForecast(inputs: Inputs, load: number): ScalingDecision {
     least,
     most,
     present: before.nodes,
-    changeMs: resizeCostSlots * slotMs,
+    fullShare: policy.fullShare,
     memory: memory.answer?.memory ?? noMemory(wallMs),
   });
   return doubt === undefined ? answer : { ...answer, why: `${answer.why}; ${doubt}` };

@@ -19,6 +19,12 @@ function sure(loads: readonly number[]): Outlook {
   };
 }
 
+/** A constant forecast whose 90 % quantile is `spread` above the median. */
+function uncertain(load: number, spread: number): Outlook {
+  const row = [-1, -1, -0.5, 0, 0.5, 1, 1.3, 2].map((offset) => load * (1 + offset * spread));
+  return { ...sure(new Array<number>(12).fill(load)), quantiles: new Array<number[]>(12).fill(row).flat() };
+}
+
 const needs: ScalingInput = {
   nowMs: 100 * hourMs,
   load: 450,
@@ -56,6 +62,24 @@ describe("target node count", () => {
     assert.equal(wantedNodes({ ...needs, load: 200, outlook: sure(lull) }).wanted, 5);
     const night = new Array<number>(12).fill(90);
     assert.equal(wantedNodes({ ...needs, load: 90, outlook: sure(night) }).wanted, 1);
+  });
+
+  it("follows a short trough if nodes fill quickly", () => {
+    const outlook = sure([200, 200, 450, 450, 450, 450, 450, 450, 450, 450, 450, 450]);
+    const { changeMs: _, ...measured } = { ...needs, load: 200, outlook, memory: noMemory(needs.nowMs) };
+    const wantedAt = (moveMs: number): number => wantedNodes({ ...measured, moveMs }).wanted;
+    assert.deepEqual([wantedAt(minuteMs), wantedAt(30 * minuteMs)], [3, 5]);
+  });
+
+  it("leaves as much headroom as the forecast's errors require", () => {
+    const wantedAt = (spread: number): number =>
+      wantedNodes({ ...needs, outlook: uncertain(450, spread), nodeLoad: 100, fullShare: 0.85 }).wanted;
+    assert.deepEqual([0, 0.1, 0.5, 1].map(wantedAt), [5, 5, 7, 9]);
+  });
+
+  it("adds only the missing nodes for a load within the forecast's interval", () => {
+    const { memory } = wantedNodes({ ...needs, load: 1150, present: 12, nowMs: needs.nowMs - 72 * hourMs });
+    assert.equal(wantedNodes({ ...needs, load: 320, present: 3, outlook: uncertain(250, 0.15), memory }).wanted, 4);
   });
 
   it("does not flap under constant load near a threshold", () => {
