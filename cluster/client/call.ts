@@ -13,12 +13,8 @@ import { errorWithoutStack, FaultError } from "../platform/fault-error.js";
 import { snapshot } from "./snapshot.js";
 
 export type Fields = Readonly<Record<string, unknown>>;
-export interface Call {
-  /** Returns the reply body or throws a `FaultError`. */
-  (subject: string, body: Fields): Promise<Fields>;
-  /** Like `.then(convert)` on the call, but saves a promise per request. */
-  readonly converting?: <T>(subject: string, body: Fields, convert: (reply: Fields) => T) => Promise<T>;
-}
+/** Returns the reply body or throws a `FaultError`. */
+export type Call = (subject: string, body: Fields) => Promise<Fields>;
 
 /** One attempt. `done` is called once, within the request's deadline, with the reply body or `{fault}`. */
 export type Ask = (subject: string, body: Fields, done: (answer: unknown) => void, trace?: string) => void;
@@ -53,33 +49,24 @@ export function createCall(ask: Ask, shed?: (subject: string) => Fault | undefin
   }
 
   /** Recovery waits two microtasks, by which time its promise is linked to the caller's for the stack trace. */
-  function failed<T>(asked: Asked, answer: unknown, convert: (reply: Fields) => T): Promise<T> {
+  function failed(asked: Asked, answer: unknown): Promise<Fields> {
     if (isRejection(answer)) return rejectSoon(answer.fault);
     return Promise.resolve()
       .then()
-      .then(() => recover(asked, answer))
-      .then(convert);
+      .then(() => recover(asked, answer));
   }
 
-  function converting<T>(subject: string, fields: Fields, convert: (reply: Fields) => T): Promise<T> {
+  return (subject, fields) => {
     const early = shed?.(subject);
     if (early !== undefined) return rejectSoon(early);
     return new Promise((resolve) => {
       const askedMs = performance.now();
       const body = snapshot(fields);
-      ask(subject, body, (answer) => {
-        const isReply = isFields(answer) && !("fault" in answer);
-        resolve(isReply ? convert(answer) : failed({ subject, body, askedMs }, answer, convert));
-      });
+      ask(subject, body, (answer) =>
+        resolve(isFields(answer) && !("fault" in answer) ? answer : failed({ subject, body, askedMs }, answer)),
+      );
     });
-  }
-
-  return Object.assign((subject: string, fields: Fields) => converting(subject, fields, fieldsOf), { converting });
-}
-
-/** Calls and converts the reply. `convert` must not throw. */
-export function callFor<T>(call: Call, subject: string, body: Fields, convert: (reply: Fields) => T): Promise<T> {
-  return call.converting?.(subject, body, convert) ?? call(subject, body).then(convert);
+  };
 }
 
 function isRetried(why: Fault): boolean {

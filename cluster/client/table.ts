@@ -4,7 +4,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { limits } from "../../src/config/limits.js";
 import { afterPartialWork, FaultError, notRepeatable } from "../platform/fault-error.js";
-import { type Call, callFor, type Fields, newRequestId, withoutUndefined } from "./call.js";
+import { type Call, type Fields, newRequestId, withoutUndefined } from "./call.js";
 import { noteOperators } from "./operators.js";
 import { checkChange, checkOptions, checkSteps, optionRules } from "./options.js";
 import { snapshot } from "./snapshot.js";
@@ -55,7 +55,7 @@ export class Table<Doc extends object = Fields> {
   get(key: Key, options?: GetOptions): Promise<Row<Doc> | null> {
     // Adding a field to a spread object is several times slower in V8.
     const body = options ? Object.assign(withoutUndefined(options), { key }) : { key };
-    return callFor(this.call, this.getSubject, body, rowIn<Doc>);
+    return this.call(this.getSubject, body).then(rowIn<Doc>);
   }
 
   /** Returns up to 1,000 rows in the order of `keys`, with null for missing ones. The result is not a snapshot. */
@@ -273,7 +273,7 @@ export class Table<Doc extends object = Fields> {
       return Promise.reject(error);
     }
     if (body.requestId === undefined) body.requestId = newRequestId();
-    return callFor(this.call, this.subjectOf(op), body, versionIn);
+    return this.call(this.subjectOf(op), body).then(versionIn);
   }
 
   private ask(op: string, fields: object): Promise<Fields> {
