@@ -348,7 +348,7 @@ function startsPerTurn(): number {
 }
 
 function shortQueueLength({ detector }: Group): number {
-  return Math.max(2 * startsPerTurn(), detector.servedPerMs * targetWaitMs);
+  return Math.max(2 * startsPerTurn(), detector.servedPerMs * Math.min(targetWaitMs, detector.timeoutMs / 2));
 }
 
 function hasWaitedTooLong({ startByMs, arrivedMs, detector }: Query, nowMs: number): boolean {

@@ -22,6 +22,8 @@ export class OverloadDetector {
   backlog = 0;
   /** Throughput in the last interval. */
   servedPerMs = 0;
+  /** The timeout of the latest request. */
+  timeoutMs = Number.POSITIVE_INFINITY;
   /** Requests not served so far, including the dropped ones. */
   private deficit = 0;
   private minDeficit = 0;
@@ -49,6 +51,7 @@ export class OverloadDetector {
       this.emptySinceMs = nowMs;
     }
     if (nowMs - this.startMs >= intervalMs) this.closeInterval(timeoutMs, nowMs);
+    this.timeoutMs = timeoutMs;
     this.backlog++;
     this.deficit++;
   }

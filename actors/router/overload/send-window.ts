@@ -110,6 +110,8 @@ export class SendWindow {
 
   /** Light groups and tenants can keep the window above its limit for good, so a waiting one has the same right. */
   private turnToLightCall(): boolean {
+    // The remaining slots are for calls that do not wait.
+    if (this.inFlight >= 2 * this.limit.value * (1 - lightShare)) return false;
     for (let left = this.turns.length; left > 0; left--) {
       const group = this.turns.first as GroupState;
       if (this.isLightGroup(group)) return true;

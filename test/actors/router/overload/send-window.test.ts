@@ -13,6 +13,14 @@ describe("send window", () => {
     assert.equal(window.inFlight, 2 * window.limit.value);
   });
 
+  it("keeps slots for such retries while many groups wait", () => {
+    const window = new SendWindow("write");
+    for (let index = 0; index < 2000; index++) window.enter({ operation: { group: `g${index % 40}` } } as Call);
+    for (let index = 0; index < 40; index++) window.release({ operation: { group: `g${index}` } } as Call);
+    while (window.next() !== undefined);
+    assert.ok(window.enter(call(true)));
+  });
+
   const callers = {
     group: (group: string): Call => ({ operation: { group } }) as Call,
     tenant: (tenant: string): Call => ({ tenant, operation: { group: "g" } }) as Call,
