@@ -60,7 +60,7 @@ export interface ScalingMemory {
   readonly neededMs: readonly number[];
   /** When the node count last changed. */
   readonly changedMs: number;
-  /** When the load last needed more nodes than there were, or was about to. */
+  /** When an unforeseen load last needed more nodes than there were, or was about to. */
   readonly missedMs: number;
   /** Recent load samples, newest last. */
   readonly seen: readonly { readonly atMs: number; readonly load: number }[];
@@ -214,10 +214,11 @@ function stepsOf(needs: ScalingInput, { endsMs, quantiles }: Outlook, now: numbe
     const beginMs = step === 0 ? 0 : (endsMs[step - 1] ?? 0);
     const level = beginMs <= sureMs ? sureLevel : farLevel;
     const need = needAt(step, level);
-    const firmLoad = Math.max(
-      coveredAt(step, beginMs <= sureMs ? scaleInLevel : level),
-      loadAt(step, 0.5) * Math.max(minScaleInHeadroom, uncertainty * fullShare),
-    );
+    const firmLevel = beginMs <= sureMs ? scaleInLevel : level;
+    const median = loadAt(step, 0.5);
+    // The errors of the forecast and of the capacity estimate are independent.
+    const worstLoad = median + Math.hypot(loadAt(step, firmLevel) - median, (uncertainty - 1) * median);
+    const firmLoad = Math.max(coveredAt(step, firmLevel), minScaleInHeadroom * median, worstLoad * fullShare);
     return {
       beginMs,
       endMs,

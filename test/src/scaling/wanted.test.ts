@@ -77,6 +77,12 @@ describe("target node count", () => {
     assert.deepEqual([0, 0.1, 0.5, 1].map(wantedAt), [5, 5, 7, 9]);
   });
 
+  it("removes fewer nodes if both the capacity and the forecast are uncertain", () => {
+    const wantedAt = (uncertainty: number, spread: number): number =>
+      wantedNodes({ ...needs, present: 20, outlook: uncertain(450, spread), uncertainty, fullShare: 0.85 }).wanted;
+    assert.deepEqual([wantedAt(2, 0), wantedAt(1, 0.7), wantedAt(2, 0.7)], [8, 8, 9]);
+  });
+
   it("adds only the missing nodes for a load within the forecast's interval", () => {
     const { memory } = wantedNodes({ ...needs, load: 1150, present: 12, nowMs: needs.nowMs - 72 * hourMs });
     assert.equal(wantedNodes({ ...needs, load: 320, present: 3, outlook: uncertain(250, 0.15), memory }).wanted, 4);
