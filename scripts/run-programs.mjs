@@ -32,6 +32,7 @@ export const programs = {
     hosts: lab("hosts", "partition and loss of machines, in network namespaces"),
     join: lab("check/join", "the time for a node to join, and the bytes that a returning node receives"),
     overload: lab("check/overload", "goodput, memory and recovery under overload"),
+    predictive: lab("check/predictive", "static, reactive and predictive scaling on recorded load"),
     rolling: test("rolling", "a rolling restart under load", { FORESHARD_NATS_SERVERS: "3" }),
     scaling: lab("check/scaling", "throughput, traffic and placement as nodes are added"),
     upgrade: lab("check/upgrade", "a rolling upgrade from an earlier release under load"),

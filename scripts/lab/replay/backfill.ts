@@ -25,6 +25,8 @@ export interface BackfillOptions {
   readonly lengthMs: number;
   readonly slotMs: number;
   readonly seed: number;
+  /** The client group of all load. Default: that of each stream's region. */
+  readonly group?: string;
 }
 
 const pastNode = "past";
@@ -61,7 +63,8 @@ function sampleOf(options: BackfillOptions, interval: number, random: Random): U
     const fragment = fragments[stream.fragment];
     if (fragment === undefined) return [];
     const count = poisson((demand.rate(stream, recordedMs) * slotMs) / 1000, random);
-    return [{ fragment, table: 0, group: userOf(stream), ops: [{ kind: 0, count, bytes: 0, serviceMs: 0 }] }];
+    const group = options.group ?? userOf(stream);
+    return [{ fragment, table: 0, group, ops: [{ kind: 0, count, bytes: 0, serviceMs: 0 }] }];
   });
   const plain = { node: pastNode, incarnation: "past", interval, intervalMs: slotMs, spanMs: slotMs };
   return packSample({ ...plain, part: 0, parts: 1, load: noLoad, cells });

@@ -190,7 +190,7 @@ export async function prepareReplay(choice: ReplayOptions): Promise<PreparedRepl
 
 function optionsOf(choice: ReplayOptions, demand: Demand, fromMs: number): TrialOptions {
   const { speed, nodes, minNodes, replicas, ceiling, seed } = choice;
-  const sampleMs = Math.max(minSampleMs, Math.round(86_400_000 / samplesPerDay / speed));
+  const sampleMs = sampleMsAt(speed);
   return {
     ...nodeCpuOf(choice),
     demand,
@@ -226,6 +226,10 @@ const defaultSampleMs = 10_000;
 /** With fewer fragments, no policy can balance the nodes. */
 const defaultFragments = 12;
 const minFragments = 4;
+
+export function sampleMsAt(speed: number): number {
+  return Math.max(minSampleMs, Math.round(86_400_000 / samplesPerDay / speed));
+}
 
 /** Scales the planner's default times with the sample interval. Splits are off to keep the fragment count fixed. */
 export function policyAt(sampleMs: number): Readonly<Record<string, unknown>> {

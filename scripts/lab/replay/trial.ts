@@ -92,10 +92,10 @@ export interface TrialResult {
 }
 
 /** Number of load samples in one step of the short-horizon forecast. */
-const slotSamples = 6;
+export const slotSamples = 6;
 const pollIntervalMs = 1000;
 /** Sample intervals to wait until the nodes have reported all earlier load. */
-const samplesUntilReported = 4;
+export const samplesUntilReported = 4;
 
 /** `look` receives a snapshot every second and returns whether to continue. */
 export async function runPolicy(

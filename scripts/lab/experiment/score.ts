@@ -1,0 +1,72 @@
+// Scores the runs of the scaling experiment, and compares the policies.
+
+import { type SecondStats, sum, summarize } from "../capacity/statistics.js";
+import type { CheckedLine } from "../live/figures.js";
+
+export const policies = ["static", "reactive", "predictive"] as const;
+export type Policy = (typeof policies)[number];
+
+/** The measured part of a run. */
+export interface Observed {
+  readonly seconds: readonly SecondStats[];
+  /** Node processes in each second, including those that are starting or draining. */
+  readonly nodes: readonly number[];
+  /** The size of the replicas that moved. A returning node receives less. */
+  readonly movedBytes: number;
+  readonly lost: number;
+}
+
+export interface Score extends Omit<Observed, "seconds"> {
+  readonly trace: string;
+  readonly policy: Policy;
+  /** Requests in each second. */
+  readonly offered: readonly number[];
+  /** The seconds in which the p99 exceeded the objective. Failed requests count as infinitely slow. */
+  readonly violations: readonly number[];
+  readonly rejected: number;
+  readonly failed: number;
+  /** In the time of the trace. */
+  readonly nodeHours: number;
+}
+
+export function scoreOf(
+  run: Pick<Score, "trace" | "policy">,
+  { seconds, nodes, movedBytes, lost }: Observed,
+  { latencyObjective, speed }: { readonly latencyObjective: number; readonly speed: number },
+): Score {
+  const { OVERLOADED: rejected = 0, MISSING_ROW: missing = 0, ...others } = summarize(seconds).errors;
+  const isViolated = (second: SecondStats): boolean =>
+    second.offered > 0 && summarize([second]).overallP99Ms > latencyObjective;
+  return {
+    ...{ ...run, nodes, movedBytes, rejected },
+    lost: lost + missing,
+    offered: seconds.map(({ offered }) => offered),
+    violations: seconds.flatMap((second, at) => (isViolated(second) ? at : [])),
+    failed: sum(Object.values(others)),
+    nodeHours: (sum(nodes) * speed) / 3600,
+  };
+}
+
+/** Policies are compared only if both ran. */
+export function verdicts(scores: readonly Score[]): CheckedLine[] {
+  const total = (policy: Policy, of: (score: Score) => number, trace?: string): number =>
+    sum(scores.filter((one) => one.policy === policy && (trace ?? one.trace) === one.trace).map(of));
+  const compare = (what: string, other: Policy, of: (score: Score) => number, isMet: Test, trace?: string) => {
+    if (![other, "predictive"].every((policy) => scores.some((one) => one.policy === policy))) return [];
+    const [own, others] = [total("predictive", of, trace), total(other, of, trace)];
+    return [[what, `${own.toFixed(0)} against ${others.toFixed(0)}`, isMet(own, others)] as const];
+  };
+  const hours = ({ nodeHours }: Score): number => nodeHours;
+  const violations = (score: Score): number => score.violations.length;
+  const lost = sum(scores.map((score) => score.lost));
+  return [
+    ...compare("predictive has at most half the violations of reactive", "reactive", violations, (a, b) => a <= b / 2),
+    ...compare("predictive uses no more node-hours than reactive", "reactive", hours, (a, b) => a <= b),
+    ...[...new Set(scores.map(({ trace }) => trace))].flatMap((trace) =>
+      compare(`predictive uses fewer node-hours than static on ${trace}`, "static", hours, (a, b) => a < b, trace),
+    ),
+    ["no acknowledged write is lost", String(lost), lost === 0],
+  ];
+}
+
+type Test = (own: number, others: number) => boolean;

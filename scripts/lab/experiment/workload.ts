@@ -1,0 +1,53 @@
+// Turns a recorded series into the load of an experiment: some days of history, a warm-up, and the measured days.
+
+import type { Step } from "../capacity/messages.js";
+import { fragments } from "../capacity/testbed.js";
+import { createDemand, type Demand, type Recorded } from "../replay/demand.js";
+
+export interface Periods {
+  /** How many times faster than recorded. */
+  readonly speed: number;
+  readonly pastDays: number;
+  readonly warmHours: number;
+  readonly hours: number;
+}
+
+export interface Workload {
+  readonly name: string;
+  readonly demand: Demand;
+  /** The time in the trace at which the requests begin. */
+  readonly fromMs: number;
+  /** One step for each second, including the warm-up. */
+  readonly steps: readonly Step[];
+  readonly warmSeconds: number;
+}
+
+const hourMs = 3_600_000;
+const dayMs = 24 * hourMs;
+
+/** Throws if the series does not cover the periods at any time of day. */
+export function checkLength({ name, intervalMs, values }: Recorded, { pastDays, warmHours, hours }: Periods): void {
+  const [days, needed] = [(values.length * intervalMs) / dayMs, pastDays + 1 + (warmHours + hours) / 24];
+  if (days < needed)
+    throw new Error(
+      `${name} covers ${days.toFixed(1)} days, but ${needed.toFixed(1)} are needed; reduce --hours or --past-days`,
+    );
+}
+
+/** The load starts at the lowest point of the day after the history, where the smallest cluster can serve it. */
+export function workloadOf(series: Recorded, periods: Periods, peakQps: number): Workload {
+  checkLength(series, periods);
+  const { speed, pastDays, warmHours, hours } = periods;
+  const { name, intervalMs, values } = series;
+  const firstSlot = Math.ceil((pastDays * dayMs) / intervalMs);
+  const firstDay = values.subarray(firstSlot, firstSlot + Math.floor(dayMs / intervalMs));
+  const fromMs = (firstSlot + Math.max(0, firstDay.indexOf(Math.min(...firstDay)))) * intervalMs;
+  const range = { fromMs: fromMs - pastDays * dayMs, toMs: fromMs + (warmHours + hours) * hourMs };
+  const demand = createDemand([series], { ...range, fragmentsPerSeries: fragments, regions: 1, lagMs: 0, peakQps });
+  const secondsOf = (traceHours: number): number => Math.ceil((traceHours * 3600) / speed);
+  const steps = Array.from({ length: secondsOf(warmHours) + secondsOf(hours) }, (_, second) => {
+    const atMs = fromMs + (second + 0.5) * 1000 * speed;
+    return { rate: Math.round(demand.streams.reduce((sum, one) => sum + demand.rate(one, atMs), 0)), seconds: 1 };
+  });
+  return { name, demand, fromMs, steps, warmSeconds: secondsOf(warmHours) };
+}

@@ -1,0 +1,51 @@
+// Tests the parts of the scaling experiment that need no cluster.
+
+import assert from "node:assert/strict";
+import { Recorder } from "../../../../scripts/lab/capacity/statistics.js";
+import { type Policy, type Score, scoreOf, verdicts } from "../../../../scripts/lab/experiment/score.js";
+import { workloadOf } from "../../../../scripts/lab/experiment/workload.js";
+
+const hourMs = 3_600_000;
+
+describe("scaling experiment", () => {
+  const values = Float64Array.from({ length: 5 * 24 }, (_, hour) => 10 + Math.abs(((hour + 20) % 24) - 12));
+  const series = { name: "load", intervalMs: hourMs, values };
+  const periods = { speed: 360, pastDays: 2, warmHours: 1, hours: 24 };
+
+  it("starts at the lowest load after the history, and reaches the requested peak", () => {
+    const { fromMs, steps, warmSeconds } = workloadOf(series, periods, 2150);
+    assert.deepEqual([fromMs / hourMs, warmSeconds, steps.length], [2 * 24 + 16, 10, 250]);
+    assert.ok(Math.abs(Math.max(...steps.map(({ rate }) => rate)) - 2150) < 50);
+  });
+
+  it("rejects a trace that is too short", () => {
+    assert.throws(() => workloadOf(series, { ...periods, pastDays: 3 }, 1000), /covers 5.0 days.*reduce --hours/);
+  });
+
+  it("counts slow seconds, rejections, missing rows and node-hours", () => {
+    const recorder = new Recorder(5, 5000);
+    recorder.record(0, 10, undefined);
+    recorder.record(1000, 2500, undefined);
+    recorder.record(2000, 2001, "OVERLOADED");
+    recorder.record(3000, 3001, "MISSING_ROW");
+    const observed = { seconds: recorder.seconds, nodes: [3, 3, 4, 5, 5], movedBytes: 0, lost: 2 };
+    const score = scoreOf({ trace: "a", policy: "static" }, observed, { latencyObjective: 1000, speed: 360 });
+    assert.deepEqual([score.violations, score.rejected, score.lost, score.nodeHours], [[1, 2, 3], 1, 3, 2]);
+  });
+
+  it("compares with reactive scaling over all runs, and with the static cluster on each trace", () => {
+    const run = (trace: string, policy: Policy, violations: number, nodeHours: number): Score => ({
+      ...{ trace, policy, nodeHours, violations: new Array<number>(violations).fill(0) },
+      ...{ nodes: [], offered: [], movedBytes: 0, rejected: 0, failed: 0, lost: 0 },
+    });
+    const scores = [
+      ...[run("a", "static", 0, 144), run("a", "reactive", 30, 110), run("a", "predictive", 2, 100)],
+      ...[run("b", "static", 0, 144), run("b", "reactive", 4, 130), run("b", "predictive", 15, 144)],
+    ];
+    assert.deepEqual(
+      verdicts(scores).map(([, measured, isMet]) => `${measured} ${isMet}`),
+      ["17 against 34 true", "244 against 240 false", "100 against 144 true", "144 against 144 false", "0 true"],
+    );
+    assert.equal(verdicts([run("a", "predictive", 0, 1)]).length, 1);
+  });
+});
