@@ -8,6 +8,7 @@ import { JoinTrial, type Share } from "../join/trial.js";
 import { type Cleanup, runTrial } from "../live/cleanup.js";
 import { type CheckedLine, printChecked, printProgress } from "../live/figures.js";
 import { positiveNumber } from "../live/node-cpu.js";
+import { reportingSteal } from "../live/steal.js";
 
 interface Options {
   readonly rows: number;
@@ -58,7 +59,7 @@ async function checkJoin(trial: JoinTrial): Promise<{ readonly line: CheckedLine
     while (isJoining) seconds.push(...(await run(2)));
     return summarize(seconds);
   })();
-  const [joined, during] = await Promise.all([joining, loaded]);
+  const [joined, during] = await reportingSteal(() => Promise.all([joining, loaded]));
   const rate = joined.heldBytes / 1e6 / joined.seconds;
   const verdict = (isMet: boolean): string => (isMet ? "met" : "missed");
   printProgress(`median seconds per phase: ${await trial.phaseTimes()}`);

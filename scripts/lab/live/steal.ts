@@ -1,19 +1,35 @@
-// Reports CPU time that the hypervisor gave to other virtual machines, which makes throughput figures unreliable.
+// Detects CPU time that the hypervisor gave to other virtual machines, which makes throughput figures unreliable.
 
 import { readFile } from "node:fs/promises";
 import { printProgress } from "./figures.js";
 
 const minReportedShare = 0.02;
+const maxAcceptedShare = 0.08;
+const maxAttempts = 4;
 /** The columns of /proc/stat up to `steal`. Later ones are included in these. */
 const columns = 8;
 
 export async function reportingSteal<T>(work: () => Promise<T>): Promise<T> {
+  return (await withSteal(work)).result;
+}
+
+/** Repeats a disturbed measurement, and returns the one with the smallest stolen share, whatever its result. */
+export async function undisturbed<T>(measure: () => Promise<T>): Promise<T> {
+  let best = await withSteal(measure);
+  for (let attempt = 1; attempt < maxAttempts && best.share > maxAcceptedShare; attempt++) {
+    const next = await withSteal(measure);
+    if (next.share < best.share) best = next;
+  }
+  return best.result;
+}
+
+async function withSteal<T>(work: () => Promise<T>): Promise<{ readonly result: T; readonly share: number }> {
   const before = await readTicks();
   const result = await work();
   const ticks = (await readTicks()).map((count, at) => count - (before[at] ?? 0));
-  const share = (ticks[columns - 1] ?? 0) / ticks.reduce((sum, count) => sum + count, 0);
+  const share = (ticks[columns - 1] ?? 0) / ticks.reduce((sum, count) => sum + count, 1);
   if (share >= minReportedShare) printProgress(`  the hypervisor took ${(100 * share).toFixed(0)} % of the CPU time`);
-  return result;
+  return { result, share };
 }
 
 /** Empty without /proc. */

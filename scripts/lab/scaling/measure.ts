@@ -7,7 +7,7 @@ import { tableName } from "../capacity/requests.js";
 import { Testbed } from "../capacity/testbed.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
-import { reportingSteal } from "../live/steal.js";
+import { undisturbed } from "../live/steal.js";
 import type { TrialCluster } from "../live/trial-cluster.js";
 import { BatchedGets } from "./batched-gets.js";
 import { ClosedLoop, type Operation, Tally } from "./closed-loop.js";
@@ -100,8 +100,12 @@ export async function measure(cleanup: Cleanup, nodes: number, options: ScalingO
 
 async function throughputOf(cluster: TrialCluster, tally: Tally, seconds: number): Promise<Throughput> {
   await sleep(transientMs);
+  return undisturbed(() => sampleThroughput(cluster, tally, seconds));
+}
+
+async function sampleThroughput(cluster: TrialCluster, tally: Tally, seconds: number): Promise<Throughput> {
   const [before, succeededBefore] = [await readCounters(cluster), tally.succeeded];
-  await reportingSteal(() => sleep(1000 * seconds));
+  await sleep(1000 * seconds);
   const after = await readCounters(cluster);
   const elapsedMs = after.atMs - before.atMs;
   const rate = (name: keyof Counters): number => (after[name] - before[name]) / elapsedMs;
