@@ -1,6 +1,7 @@
 // Runs one policy on a fresh cluster of CPU-limited nodes. The cluster is told neither its capacity nor the quota.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../../cluster/nats-server/until.js";
 import { groupOf } from "../../../src/load/group.js";
 import { streams } from "../../../src/names/subjects.js";
 import { document, tableName } from "../capacity/requests.js";
@@ -31,6 +32,7 @@ const extraNodes = 2;
 /** Without quotas, until V8 has compiled the hot code. */
 const compilation = { rate: 8000, seconds: 30 };
 const markersPerPoll = 8;
+const electionTimeoutMs = 30_000;
 
 export async function runPolicy(
   cleanup: Cleanup,
@@ -47,7 +49,8 @@ export async function runPolicy(
     more: ["--sample-interval", `${sampleMs}ms`, "--latency-objective", `${latencyObjective}ms`],
   });
   const { cluster, client } = testbed;
-  await client.admin.setPolicy({ mode: "static" });
+  const scaling = policy === "static" ? {} : { scaling: { horizonMs: scalingHorizon(sampleMs) } };
+  await client.admin.setPolicy({ ...policyAt(sampleMs), ...scaling, mode: "static" });
   const markers = new MarkerRows(client);
   await markers.preload(options.rows);
   const generator = await testbed.generator();
@@ -55,6 +58,7 @@ export async function runPolicy(
   await cluster.limitNodes();
 
   await sleep(samplesUntilReported * sampleMs);
+  await replaceLeader(testbed);
   await withStreams(cluster, (manager) => manager.streams.purge(streams.load));
   const ids = (await client.cluster.fragments(tableName)).map(({ id }) => id);
   const slotMs = slotSamples * sampleMs;
@@ -66,8 +70,7 @@ export async function runPolicy(
   await backfill({ ...workload, ...history, cluster, fragments: ids, group: groupOf(cluster.login.user, {}) });
   // The forecaster reads the history when it starts.
   await cluster.signal("f1", "SIGKILL");
-  const scaling = policy === "static" ? {} : { scaling: { horizonMs: scalingHorizon(sampleMs) } };
-  await client.admin.setPolicy({ ...policyAt(sampleMs), ...scaling, mode: policy });
+  await client.admin.setPolicy({ mode: policy });
 
   const nodes: number[] = [];
   const copies = new Set<number>();
@@ -93,4 +96,13 @@ export async function runPolicy(
     movedBytes: copies.size * replicaBytes,
     lost: await markers.countLost(),
   };
+}
+
+/** The leader's scaler would remember the load of the set-up as a peak. */
+async function replaceLeader({ cluster, client }: Testbed): Promise<void> {
+  const leadership = async () => (await client.cluster.nodes().catch(() => undefined))?.partitions[0];
+  const before = await leadership();
+  if (before === undefined || !(await cluster.signal(before.leader, "SIGKILL"))) throw new Error("there is no leader");
+  const isReplaced = async (): Promise<boolean> => ((await leadership())?.term ?? 0) > before.term;
+  if (!(await until(isReplaced, electionTimeoutMs, 200))) throw new Error("no new leader was elected");
 }
