@@ -49,8 +49,6 @@ export interface ScalingInput {
   readonly most: number;
   /** Current node count, including requested nodes and excluding leaving ones. */
   readonly present: number;
-  /** Fixed cost of a resize, as running time of the whole cluster. Default: a multiple of `moveMs`. */
-  readonly changeMs?: number;
   readonly memory: ScalingMemory;
 }
 
@@ -88,13 +86,11 @@ const sampleHorizons = 1 / 72;
 const surpriseLevel = 0.9;
 /** Load above this forecast quantile shows that the forecast is wrong. */
 const missLevel = 0.99;
-/** Multipliers on the accepted risk: for adding nodes, where growth detection corrects a shortfall, and for removing. */
+/** Multiplier on the accepted risk for adding nodes, because growth detection corrects a shortfall quickly. */
 const riskFactor = 2;
-const scaleInRiskFactor = 1;
 /** Errors may use this part of the capacity above `nodeLoad`. Imbalance between nodes takes the rest. */
 const errorReserve = 0.5;
-/** The fixed cost of a resize in fill times, and its bounds in horizons. */
-const changeFills = 1;
+/** Bounds of the fixed cost of a resize, in horizons. */
 const minChangeHorizons = 1 / 72;
 const maxChangeHorizons = 1 / 3;
 /** The min factor on the median for a scale-in, even with an exact forecast: a drain leaves the load uneven at first. */
@@ -207,7 +203,7 @@ function stepsOf(needs: ScalingInput, { endsMs, quantiles }: Outlook, now: numbe
     Math.max(loadAt(step, 0.5), loadAt(step, level) * fullShare ** errorReserve);
   const needAt = (step: number, level: number): number => nodesFor(needs, coveredAt(step, level));
   const sureLevel = Math.max(farLevel, 1 - riskFactor * risk);
-  const scaleInLevel = Math.max(farLevel, 1 - scaleInRiskFactor * risk);
+  const scaleInLevel = Math.max(farLevel, 1 - risk);
   const highest = endsMs.reduce((most, _, step) => Math.max(most, needAt(step, 1 - needs.risk)), now);
   const sureMs = leadMs(needs, highest - needs.least);
   return endsMs.map((endMs, step) => {
@@ -248,10 +244,9 @@ function changeCost(needs: ScalingInput, from: number, to: number): number {
   return Math.abs(to - from) * moving + changeMsOf(needs) * Math.max(from, to);
 }
 
-/** Moves slow the cluster down while they run, so nodes that return with their data make a resize cheap. */
-function changeMsOf({ changeMs, moveMs, horizonMs }: ScalingInput): number {
-  const costMs = Math.max(minChangeHorizons * horizonMs, changeFills * moveMs);
-  return changeMs ?? Math.min(maxChangeHorizons * horizonMs, costMs);
+/** The fixed cost of a resize, as running time of the whole cluster, which the moves slow down while they run. */
+function changeMsOf({ moveMs, horizonMs }: ScalingInput): number {
+  return Math.min(maxChangeHorizons * horizonMs, Math.max(minChangeHorizons * horizonMs, moveMs));
 }
 
 /** Node time wasted on surplus nodes since the last resize, capped at the fixed cost of a resize. */

@@ -114,7 +114,6 @@ export class Hourly {
           least: 1,
           most: 40,
           present,
-          changeMs: 2 * hourMs,
           memory,
         },
       });

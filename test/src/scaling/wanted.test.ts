@@ -38,7 +38,6 @@ const needs: ScalingInput = {
   least: 1,
   most: 20,
   present: 5,
-  changeMs: hourMs,
   memory: noMemory(99 * hourMs),
 };
 
@@ -66,7 +65,7 @@ describe("target node count", () => {
 
   it("follows a short trough if nodes fill quickly", () => {
     const outlook = sure([200, 200, 450, 450, 450, 450, 450, 450, 450, 450, 450, 450]);
-    const { changeMs: _, ...measured } = { ...needs, load: 200, outlook, memory: noMemory(needs.nowMs) };
+    const measured = { ...needs, load: 200, outlook, memory: noMemory(needs.nowMs) };
     const wantedAt = (moveMs: number): number => wantedNodes({ ...measured, moveMs }).wanted;
     assert.deepEqual([wantedAt(minuteMs), wantedAt(30 * minuteMs)], [3, 5]);
   });
@@ -79,7 +78,7 @@ describe("target node count", () => {
 
   it("removes fewer nodes if both the capacity and the forecast are uncertain", () => {
     const wantedAt = (uncertainty: number, spread: number): number =>
-      wantedNodes({ ...needs, present: 20, outlook: uncertain(450, spread), uncertainty, fullShare: 0.85 }).wanted;
+      wantedNodes({ ...needs, present: 11, outlook: uncertain(450, spread), uncertainty, fullShare: 0.85 }).wanted;
     assert.deepEqual([wantedAt(2, 0), wantedAt(1, 0.7), wantedAt(2, 0.7)], [8, 8, 9]);
   });
 
@@ -141,7 +140,7 @@ describe("target node count", () => {
       present: fc.integer({ min: 0, max: 30 }),
       least: fc.integer({ min: 1, max: 9 }),
       most: fc.integer({ min: 9, max: 30 }),
-      changeMs: fc.integer({ min: 0, max: 2 * hourMs }),
+      moveMs: fc.integer({ min: 0, max: 2 * hourMs }),
     });
     fc.assert(
       fc.property(needed, ({ loads, ...given }) => {
