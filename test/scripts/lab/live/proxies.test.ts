@@ -52,9 +52,11 @@ describe("live: three servers behind proxies", () => {
     strictEqual([0, 1, 2].flatMap((at) => wires.connected(at)).filter((name) => name === "n1").length, 1);
     const pairs = () =>
       [0, 1, 2].flatMap((at) => wires.routed(at).map((from) => [from, `nats-${at}`].sort().join(" ")));
-    // Two servers may discover each other only through the third.
-    await until(() => new Set(pairs()).size === 3, hangMs);
-    deepStrictEqual([...new Set(pairs())].sort(), ["nats-0 nats-1", "nats-0 nats-2", "nats-1 nats-2"]);
+    const mesh = ["nats-0 nats-1", "nats-0 nats-2", "nats-1 nats-2"];
+    const routes = () => [...new Set(pairs())].sort();
+    // Two servers may discover each other only through the third, and a route has no name until its handshake.
+    await until(() => routes().join() === mesh.join(), hangMs);
+    deepStrictEqual(routes(), mesh);
   });
 
   it("a partitioned host gets no replies until the partition heals", async () => {
