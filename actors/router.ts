@@ -86,7 +86,7 @@ export function createRouter(config: RouterConfig, { hash }: RouterPorts): Route
     locations,
     source,
     reports,
-    detectorOf: (group) => admission.detectorOf(group),
+    detectorOf: ({ operation, tenant }) => admission.detectorOf(operation.group, tenant),
   });
   const tracker = createRequestTracker(dispatcher, config);
   const leaders = createLeaders(config, tracker, locations, tickets);

@@ -42,7 +42,7 @@ export interface DispatcherPorts {
   readonly locations: Locations;
   readonly source: ViewSource;
   readonly reports: ShedReports;
-  detectorOf(group: string): OverloadDetector | undefined;
+  detectorOf(call: Call): OverloadDetector | undefined;
 }
 
 /** A call gives up only when it has made this many attempts and its deadline allows no more. */
@@ -108,7 +108,7 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
     call.overloads++;
     // If an earlier attempt may have been applied, a rejection does not settle the outcome.
     if (call.maybeDone || (hasBudget && call.overloads <= maxOverloads)) return pause(call, retryAfterMs, why, context);
-    const isSustained = detectorOf(call.operation.group)?.isOverloaded(nowMs) === true;
+    const isSustained = detectorOf(call)?.isOverloaded(nowMs) === true;
     if (!isSustained && !waitsOutOverload(call)) return shed(call, why, context);
     const backoffMs = Math.min(maxOverloadPauseMs, retryAfterMs * 2 ** Math.min(call.overloads - 1, 5));
     const pauseMs = backoffMs * (0.5 + random.next());
@@ -120,7 +120,7 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
     // A call that was cancelled before its deadline is not unserved demand.
     if (call.ended && context.nowMs < call.operation.deadlineMs) return none;
     reports.addCall(call, context.nowMs);
-    detectorOf(call.operation.group)?.prolong(context.nowMs);
+    detectorOf(call)?.prolong(context.nowMs);
     return end(call, { fault: why, fragment: call.fragment }, context);
   }
 
@@ -178,7 +178,8 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
       }
       case "overloaded": {
         const group = flowOf(call);
-        if (isRateLimit(why)) reports.noteRateLimit(call.tenant || call.operation.group, context.nowMs);
+        const limited = call.tenant && why.detail?.group === call.tenant ? call.tenant : call.operation.group;
+        if (isRateLimit(why)) reports.noteRateLimit(limited, context.nowMs);
         return overloaded(call, why, throttle.refused(call.node, group, retryAfterMsOf(why), context.nowMs), context);
       }
       case "unknown":

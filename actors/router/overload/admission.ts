@@ -45,6 +45,8 @@ export interface AdmissionPorts extends TargetSources {
 interface Group {
   readonly name: string;
   readonly detector: OverloadDetector;
+  /** For tenants that exceed their rate. Their backlog says nothing about the rest of the group. */
+  readonly limited: OverloadDetector;
   readonly queue: TenantQueue<Query>;
   readonly slots: TenantSlots;
   queuedBytes: number;
@@ -61,19 +63,16 @@ class Query implements Arrival {
     readonly request: Request & { readonly sizeBytes?: number },
     readonly group: Group,
     readonly tenant: TenantGroup,
+    readonly detector: OverloadDetector,
     readonly arrivedMs: number,
     /** After this, too little time would remain to execute the query. */
     readonly startByMs: number,
   ) {}
-
-  get detector(): OverloadDetector {
-    return this.group.detector;
-  }
 }
 
 /** The cost of a rejection, relative to starting a query. */
 const rejectionCost = 1 / 8;
-/** Under overload: the intended and the max time in the queue. A shorter queue runs empty when the process is paused. */
+/** Under overload: the intended and the max time in the queue. A shorter queue runs empty when replies come in bursts. */
 const targetWaitMs = 250;
 const maxWaitMs = 1000;
 const sweepIntervalMs = 200;
@@ -108,12 +107,12 @@ export class Admission implements EarlyShedding {
     if (!subject.isSheddable) return this.ports.start(request, context);
     const { nowMs } = context;
     const group = this.groupOf(request.user);
-    const { detector } = group;
     const timeoutMs = timeoutOf(request.body) ?? limits.defaultDeadlineMs;
     const arrivedMs = request.arrivedAtMs ?? nowMs;
     const startByMs = arrivedMs + timeoutMs - Math.min(executionReserveMs, timeoutMs / 4);
     const tenant = this.tenantTables.tenantOf(subject, request.body);
-    const query = new Query(request, group, tenant, arrivedMs, startByMs);
+    const detector = this.detectorIn(group, tenant);
+    const query = new Query(request, group, tenant, detector, arrivedMs, startByMs);
     detector.arrived(timeoutMs, nowMs);
     if (detector.isOverloaded(nowMs)) this.overloadedMs = nowMs;
     group.inMailbox = 0;
@@ -137,7 +136,7 @@ export class Admission implements EarlyShedding {
   shedEarly(user: string, nowMs: number): Rejection | undefined {
     const group = this.groupOf(user);
     if (!group.detector.isOverloaded(nowMs)) return undefined;
-    const excess = group.queue.aheadOf(noTenant) + ++group.inMailbox - shortQueueLength(group);
+    const excess = group.queue.aheadOf(noTenant) + ++group.inMailbox - this.shortQueueLength(group.detector, nowMs);
     if (excess <= 0 || group.inMailbox % samplingPeriod === 0) return undefined;
     group.unreported++;
     group.detector.prolong(nowMs);
@@ -145,8 +144,13 @@ export class Admission implements EarlyShedding {
   }
 
   /** The detector of a group that has sent queries. */
-  detectorOf(group: string): OverloadDetector | undefined {
-    return this.groups.get(group)?.detector;
+  detectorOf(name: string, tenant = noTenant): OverloadDetector | undefined {
+    const group = this.groups.get(name);
+    return group && this.detectorIn(group, tenant);
+  }
+
+  private detectorIn(group: Group, tenant: TenantGroup): OverloadDetector {
+    return tenant !== noTenant && this.ports.reports.isRateLimited(tenant, this.nowMs) ? group.limited : group.detector;
   }
 
   /** Call when the event loop has turned. */
@@ -235,14 +239,14 @@ export class Admission implements EarlyShedding {
   }
 
   private enqueue(query: Query, context: Context): Effects {
-    const { group, tenant } = query;
+    const { group, tenant, detector } = query;
     const backlog = group.queue.backlogFor(tenant);
     const backlogBytes = backlog === 0 ? 0 : group.queuedBytes * (backlog / group.queue.length);
     // A group's own use counts twice, which leaves room for other groups.
     const isFull =
       this.queued + backlog >= 2 * maxQueued[this.ports.config.reach] ||
       this.queuedBytes + backlogBytes >= 2 * limits.routerBytes ||
-      (group.detector.isOverloaded(context.nowMs) && group.queue.aheadOf(tenant) >= shortQueueLength(group));
+      (detector.isOverloaded(context.nowMs) && group.queue.aheadOf(tenant) >= this.shortQueueLength(detector, context.nowMs));
     if (isFull) return this.shed(query, context);
     if (group.queue.length === 0) this.turns.push(group);
     group.queue.push(tenant, query);
@@ -267,8 +271,8 @@ export class Admission implements EarlyShedding {
   /** Sheds the query if its group is overloaded and one of its nodes has a full queue. */
   private shedForNode(query: Query, context: Context): Effects | undefined {
     const { windows } = this.ports;
-    const { name, detector } = query.group;
-    if (!detector.isOverloaded(context.nowMs) || !windows.isAnyFull(name, query.tenant)) return undefined;
+    const { name } = query.group;
+    if (!query.detector.isOverloaded(context.nowMs) || !windows.isAnyFull(name, query.tenant)) return undefined;
     const targets = this.targetsOf(query, context);
     return targets.some(({ node }) => windows.isFull(node, name, query.tenant))
       ? this.shed(query, context, "node", targets)
@@ -297,6 +301,15 @@ export class Admission implements EarlyShedding {
       this.ports.reports.add({ ...target, count: target.count * weight }, group.name, bySender, context.nowMs);
   }
 
+  /**
+   * A client that is itself the bottleneck needs only the work of its next turns. A longer wait would also make each
+   * call outlive the young generation, which makes garbage collection more expensive.
+   */
+  private shortQueueLength({ servedPerMs, timeoutMs }: OverloadDetector, nowMs: number): number {
+    const waitMs = this.cause(nowMs) === "client" ? 0 : Math.min(targetWaitMs, timeoutMs / 2);
+    return Math.max(2 * startsPerTurn(), servedPerMs * waitMs);
+  }
+
   /** Why queries are queued here. */
   private cause(nowMs: number): ShedCause {
     if (nowMs - this.blockedMs < 2 * sweepIntervalMs) return "node";
@@ -312,12 +325,12 @@ export class Admission implements EarlyShedding {
     const known = this.groups.get(name);
     if (known !== undefined) return known;
     if (this.groups.size >= maxIdleGroups)
-      for (const other of this.groups.values()) if (other.detector.backlog === 0) this.groups.delete(other.name);
-    const detector = new OverloadDetector(this);
+      for (const other of this.groups.values()) if (backlogOf(other) === 0) this.groups.delete(other.name);
     const slots = new TenantSlots(limits.routerRequests * (user === "" ? 1 : limits.userShare));
     const group: Group = {
       name,
-      detector,
+      detector: new OverloadDetector(this),
+      limited: new OverloadDetector(this),
       queue: new TenantQueue(),
       slots,
       queuedBytes: 0,
@@ -329,8 +342,12 @@ export class Admission implements EarlyShedding {
   }
 }
 
-function hasSlot({ slots, detector, queue }: Group, tenant: TenantGroup): boolean {
-  return tenant === noTenant || slots.hasRoom(tenant, detector.backlog - queue.length);
+function backlogOf({ detector, limited }: Group): number {
+  return detector.backlog + limited.backlog;
+}
+
+function hasSlot(group: Group, tenant: TenantGroup): boolean {
+  return tenant === noTenant || group.slots.hasRoom(tenant, backlogOf(group) - group.queue.length);
 }
 
 /** Counts the query for its tenant until it is answered. */
@@ -345,10 +362,6 @@ function holdSlot({ group: { slots }, detector, tenant, arrivedMs }: Query): Arr
 
 function startsPerTurn(): number {
   return Math.ceil(limits.routerRequests / 16);
-}
-
-function shortQueueLength({ detector }: Group): number {
-  return Math.max(2 * startsPerTurn(), detector.servedPerMs * Math.min(targetWaitMs, detector.timeoutMs / 2));
 }
 
 function hasWaitedTooLong({ startByMs, arrivedMs, detector }: Query, nowMs: number): boolean {

@@ -34,6 +34,7 @@ interface GroupState {
   inFlight: number;
   /** The part of `inFlight` that belongs to each tenant. */
   readonly tenants: Map<TenantGroup, number>;
+  withoutTenant: number;
   readonly waiting: TenantQueue<Call>;
 }
 
@@ -127,16 +128,20 @@ export class SendWindow {
   }
 
   /** A light tenant passes the backlog of a few heavy ones. If many tenants wait, it takes its turn like them. */
-  private isLightTenant({ tenants, waiting }: GroupState, tenant: TenantGroup): boolean {
-    if (tenant === noTenant || waiting.tenants >= 1 / lightShare) return false;
+  private isLightTenant({ tenants, withoutTenant, waiting }: GroupState, tenant: TenantGroup): boolean {
+    if ((tenant === noTenant && tenants.size === 0) || waiting.tenants >= 1 / lightShare) return false;
     const { value } = this.limit;
-    return (tenants.get(tenant) ?? 0) < value * lightShare && this.inFlight < 2 * value * (1 - lightShare);
+    const held = tenant === noTenant ? withoutTenant : (tenants.get(tenant) ?? 0);
+    return held < value * lightShare && this.inFlight < 2 * value * (1 - lightShare);
   }
 
   private count(group: GroupState, { tenant = noTenant }: Call, sign: 1 | -1): void {
     group.inFlight += sign;
     this.inFlight += sign;
-    if (tenant === noTenant) return;
+    if (tenant === noTenant) {
+      group.withoutTenant += sign;
+      return;
+    }
     const held = (group.tenants.get(tenant) ?? 0) + sign;
     if (held === 0) group.tenants.delete(tenant);
     else group.tenants.set(tenant, held);
@@ -145,7 +150,7 @@ export class SendWindow {
   private groupOf({ operation }: Call): GroupState {
     let group = this.groups.get(operation.group);
     if (group === undefined) {
-      group = { inFlight: 0, tenants: new Map(), waiting: new TenantQueue() };
+      group = { inFlight: 0, tenants: new Map(), withoutTenant: 0, waiting: new TenantQueue() };
       this.groups.set(operation.group, group);
     }
     return group;

@@ -64,7 +64,7 @@ export class ShedReports {
     this.add(target, operation.group, false, nowMs, tenant);
   }
 
-  private isRateLimited(group: string, nowMs: number): boolean {
+  isRateLimited(group: string, nowMs: number): boolean {
     return nowMs - (this.rateLimitedMs.get(group) ?? Number.NEGATIVE_INFINITY) < maxAgeMs;
   }
 

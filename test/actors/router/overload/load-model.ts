@@ -3,6 +3,7 @@
 import { faultIn } from "../../../../actors/router/faults.js";
 import { protocolVersion } from "../../../../src/config/versions.js";
 import type { Fault } from "../../../../src/kernel/fault.js";
+import type { Op, OpResult } from "../../../../src/query/exec.js";
 import type { ShedDemand } from "../../../../src/query/exec-options.js";
 import type { TenantKey } from "../../../../src/table/table.js";
 import { type Ask, execOf, ScriptedWorld } from "../scripted-world.js";
@@ -29,6 +30,8 @@ export class LoadModel {
   isStalled = false;
   /** Operations per second of each node. */
   rate = nodeRate;
+  /** Rejects the writes whose key it returns a fault for. They cost the node nothing. */
+  limit: (key: string) => Fault | undefined = () => undefined;
   private readonly pending = new Map<unknown, Omit<Reply, "atMs" | "fault">>();
   private readonly nodes = new Map<string, { credit: number; readonly queue: { ask: Ask; count: number }[] }>();
 
@@ -81,7 +84,12 @@ export class LoadModel {
     this.reported.push(...shed);
     const node = this.nodes.get(ask.subject) ?? { credit: 0, queue: [] };
     this.nodes.set(ask.subject, node);
-    node.queue.push({ ask, count: ops.length });
+    node.queue.push({ ask, count: ops.filter((op) => this.resultOf(op).op !== "fault").length });
+  }
+
+  private resultOf(op: Op): OpResult {
+    const why = op.op === "write" ? this.limit(op.requestId) : undefined;
+    return why === undefined ? { op: "write", versions: [1] } : { op: "fault", fault: why };
   }
 
   private serve(): void {
@@ -90,7 +98,7 @@ export class LoadModel {
       for (let next = node.queue[0]; next !== undefined && next.count <= node.credit; next = node.queue[0]) {
         node.credit -= next.count;
         node.queue.shift();
-        this.world.serve(next.ask, () => ({ op: "write", versions: [1] }));
+        this.world.serve(next.ask, (op) => this.resultOf(op));
       }
       if (node.queue.length === 0) node.credit = 0;
     }

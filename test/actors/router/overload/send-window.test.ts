@@ -34,4 +34,10 @@ describe("send window", () => {
       window.release(callOf("other"));
       assert.deepEqual([window.next(), window.next()], [callOf("other"), undefined]);
     });
+
+  it("serves a call without a tenant while light tenants keep the window above its limit", () => {
+    const window = new SendWindow("scan");
+    for (let index = 0; index < 70; index++) assert.ok(window.enter(callers.tenant(`light${index % 12}`)));
+    assert.ok(window.enter(call(false)));
+  });
 });

@@ -52,4 +52,29 @@ for (const reach of ["core", "edge"] as const)
       const served = model.replies.filter((reply) => reply.key.startsWith("light/") && reply.fault === undefined);
       assert.ok(served.length >= 39, `${served.length} served`);
     });
+
+    it("may send a burst while another has long exceeded its rate", () => {
+      const model = new LoadModel(reach, "prefix:/");
+      const limited = fault("OVERLOADED", "over the rate", { retryAfterMs: 20, limit: 1, group: "tenant:flood" });
+      model.limit = (key) => (key.startsWith("flood/") ? limited : undefined);
+      model.rate = 1000;
+      model.run(10, 0, () => {
+        model.put(10, { prefix: "flood/", deadlineMs: 1000 });
+        model.put(model.nowMs === 6000 ? 2000 : 1, { prefix: "light/" });
+      });
+      const light = model.replies.filter(({ key }) => key.startsWith("light/"));
+      assert.ok(light.length > 2400);
+      assert.equal(light.filter((reply) => reply.fault !== undefined).length, 0);
+    });
+
+    it("are not reported as unserved demand while their login exceeds its rate", () => {
+      const model = new LoadModel(reach, "prefix:/");
+      const limited = fault("OVERLOADED", "over the rate", { retryAfterMs: 20, limit: 1, group: "app" });
+      model.limit = (key) => (key.endsWith("0") ? undefined : limited);
+      model.run(6, 0, () => {
+        for (let index = 0; index < 60; index++) model.put(1, { prefix: `a${model.sent}/`, deadlineMs: 1000 });
+      });
+      assert.ok(model.failures.length > 1000);
+      assert.deepEqual(model.reported, []);
+    });
   });
