@@ -122,13 +122,21 @@ function cellsOf(row: CsvRecord, head: readonly string[] | undefined): Cells {
     const [from = parts[0] ?? "", to = "", ...more] = parts.filter(isDateLike);
     const kind = parts.find((cell) => cell !== "" && !isDateLike(cell)) ?? "";
     // More than two dates are not a range, and fail as one invalid date.
-    return { from: more.length > 0 ? cells.join(" ") : from, to, kind };
+    return asDates({ from: more.length > 0 ? cells.join(" ") : from, to, kind });
   }
   const cell = (names: readonly string[]): string =>
     names.map((name) => cells[head.findIndex((title) => isNamed(title, [name]))] ?? "").find(Boolean) ?? "";
   const [from, toTime] = [cell(columns.from), cell(columns.toTime)];
   const to = cell(columns.to) || (toTime === "" ? "" : from);
+  if (toTime === "" && cell(columns.fromTime) === "") return asDates({ from, to, kind: cell(columns.kind) });
   return { from: `${from} ${cell(columns.fromTime)}`.trim(), to: `${to} ${toTime}`.trim(), kind: cell(columns.kind) };
+}
+
+/** A range that a spreadsheet or database wrote as two midnights includes its last day. */
+function asDates(cells: Cells): Cells {
+  const midnight = / 0?0:00:00(?:\.0+)?$/;
+  if (!midnight.test(cells.from) || !midnight.test(cells.to)) return cells;
+  return { ...cells, from: cells.from.replace(midnight, ""), to: cells.to.replace(midnight, "") };
 }
 
 function dayOf(cells: Cells, reader: TimestampReader): SpecialDay {

@@ -40,20 +40,20 @@ interface EventTime extends Moment {
   readonly atMs: number;
 }
 
-/** Without `timeZone`, the file's X-WR-TIMEZONE applies, or else UTC. */
+/** Without `timeZone`, the zone that the file names for its days applies, or else UTC. */
 export function readICalendar(text: string, timeZone: string | undefined, range: TimeRange): Parsed<CalendarDays> {
   let where = "not a valid iCalendar file";
   let remedy = "; export it again";
   // ical.js reports errors by exceptions, and parses values only when they are read.
   try {
     const roots = rootsOf(text);
-    const named = roots.map((root) => textOf(root, "x-wr-timezone")).find(Boolean);
-    const zone = readTimeZone(timeZone ?? named ?? "UTC");
-    if (!zone.ok) return timeZone === undefined ? parseError(`X-WR-TIMEZONE: ${zone.why}`) : zone;
     const parts = (name: string): ICAL.Component[] => roots.flatMap((root) => root.getAllSubcomponents(name));
+    const events = parts("vevent");
+    const named = roots.map((root) => textOf(root, "x-wr-timezone")).find(Boolean) ?? zoneOfDays(events);
+    const zone = readTimeZone(timeZone ?? named ?? "UTC");
+    if (!zone.ok) return timeZone === undefined ? parseError(`the file has an ${zone.why} as --time-zone`) : zone;
     const definitions = new Map(parts("vtimezone").map((part) => [textOf(part, "tzid"), part]));
     const source: Source = { ...range, zone: zone.value, rules: new RuleExpander(), definitions, zones: new Map() };
-    const events = parts("vevent");
     if (events.length === 0) return parseError("the calendar has no events; export one that has");
     if (events.length > maxPeriods) return parseError(tooManyDays);
     const changed = events.filter((event) => event.hasProperty("recurrence-id"));
@@ -89,10 +89,11 @@ function* daysOfEvent(source: Source, event: ICAL.Component, changed: readonly I
   if (textOf(event, "status").toUpperCase() === "CANCELLED") return;
   const [start] = timesOf(source, event, "dtstart");
   if (start === undefined) throw new Error("it has no DTSTART; add one, or remove the event");
-  const isAllDay =
-    start.isDate ||
-    (textOf(event, "x-microsoft-cdo-alldayevent").toUpperCase() === "TRUE" && start.localMs % dayMs === 0);
-  const lengthMs = lengthOf(source, event, start, isAllDay);
+  const isMidnight = start.localMs % dayMs === 0;
+  const isMarked = start.isDate || (isMidnight && isOutlookDay(event));
+  const lengthMs = lengthOf(source, event, start, isMarked);
+  const isAllDay = isMarked || (isMidnight && lengthMs === 0);
+  if (!isAllDay && lengthMs === 0) throw new Error("it has a time but no length; add a DTEND, or remove the event");
   const kind = kindOf(textOf(event, "categories") || textOf(event, "summary"));
   const replaced = event.hasProperty("recurrence-id")
     ? []
@@ -107,8 +108,18 @@ function* daysOfEvent(source: Source, event: ICAL.Component, changed: readonly I
     if (instants.has(atMs) || dates.has(dateText(localMs))) continue;
     instants.add(atMs);
     if (isAllDay) yield { from: dateText(localMs), to: dateText(localMs + Math.max(dayMs, lengthMs) - 1), kind };
-    else if (lengthMs > 0) yield { from: `${dateTimeText(atMs)}Z`, to: `${dateTimeText(atMs + lengthMs)}Z`, kind };
+    else yield { from: `${dateTimeText(atMs)}Z`, to: `${dateTimeText(atMs + lengthMs)}Z`, kind };
   }
+}
+
+function isOutlookDay(event: ICAL.Component): boolean {
+  return textOf(event, "x-microsoft-cdo-alldayevent").toUpperCase() === "TRUE";
+}
+
+/** Outlook writes no X-WR-TIMEZONE, but names the zone of its all-day events. */
+function zoneOfDays(events: readonly ICAL.Component[]): string | undefined {
+  const starts = events.filter(isOutlookDay).map((event) => event.getFirstProperty("dtstart"));
+  return starts.map((start) => start?.getFirstParameter("tzid")).find(Boolean);
 }
 
 function lengthOf(source: Source, event: ICAL.Component, start: EventTime, isAllDay: boolean): number {

@@ -18,6 +18,8 @@ export class RuleExpander {
       throw new Error("its RRULE must have FREQ=DAILY, WEEKLY, MONTHLY or YEARLY");
     if (given.interval > maxInterval)
       throw new Error(`its RRULE has an INTERVAL above ${maxInterval}; list the dates instead`);
+    if (!isSupported(given))
+      throw new Error("its RRULE uses BYWEEKNO or BYSETPOS in a way that is not supported; list the dates instead");
     const rule = given.clone();
     rule.until = timeOf(endMs);
     const spend = (steps: number): void => {
@@ -48,6 +50,13 @@ export class RuleExpander {
       if (!isMoved) yield localMs;
     }
   }
+}
+
+/** ical.js returns wrong days for the other rules. */
+function isSupported({ freq, parts: { BYSETPOS, BYDAY, BYMONTH, BYMONTHDAY, BYWEEKNO } }: ICAL.Recur): boolean {
+  const isWithinMonth = freq === "MONTHLY" || (freq === "YEARLY" && BYMONTH?.length === 1);
+  const isNthWeekday = isWithinMonth && BYDAY !== undefined && BYMONTHDAY === undefined;
+  return BYWEEKNO === undefined && (BYSETPOS === undefined || isNthWeekday);
 }
 
 function timeOf(localMs: number): ICAL.Time {

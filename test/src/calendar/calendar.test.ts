@@ -43,6 +43,7 @@ describe("a list of dates", () => {
     "with spaces and comments": "# days off\r\n2026-12-24 eve\r\n\r\n2026-12-25 holiday\r\n2026-12-26 holiday",
     "under a title and a header": "\uFEFFHolidays\nName;Date;End\neve;24.12.2026;\nholiday;25.12.2026;26.12.2026\n",
     "under an unknown header": "Datum\tAnlass\n2026-12-24 00:00:00\teve\n20261225\tholiday\n26 Dec 2026\tholiday\n",
+    "with dates as midnights": "2026-12-24 00:00:00,,eve\n2026-12-25 00:00:00,2026-12-26 00:00:00,holiday\n",
     "with a range in words": "2026-12-24 eve\n2026-12-25 to 2026-12-26 holiday\n",
     "with a range with a dash": "24.12.2026;eve\n25.12.2026 - 26.12.2026;holiday\n",
     "with an unknown name for the kind": "Date,Last date,Description\n2026-12-24,,eve\n2026-12-25,2026-12-26,holiday\n",
@@ -131,6 +132,18 @@ describe("an iCalendar file", () => {
     );
   });
 
+  it("has its all-day events in the zone that Outlook names for them", async () => {
+    const day = (zone: string): string =>
+      ics(event(`DTSTART;TZID=${zone}:20261225T000000`, "X-MICROSOFT-CDO-ALLDAYEVENT:TRUE"));
+    const calendar = await readCalendarText(day("America/Los_Angeles"), undefined, range);
+    assert.equal(calendar.ok && calendar.value.periods[0]?.fromMs, Date.UTC(2026, 11, 25, 8));
+    assert.match(await read(day("Pacific Standard Time")), /unknown time zone "Pacific Standard Time".* --time-zone/);
+  });
+
+  it("may give a day as its midnight", async () => {
+    assert.equal(await read(ics(event("DTSTART:20261225T000000", "SUMMARY:x"))), "2026-12-25 x");
+  });
+
   it("has its rules expanded within the range, with exceptions", async () => {
     const yearly = event(
       "DTSTART;VALUE=DATE:19701126",
@@ -182,6 +195,9 @@ describe("a malformed calendar", () => {
     ["an event on 30 February", ics(event("DTSTART;VALUE=DATE:20260230")), /not a valid date/],
     ["an endless daily rule", repeating("FREQ=DAILY"), /without an end; add UNTIL or COUNT/],
     ["a rule for every second", repeating("FREQ=SECONDLY;COUNT=999999999"), /must have FREQ=DAILY/],
+    ["a time without an end", ics(event("DTSTART:20260105T090000")), /no length; add a DTEND/],
+    ["a position among days of the month", repeating("FREQ=MONTHLY;BYMONTHDAY=28,29,30;BYSETPOS=-1"), /not supported/],
+    ["a week number", repeating("FREQ=YEARLY;BYWEEKNO=20;BYDAY=MO"), /not supported; list the dates/],
     ["a huge interval", repeating("FREQ=DAILY;INTERVAL=999999999;COUNT=2"), /INTERVAL above 1000/],
     ["a rule that never matches", repeating(never), /takes too long to expand; correct it/],
     ["such a rule in a time zone", ics(...outlookZone(never), outlookEvent), /takes too long to expand/],
