@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { assumedEstimate, type Observation, observe } from "../../../src/load/efficiency.js";
+import { assumedEstimate, type Estimate, type Observation, observe } from "../../../src/load/efficiency.js";
 
 /** A node that uses its whole quota at a moderate load. */
 const throttled: Observation = {
@@ -25,6 +25,22 @@ describe("work per core", () => {
 
   it("is close to the current load while latency stays near the objective", () => {
     assert.equal(Math.round(estimateOf({ latency: 0.9, previousLatency: 0.9 })), Math.round(30_000 / 0.9));
+  });
+
+  describe("after a busy day", () => {
+    const repeat = (from: Estimate, seconds: number, change: Partial<Observation>): Estimate =>
+      Array.from({ length: seconds }).reduce<Estimate>((before) => observe(before, { ...throttled, ...change }), from);
+    const day = repeat(assumedEstimate, 600, { work: 12_000 });
+    const night = repeat(day, 8 * 3600, {});
+
+    it("stays at the proven load through a night that suggests less, and stays certain", () => {
+      assert.ok(estimateOf({}) < 70_000);
+      assert.ok(night.workPerCore > 110_000 && night.uncertainty < 1.3, JSON.stringify(night));
+    });
+
+    it("falls when the node saturates at a lower load", () => {
+      assert.ok(repeat(night, 120, { work: 6000, saturatedMs: 5000 }).workPerCore < 60_000);
+    });
   });
 
   it("is higher if CPU went to small log appends, which a higher load combines", () => {
