@@ -135,7 +135,11 @@ const handlers: Handlers<Own, ForecasterMessage> = {
       ];
     const effects: Effect[] = [{ kind: "log", level: "error", event: "replayFailed", fields: { id, error } }];
     // Without history, series start from the live samples.
-    return [...effects, ...onReplayed(state, { kind: "replayed", pasts: [], records: 0 }, context), ...armTurn(state)];
+    return [
+      ...effects,
+      ...onReplayed(state, { kind: "replayed", pasts: [], records: 0, isPartial: true }, context),
+      ...armTurn(state),
+    ];
   },
   answered: () => none,
   appended: () => none,

@@ -12,6 +12,7 @@ import type { Effect, Effects, Request } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
 import { rejected } from "../../src/kernel/rejected.js";
+import { isTenantGroup } from "../../src/load/tenant-group.js";
 import type { ForecastQuery, RecordNews } from "../../src/protocol/forecast.js";
 import { decodeForecastQuery } from "../../src/protocol/forecast-codec.js";
 import { type CachedForecast, pathsOf } from "./forecast-cache.js";
@@ -113,18 +114,18 @@ function rowsOf(rows: ArrayLike<number>): number[][] {
   );
 }
 
-/** Recent values summed over all series; null where any series has a gap. */
+/** Recent values summed over all series; null at a gap. Without a value, a tenant's load is in its group's series. */
 function totalOf(all: readonly CachedForecast[]): (number | null)[] {
   const newest = Math.max(0, ...all.map(({ news }) => news.origin));
   const [first] = all;
   if (first === undefined) return [];
   return Array.from(first.news.recent, (_, at) => {
-    let sum = 0;
+    let sum: number | undefined;
     for (const { news } of all) {
-      const place = at + newest - news.origin;
-      sum += place < news.recent.length ? (news.recent[place] ?? Number.NaN) : Number.NaN;
+      const value = news.recent[at + newest - news.origin] ?? Number.NaN;
+      if (!(Number.isNaN(value) && isTenantGroup(news.group))) sum = (sum ?? 0) + value;
     }
-    return orNull(sum);
+    return orNull(sum ?? Number.NaN);
   });
 }
 

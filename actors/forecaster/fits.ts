@@ -25,6 +25,7 @@ import { declaredIn, profilesOf } from "./profiles.js";
 import { publish, publishForecast } from "./publish.js";
 import { hasOldCalendar, observedHistory, specialDaysFor, usualValue } from "./special-days.js";
 import type { Entry, FitBatch, FitJob, ForecasterState, Lane } from "./state.js";
+import { storedHistory } from "./stored-history.js";
 
 export interface RefitInput {
   readonly series: readonly PackedSeries[];
@@ -136,7 +137,7 @@ function rebuildInput(state: ForecasterState, jobs: readonly FitJob[]): RebuildI
 /** The load to rebuild a series from, without declared demand. */
 function historyOf(state: ForecasterState, entry: Entry, lane: Lane): PastStretch {
   if (lane.past === undefined && lane.series !== undefined) return observedHistory(lane, lane.series);
-  const stretch = lane.past ?? state.pasts[lane.index]?.stretch(entry.key);
+  const stretch = lane.past ?? storedHistory(state, entry, lane);
   const first = stretch?.first ?? 0;
   return { first, values: withoutDeclaredDemand(state, entry, lane, first, stretch?.values ?? new Float32Array(0)) };
 }

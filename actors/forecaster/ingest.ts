@@ -15,7 +15,10 @@ import { partitionOfFragment } from "../../src/names/subjects.js";
 import { rateOf } from "./learn.js";
 import { createReplay, type Replayed } from "./replay.js";
 import type { ForecasterState } from "./state.js";
+import { heirKeys } from "./stored-history.js";
 import { noteTotal, publishDay, publishTotal, restoreTotal } from "./total.js";
+
+const maxReplayAttempts = 3;
 
 /** Processes a stream record now, or queues it if the work budget of this iteration is spent. */
 export function onSample(state: ForecasterState, record: LogRecord, context: Context): Effects {
@@ -80,16 +83,17 @@ export function reassignSeries(state: ForecasterState, { wallMs }: Context, need
   return needsTotal || gained > 0 ? readPast(state, wallMs) : none;
 }
 
-function readPast(state: ForecasterState, wallMs: number): Effects {
+function readPast(state: ForecasterState, wallMs: number, attempt = 1): Effects {
   if (state.replay !== undefined) {
     state.replay.again = true;
     return none;
   }
   const id = `forecaster/replay/${state.replays++}`;
-  state.replay = { id, again: false };
+  state.replay = { id, again: false, attempt };
   const ready = (key: SeriesKey): boolean =>
     state.entries.get(key)?.lanes.every(({ series }) => series !== undefined) === true;
-  const wants = (key: SeriesKey): boolean => state.members.owns(key) && !ready(key);
+  const heirsOf = heirKeys(state);
+  const wants = (key: SeriesKey): boolean => heirsOf(key).some((heir) => state.members.owns(heir) && !ready(heir));
   const replay = createReplay(id, "forecaster", state.horizons, wants, wallMs);
   return [
     { kind: "spawn", id, actor: replay },
@@ -98,12 +102,18 @@ function readPast(state: ForecasterState, wallMs: number): Effects {
 }
 
 /** Adopts all owned series, including those found only in the history. Each is rebuilt from its history, if any. */
-export function onReplayed(state: ForecasterState, { pasts, records }: Replayed, { wallMs }: Context): Effects {
-  const again = state.replay?.again ?? false;
+export function onReplayed(state: ForecasterState, replayed: Replayed, { wallMs }: Context): Effects {
+  const { pasts, records, isPartial } = replayed;
+  const { again = false, attempt = 1 } = state.replay ?? {};
   state.replay = undefined;
+  const warnings: Effects = isPartial
+    ? [{ kind: "log", level: "warn", event: "pastIncomplete", fields: { attempt } }]
+    : [];
+  // A series that has been built is not built again, so it would keep the gap.
+  if (isPartial && attempt < maxReplayAttempts) return [...warnings, ...readPast(state, wallMs, attempt + 1)];
   state.pasts = pasts;
   restoreTotal(state, pasts);
-  const keys = new Set([...state.seen.keys(), ...pasts.flatMap((past) => [...past.keys()])]);
+  const keys = new Set([...state.seen.keys(), ...pasts.flatMap((past) => [...past.keys()]).flatMap(heirKeys(state))]);
   for (const key of keys) {
     if (!state.members.owns(key)) continue;
     const table = state.seen.get(key)?.table ?? tableOf(state, key);
@@ -112,7 +122,7 @@ export function onReplayed(state: ForecasterState, { pasts, records }: Replayed,
     state.pendingWork.adoptions.push({ key, table, start: "past" });
   }
   const fields = { records, series: state.pendingWork.adoptions.length };
-  const effects: Effect[] = [{ kind: "log", level: "info", event: "pastRead", fields }];
+  const effects: Effect[] = [...warnings, { kind: "log", level: "info", event: "pastRead", fields }];
   return again ? [...effects, ...readPast(state, wallMs)] : effects;
 }
 
@@ -143,11 +153,12 @@ export function forgetOld(state: ForecasterState, { wallMs, nowMs }: Context): v
     state.seen.delete(key);
     state.entries.delete(key);
   }
-  for (const key of surplusTenantSeries(state.seen, wallMs - Math.max(...state.horizons.map(({ slotMs }) => slotMs)))) {
+  const slotMs = Math.max(...state.horizons.map((horizon) => horizon.slotMs));
+  for (const key of surplusTenantSeries(state.seen, wallMs, slotMs)) {
     state.seen.delete(key);
     state.entries.delete(key);
   }
-  state.forecastCache.sweep(nowMs, Math.max(...state.horizons.map(({ slotMs }) => slotMs)) * 6);
+  state.forecastCache.sweep(nowMs, slotMs * 6);
 }
 
 /** Whether the metadata is loaded and no longer contains the series' fragment. */

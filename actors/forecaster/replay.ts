@@ -24,6 +24,8 @@ export interface Replayed {
   readonly kind: "replayed";
   readonly pasts: readonly Past[];
   readonly records: number;
+  /** A stream was given up before its end. */
+  readonly isPartial: boolean;
 }
 
 type ReplayMessage = { readonly kind: "start" } | WorldMessage;
@@ -64,6 +66,7 @@ interface State {
   isEnd: boolean;
   readonly sampleQueue: SampleQueue;
   turnArmed: boolean;
+  isPartial: boolean;
   done: boolean;
 }
 
@@ -96,6 +99,7 @@ export function createReplay(
     isEnd: false,
     sampleQueue: createSampleQueue(),
     turnArmed: false,
+    isPartial: false,
     done: false,
   };
   return { mailboxLimit: 1, step: (message, context) => (state.done ? none : onMessage(state, message, context)) };
@@ -211,7 +215,9 @@ function watch(state: State): Effects {
   state.quiet = state.records === state.seen ? state.quiet + 1 : 0;
   state.seen = state.records;
   const again: Effect = { kind: "wake", name: "watch", afterMs: watchdogMs };
-  return state.quiet >= maxIdleChecks ? [again, ...endStream(state)] : [again];
+  if (state.quiet < maxIdleChecks) return [again];
+  state.isPartial = true;
+  return [again, ...endStream(state)];
 }
 
 /** Slots still open at the end of the stream are left to live ingestion. */
@@ -219,7 +225,12 @@ function finish(state: State): Effects {
   state.done = true;
   const nowMs = Math.max(0, ...[...state.nodePasts.values()].map((nodePast) => nodePast.nowMs));
   for (const nodePast of state.nodePasts.values()) closeUpTo(state, nodePast, nowMs);
-  const replayed: Replayed = { kind: "replayed", pasts: state.pasts, records: state.records };
+  const replayed: Replayed = {
+    kind: "replayed",
+    pasts: state.pasts,
+    records: state.records,
+    isPartial: state.isPartial,
+  };
   return [
     { kind: "unfollow", stream: streams.load },
     { kind: "tell", to: state.parent, message: replayed },

@@ -161,7 +161,7 @@ export interface ForecasterState {
   /** Replayed histories used by the current rebuilds. */
   pasts: readonly Past[];
   /** The running replay; `again` requests another one after it. */
-  replay: { readonly id: string; again: boolean } | undefined;
+  replay: { readonly id: string; again: boolean; readonly attempt: number } | undefined;
   replays: number;
   /** Set after the first membership check. Nothing is forecast before then. */
   settled: boolean;

@@ -36,7 +36,10 @@ const lookBack = 8;
 export function createPast(slotMs: number, historySlots: number, wants: (key: SeriesKey) => boolean): Past {
   /** For each time slot, the longest duration covered by any one node's samples. */
   const heardMs = new Map<number, number>();
-  const listeners = new Map<number, number>();
+  /** The sum of those durations over all nodes. */
+  const nodeMs = new Map<number, number>();
+  /** Slots in which a node's load is missing because its clock was wrong. */
+  const incomplete = new Set<number>();
   const series = new Map<SeriesKey, Counts>();
   /** Count over all series, per slot. */
   const totals = new Map<number, number>();
@@ -70,15 +73,17 @@ export function createPast(slotMs: number, historySlots: number, wants: (key: Se
   }
 
   return {
-    add({ slot, heardMs: coveredMs, counts }) {
+    add({ slot, heardMs: coveredMs, counts, strayNodes }) {
       heardMs.set(slot, Math.max(heardMs.get(slot) ?? 0, ...coveredMs.values()));
-      listeners.set(slot, Math.max(listeners.get(slot) ?? 0, nodesIn(coveredMs)));
+      for (const ms of coveredMs.values()) nodeMs.set(slot, (nodeMs.get(slot) ?? 0) + ms);
+      for (const node of strayNodes ?? []) if (!coveredMs.has(node)) incomplete.add(slot);
       last = Math.max(last, slot);
       if (heardMs.size > 2 * historySlots)
         for (const old of [...heardMs.keys()])
           if (old <= last - historySlots) {
             heardMs.delete(old);
-            listeners.delete(old);
+            nodeMs.delete(old);
+            incomplete.delete(old);
             totals.delete(old);
           }
       let total = totals.get(slot) ?? 0;
@@ -99,9 +104,13 @@ export function createPast(slotMs: number, historySlots: number, wants: (key: Se
         first,
         values: Float32Array.from({ length: last - first + 1 }, (_, at) => {
           const coveredMs = heardMs.get(first + at) ?? 0;
-          return coveredMs < minCoverage * slotMs ? Number.NaN : ((totals.get(first + at) ?? 0) * 1000) / coveredMs;
+          const isGap = coveredMs < minCoverage * slotMs || incomplete.has(first + at);
+          return isGap ? Number.NaN : ((totals.get(first + at) ?? 0) * 1000) / coveredMs;
         }),
-        nodes: Float32Array.from({ length: last - first + 1 }, (_, at) => listeners.get(first + at) ?? 0),
+        nodes: Float32Array.from(
+          { length: last - first + 1 },
+          (_, at) => (nodeMs.get(first + at) ?? 0) / (heardMs.get(first + at) || 1),
+        ),
       };
     },
     keys: () => series.keys(),

@@ -20,6 +20,8 @@ export class RolledPast implements Past {
   /** One more than the coded rate, or 0 if the series is not listed. */
   private readonly series = new Map<SeriesKey, Uint16Array>();
   private readonly listedTenants = new Map<SeriesKey, { readonly atMs: number }>();
+  /** Slots that have samples but no total, because a node's clock was wrong. */
+  private readonly unknownTotals = new Set<number>();
   private sampledTotal: PastStretch | undefined;
 
   constructor(
@@ -36,7 +38,10 @@ export class RolledPast implements Past {
   }
 
   addRollup(rollup: Rollup): void {
-    const places = this.placesOf(rollup);
+    const places: [into: number, at: number][] = [];
+    for (const [into, at] of this.placesOf(rollup))
+      if (typeof rollup.totals[at] === "number") places.push([into, at]);
+      else if ((rollup.nodes[at] ?? 0) > 0) this.unknownTotals.add(this.first + into);
     for (const [into, at] of places) {
       if (!Number.isNaN(this.totals[into])) for (const codes of this.series.values()) codes[into] = 0;
       this.totals[into] = rollup.totals[at] ?? Number.NaN;
@@ -55,7 +60,7 @@ export class RolledPast implements Past {
       if (isTenantGroup(partsOfKey(key).group)) this.listedTenants.set(key, { atMs });
     }
     if (this.listedTenants.size === tenantsBefore) return;
-    for (const key of surplusTenantSeries(this.listedTenants, atMs)) {
+    for (const key of surplusTenantSeries(this.listedTenants, atMs, this.slotMs)) {
       this.listedTenants.delete(key);
       this.series.delete(key);
     }
@@ -72,6 +77,7 @@ export class RolledPast implements Past {
 
   total(): TotalStretch | undefined {
     const sampled = this.samples.total();
+    if (sampled !== undefined) for (const slot of this.unknownTotals) sampled.values[slot - sampled.first] = Number.NaN;
     const start = this.totals.findIndex((total) => total >= 0);
     if (start < 0) return sampled;
     const nodes = sampled && { first: sampled.first, values: sampled.nodes };
@@ -101,7 +107,7 @@ export class RolledPast implements Past {
     const places: [number, number][] = [];
     for (let slot = from; slot < end; slot++) {
       const at = Math.floor(((slot + 0.5) * slotMs) / rollup.slotMs) - rollup.first;
-      if (typeof rollup.totals[at] === "number") places.push([slot - first, at]);
+      places.push([slot - first, at]);
     }
     return places;
   }

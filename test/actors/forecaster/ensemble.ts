@@ -38,6 +38,8 @@ export class Ensemble {
   computeFault: Fault | undefined;
   /** If set, appends are stored but time out. */
   losesAcks = false;
+  /** Requests for the state of the roll-ups' stream get no answer. */
+  isHistoryStalled = false;
   jobsRun = 0;
   nowMs = 0;
   /** Receives the messages that forecasters publish. */
@@ -217,6 +219,7 @@ class Member implements World {
         return answer({ kind: "appended", ticket: effect.ticket, outcome });
       }
       case "readStream": {
+        if (this.ensemble.isHistoryStalled && effect.stream === streams.history) return;
         const records = this.ensemble.ledgerFor(effect.stream);
         const [firstSeq, lastSeq] = [records[0]?.seq ?? 1, records.at(-1)?.seq ?? 0];
         const state = { firstSeq, lastSeq, messages: records.length, bytes: 0, created: "now" };
@@ -301,7 +304,12 @@ class Member implements World {
 
 export interface Answer {
   readonly fault?: Fault;
-  readonly total: { readonly series: number; readonly steps: number[][]; readonly max: number[] };
+  readonly total: {
+    readonly series: number;
+    readonly steps: number[][];
+    readonly max: number[];
+    readonly recent: (number | null)[];
+  };
   readonly series: readonly {
     readonly fragment: number;
     readonly group: string;

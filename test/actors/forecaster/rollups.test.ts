@@ -135,8 +135,31 @@ describe("roll-ups of the load history", () => {
     const hours = Array.from({ length: 200 }, (_, hour) => hourOf(12 * hour, [[keyOf(hour), 5]]));
     assert.deepEqual(
       [...pastOf(hours, 200 * hourMs).keys()],
-      Array.from({ length: 24 }, (_, at) => keyOf(176 + at)),
+      Array.from({ length: 26 }, (_, at) => keyOf(174 + at)),
     );
+  });
+
+  it("restore forty tenants that each have a daily peak", () => {
+    const keysOf = (hour: number) =>
+      [0, 1].map((half) => [`0/${tenantGroup(`t${(2 * hour + half) % 40}`)}`, 5] as const);
+    const hours = Array.from({ length: 72 }, (_, hour) => hourOf(12 * hour, hour % 24 < 20 ? keysOf(hour % 24) : []));
+    const { first, values } = pastOf(hours, 72 * hourMs).stretch(`0/${tenantGroup("t0")}`) ?? assert.fail();
+    assert.deepEqual([first, values.filter((value) => value > 4).length], [0, 36]);
+  });
+
+  it("keep a wrong clock's gap, which the samples of the other nodes would fill with too little", () => {
+    const stray: Slot = { slot: 3, heardMs: new Map([["n1", slotMs]]), counts: new Map(), strayNodes: new Set(["n2"]) };
+    const rolled = pastOf([rollUp(slotMs, 0, [stray], resume)], hourMs);
+    rolled.add({ slot: 3, heardMs: stray.heardMs, counts: stray.counts });
+    const sampled = pastOf([], hourMs);
+    sampled.add(stray);
+    for (const past of [rolled, sampled]) assert.deepEqual([...(past.total()?.values ?? [])], [Number.NaN]);
+  });
+
+  it("are completed by samples that count every node", () => {
+    const past = pastOf([], hourMs);
+    for (const node of ["n1", "n2", "n3"]) past.add({ slot: 3, heardMs: new Map([[node, slotMs]]), counts: new Map() });
+    assert.deepEqual([...(past.total()?.nodes ?? [])], [3]);
   });
 
   it("stay within their size with any number of series, and leave the omitted ones unknown", () => {

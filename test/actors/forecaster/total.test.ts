@@ -49,6 +49,17 @@ describe("the total of all series", () => {
     assert.equal(new Set(heard.map(({ by }) => by)).size, 1, "by one of them");
   });
 
+  it("reads its history again if a stream stalled", () => {
+    const ensemble = new Ensemble();
+    ensemble.live(100, waves);
+    ensemble.isHistoryStalled = true;
+    ensemble.begin("f1").live(12, waves);
+    ensemble.isHistoryStalled = false;
+    ensemble.live(30, waves);
+    const events = ensemble.member("f1").logged.filter((event) => event.startsWith("past"));
+    assert.deepEqual(events.slice(0, 2), ["pastIncomplete", "pastRead"]);
+  });
+
   it("recovers its history after a restart", () => {
     const ensemble = new Ensemble();
     ensemble.append({ kind: "policyChanged", policy: policy(), by: "ada", atMs: 1 });
