@@ -22,7 +22,7 @@ import { admit, isQueued } from "./admission.js";
 import { finish, holdFor } from "./jobs.js";
 import { refuseBeyondQuota } from "./quotas.js";
 import type { Counted, Job, NodeState, TenantParts } from "./state.js";
-import { divideByTenant, tenantCell } from "./tenants.js";
+import { divideByTenant, profilesOf, tenantCell } from "./tenants.js";
 
 const fullRetryMs = 50;
 const partsPerOperation = 64;
@@ -111,7 +111,7 @@ function noteShed(state: NodeState, exec: ExecRequest, access: Access | undefine
     const table = state.shards.get(fragment)?.table;
     if (table === undefined || (access !== undefined && access.table !== table.name)) return undefined;
     if (state.sampling !== undefined && table.tenantKey !== undefined && isTenantGroup(reported))
-      return tenantCell(state.sampling, { fragment, table: table.id }, caller ?? otherGroup, reported, count);
+      return tenantCell(state.sampling, profilesOf(state), { fragment, table }, caller ?? otherGroup, reported, count);
     return state.sampling?.counter.cell(fragment, table.id, group);
   });
 }
@@ -229,11 +229,12 @@ function begin(
 }
 
 function cellOf(
-  { sampling, shards }: NodeState,
+  state: NodeState,
   { fragment, ops }: FragmentOps,
   group: string,
   tenant = noTenant,
 ): Counted | undefined {
+  const { sampling, shards } = state;
   const slot = shards.get(fragment);
   if (slot === undefined || sampling === undefined) return undefined;
   const table = slot.table.id;
@@ -241,7 +242,7 @@ function cellOf(
     cell:
       tenant === noTenant
         ? sampling.counter.cell(fragment, table, group)
-        : tenantCell(sampling, { fragment, table }, group, tenant, workOf(ops)),
+        : tenantCell(sampling, profilesOf(state), { fragment, table: slot.table }, group, tenant, workOf(ops)),
     tally: sampling.tallies.of(partitionOfFragment(fragment), slot.table.id),
   };
 }

@@ -44,10 +44,11 @@ export function refuseBeyondQuota(
       const count = counts[charge];
       if (count === 0) continue;
       // The tenant is charged first, so that its rejected operations do not use up the rate of its group.
-      const why =
-        (tenant === noTenant ? undefined : chargeTenant(state, tenant, charge, count, nowMs)) ??
-        chargeGroup(state, groups[part] ?? "", charge, count, nowMs);
+      const ofTenant = tenant === noTenant ? undefined : chargeTenant(state, tenant, charge, count, nowMs);
+      const why = ofTenant ?? chargeGroup(state, groups[part] ?? "", charge, count, nowMs);
       if (why === undefined) continue;
+      if (ofTenant === undefined && tenant !== noTenant && charge === "operation")
+        state.shared.quotas.refund(tenant, count);
       const result = { op: "fault", fault: why } as const;
       for (const [index, op] of ops.entries())
         if (chargeOf(op, isIndex) === charge) refused.push({ slot: { job: id, part, index }, result });

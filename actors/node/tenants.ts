@@ -2,9 +2,11 @@
 // - The operations of one tenant, and hence of one row, stay in order.
 // - A batch for tables without a tenant key is left as it is.
 
+import type { Profile } from "../../src/forecast/profile.js";
 import type { Cell } from "../../src/load/counter.js";
 import { noTenant, type TenantGroup, tenantOfOp } from "../../src/load/tenant-group.js";
 import type { FragmentOps, Op } from "../../src/query/exec.js";
+import type { TableDef } from "../../src/table/table.js";
 import type { Sampling } from "./sampling.js";
 import type { NodeState, TenantParts } from "./state.js";
 
@@ -31,13 +33,28 @@ export function divideByTenant({ shards }: NodeState, given: readonly FragmentOp
   return { parts, tenants, places };
 }
 
-/** Counts `work` for the tenant. Returns its own counters if it is among the largest, and otherwise its group's. */
+/**
+ * Counts `work` for the tenant. Returns its own counters if it is among the largest, and otherwise its group's. Load that
+ * a profile announces stays in the profile's series, where the forecaster compares the two.
+ */
 export function tenantCell(
   { counter, tenants }: Sampling,
-  { fragment, table }: { readonly fragment: number; readonly table: number },
+  profiles: ReadonlyMap<string, Profile> | undefined,
+  { fragment, table }: { readonly fragment: number; readonly table: Pick<TableDef, "id" | "name"> },
   group: string,
   tenant: TenantGroup,
   work: number,
 ): Cell {
-  return counter.cell(fragment, table, tenants.note(fragment, tenant, work) ? tenant : group);
+  let isOwn = tenants.note(fragment, tenant, work);
+  for (const profile of profiles?.values() ?? []) {
+    if (profile.group !== tenant && profile.group !== group) continue;
+    if (!profile.targets.some((target) => target.table === table.name)) continue;
+    isOwn = profile.group === tenant;
+    if (isOwn) break;
+  }
+  return counter.cell(fragment, table.id, isOwn ? tenant : group);
+}
+
+export function profilesOf({ partitions }: NodeState): ReadonlyMap<string, Profile> | undefined {
+  return partitions[0]?.tail.view.profiles;
 }

@@ -130,7 +130,7 @@ export function createCounter(
       const cells: CountedCell[] = [];
       for (const [fragment, row] of rows) {
         divideApplyWork(row);
-        for (const { cell } of row.groups.values()) priceUnserved(cell);
+        priceUnserved([...row.groups.values()].map(({ cell }) => cell));
         selectNamed(row, bounds.named);
         cells.push(...cellsOf(fragment, row));
         makeRoom(row, bounds.counted);
@@ -165,14 +165,18 @@ function divideApplyWork(row: Row): void {
     }
 }
 
-function priceUnserved(cell: Cell): void {
+/** An unserved operation costs what those of its group did. Without any, its estimate or the fragment's mean applies. */
+function priceUnserved(cells: readonly Cell[]): void {
+  const total = (at: number): number => cells.reduce((sum, cell) => sum + (cell[at] ?? 0), 0);
   for (let at = 0; at < anyCopyAt; at += perKind) {
-    const served = cell[at] ?? 0;
-    const unserved = cell[at + field.unserved] ?? 0;
-    cell[at + field.unservedWork] =
-      served > 0
-        ? (unserved * (cell[at + field.work] ?? 0)) / served
-        : Math.max(unserved, cell[at + field.unservedWork] ?? 0);
+    const meanWork = Math.max(1, total(at + field.work) / Math.max(1, total(at)));
+    for (const cell of cells) {
+      const served = cell[at] ?? 0;
+      const unserved = cell[at + field.unserved] ?? 0;
+      const estimate = cell[at + field.unservedWork] ?? 0;
+      const assumed = estimate > unserved ? estimate : unserved * meanWork;
+      cell[at + field.unservedWork] = served > 0 ? (unserved * (cell[at + field.work] ?? 0)) / served : assumed;
+    }
   }
 }
 

@@ -5,6 +5,8 @@
 export interface Rate {
   /** Returns 0 if `count` operations are admitted, otherwise the milliseconds to wait before retrying. */
   take(caller: string, nowMs: number, count?: number): number;
+  /** Returns the tokens of operations that were admitted but not carried out. */
+  refund(caller: string, count: number): void;
 }
 
 interface Account {
@@ -44,6 +46,10 @@ export function createRate(pace: number | ((caller: string) => number)): Rate {
       if (account.tokens < needed) return Math.ceil((needed - account.tokens) * (1000 / perSecond));
       account.tokens -= count;
       return 0;
+    },
+    refund(caller, count) {
+      const account = accounts.get(caller);
+      if (account !== undefined) account.tokens += count;
     },
   };
 }

@@ -135,6 +135,12 @@ export class QuotaMeter {
     return this.quotas.get(group)?.perSecond === undefined ? 0 : this.partRate.take(group, nowMs, count);
   }
 
+  /** Undoes `take` for a tenant whose operations were then rejected by another limit. */
+  refund(tenant: string, count: number): void {
+    this.rate.refund(tenant, count);
+    this.tenantRate.refund(tenant, count);
+  }
+
   private perSecond(group: string): number {
     return this.accounts.get(group)?.perSecond ?? this.quotas.get(group)?.perSecond ?? Number.POSITIVE_INFINITY;
   }

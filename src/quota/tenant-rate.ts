@@ -21,6 +21,10 @@ export class DefaultTenantRate {
     return fault("OVERLOADED", note, { retryAfterMs, group, limit });
   }
 
+  refund(group: TenantGroup, count: number): void {
+    this.rate.refund(group, count);
+  }
+
   private rateOf(group: string): number | undefined {
     return this.quotaOf(group)?.perSecond;
   }

@@ -1,6 +1,6 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import fc from "fast-check";
-import { addAnyCopy, addTo, createCounter } from "../../../src/load/counter.js";
+import { addAnyCopy, addTo, addUnserved, addWork, createCounter } from "../../../src/load/counter.js";
 import { groupOf, otherGroup, unnamedGroup } from "../../../src/load/group.js";
 import { loadKinds } from "../../../src/load/kinds.js";
 
@@ -66,6 +66,15 @@ describe("counting load", () => {
         }
       }),
     );
+  });
+
+  it("prices a group's shed demand like the fragment's operations if it has none of its own", () => {
+    const counter = createCounter();
+    addWork(counter.cell(16, 1, "shop"), 0, 19);
+    addTo(counter.cell(16, 1, "shop"), 0, 1, 1);
+    addUnserved(counter.cell(16, 1, otherGroup), 0, 3, 3);
+    const [served, shed] = counter.take();
+    strictEqual(shed?.unservedWork, 3 * (served?.work ?? 0));
   });
 
   it("names the largest groups and keeps them named while others are about as large", () => {

@@ -1,0 +1,43 @@
+import assert from "node:assert/strict";
+import { refuseBeyondQuota } from "../../../actors/node/quotas.js";
+import type { Sampling } from "../../../actors/node/sampling.js";
+import { tenantCell } from "../../../actors/node/tenants.js";
+import type { Profile } from "../../../src/forecast/profile.js";
+import { addTo, createCounter } from "../../../src/load/counter.js";
+import { QuotaMeter } from "../../../src/quota/meter.js";
+
+describe("a tenant's load", () => {
+  function seriesOf(isLarge: boolean, ...announced: [group: string, table: string][]): string | undefined {
+    const counter = createCounter();
+    const sampling = { counter, tenants: { note: () => isLarge } } as unknown as Sampling;
+    const profiles = new Map(
+      announced.map(([group, table]) => [group, { group, targets: [{ table }] } as never as Profile]),
+    );
+    addTo(
+      tenantCell(sampling, profiles, { fragment: 0, table: { id: 1, name: "t" } }, "import", "tenant:a", 1),
+      0,
+      1,
+      1,
+    );
+    return counter.take()[0]?.group;
+  }
+
+  it("is counted in the series that a profile announces it for", () => {
+    assert.equal(seriesOf(true, ["import", "other"]), "tenant:a");
+    assert.equal(seriesOf(true, ["import", "t"]), "import");
+    assert.equal(seriesOf(false, ["tenant:a", "t"], ["import", "t"]), "tenant:a");
+  });
+
+  it("does not use up its rate while another quota rejects it", () => {
+    const quotas = new QuotaMeter();
+    quotas.declare([
+      { group: "tenant:*", perSecond: 5, keys: [] },
+      { group: "import", perSecond: 1, keys: [] },
+    ]);
+    const state = { shared: { quotas }, shards: new Map(), jobs: new Map() } as never;
+    const job = { parts: [{ fragment: 0, ops: [{ op: "get" }] }], divided: { tenants: ["tenant:a"] } } as never;
+    for (let attempt = 0; attempt < 20; attempt++) refuseBeyondQuota(state, 1, job, ["import"], 0);
+    assert.equal(quotas.tenantRate.take("tenant:a", 4, 0), undefined);
+    assert.equal(quotas.tenantRate.take("tenant:a", 1, 0)?.code, "OVERLOADED");
+  });
+});
