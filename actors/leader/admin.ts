@@ -139,6 +139,7 @@ const evaluators: Evaluators = {
     const problem = isScaling ? scalingMistake(state.config, draft.view, policy.value) : undefined;
     if (problem !== undefined) return fail("BAD_POLICY", problem);
     if (state.planner.nextAtMs > nowMs) state.planner.nextAtMs = nowMs;
+    state.scaling.recomputeAtMs = 0;
     const { isFree = draft.view.policy === undefined, chosen } = draft.view.policy ?? {};
     const kept = { isFree, ...(chosen === undefined ? {} : { chosen }) };
     if (choice !== "as before") forgetTrial(state);

@@ -12,7 +12,7 @@ export interface CalendarOptions {
   readonly days?: readonly (string | SpecialDay)[];
   /** The contents of an iCalendar file, or of a list of dates. */
   readonly text?: string;
-  /** A name such as `Europe/Oslo`. Default: the `X-WR-TIMEZONE` of an iCalendar file, or else `UTC`. */
+  /** A name such as `Europe/Oslo`. Default: the zone that an iCalendar file names for its days, or else `UTC`. */
   readonly timeZone?: string;
   readonly deadlineMs?: number;
 }

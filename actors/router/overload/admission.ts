@@ -246,7 +246,8 @@ export class Admission implements EarlyShedding {
     const isFull =
       this.queued + backlog >= 2 * maxQueued[this.ports.config.reach] ||
       this.queuedBytes + backlogBytes >= 2 * limits.routerBytes ||
-      (detector.isOverloaded(context.nowMs) && group.queue.aheadOf(tenant) >= this.shortQueueLength(detector, context.nowMs));
+      (detector.isOverloaded(context.nowMs) &&
+        group.queue.aheadOf(tenant) >= this.shortQueueLength(detector, context.nowMs));
     if (isFull) return this.shed(query, context);
     if (group.queue.length === 0) this.turns.push(group);
     group.queue.push(tenant, query);
