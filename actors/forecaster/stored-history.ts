@@ -1,9 +1,9 @@
 // Relates the replayed history to the present fragments, which may have been split or merged since.
 
 import { partsOfKey, type SeriesKey, seriesKey } from "../../src/load/aggregator.js";
-import { heirsOf, inheritedHistory } from "../../src/load/ancestry.js";
 import type { PastStretch } from "../../src/load/past.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
+import { heirsOf, inheritedHistory } from "./ancestry.js";
 import type { Entry, ForecasterState, Lane } from "./state.js";
 
 export function storedHistory(state: ForecasterState, { fragment, group }: Entry, lane: Lane): PastStretch | undefined {

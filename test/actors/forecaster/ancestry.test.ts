@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
+import { heirsOf, inheritedHistory } from "../../../actors/forecaster/ancestry.js";
 import type { PastReshape } from "../../../src/ledger/reshape.js";
-import { heirsOf, inheritedHistory } from "../../../src/load/ancestry.js";
 
 const gap = Number.NaN;
 
