@@ -20,6 +20,7 @@ import { OverloadDetector } from "./detector.js";
 import { type Rejection, rejections, type ShedCause } from "./rejections.js";
 import type { SendWindows } from "./send-window.js";
 import type { ShedReports } from "./shed-reports.js";
+import { ShortQueue } from "./short-queue.js";
 import { type Target, type TargetSources, targetsOf } from "./targets.js";
 import { TenantSlots, TenantTables } from "./tenants.js";
 
@@ -48,6 +49,7 @@ interface Group {
   /** For tenants that exceed their rate. Their backlog says nothing about the rest of the group. */
   readonly limited: OverloadDetector;
   readonly queue: TenantQueue<Query>;
+  readonly shortQueue: ShortQueue;
   readonly slots: TenantSlots;
   queuedBytes: number;
   /** Requests that passed `shedEarly` and are still in the mailbox. */
@@ -72,8 +74,7 @@ class Query implements Arrival {
 
 /** The cost of a rejection, relative to starting a query. */
 const rejectionCost = 1 / 8;
-/** Under overload: the intended and the max time in the queue. A shorter queue runs empty when replies come in bursts. */
-const targetWaitMs = 250;
+/** The max time in the queue under overload. */
 const maxWaitMs = 1000;
 const sweepIntervalMs = 200;
 const executionReserveMs = 100;
@@ -136,8 +137,9 @@ export class Admission implements EarlyShedding {
   shedEarly(user: string, nowMs: number): Rejection | undefined {
     const group = this.groupOf(user);
     if (!group.detector.isOverloaded(nowMs)) return undefined;
-    const excess = group.queue.aheadOf(noTenant) + ++group.inMailbox - this.shortQueueLength(group.detector, nowMs);
-    if (excess <= 0 || group.inMailbox % samplingPeriod === 0) return undefined;
+    const ahead = group.queue.aheadOf(noTenant) + group.inMailbox++;
+    if (!this.isShortQueueFull(group, group.detector, ahead, nowMs) || group.inMailbox % samplingPeriod === 0)
+      return undefined;
     group.unreported++;
     group.detector.prolong(nowMs);
     return rejections[this.cause(nowMs)];
@@ -246,8 +248,7 @@ export class Admission implements EarlyShedding {
     const isFull =
       this.queued + backlog >= 2 * maxQueued[this.ports.config.reach] ||
       this.queuedBytes + backlogBytes >= 2 * limits.routerBytes ||
-      (detector.isOverloaded(context.nowMs) &&
-        group.queue.aheadOf(tenant) >= this.shortQueueLength(detector, context.nowMs));
+      this.isShortQueueFull(group, detector, group.queue.aheadOf(tenant), context.nowMs);
     if (isFull) return this.shed(query, context);
     if (group.queue.length === 0) this.turns.push(group);
     group.queue.push(tenant, query);
@@ -302,13 +303,8 @@ export class Admission implements EarlyShedding {
       this.ports.reports.add({ ...target, count: target.count * weight }, group.name, bySender, context.nowMs);
   }
 
-  /**
-   * A client that is itself the bottleneck needs only the work of its next turns. A longer wait would also make each
-   * call outlive the young generation, which makes garbage collection more expensive.
-   */
-  private shortQueueLength({ servedPerMs, timeoutMs }: OverloadDetector, nowMs: number): number {
-    const waitMs = this.cause(nowMs) === "client" ? 0 : Math.min(targetWaitMs, timeoutMs / 2);
-    return Math.max(2 * startsPerTurn(), servedPerMs * waitMs);
+  private isShortQueueFull({ shortQueue }: Group, detector: OverloadDetector, ahead: number, nowMs: number): boolean {
+    return detector.isOverloaded(nowMs) && shortQueue.isFull(ahead, detector, this.cause(nowMs) === "client", nowMs);
   }
 
   /** Why queries are queued here. */
@@ -333,6 +329,7 @@ export class Admission implements EarlyShedding {
       detector: new OverloadDetector(this),
       limited: new OverloadDetector(this),
       queue: new TenantQueue(),
+      shortQueue: new ShortQueue(2 * startsPerTurn()),
       slots,
       queuedBytes: 0,
       inMailbox: 0,

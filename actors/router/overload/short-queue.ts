@@ -1,0 +1,30 @@
+// Bounds a client group's queue while the group is overloaded.
+// A client that is itself the bottleneck needs only the work of its next turns. In a longer queue, calls outlive the
+// young generation, and garbage collection takes CPU from serving them. The longer queue is tried again at intervals,
+// because the overload cannot end while callers who would fit in it are rejected.
+
+import type { OverloadDetector } from "./detector.js";
+
+/** The intended time in the queue. A shorter queue runs empty when replies come in bursts. */
+const targetWaitMs = 250;
+const retryMs = 3000;
+
+export class ShortQueue {
+  private minimalUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(private readonly minLength: number) {}
+
+  /** Whether a query with `ahead` others before it must be rejected. */
+  isFull(
+    ahead: number,
+    { servedPerMs, timeoutMs }: Pick<OverloadDetector, "servedPerMs" | "timeoutMs">,
+    isClientBusy: boolean,
+    nowMs: number,
+  ): boolean {
+    if (ahead < this.minLength) return false;
+    if (isClientBusy && nowMs < this.minimalUntilMs) return true;
+    if (ahead < servedPerMs * Math.min(targetWaitMs, timeoutMs / 2)) return false;
+    if (isClientBusy) this.minimalUntilMs = nowMs + retryMs;
+    return true;
+  }
+}
