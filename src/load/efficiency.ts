@@ -3,8 +3,8 @@
 // - While the node is saturated, the estimate follows the throughput that it achieves.
 // - Otherwise the CPU spent per wake-up and log append, which larger batches would save, is separated from that spent
 //   per unit of work.
-// - The estimate is never below a load that the node has served within the objective. Only a similar load, saturation
-//   or time revises that proof, so a quiet night does not undo what a busy day has shown.
+// - The estimate is never below a load that the node has served within the objective. Only a similar load or a missed
+//   objective revises that proof, so a quiet night does not undo what a busy day has shown.
 // - Intervals weigh by their load.
 
 import type { CpuUse } from "./resources.js";
@@ -21,8 +21,8 @@ export interface Estimate extends Efficiency {
   readonly evidenceMs: number;
   /** The highest load so far, as a fraction of the capacity. */
   readonly peakLoad: number;
-  /** The work per core that the node has served within the objective. */
-  readonly proven: number;
+  /** The work per core that the node has served within the objective, and the cores that it had then. */
+  readonly proven: { readonly workPerCore: number; readonly cores: number };
   /** At capacity, the share of the CPU that goes to work. Each saturation calibrates it. */
   readonly usefulShare: number;
 }
@@ -56,8 +56,7 @@ const maxEvidenceMs = 10_000;
 const minLoad = 0.01;
 /** From this fraction of the proven load on, an interval can revise it. */
 const similarLoad = 0.7;
-/** A proof loses a seventh per day. */
-const proofMs = 7 * 24 * 3_600_000;
+const noProof = { workPerCore: 0, cores: 0 };
 const saturatedUncertainty = 1.25;
 /** The min uncertainty of an estimate that was measured under other conditions. */
 const priorUncertainty = 2;
@@ -78,13 +77,13 @@ export const assumedEstimate: Estimate = {
 export function priorEstimate(prior: Prior, source: Efficiency["source"]): Estimate {
   const { workPerCore } = prior;
   const uncertainty = Math.max(priorUncertainty, prior.uncertainty ?? 0);
-  return { workPerCore, source, uncertainty, evidenceMs: 1000, peakLoad: 0.5, proven: 0, usefulShare: 0.65 };
+  return { workPerCore, source, uncertainty, evidenceMs: 1000, peakLoad: 0.5, proven: noProof, usefulShare: 0.65 };
 }
 
 /** Work per core depends on the CPU limit, because a throttled node works in larger batches. */
 export function afterLimitChange(before: Estimate): Estimate {
   const { uncertainty, evidenceMs } = priorEstimate(before, before.source);
-  return { ...before, uncertainty, proven: 0, evidenceMs: Math.min(before.evidenceMs, evidenceMs) };
+  return { ...before, uncertainty, proven: noProof, evidenceMs: Math.min(before.evidenceMs, evidenceMs) };
 }
 
 export function observe(before: Estimate, seen: Observation): Estimate {
@@ -110,15 +109,16 @@ export function observe(before: Estimate, seen: Observation): Estimate {
   const compilation = Math.max(1, (usualThreadShare * cpu.own) / cpu.thread);
   const blend = (old: number, now: number): number => old + ((now - old) * weightMs) / (before.evidenceMs + weightMs);
   const blended = blend(before.workPerCore, workPerCore);
-  const isRevised = isSaturated || lastingLatency === 1 || work / coresAvailable >= similarLoad * before.proven;
-  const kept = isRevised ? Math.min(before.proven, blended) : before.proven * Math.exp(-spanMs / proofMs);
-  const proven = Math.max(demonstrated, kept);
-  const estimate = Math.max(proven, blended);
+  // More cores do not prove more work, because batches are then smaller.
+  const earlier = before.proven.workPerCore * Math.min(1, before.proven.cores / coresAvailable);
+  const isRevised = isSaturated || lastingLatency === 1 || work / coresAvailable >= similarLoad * earlier;
+  const floor = Math.max(demonstrated, isRevised ? Math.min(earlier, blended) : earlier);
+  const estimate = Math.max(floor, blended);
   const doubt = isSaturated ? saturatedUncertainty : Math.min(3, saturatedUncertainty / load ** 0.4);
-  const provenDoubt = Math.max(saturatedUncertainty, estimate / proven);
+  const provenDoubt = Math.max(saturatedUncertainty, estimate / floor);
   return {
     workPerCore: estimate,
-    proven,
+    proven: isRevised ? { workPerCore: floor, cores: coresAvailable } : before.proven,
     source: isSaturated ? "saturation" : "extrapolated",
     uncertainty: blend(before.uncertainty, Math.min(doubt, provenDoubt)),
     evidenceMs: Math.min(maxEvidenceMs, before.evidenceMs + weightMs),

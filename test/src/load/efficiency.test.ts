@@ -38,6 +38,16 @@ describe("work per core", () => {
       assert.ok(night.workPerCore > 110_000 && night.uncertainty < 1.3, JSON.stringify(night));
     });
 
+    it("does not multiply the proven load when more cores become available", () => {
+      const roomy = repeat(night, 4 * 3600, {
+        work: 9000,
+        turns: 80,
+        coresAvailable: 0.4,
+        cpu: { own: 0.3, thread: 0.3 },
+      });
+      assert.ok(roomy.workPerCore < 50_000, JSON.stringify(roomy));
+    });
+
     it("falls when the node saturates at a lower load", () => {
       assert.ok(repeat(night, 120, { work: 6000, saturatedMs: 5000 }).workPerCore < 60_000);
     });
