@@ -17,12 +17,16 @@ export function heirsOf(reshapes: readonly PastReshape[]): ReadonlyMap<FragmentI
   return heirs;
 }
 
-/** The history of the rows that `fragment` has now. `storedOf` returns what was recorded under a fragment's id. */
+/**
+ * The history of the rows that `fragment` has now. `storedOf` returns what was recorded under a fragment's id, and
+ * `idle` the history of a series without requests.
+ */
 export function inheritedHistory(
   fragment: FragmentId,
   reshapes: readonly PastReshape[],
   slotMs: number,
   storedOf: (fragment: FragmentId) => PastStretch | undefined,
+  idle: () => PastStretch | undefined,
 ): PastStretch | undefined {
   // Repeated splits and merges would otherwise double the work each time.
   const known = new Map<string, PastStretch | undefined>();
@@ -40,7 +44,8 @@ export function inheritedHistory(
     const { first, values } = mergeValues(parents.flatMap((parent) => before(parent, at) ?? []));
     if (values.length === 0) return storedOf(id);
     const share = kind === "merge" ? 1 : id === other ? upperLoad : 1 - upperLoad;
-    return spliced({ first, values: splitValues(values, share) }, Math.floor(endedMs / slotMs), storedOf(id));
+    const later = mergeValues([storedOf(id) ?? [], idle() ?? []].flat());
+    return spliced({ first, values: splitValues(values, share) }, Math.floor(endedMs / slotMs), later);
   };
   return before(fragment, reshapes.length);
 }
@@ -50,9 +55,8 @@ function resultsIn({ kind, fragment, other, outcome }: PastReshape, id: Fragment
 }
 
 /** `earlier` before `slot` and `later` after it. The slot itself mixes both, and becomes a gap. */
-function spliced(earlier: PastStretch, slot: number, later: PastStretch | undefined): PastStretch {
+function spliced(earlier: PastStretch, slot: number, later: PastStretch): PastStretch {
   const head = { first: earlier.first, values: earlier.values.subarray(0, Math.max(0, slot - earlier.first)) };
-  if (later === undefined) return head;
   const skipped = Math.max(0, slot + 1 - later.first);
   return mergeValues([head, { first: later.first + skipped, values: later.values.subarray(skipped) }]);
 }

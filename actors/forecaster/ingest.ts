@@ -15,7 +15,7 @@ import { partitionOfFragment } from "../../src/names/subjects.js";
 import { rateOf } from "./learn.js";
 import { createReplay, type Replayed } from "./replay.js";
 import type { ForecasterState } from "./state.js";
-import { heirKeys } from "./stored-history.js";
+import { heirKeys, storedKeys } from "./stored-history.js";
 import { noteTotal, publishDay, publishTotal, restoreTotal } from "./total.js";
 
 const maxReplayAttempts = 3;
@@ -113,7 +113,7 @@ export function onReplayed(state: ForecasterState, replayed: Replayed, { wallMs 
   if (isPartial && attempt < maxReplayAttempts) return [...warnings, ...readPast(state, wallMs, attempt + 1)];
   state.pasts = pasts;
   restoreTotal(state, pasts);
-  const keys = new Set([...state.seen.keys(), ...pasts.flatMap((past) => [...past.keys()]).flatMap(heirKeys(state))]);
+  const keys = new Set([...state.seen.keys(), ...storedKeys(state)]);
   for (const key of keys) {
     if (!state.members.owns(key)) continue;
     const table = state.seen.get(key)?.table ?? tableOf(state, key);

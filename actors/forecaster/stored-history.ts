@@ -1,5 +1,6 @@
 // Relates the replayed history to the present fragments, which may have been split or merged since.
 
+import { lazily } from "../../src/kernel/lazily.js";
 import { partsOfKey, type SeriesKey, seriesKey } from "../../src/load/aggregator.js";
 import type { PastStretch } from "../../src/load/past.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
@@ -9,10 +10,29 @@ import type { Entry, ForecasterState, Lane } from "./state.js";
 export function storedHistory(state: ForecasterState, { fragment, group }: Entry, lane: Lane): PastStretch | undefined {
   const reshapes = state.tails[partitionOfFragment(fragment)]?.view.pastReshapes ?? [];
   const past = state.pasts[lane.index];
-  return inheritedHistory(fragment, reshapes, lane.horizon.slotMs, (id) => past?.stretch(seriesKey(id, group)));
+  const idle = lazily(() => {
+    const total = past?.total();
+    return total && { first: total.first, values: total.values.map((value) => 0 * value) };
+  });
+  return inheritedHistory(fragment, reshapes, lane.horizon.slotMs, (id) => past?.stretch(seriesKey(id, group)), idle);
 }
 
-/** Returns a function that lists the present series to which a stored one contributes. */
+/** The present series that have a part of the replayed history. A series is not passed on by earlier splits. */
+export function storedKeys({ tails, pasts, horizons }: ForecasterState): SeriesKey[] {
+  const reshapes = tails.flatMap(({ view }) => view.pastReshapes);
+  const reshaped = heirsOf(reshapes);
+  return pasts.flatMap((past, index) =>
+    [...past.keys()].flatMap((key) => {
+      const { fragment, group } = partsOfKey(key);
+      if (!reshaped.has(fragment)) return key;
+      const firstMs = past.firstSlot(key) * (horizons[index]?.slotMs ?? 0);
+      const heirs = heirsOf(reshapes.filter(({ endedMs }) => endedMs > firstMs)).get(fragment);
+      return heirs?.map((heir) => seriesKey(heir, group)) ?? key;
+    }),
+  );
+}
+
+/** Returns a function that lists the present series to which a stored one may contribute. */
 export function heirKeys({ tails }: ForecasterState): (key: SeriesKey) => readonly SeriesKey[] {
   const heirs = heirsOf(tails.flatMap(({ view }) => view.pastReshapes));
   return (key) => {

@@ -20,6 +20,8 @@ export interface Past {
   /** Sum of all series, including those that `wants` excludes; undefined if there is no data. */
   total(): TotalStretch | undefined;
   keys(): Iterable<SeriesKey>;
+  /** The slot of the series' first request; infinite if it had none. */
+  firstSlot(key: SeriesKey): number;
   /** History from the series' first request to the last known slot; undefined if it had no requests. */
   stretch(key: SeriesKey): PastStretch | undefined;
 }
@@ -114,6 +116,7 @@ export function createPast(slotMs: number, historySlots: number, wants: (key: Se
       };
     },
     keys: () => series.keys(),
+    firstSlot: (key) => series.get(key)?.slots[0] ?? Number.POSITIVE_INFINITY,
     stretch(key) {
       const known = series.get(key);
       if (known === undefined) return undefined;

@@ -75,6 +75,11 @@ export class RolledPast implements Past {
     return new Set([...this.series.keys(), ...this.samples.keys()]);
   }
 
+  firstSlot(key: SeriesKey): number {
+    const at = this.series.get(key)?.findIndex(Boolean) ?? -1;
+    return at < 0 ? this.samples.firstSlot(key) : this.first + at;
+  }
+
   total(): TotalStretch | undefined {
     const sampled = this.samples.total();
     if (sampled !== undefined) for (const slot of this.unknownTotals) sampled.values[slot - sampled.first] = Number.NaN;

@@ -10,7 +10,8 @@ function reshape(kind: PastReshape["kind"], fragment: number, other: number, slo
 
 function historyOf(fragment: number, reshapes: readonly PastReshape[], stored: Record<number, number[]>): number[] {
   const storedOf = (id: number) => stored[id] && { first: 0, values: Float32Array.from(stored[id]) };
-  return [...(inheritedHistory(fragment, reshapes, 10, storedOf)?.values ?? [])];
+  const idle = () => ({ first: 0, values: new Float32Array(stored[0]?.length ?? 0) });
+  return [...(inheritedHistory(fragment, reshapes, 10, storedOf, idle)?.values ?? [])];
 }
 
 describe("stored load history", () => {
@@ -26,6 +27,10 @@ describe("stored load history", () => {
     const stored = { 0: [8, 6, 4, 4, 4], 1: [0, 2, 4, 4, 5], 2: [1, 1, 1, 1, 0] };
     assert.deepEqual(historyOf(1, reshapes, stored), [5, 1, 5, gap, 5]);
     assert.deepEqual(Object.fromEntries(heirsOf(reshapes)), { 0: [0, 1], 2: [1] });
+  });
+
+  it("shows that a half has had no requests since the split", () => {
+    assert.deepEqual(historyOf(1, [reshape("split", 0, 1, 1)], { 0: [8, 8, 8, 8] }), [4, gap, 0, 0]);
   });
 
   it("ignores a cancelled split", () => {
