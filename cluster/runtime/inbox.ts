@@ -1,19 +1,22 @@
 // Matches replies to a host's pending requests, using one subscription and a token per request.
 // - `done` is called exactly once, never synchronously from `ask`.
 // - `unsent` guarantees that the request had no effect. After `timeout` or `cut` the outcome is unknown.
+// - Queries are tagged, and a reply with another request's tag is never returned (`reply-tag.ts`).
 // - The number of pending requests is bounded; excess requests are `unsent`.
 
-import { createInbox, ErrorCode, type Msg, type MsgHdrs, NatsError } from "nats";
+import { createInbox, ErrorCode, type Msg, type MsgHdrs, NatsError, nuid } from "nats";
 import { IdMap } from "../../src/kernel/id-map.js";
+import { subjects } from "../../src/names/subjects.js";
 import { headersIn } from "./body.js";
 import type { Connection } from "./connection.js";
+import { prependTag, tagIn } from "./reply-tag.js";
 
 export type Answer =
   | { readonly kind: "message"; readonly msg: Msg }
   /** The subject has no responders. */
   | { readonly kind: "nobody" }
   | { readonly kind: "timeout" }
-  /** The connection went down while the request was in flight. */
+  /** The connection went down while the request was in flight, or the server delivered another request's reply. */
   | { readonly kind: "cut" }
   | { readonly kind: "unsent"; readonly why: string; readonly isTooLarge?: boolean };
 
@@ -31,14 +34,18 @@ export interface Inbox {
 interface Waiting {
   readonly done: (answer: Answer) => void;
   readonly timer: NodeJS.Timeout;
+  readonly tag: string | undefined;
 }
 
 const maxPending = 65_536;
 const radix = 36;
+const queryPrefix = subjects.queries.slice(0, subjects.queries.indexOf("*"));
 
-export function openInbox(connection: Connection): Inbox {
+/** The requests of an internal host stay within one account, so they need no tags. */
+export function openInbox(connection: Connection, { isInternal = false } = {}): Inbox {
   const { nats } = connection;
   const base = `${createInbox(connection.inboxPrefix)}.`;
+  const tagPrefix = `${nuid.next()}.`;
   const waiting = new IdMap<Waiting>();
   let count = 0;
 
@@ -54,12 +61,8 @@ export function openInbox(connection: Connection): Inbox {
   }
 
   const subscription = connection.subscribe(`${base}*`, (msg) => {
-    const named = msg.data.length === 0 ? headersIn(msg) : undefined;
-    const hasNoResponders = named?.ok === true && named.value?.code === 503;
-    settle(
-      Number.parseInt(msg.subject.slice(base.length), radix),
-      hasNoResponders ? { kind: "nobody" } : { kind: "message", msg },
-    );
+    const token = Number.parseInt(msg.subject.slice(base.length), radix);
+    settle(token, answerOf(msg, waiting.get(token)?.tag));
   });
   const stopWatching = connection.onChange((up) => {
     if (!up) for (const [token] of waiting.entries()) settle(token, { kind: "cut" });
@@ -71,12 +74,12 @@ export function openInbox(connection: Connection): Inbox {
       if (waiting.size >= maxPending) return refuse(done, "too many requests are in flight");
       const token = count++;
       const timer = setTimeout(settle, timeoutMs, token, { kind: "timeout" } satisfies Answer);
-      waiting.set(token, { done, timer });
+      const id = token.toString(radix);
+      const tag = !isInternal && subject.startsWith(queryPrefix) ? tagPrefix + id : undefined;
+      waiting.set(token, { done, timer, tag });
       try {
-        nats.publish(subject, payload, {
-          reply: base + token.toString(radix),
-          ...(headers === undefined ? {} : { headers }),
-        });
+        const all = tag === undefined ? headers : prependTag(tag, headers);
+        nats.publish(subject, payload, { reply: base + id, ...(all === undefined ? {} : { headers: all }) });
       } catch (error) {
         clearTimeout(timer);
         waiting.delete(token);
@@ -91,4 +94,13 @@ export function openInbox(connection: Connection): Inbox {
       if (!nats.isClosed()) subscription.unsubscribe();
     },
   };
+}
+
+function answerOf(msg: Msg, tag: string | undefined): Answer {
+  const named = tag !== undefined || msg.data.length === 0 ? headersIn(msg) : undefined;
+  const given = named?.ok === true ? named.value : undefined;
+  if (msg.data.length === 0 && given?.code === 503) return { kind: "nobody" };
+  const echoed = tag === undefined ? "" : tagIn(given);
+  // The server drops the right reply after delivering a wrong one, so there is no point in waiting for it.
+  return echoed === "" || echoed === tag ? { kind: "message", msg } : { kind: "cut" };
 }

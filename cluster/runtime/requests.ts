@@ -2,7 +2,6 @@
 // - Requests with an internal reply subject are dropped, so that a caller cannot make a host write to protected
 //   subjects.
 // - An endpoint decodes the body but does not interpret it. An undecodable body gets a fault and reaches no actor.
-// - `ReplyTo` holds the whole return address, so an unanswered request leaks nothing.
 // - A message that is too large or cannot be encoded becomes a fault; it must not crash the replying actor.
 
 import { headers, Match, type Msg, type MsgHdrs } from "nats";
@@ -16,12 +15,15 @@ import {
   decodeBody,
   encodeAnswer,
   encodeBody,
+  encodedOnce,
   formLike,
   headersIn,
   jsonType,
 } from "./body.js";
 import type { Connection } from "./connection.js";
 import type { Answer, Inbox } from "./inbox.js";
+import { tagReply } from "./reply-tag.js";
+import { type ReturnAddress, replyTo, returnAddress } from "./return-address.js";
 import { createSenderReader } from "./sender.js";
 import type { Arrivals } from "./tracing/arrivals.js";
 import { headersOnBehalf, traceHeaderBytes } from "./tracing/headers.js";
@@ -80,13 +82,15 @@ export interface Requests {
 
 interface EncodedReply {
   readonly bytes: Uint8Array;
-  readonly options: { readonly headers?: MsgHdrs };
+  readonly headers: MsgHdrs | undefined;
 }
 
 /** Room for headers within the server's limit of one message. */
 const headerRoomBytes = 1024;
 const innerPrefixes: readonly string[] = ["foreshard.", "$"];
-const formMarks = { m: "msgpack", j: "json" } as const satisfies Record<string, BodyEncoding>;
+const jsonHeaders = headers();
+jsonHeaders.set(contentType, jsonType);
+encodedOnce(jsonHeaders);
 
 export function createRequests({ connection, inbox, request, onUndecodable, arrivals }: RequestsPorts): Requests {
   const { nats } = connection;
@@ -125,8 +129,13 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
       counts.undelivered++;
       return;
     }
-    const { bytes, options } = encodeReply(body, way.form);
-    nats.publish(way.subject, bytes, options);
+    send(way, body);
+  }
+
+  function send({ subject, form, tag }: ReturnAddress, body: unknown): void {
+    const encoded = encodeReply(body, form);
+    const tagged = tagReply(subject, tag, encoded.headers);
+    nats.publish(subject, encoded.bytes, tagged === undefined ? {} : { headers: tagged });
   }
 
   function encodeReply(body: unknown, form: BodyEncoding): EncodedReply {
@@ -135,9 +144,8 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     if (cached !== undefined) return cached;
     const bytes = fitting(body, form);
     const named = headersOf(body, form);
-    const options = named === undefined ? {} : { headers: isConstant ? encodedOnce(named) : named };
-    if (isConstant) constantReplies[form].set(body, { bytes: Uint8Array.from(bytes), options });
-    return { bytes, options };
+    if (isConstant) constantReplies[form].set(body, { bytes: Uint8Array.from(bytes), headers: named });
+    return { bytes, headers: named };
   }
 
   function rejectEarly<T extends object>(msg: Msg, decide: (user: string) => T | undefined): T | undefined {
@@ -147,8 +155,7 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     const body = decide(sender.value.user);
     if (body === undefined) return undefined;
     counts.taken++;
-    const { bytes, options } = encodeReply(body, sender.value.form ?? "json");
-    nats.publish(subject, bytes, options);
+    send({ subject, form: sender.value.form ?? "json", tag: sender.value.tag }, body);
     return body;
   }
 
@@ -183,10 +190,10 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     if (!sender.ok) {
       counts.refused++;
       onUndecodable?.(actor, sender.fault);
-      return reply(replyTo(subject, formLike(msg.data)), { fault: sender.fault });
+      return reply(replyTo({ subject, form: formLike(msg.data), tag: "" }), { fault: sender.fault });
     }
-    const { form, user } = sender.value;
-    const from = replyTo(subject, form ?? "json");
+    const { form, user, tag } = sender.value;
+    const from = replyTo({ subject, form: form ?? "json", tag });
     const body = bodyOf(msg, form, maxBytes);
     if (!body.ok) {
       counts.refused++;
@@ -238,19 +245,12 @@ const statusOf = { no: 400, yes: 503, ask: 504 } as const;
 /** Sets Content-Type for JSON, and the NATS micro service error headers for a fault. */
 function headersOf(body: unknown, form: BodyEncoding): MsgHdrs | undefined {
   const refused = typeof body === "object" && body !== null && "fault" in body ? faultIn(body.fault) : undefined;
-  if (form === "msgpack" && refused === undefined) return undefined;
+  if (refused === undefined) return form === "json" ? jsonHeaders : undefined;
   const named = headers();
   if (form === "json") named.set(contentType, jsonType);
-  if (refused === undefined) return named;
   named.set("Nats-Service-Error-Code", String(isFaultCode(refused.code) ? statusOf[retryOf(refused.code)] : 500));
   named.set("Nats-Service-Error", `${refused.code}: ${refused.message}`.replace(/[^\x20-\x7e]/g, "?"));
-  return named;
-}
-
-/** Caches the encoded headers, because the NATS library calls `encode` for every message. */
-function encodedOnce(named: MsgHdrs): MsgHdrs {
-  const bytes = Buffer.from(named.toString());
-  return Object.assign(named, { encode: () => bytes });
+  return encodedOnce(named);
 }
 
 function faultIn(value: unknown): { readonly code: string; readonly message: string } | undefined {
@@ -293,14 +293,4 @@ function bodyOf(msg: Msg, form: BodyEncoding | undefined, maxBytes: number) {
 
 function isInner(subject: string): boolean {
   return innerPrefixes.some((prefix) => subject.startsWith(prefix)) || /\s/.test(subject);
-}
-
-function replyTo(subject: string, form: BodyEncoding): ReplyTo {
-  return { reply: `${form === "json" ? "j" : "m"}${subject}` };
-}
-
-function returnAddress({ reply }: ReplyTo): { readonly form: BodyEncoding; readonly subject: string } | undefined {
-  if (typeof reply !== "string") return undefined;
-  const mark = reply[0];
-  return mark === "m" || mark === "j" ? { form: formMarks[mark], subject: reply.slice(1) } : undefined;
 }

@@ -131,7 +131,7 @@ export function createWorld(spec: WorldSpec): HostWorld {
     },
   );
 
-  const inbox = openInbox(connection);
+  const inbox = openInbox(connection, { isInternal: true });
   const streams = withLeaderChanges(createLogStreams(inbox, spec.times), connection);
   const timers = createTimers((actor, name, urgent) => answer(actor, { kind: "woke", name }, urgent));
   const compute = createCompute();

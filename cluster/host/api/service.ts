@@ -3,6 +3,8 @@
 //   get a reply. Separate subscriptions would compete with the catch-all in the same queue group.
 // - Endpoint statistics cover answered requests: count, errors, and time from arrival to reply.
 // - Administrative requests are audited before the router sees them and again on reply (`audit.ts`).
+// - If the server gives two pending requests the same reply subject (`reply-tag.ts`), the later one is rejected. That
+//   uses up the subject, so the reply to the earlier one cannot reach the wrong client.
 // - The number of tracked requests is bounded; unanswered ones expire after `forgetMs`.
 
 import type { Msg, Subscription } from "nats";
@@ -10,13 +12,15 @@ import type { EarlyShedding } from "../../../actors/router/overload/admission.js
 import { clusterTable, parseSubject } from "../../../actors/router/query-subject.js";
 import { limits } from "../../../src/config/limits.js";
 import type { ActorId, ReplyTo } from "../../../src/kernel/effect.js";
-import type { Fault } from "../../../src/kernel/fault.js";
+import { type Fault, fault } from "../../../src/kernel/fault.js";
 import { queues, subjects } from "../../../src/names/subjects.js";
 import { bodyText, operations } from "../../../src/protocol/operations.js";
 import type { Log } from "../../platform/log.js";
 import type { Connection } from "../../runtime/connection.js";
 import type { Inbox } from "../../runtime/inbox.js";
+import { isMappedSubject } from "../../runtime/reply-tag.js";
 import type { Requests } from "../../runtime/requests.js";
+import { returnAddress } from "../../runtime/return-address.js";
 import { createAudit } from "./audit.js";
 import { type OperationInfo, tableOperations } from "./operations.js";
 
@@ -60,6 +64,7 @@ interface InFlight {
 const serviceName = "foreshard";
 const description = "Queries and administration of a Foreshard cluster";
 const forgetMs = limits.deadlineMs + limits.watchWaitMs;
+const subjectInUse = { fault: fault("UNAVAILABLE", "NATS assigned a reply subject that is still in use; retry") };
 
 export function openService({ connection, inbox, requests, actor, id, version, log, shedding }: ServicePorts): Service {
   const started = new Date().toISOString();
@@ -80,6 +85,10 @@ export function openService({ connection, inbox, requests, actor, id, version, l
     const startedMs = performance.now();
     if (shedding?.mayShed(msg.subject, startedMs) === true) {
       const rejection = requests.rejectEarly(msg, (user) => shedding.shedEarly(user, startedMs));
+      if (rejection !== undefined) return count({ endpoint, startedMs, decided: undefined }, rejection);
+    }
+    if (isMappedSubject(reply) && inFlight.has(reply)) {
+      const rejection = requests.rejectEarly(msg, () => subjectInUse);
       if (rejection !== undefined) return count({ endpoint, startedMs, decided: undefined }, rejection);
     }
     const decided = reply === "" ? undefined : audit.asked(operationOf(msg.subject), msg);
@@ -134,10 +143,8 @@ export function openService({ connection, inbox, requests, actor, id, version, l
   sweep.unref();
 
   return {
-    replied({ reply }, body) {
-      if (typeof reply !== "string") return;
-      // The first character of a reply handle identifies the body encoding.
-      const subject = reply.slice(1);
+    replied(to, body) {
+      const subject = returnAddress(to)?.subject ?? "";
       const one = inFlight.get(subject);
       if (one === undefined) return;
       inFlight.delete(subject);

@@ -1,0 +1,50 @@
+// Detects replies that NATS delivers to the wrong request.
+// nats-server gives a request that crosses accounts a random reply subject of six characters and does not check that it
+// is unused. When two pending requests get the same one, the later request receives whichever reply comes first.
+// - A request may carry a tag, which its reply repeats.
+// - The reply to an untagged request from another account is marked as such, so only older hosts reply without a tag.
+
+import { headers, Match, type MsgHdrs } from "nats";
+import { encodedOnce } from "./body.js";
+
+export const tagHeader = "Foreshard-Tag";
+export const maxTagLength = 64;
+const noTag = "none";
+const tagPattern = new RegExp(`^[\\x21-\\x7e]{1,${maxTagLength}}$`);
+const onlyNoTag = prependTag(noTag, undefined);
+const withNoTag = new WeakMap<MsgHdrs, MsgHdrs>();
+
+export function isValidTag(tag: string): boolean {
+  return tagPattern.test(tag);
+}
+
+/** Whether the server chose this reply subject for a request from another account. */
+export function isMappedSubject(subject: string): boolean {
+  return subject.startsWith("_R_.");
+}
+
+/** The tag, or an empty string. */
+export function tagIn(given: MsgHdrs | undefined): string {
+  return given?.get(tagHeader, Match.IgnoreCase) ?? "";
+}
+
+/** The tag is the first header, so that a host can read it without parsing the others (`sender.ts`). */
+export function prependTag(tag: string, others: MsgHdrs | undefined): MsgHdrs {
+  const all = headers();
+  all.append(tagHeader, tag);
+  for (const [name, values] of others ?? []) for (const value of values) all.append(name, value);
+  return encodedOnce(all);
+}
+
+/** The headers of a reply to `subject`, where `tag` is the request's tag or empty. */
+export function tagReply(subject: string, tag: string, others: MsgHdrs | undefined): MsgHdrs | undefined {
+  if (tag !== "") return prependTag(tag, others);
+  if (!isMappedSubject(subject)) return others;
+  if (others === undefined) return onlyNoTag;
+  let all = withNoTag.get(others);
+  if (all === undefined) {
+    all = prependTag(noTag, others);
+    withNoTag.set(others, all);
+  }
+  return all;
+}
