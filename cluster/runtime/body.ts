@@ -53,8 +53,8 @@ export function decodeBody(bytes: Uint8Array, form: BodyEncoding): Result<unknow
 }
 
 /**
- * The NATS client returns a Buffer, but a Uint8Array for a message that spans two reads, which first happens under
- * load. A second type of array would make V8 discard the optimized code of the whole request path at that moment.
+ * Without `useFrameReader`, a message that spans two reads is a Uint8Array, which first happens under load. A second
+ * type of array would make V8 discard the optimized code of the whole request path at that moment.
  */
 function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);

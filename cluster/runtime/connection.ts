@@ -20,8 +20,8 @@ import {
 } from "nats";
 import { type Fault, fault, ok, type Result } from "../../src/kernel/fault.js";
 import { type Boundary, createBoundary } from "../platform/boundary.js";
+import { useFrameReader, usePooledCommands } from "./fast-paths.js";
 import { type NatsAddress, tlsOptionsOf } from "./nats-address.js";
-import { usePooledCommands } from "./pooled-commands.js";
 
 export interface OpenConnectionOptions {
   readonly address: NatsAddress;
@@ -68,6 +68,7 @@ export async function openConnection(options: OpenConnectionOptions): Promise<Re
     const backoff = createBackoff();
     const nats = await connect(natsOptionsOf(options, backoff));
     usePooledCommands(nats);
+    useFrameReader(nats);
     return ok(watch(nats, options, backoff));
   } catch (error) {
     return { ok: false, fault: refusalOf(error, options.address) };

@@ -304,7 +304,7 @@ export class Admission implements EarlyShedding {
   }
 
   private isShortQueueFull({ shortQueue }: Group, detector: OverloadDetector, ahead: number, nowMs: number): boolean {
-    return detector.isOverloaded(nowMs) && shortQueue.isFull(ahead, detector, this.cause(nowMs) === "client", nowMs);
+    return detector.isOverloaded(nowMs) && shortQueue.isFull(ahead, detector, this.cause(nowMs) !== "node", nowMs);
   }
 
   /** Why queries are queued here. */

@@ -1,7 +1,7 @@
 // Bounds a client group's queue while the group is overloaded.
-// A client that is itself the bottleneck needs only the work of its next turns. In a longer queue, calls outlive the
-// young generation, and garbage collection takes CPU from serving them. The longer queue is tried again at intervals,
-// because the overload cannot end while callers who would fit in it are rejected.
+// A client or router that is itself the bottleneck needs only the work of its next turns. In a longer queue, requests
+// outlive the young generation, and garbage collection takes CPU from serving them. The longer queue is tried again at
+// intervals, because the overload cannot end while callers who would fit in it are rejected.
 
 import type { OverloadDetector } from "./detector.js";
 
@@ -18,13 +18,13 @@ export class ShortQueue {
   isFull(
     ahead: number,
     { servedPerMs, timeoutMs }: Pick<OverloadDetector, "servedPerMs" | "timeoutMs">,
-    isClientBusy: boolean,
+    isSenderBusy: boolean,
     nowMs: number,
   ): boolean {
     if (ahead < this.minLength) return false;
-    if (isClientBusy && nowMs < this.minimalUntilMs) return true;
+    if (isSenderBusy && nowMs < this.minimalUntilMs) return true;
     if (ahead < servedPerMs * Math.min(targetWaitMs, timeoutMs / 2)) return false;
-    if (isClientBusy) this.minimalUntilMs = nowMs + retryMs;
+    if (isSenderBusy) this.minimalUntilMs = nowMs + retryMs;
     return true;
   }
 }

@@ -1,14 +1,13 @@
 // The table and the request mixes of capacity measurements, sent through the client library or to routers.
 
-import { connect as connectNats, createInbox } from "nats";
 import { connect, FaultError } from "../../../cluster/client/index.js";
-import { usePooledCommands } from "../../../cluster/runtime/pooled-commands.js";
 import { isFields } from "../../../src/kernel/fields.js";
 import { IdMap } from "../../../src/kernel/id-map.js";
 import { packMessage, unpack } from "../../../src/kernel/msgpack.js";
 import { subjects } from "../../../src/names/subjects.js";
 import type { Login } from "../live/query-client.js";
 import { keyOf } from "../load/keys.js";
+import { type PreparedRequest, SocketClient } from "./socket-client.js";
 
 export const tableName = "rows";
 export const document = { amount: 1, text: "".padEnd(980, "abcdefghijklmnopqrstuvwxyz0123456789") };
@@ -74,11 +73,7 @@ async function librarySender({ login, deadlineMs }: SenderOptions): Promise<Send
     );
 }
 
-/** Avoids `nats.request`, whose promise and timer per request would take CPU from the cluster. */
 async function routerSender({ login, deadlineMs }: SenderOptions): Promise<Sender> {
-  const nats = await connectNats({ ...login, servers: [...login.servers], maxReconnectAttempts: -1 });
-  usePooledCommands(nats);
-  const inbox = `${createInbox(login.inboxPrefix)}.`;
   const pending = new IdMap<Done>();
   const bodies: Record<Operation, (row: number) => object> = {
     get: (row) => ({ key: keyOf(row), deadlineMs }),
@@ -86,11 +81,13 @@ async function routerSender({ login, deadlineMs }: SenderOptions): Promise<Sende
     scan: (row) => scanOf(row, deadlineMs),
     aggregate: (row) => aggregateOf(row, deadlineMs),
   };
-  const encoded: Record<Operation, Uint8Array[]> = { get: [], put: [], scan: [], aggregate: [] };
+  const prepared: Record<Operation, PreparedRequest[]> = { get: [], put: [], scan: [], aggregate: [] };
   /** Rejections are identical, so the last one need not be decoded again. */
   let lastError = { bytes: Buffer.alloc(0), code: "NO_RESPONDERS" };
-  const codeOf = (data: Uint8Array): string | undefined => {
-    if (data.length === lastError.bytes.length && lastError.bytes.equals(data)) return lastError.code;
+  const codeOf = (bytes: Buffer, start: number, end: number): string | undefined => {
+    if (end - start === lastError.bytes.length && lastError.bytes.compare(bytes, start, end) === 0)
+      return lastError.code;
+    const data = bytes.subarray(start, end);
     const code = errorCodeOf(data);
     if (code !== undefined) lastError = { bytes: Buffer.from(data), code };
     return code;
@@ -99,12 +96,7 @@ async function routerSender({ login, deadlineMs }: SenderOptions): Promise<Sende
     pending.get(id)?.(code);
     pending.delete(id);
   };
-  nats.subscribe(`${inbox}*`, {
-    callback(error, reply) {
-      if (error !== null) throw error;
-      finish(Number(reply.subject.slice(inbox.length)), codeOf(reply.data));
-    },
-  });
+  const client = await SocketClient.open(login, (id, bytes, start, end) => finish(id, codeOf(bytes, start, end)));
   let lastId = 0;
   let expiredId = 0;
   const expireUpTo = (id: number): void => {
@@ -113,8 +105,11 @@ async function routerSender({ login, deadlineMs }: SenderOptions): Promise<Sende
   setInterval(() => setTimeout(expireUpTo, deadlineMs + replyGraceMs, lastId).unref(), 250).unref();
   return (operation, row, done) => {
     pending.set(++lastId, done);
-    encoded[operation][row] ??= Buffer.from(packMessage(bodies[operation](row)));
-    nats.publish(subjects.query(tableName, operation), encoded[operation][row], { reply: inbox + lastId });
+    prepared[operation][row] ??= client.prepare(
+      subjects.query(tableName, operation),
+      packMessage(bodies[operation](row)),
+    );
+    client.send(prepared[operation][row], lastId);
   };
 }
 

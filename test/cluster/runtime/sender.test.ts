@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { headers, type Msg } from "nats";
-import { usePooledCommands } from "../../../cluster/runtime/pooled-commands.js";
+import { useFrameReader, usePooledCommands } from "../../../cluster/runtime/fast-paths.js";
 import { createSenderReader } from "../../../cluster/runtime/sender.js";
 import { Bench, unwrap } from "../nats-server/support.js";
 
@@ -13,6 +13,7 @@ describe("NATS library fast paths", () => {
   it("keep subjects intact, and tell senders apart in any order", async () => {
     const nats = await bench.connection(await bench.engine(), "core");
     assert.ok(usePooledCommands(nats));
+    assert.ok(useFrameReader(nats));
     const messages: Msg[] = [];
     nats.subscribe("foreshard.größe.*", { callback: (_error, message) => void messages.push(message) });
     const users = ["ann", "ann", "bob", "anna", "ann", "bob", "bob"];
