@@ -95,7 +95,10 @@ export class FrameReader {
     let wordStart = from;
     for (let at = from; at < bytes.length; at++) {
       const byte = bytes[at] as number;
-      if (byte > space || (byte !== space && byte !== carriageReturn && byte !== lineFeed && byte !== tab)) continue;
+      if (byte > space) continue;
+      // The server forwards a subject that contains a carriage return, so that alone does not end a word.
+      const endsLine = byte === lineFeed || (byte === carriageReturn && bytes[at + 1] === lineFeed);
+      if (!endsLine && byte !== space && byte !== tab) continue;
       if (at > wordStart && words++ < maxWords) {
         bounds[2 * words - 2] = wordStart;
         bounds[2 * words - 1] = at;

@@ -34,7 +34,7 @@ export class TenantQueue<T> {
   /** An estimate of the work that would be served before a new item of this tenant. */
   aheadOf(tenant: TenantGroup): number {
     if (this.length === 0) return 0;
-    const own = (this.lanes.get(tenant)?.work ?? 0) + this.work / this.length;
+    const own = this.queuedBy(tenant) + this.work / this.length;
     return Math.min(this.work, own * this.lanes.size);
   }
 
@@ -43,7 +43,11 @@ export class TenantQueue<T> {
    * limit while there is room for others, and the queue stays within twice the limit.
    */
   backlogFor(tenant: TenantGroup): number {
-    return (this.work + (this.lanes.get(tenant)?.work ?? 0)) / 2;
+    return (this.work + this.queuedBy(tenant)) / 2;
+  }
+
+  queuedBy(tenant: TenantGroup): number {
+    return this.lanes.get(tenant)?.work ?? 0;
   }
 
   push(tenant: TenantGroup, item: T): void {

@@ -83,6 +83,8 @@ const samplingPeriod = 64;
 /** A client queues more than a router, because its bursts must succeed without retries by the application. */
 export const maxQueued = { edge: 262_144, core: 16_384 } as const;
 const maxIdleGroups = 1024;
+/** The minimal queue does not apply to a tenant with fewer queued queries, so its small bursts are not cut. */
+const tenantBurst = 32;
 
 export class Admission implements EarlyShedding {
   queued = 0;
@@ -138,8 +140,8 @@ export class Admission implements EarlyShedding {
     const group = this.groupOf(user);
     if (!group.detector.isOverloaded(nowMs)) return undefined;
     const ahead = group.queue.aheadOf(noTenant) + group.inMailbox++;
-    if (!this.isShortQueueFull(group, group.detector, ahead, nowMs) || group.inMailbox % samplingPeriod === 0)
-      return undefined;
+    const isFull = group.shortQueue.isFull(ahead, group.detector, this.cause(nowMs) !== "node", nowMs);
+    if (!isFull || group.inMailbox % samplingPeriod === 0) return undefined;
     group.unreported++;
     group.detector.prolong(nowMs);
     return rejections[this.cause(nowMs)];
@@ -241,14 +243,14 @@ export class Admission implements EarlyShedding {
   }
 
   private enqueue(query: Query, context: Context): Effects {
-    const { group, tenant, detector } = query;
+    const { group, tenant } = query;
     const backlog = group.queue.backlogFor(tenant);
     const backlogBytes = backlog === 0 ? 0 : group.queuedBytes * (backlog / group.queue.length);
     // A group's own use counts twice, which leaves room for other groups.
     const isFull =
       this.queued + backlog >= 2 * maxQueued[this.ports.config.reach] ||
       this.queuedBytes + backlogBytes >= 2 * limits.routerBytes ||
-      this.isShortQueueFull(group, detector, group.queue.aheadOf(tenant), context.nowMs);
+      this.isShortQueueFull(query, context.nowMs);
     if (isFull) return this.shed(query, context);
     if (group.queue.length === 0) this.turns.push(group);
     group.queue.push(tenant, query);
@@ -303,8 +305,11 @@ export class Admission implements EarlyShedding {
       this.ports.reports.add({ ...target, count: target.count * weight }, group.name, bySender, context.nowMs);
   }
 
-  private isShortQueueFull({ shortQueue }: Group, detector: OverloadDetector, ahead: number, nowMs: number): boolean {
-    return detector.isOverloaded(nowMs) && shortQueue.isFull(ahead, detector, this.cause(nowMs) !== "node", nowMs);
+  private isShortQueueFull({ group, tenant, detector }: Query, nowMs: number): boolean {
+    if (!detector.isOverloaded(nowMs)) return false;
+    const { queue, shortQueue } = group;
+    const isFlooding = detector === group.detector && (tenant === noTenant || queue.queuedBy(tenant) >= tenantBurst);
+    return shortQueue.isFull(queue.aheadOf(tenant), detector, isFlooding && this.cause(nowMs) !== "node", nowMs);
   }
 
   /** Why queries are queued here. */

@@ -24,7 +24,8 @@ export class ShortQueue {
     if (ahead < this.minLength) return false;
     if (isSenderBusy && nowMs < this.minimalUntilMs) return true;
     if (ahead < servedPerMs * Math.min(targetWaitMs, timeoutMs / 2)) return false;
-    if (isSenderBusy) this.minimalUntilMs = nowMs + retryMs;
+    // One request with a short deadline must not shorten the queue for the others.
+    if (isSenderBusy && ahead >= servedPerMs * targetWaitMs) this.minimalUntilMs = nowMs + retryMs;
     return true;
   }
 }

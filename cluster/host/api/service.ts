@@ -8,7 +8,7 @@
 // - The number of tracked requests is bounded; unanswered ones expire after `forgetMs`.
 
 import type { Msg, Subscription } from "nats";
-import type { EarlyShedding } from "../../../actors/router/overload/admission.js";
+import { type EarlyShedding, maxQueued } from "../../../actors/router/overload/admission.js";
 import { clusterTable, parseSubject } from "../../../actors/router/query-subject.js";
 import { limits } from "../../../src/config/limits.js";
 import type { ActorId, ReplyTo } from "../../../src/kernel/effect.js";
@@ -18,7 +18,7 @@ import { bodyText, operations } from "../../../src/protocol/operations.js";
 import type { Log } from "../../platform/log.js";
 import type { Connection } from "../../runtime/connection.js";
 import type { Inbox } from "../../runtime/inbox.js";
-import { isMappedSubject } from "../../runtime/reply-tag.js";
+import { isMappedSubject, tagReply } from "../../runtime/reply-tag.js";
 import type { Requests } from "../../runtime/requests.js";
 import { returnAddress } from "../../runtime/return-address.js";
 import { createAudit } from "./audit.js";
@@ -64,6 +64,8 @@ interface InFlight {
 const serviceName = "foreshard";
 const description = "Queries and administration of a Foreshard cluster";
 const forgetMs = limits.deadlineMs + limits.watchWaitMs;
+/** More than a router can hold, running and queued. */
+const maxTracked = 4 * maxQueued.core;
 const subjectInUse = { fault: fault("UNAVAILABLE", "NATS assigned a reply subject that is still in use; retry") };
 
 export function openService({ connection, inbox, requests, actor, id, version, log, shedding }: ServicePorts): Service {
@@ -92,7 +94,7 @@ export function openService({ connection, inbox, requests, actor, id, version, l
       if (rejection !== undefined) return count({ endpoint, startedMs, decided: undefined }, rejection);
     }
     const decided = reply === "" ? undefined : audit.asked(operationOf(msg.subject), msg);
-    if (reply !== "" && (decided !== undefined || inFlight.size < limits.routerRequests * 2))
+    if (reply !== "" && (decided !== undefined || inFlight.size < maxTracked))
       inFlight.set(reply, { endpoint, decided, startedMs });
     requests.take(actor, msg);
   }
@@ -135,8 +137,7 @@ export function openService({ connection, inbox, requests, actor, id, version, l
   subscriptions.push(connection.subscribe(subjects.queries, take, queues.routers));
   for (const [verb, answer] of Object.entries(verbs)) {
     for (const subject of [`$SRV.${verb}`, `$SRV.${verb}.${serviceName}`, `$SRV.${verb}.${serviceName}.${id}`]) {
-      const respond = (msg: Msg): unknown => mayAnswer(msg) && msg.respond(JSON.stringify(answer()));
-      subscriptions.push(connection.subscribe(subject, respond));
+      subscriptions.push(connection.subscribe(subject, (msg) => respond(msg, answer())));
     }
   }
   const sweep = setInterval(forget, forgetMs / 4);
@@ -159,9 +160,11 @@ export function openService({ connection, inbox, requests, actor, id, version, l
 }
 
 /** Discovery replies may go only to inboxes, never to internal subjects. */
-function mayAnswer(msg: Msg): boolean {
+function respond(msg: Msg, body: object): void {
   const reply = msg.reply ?? "";
-  return reply !== "" && !reply.startsWith("foreshard.") && !reply.startsWith("$");
+  if (reply === "" || reply.startsWith("foreshard.") || reply.startsWith("$")) return;
+  const headers = tagReply(reply, "", undefined);
+  msg.respond(JSON.stringify(body), headers === undefined ? {} : { headers });
 }
 
 function endpointTable(): Map<string, Endpoint> {

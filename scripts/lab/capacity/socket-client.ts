@@ -74,6 +74,10 @@ export class SocketClient {
     this.end += bytes.length;
   }
 
+  close(): void {
+    this.socket.destroy();
+  }
+
   private flush(): void {
     if (this.end > this.start) this.socket.write(this.slab.subarray(this.start, this.end));
     this.start = this.end;

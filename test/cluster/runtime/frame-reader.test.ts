@@ -30,7 +30,7 @@ function drawEvent(random: Random): { readonly event: Message | string; readonly
     const text = pick("PING\r\n", "+OK\r\n", "-ERR 'Stale Connection'\r\n", 'INFO {"a":"MSG b 1 2 3 4 5 6"}\r\n');
     return { event: text, text };
   }
-  const subject = pick("a", "größe.b", "MSG");
+  const subject = pick("a", "größe.b", "MSG", "a\rb");
   const reply = pick("", "_R_.a.b", "7");
   const headers = pick("", "NATS/1.0 503\r\n\r\n");
   const data = headers + pick("", "\r\n", "MSG a 1 0\r\n\r\n", "é".repeat(300));

@@ -8,6 +8,7 @@ import { until } from "../../../cluster/nats-server/until.js";
 import { type Connection, openConnection } from "../../../cluster/runtime/connection.js";
 import { tagHeader } from "../../../cluster/runtime/reply-tag.js";
 import { createRequests, type Requests } from "../../../cluster/runtime/requests.js";
+import { SocketClient } from "../../../scripts/lab/capacity/socket-client.js";
 import type { AskOutcome, Request } from "../../../src/kernel/effect.js";
 import { fieldsOf } from "../../../src/kernel/fields.js";
 import { pack, unpack } from "../../../src/kernel/msgpack.js";
@@ -19,7 +20,7 @@ import { unwrap, WorldBench } from "./support.js";
 const routed = "foreshard.query.rows.get";
 const relayed = "foreshard.query.rows.read.n1";
 
-describe("replies that NATS delivers to the wrong request", () => {
+describe("replies across accounts", () => {
   const bench = new WorldBench();
   const relay: Msg[] = [];
   const arrived: Request[] = [];
@@ -84,7 +85,7 @@ describe("replies that NATS delivers to the wrong request", () => {
     return named;
   }
 
-  it("do not affect the right replies, or those of a host that knows no tags", async () => {
+  it("reach the library, also from a host that knows no tags", async () => {
     const outcomes = [ask(routed, "a"), ask(routed, "b"), ask(relayed, "c")];
     await echo();
     await echo();
@@ -97,7 +98,7 @@ describe("replies that NATS delivers to the wrong request", () => {
   });
 
   for (const sender of ["library", "plain client"]) {
-    it(`are an unknown outcome for the library when they belong to a ${sender}`, async () => {
+    it(`are an unknown outcome for the library if they were meant for a ${sender}`, async () => {
       const other = sender === "library" ? ask(relayed, "other") : request(relayed, "other");
       const first = await next(relay);
       const outcome = ask(relayed, "own");
@@ -109,7 +110,7 @@ describe("replies that NATS delivers to the wrong request", () => {
     });
   }
 
-  it("are prevented when one router has both requests", async () => {
+  it("are not mixed up if one router has both requests", async () => {
     const other = request(relayed, "other");
     const first = await next(relay);
     const reply = request(relayed, "own");
@@ -123,7 +124,17 @@ describe("replies that NATS delivers to the wrong request", () => {
     await other;
   });
 
-  it("can be recognized by a plain client, wherever it puts the tag", async () => {
+  it("are delivered normally for a subject that contains a carriage return", async () => {
+    const login = { servers: engine.coreServers, ...engine.credentials.client };
+    const replies: number[] = [];
+    const socket = await SocketClient.open(login, (id) => void replies.push(id));
+    socket.send(socket.prepare("foreshard.query.rows.g\ret", pack({})), 7);
+    await echo();
+    assert.equal(await next(replies), 7);
+    socket.close();
+  });
+
+  it("repeat a plain client's tag, wherever it is among the headers", async () => {
     const cases: readonly (readonly [MsgHdrs, string])[] = [
       [headersOf([tagHeader, "t-1"]), "t-1"],
       [headersOf([tagHeader, "t-2"]), "t-2"],
@@ -135,6 +146,8 @@ describe("replies that NATS delivers to the wrong request", () => {
       await echo();
       assert.equal((await reply).headers?.get(tagHeader), tag);
     }
+    const discovery = await plain.request("$SRV.PING", "", { timeout: hangMs });
+    assert.equal(discovery.headers?.get(tagHeader), "none");
     for (const tag of ["two words", "größe", "x".repeat(65)]) {
       const reply = await request(routed, "a", headersOf([tagHeader, tag]));
       assert.match(reply.headers?.get("Nats-Service-Error") ?? "", /^UNDECODABLE: Foreshard-Tag must be 1 to 64/);

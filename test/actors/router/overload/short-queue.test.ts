@@ -21,4 +21,10 @@ describe("the queue of an overloaded group", () => {
     );
     assert.equal(isFull(2000, 3000), false);
   });
+
+  it("does not shrink because one request has a short deadline", () => {
+    const queue = new ShortQueue(512);
+    assert.equal(queue.isFull(600, { ...detector, timeoutMs: 10 }, true, 0), true);
+    assert.equal(queue.isFull(600, detector, true, 1), false);
+  });
 });
