@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { headers, type Msg, type MsgHdrs, type NatsConnection } from "nats";
+import { maxQueued } from "../../../actors/router/overload/admission.js";
 import { openService } from "../../../cluster/host/api/service.js";
 import type { Engine } from "../../../cluster/nats-server/nats-server.js";
 import { until } from "../../../cluster/nats-server/until.js";
@@ -110,11 +111,14 @@ describe("replies across accounts", () => {
     });
   }
 
-  it("are not mixed up if one router has both requests", async () => {
+  it("are not mixed up if one router has both requests, even behind a full queue", async () => {
     const other = request(relayed, "other");
     const first = await next(relay);
     const reply = request(relayed, "own");
     const second = await next(relay);
+    for (let queued = 0; queued < maxQueued.core; queued++)
+      takeQuery(Object.create(first, { reply: { value: `_R_.queued.${queued}` } }));
+    arrived.length = 0;
     forward(first, second);
     forward(second, second);
     await echo();
