@@ -16,6 +16,7 @@ import { ownerIn } from "../../src/query/claims.js";
 import { decodeDocument } from "../../src/query/document.js";
 import type { Document } from "../../src/query/query.js";
 import { decodeKey } from "../../src/table/key.js";
+import { damageLeft } from "./check/damage.js";
 import type { World } from "./world.js";
 
 const grantedMs = 2500;
@@ -158,7 +159,7 @@ export class People {
 
   /** Undetected corruption can produce arbitrary values. */
   private isLegible(): boolean {
-    return this.world.seats.every(({ store }) => store?.isSound ?? true);
+    return damageLeft(this.world) === 0;
   }
 
   /** The primaries' rows without write locks, or undefined if some are unavailable. */

@@ -88,9 +88,9 @@ export class SimStore implements Store {
     }
   }
 
-  /** Whether no value is corrupt. */
-  get isSound(): boolean {
-    return this.damage.size === 0;
+  *salvage(from: Uint8Array, to: Uint8Array): Iterable<StoreEntry> {
+    for (const { key, value } of this.bareRange(from, to, false))
+      yield { key, value: this.damage.size > 0 && this.damage.has(spell(key)) ? new Uint8Array() : value };
   }
 
   /** A view without checksum verification, as used for digests. */
