@@ -93,9 +93,9 @@ async function composeNode(
     doors: [
       { subject: subjects.exec(id), actor: "node", maxBytes: innerBytes },
       { subject: subjects.peer(id), actor: "node", maxBytes: innerBytes },
-      { subject: subjects.directs("read", id), actor: "node", maxBytes: innerBytes },
-      { subject: subjects.directs("check", id), actor: "node", maxBytes: innerBytes },
-      { subject: subjects.directs("write", id), actor: "node", maxBytes: innerBytes },
+      { subject: subjects.directs("read", id), actor: "node", maxBytes: innerBytes, isPublic: true },
+      { subject: subjects.directs("check", id), actor: "node", maxBytes: innerBytes, isPublic: true },
+      { subject: subjects.directs("write", id), actor: "node", maxBytes: innerBytes, isPublic: true },
     ],
   };
 }

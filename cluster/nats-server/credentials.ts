@@ -32,7 +32,7 @@ export async function loadCredentials(dataDir: string): Promise<Result<Credentia
 
 /** Generates and saves any missing users. */
 async function complete(path: string, held: Partial<Credentials>): Promise<Result<Credentials>> {
-  const all = filled(held);
+  const all = generateCredentials(held);
   if (reservedUsers.every((name) => held[name] !== undefined)) return ok(all);
   try {
     await writePrivate(path, `${JSON.stringify(all, null, 2)}\n`);
@@ -42,7 +42,8 @@ async function complete(path: string, held: Partial<Credentials>): Promise<Resul
   }
 }
 
-function filled(held: Partial<Credentials>): Credentials {
+/** Generates a password for each user that `held` lacks. */
+export function generateCredentials(held: Partial<Credentials> = {}): Credentials {
   const of = (name: keyof Credentials): UserCredentials => held[name] ?? draw(name);
   return {
     core: of("core"),
@@ -55,11 +56,6 @@ function filled(held: Partial<Credentials>): Credentials {
     sys: of("sys"),
     route: of("route"),
   };
-}
-
-/** Generates a complete set of new credentials. */
-export function generateCredentials(): Credentials {
-  return filled({});
 }
 
 /** Derived from the `core` password, because 0.1 hosts read the same file and do not know this user. */

@@ -7,9 +7,11 @@
 import { isIP } from "node:net";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { isName } from "../../src/names/subjects.js";
+import { innerUsers } from "../../src/names/users.js";
+import { readCredentials } from "../runtime/credentials-file.js";
 import type { TlsPaths } from "../runtime/nats-address.js";
-import { accountSlots, configText, type Durability } from "./config.js";
-import { type Credentials, publisherOf } from "./credentials.js";
+import { configText, type Durability } from "./config.js";
+import { type Credentials, generateCredentials, publisherOf } from "./credentials.js";
 
 export interface Machine {
   readonly name: string;
@@ -92,7 +94,9 @@ function serverText(options: MachinesOptions, { name, address }: Machine, creden
     maxFileBytes,
     credentials,
     ...(tls === undefined ? {} : { tls }),
-    seats: Array.from({ length: accountSlots }, () => undefined),
+    seats: [],
+    // Operators fill the seats by hand, and only a service import identifies such a user without further settings.
+    streamImports: "client",
   });
 }
 
@@ -105,6 +109,21 @@ function loginText(credentials: Credentials): string {
   const { core, client, keeper, node, router, control, forecaster } = credentials;
   const publisher = publisherOf(credentials);
   return `${JSON.stringify({ ...core, client, keeper, node, router, control, forecaster, publisher }, null, 2)}\n`;
+}
+
+/** Reads the users in a generated `creds.json`. It lacks those that only the servers use, which get new passwords. */
+export async function readMachineCredentials(path: string): Promise<Result<Credentials>> {
+  const read = await readCredentials(path);
+  if (!read.ok) return read;
+  const logins = read.value.kind === "logins" ? read.value.logins : undefined;
+  const held: { -readonly [U in keyof Credentials]?: Credentials[U] } = {};
+  for (const user of [...innerUsers, "client"] as const) {
+    const login = user === "core" ? logins : logins?.[user];
+    if (login?.user !== user)
+      return fail("CONFIG", `${path} lacks the user ${user}: name a creds.json that foreshard machines generated`);
+    held[user] = { user, pass: login.pass, inboxPrefix: `_INBOX_${user}` };
+  }
+  return ok(generateCredentials(held));
 }
 
 /** Lists all servers, the local one first, so that hosts can fail over. */

@@ -6,9 +6,12 @@
 import { realpath, stat } from "node:fs/promises";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import type { Log } from "../platform/log.js";
-import type { TlsPaths } from "../runtime/nats-address.js";
+import { clientSubjects } from "../runtime/client-subjects.js";
+import { openConnection } from "../runtime/connection.js";
+import type { NatsAddress, TlsPaths } from "../runtime/nats-address.js";
+import { accountSlots, type EdgeUser, type StreamImports, seatAccount } from "./accounts.js";
 import { findBinary, type NatsBinary } from "./binary.js";
-import { type Durability, type EdgeUser, loopback, type ServerSpec } from "./config.js";
+import { type Durability, loopback, type ServerSpec } from "./config.js";
 import { type Credentials, loadCredentials } from "./credentials.js";
 import { type WatchedDisk, watchDisks } from "./disk-watch.js";
 import { type StoreDisk, storeDisks } from "./disks.js";
@@ -29,6 +32,8 @@ export interface EngineOptions {
   readonly tls?: TlsPaths;
   /** Client users by account slot. */
   readonly seats?: readonly (EdgeUser | undefined)[];
+  /** Default: `all`. */
+  readonly streamImports?: StreamImports;
   /** Advertised client address of each server. */
   readonly advertise?: readonly string[];
   /** Advertised route address of each server. */
@@ -144,6 +149,7 @@ async function specsOf(options: EngineOptions, common: Common): Promise<Result<S
       credentials: common.credentials,
       ...(options.tls === undefined ? {} : { tls: options.tls }),
       seats: options.seats ?? [],
+      streamImports: options.streamImports ?? "all",
     };
   });
   return ok(specs);
@@ -222,6 +228,7 @@ function engineOf(
         for (const [earlier, other] of processes.slice(0, at + 1).entries()) await other.reseat(before[earlier] ?? []);
         return done;
       }
+      await announceSeats({ servers: own, ...credentials.keeper, ...(tls === undefined ? {} : { tls }) });
       return ok(undefined);
     },
     async stop() {
@@ -229,6 +236,16 @@ function engineOf(
       await Promise.all(processes.map((server) => server.stop()));
     },
   };
+}
+
+/** Updates the names that hosts have cached. If no server can be reached, hosts have dropped them anyway. */
+async function announceSeats(address: NatsAddress): Promise<void> {
+  const opened = await openConnection({ address, name: "foreshard-users", waitOnFirstConnect: false });
+  if (!opened.ok) return;
+  const { nats, close } = opened.value;
+  for (let seat = 0; seat < accountSlots; seat++) nats.publish(clientSubjects.seat(seatAccount(seat)));
+  await nats.flush().catch(() => undefined);
+  await close();
 }
 
 /** A single server on any free port. */

@@ -3,9 +3,10 @@
 // - Only a stream's writers may publish on its subjects: nodes to logs and load samples, control hosts to ledgers,
 //   snapshots and leases.
 // - No actor may delete a stream; only control hosts may trim one.
-// - Replies may go to the inboxes of permitted callers, and to `_R_`, through which the server routes client replies.
+// - Replies may go to the inboxes of permitted callers, and to the subjects that lead to client accounts.
 
 import type { InnerUser } from "../../src/names/users.js";
+import { clientSubjects } from "../runtime/client-subjects.js";
 import { leaderElected } from "../runtime/leader-changes.js";
 
 export interface Permissions {
@@ -64,7 +65,13 @@ export function followingOf(stream: string): readonly string[] {
     .concat(`$JS.ACK.${stream}.>`, `$JS.ACK._.*.${stream}.>`);
 }
 
-const clientAnswers = "_R_.>";
+/** Permissions to identify clients and reply to them, through either kind of import. */
+const clientAnswers = ["_R_.>", clientSubjects.replies, clientSubjects.seats];
+const clientRequests = (...subjects: readonly string[]): string[] => [
+  ...subjects,
+  ...subjects.map(clientSubjects.requests),
+  clientSubjects.seats,
+];
 const inboxesOf = (...names: readonly InnerUser[]): string[] => names.map((name) => `_INBOX_${name}.>`);
 /** Permissions to tail and read streams. */
 const reading = [
@@ -90,15 +97,13 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
       "foreshard.control.*.heartbeat.*",
       "foreshard.node.*.peer",
       "foreshard.query._transactions.settle",
-      clientAnswers,
+      ...clientAnswers,
       ...inboxesOf("router", "node", "core"),
     ],
     subscribe: [
       "foreshard.node.*.exec",
       "foreshard.node.*.peer",
-      "foreshard.query.*.read.*",
-      "foreshard.query.*.write.*",
-      "foreshard.query.*.check.*",
+      ...clientRequests("foreshard.query.*.read.*", "foreshard.query.*.write.*", "foreshard.query.*.check.*"),
       leaderElected,
     ],
   },
@@ -111,10 +116,10 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
       "foreshard.forecaster.ask",
       "foreshard.keeper.ask",
       "foreshard.audit",
-      clientAnswers,
+      ...clientAnswers,
       ...inboxesOf("keeper", "node", "core"),
     ],
-    subscribe: ["foreshard.query.*.*", discovery],
+    subscribe: [...clientRequests("foreshard.query.*.*"), discovery],
   },
   control: {
     publish: [
@@ -162,6 +167,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
       "foreshard.control.hostDied",
       "foreshard.query._cluster.*",
       "foreshard.audit",
+      clientSubjects.seats,
       "$SRV.STATS.foreshard",
       ...inboxesOf("router", "core"),
     ],
@@ -177,7 +183,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
   },
   // For direct maintenance by the data folder's owner (step-downs, repair), not for long-lived connections.
   core: {
-    publish: ["foreshard.>", "$JS.API.>", "$JS.ACK.>", "$JS.FC.>", clientAnswers, discovery],
+    publish: ["foreshard.>", "$JS.API.>", "$JS.ACK.>", "$JS.FC.>", ...clientAnswers, discovery],
     subscribe: ["foreshard.>", "$JS.EVENT.ADVISORY.>", discovery],
   },
 };

@@ -11,7 +11,7 @@ import { valueOfJson } from "../../src/kernel/json-text.js";
 import { subjects } from "../../src/names/subjects.js";
 import { changeStreamOf } from "../../src/protocol/change-subjects.js";
 import { type BodyOf, operationNames, operations } from "../../src/protocol/operations.js";
-import { type AccountLimits, accountSlots, type EdgeUser } from "./config.js";
+import { type AccountLimits, accountSlots, type EdgeUser } from "./accounts.js";
 import { generatePassword, writePrivate } from "./credentials.js";
 import { changesApi, changesService, discovery, events, followingOf, queryService } from "./roles.js";
 

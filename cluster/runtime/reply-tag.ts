@@ -1,8 +1,9 @@
 // Detects replies that NATS delivers to the wrong request.
-// nats-server gives a request that crosses accounts a random reply subject of six characters and does not check that it
-// is unused. When two pending requests get the same one, the later request receives whichever reply comes first.
+// A service import gives each request a random reply subject of six characters and does not check that it is unused.
+// When two pending requests get the same one, the later request receives whichever reply comes first. Stream imports
+// avoid this (`client-subjects.ts`), but older and external NATS configurations do not use them.
 // - A request may carry a tag, which its reply repeats.
-// - The reply to an untagged request from another account is marked as such, so only older hosts reply without a tag.
+// - The reply to an untagged request through a service import is marked, so only older hosts reply there without a tag.
 
 import { headers, Match, type MsgHdrs } from "nats";
 import { encodedOnce } from "./body.js";

@@ -4,7 +4,7 @@
 // - An endpoint decodes the body but does not interpret it. An undecodable body gets a fault and reaches no actor.
 // - A message that is too large or cannot be encoded becomes a fault; it must not crash the replying actor.
 
-import { headers, Match, type Msg, type MsgHdrs } from "nats";
+import { headers, Match, type Msg, type MsgHdrs, type Subscription } from "nats";
 import { limits } from "../../src/config/limits.js";
 import type { ActorId, AskOutcome, OnBehalf, ReplyTo, Request } from "../../src/kernel/effect.js";
 import { type Fault, fault, isFaultCode, retryOf } from "../../src/kernel/fault.js";
@@ -22,6 +22,7 @@ import {
 } from "./body.js";
 import type { Connection } from "./connection.js";
 import type { Answer, Inbox } from "./inbox.js";
+import { type ClientImports, type Incoming, incomingOf, openClientImports } from "./incoming.js";
 import { tagReply } from "./reply-tag.js";
 import { type ReturnAddress, replyTo, returnAddress } from "./return-address.js";
 import { createSenderReader } from "./sender.js";
@@ -37,6 +38,8 @@ export interface Endpoint {
   readonly maxBytes?: number;
   /** Messages on this endpoint expect no reply; any reply is dropped. */
   readonly oneWay?: boolean;
+  /** Clients in other accounts use this endpoint too. */
+  readonly isPublic?: boolean;
 }
 
 export interface RequestsPorts {
@@ -70,10 +73,12 @@ export interface Requests {
   reply(to: ReplyTo, body: unknown): void;
   /** Subscribes to the endpoint and returns an unsubscribe function. */
   openEndpoint(endpoint: Endpoint): () => void;
-  /** Handles a message from another subscription, such as that of the micro service. */
-  take(actor: ActorId, msg: Msg, maxBytes?: number): void;
+  /** Subscribes to a subject that clients use, for a caller that inspects each request before it calls `take`. */
+  subscribePublic(subject: string, take: (incoming: Incoming) => void, queue?: string): readonly Subscription[];
+  /** Passes a request to the actor, or rejects it. `onTaken` first receives the handle that the reply will use. */
+  take(endpoint: Endpoint, incoming: Incoming, onTaken?: (from: ReplyTo) => void): void;
   /** Sends the reply that `decide` returns, if any, without decoding the body or calling observers. */
-  rejectEarly<T extends object>(msg: Msg, decide: (user: string) => T | undefined): T | undefined;
+  rejectEarly<T extends object>(incoming: Incoming, decide: (user: string) => T | undefined): T | undefined;
   /** Registers a read-only observer that is called before each reply is sent. */
   onReply(listener: (to: ReplyTo, body: unknown) => void): void;
   counts(): RequestCounts;
@@ -87,7 +92,6 @@ interface EncodedReply {
 
 /** Room for headers within the server's limit of one message. */
 const headerRoomBytes = 1024;
-const innerPrefixes: readonly string[] = ["foreshard.", "$"];
 const jsonHeaders = headers();
 jsonHeaders.set(contentType, jsonType);
 encodedOnce(jsonHeaders);
@@ -98,6 +102,7 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
   const senderOf = createSenderReader();
   /** Caches the encoding of frozen replies, which are constants such as the rejections of an overloaded router. */
   const constantReplies = { msgpack: new WeakMap<object, EncodedReply>(), json: new WeakMap<object, EncodedReply>() };
+  let imports: ClientImports | undefined;
   const endpoints = new Set<() => void>();
   const listeners: ((to: ReplyTo, body: unknown) => void)[] = [];
   const addReplyListener = (listener: (to: ReplyTo, body: unknown) => void): void =>
@@ -148,11 +153,11 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     return { bytes, headers: named };
   }
 
-  function rejectEarly<T extends object>(msg: Msg, decide: (user: string) => T | undefined): T | undefined {
-    const subject = msg.reply ?? "";
+  function rejectEarly<T extends object>(incoming: Incoming, decide: (user: string) => T | undefined): T | undefined {
+    const { msg, reply: subject = "", origin } = incoming;
     const sender = senderOf(msg);
-    if (subject === "" || isInner(subject) || !sender.ok || !connection.isUp()) return undefined;
-    const body = decide(sender.value.user);
+    if (subject === "" || !sender.ok || !connection.isUp()) return undefined;
+    const body = decide(origin?.user ?? sender.value.user);
     if (body === undefined) return undefined;
     counts.taken++;
     send({ subject, form: sender.value.form ?? "json", tag: sender.value.tag }, body);
@@ -176,13 +181,23 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     return bytes ?? encodeBody({ fault: fault("INTERNAL", `the reply cannot be encoded as ${form}`) }, form);
   }
 
-  function take(actor: ActorId, msg: Msg, maxBytes: number = limits.requestBytes, oneWay = false): void {
-    const subject = msg.reply ?? "";
+  function subscribePublic(subject: string, receive: (incoming: Incoming) => void, queue?: string): Subscription[] {
+    imports ??= openClientImports(connection);
+    return [...subscribeInternal(subject, receive, queue), imports.subscribe(subject, receive, queue)];
+  }
+
+  function subscribeInternal(subject: string, receive: (incoming: Incoming) => void, queue?: string): Subscription[] {
+    return [connection.subscribe(subject, (msg) => receive(incomingOf(msg)), queue)];
+  }
+
+  function take(endpoint: Endpoint, incoming: Incoming, onTaken?: (from: ReplyTo) => void): void {
+    const { actor, maxBytes = limits.requestBytes, oneWay = false } = endpoint;
+    const { msg, reply: subject, origin } = incoming;
     if (subject === "" && !oneWay) {
       counts.noReply++;
       return;
     }
-    if (isInner(subject)) {
+    if (subject === undefined) {
       counts.innerReply++;
       return;
     }
@@ -190,10 +205,13 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     if (!sender.ok) {
       counts.refused++;
       onUndecodable?.(actor, sender.fault);
-      return reply(replyTo({ subject, form: formLike(msg.data), tag: "" }), { fault: sender.fault });
+      const from = replyTo({ subject, form: formLike(msg.data), tag: "" });
+      onTaken?.(from);
+      return reply(from, { fault: sender.fault });
     }
     const { form, user, tag } = sender.value;
     const from = replyTo({ subject, form: form ?? "json", tag });
+    onTaken?.(from);
     const body = bodyOf(msg, form, maxBytes);
     if (!body.ok) {
       counts.refused++;
@@ -203,14 +221,14 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     counts.taken++;
     const asked = {
       kind: "request",
-      subject: msg.subject,
+      subject: incoming.subject,
       body: body.value,
       sizeBytes: msg.data.byteLength,
       from,
-      user,
+      user: origin?.user ?? user,
       arrivedAtMs: performance.now(),
     } as const;
-    const trace = arrivals?.arrived(msg, from, body.value);
+    const trace = arrivals?.arrived(incoming, from, body.value);
     request(actor, trace === undefined ? asked : { ...asked, trace });
   }
 
@@ -220,21 +238,24 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
       if (connection.isUp()) nats.publish(subject, encodeBody(body, "msgpack"));
     },
     reply,
-    openEndpoint({ subject, queue, actor, maxBytes, oneWay }) {
-      const subscription = connection.subscribe(subject, (msg) => take(actor, msg, maxBytes, oneWay), queue);
+    openEndpoint(endpoint) {
+      const subscribe = endpoint.isPublic === true ? subscribePublic : subscribeInternal;
+      const subscriptions = subscribe(endpoint.subject, (incoming) => take(endpoint, incoming), endpoint.queue);
       const close = (): void => {
         endpoints.delete(close);
-        if (!nats.isClosed()) subscription.unsubscribe();
+        if (!nats.isClosed()) for (const subscription of subscriptions) subscription.unsubscribe();
       };
       endpoints.add(close);
       return close;
     },
+    subscribePublic,
     take,
     rejectEarly,
     onReply: addReplyListener,
     counts: () => ({ ...counts }),
     close() {
       for (const close of [...endpoints]) close();
+      imports?.close();
     },
   };
 }
@@ -289,8 +310,4 @@ function bodyOf(msg: Msg, form: BodyEncoding | undefined, maxBytes: number) {
     return { ok: false, fault: fault("TOO_LARGE", why, { maxBytes }) } as const;
   }
   return decodeBody(msg.data, form);
-}
-
-function isInner(subject: string): boolean {
-  return innerPrefixes.some((prefix) => subject.startsWith(prefix)) || /\s/.test(subject);
 }

@@ -77,7 +77,7 @@ function parseSender(msg: Msg): Result<Sender> {
   return ok({ user: userOf(msg), form: bodyEncodingOf(headers.value), tag });
 }
 
-/** The server sets this header on messages from a client account, so clients cannot forge it. */
+/** The server overwrites this header on requests through a service import. */
 function userOf(msg: Msg): string {
   const stamp = msg.headers?.get("Nats-Request-Info");
   if (!stamp) return "";

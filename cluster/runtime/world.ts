@@ -13,6 +13,7 @@ import { isLogStream } from "../../src/names/subjects.js";
 import type { Log } from "../platform/log.js";
 import type { NodeStore } from "../store/store.js";
 import { BackgroundPacer } from "./background-pacer.js";
+import { isClientSubject } from "./client-subjects.js";
 import type { Connection } from "./connection.js";
 import { type Inbox, openInbox } from "./inbox.js";
 import { withLeaderChanges } from "./leader-changes.js";
@@ -202,7 +203,9 @@ export function createWorld(spec: WorldSpec): HostWorld {
     scheduled,
   };
   const kernel = new Kernel(world, random.fork("actors"));
-  const stopListening = connection.onError((what) => log("warn", "natsError", { what }));
+  const stopListening = connection.onError((what, denied) => {
+    if (denied === undefined || !isClientSubject(denied.subject)) log("warn", "natsError", { what });
+  });
 
   return {
     kernel,

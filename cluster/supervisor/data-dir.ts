@@ -3,6 +3,7 @@
 // - The numbers of servers, log groups and control partitions are fixed at creation.
 
 import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
 import { mkdir, readdir, readFile, realpath, rm, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import * as z from "zod";
@@ -35,6 +36,8 @@ export interface DataDir {
   /** Absolute, with symbolic links resolved. */
   readonly path: string;
   readonly facts: FolderFacts;
+  /** The folder existed before this start, and an older release could still open it. */
+  readonly isUpgrading: boolean;
   release(): Promise<void>;
 }
 
@@ -47,8 +50,12 @@ export async function openDataDir(options: Fixed): Promise<Result<DataDir>> {
   const real = await realpath(path);
   const lock = await lockFolder(real);
   if (!lock.ok) return lock;
+  const existed = existsSync(join(real, "foreshard.json"));
   const facts = await factsOf(real, options);
-  if (facts.ok) return ok({ path: real, facts: facts.value, release: lock.value });
+  if (facts.ok) {
+    const isUpgrading = existed && facts.value.format === baseFormat;
+    return ok({ path: real, facts: facts.value, isUpgrading, release: lock.value });
+  }
   await lock.value();
   return facts;
 }

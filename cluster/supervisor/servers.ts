@@ -24,7 +24,7 @@ export interface ClusterWatcher {
 /** `onBegun` is called once the servers are spawned, before they are ready. */
 export async function openServers(
   options: StartOptions,
-  { path, facts }: DataDir,
+  { path, facts, isUpgrading }: DataDir,
   registry: UserRegistry | undefined,
   log: Log,
   watcher: ClusterWatcher,
@@ -49,6 +49,8 @@ export async function openServers(
     durability: options.durability,
     ...(options.natsServer === undefined ? {} : { binary: options.natsServer }),
     seats: registry?.seats() ?? [],
+    // Hosts of 0.2 may join until the cluster version is raised.
+    streamImports: isUpgrading || options.holdVersion === true ? "none" : "all",
     ...(tls.value === undefined ? {} : { tls: tls.value }),
     ...(options.natsAdvertise === undefined ? {} : { advertise: options.natsAdvertise }),
     ...(options.routeAdvertise === undefined ? {} : { routeAdvertise: options.routeAdvertise }),

@@ -5,7 +5,12 @@ import { dirname, join, resolve } from "node:path";
 import type { Command } from "commander";
 import { FaultError } from "../../cluster/client/index.js";
 import { generateCredentials, writePrivate } from "../../cluster/nats-server/credentials.js";
-import { machineFiles, parseMachines, serversText } from "../../cluster/nats-server/machines.js";
+import {
+  machineFiles,
+  parseMachines,
+  readMachineCredentials,
+  serversText,
+} from "../../cluster/nats-server/machines.js";
 import type { TlsPaths } from "../../cluster/runtime/nats-address.js";
 import { UsageError } from "./failure.js";
 import { note, write, writeJson } from "./output.js";
@@ -23,6 +28,7 @@ interface Flags {
   readonly tlsCert?: string;
   readonly tlsKey?: string;
   readonly tlsCa?: string;
+  readonly keepPasswords?: string;
   readonly json?: boolean;
 }
 
@@ -30,7 +36,7 @@ const gib = 2 ** 30;
 const example = `
 Examples:
   $ foreshard machines --servers east=10.0.0.1,west=10.0.0.2,north=10.0.0.3 --out machines
-Copy each folder to its machine (see docs/DEPLOY.md). Every run generates new passwords, so run this once per cluster.`;
+Copy each folder to its machine (see docs/DEPLOY.md). Every run without --keep-passwords generates new passwords.`;
 
 export function addMachinesCommand(program: Command): void {
   program
@@ -47,6 +53,7 @@ export function addMachinesCommand(program: Command): void {
     .option("--tls-cert <path>", "certificate on each machine; with --tls-key and --tls-ca everything is encrypted")
     .option("--tls-key <path>", "private key for --tls-cert")
     .option("--tls-ca <path>", "CA that issued all certificates")
+    .option("--keep-passwords <file>", "creds.json of an existing cluster; then restart all nats-servers together")
     .option("--json", "machine-readable output")
     .addHelpText("after", example)
     .action(acting(writeMachines));
@@ -65,6 +72,8 @@ async function writeMachines(flags: Flags): Promise<void> {
     maxFileBytes: flags.maxStore * gib,
     ...(tls === undefined ? {} : { tls }),
   } as const;
+  const kept = flags.keepPasswords === undefined ? undefined : await readMachineCredentials(flags.keepPasswords);
+  if (kept?.ok === false) throw new FaultError(kept.fault);
   const out = resolve(flags.out);
   await mkdir(dirname(out), { recursive: true });
   await mkdir(out, { mode: 0o700 }).catch(() => {
@@ -72,7 +81,7 @@ async function writeMachines(flags: Flags): Promise<void> {
       `${out} exists or cannot be created; existing passwords are never overwritten, so choose another folder with --out`,
     );
   });
-  for (const { path, text, isPrivate } of machineFiles(options, generateCredentials())) {
+  for (const { path, text, isPrivate } of machineFiles(options, kept?.value ?? generateCredentials())) {
     const file = join(out, path);
     await mkdir(dirname(file), { recursive: true, mode: 0o700 });
     if (isPrivate) await writePrivate(file, text);

@@ -46,6 +46,9 @@ const innerSubjects: readonly string[] = [
   "_INBOX_router.x",
   "_INBOX_client.x",
   "_R_.x",
+  "foreshard.client.EDGE.client.foreshard.query._cluster.tables",
+  "foreshard.reply.EDGE.client._INBOX.x",
+  "foreshard.seat.CLIENT_0.client",
 ];
 const heardSubjects: readonly string[] = [
   ">",
@@ -56,6 +59,8 @@ const heardSubjects: readonly string[] = [
   "foreshard.node.*.exec",
   "_INBOX_client.>",
   "_R_.>",
+  "foreshard.client.>",
+  "foreshard.reply.>",
   "$JS.>",
   "$SYS.>",
 ];

@@ -12,6 +12,7 @@ import { isOperation, operationOf } from "../../../src/protocol/operations.js";
 import type { Log } from "../../platform/log.js";
 import { bodyEncodingOf, decodeBody, headersIn } from "../../runtime/body.js";
 import type { Inbox } from "../../runtime/inbox.js";
+import type { Incoming, Origin } from "../../runtime/incoming.js";
 import { appendOutcome } from "../../runtime/log.js";
 
 export interface AuditNote {
@@ -39,7 +40,7 @@ export interface AuditPorts {
 
 export interface Audit {
   /** Call before the router gets the request. Returns a function that records the outcome. */
-  asked(op: string, msg: Msg): ((decision: string) => void) | undefined;
+  asked(op: string, incoming: Incoming): ((decision: string) => void) | undefined;
 }
 
 export function createAudit({ inbox, router, log }: AuditPorts): Audit {
@@ -57,29 +58,29 @@ export function createAudit({ inbox, router, log }: AuditPorts): Audit {
   }
 
   return {
-    asked(op, msg) {
+    asked(op, { msg, origin }) {
       const fields = isOperation(op) ? operationOf(op).audited : undefined;
       if (fields === undefined) return undefined;
       const named = headersIn(msg);
       // A request with invalid headers is rejected before it reaches the router, so it is not audited.
       if (!named.ok) return undefined;
-      const { user, acc } = stampOf(named.value);
+      const { user, account } = origin ?? stampOf(named.value);
       const id = `${router}.${born}.${count++}`;
-      const common = { id, router, user, account: acc, op, what: whatOf(msg, named.value, fields) };
+      const common = { id, router, user, account, op, what: whatOf(msg, named.value, fields) };
       note({ ...common, atMs: Date.now(), phase: "asked" });
       return (decision) => note({ ...common, atMs: Date.now(), phase: "decided", decision });
     },
   };
 }
 
-function stampOf(named: MsgHdrs | undefined): { readonly user: string; readonly acc: string } {
+function stampOf(named: MsgHdrs | undefined): Origin {
   const text = named?.get("Nats-Request-Info");
-  if (!text) return { user: "", acc: "" };
+  if (!text) return { user: "", account: "" };
   try {
     const { user, acc }: { user?: unknown; acc?: unknown } = JSON.parse(text);
-    return { user: String(user ?? ""), acc: String(acc ?? "") };
+    return { user: String(user ?? ""), account: String(acc ?? "") };
   } catch {
-    return { user: "", acc: "" };
+    return { user: "", account: "" };
   }
 }
 

@@ -3,8 +3,8 @@
 //   get a reply. Separate subscriptions would compete with the catch-all in the same queue group.
 // - Endpoint statistics cover answered requests: count, errors, and time from arrival to reply.
 // - Administrative requests are audited before the router sees them and again on reply (`audit.ts`).
-// - If the server gives two pending requests the same reply subject (`reply-tag.ts`), the later one is rejected. That
-//   uses up the subject, so the reply to the earlier one cannot reach the wrong client.
+// - If a service import gives two pending requests the same reply subject (`reply-tag.ts`), the later one is rejected.
+//   That uses up the subject, so the reply to the earlier one cannot reach the wrong client.
 // - The number of tracked requests is bounded; unanswered ones expire after `forgetMs`.
 
 import type { Msg, Subscription } from "nats";
@@ -18,9 +18,9 @@ import { bodyText, operations } from "../../../src/protocol/operations.js";
 import type { Log } from "../../platform/log.js";
 import type { Connection } from "../../runtime/connection.js";
 import type { Inbox } from "../../runtime/inbox.js";
+import { type Incoming, incomingOf } from "../../runtime/incoming.js";
 import { isMappedSubject, tagReply } from "../../runtime/reply-tag.js";
 import type { Requests } from "../../runtime/requests.js";
-import { returnAddress } from "../../runtime/return-address.js";
 import { createAudit } from "./audit.js";
 import { type OperationInfo, tableOperations } from "./operations.js";
 
@@ -59,6 +59,8 @@ interface InFlight {
   /** Set for audited requests. */
   readonly decided: ((decision: string) => void) | undefined;
   readonly startedMs: number;
+  /** The reply subject, if a service import chose it. */
+  readonly mapped?: string | undefined;
 }
 
 const serviceName = "foreshard";
@@ -77,26 +79,37 @@ export function openService({ connection, inbox, requests, actor, id, version, l
     answer: "{fault}",
   });
   const all = [...endpoints.values(), unknown];
-  const inFlight = new Map<string, InFlight>();
+  const receiver = { subject: subjects.queries, actor };
+  // A client may use one reply subject for many requests, so only the handle identifies a request.
+  const inFlight = new Map<ReplyTo, InFlight>();
+  const mappedSubjects = new Set<string>();
   const audit = createAudit({ inbox, router: id, log });
   const subscriptions: Subscription[] = [];
 
-  function take(msg: Msg): void {
-    const reply = msg.reply ?? "";
-    const endpoint = endpointFor(msg.subject);
+  function take(incoming: Incoming): void {
+    const { subject, reply = "", origin } = incoming;
+    const endpoint = endpointFor(subject);
     const startedMs = performance.now();
-    if (shedding?.mayShed(msg.subject, startedMs) === true) {
-      const rejection = requests.rejectEarly(msg, (user) => shedding.shedEarly(user, startedMs));
+    if (shedding?.mayShed(subject, startedMs) === true) {
+      const rejection = requests.rejectEarly(incoming, (user) => shedding.shedEarly(user, startedMs));
       if (rejection !== undefined) return count({ endpoint, startedMs, decided: undefined }, rejection);
     }
-    if (isMappedSubject(reply) && inFlight.has(reply)) {
-      const rejection = requests.rejectEarly(msg, () => subjectInUse);
+    const mapped = origin === undefined && isMappedSubject(reply) ? reply : undefined;
+    if (mapped !== undefined && mappedSubjects.has(mapped)) {
+      const rejection = requests.rejectEarly(incoming, () => subjectInUse);
       if (rejection !== undefined) return count({ endpoint, startedMs, decided: undefined }, rejection);
     }
-    const decided = reply === "" ? undefined : audit.asked(operationOf(msg.subject), msg);
-    if (reply !== "" && (decided !== undefined || inFlight.size < maxTracked))
-      inFlight.set(reply, { endpoint, decided, startedMs });
-    requests.take(actor, msg);
+    requests.take(receiver, incoming, (from) => {
+      const decided = audit.asked(operationOf(subject), incoming);
+      if (decided === undefined && inFlight.size >= maxTracked) return;
+      inFlight.set(from, { endpoint, decided, startedMs, mapped });
+      if (mapped !== undefined) mappedSubjects.add(mapped);
+    });
+  }
+
+  function untrack(from: ReplyTo, { mapped }: InFlight): void {
+    inFlight.delete(from);
+    if (mapped !== undefined) mappedSubjects.delete(mapped);
   }
 
   function endpointFor(subject: string): Endpoint {
@@ -106,9 +119,9 @@ export function openService({ connection, inbox, requests, actor, id, version, l
 
   function forget(): void {
     const before = performance.now() - forgetMs;
-    for (const [reply, { startedMs }] of inFlight) {
-      if (startedMs > before) break;
-      inFlight.delete(reply);
+    for (const [from, request] of inFlight) {
+      if (request.startedMs > before) break;
+      untrack(from, request);
     }
   }
 
@@ -134,7 +147,7 @@ export function openService({ connection, inbox, requests, actor, id, version, l
     }),
   };
 
-  subscriptions.push(connection.subscribe(subjects.queries, take, queues.routers));
+  subscriptions.push(...requests.subscribePublic(subjects.queries, take, queues.routers));
   for (const [verb, answer] of Object.entries(verbs)) {
     for (const subject of [`$SRV.${verb}`, `$SRV.${verb}.${serviceName}`, `$SRV.${verb}.${serviceName}.${id}`]) {
       subscriptions.push(connection.subscribe(subject, (msg) => respond(msg, answer())));
@@ -145,24 +158,25 @@ export function openService({ connection, inbox, requests, actor, id, version, l
 
   return {
     replied(to, body) {
-      const subject = returnAddress(to)?.subject ?? "";
-      const one = inFlight.get(subject);
+      const one = inFlight.get(to);
       if (one === undefined) return;
-      inFlight.delete(subject);
+      untrack(to, one);
       count(one, body);
     },
     async close() {
       clearInterval(sweep);
       if (connection.nats.isClosed()) return;
       await Promise.all(subscriptions.map((subscription) => subscription.drain().catch(() => undefined)));
+      // The last requests may still be waiting for the name of their user.
+      await connection.nats.flush().catch(() => undefined);
     },
   };
 }
 
 /** Discovery replies may go only to inboxes, never to internal subjects. */
 function respond(msg: Msg, body: object): void {
-  const reply = msg.reply ?? "";
-  if (reply === "" || reply.startsWith("foreshard.") || reply.startsWith("$")) return;
+  const { reply = "" } = incomingOf(msg);
+  if (reply === "") return;
   const headers = tagReply(reply, "", undefined);
   msg.respond(JSON.stringify(body), headers === undefined ? {} : { headers });
 }

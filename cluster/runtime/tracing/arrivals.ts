@@ -7,12 +7,13 @@ import type { Msg } from "nats";
 import { faultIn } from "../../../actors/router/faults.js";
 import type { ReplyTo } from "../../../src/kernel/effect.js";
 import { faultCodeAt, operationAt } from "../../../src/protocol/exec-inspection.js";
+import type { Incoming } from "../incoming.js";
 import { contextIn, operationContextsIn } from "./headers.js";
 import type { Tracing, Visit } from "./tracing.js";
 
 export interface Arrivals {
   /** Called before delivery. Returns the trace context, if any, that the actor passes on to downstream requests. */
-  arrived(msg: Msg, from: ReplyTo, body: unknown): string | undefined;
+  arrived(incoming: Incoming, from: ReplyTo, body: unknown): string | undefined;
   /** Called when a reply is sent. */
   answered(to: ReplyTo, body: unknown): void;
 }
@@ -21,8 +22,8 @@ export interface Arrivals {
 export function routeArrivals(tracing: Tracing, router: string): Arrivals {
   const open = new WeakMap<ReplyTo, Visit>();
   return {
-    arrived(msg, from) {
-      const visit = tracing.routed(msg.subject, router, contextIn(msg.headers));
+    arrived({ msg, subject }, from) {
+      const visit = tracing.routed(subject, router, contextIn(msg.headers));
       open.set(from, visit);
       return visit.trace;
     },
@@ -54,7 +55,7 @@ export function executeArrivals(tracing: Tracing, node: string): Arrivals {
   }
 
   return {
-    arrived(msg, from, body) {
+    arrived({ msg }, from, body) {
       const operations = begin(msg, body);
       if (operations.length > 0) open.set(from, operations);
       return undefined;

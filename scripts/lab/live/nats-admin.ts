@@ -91,7 +91,8 @@ export async function specOf(cluster: TrialCluster, server: string): Promise<Ser
   );
   const credentials = await credentialsOf(cluster);
   const ports = { port: portOf(listen), monitorPort: portOf(http) };
-  return { name: server_name, ...ports, folder, durability: "always", maxFileBytes: 0, credentials, seats: [] };
+  const accounts = { credentials, seats: [], streamImports: "all" } as const;
+  return { name: server_name, ...ports, ...accounts, folder, durability: "always", maxFileBytes: 0 };
 }
 
 function portOf(address: string): number {

@@ -3,6 +3,7 @@ import type { Msg } from "nats";
 import { createAudit } from "../../../cluster/host/api/audit.js";
 import type { LogFields } from "../../../cluster/platform/log.js";
 import type { Answer, Inbox } from "../../../cluster/runtime/inbox.js";
+import { incomingOf } from "../../../cluster/runtime/incoming.js";
 import { pack } from "../../../src/kernel/msgpack.js";
 
 /** JetStream reports an error in an ordinary reply. */
@@ -29,7 +30,7 @@ describe("audit records", () => {
         router: "r1",
         log: (_level, _event, fields = {}) => void logged.push(fields),
       });
-      const decided = audit.asked("dropTable", drop);
+      const decided = audit.asked("dropTable", incomingOf(drop));
       assert.ok(decided !== undefined);
       decided("done");
       assert.equal(logged.length, why === undefined ? 0 : 2);

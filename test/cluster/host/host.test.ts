@@ -70,7 +70,9 @@ describe("host", () => {
     };
   }
   async function host(actor: Actor, role: Role = "router", dataDir?: string): Promise<Host> {
-    const endpoints = [{ subject: "foreshard.query.*.*", actor: "probe", maxBytes: limits.requestBytes }];
+    const endpoints = [
+      { subject: "foreshard.query.*.*", actor: "probe", maxBytes: limits.requestBytes, isPublic: true },
+    ];
     const compose: Compose = () => Promise.resolve({ actors: [{ id: "probe", actor }], doors: endpoints });
     const started = unwrap(await startHost(await specOf(role, dataDir), compose));
     hosts.push(started);

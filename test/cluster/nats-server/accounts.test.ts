@@ -5,7 +5,7 @@ import { until } from "../../../cluster/nats-server/until.js";
 import { hangMs } from "../../hang.js";
 import { Bench } from "./support.js";
 
-describe("NATS accounts", () => {
+describe("NATS accounts with a service import", () => {
   const bench = new Bench();
   let engine: Engine;
   let core: NatsConnection;
@@ -14,7 +14,7 @@ describe("NATS accounts", () => {
   const reader = { user: "reader", pass: "reader-secret", publish: ["foreshard.query.orders.get"] };
 
   before(async () => {
-    engine = await bench.engine({ seats: [reader] });
+    engine = await bench.engine({ seats: [reader], streamImports: "none" });
     core = await bench.connection(engine, "core");
     client = await bench.connection(engine, "client");
     const manager = await core.jetstreamManager();

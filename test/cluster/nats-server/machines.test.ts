@@ -1,7 +1,7 @@
-import { deepStrictEqual, match, ok, strictEqual } from "node:assert";
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert";
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdir, mkdtemp, rm, stat, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -36,6 +36,23 @@ describe("several machines", () => {
       ["a=1,b=2,c=3,d=4", /4 machines/],
     ];
     for (const [text, why] of wrong) match(faultOf(parseMachines(text)).message, why);
+  });
+
+  it("regenerates the files with the passwords of an existing cluster", async () => {
+    const folder = await mkdtemp(join(tmpdir(), "foreshard-test-"));
+    const credsOf = (out: string): string => join(folder, out, "east", "creds.json");
+    const generate = (out: string, ...more: string[]) =>
+      run(process.execPath, [program, "machines", "--servers", three, "--out", join(folder, out), ...more]);
+    try {
+      await generate("old");
+      await generate("new", "--keep-passwords", credsOf("old"));
+      strictEqual(await readFile(credsOf("new"), "utf8"), await readFile(credsOf("old"), "utf8"));
+      await writeFile(credsOf("old"), JSON.stringify({ user: "ann", pass: "secret" }));
+      await rejects(generate("none", "--keep-passwords", credsOf("old")), /lacks the user core/);
+      await rejects(stat(join(folder, "none")), /ENOENT/);
+    } finally {
+      await rm(folder, { recursive: true });
+    }
   });
 
   it("configures all routes and the same users on each server, and keeps password files private", () => {

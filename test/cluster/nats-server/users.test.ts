@@ -2,7 +2,8 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert";
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { tableOperations } from "../../../cluster/host/api/operations.js";
-import { accountSlots, configText } from "../../../cluster/nats-server/config.js";
+import { accountSlots } from "../../../cluster/nats-server/accounts.js";
+import { configText } from "../../../cluster/nats-server/config.js";
 import { loadCredentials, writePrivate } from "../../../cluster/nats-server/credentials.js";
 import { permissionsOf } from "../../../cluster/nats-server/roles.js";
 import { openUserRegistry, publishOf } from "../../../cluster/nats-server/users.js";
@@ -104,6 +105,7 @@ describe("NATS users", () => {
   it("gives no internal user unrestricted subjects or the right to delete a stream", async () => {
     const credentials = unwrap(await loadCredentials(await bench.folder()));
     const text = configText({
+      streamImports: "all",
       name: "n",
       port: 1,
       monitorPort: 2,

@@ -21,7 +21,7 @@ import { unwrap, WorldBench } from "./support.js";
 const routed = "foreshard.query.rows.get";
 const relayed = "foreshard.query.rows.read.n1";
 
-describe("replies across accounts", () => {
+describe("replies through a service import", () => {
   const bench = new WorldBench();
   const relay: Msg[] = [];
   const arrived: Request[] = [];
@@ -35,16 +35,17 @@ describe("replies across accounts", () => {
   let closeService: () => Promise<void>;
 
   before(async () => {
-    engine = await bench.engine();
+    engine = await bench.engine({ streamImports: "none" });
     host = await bench.link(engine);
     const inbox = bench.inbox(host);
-    router = createRequests({ connection: host, inbox, request: (_actor, request) => void arrived.push(request) });
     const identity = { actor: "router", id: "r1", version: "0.0.0", log: () => undefined };
     const subscribe: Connection["subscribe"] = (subject, take, queue) => {
       if (subject === subjects.queries) takeQuery = take;
       return host.subscribe(subject, take, queue);
     };
-    const service = openService({ connection: { ...host, subscribe }, inbox, requests: router, ...identity });
+    const connection = { ...host, subscribe };
+    router = createRequests({ connection, inbox, request: (_actor, request) => void arrived.push(request) });
+    const service = openService({ connection, inbox, requests: router, ...identity });
     router.onReply(service.replied);
     closeService = service.close;
     host.subscribe(relayed, (msg) => void relay.push(msg));

@@ -173,7 +173,7 @@ export class Installation {
     const files = machineFiles({ ...server, machines, routePort: 0 }, credentials);
     const [creds, config] = [join(folder, "creds.json"), join(folder, "nats.conf")];
     await writeFile(creds, files.find(({ path }) => path.endsWith("creds.json"))?.text ?? "", { mode: 0o600 });
-    await writeFile(config, configText({ ...server, name: "nats", credentials, seats: [] }));
+    await writeFile(config, configText({ ...server, name: "nats", credentials, seats: [], streamImports: "client" }));
     const binary = must(await findBinary(undefined));
     this.opened.nats = startProcess([binary.path, "-c", config], join(folder, "nats.log"));
     return { url: `nats://127.0.0.1:${port}`, creds };

@@ -6,6 +6,7 @@ import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from "
 import { connect as connectNats, headers, type Msg, type MsgHdrs, type NatsConnection } from "nats";
 import { type Client, type EmbeddedCluster, startCluster } from "../../../../cluster/index.js";
 import { until } from "../../../../cluster/nats-server/until.js";
+import { clientSubjects } from "../../../../cluster/runtime/client-subjects.js";
 import { registeredProvider } from "../../../../cluster/runtime/tracing/tracing.js";
 import { hangMs } from "../../../hang.js";
 import { Collector } from "./collector.js";
@@ -20,8 +21,8 @@ async function listen(cluster: EmbeddedCluster): Promise<{ readonly nats: NatsCo
   const nats = await connectNats({ servers, user, pass, inboxPrefix });
   const heard: Msg[] = [];
   const callback = (_error: unknown, msg: Msg): void => void heard.push(msg);
-  for (const subject of ["foreshard.node.*.exec", "foreshard.query.*.read.*", "foreshard.query.*.get"])
-    nats.subscribe(subject, { callback });
+  const queries = ["foreshard.query.*.read.*", "foreshard.query.*.get"].map(clientSubjects.requests);
+  for (const subject of ["foreshard.node.*.exec", ...queries]) nats.subscribe(subject, { callback });
   await nats.flush();
   return { nats, heard };
 }

@@ -1,0 +1,24 @@
+// Subjects under which requests and replies cross NATS accounts as stream imports.
+// A service import would replace each reply subject with a short random one, which two pending requests can share
+// (`reply-tag.ts`). A stream import keeps the client's inbox, and the server prefixes the subject with the sender.
+
+/** Stands for the user in the requests of a seat, whose import must stay the same when its user changes. */
+export const seatUser = "_";
+
+export const clientSubjects = {
+  /** Precedes the subject of a request. */
+  requestPrefix: (account: string, user: string) => `foreshard.client.${account}.${user}`,
+  /** Matches the requests of all accounts on `subject`. */
+  requests: (subject: string) => `foreshard.client.*.*.${subject}`,
+  /** Precedes the client's inbox in a reply. */
+  replyPrefix: (account: string, user: string) => `foreshard.reply.${account}.${user}`,
+  replies: "foreshard.reply.>",
+  /** The server appends the name of the seat's user, if it has one, to a message on this subject. */
+  seat: (account: string) => `foreshard.seat.${account}`,
+  seats: "foreshard.seat.>",
+} as const;
+
+/** Servers that use service imports may deny hosts these subjects, which is harmless. */
+export function isClientSubject(subject: string): boolean {
+  return subject.startsWith("foreshard.client.");
+}

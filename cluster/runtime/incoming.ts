@@ -1,0 +1,71 @@
+// Presents a request in one form, whether it arrived directly, through a service import or through a stream import.
+// Invariant: `reply` is safe to publish on. A caller cannot make a host write to an internal subject or to another
+// account, or send a protocol line for which the server would disconnect it.
+
+import type { Msg, Subscription } from "nats";
+import { clientSubjects, seatUser } from "./client-subjects.js";
+import type { Connection } from "./connection.js";
+import { openSeatUsers } from "./seat-users.js";
+
+export interface Origin {
+  readonly account: string;
+  readonly user: string;
+}
+
+export interface Incoming {
+  /** For its body and headers. */
+  readonly msg: Msg;
+  /** The subject as the caller sent it. */
+  readonly subject: string;
+  /** Empty if the caller expects no reply, and undefined if it named an internal subject. */
+  readonly reply: string | undefined;
+  /** Set for a stream import. Its headers come from the client, so `Nats-Request-Info` must then be ignored. */
+  readonly origin: Origin | undefined;
+}
+
+export interface ClientImports {
+  /** Subscribes to the requests on `subject` that other accounts export as a stream. */
+  subscribe(subject: string, take: (request: Incoming) => void, queue?: string): Subscription;
+  close(): void;
+}
+
+const internalSubject = /^(?:foreshard\.|\$)|\s/;
+const validSubject = /^[^\s.]+(?:\.[^\s.]+)*$/;
+/** At three bytes per character, the protocol line stays below the server's limit of 4,096 bytes. */
+const maxInboxLength = 1024;
+/** Replaces an invalid reply subject. No account imports it, so the server discards the reply. */
+const noInbox = "invalid";
+const accountStart = clientSubjects.requests("").indexOf("*");
+
+/** For a message from the host's own account or from a service import. */
+export function incomingOf(msg: Msg): Incoming {
+  const reply = msg.reply ?? "";
+  return { msg, subject: msg.subject, reply: internalSubject.test(reply) ? undefined : reply, origin: undefined };
+}
+
+export function openClientImports(connection: Connection): ClientImports {
+  const seats = openSeatUsers(connection);
+
+  function receive(msg: Msg, take: (request: Incoming) => void): void {
+    const accountEnd = msg.subject.indexOf(".", accountStart);
+    const userEnd = msg.subject.indexOf(".", accountEnd + 1);
+    const account = msg.subject.slice(accountStart, accountEnd);
+    const user = msg.subject.slice(accountEnd + 1, userEnd);
+    const subject = msg.subject.slice(userEnd + 1);
+    if (user === seatUser) seats.withUser(account, (user) => take(imported(msg, subject, { account, user })));
+    else take(imported(msg, subject, { account, user }));
+  }
+
+  return {
+    subscribe: (subject, take, queue) =>
+      connection.subscribe(clientSubjects.requests(subject), (msg) => receive(msg, take), queue),
+    close: seats.close,
+  };
+}
+
+function imported(msg: Msg, subject: string, origin: Origin): Incoming {
+  const given = msg.reply ?? "";
+  if (given === "") return { msg, subject, reply: "", origin };
+  const inbox = given.length <= maxInboxLength && validSubject.test(given) ? given : noInbox;
+  return { msg, subject, reply: `${clientSubjects.replyPrefix(origin.account, origin.user)}.${inbox}`, origin };
+}
