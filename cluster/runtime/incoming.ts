@@ -2,7 +2,7 @@
 // Invariant: `reply` is safe to publish on. A caller cannot make a host write to an internal subject or to another
 // account, or send a protocol line for which the server would disconnect it.
 
-import type { Msg, Subscription } from "nats";
+import { type Msg, nuid, type Subscription } from "nats";
 import { clientSubjects, seatUser } from "./client-subjects.js";
 import type { Connection } from "./connection.js";
 import { openSeatUsers } from "./seat-users.js";
@@ -57,7 +57,9 @@ export function openClientImports(connection: Connection): ClientImports {
   }
 
   return {
-    subscribe: (subject, take, queue) =>
+    // A carriage return in a reply subject makes nats-server close the route that carries the request, unless the
+    // subscriber is in a queue group. A group of one receives every message.
+    subscribe: (subject, take, queue = nuid.next()) =>
       connection.subscribe(clientSubjects.requests(subject), (msg) => receive(msg, take), queue),
     close: seats.close,
   };

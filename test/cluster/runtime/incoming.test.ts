@@ -110,6 +110,21 @@ for (const servers of [1, 3] as const)
       assert.deepEqual([await sender.received(), await other.received(), held], [[], [], []]);
     });
 
+    it("pass a reply subject with a carriage return to a node without breaking a route", async () => {
+      const connection = await bench.link({ ...engine, coreServers: engine.coreServers.slice(0, 1) });
+      const bodies: unknown[] = [];
+      const request = (_actor: string, { body }: Request): void => void bodies.push(body);
+      const node = createRequests({ connection, inbox: bench.inbox(connection), request });
+      node.openEndpoint({ subject: subjects.directs("read", "n1"), actor: "node", isPublic: true });
+      await connection.nats.flush();
+      const { client, received } = await listen(ann);
+      await received();
+      for (const reply of ["\r", "_INBOX.a\rb"])
+        client.publish(subjects.direct("rows", "read", "n1"), pack(reply), { reply });
+      assert.ok(await until(() => bodies.includes("_INBOX.a\rb"), hangMs));
+      node.close();
+    });
+
     it("audit the outcome of each request that shares a reply subject", async () => {
       const core = await bench.connection({ ...engine, coreServers: engine.coreServers.slice(0, 1) }, "core");
       const notes: Record<string, string>[] = [];
