@@ -11,7 +11,9 @@ import type { PeerAnswer, PeerRequest } from "../../src/protocol/peer.js";
 import { replicaClosed } from "../shard/answer.js";
 import { positionOf, reportIncident } from "../shard/status.js";
 import { failPartsOf } from "./jobs.js";
+import { abortScrub } from "./scrub.js";
 import type { NodeState, ShardSlot } from "./state.js";
+import { abortVerify } from "./verify.js";
 
 export const reopenTimerPrefix = "reopen/";
 const firstBackoffMs = 400;
@@ -56,7 +58,10 @@ function causeOf(error: string): string {
 }
 
 /** Removes everything through which the node reaches into a shard's state. */
-export function unregisterShard({ shared }: NodeState, fragment: FragmentId): void {
+export function unregisterShard(state: NodeState, fragment: FragmentId): void {
+  const { shared } = state;
+  abortVerify(state, fragment);
+  abortScrub(state, fragment);
   shared.assignedEpochs.delete(fragment);
   shared.readers.delete(fragment);
   shared.listeners.delete(fragment);

@@ -11,7 +11,7 @@ import type { NodeState, ScrubRound, SharedScrub } from "./state.js";
 export const scrubTimer = "scrub";
 const tickMs = 2000;
 const roundTicks = 450;
-/** Timeout for scrubbing one fragment. A shard that is stopped meanwhile never replies. */
+/** Timeout for scrubbing one fragment. */
 const timeoutTicks = 30;
 
 export function createScrubRound(): ScrubRound {
@@ -53,6 +53,13 @@ function scrubNext(state: NodeState): Effects {
     return read(state, scrub.shared, "last", 0);
   }
   return [];
+}
+
+/** A stopped shard never replies. Its successor gets another turn in this round. */
+export function abortScrub({ scrub }: NodeState, fragment: FragmentId): void {
+  if (scrub.current !== fragment) return;
+  scrub.current = undefined;
+  scrub.done.delete(fragment);
 }
 
 export function onScrubDone(state: NodeState, fragment: FragmentId): Effects {

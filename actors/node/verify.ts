@@ -14,7 +14,7 @@ const MiB = 1024 * 1024;
 export const defaultVerifyRate: VerifyRate = { bytesPerSecond: 4 * MiB, everyMs: 3_600_000 };
 /** Delay before the first comparison after a primary opens. */
 const firstMs = 60_000;
-/** A shard that is stopped during its turn never replies. */
+/** A comparison that takes longer stops blocking the others. */
 const timeoutTicks = 300;
 /** Minimum charge per fragment, for the fixed cost of a log record and a worker job. */
 const minChargeBytes = 64 * 1024;
@@ -74,6 +74,13 @@ function verifyNext({ verifying: round, shared, shards }: NodeState, everyMs: nu
   round.budgetBytes -= Math.max(minChargeBytes, next.bytes);
   round.dueTicks.set(next.fragment, round.ticks + everyTicks);
   return [{ kind: "tell", to: slot.actor, message: { kind: "verify" } }];
+}
+
+/** A stopped shard never replies, and its successor may be serving by the next tick. It is scheduled like a new one. */
+export function abortVerify({ verifying: round }: NodeState, fragment: FragmentId): void {
+  if (round.current !== fragment) return;
+  round.current = undefined;
+  round.dueTicks.delete(fragment);
 }
 
 export function onVerifyDone({ verifying: round }: NodeState, fragment: FragmentId): Effects {

@@ -72,6 +72,9 @@ export function onFlightDone(
   state.appends.flight = undefined;
   state.appends.logFull = false;
   if (flight.growth !== undefined) settleFlight(flight.growth, result.kind === "stored");
+  // The node is waiting for this comparison, so it must be either retried or aborted.
+  if (flight.record.kind === "verify" && result.kind !== "stored" && state.mode.kind === "serving")
+    state.checks.wantVerify = true;
   switch (result.kind) {
     case "stored":
       return onStored(state, flight, result.seq);

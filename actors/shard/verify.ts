@@ -48,7 +48,8 @@ export function startComparison(state: ShardState): Effects {
 
 /** Aborts the comparison when the primary stops serving. */
 export function endComparison(state: ShardState): Effects {
-  const isAwaited = state.checks.comparison !== undefined || state.checks.wantVerify;
+  const isBeingLogged = state.appends.flight?.record.kind === "verify";
+  const isAwaited = state.checks.comparison !== undefined || state.checks.wantVerify || isBeingLogged;
   state.checks.comparison = undefined;
   // The node waits for `verifyDone` before it compares the next fragment.
   return isAwaited ? [cancel("comparison"), done(state)] : [];

@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
+import { unregisterShard } from "../../../actors/node/closed-replicas.js";
+import { createScrubRound, scrubTick } from "../../../actors/node/scrub.js";
 import type { NodeState } from "../../../actors/node/state.js";
 import { createVerifyRound, onVerifyDone, verifyTick } from "../../../actors/node/verify.js";
+import { createSharedState } from "../../../actors/shard/shared-state.js";
 
 const idle = { cpuUsed: 0.01, saturatedMs: 0 };
 const busy = { cpuUsed: 0.1, saturatedMs: 0 };
@@ -31,6 +34,25 @@ function comparisons(...phases: readonly (readonly [seconds: number, load: typeo
 describe("background replica comparisons", () => {
   it("start when they are due on an idle node", () => {
     assert.deepEqual(comparisons([60, idle], [10, idle]), [0, 10]);
+  });
+
+  it("resume, like scrubbing, when a shard is restarted during its turn", () => {
+    const state = {
+      config: { verify: { bytesPerSecond: 1e9, everyMs: 1000 } },
+      power: { power: {} },
+      verifying: createVerifyRound(),
+      scrub: createScrubRound(),
+      shards: new Map([[0, { actor: "shard" }]]),
+      shared: { ...createSharedState(), statuses: new Map([[0, { fragment: 0, state: "serving", bytes: 0 }]]) },
+    } as unknown as NodeState;
+    const started = (): number[] =>
+      [verifyTick, scrubTick].map(
+        (tick) => [...tick(state), ...tick(state)].filter(({ kind }) => kind === "tell").length,
+      );
+    assert.deepEqual(started(), [1, 1]);
+    assert.deepEqual(started(), [0, 0]);
+    unregisterShard(state, 0);
+    assert.deepEqual(started(), [1, 1]);
   });
 
   it("wait until a busy node has been idle for a while", () => {

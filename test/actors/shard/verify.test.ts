@@ -141,6 +141,20 @@ describe("shard: comparing replicas", () => {
     assert.equal(n1.reports.filter((kind) => kind === "verifyDone").length, 1);
   });
 
+  it("notifies the node if the primary reopens before its verify record is stored", () => {
+    const reappointed = servingAlone().n1;
+    reappointed.appendOutcomes.push("held");
+    reappointed.tell({ kind: "verify" });
+    reappointed.assign(2, "n1", []);
+    assert.ok(reappointed.reports.includes("verifyDone"), "after a new epoch");
+
+    const { n1, log } = servingAlone();
+    n1.exec(put("a", 1));
+    log.lose(1);
+    n1.tell({ kind: "verify" });
+    assert.ok(n1.reports.includes("verifyDone"), "after the log was truncated");
+  });
+
   it("times out without the primary's own digests, and allows the next comparison", () => {
     const world = three();
     world.n1.tell({ kind: "verify" });
