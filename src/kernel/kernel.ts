@@ -3,6 +3,7 @@
 // - One message is processed at a time, and its effects are executed before the next.
 // - Requests beyond the mailbox limit are rejected with OVERLOADED. Other messages are always accepted, because each
 // results from an admitted request or from the actor's own effect.
+// - A message goes to the actor that had the id when it was enqueued, never to a successor with the same id.
 // - An actor that throws is stopped. Its parent receives `childFailed`; without a parent, the runtime is notified.
 
 import type { Context, Message } from "./context.js";
@@ -42,10 +43,12 @@ interface Slot {
   /** Replies that are withheld until their result is durable (I1), by correlation id. */
   readonly held: IdMap<Held[]>;
   waiting: number;
+  isStopped: boolean;
 }
 
 interface Envelope {
   readonly to: ActorId;
+  readonly slot: Slot;
   readonly message: Message;
   readonly bounded: boolean;
   readonly urgent?: boolean;
@@ -77,6 +80,7 @@ export class Kernel {
       random: this.random.fork(id),
       held: new IdMap(),
       waiting: 0,
+      isStopped: false,
     });
   }
 
@@ -90,14 +94,17 @@ export class Kernel {
 
   /** Enqueues an I/O result or a start message. It is dropped if the actor has stopped. */
   deliver(to: ActorId, message: WorldMessage | Message): void {
-    this.enqueue({ to, message, bounded: false });
+    const slot = this.slots.get(to);
+    if (slot !== undefined) this.enqueue({ to, slot, message, bounded: false });
   }
 
   /** Like `deliver`, but ahead of all queued messages except earlier urgent ones. */
   deliverUrgent(to: ActorId, message: WorldMessage): void {
+    const slot = this.slots.get(to);
+    if (slot === undefined) return;
     let at = this.head;
     while (this.queue[at]?.urgent === true) at++;
-    this.queue.splice(at, 0, { to, message, bounded: false, urgent: true });
+    this.queue.splice(at, 0, { to, slot, message, bounded: false, urgent: true });
     if (this.queue.length - this.head === 1) this.world.scheduled();
   }
 
@@ -112,7 +119,8 @@ export class Kernel {
       });
       return;
     }
-    this.enqueue({ to, message: request, bounded: true });
+    slot.waiting++;
+    this.enqueue({ to, slot, message: request, bounded: true });
   }
 
   /** Messages waiting over all mailboxes, and requests refused since the start. */
@@ -137,18 +145,13 @@ export class Kernel {
   }
 
   private enqueue(envelope: Envelope): void {
-    if (envelope.bounded) {
-      const slot = this.slots.get(envelope.to);
-      if (slot !== undefined) slot.waiting++;
-    }
     this.queue.push(envelope);
     if (this.queue.length - this.head === 1) this.world.scheduled();
   }
 
   private stepOne(envelope: Envelope): void {
-    const slot = this.slots.get(envelope.to);
-    if (slot === undefined) {
-      // The actor stopped after the message was enqueued.
+    const { slot } = envelope;
+    if (slot.isStopped) {
       if (envelope.message.kind === "request") this.deny(envelope.to, envelope.message as Request);
       return;
     }
@@ -185,7 +188,7 @@ export class Kernel {
   private carryOut(id: ActorId, slot: Slot, effect: Effect): void {
     switch (effect.kind) {
       case "tell":
-        return this.enqueue({ to: effect.to, message: effect.message as Message, bounded: false });
+        return this.deliver(effect.to, effect.message as Message);
       case "reply":
         return this.replyOrHold(slot, effect);
       case "settle":
@@ -228,6 +231,7 @@ export class Kernel {
     const slot = this.slots.get(id);
     if (slot === undefined) return;
     this.slots.delete(id);
+    slot.isStopped = true;
     for (const [ticket] of slot.held.entries()) this.settle(slot, ticket, why);
     this.world.forget(id);
     for (const [child, { parent }] of [...this.slots]) if (parent === id) this.stop(child, why);

@@ -112,6 +112,36 @@ describe("the kernel", () => {
     ]);
   });
 
+  it("does not pass an actor's queued messages to a successor with the same id", () => {
+    const { kernel, seen } = setUp();
+    const received: string[] = [];
+    const child = (name: string): Actor =>
+      actor(({ kind }) => {
+        received.push(`${name} ${kind}`);
+        return [];
+      }, 1);
+    const tell = (kind: string) => ({ kind: "tell", to: "child", message: { kind } }) as const;
+    kernel.spawn("child", child("first"));
+    kernel.spawn(
+      "parent",
+      actor(() => [
+        tell("beforeStop"),
+        { kind: "stop", id: "child" },
+        tell("whileStopped"),
+        { kind: "spawn", id: "child", actor: child("second") },
+        tell("start"),
+      ]),
+    );
+    kernel.deliver("parent", { kind: "restart" });
+    kernel.request("child", request(1));
+    kernel.run(1);
+    kernel.request("child", request(2));
+    kernel.run(10);
+    assert.deepEqual(received, ["second start", "second request"]);
+    const codes = seen.replies.map(({ to, body }) => [to.reply, (body as { fault: { code: string } }).fault.code]);
+    assert.deepEqual(codes, [[1, "UNAVAILABLE"]]);
+  });
+
   it("stops an actor that throws and its children, answers its pending requests, and notifies the parent", () => {
     const { kernel, seen } = setUp();
     const heard: unknown[] = [];
