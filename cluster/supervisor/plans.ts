@@ -8,9 +8,9 @@ import { defaultCopyBounds } from "../../src/fragment/copy-rate.js";
 import type { HostSpec, Role } from "../host/spec.js";
 import type { NatsAddress } from "../runtime/nats-address.js";
 import type { DataDir } from "./data-dir.js";
-import { memoryPlanOf } from "./memory-plan.js";
 import type { StartOptions } from "./options.js";
 import type { HostPlan } from "./processes/supervisor.js";
+import { memoryPlanOf } from "./resource-plan.js";
 
 const MiB = 1024 * 1024;
 /** Bytes retained in each log stream after all replicas have applied them. */

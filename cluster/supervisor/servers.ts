@@ -7,8 +7,8 @@ import { tlsFilesOf } from "../nats-server/tls.js";
 import type { UserRegistry } from "../nats-server/users.js";
 import type { Log } from "../platform/log.js";
 import type { DataDir } from "./data-dir.js";
-import { memoryPlanOf } from "./memory-plan.js";
 import type { StartOptions } from "./options.js";
+import { memoryPlanOf } from "./resource-plan.js";
 
 export interface ClusterWatcher {
   /** Reports start-up progress. */

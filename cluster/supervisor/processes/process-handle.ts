@@ -9,11 +9,15 @@ import { handleTo } from "./remote.js";
 
 const entry = fileURLToPath(entryFile("cluster/supervisor/processes/process-entry.js"));
 
-export function openProcess(name: string, moduleUrl: string, heap?: HeapLimits): HostHandle {
+/** `v8Threads`: how many threads V8 uses for garbage collection and compilation. */
+export function openProcess(name: string, moduleUrl: string, heap?: HeapLimits, v8Threads?: number): HostHandle {
   // `advanced` selects structured clone. A separate process group shields the child from Ctrl-C.
   const child = fork(entry, [name], {
-    // The young generation is three times the size of a semi-space.
-    execArgv: heap ? [`--max-old-space-size=${heap.oldMiB}`, `--max-semi-space-size=${heap.youngMiB / 3}`] : [],
+    execArgv: [
+      // The young generation is three times the size of a semi-space.
+      ...(heap ? [`--max-old-space-size=${heap.oldMiB}`, `--max-semi-space-size=${heap.youngMiB / 3}`] : []),
+      ...(v8Threads === undefined ? [] : [`--v8-pool-size=${v8Threads}`]),
+    ],
     serialization: "advanced",
     detached: true,
     stdio: ["ignore", "ignore", "inherit", "ipc"],

@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { planV8Threads } from "../../../cluster/platform/v8-threads.js";
+import { openProcess } from "../../../cluster/supervisor/processes/process-handle.js";
+
+const reportsOptions = `data:text/javascript,${encodeURIComponent(`
+  const stats = () => ({ options: process.execArgv.join(" ") });
+  export const startHost = () => ({ ok: true, value: { stats, stop() {}, failed: new Promise(() => {}) } });
+`)}`;
+
+describe("V8's threads", () => {
+  it("are limited to one if the hosts have no cores to spare", () => {
+    assert.deepEqual([planV8Threads(0.1, 1), planV8Threads(2, 1), planV8Threads(8, 4)], [1, 1, 1]);
+  });
+
+  it("use spare cores, up to Node's default", () => {
+    assert.deepEqual([planV8Threads(8, 2), planV8Threads(64, 2), planV8Threads(64, 0)], [3, 4, 4]);
+  });
+
+  it("are set when a host's process starts", async () => {
+    const host = openProcess("n1", reportsOptions, undefined, 1);
+    try {
+      assert.ok((await host.start({}, 30_000)).ok);
+      const stats = await host.stats(30_000);
+      assert.equal(stats.ok && stats.value.options, "--v8-pool-size=1");
+    } finally {
+      await host.stop(false, 5000);
+    }
+  }).timeout(60_000);
+});
