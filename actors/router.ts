@@ -80,7 +80,13 @@ export function createRouter(config: RouterConfig, { hash }: RouterPorts): Route
   const locations = createLocations(source, hash);
   const windows = new SendWindows();
   const reports = new ShedReports();
-  const queues = createNodeQueues(config, { tickets, locations, windows, reports });
+  const queues = createNodeQueues(config, {
+    tickets,
+    locations,
+    windows,
+    reports,
+    isSenderOverloaded: ({ group }, nowMs) => admission.isSenderOverloaded(group, nowMs),
+  });
   const dispatcher = createDispatcher(config, {
     queues,
     locations,

@@ -14,7 +14,7 @@ import type { FragmentView } from "../../src/ledger/view.js";
 import { type DirectAccess, type NodeId, subjects } from "../../src/names/subjects.js";
 import { encodeExec } from "../../src/protocol/exec-codec.js";
 import type { FragmentOps, Op } from "../../src/query/exec.js";
-import { adaptTimeout, batchDelayMs, limitsOf, type Traffic } from "./batching.js";
+import { adaptTimeout, batchDelayMs, limitsOf, overloadDelayMs, type Traffic } from "./batching.js";
 import type { Call, Lane, Operation } from "./call.js";
 import type { RouterConfig } from "./config.js";
 import type { Locations } from "./locations.js";
@@ -82,6 +82,8 @@ export interface NodeQueuePorts {
   readonly locations: Locations;
   readonly windows: SendWindows;
   readonly reports: ShedReports;
+  /** Whether this process is the bottleneck for the operation's client group. */
+  isSenderOverloaded(operation: Operation, nowMs: number): boolean;
 }
 
 /** Weight of the newest value in the moving averages. */
@@ -93,7 +95,7 @@ export const flushTimer = "router/flush";
 export const batchTimer = "router/gather";
 
 export function createNodeQueues(config: RouterConfig, ports: NodeQueuePorts): NodeQueues {
-  const { tickets, locations, windows, reports } = ports;
+  const { tickets, locations, windows, reports, isSenderOverloaded } = ports;
   /** Nodes ignore groups sent by a client, and use the identity that the NATS server attached. */
   const sendsGroups = config.reach === "core";
   const queues = new Map<string, Queue>();
@@ -151,10 +153,21 @@ export function createNodeQueues(config: RouterConfig, ports: NodeQueuePorts): N
   }
 
   function sendOrDelay(queue: Queue, context: Context): Effects {
-    const delayMs = batchDelayMs(limitsOf(queue), queue, queue.open.length, quickMessages > 0, context.nowMs);
+    const usualMs = batchDelayMs(limitsOf(queue), queue, queue.open.length, quickMessages > 0, context.nowMs);
+    const delayMs = Math.max(usualMs, overloadDelayOf(queue, context.nowMs));
     if (delayMs < shortestWaitMs) return pump(queue, context);
     queue.delayedUntilMs = Math.min(queue.delayedUntilMs ?? Number.POSITIVE_INFINITY, context.nowMs + delayMs);
     return armDelay(queue.delayedUntilMs, context);
+  }
+
+  /** A batch that contains an operation of a group that is not overloaded gets no extra delay. */
+  function overloadDelayOf(queue: Queue, nowMs: number): number {
+    let deadlineMs = Number.POSITIVE_INFINITY;
+    for (const { operation } of queue.open) {
+      if (!isSenderOverloaded(operation, nowMs)) return 0;
+      deadlineMs = Math.min(deadlineMs, operation.deadlineMs);
+    }
+    return overloadDelayMs(limitsOf(queue), queue.open.length, deadlineMs - nowMs);
   }
 
   function release({ window }: Queue, call: Call): void {

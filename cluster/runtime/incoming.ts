@@ -37,6 +37,15 @@ const maxInboxLength = 1024;
 const noInbox = "invalid";
 const accountStart = clientSubjects.requests("").indexOf("*");
 
+const maxCachedSubjects = 1024;
+
+/** What the subject of an imported request says. */
+interface Route {
+  readonly subject: string;
+  readonly origin: Origin;
+  readonly replyPrefix: string;
+}
+
 /** For a message from the host's own account or from a service import. */
 export function incomingOf(msg: Msg): Incoming {
   const reply = msg.reply ?? "";
@@ -45,15 +54,24 @@ export function incomingOf(msg: Msg): Incoming {
 
 export function openClientImports(connection: Connection): ClientImports {
   const seats = openSeatUsers(connection);
+  /** Later lookups by subject and user are much faster if all requests share the same strings. */
+  const routes = new Map<string, Route>();
+
+  function cachedRoute(prefixed: string): Route {
+    const known = routes.get(prefixed);
+    if (known !== undefined) return known;
+    if (routes.size >= maxCachedSubjects) routes.clear();
+    const route = parseRoute(prefixed);
+    routes.set(prefixed, route);
+    return route;
+  }
 
   function receive(msg: Msg, take: (request: Incoming) => void): void {
-    const accountEnd = msg.subject.indexOf(".", accountStart);
-    const userEnd = msg.subject.indexOf(".", accountEnd + 1);
-    const account = msg.subject.slice(accountStart, accountEnd);
-    const user = msg.subject.slice(accountEnd + 1, userEnd);
-    const subject = msg.subject.slice(userEnd + 1);
-    if (user === seatUser) seats.withUser(account, (user) => take(imported(msg, subject, { account, user })));
-    else take(imported(msg, subject, { account, user }));
+    const route = cachedRoute(msg.subject);
+    const { account, user } = route.origin;
+    if (user === seatUser)
+      seats.withUser(account, (user) => take(imported(msg, routeOf(route.subject, account, user))));
+    else take(imported(msg, route));
   }
 
   return {
@@ -65,9 +83,20 @@ export function openClientImports(connection: Connection): ClientImports {
   };
 }
 
-function imported(msg: Msg, subject: string, origin: Origin): Incoming {
+function parseRoute(prefixed: string): Route {
+  const accountEnd = prefixed.indexOf(".", accountStart);
+  const userEnd = prefixed.indexOf(".", accountEnd + 1);
+  const account = prefixed.slice(accountStart, accountEnd);
+  return routeOf(prefixed.slice(userEnd + 1), account, prefixed.slice(accountEnd + 1, userEnd));
+}
+
+function routeOf(subject: string, account: string, user: string): Route {
+  return { subject, origin: { account, user }, replyPrefix: `${clientSubjects.replyPrefix(account, user)}.` };
+}
+
+function imported(msg: Msg, { subject, origin, replyPrefix }: Route): Incoming {
   const given = msg.reply ?? "";
   if (given === "") return { msg, subject, reply: "", origin };
   const inbox = given.length <= maxInboxLength && validSubject.test(given) ? given : noInbox;
-  return { msg, subject, reply: `${clientSubjects.replyPrefix(origin.account, origin.user)}.${inbox}`, origin };
+  return { msg, subject, reply: replyPrefix + inbox, origin };
 }

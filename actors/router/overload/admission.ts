@@ -153,6 +153,12 @@ export class Admission implements EarlyShedding {
     return group && this.detectorIn(group, tenant);
   }
 
+  /** Whether the group is overloaded because this process, rather than a node, cannot keep up. */
+  isSenderOverloaded(name: string, nowMs: number): boolean {
+    if (nowMs - this.overloadedMs >= maxWaitMs || this.cause(nowMs) === "node") return false;
+    return this.groups.get(name)?.detector.isOverloaded(nowMs) === true;
+  }
+
   private detectorIn(group: Group, tenant: TenantGroup): OverloadDetector {
     return tenant !== noTenant && this.ports.reports.isRateLimited(tenant, this.nowMs) ? group.limited : group.detector;
   }

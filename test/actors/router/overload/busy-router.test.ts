@@ -5,6 +5,7 @@ import { Admission, type AdmissionPorts } from "../../../../actors/router/overlo
 import type { Arrival } from "../../../../actors/router/request-tracker.js";
 import type { Context } from "../../../../src/kernel/context.js";
 import { seededRandom } from "../../../../src/kernel/random.js";
+import { groupOf } from "../../../../src/load/group.js";
 
 const turnMs = 10;
 const key = { partition: "string" };
@@ -31,6 +32,10 @@ class BusyRouter {
     this.admission.viewChanged();
   }
 
+  isBottleneckFor(group: string): boolean {
+    return this.admission.isSenderOverloaded(group, this.context.nowMs);
+  }
+
   /** Returns the number of rejected gets. */
   get(tenant: string, count: number): number {
     const request = { kind: "request", subject: "foreshard.query.t.get", user: "", from: { reply: 0 } } as const;
@@ -55,6 +60,17 @@ class BusyRouter {
 }
 
 describe("a busy router", () => {
+  it("is the bottleneck only for the flooding group, and only while the flood lasts", () => {
+    const router = new BusyRouter();
+    const flooding = groupOf("", {});
+    router.flood(3, ["t0"], 200);
+    assert.equal(router.isBottleneckFor(flooding), false);
+    assert.ok(router.flood(4, ["t0"], 400) > 0, "the router is shedding");
+    assert.deepEqual([router.isBottleneckFor(flooding), router.isBottleneckFor("other")], [true, false]);
+    router.flood(2, ["t0"], 10);
+    assert.equal(router.isBottleneckFor(flooding), false);
+  });
+
   it("accepts a small burst of a quiet tenant while many others flood it", () => {
     const router = new BusyRouter();
     const tenants = Array.from({ length: 100 }, (_, at) => `t${at}`);

@@ -15,7 +15,7 @@ describe("reports of shed demand", () => {
     const locations = { views: () => [] } as unknown as Locations;
     const queues = createNodeQueues(
       { id: "client", partitions: 0, timing: defaultTiming, reach: "edge" },
-      { tickets: countingTickets(), locations, windows: new SendWindows(), reports },
+      { tickets: countingTickets(), locations, windows: new SendWindows(), reports, isSenderOverloaded: () => false },
     );
     const operation = {
       ...{ table: { def: { name: "users--by-mail", valuesOf: "users" }, partition: 0 }, access: "read", lane: "quick" },
