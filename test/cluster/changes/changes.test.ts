@@ -156,6 +156,8 @@ describe("published changes", () => {
     this.timeout(3 * hangMs);
     const orders = db.table<{ n: number }>("orders");
     const held = new Map<string, Told>();
+    // A lost message is published again by a replay or, if the checkpoint has already passed it, by a new scan.
+    const seen = new Set<string>();
     let twice = 0;
     /** Reads and acknowledges messages until the given row arrives. */
     const readUntil = async (key: string, n: number): Promise<void> => {
@@ -165,7 +167,8 @@ describe("published changes", () => {
         if (told.note === "begin") held.clear();
         if (told.key !== undefined) {
           if ((held.get(told.key)?.version ?? -1) < (told.version ?? 0)) held.set(told.key, told);
-          else twice++;
+          if (seen.has(`${told.key} ${told.version}`)) twice++;
+          seen.add(`${told.key} ${told.version}`);
         }
         await message.ackAck();
         if (told.key === key && told.doc?.n === n) return;

@@ -123,8 +123,12 @@ describe("traces", () => {
   });
 
   it("answers a request with a malformed context as usual, in a trace of its own", async () => {
+    // The cluster's own requests, such as `nodes` and `plan`, start traces too.
     const roots = () =>
-      collector.spans.filter(({ name, parentSpanId }) => name === "foreshard.route" && parentSpanId === "").length;
+      collector.spans.filter(
+        ({ name, parentSpanId, attributes }) =>
+          name === "foreshard.route" && parentSpanId === "" && attributes["db.operation.name"] === "get",
+      ).length;
     const before = roots();
     const { row } = await ask("foreshard.query.users.get", { key: "ada" }, "00-not-a-trace-01");
     assert.ok(row !== null && row !== undefined);
