@@ -159,19 +159,21 @@ describe("published changes", () => {
     // A lost message is published again by a replay or, if the checkpoint has already passed it, by a new scan.
     const seen = new Set<string>();
     let twice = 0;
-    /** Reads and acknowledges messages until the given row arrives. */
+    /** Reads and acknowledges messages until the given row has arrived and no scan is in progress. */
     const readUntil = async (key: string, n: number): Promise<void> => {
       const reader = await nats.jetstream({ domain: "changes" }).consumers.get("CHANGES_orders", "follower");
+      let isScanning = false;
       for await (const message of await reader.consume()) {
         const told = message.json<Told>();
         if (told.note === "begin") held.clear();
+        if (told.note === "begin" || told.note === "ready") isScanning = told.note === "begin";
         if (told.key !== undefined) {
           if ((held.get(told.key)?.version ?? -1) < (told.version ?? 0)) held.set(told.key, told);
           if (seen.has(`${told.key} ${told.version}`)) twice++;
           seen.add(`${told.key} ${told.version}`);
         }
         await message.ackAck();
-        if (told.key === key && told.doc?.n === n) return;
+        if (!isScanning && held.get(key)?.doc?.n === n) return;
       }
     };
     const manager = await nats.jetstreamManager({ domain: "changes", checkAPI: false });
