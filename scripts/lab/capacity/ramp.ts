@@ -1,7 +1,7 @@
 // Finds the highest request rate that a cluster sustains within a latency objective. It uses only what clients observe,
 // never the cluster's own estimate.
 
-import type { Summary } from "./statistics.js";
+import { type Summary, sum } from "./statistics.js";
 
 export interface Ramp {
   /** Requests per second. */
@@ -14,8 +14,10 @@ export interface Ramp {
 export interface RampOptions {
   readonly startRate: number;
   readonly objectiveMs: number;
-  /** The factor between two steps of the descent. */
+  /** The factor between two steps near the capacity. */
   readonly resolution: number;
+  /** The number of steps after the first one that meets the objective on the way down. */
+  readonly finalSteps: number;
 }
 
 const minRate = 20;
@@ -25,28 +27,34 @@ const minMidStepMs = 2000;
 const growth = Math.SQRT2;
 
 /**
- * Raises the rate until the cluster is overloaded twice in a row, then lowers it in small steps until 99 % of a step's
- * requests succeed in time. A single pause can exceed the objective at any rate, so the tail latency alone does not end
- * the ascent.
+ * Raises the rate until the cluster is overloaded twice in a row; a single pause can exceed the objective at any rate,
+ * so the tail latency alone does not end the ascent. The rate then goes down after each step that misses the objective
+ * and up after each step that meets it. The capacity is the geometric mean of the rates that met it in this phase, so
+ * no single step decides the result.
  */
 export async function findCapacity(measure: (rate: number) => Promise<Summary>, options: RampOptions): Promise<Ramp> {
-  const { startRate, objectiveMs, resolution } = options;
+  const { startRate, objectiveMs, resolution, finalSteps } = options;
   const steps: Summary[] = [];
-  let capacity = 0;
-  const isOverloadedAt = async (rate: number): Promise<boolean> => {
-    const step = await measure(Math.round(rate));
-    steps.push(step);
-    const isOverloaded = step.errorShare > maxErrorShare || step.p50Ms > objectiveMs || isQueueGrowing(step, rate);
-    if (!isOverloaded && step.overallP99Ms <= objectiveMs) capacity = Math.round(rate);
-    return isOverloaded;
-  };
-  let rate = startRate;
-  while (!((await isOverloadedAt(rate)) && (await isOverloadedAt(rate)))) rate *= growth;
-  for (rate /= resolution; rate > capacity; rate /= resolution) {
+  const runStep = async (rate: number): Promise<"met" | "slowTail" | "overloaded"> => {
     if (rate < minRate)
       throw new Error(`p99 exceeds ${objectiveMs} ms even at ${Math.round(rate)} requests/s; raise --node-cpu`);
-    await isOverloadedAt(rate);
+    const step = await measure(Math.round(rate));
+    steps.push(step);
+    if (step.errorShare > maxErrorShare || step.p50Ms > objectiveMs || isQueueGrowing(step, rate)) return "overloaded";
+    return step.overallP99Ms <= objectiveMs ? "met" : "slowTail";
+  };
+  let rate = startRate;
+  while ((await runStep(rate)) !== "overloaded" || (await runStep(rate)) !== "overloaded") rate *= growth;
+  do rate /= resolution;
+  while ((await runStep(rate)) !== "met");
+  const sustained = [rate];
+  rate *= resolution;
+  for (let step = 0; step < finalSteps; step++) {
+    const isMet = (await runStep(rate)) === "met";
+    if (isMet) sustained.push(rate);
+    rate = isMet ? rate * resolution : rate / resolution;
   }
+  const capacity = Math.round(Math.exp(sum(sustained.map(Math.log)) / sustained.length));
   return { capacity, peak: Math.max(...steps.map(({ goodput }) => goodput)), steps };
 }
 

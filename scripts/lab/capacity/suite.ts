@@ -101,7 +101,8 @@ export class Suite {
         if (step.overallP99Ms > objectiveMs) await sleep(1000);
         return step;
       };
-      return findCapacity(measure, { startRate, objectiveMs, resolution: short ? 1.2 : 1.1 });
+      const search = short ? { resolution: 1.2, finalSteps: 2 } : { resolution: 1.1, finalSteps: 7 };
+      return findCapacity(measure, { startRate, objectiveMs, ...search });
     });
   }
 }

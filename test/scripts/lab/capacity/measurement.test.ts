@@ -36,12 +36,14 @@ describe("open-loop statistics", () => {
 });
 
 describe("load ramp", () => {
-  const options = { startRate: 1000, objectiveMs: 100, resolution: 1.1 };
+  const options = { startRate: 1000, objectiveMs: 100, resolution: 1.1, finalSteps: 7 };
+  const assertNear = (capacity: number, actual: number): void =>
+    assert.ok(capacity > actual / 1.1 && capacity <= actual / 0.99, `${capacity} for ${actual}`);
 
   it("finds capacities above and below the starting rate", async () => {
     for (const actual of [130, 1000, 7300]) {
       const { capacity, peak } = await findCapacity(async (rate) => stepAt(rate, actual), options);
-      assert.ok(capacity > actual / 1.1 && capacity <= actual / 0.99, `${capacity} for ${actual}`);
+      assertNear(capacity, actual);
       assert.equal(peak, actual);
     }
   });
@@ -49,7 +51,18 @@ describe("load ramp", () => {
   it("continues after steps that fail only in their tail latency", async () => {
     let steps = 0;
     const measure = async (rate: number) => ({ ...stepAt(rate, 4000), ...(steps++ < 3 && { overallP99Ms: 900 }) });
-    assert.equal((await findCapacity(measure, options)).capacity, 4000);
+    assertNear((await findCapacity(measure, options)).capacity, 4000);
+  });
+
+  it("recovers from a series of pauses during the descent", async () => {
+    let steps = 0;
+    const measure = async (rate: number) => {
+      steps++;
+      return { ...stepAt(rate, 1300), ...(steps > 3 && steps <= 7 && { overallP99Ms: 900 }) };
+    };
+    const { capacity, steps: all } = await findCapacity(measure, options);
+    const firstMet = all[7]?.offered ?? Number.NaN;
+    assert.ok(firstMet < 900 && capacity > 1050 && capacity <= 1300, `${capacity} after ${firstMet}`);
   });
 
   it("rejects a rate at which the queue grows", async () => {
@@ -57,12 +70,12 @@ describe("load ramp", () => {
       const goodput = Math.min(rate, 2000);
       return { ...stepAt(rate, rate), goodput, p50Ms: 3000 * (rate / goodput - 1) };
     };
-    assert.equal((await findCapacity(measure, options)).capacity, 2000);
+    assertNear((await findCapacity(measure, options)).capacity, 2000);
   });
 
   it("accepts a step that ends during a short pause", async () => {
     const measure = async (rate: number) => ({ ...stepAt(rate, 2000), goodput: 0.9 * Math.min(rate, 2000) });
-    assert.equal((await findCapacity(measure, options)).capacity, 2000);
+    assertNear((await findCapacity(measure, options)).capacity, 2000);
   });
 
   it("fails if no rate meets the objective", () =>
