@@ -3,8 +3,17 @@
 import { nodeLost } from "../../../actors/router/cluster-ops.js";
 import { defaultTiming, limits } from "../../../src/config/limits.js";
 import { mebibytes, printProgress } from "../live/figures.js";
+import { withSpeed } from "../live/machine-speed.js";
 import { notSent, type SecondStats, type Summary, summarize, summaryText } from "./statistics.js";
-import { type Finding, observing, percent, type Scenario, type Suite } from "./suite.js";
+import {
+  type Finding,
+  type MeasuredRamp,
+  observing,
+  percent,
+  type Scenario,
+  type Suite,
+  type Tested,
+} from "./suite.js";
 import type { Testbed } from "./testbed.js";
 
 /** Long enough to include the pauses that occur at any load under a CPU quota. */
@@ -16,8 +25,11 @@ const steadySeconds = 3;
 const maxMemoryGrowth = 1.1;
 const memorySampleSeconds = 2;
 
-export async function checkOverload(suite: Suite, scenario: Scenario): Promise<readonly Finding[]> {
-  const { capacity, peak } = await suite.ramp(scenario);
+export function checkOverload(suite: Suite, scenario: Scenario): Promise<readonly Finding[]> {
+  return suite.compareWithRamp(scenario, (ramp) => testOverload(suite, scenario, ramp));
+}
+
+function testOverload(suite: Suite, scenario: Scenario, { capacity, peak }: MeasuredRamp): Promise<Tested> {
   const duration = suite.seconds(60);
   return suite.withCluster(scenario, {}, async (testbed, generator) => {
     const baseline = await generator.run(scenario.mix, { rate: capacity / 2, seconds: suite.seconds(baselineSeconds) });
@@ -28,12 +40,13 @@ export async function checkOverload(suite: Suite, scenario: Scenario): Promise<r
     );
     const bytesByThird: number[] = [];
     let nextSample = 0;
-    const seconds = await observing(load, async (elapsed) => {
+    const sampleMemory = async (elapsed: number): Promise<void> => {
       const third = Math.floor((3 * elapsed) / duration);
       if (third >= 3 || elapsed < nextSample) return;
       nextSample = elapsed + memorySampleSeconds;
       bytesByThird[third] = Math.max(bytesByThird[third] ?? 0, await testbed.memoryBytes());
-    });
+    };
+    const { result: seconds, speed } = await withSpeed(() => observing(load, sampleMemory));
     const twofold = summarize(seconds.slice(0, duration));
     printProgress(`  ${summaryText(twofold)}`);
     const afterwards = seconds.slice(duration).map((second) => summarize([second]).overallP99Ms.toFixed(0));
@@ -41,7 +54,7 @@ export async function checkOverload(suite: Suite, scenario: Scenario): Promise<r
     const leases = await leaseFinding(testbed);
     const fivefold = summarize(await generator.run(scenario.mix, { rate: 5 * capacity, seconds: suite.seconds(15) }));
     printProgress(`  ${summaryText(fivefold)}`);
-    return [
+    const findings = [
       goodputFinding("requirement", "twice", twofold, peak, 0.7),
       leases,
       deadlineFinding(summarize(seconds)),
@@ -49,6 +62,7 @@ export async function checkOverload(suite: Suite, scenario: Scenario): Promise<r
       recoveryFinding(seconds.slice(duration), summarize(baseline.slice(2)).p99Ms, suite.options.latencyObjective),
       goodputFinding("target", "five times", fivefold, peak, 0.9),
     ];
+    return { findings, speed };
   });
 }
 

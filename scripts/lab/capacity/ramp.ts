@@ -3,12 +3,14 @@
 
 import { type Summary, sum } from "./statistics.js";
 
-export interface Ramp {
+export interface Ramp<Step extends Summary> {
   /** Requests per second. */
   readonly capacity: number;
   /** The highest goodput of any step, whatever its latency. */
   readonly peak: number;
-  readonly steps: readonly Summary[];
+  readonly steps: readonly Step[];
+  /** The steps that determine the capacity. */
+  readonly sustained: readonly Step[];
 }
 
 export interface RampOptions {
@@ -32,9 +34,12 @@ const growth = Math.SQRT2;
  * and up after each step that meets it. The capacity is the geometric mean of the rates that met it in this phase, so
  * no single step decides the result.
  */
-export async function findCapacity(measure: (rate: number) => Promise<Summary>, options: RampOptions): Promise<Ramp> {
+export async function findCapacity<Step extends Summary>(
+  measure: (rate: number) => Promise<Step>,
+  options: RampOptions,
+): Promise<Ramp<Step>> {
   const { startRate, objectiveMs, resolution, finalSteps } = options;
-  const steps: Summary[] = [];
+  const steps: Step[] = [];
   const runStep = async (rate: number): Promise<"met" | "slowTail" | "overloaded"> => {
     if (rate < minRate)
       throw new Error(`p99 exceeds ${objectiveMs} ms even at ${Math.round(rate)} requests/s; raise --node-cpu`);
@@ -47,15 +52,15 @@ export async function findCapacity(measure: (rate: number) => Promise<Summary>, 
   while ((await runStep(rate)) !== "overloaded" || (await runStep(rate)) !== "overloaded") rate *= growth;
   do rate /= resolution;
   while ((await runStep(rate)) !== "met");
-  const sustained = [rate];
+  const sustained = steps.slice(-1);
   rate *= resolution;
   for (let step = 0; step < finalSteps; step++) {
     const isMet = (await runStep(rate)) === "met";
-    if (isMet) sustained.push(rate);
+    if (isMet) sustained.push(...steps.slice(-1));
     rate = isMet ? rate * resolution : rate / resolution;
   }
-  const capacity = Math.round(Math.exp(sum(sustained.map(Math.log)) / sustained.length));
-  return { capacity, peak: Math.max(...steps.map(({ goodput }) => goodput)), steps };
+  const capacity = Math.round(Math.exp(sum(sustained.map(({ offered }) => Math.log(offered))) / sustained.length));
+  return { capacity, peak: Math.max(...steps.map(({ goodput }) => goodput)), steps, sustained };
 }
 
 /**

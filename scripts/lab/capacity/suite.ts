@@ -3,11 +3,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Cleanup, withCleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
+import { atEqualSpeed, withSpeed } from "../live/machine-speed.js";
 import { reportingSteal } from "../live/steal.js";
 import type { OpenLoopGenerator } from "./generator.js";
 import { findCapacity, type Ramp } from "./ramp.js";
 import type { Mix, Path } from "./requests.js";
-import { type Summary, summarize, summaryText } from "./statistics.js";
+import { type Summary, sum, summarize, summaryText } from "./statistics.js";
 import { Testbed, type TestbedOptions } from "./testbed.js";
 
 export interface SuiteOptions {
@@ -34,6 +35,16 @@ export interface Finding {
   readonly figures?: object;
 }
 
+/** A step of a ramp, with the machine's speed at the time. */
+type RampStep = Summary & { readonly speed: number };
+export type MeasuredRamp = Ramp<RampStep>;
+
+/** The findings of a test, and the machine's speed while they were measured. */
+export interface Tested {
+  readonly findings: readonly Finding[];
+  readonly speed: number;
+}
+
 /** Rates at which a ramp starts, and which a cluster without quotas handles easily. */
 const startRates: Readonly<Record<Mix, number>> = { read: 6000, write: 1500, mixed: 4000, scan: 750 };
 /** Throughput rises for about this long, until V8 has compiled the hot code of every process. */
@@ -48,7 +59,7 @@ export function percent(share: number): string {
 }
 
 export class Suite {
-  readonly ramps = new Map<string, Ramp>();
+  readonly ramps = new Map<string, MeasuredRamp>();
 
   constructor(
     readonly cleanup: Cleanup,
@@ -82,20 +93,39 @@ export class Suite {
   }
 
   /** Measures each scenario once, on a separate cluster, so that no cluster under test learns from the ramp. */
-  async ramp(scenario: Scenario): Promise<Ramp> {
+  async ramp(scenario: Scenario): Promise<MeasuredRamp> {
     const name = scenarioText(scenario);
     const ramp = this.ramps.get(name) ?? (await this.measureRamp(scenario));
     this.ramps.set(name, ramp);
     return ramp;
   }
 
-  private measureRamp(scenario: Scenario): Promise<Ramp> {
+  /** Runs a test that is judged against the scenario's ramp. Both are repeated if the machine's speed differed. */
+  async compareWithRamp(
+    scenario: Scenario,
+    test: (ramp: MeasuredRamp) => Promise<Tested>,
+  ): Promise<readonly Finding[]> {
+    const { result } = await atEqualSpeed(async (isRepeat) => {
+      if (isRepeat) this.ramps.delete(scenarioText(scenario));
+      const ramp = await this.ramp(scenario);
+      const { findings, speed } = await test(ramp);
+      const speedRatio = (speed * ramp.sustained.length) / sum(ramp.sustained.map((step) => step.speed));
+      const missed = findings.filter(({ kind, passed }) => kind === "requirement" && !passed);
+      const notes = missed.map(({ criterion, measured }) => `; missed "${criterion}": ${measured}`);
+      printProgress(`  the machine ran at ${percent(speedRatio)} of its speed during the ramp${notes.join("")}`);
+      return { result: findings, speedRatio };
+    });
+    return result;
+  }
+
+  private measureRamp(scenario: Scenario): Promise<MeasuredRamp> {
     const { short, latencyObjective: objectiveMs } = this.options;
     const startRate = startRates[scenario.mix] * (scenario.cores === undefined ? 2 : 1);
     return this.withCluster(scenario, {}, (_, generator) => {
-      const measure = async (rate: number): Promise<Summary> => {
+      const measure = async (rate: number): Promise<RampStep> => {
+        const { result, speed } = await withSpeed(() => generator.run(scenario.mix, { rate, seconds: short ? 3 : 5 }));
         // The first second is a transient.
-        const step = summarize((await generator.run(scenario.mix, { rate, seconds: short ? 3 : 5 })).slice(1));
+        const step = { ...summarize(result.slice(1)), speed };
         printProgress(`  ramp: ${summaryText(step)}`);
         // Let followers catch up after an overload.
         if (step.overallP99Ms > objectiveMs) await sleep(1000);
