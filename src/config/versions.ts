@@ -54,6 +54,18 @@ export const featureVersions = {
   pairedDigests: 3,
   /** The operation that releases a node which has not joined. */
   absentNodes: 3,
+  /** Scans in the order of a field, and grouping by key, tenant or time bucket. */
+  orderedQueries: 3,
+  /** Indexes that ignore case. */
+  caseInsensitiveIndexes: 3,
+  /** Transactions that scan and write, and priority for those that were retried. */
+  fullTransactions: 3,
+  /** Changes to a table's default TTL, replica count and tenant key. */
+  alterTable: 3,
+  /** Credentials that are limited to one tenant's rows. */
+  tenantCredentials: 3,
+  /** Continuous backups report their progress to the cluster. */
+  backupReports: 3,
 } as const;
 export type Feature = keyof typeof featureVersions;
 
