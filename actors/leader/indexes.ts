@@ -18,9 +18,9 @@ import type { Done, IndexLine } from "../../src/protocol/admin.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import type { ReplicaStatus } from "../../src/protocol/control.js";
 import { valueKeySchema } from "../../src/query/claims.js";
-import { decodeFilter } from "../../src/query/filter.js";
 import { parsePath, pathText } from "../../src/query/path.js";
 import type { FieldPath } from "../../src/query/query.js";
+import { decodeRangeFilter } from "../../src/query/tenant-filter.js";
 import type { IndexDef, TableDef, UniqueScope } from "../../src/table/table.js";
 import type { Draft } from "./draft.js";
 import type { LeaderState } from "./state.js";
@@ -263,7 +263,7 @@ export function explainRead(state: LeaderState, { table, filter: given }: Of<"ex
   const defs = tableNamed(state.tail.view, table)?.indexes ?? [];
   if (given === undefined || given === null)
     return ok({ indexes: [], why: "there is no filter: the rows are read in the order of their keys" });
-  const filter = decodeFilter(given);
+  const filter = decodeRangeFilter(given);
   if (!filter.ok) return filter;
   const ready = defs.filter(({ name }) => lines.value.find((line) => line.name === name)?.state === "ready");
   const lookups = planLookups(filter.value, ready);

@@ -15,7 +15,7 @@ import { mergeForgotten } from "../../src/ledger/watch-marks.js";
 import { decodeDocument } from "../../src/query/document.js";
 import type { Change, Op } from "../../src/query/exec.js";
 import { matches } from "../../src/query/filter.js";
-import type { KeyedTable } from "../../src/table/key.js";
+import { tenantTest } from "../../src/query/tenant-filter.js";
 import { answer, refuse } from "./answer.js";
 import type { Slot, Watcher } from "./jobs.js";
 import { mayRead } from "./read.js";
@@ -153,11 +153,15 @@ function changesFor({ filter, table }: Watcher, record: FragmentRecord, shared: 
   return known;
 }
 
-/** The record's visible changes that match the filter; deletions always do. */
-function changesOf(record: FragmentRecord, table: KeyedTable, filter: Watcher["filter"]): readonly Change[] {
+/** The record's visible changes that match the filter. A deletion needs to match only its tenant. */
+function changesOf(record: FragmentRecord, table: Watcher["table"], filter: Watcher["filter"]): readonly Change[] {
   const changes = visibleChanges(record, table);
   if (filter === undefined) return changes;
-  return changes.filter(({ document }) => document === undefined || matches(filter, decodeDocument(document)));
+  const isOwn = tenantTest(table, filter);
+  return changes.filter(
+    ({ position, document }) =>
+      isOwn?.(position) !== false && (document === undefined || matches(filter, decodeDocument(document))),
+  );
 }
 
 function readOlder(state: ShardState, watcher: Watcher): Effects {

@@ -13,6 +13,7 @@ import type { FieldExtract } from "../../src/query/extract.js";
 import type { Filter } from "../../src/query/query.js";
 import type { KeyedTable } from "../../src/table/key.js";
 import type { Position, PositionRange } from "../../src/table/table.js";
+import type { TenantTable } from "../../src/table/tenant.js";
 import type { GrowthGuard } from "./growth.js";
 
 /** The position of a result in the node's reply. */
@@ -72,7 +73,7 @@ export interface SliceJob extends ReadJob {
 
 export interface Watcher {
   readonly slot: Slot;
-  readonly table: KeyedTable;
+  readonly table: KeyedTable & TenantTable;
   readonly limit: number;
   readonly filter: Filter | undefined;
   /** Merged fragments whose logs the watcher has read completely. */

@@ -26,6 +26,7 @@ import { FieldExtract, fieldsOf } from "../../src/query/extract.js";
 import { matches } from "../../src/query/filter.js";
 import { createProjection, projectBytes } from "../../src/query/projection.js";
 import type { FieldPath, ReadLevel } from "../../src/query/query.js";
+import { tenantTest } from "../../src/query/tenant-filter.js";
 import type { PositionRange } from "../../src/table/table.js";
 import {
   answer,
@@ -243,11 +244,12 @@ function scanSlice(
   let examined = 0;
   let examinedBytes = 0;
   const before = job.rows.length;
+  const isOwn = tenantTest(state.config.table, op.filter);
   const indexed = indexedRows(state, job, part, op.reverse, op.limit - before);
   for (const { key, value } of indexed?.rows ?? state.wiring.store.range(from, to, op.reverse)) {
     const { version, document } = readRow(value);
     let isFull = false;
-    const isLive = isLiveRow(document, time);
+    const isLive = isLiveRow(document, time) && isOwn?.(positionOfRowKey(key)) !== false;
     if (isLive && (op.filter === undefined || matches(op.filter, job.extract.from(document)))) {
       const position = positionOfRowKey(key);
       const kept = projection === undefined ? document : projectBytes(projection, document);
@@ -300,9 +302,12 @@ function aggregateSlice(state: ShardState, job: SliceJob, part: PositionRange): 
   };
   const time = readTimeMs(state, state.stepAtMs, job.seenMs);
   let work = 0;
-  const look = (bytes: Bytes, start: number): void => {
+  const isOwn = tenantTest(state.config.table, op.filter);
+  /** `key` is omitted if it is at the beginning of `bytes`. */
+  const look = (bytes: Bytes, start: number, key?: Bytes): void => {
     work += examineWork(1, bytes.length, indexed !== undefined);
     if (!isLiveRow(bytes, time, start)) return;
+    if (isOwn?.(positionOfRowKey(key ?? bytes.subarray(0, start - documentStart))) === false) return;
     job.rowsSeen++;
     const document = job.extract.from(bytes, start);
     if (op.filter !== undefined && !matches(op.filter, document)) return;
@@ -312,7 +317,7 @@ function aggregateSlice(state: ShardState, job: SliceJob, part: PositionRange): 
   };
   const indexed = indexedRows(state, job, part, false, limits.sliceRows);
   if (indexed !== undefined) {
-    for (const { value } of indexed.rows) look(value, documentStart);
+    for (const { key, value } of indexed.rows) look(value, documentStart, key);
     state.wiring.shared.work?.examined(job.slot, work);
     if (slice.fault !== undefined) return refuse(state, job.slot, slice.fault);
     if (indexed.next === undefined) return advancePast(job, part) ? undefined : aggregated(state, job, groups);

@@ -65,6 +65,8 @@ export type FilterOf<Doc> = { readonly [Path in PathOf<Doc>]?: Condition<ValueAt
   readonly $and?: readonly FilterOf<Doc>[];
   readonly $or?: readonly FilterOf<Doc>[];
   readonly $not?: FilterOf<Doc>;
+  /** Only the rows of this tenant. Allowed at the top level of a range's filter. */
+  readonly $tenant?: string;
 };
 
 /** A merge patch. Null removes a field and is allowed only for optional fields. */

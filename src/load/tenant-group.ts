@@ -4,6 +4,7 @@
 
 import { limits } from "../config/limits.js";
 import type { Op } from "../query/exec.js";
+import { tenantOfFilter } from "../query/tenant-filter.js";
 import { type TenantTable, tenantAt, tenantOfRange } from "../table/tenant.js";
 
 /** The group name of a tenant, or `noTenant`. */
@@ -51,7 +52,7 @@ export function tenantOfOp(table: TenantTable, op: Op): TenantGroup {
       return op.steps[0] === undefined ? noTenant : tenantGroup(tenantAt(table, op.steps[0].position));
     case "scan":
     case "aggregate":
-      return tenantGroup(tenantOfRange(table, op.from, op.to));
+      return tenantGroup(tenantOfFilter(op.filter) ?? tenantOfRange(table, op.from, op.to));
     case "changes":
       return noTenant;
   }

@@ -15,7 +15,7 @@ import { maxRememberedMerges } from "../query/cursor.js";
 import { decodeAggregates } from "../query/decode.js";
 import type { Change, ExecReply, ExecRequest, FragmentOps, Op, OpResult, ScanRow } from "../query/exec.js";
 import { decodeExecOptions, encodeExecOptions } from "../query/exec-options.js";
-import { decodeFilter, encodeFilter } from "../query/filter.js";
+import { encodeFilter } from "../query/filter.js";
 import { parsePath, pathText } from "../query/path.js";
 import {
   decodePhase,
@@ -27,6 +27,7 @@ import {
 } from "../query/phase.js";
 import type { Aggregate, FieldPath, Filter, ReadLevel, WriteAct, WriteStep } from "../query/query.js";
 import { isRequestId } from "../query/request.js";
+import { decodeRangeFilter } from "../query/tenant-filter.js";
 import { positionBytesLimit } from "../table/key.js";
 import type { Position } from "../table/table.js";
 import { decodeStepOptions, encodeStepOptions } from "./step-options.js";
@@ -308,7 +309,7 @@ function readFiltered(given: unknown, level: unknown): { filter: Filter | undefi
 
 function readFilter(given: unknown): { filter: Filter | undefined } | undefined {
   if (given === null) return { filter: undefined };
-  const filter = decodeFilter(given);
+  const filter = decodeRangeFilter(given);
   return filter.ok ? { filter: filter.value } : undefined;
 }
 

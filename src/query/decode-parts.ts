@@ -4,8 +4,8 @@ import { type Fault, fault, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
 import { decodeRowKey, positionOf } from "../table/key.js";
 import type { Position, TableDef } from "../table/table.js";
-import { decodeFilter } from "./filter.js";
 import type { Filter } from "./query.js";
+import { decodeRangeFilter } from "./tenant-filter.js";
 
 /** The context for decoding a request's keys. */
 export interface Target {
@@ -19,7 +19,7 @@ export function positionAt(target: Target, given: unknown): Result<Position> {
 }
 
 export function filterIn(given: unknown): Result<Filter | undefined> {
-  return given === undefined ? ok(undefined) : decodeFilter(given);
+  return given === undefined ? ok(undefined) : decodeRangeFilter(given);
 }
 
 /** Decodes each element. A fault names the index of the invalid one. */

@@ -5,8 +5,9 @@ import { type Bytes, emptyBytes } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import { parseInstant } from "../table/instant.js";
 import { decodeChange } from "./change.js";
-import { each, filterIn, positionAt, type Target } from "./decode-parts.js";
+import { each, positionAt, type Target } from "./decode-parts.js";
 import { checkDocument, encodeDocument } from "./document.js";
+import { decodeFilter } from "./filter.js";
 import { type Expiry, hasDocument, type Query, type WriteAct, type WriteStep } from "./query.js";
 import { isDeadline, isRequestId, readFields, shapes, stepShapes } from "./request.js";
 import { isFields } from "./value.js";
@@ -144,7 +145,7 @@ function decodeTerms(
   act: WriteAct,
   { if: rawFilter, change: changes, ttlMs, expiresAt, upsert }: StepFields,
 ): Result<Terms> {
-  const condition = filterIn(rawFilter);
+  const condition = rawFilter === undefined ? ok(undefined) : decodeFilter(rawFilter);
   if (!condition.ok) return condition;
   const change = act === "change" ? decodeChange(changes ?? {}) : ok(undefined);
   if (!change.ok) return change;

@@ -12,8 +12,9 @@ import { decodeBatch, decodeSingle } from "./decode-write.js";
 import { encodeFilter } from "./filter.js";
 import { parsePath, pathText } from "./path.js";
 import type { Aggregate, FieldPath, Filter, Query, ReadLevel } from "./query.js";
-import { decodeRange } from "./range.js";
+import { decodeRange, noTenantKey } from "./range.js";
 import { aggregateShape, type Fields, isDeadline, readFields, shapes } from "./request.js";
+import { tenantOfFilter } from "./tenant-filter.js";
 import { fieldNameError, isFields } from "./value.js";
 
 export type QueryOp = keyof typeof shapes;
@@ -178,6 +179,7 @@ function decodeWatch(body: unknown, target: Target): Result<Query> {
   const { cursor, waitMs, limit, unmatched, deadlineMs } = asked.value;
   const filter = filterIn(asked.value.filter);
   if (!filter.ok) return filter;
+  if (target.table.tenantKey === undefined && tenantOfFilter(filter.value) !== undefined) return noTenantKey;
   const fingerprint = fingerprintOf(target.table, ["watch", wireOf(filter.value)], target.hash);
   const after =
     cursor === undefined || cursor === null

@@ -54,6 +54,8 @@ export function fieldsOf(filter: Filter): readonly FieldPath[] {
       return filter.all.flatMap(fieldsOf);
     case "not":
       return fieldsOf(filter.of);
+    case "tenant":
+      return [];
     default:
       return [filter.field];
   }

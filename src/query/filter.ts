@@ -21,12 +21,14 @@ export function matches(filter: Filter, document: Document): boolean {
       return filter.all.some((part) => matches(part, document));
     case "not":
       return !matches(filter.of, document);
+    case "tenant":
+      return true;
     default:
       return holds(filter, valueAt(document, filter.field));
   }
 }
 
-type Condition = Exclude<Filter, { op: "and" | "or" | "not" }>;
+type Condition = Exclude<Filter, { op: "and" | "or" | "not" | "tenant" }>;
 
 function holds(condition: Condition, found: Value | undefined): boolean {
   if (condition.op === "exists") return (found !== undefined) === condition.value;
@@ -66,7 +68,11 @@ export function encodeFilter(filter: Filter): unknown {
   switch (filter.op) {
     case "and":
     case "or":
-      return filter.all.length === 0 ? {} : { [`$${filter.op}`]: filter.all.map(encodeFilter) };
+      if (filter.all.length === 0) return {};
+      if (filter.all[0]?.op === "tenant") return Object.assign({}, ...filter.all.map(encodeFilter));
+      return { [`$${filter.op}`]: filter.all.map(encodeFilter) };
+    case "tenant":
+      return { $tenant: filter.tenant };
     case "not":
       return { $not: encodeFilter(filter.of) };
     case "in":
@@ -131,7 +137,8 @@ function readJunction(walk: Walk, name: string, given: unknown, place: string, d
   return { op: name === "$and" ? "and" : "or", all };
 }
 
-const junctionHelp = "there are $and, $or and $not, and field names may not begin with $ in a filter";
+const junctionHelp =
+  "there are $and, $or and $not, and $tenant at the top level of a range's filter; field names may not begin with $";
 
 function readField(walk: Walk, name: string, given: unknown, place: string, depth: number): Filter | undefined {
   const parsed = parsePath(name);

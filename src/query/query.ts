@@ -33,7 +33,9 @@ export type Filter =
   | { readonly op: "exists"; readonly field: FieldPath; readonly value: boolean }
   | { readonly op: "contains"; readonly field: FieldPath; readonly value: Value }
   | { readonly op: "and" | "or"; readonly all: readonly Filter[] }
-  | { readonly op: "not"; readonly of: Filter };
+  | { readonly op: "not"; readonly of: Filter }
+  /** See `tenant-filter.ts`. */
+  | { readonly op: "tenant"; readonly tenant: string };
 
 /** A field operator that the primary evaluates: see `change.ts`. */
 export type Operation =

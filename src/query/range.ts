@@ -5,6 +5,7 @@
 
 import { compareBytes, emptyBytes } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
+import { fieldsOf } from "../kernel/fields.js";
 import type { Hash } from "../kernel/hash.js";
 import {
   decodeBound,
@@ -15,16 +16,42 @@ import {
   rangeOfPrefix,
 } from "../table/key.js";
 import type { KeyType, KeyValue, Position, PositionRange } from "../table/table.js";
+import type { TenantTable } from "../table/tenant.js";
+import { rangeOfTenant } from "../table/tenant-range.js";
 
 export interface RangeOptions {
   readonly partition?: unknown;
   readonly from?: unknown;
   readonly to?: unknown;
   readonly prefix?: unknown;
+  /** A `$tenant` in it may narrow the range. */
+  readonly filter?: unknown;
 }
 
 /** Fails with BAD_REQUEST for incompatible options, or BAD_KEY for values of the wrong type. */
-export function decodeRange(table: KeyedTable, words: RangeOptions, hash: Hash): Result<PositionRange> {
+export function decodeRange(table: KeyedTable & TenantTable, words: RangeOptions, hash: Hash): Result<PositionRange> {
+  const range = decodeBounds(table, words, hash);
+  const { $tenant: tenant } = fieldsOf(words.filter);
+  if (!range.ok || typeof tenant !== "string") return range;
+  if (table.tenantKey === undefined) return noTenantKey;
+  const own = rangeOfTenant(table, table.tenantKey, tenant, hash);
+  return own === undefined ? range : ok(clipped(range.value, own));
+}
+
+export const noTenantKey = fail(
+  "BAD_FILTER",
+  "$tenant needs a table with a tenant key; set one with alterTable, or select rows by partition or prefix",
+);
+
+/** The part of `range` within `bounds`, which is empty if they do not overlap. */
+function clipped(range: PositionRange, bounds: PositionRange): PositionRange {
+  const from = compareBytes(range.from, bounds.from) > 0 ? range.from : bounds.from;
+  const ends = [range.to, bounds.to].filter((end) => end !== undefined).sort(compareBytes);
+  const [to] = ends;
+  return { from, to: to !== undefined && compareBytes(to, from) < 0 ? from : to };
+}
+
+function decodeBounds(table: KeyedTable, words: RangeOptions, hash: Hash): Result<PositionRange> {
   const { partition, from, to, prefix } = words;
   const narrows = from !== undefined || to !== undefined || prefix !== undefined;
   if (prefix !== undefined && (from !== undefined || to !== undefined))

@@ -35,12 +35,18 @@ export function leadingText(partition: KeyValue | undefined): string | undefined
   return value instanceof Date ? value.toISOString() : undefined;
 }
 
+/** Undefined if the whole partition key is the tenant. */
+export function separatorOf(tenantKey: TenantKey): string | undefined {
+  return tenantKey === "partition" ? undefined : tenantKey.slice(prefixTag.length);
+}
+
 export function tenantOfKey(tenantKey: TenantKey, partition: KeyValue | undefined): string | undefined {
   const value = firstElement(partition);
-  if (tenantKey === "partition")
+  const separator = separatorOf(tenantKey);
+  if (separator === undefined)
     return value instanceof Uint8Array && value.length > 0 ? `0x${toHex(value)}` : leadingText(value) || undefined;
   if (typeof value !== "string") return undefined;
-  const end = value.indexOf(tenantKey.slice(prefixTag.length));
+  const end = value.indexOf(separator);
   return end > 0 ? value.slice(0, end) : undefined;
 }
 

@@ -18,6 +18,7 @@ import { decodeDocument } from "../../../src/query/document.js";
 import type { Change, OpResult } from "../../../src/query/exec.js";
 import { matches } from "../../../src/query/filter.js";
 import type { WatchMark } from "../../../src/query/query.js";
+import { tenantPart } from "../../../src/query/tenant-filter.js";
 import type { Outcome } from "../call.js";
 import { tableGone } from "../errors.js";
 import type { Located } from "../locations.js";
@@ -134,7 +135,7 @@ function read(watch: Watch, log: WatchedLog, waitMs: number, context: Context): 
         afterSeq: mark.seq,
         waitMs,
         limit: query.limit,
-        filter: query.unmatched === true ? undefined : query.filter,
+        filter: query.unmatched === true ? tenantPart(query.filter) : query.filter,
         ...(ended.length === 0 ? {} : { ended }),
         ...(successor === mark.fragment ? {} : { merged: mark.fragment }),
       }),
