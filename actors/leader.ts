@@ -4,7 +4,6 @@
 // - A change is in the ledger before the reply that reports it is sent (I1).
 
 import { limits } from "../src/config/limits.js";
-import { clusterHealth } from "../src/health/cluster.js";
 import { createAppender } from "../src/kernel/appender.js";
 import { ClusterClock } from "../src/kernel/cluster-clock.js";
 import type { Context } from "../src/kernel/context.js";
@@ -23,7 +22,6 @@ import { rejected } from "../src/kernel/rejected.js";
 import { countingTickets } from "../src/kernel/tickets.js";
 import { createTail } from "../src/ledger/tail.js";
 import { streams, subjects } from "../src/names/subjects.js";
-import type { AdminAnswer } from "../src/protocol/admin.js";
 import { decodeAdminRequest } from "../src/protocol/admin-codec.js";
 import { decodeHeartbeat, decodeHostDied } from "../src/protocol/control.js";
 import { salvageHeartbeat } from "../src/protocol/heartbeat-salvage.js";
@@ -31,16 +29,14 @@ import { announceChoice, onNoted } from "./leader/choice-note.js";
 import { writeNextRecord } from "./leader/commit-loop.js";
 import { type LeaderConfig, leaderConfigError } from "./leader/config.js";
 import { answerHeartbeat, rejectOutdated } from "./leader/heartbeat.js";
-import { explainRead, indexLines } from "./leader/indexes.js";
 import { enter, leave, onEntering, onRepaired } from "./leader/leadership.js";
 import { createLease } from "./leader/lease.js";
 import { LogMover } from "./leader/log-moves.js";
-import { moveLines } from "./leader/moves/report.js";
 import { announceMoves, createMovesMemory } from "./leader/moves.js";
-import { planReport } from "./leader/planner/report.js";
 import { createPlannerMemory, onForecasts } from "./leader/planner.js";
 import { createTrialMemory, onTrialResult } from "./leader/policy-trial.js";
-import { noQuotas, quotaLines } from "./leader/quotas.js";
+import { answerQuestion } from "./leader/questions.js";
+import { noQuotas } from "./leader/quotas.js";
 import { createScalingMemory } from "./leader/scaling/decision.js";
 import { announceScaling } from "./leader/scaling.js";
 import { createSessions } from "./leader/sessions.js";
@@ -48,7 +44,6 @@ import { createSnapshotWriter } from "./leader/snapshots.js";
 import type { LeaderMessage, LeaderState } from "./leader/state.js";
 import { createTrimmer } from "./leader/trim.js";
 import { isVersionRequest, Upgrade } from "./leader/upgrade.js";
-import { verifyLines } from "./leader/verify.js";
 
 export { type LeaderConfig, leaderConfigError } from "./leader/config.js";
 export type { LeaderMessage } from "./leader/state.js";
@@ -179,46 +174,13 @@ function onHeartbeat(state: LeaderState, { body, from }: Request, context: Conte
 }
 
 function onAdmin(state: LeaderState, { body, from }: Request, context: Context): Effects {
-  const { wallMs } = context;
   const request = decodeAdminRequest(body);
   if (!request.ok) return [rejected("admin request", request.fault.message), refuse(from, request.fault)];
   if (isVersionRequest(request.value)) return state.upgrade.accept(request.value, from);
-  if (request.value.kind === "listMoves") {
-    const moves = moveLines(state, request.value.history);
-    const answer: AdminAnswer = { done: true, viewSeq: state.tail.view.seq, moves };
-    return [{ kind: "reply", to: from, body: answer }];
-  }
-  if (request.value.kind === "health") {
-    const { view } = state.tail;
-    const answer: AdminAnswer = { done: true, viewSeq: view.seq, health: { ...clusterHealth(view, state.sessions) } };
-    return [{ kind: "reply", to: from, body: answer }];
-  }
-  if (request.value.kind === "showPlan") {
-    const answer: AdminAnswer = { done: true, viewSeq: state.tail.view.seq, plan: planReport(state, wallMs) };
-    return [{ kind: "reply", to: from, body: answer }];
-  }
-  if (request.value.kind === "verify") {
-    const lines = verifyLines(state, request.value);
-    if (!lines.ok) return [refuse(from, lines.fault)];
-    const answer: AdminAnswer = { done: true, viewSeq: state.tail.view.seq, verify: lines.value };
-    return [{ kind: "reply", to: from, body: answer }];
-  }
-  if (request.value.kind === "listIndexes") {
-    const lines = indexLines(state, request.value);
-    if (!lines.ok) return [refuse(from, lines.fault)];
-    const answer: AdminAnswer = { done: true, viewSeq: state.tail.view.seq, indexes: lines.value };
-    return [{ kind: "reply", to: from, body: answer }];
-  }
-  if (request.value.kind === "explainRead") {
-    const explained = explainRead(state, request.value);
-    if (!explained.ok) return [refuse(from, explained.fault)];
-    const answer: AdminAnswer = { done: true, viewSeq: state.tail.view.seq, explained: explained.value };
-    return [{ kind: "reply", to: from, body: answer }];
-  }
-  if (request.value.kind === "listQuotas") {
-    const answer: AdminAnswer = { done: true, viewSeq: state.tail.view.seq, quotas: quotaLines(state, context) };
-    return [{ kind: "reply", to: from, body: answer }];
-  }
+  const answer = answerQuestion(state, request.value, context);
+  if (answer?.ok === false) return [refuse(from, answer.fault)];
+  if (answer !== undefined)
+    return [{ kind: "reply", to: from, body: { done: true, viewSeq: state.tail.view.seq, ...answer.value } }];
   if (state.commands.length >= maxQueuedCommands)
     return [refuse(from, fault("OVERLOADED", "too many changes are waiting; try again later", { retryAfterMs: 200 }))];
   state.commands.push({ request: request.value, from });

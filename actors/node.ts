@@ -150,6 +150,7 @@ const handlers: Handlers<NodeState, NodeMessage> = {
 
 /** Events after which the leader waits for a heartbeat, to learn a status or to send a request in its reply. */
 const awaited: ReadonlySet<LedgerEvent["kind"]> = new Set([
+  "credentialsRevoked",
   "leaderElected",
   "moveStarted",
   "moveAdvanced",

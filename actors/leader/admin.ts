@@ -14,6 +14,7 @@ import { lastLsnOf } from "../../src/ledger/first-lsn.js";
 import { replicasOn, tableNamed } from "../../src/ledger/lookup.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
+import { reportBackup } from "./backup-reports.js";
 import { setCalendar } from "./calendar.js";
 import type { LeaderConfig } from "./config.js";
 import type { Draft } from "./draft.js";
@@ -23,6 +24,7 @@ import { policyOf } from "./planner.js";
 import { forgetTrial } from "./policy-trial.js";
 import { removeQuota, setQuota } from "./quotas.js";
 import { mergeFragments, splitFragment } from "./reshape.js";
+import { revokeCredentials } from "./revocations.js";
 import { releaseAbsent } from "./scaling/absent-nodes.js";
 import type { LeaderState } from "./state.js";
 import { makeTable, validateNewTable } from "./tables.js";
@@ -104,7 +106,7 @@ const evaluators: Evaluators = {
   cancelMove: onCancelCommand,
   rollbackMove: onRollbackCommand,
   setReplicas: onReplicasCommand,
-  // Requests that evaluate to `nothing` need no ledger record, and are answered in `leader.ts`.
+  // Requests that evaluate to `nothing` need no ledger record, and are answered in `questions.ts` or `upgrade.ts`.
   listMoves: () => nothing,
   verify: () => nothing,
   clusterVersion: () => nothing,
@@ -117,6 +119,14 @@ const evaluators: Evaluators = {
   setQuota: (_state, draft, request) => setQuota(draft, request),
   removeQuota: (_state, draft, request) => removeQuota(draft, request),
   listQuotas: () => nothing,
+  listBackups: () => nothing,
+  awaitNodes: () => nothing,
+  reportBackup: ({ clock }, { view }, { progress }, { nowMs, wallMs }) =>
+    reportBackup(view, progress, clock.at(nowMs, wallMs)),
+  removeBackup: (_state, { view }, { name }) =>
+    view.backups.has(name) ? ok([{ kind: "backupRemoved", name }]) : nothing,
+  revokeCredentials: ({ clock }, { view }, request, { nowMs, wallMs }) =>
+    revokeCredentials(view, request, Math.max(wallMs, clock.at(nowMs, wallMs))),
   streamMoveInterrupted: (_state, { view }, { kind: subtype, note }, { wallMs: atMs }) =>
     reported(view, { what: "replicaRebuilt", subtype, outcome: "noticed", atMs, node: "nats", fragments: [], note }),
   parkedFolderDeleted(_state, { view }, { node, isDamaged, note }, { wallMs: atMs }) {

@@ -11,7 +11,7 @@ import { quoted } from "../../src/kernel/quoted.js";
 import type { LedgerEvent } from "../../src/ledger/event.js";
 import { isReshaping } from "../../src/ledger/fold.js";
 import { tableNamed, userTableNamed } from "../../src/ledger/lookup.js";
-import { unsupportedByNodes } from "../../src/ledger/node-versions.js";
+import { unsupportedByCluster, unsupportedByNodes } from "../../src/ledger/node-versions.js";
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
 import { isName, partitionOfTable } from "../../src/names/subjects.js";
 import type { Done, IndexLine } from "../../src/protocol/admin.js";
@@ -47,12 +47,16 @@ export function createIndex(
       "BAD_NAME",
       `an index name must start with a letter and have at most ${limits.nameLength} letters, digits, _ or -`,
     );
+  const { caseInsensitive } = request;
+  const unsupported =
+    caseInsensitive && unsupportedByCluster(view, "caseInsensitiveIndexes", "a case-insensitive index");
+  if (unsupported !== undefined) return unsupported;
   const fields = pathsIn(request.fields);
   if (!fields.ok) return fields;
   const kept = (table.indexes ?? []).filter((index) => index.refused === undefined || index.name !== request.name);
-  const clash = kept.find((index) => index.name === request.name || isAlike(index, fields.value, request.unique));
+  const clash = kept.find((index) => index.name === request.name || isAlike(index, fields.value, request));
   if (clash !== undefined) {
-    const isSame = clash.name === request.name && isAlike(clash, fields.value, request.unique);
+    const isSame = clash.name === request.name && isAlike(clash, fields.value, request);
     return isSame ? ok([]) : { ok: false, fault: taken(table, clash, request.name) };
   }
   if (kept.length >= limits.indexes)
@@ -61,7 +65,12 @@ export function createIndex(
     });
   const why = request.unique === undefined ? undefined : cannotBeUnique(view, table, request.unique, request.name);
   if (why !== undefined) return { ok: false, fault: why };
-  const index: IndexDef = { id: view.nextIndex.get(table.id) ?? 1, name: request.name, fields: fields.value };
+  const index: IndexDef = {
+    id: view.nextIndex.get(table.id) ?? 1,
+    name: request.name,
+    fields: fields.value,
+    ...(caseInsensitive && { caseInsensitive }),
+  };
   const failed = (table.indexes ?? []).filter((other) => !kept.includes(other));
   const create = (created: IndexDef): LedgerEvent[] => [
     ...failed.map(({ id }) => ({ kind: "indexDropped", table: table.id, index: id }) as const),
@@ -150,12 +159,13 @@ function pathsIn(fields: readonly string[]): Result<readonly FieldPath[]> {
     : fail("BAD_REQUEST", "an index cannot contain the same field twice");
 }
 
-function isAlike(index: IndexDef, fields: readonly FieldPath[], unique: UniqueScope | undefined): boolean {
-  return index.unique === unique && index.fields.map(pathText).join("\n") === fields.map(pathText).join("\n");
+function isAlike(index: IndexDef, fields: readonly FieldPath[], request: Of<"createIndex">): boolean {
+  if (index.unique !== request.unique || index.caseInsensitive !== request.caseInsensitive) return false;
+  return index.fields.map(pathText).join("\n") === fields.map(pathText).join("\n");
 }
 
 function taken(table: TableDef, index: IndexDef, name: string): Fault {
-  const on = index.fields.map(pathText).join(", ");
+  const on = index.fields.map(pathText).join(", ") + (index.caseInsensitive ? " (case-insensitive)" : "");
   return index.name === name
     ? fault(
         "EXISTS",
@@ -244,9 +254,10 @@ export function indexLines(
       const own = primaries.map((status) => status?.indexes?.find((one) => one.index === index.id));
       const isReady =
         own.every((one) => one?.isWhole === true) && (index.unique === undefined || index.enforced === true);
-      const { refused, unique } = index;
+      const { refused, unique, caseInsensitive } = index;
       return {
         ...{ table: name, name: index.name, fields: index.fields.map(pathText), unique: unique ?? null },
+        ...(caseInsensitive && { caseInsensitive }),
         state: refused === undefined ? (isReady ? "ready" : "building") : "refused",
         rows: own.reduce((sum, one) => sum + (one?.rows ?? 0), 0),
         totalRows: primaries.reduce((sum, status) => sum + Math.max(0, status?.rows ?? 0), 0),

@@ -139,8 +139,8 @@ function tableLine(view: ClusterView, table: TableDef) {
   };
 }
 
-function indexLine({ name, fields, unique }: IndexDef): object {
-  return { name, fields: fields.map(pathText), unique: unique ?? null };
+function indexLine({ name, fields, unique, caseInsensitive }: IndexDef): object {
+  return { name, fields: fields.map(pathText), unique: unique ?? null, ...(caseInsensitive && { caseInsensitive }) };
 }
 
 function fragmentsOf(view: ClusterView, table: number): FragmentView[] {

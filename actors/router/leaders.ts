@@ -26,6 +26,8 @@ export interface Leaders {
   /** Executes a declared leader operation. */
   execute(pending: PendingRequest, op: OperationsAt<"leaders">, body: Fields, context: Context): Effects;
   submit(call: LeaderCall, context: Context): Effects;
+  /** Calls `done` only once the change is in force on the nodes, and for all writes to the table `writesOf`. */
+  submitAndAwait(call: LeaderCall, context: Context, writesOf?: string): Effects;
   answered(ticket: Ticket, outcome: AskOutcome, context: Context): Effects | undefined;
   /** Resends the requests whose retry delay has elapsed. */
   retry(context: Context): Effects;
@@ -43,7 +45,7 @@ export interface LeaderCall {
   wasDone?(why: Fault): boolean;
   /** Handles a CONFLICT instead of failing the request. No attempt of this request can take effect afterwards. */
   readonly conflicted?: (() => Effects) | undefined;
-  done(answer: Done): Effects;
+  done(answer: Done, context: Context): Effects;
 }
 
 interface Attempt {
@@ -76,6 +78,22 @@ export function createLeaders(
     return ask({ call, tries: 0, maybeDone: call.maybeDone === true, isCounted: false }, context);
   }
 
+  function submitAndAwait(call: LeaderCall, context: Context, writesOf?: string): Effects {
+    const { pending, partition } = call;
+    const done = (answer: Done, later: Context): Effects => {
+      const request = { kind: "awaitNodes", seq: answer.viewSeq, ...(writesOf !== undefined && { writesOf }) } as const;
+      const confirm: LeaderCall = {
+        pending,
+        partition,
+        request,
+        changes: false,
+        done: (_, at) => call.done(answer, at),
+      };
+      return ask({ call: confirm, tries: 0, maybeDone: false, isCounted: false }, later);
+    };
+    return submit({ ...call, done }, context);
+  }
+
   function ask(attempt: Attempt, context: Context): Effects {
     const { pending, partition, request, changes } = attempt.call;
     const leftMs = Math.max(1, Math.ceil(pending.deadlineMs - context.nowMs));
@@ -101,7 +119,7 @@ export function createLeaders(
     return paused.length === 1 ? [{ kind: "wake", name: leadersTimer, afterMs: retryDelayMs }] : none;
   }
 
-  function onAnswer(attempt: Attempt, outcome: AskOutcome): Effects {
+  function onAnswer(attempt: Attempt, outcome: AskOutcome, context: Context): Effects {
     const { pending, partition, done } = attempt.call;
     if (pending.finished) return none;
     const leader = `the leader of control partition ${partition}`;
@@ -111,13 +129,13 @@ export function createLeaders(
       return pause(attempt, `${leader} did not answer in time`);
     }
     const carried = faultIn(outcome.body);
-    if (carried !== undefined) return onRefusal(attempt, carried);
+    if (carried !== undefined) return onRefusal(attempt, carried, context);
     const answer = decodeAdminAnswer(outcome.body);
     if (!answer.ok) return [rejected("admin answer", answer.fault.message), ...tracker.reject(pending, answer.fault)];
-    return "fault" in answer.value ? onRefusal(attempt, answer.value.fault) : done(answer.value);
+    return "fault" in answer.value ? onRefusal(attempt, answer.value.fault, context) : done(answer.value, context);
   }
 
-  function onRefusal(attempt: Attempt, why: Fault): Effects {
+  function onRefusal(attempt: Attempt, why: Fault, context: Context): Effects {
     const { pending, wasDone, done, conflicted } = attempt.call;
     if (why.code === "CONFLICT" && conflicted !== undefined) {
       if (attempt.isCounted) pending.adminChanges--;
@@ -126,7 +144,7 @@ export function createLeaders(
     const retry = retryOf(why.code);
     if (retry === "ask") attempt.maybeDone = true;
     if (retry !== "no") return pause(attempt, why.message);
-    if (attempt.maybeDone && wasDone?.(why) === true) return done(doneBefore(why));
+    if (attempt.maybeDone && wasDone?.(why) === true) return done(doneBefore(why), context);
     return tracker.reject(pending, isUnknownToLeader(why) ? outdatedLeader(attempt.call.partition) : why);
   }
 
@@ -148,6 +166,7 @@ export function createLeaders(
 
   return {
     submit,
+    submitAndAwait,
     execute(pending, op, body, context) {
       const unknown = unknownIn(body);
       if (unknown !== undefined) return tracker.reject(pending, unknown);
@@ -156,7 +175,7 @@ export function createLeaders(
       const request = operation.asks?.(body, by) ?? ({ ...body, kind: op, by } as AdminRequest);
       const changes = operation.audited !== undefined;
       const partitions = partitionsOf(operation, body);
-      const required = operation.requires === undefined ? 0 : featureVersions[operation.requires];
+      const required = requiredVersion(operation, body);
       const outdated = locations
         .views()
         .find((view) => partitions.includes(view.partition) && (view.leaderVersion ?? baseClusterVersion) < required);
@@ -168,15 +187,14 @@ export function createLeaders(
         return tracker.reply(pending, operation.toReply?.(body, answers) ?? { done: true });
       };
       const wasDone = (why: Fault): boolean => operation.wasDone?.(why, body) === true;
-      return partitions.flatMap((partition) =>
-        submit({ pending, partition, request, changes, wasDone, done }, context),
-      );
+      const send = operation.awaitsNodes === true ? submitAndAwait : submit;
+      return partitions.flatMap((partition) => send({ pending, partition, request, changes, wasDone, done }, context));
     },
-    answered(ticket, outcome) {
+    answered(ticket, outcome, context) {
       const attempt = asked.get(ticket);
       if (attempt === undefined) return undefined;
       asked.delete(ticket);
-      return onAnswer(attempt, outcome);
+      return onAnswer(attempt, outcome, context);
     },
     retry(context) {
       const due = paused.filter(({ call }) => !call.pending.finished);
@@ -184,6 +202,13 @@ export function createLeaders(
       return due.flatMap((attempt) => ask(attempt, context));
     },
   };
+}
+
+/** The lowest protocol version of a leader that understands the whole request. */
+function requiredVersion({ requires, fieldsRequire = {} }: LeadersOperation, body: Fields): number {
+  const used = Object.entries(fieldsRequire).filter(([field]) => (body[field] ?? false) !== false);
+  const features = [requires, ...used.map(([, feature]) => feature)];
+  return Math.max(...features.map((feature) => (feature === undefined ? 0 : featureVersions[feature])));
 }
 
 function outdatedLeader(partition: number): Fault {

@@ -6,6 +6,7 @@ import { fault } from "../../src/kernel/fault.js";
 import { subjects } from "../../src/names/subjects.js";
 import { type OperationName, operationOf } from "../../src/protocol/operations.js";
 import { afterPartialWork, FaultError } from "../platform/fault-error.js";
+import type { ReportBackupOptions } from "./backup-reports.js";
 import { type CalendarOptions, withDays } from "./calendar.js";
 import type { Call, Fields } from "./call.js";
 import type {
@@ -24,6 +25,7 @@ import type { ProfileOptions } from "./forecasts.js";
 import { checkOptions } from "./options.js";
 import type { PublicationOptions } from "./publications.js";
 import type { QuotaInfo, QuotaOptions } from "./quotas.js";
+import type { Deadline } from "./table-types.js";
 
 /** The state of an upgrade. Version 3 corresponds to release 0.3. */
 export interface ClusterVersionInfo {
@@ -183,6 +185,17 @@ export class Admin {
     return (await this.ask("rotateUser", { user })) as unknown as UserLogin;
   }
   /**
+   * Revokes the tenant's credential `id`, or without `id` all that were issued so far. Returns once the nodes reject
+   * them.
+   */
+  async revokeTenantCredentials(request: { readonly tenant: string; readonly id?: string } & Deadline): Promise<void> {
+    await this.ask("revokeTenantCredentials", request);
+  }
+  /** Records the progress of a continuous backup for `cluster.backups`, or with `remove` forgets the backup. */
+  async reportBackup(request: ReportBackupOptions): Promise<void> {
+    await this.ask("reportBackup", request);
+  }
+  /**
    * Starts a rolling restart; `cluster.restartState` reports its progress. While the cluster is degraded, the call
    * retries for up to a minute and passes the reason to `waiting`. If it times out or the program exits first, nothing
    * is restarted.
@@ -276,7 +289,10 @@ export class Admin {
 }
 
 /** Options that may be omitted but must not be undefined. A user created without `tables` can access all tables. */
-const guards: { readonly [Op in OperationName]?: readonly string[] } = { addUser: ["tables"] };
+const guards: { readonly [Op in OperationName]?: readonly string[] } = {
+  addUser: ["tables"],
+  revokeTenantCredentials: ["id"],
+};
 
 const adminDeadlineMs = 15_000;
 const pollIntervalMs = 100;

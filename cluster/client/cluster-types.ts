@@ -16,7 +16,7 @@ export interface TableInfo {
   /** The part of the partition key that names the tenant, if any. */
   readonly tenantKey?: "partition" | `prefix:${string}`;
   /** Absent if there are none. `Cluster.indexes` reports build progress. */
-  readonly indexes?: readonly Pick<IndexInfo, "name" | "fields" | "unique">[];
+  readonly indexes?: readonly Pick<IndexInfo, "name" | "fields" | "unique" | "caseInsensitive">[];
 }
 export interface FragmentInfo {
   readonly id: number;
@@ -158,6 +158,8 @@ export interface CreateIndexOptions extends Deadline {
   readonly fields: string | readonly string[];
   /** `true`: unique in the table; `"partition"`: unique within each partition key. */
   readonly unique?: boolean | "partition";
+  /** Strings that differ only in case count as equal, for example in a unique index of e-mail addresses. */
+  readonly caseInsensitive?: boolean;
 }
 
 export interface IndexInfo {
@@ -165,6 +167,8 @@ export interface IndexInfo {
   readonly name: string;
   readonly fields: readonly string[];
   readonly unique: "table" | "partition" | null;
+  /** Present if the index ignores case. */
+  readonly caseInsensitive?: true;
   /** `refused`: a unique index found duplicates; see `why`. */
   readonly state: "building" | "ready" | "refused";
   /** Rows indexed so far, out of `totalRows`. */

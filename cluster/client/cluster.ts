@@ -4,6 +4,7 @@ import type { FieldNames } from "../../src/config/renamed-fields.js";
 import type { HealthReport } from "../../src/health/report.js";
 import { subjects } from "../../src/names/subjects.js";
 import type { OperationName } from "../../src/protocol/operations.js";
+import type { BackupInfo } from "./backup-reports.js";
 import type { CalendarInfo } from "./calendar.js";
 import { type Call, withoutUndefined } from "./call.js";
 import type {
@@ -158,6 +159,11 @@ export class Cluster {
   /** Lists the quotas of client groups, with their usage and when they are expected to be reached. */
   async quotas(): Promise<readonly QuotaInfo[]> {
     return (await this.ask<{ quotas: readonly QuotaInfo[] }>("quotas")).quotas;
+  }
+
+  /** Lists the continuous backups by name, each with its last report and its lag. */
+  async backups(): Promise<readonly BackupInfo[]> {
+    return (await this.ask<{ backups: readonly BackupInfo[] }>("backups")).backups;
   }
 
   /** Returns the calendar of special days, or null if none is set. */

@@ -10,6 +10,7 @@ import { acting, type CommonOptions, deadlineOf, withClient, withCommon } from "
 
 interface CreateOptions extends CommonOptions {
   readonly unique?: string | boolean;
+  readonly caseInsensitive?: boolean;
 }
 
 export function addIndexCommands(program: Command): void {
@@ -23,6 +24,7 @@ export function addIndexCommands(program: Command): void {
   )
     .description("create an index; scans and aggregates use it automatically")
     .option("--unique [scope]", "require unique values across the table, or within each partition key (partition)")
+    .option("--case-insensitive", "treat strings that differ only in case as equal")
     .action(
       acting((table: string, name: string, fields: string, options: CreateOptions) =>
         create({ table, name, fields: listArgument(fields) }, options),
@@ -40,7 +42,13 @@ async function create(index: CreateIndexOptions, options: CreateOptions): Promis
   const bar = startShare(options.json !== true, `index ${index.name}`);
   const onProgress = ({ rows, totalRows }: IndexInfo): void => bar.update(rows / Math.max(1, totalRows));
   try {
-    const request = { ...index, ...uniqueOf(options.unique), ...deadlineOf(options) };
+    const { caseInsensitive } = options;
+    const request = {
+      ...index,
+      ...uniqueOf(options.unique),
+      ...(caseInsensitive && { caseInsensitive }),
+      ...deadlineOf(options),
+    };
     const made = await withClient(options, (client) => client.admin.createIndex(request, onProgress));
     bar.end();
     await (options.json === true
@@ -63,7 +71,7 @@ async function list(table: string, options: CommonOptions): Promise<void> {
   const nothing = `table ${table} has no index; create one with: foreshard index create ${table} NAME FIELD`;
   await writeList(options, ["indexes", indexes], nothing, {
     INDEX: ({ name }) => name,
-    FIELDS: ({ fields }) => fields.join(", "),
+    FIELDS: ({ fields, caseInsensitive }) => fields.join(", ") + (caseInsensitive ? " (case-insensitive)" : ""),
     UNIQUE: ({ unique }) => unique,
     STATE: ({ state, why }) => (why === undefined ? state : `${state}: ${why}`),
     ROWS: ({ state, rows, totalRows }) => (state === "building" ? `${rows} of ${totalRows}` : rows),

@@ -11,8 +11,10 @@ import type { Immutable } from "../kernel/immutable.js";
 import { isName, type NodeId } from "../names/subjects.js";
 import { orderSchema } from "../scaling/order.js";
 import { tenantKeySchema } from "../table/tenant.js";
+import { backupReportSchema } from "./backup-reports.js";
 import { calendarSchema } from "./calendar.js";
 import { moveCauses, moveOutcomes, movePhases, strategies } from "./move.js";
+import { revocationSchema } from "./revocations.js";
 
 const count = z.int().min(0);
 const name = z.string().refine(isName, "a name: a letter, then letters, digits, _ and -");
@@ -50,6 +52,7 @@ export const indexSchema = z.object({
   values: z.string().optional(),
   enforced: z.literal(true).optional(),
   refused: z.string().optional(),
+  caseInsensitive: z.literal(true).optional(),
 });
 
 export const quotaSchema = z.object({
@@ -226,6 +229,10 @@ const event = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("profileRemoved"), name }),
   /** Replaces or clears the calendar of special days, which the first control partition stores. */
   z.object({ kind: z.literal("calendarChanged"), calendar: calendarSchema.optional() }),
+  /** The first control partition stores backup reports and revocations too. */
+  z.object({ kind: z.literal("backupReported"), report: backupReportSchema }),
+  z.object({ kind: z.literal("backupRemoved"), name: z.string() }),
+  z.object({ kind: z.literal("credentialsRevoked"), ...revocationSchema.shape }),
   /** Requests a `split` record from the primary, and allocates the child's id. */
   z.object({
     kind: z.literal("splitStarted"),

@@ -47,6 +47,8 @@ export function emptyView(partition: number): ClusterView {
     policy: undefined,
     scaling: undefined,
     profiles: new Map(),
+    backups: new Map(),
+    revocations: new Map(),
     nextMove: 1,
     moves: new Map(),
     pastMoves: [],

@@ -1,8 +1,8 @@
 // Protocol versions of the nodes in a cluster view. During an upgrade they can be above the cluster version, and the
 // base cluster version also admits nodes of release 0.1.
 
-import { type Feature, featureVersions, releaseOf } from "../config/versions.js";
-import { type Fault, fault } from "../kernel/fault.js";
+import { type Feature, featureVersions, releaseOf, supports } from "../config/versions.js";
+import { type Fault, fail, fault } from "../kernel/fault.js";
 import { versionOfIncarnation } from "../legacy/processes.js";
 import type { ClusterView, NodeView } from "./view.js";
 
@@ -14,6 +14,17 @@ export function versionOf({ protocolVersion, incarnation }: Process): number {
 
 export function nodeSupports(node: Process, feature: Feature): boolean {
   return versionOf(node) >= featureVersions[feature];
+}
+
+/** The rejection of `what` if the cluster version is too low for the feature. */
+export function unsupportedByCluster(
+  view: ClusterView,
+  feature: Feature,
+  what: string,
+): { ok: false; fault: Fault } | undefined {
+  if (supports(view, feature)) return undefined;
+  const remedy = "finish the upgrade first (see: foreshard upgrade status)";
+  return fail("NOT_POSSIBLE", `${what} needs cluster version ${featureVersions[feature]}; ${remedy}`);
 }
 
 /** The rejection of `what` if a running node lacks the feature. */

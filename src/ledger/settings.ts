@@ -1,7 +1,8 @@
-// Applies the ledger events for indexes, quotas and the target node count.
+// Applies the ledger events for indexes, quotas, backup reports, revocations and the target node count.
 
 import type { IndexDef } from "../table/table.js";
 import type { LedgerEvent } from "./event.js";
+import { addRevocation } from "./revocations.js";
 import type { ClusterView } from "./view.js";
 
 type Of<K extends LedgerEvent["kind"]> = Extract<LedgerEvent, { kind: K }>;
@@ -21,6 +22,15 @@ export const settingsAppliers = {
   },
   quotaRemoved(view: ClusterView, { group }: Of<"quotaRemoved">): void {
     view.quotas.delete(group);
+  },
+  backupReported(view: ClusterView, { report }: Of<"backupReported">): void {
+    view.backups.set(report.name, report);
+  },
+  backupRemoved(view: ClusterView, { name }: Of<"backupRemoved">): void {
+    view.backups.delete(name);
+  },
+  credentialsRevoked(view: ClusterView, event: Of<"credentialsRevoked">): void {
+    addRevocation(view.revocations, event.key, event);
   },
   nodeTargetChanged(view: ClusterView, { target }: Of<"nodeTargetChanged">): void {
     if (view.policy?.policy.scaling !== undefined) view.scaling = target;

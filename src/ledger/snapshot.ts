@@ -1,5 +1,5 @@
 // Encodes, hashes and copies cluster views, and divides snapshots into records.
-// The encoding is canonical: maps are sorted by key, so equal views have equal bytes.
+// The encoding is canonical: maps are sorted by key unless the ledger defines their order, so equal views have equal bytes.
 
 import * as z from "zod";
 import { limits } from "../config/limits.js";
@@ -13,6 +13,7 @@ import type { Hash } from "../kernel/hash.js";
 import { inOrder, listed, maybe } from "../kernel/listed.js";
 import { pack } from "../kernel/msgpack.js";
 import { orderSchema } from "../scaling/order.js";
+import { backupReportSchema } from "./backup-reports.js";
 import { calendarSchema } from "./calendar.js";
 import { applyStreamEntry } from "./conversion.js";
 import {
@@ -30,6 +31,7 @@ import { logHistorySchema } from "./log-history.js";
 import { type MoveView, moveOutcomes, movePhases } from "./move.js";
 import { profileWire, tableWire } from "./record.js";
 import { type Base, merges, pastReshape, splits, taken } from "./reshape.js";
+import { revocationsSchema, revocationsWire } from "./revocations.js";
 import { setIndexes } from "./settings.js";
 import type { ClusterView, FragmentView, PolicyView, ReplicaView } from "./view.js";
 
@@ -122,6 +124,8 @@ const viewSchema = z.object({
   // The target node count; present only with autoscaling.
   scaling: orderSchema.optional().transform((given) => given),
   calendar: calendarSchema.optional(),
+  backups: z.array(backupReportSchema).default([]),
+  revocations: revocationsSchema,
   nextMove: count.default(1),
   moves: z.array(moving).default([]),
   pastMoves: z.array(pastMoveSchema).default([]),
@@ -188,6 +192,8 @@ export function encodeSnapshot(view: ClusterView): Bytes {
     ...(view.losses.length === 0 ? {} : { losses: view.losses.map(lossWire) }),
     ...(view.scaling === undefined ? {} : { scaling: orderWire(view.scaling) }),
     ...(view.calendar === undefined ? {} : { calendar: calendarSchema.parse(view.calendar) }),
+    ...(view.backups.size > 0 && { backups: sorted(view.backups).map(([, one]) => backupReportSchema.parse(one)) }),
+    ...(view.revocations.size > 0 && { revocations: revocationsWire(view.revocations) }),
   });
 }
 
@@ -228,6 +234,7 @@ export function decodeSnapshot(bytes: Bytes): Result<ClusterView> {
     logHistories: new Map(plain.logHistories.map((history) => [history.fragment, history])),
     quotas: new Map(plain.quotas.map((quota) => [quota.group, quota])),
     profiles: new Map(profiles.map((profile) => [profile.name, profile])),
+    backups: new Map(plain.backups.map((report) => [report.name, report])),
     moves: new Map(moves.map((move) => [move.id, move])),
     splits: new Map(splits.map((split) => [split.fragment, split])),
     merges: new Map(merges.map((merge) => [merge.left, merge])),
@@ -266,6 +273,8 @@ export function copyView(view: ClusterView): ClusterView {
     incidents: [...view.incidents],
     losses: [...view.losses],
     profiles: new Map(view.profiles),
+    backups: new Map(view.backups),
+    revocations: new Map(view.revocations),
     moves: new Map([...view.moves].map(([id, move]) => [id, { ...move, phases: [...move.phases] }])),
     pastMoves: [...view.pastMoves],
     splits: new Map(view.splits),

@@ -10,10 +10,12 @@ import type { FragmentId, MemberId, NodeId } from "../names/subjects.js";
 import type { Quota } from "../quota/quota.js";
 import type { ScalingOrder } from "../scaling/order.js";
 import type { TableDef } from "../table/table.js";
+import type { BackupReport } from "./backup-reports.js";
 import type { Incident, Loss } from "./event.js";
 import type { LogHistory } from "./log-history.js";
 import type { MoveView, PastMove } from "./move.js";
 import type { AbsorbedFragment, Base, Merge, PastReshape, Split } from "./reshape.js";
+import type { Revocations } from "./revocations.js";
 
 export interface NodeView {
   readonly id: NodeId;
@@ -119,6 +121,10 @@ export interface ClusterView {
   readonly profiles: Map<string, Profile>;
   /** Special days, such as holidays. */
   calendar?: SpecialCalendar | undefined;
+  /** The last report of each continuous backup, by name. */
+  readonly backups: Map<string, BackupReport>;
+  /** Revoked tenant credentials. Empty in a client's view. */
+  readonly revocations: Revocations;
   nextMove: number;
   /** Running moves, by id. */
   readonly moves: Map<number, MoveView>;

@@ -5,10 +5,12 @@ import * as z from "zod";
 import { limits } from "../config/limits.js";
 import { type Detail, type Fault, isFaultCode } from "../kernel/fault.js";
 import type { Immutable } from "../kernel/immutable.js";
+import { backupProgress, backupReportSchema } from "../ledger/backup-reports.js";
 import { calendarSchema } from "../ledger/calendar.js";
 import { profileSchema } from "../ledger/event.js";
 import { maxFirstVersion } from "../ledger/first-lsn.js";
 import { moveOutcomes, movePhases, strategies } from "../ledger/move.js";
+import { revocationSchema } from "../ledger/revocations.js";
 import { tenantKeySchema } from "../table/tenant.js";
 import { count, name, progress, uniqueScope, verified, word } from "./fields.js";
 
@@ -93,6 +95,7 @@ export const leaderRequests = [
     /** The indexed fields, as dotted paths. */
     fields: z.array(z.string()),
     unique: uniqueScope.optional(),
+    caseInsensitive: z.literal(true).optional(),
   }),
   z.object({ kind: z.literal("listIndexes"), table: z.string() }),
   z.object({ kind: z.literal("explainRead"), table: z.string(), filter: z.unknown() }),
@@ -103,6 +106,12 @@ export const leaderRequests = [
     ...{ perSecond: z.unknown(), rows: z.unknown(), bytes: z.unknown(), keys: z.unknown() },
   }),
   z.object({ kind: z.literal("listQuotas") }),
+  z.object({ kind: z.literal("reportBackup"), progress: backupProgress }),
+  z.object({ kind: z.literal("removeBackup"), name: z.string() }),
+  z.object({ kind: z.literal("listBackups") }),
+  z.object({ kind: z.literal("revokeCredentials"), key: revocationSchema.shape.key, isById: z.boolean() }),
+  /** Fails with `UNAVAILABLE` until record `seq` is in force on the nodes, and for all writes to table `writesOf`. */
+  z.object({ kind: z.literal("awaitNodes"), seq: count, writesOf: z.string().optional() }),
   // A supervisor sends the next two, to be recorded as incidents.
   z.object({ kind: z.literal("streamMoveInterrupted"), note: z.string().max(2048) }),
   z.object({ kind: z.literal("parkedFolderDeleted"), node: name, isDamaged: z.boolean(), note: z.string().max(2048) }),
@@ -164,6 +173,7 @@ const indexLine = z.object({
   name: z.string(),
   fields: z.array(z.string()),
   unique: uniqueScope.nullable(),
+  caseInsensitive: z.literal(true).optional(),
   /** Reads use the index once it is `ready`. `refused`: a duplicate violates uniqueness. */
   state: z.enum(["building", "ready", "refused"]),
   /** Rows indexed so far, out of `totalRows`. */
@@ -193,6 +203,9 @@ export const quotaLine = z.object({
 });
 export type QuotaLine = Immutable<z.output<typeof quotaLine>>;
 
+const backupLine = backupReportSchema.extend({ reportAgeMs: z.number(), lagMs: z.number() });
+export type BackupLine = Immutable<z.output<typeof backupLine>>;
+
 const versionStatus = z.object({
   version: count,
   latest: count,
@@ -212,6 +225,7 @@ const done = z.object({
   indexes: z.array(indexLine).optional(),
   explained: explained.optional(),
   quotas: z.array(quotaLine).optional(),
+  backups: z.array(backupLine).optional(),
   version: versionStatus.optional(),
   /** The planner report of one control partition, as defined in `actors/leader/planner/report.ts`. */
   plan: z.record(z.string(), z.unknown()).optional(),

@@ -92,13 +92,18 @@ export function encodeLocations(view: ClusterView, skip: number): unknown {
 function settingsOut({ ttlMs, indexes, valuesOf, tenantKey }: TableDef): readonly unknown[] {
   if (indexes === undefined && valuesOf === undefined && tenantKey === undefined)
     return ttlMs === undefined ? [] : [ttlMs];
-  // The fifth element is always false: libraries of 0.2 read it as `enforced`, and would then look up nulls, which
-  // unique indexes no longer contain.
-  const kept = (indexes ?? []).map(({ id, name, fields, values, enforced }) =>
-    values === undefined ? [id, name, fields] : [id, name, fields, values, false, enforced === true],
-  );
+  const kept = (indexes ?? []).map(indexOut);
   if (tenantKey !== undefined) return [ttlMs ?? null, kept, valuesOf ?? null, tenantKey];
   return valuesOf === undefined ? [ttlMs ?? null, kept] : [ttlMs ?? null, kept, valuesOf];
+}
+
+/**
+ * The fifth element is always false: libraries of 0.2 read it as `enforced`, and would then look up nulls, which unique
+ * indexes no longer contain.
+ */
+function indexOut({ id, name, fields, values, enforced, caseInsensitive }: IndexDef): readonly unknown[] {
+  if (caseInsensitive === true) return [id, name, fields, values ?? null, false, enforced === true, true];
+  return values === undefined ? [id, name, fields] : [id, name, fields, values, false, enforced === true];
 }
 
 export function decodeLocations(body: unknown): Result<LocationPage> {
@@ -186,13 +191,13 @@ function nodeFrom([id, zone, weight, up, draining, hasTransactions, version]: re
 }
 
 /** Decodes only the index fields that routers need. */
-function indexFrom([id, name, fields, values, wasEnforced, isEnforced = wasEnforced]: readonly unknown[]):
-  | IndexDef
-  | undefined {
+function indexFrom(item: readonly unknown[]): IndexDef | undefined {
+  const [id, name, fields, values, wasEnforced, isEnforced = wasEnforced, caseInsensitive] = item;
   const paths = listOf(fields, (path) => (path.every((part) => typeof part === "string") ? path : undefined));
   if (!isCount(id) || typeof name !== "string" || paths === undefined) return undefined;
-  if (typeof values !== "string") return { id, name, fields: paths };
-  return { id, name, fields: paths, unique: "table", values, ...(isEnforced === true ? { enforced: isEnforced } : {}) };
+  const index: IndexDef = { id, name, fields: paths, ...(caseInsensitive === true && { caseInsensitive }) };
+  if (typeof values !== "string") return index;
+  return { ...index, unique: "table", values, ...(isEnforced === true ? { enforced: isEnforced } : {}) };
 }
 
 function tableFrom(item: readonly unknown[]): TableDef | undefined {

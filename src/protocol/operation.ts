@@ -37,6 +37,10 @@ export interface LeadersPart<S extends z.ZodRawShape> {
   readonly leaders: "table" | "move" | "first" | "all";
   /** A feature that the leaders' protocol version must include. */
   readonly requires?: Feature;
+  /** The same, for fields that an older leader would ignore. It applies if the field is given and not false. */
+  readonly fieldsRequire?: { readonly [Field in keyof S]?: Feature };
+  /** The reply waits until every node that is up has applied the change. */
+  readonly awaitsNodes?: boolean;
   /** The body of the client's answer; by default `{done: true}`. */
   toReply?(body: Body<S>, answers: readonly Done[]): object;
   /** Whether a rejection shows that an earlier attempt, whose reply was lost, succeeded. */

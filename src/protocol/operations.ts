@@ -15,9 +15,11 @@ import { isGroup } from "../load/group.js";
 import { isName } from "../names/subjects.js";
 import { reservedUsers } from "../names/users.js";
 import { tenantKeySchema } from "../table/tenant.js";
+import { backupOperations } from "./backup-operations.js";
 import { calendarOperations } from "./calendar-operations.js";
 import { count, name as plainName, uniqueScope } from "./fields.js";
 import { at, atLeaders, atLeadersAs, type Operation, type Place } from "./operation.js";
+import { tenantOperations } from "./tenant-operations.js";
 
 const nothing = z.object({});
 const table = z.string();
@@ -118,14 +120,18 @@ export const operations = {
       fields: z.union([z.string(), z.array(z.string())]),
       /** Unique among all rows, or among those of one partition key. */
       unique: z.union([z.boolean(), uniqueScope]).optional(),
+      /** Strings that differ only in case count as equal. */
+      caseInsensitive: z.boolean().optional(),
     }),
     answer: "{index}",
-    audited: ["table", "name", "fields", "unique"],
+    audited: ["table", "name", "fields", "unique", "caseInsensitive"],
     leaders: "table",
-    asks: ({ table, name, fields, unique }) => ({
+    fieldsRequire: { caseInsensitive: "caseInsensitiveIndexes" },
+    asks: ({ table, name, fields, unique, caseInsensitive }) => ({
       kind: "createIndex",
       ...{ table, name, fields: typeof fields === "string" ? [fields] : fields },
       ...(unique === undefined || unique === false ? {} : { unique: unique === true ? "table" : unique }),
+      ...(caseInsensitive === true && { caseInsensitive }),
     }),
     toReply: ({ name }) => ({ index: name }),
   }),
@@ -141,7 +147,7 @@ export const operations = {
   indexes: atLeadersAs({
     description: "list a table's indexes and their build progress",
     body: z.strictObject({ table }),
-    answer: "{indexes: [{table, name, fields, unique, state, rows, totalRows, why?}]}",
+    answer: "{indexes: [{table, name, fields, unique, caseInsensitive?, state, rows, totalRows, why?}]}",
     leaders: "table",
     asks: ({ table }) => ({ kind: "listIndexes", table }),
     toReply: (_body, [answer]) => ({ indexes: answer?.indexes ?? [] }),
@@ -354,6 +360,8 @@ export const operations = {
     wasDone: ({ code }) => code === "UNKNOWN_PROFILE",
   }),
   ...calendarOperations,
+  ...backupOperations,
+  ...tenantOperations,
   setQuota: at("router", {
     description: "set a client group's rate and storage limits; omitted fields are unchanged, null removes a limit",
     command: "quota set",

@@ -29,6 +29,8 @@ export interface IndexDef {
   readonly fields: readonly (readonly string[])[];
   /** Scope of the uniqueness constraint, if any. */
   readonly unique?: UniqueScope | undefined;
+  /** Strings that differ only in case are the same value to this index. */
+  readonly caseInsensitive?: true | undefined;
   /**
    * For a unique index across fragments, the hidden table with one row per value. Absent if a single fragment's primary
    * can check all the rows concerned.

@@ -15,6 +15,7 @@ type Newer =
   | ("clusterVersion" | "holdVersion" | "releaseVersion" | "dropDrainedTable" | "streamMoveInterrupted")
   | ("parkedFolderDeleted" | "releaseNode" | "setCalendar")
   | ("createIndex" | "dropIndex" | "listIndexes" | "explainRead")
+  | ("reportBackup" | "removeBackup" | "listBackups" | "revokeCredentials" | "awaitNodes" | "alterTable")
   | ("setQuota" | "removeQuota" | "listQuotas" | "health");
 type Admins = { readonly [K in Exclude<AdminRequest["kind"], Newer>]: Extract<AdminRequest, { kind: K }> };
 const admin: Admins = {

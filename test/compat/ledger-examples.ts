@@ -35,7 +35,10 @@ const ids = { fragment: 16, child: 32 };
 type Newer =
   | "calendarChanged"
   | "clusterVersionRaised"
+  | "credentialsRevoked"
   | "nodeTargetChanged"
+  | "tableAltered"
+  | `backup${string}`
   | `index${string}`
   | `quota${string}`
   | `logMove${string}`;

@@ -1,0 +1,50 @@
+// Answers the administrative requests that need no ledger record.
+
+import { clusterHealth } from "../../src/health/cluster.js";
+import type { Context } from "../../src/kernel/context.js";
+import { ok, type Result } from "../../src/kernel/fault.js";
+import type { Done } from "../../src/protocol/admin.js";
+import type { AdminRequest } from "../../src/protocol/admin-codec.js";
+import { backupLines } from "./backup-reports.js";
+import { explainRead, indexLines } from "./indexes.js";
+import { moveLines } from "./moves/report.js";
+import { planReport } from "./planner/report.js";
+import { pendingPropagation } from "./propagation.js";
+import { quotaLines } from "./quotas.js";
+import type { LeaderState } from "./state.js";
+import { verifyLines } from "./verify.js";
+
+type Answer = Result<Partial<Done>>;
+
+/** Returns undefined for a request that may change the ledger. */
+export function answerQuestion(state: LeaderState, request: AdminRequest, context: Context): Answer | undefined {
+  const { view } = state.tail;
+  switch (request.kind) {
+    case "listMoves":
+      return ok({ moves: moveLines(state, request.history) });
+    case "health":
+      return ok({ health: { ...clusterHealth(view, state.sessions) } });
+    case "showPlan":
+      return ok({ plan: planReport(state, context.wallMs) });
+    case "verify":
+      return under("verify", verifyLines(state, request));
+    case "listIndexes":
+      return under("indexes", indexLines(state, request));
+    case "explainRead":
+      return under("explained", explainRead(state, request));
+    case "listQuotas":
+      return ok({ quotas: quotaLines(state, context) });
+    case "listBackups":
+      return ok({ backups: backupLines(view, state.clock.at(context.nowMs, context.wallMs)) });
+    case "awaitNodes": {
+      const fault = pendingPropagation(state, request);
+      return fault === undefined ? ok({}) : { ok: false, fault };
+    }
+    default:
+      return undefined;
+  }
+}
+
+function under<Field extends keyof Done>(field: Field, result: Result<Done[Field]>): Answer {
+  return result.ok ? ok({ [field]: result.value }) : result;
+}

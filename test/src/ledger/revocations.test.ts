@@ -1,0 +1,86 @@
+import assert from "node:assert/strict";
+import { revokeCredentials } from "../../../actors/leader/revocations.js";
+import { applyEvent, emptyView } from "../../../src/ledger/fold.js";
+import {
+  isRevoked,
+  maxCredentialLifetimeMs,
+  maxRevocations,
+  maxRevocationsById,
+  revocationKey,
+  revokedAtMs,
+} from "../../../src/ledger/revocations.js";
+import { copyView, cutSnapshot, decodeSnapshot, encodeSnapshot } from "../../../src/ledger/snapshot.js";
+import type { ClusterView } from "../../../src/ledger/view.js";
+import { encodeLocations } from "../../../src/protocol/location-codec.js";
+import { must, refused } from "../../results.js";
+
+const currentView = (): ClusterView => ({ ...emptyView(0), clusterVersion: 3 });
+
+function evaluate(view: ClusterView, timeMs: number, tenant: string, id?: string) {
+  const request = { kind: "revokeCredentials", key: revocationKey(tenant, id), isById: id !== undefined } as const;
+  return revokeCredentials(view, request, timeMs);
+}
+
+function revoke(...given: Parameters<typeof evaluate>): void {
+  for (const event of must(evaluate(...given))) applyEvent(given[0], event);
+}
+
+describe("revocations of tenant credentials", () => {
+  it("cover one credential, or those that the tenant was issued until then", () => {
+    const view = currentView();
+    revoke(view, 1000, "acme");
+    revoke(view, 1000, "zeta", "k1");
+    const revoked = (tenant: string, id: string, issuedAtMs: number) => isRevoked(view, { tenant, id, issuedAtMs });
+    assert.deepEqual([revoked("acme", "k1", 1000), revoked("acme", "k1", 1001)], [true, false]);
+    assert.deepEqual([revoked("zeta", "k1", 5000), revoked("zeta", "k2", 0)], [true, false]);
+    assert.equal(revoked("zetak", "1", 1), false);
+  });
+
+  it("advance even if the leader's clock goes back", () => {
+    const view = currentView();
+    revoke(view, 1000, "acme");
+    const credential = { tenant: "acme", id: "k", issuedAtMs: revokedAtMs(view, "acme") + 1 };
+    assert.equal(isRevoked(view, credential), false);
+    revoke(view, 500, "acme");
+    assert.equal(isRevoked(view, credential), true);
+  });
+
+  it("are forgotten only after the credentials have expired", () => {
+    const view = currentView();
+    revoke(view, 1000, "acme");
+    revoke(view, 1000, "again");
+    revoke(view, 1000 + maxCredentialLifetimeMs, "again");
+    assert.equal(revokedAtMs(view, "acme"), 1000);
+    revoke(view, 1.5 * maxCredentialLifetimeMs, "zeta");
+    assert.deepEqual([revokedAtMs(view, "acme"), revokedAtMs(view, "again") > 0], [0, true]);
+  });
+
+  it("of 10,000 tenants with long names fit in one part of a snapshot, and are not sent to clients", () => {
+    const view = currentView();
+    const tenant = (at: number): string => `${"t".repeat(1000)}${at}`;
+    for (let at = 0; at < 10_000; at++) revoke(view, 1.8e12 + at, tenant(at));
+    assert.equal(cutSnapshot(view).length, 1);
+    const loaded = must(decodeSnapshot(encodeSnapshot(copyView(view))));
+    assert.deepEqual(encodeSnapshot(loaded), encodeSnapshot(view));
+    assert.deepEqual([revokedAtMs(loaded, tenant(9999)), revokedAtMs(loaded, tenant(10_000))], [1.8e12 + 9999, 0]);
+    assert.deepEqual(encodeLocations(view, 0), encodeLocations(currentView(), 0));
+  });
+
+  it("are bounded, with room left for whole tenants", () => {
+    const view = currentView();
+    const fill = (size: number): void => {
+      for (let at = view.revocations.size; at < size; at++) view.revocations.set(`${at}`, { atMs: 1, untilMs: 9000 });
+    };
+    fill(maxRevocationsById);
+    refused(evaluate(view, 1000, "acme", "k"), "NOT_POSSIBLE", /omit id/);
+    revoke(view, 1000, "acme");
+    fill(maxRevocations);
+    refused(evaluate(view, 1000, "zeta"), "NOT_POSSIBLE", /50000 revocations/);
+    revoke(view, 2000, "acme");
+    revoke(view, 9001, "zeta");
+  });
+
+  it("need cluster version 3", () => {
+    refused(evaluate(emptyView(0), 1000, "acme"), "NOT_POSSIBLE", /upgrade status/);
+  });
+});
