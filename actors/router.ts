@@ -31,9 +31,12 @@ import {
 } from "./router/overload/admission.js";
 import { SendWindows } from "./router/overload/send-window.js";
 import { ShedReports } from "./router/overload/shed-reports.js";
+import { RangeDeletes, rangeDeletesTimer } from "./router/queries/delete-range.js";
+import { ForwardedDeletes } from "./router/queries/forwarded-deletes.js";
 import { createRequestHandler, graceTimer, type RequestHandler } from "./router/request-handler.js";
 import { createRequestTracker, type RequestTracker, routerStopping, sweepTimer } from "./router/request-tracker.js";
 import type { Services } from "./router/services.js";
+import { Subrequests } from "./router/subrequests.js";
 import { createTableChanges, type TableChanges } from "./router/table-changes.js";
 import { Transactions, transactionsTimer } from "./router/transactions/coordinator.js";
 import { createDrains, type Drains, drainTimer } from "./router/transactions/drain.js";
@@ -67,6 +70,8 @@ interface RouterState {
   readonly clusterRequests: ClusterRequests;
   readonly requestHandler: RequestHandler;
   readonly transactions: Transactions;
+  readonly rangeDeletes: RangeDeletes;
+  readonly forwardedDeletes: ForwardedDeletes;
   readonly drains: Drains;
   readonly telling: ResolutionQueue;
   stopping: boolean;
@@ -105,7 +110,13 @@ export function createRouter(config: RouterConfig, { hash }: RouterPorts): Route
   const drains = createDrains(services, survey);
   const clusterRequests = createClusterRequests({ ...services, leaders, tableChanges, survey, drains }, tickets);
   const transactions = new Transactions(services);
-  const requestHandler = createRequestHandler(services, clusterRequests, transactions, source);
+  const subrequests = new Subrequests();
+  const rangeDeletes = new RangeDeletes(tracker, (request, context) =>
+    requestHandler.startSubrequest(request, context),
+  );
+  const forwardedDeletes = new ForwardedDeletes(tracker, tickets);
+  const executors = { clusterRequests, transactions, rangeDeletes, forwardedDeletes };
+  const requestHandler: RequestHandler = createRequestHandler(services, { ...executors, subrequests, source });
   const admission: Admission = new Admission({ ...services, windows, reports, start: requestHandler.accept });
   const parts = {
     admission,
@@ -117,17 +128,17 @@ export function createRouter(config: RouterConfig, { hash }: RouterPorts): Route
     leaders,
     tableChanges,
     survey,
-    clusterRequests,
     requestHandler,
   };
-  const state: RouterState = { ...parts, transactions, drains, barrier, stopping: false };
+  const state: RouterState = { ...parts, ...executors, drains, barrier, stopping: false };
   const isIdle = (): boolean => admission.queued === 0 && tracker.waiting() === 0 && telling.open === 0;
   return {
     shedding: admission,
     mailboxLimit: config.reach === "edge" ? maxQueued.edge : limits.mailbox,
     step(message, context) {
       admission.nowMs = context.nowMs;
-      const effects = concat(dispatch(handlers, state, message, context), dispatcher.refill(context));
+      const own = concat(dispatch(handlers, state, message, context), dispatcher.refill(context));
+      const effects = subrequests.deliver(own, context);
       if (state.stopping && isIdle()) return [...effects, ...leave];
       return concat(effects, concat(tracker.arm(context), admission.arm(context)));
     },
@@ -177,6 +188,7 @@ const handlers: Handlers<RouterState, RouterMessage> = {
       state.leaders.answered(ticket, outcome, context) ??
       state.survey.answered(ticket, outcome) ??
       state.clusterRequests.answered(ticket, outcome) ??
+      state.forwardedDeletes.answered(ticket, outcome) ??
       state.barrier.answered(message, context) ??
       onViews(state, message, context)
     );
@@ -204,6 +216,8 @@ const handlers: Handlers<RouterState, RouterMessage> = {
         return leave;
       case transactionsTimer:
         return state.transactions.retry(context);
+      case rangeDeletesTimer:
+        return state.rangeDeletes.resume(context);
       case drainTimer:
         return state.drains.poll(context);
       case resolutionTimer:

@@ -1,10 +1,11 @@
 // Reads the table, operation and timeout of a request without decoding it.
 
 import { limits } from "../../src/config/limits.js";
-import { isQueryOp } from "../../src/query/decode.js";
+import { isName } from "../../src/names/subjects.js";
+import { isDataOperation } from "../../src/protocol/data-operations.js";
+import { parseScope, type TransactionScope, transactOp } from "../../src/protocol/transaction-scope.js";
 
 export const clusterTable = "_cluster";
-export const transactOp = "transact";
 
 export interface QuerySubject {
   readonly table: string;
@@ -12,6 +13,8 @@ export interface QuerySubject {
   readonly isWellFormed: boolean;
   /** False for cluster operations, transaction recovery and watches, which must keep working under overload. */
   readonly isSheddable: boolean;
+  /** For a transaction that may not use every table. */
+  readonly scope: TransactionScope | undefined;
 }
 
 const maxCachedSubjects = 1024;
@@ -21,12 +24,19 @@ export function parseSubject(subject: string): QuerySubject {
   const cached = cache.get(subject);
   if (cached !== undefined) return cached;
   const [, , table = "", ...rest] = subject.split(".");
-  const op = rest.join(".");
-  const isSheddable = table === clusterTable ? op === transactOp : isQueryOp(op) && op !== "watch";
-  const parsed = { table, op, isWellFormed: rest.length === 1 && op !== "", isSheddable };
+  const token = rest.join(".");
+  const scope = scopeOf(table, token);
+  const op = scope === undefined ? token : transactOp;
+  const isSheddable = table === clusterTable ? op === transactOp : isDataOperation(op) && op !== "watch";
+  const parsed = { table, op, isWellFormed: rest.length === 1 && op !== "", isSheddable, scope };
   if (cache.size >= maxCachedSubjects) cache.clear();
   cache.set(subject, parsed);
   return parsed;
+}
+
+function scopeOf(table: string, token: string): TransactionScope | undefined {
+  if (table === clusterTable) return parseScope(token);
+  return token === transactOp ? { writes: [table].filter(isName), reads: [] } : undefined;
 }
 
 /** The body's `deadlineMs`, if it is valid. */

@@ -7,26 +7,33 @@ import type { Effect, Effects, Request } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import { type ClientGroups, groupOf } from "../../src/load/group.js";
 import { subjects } from "../../src/names/subjects.js";
-import { decodeQuery, queryOps } from "../../src/query/decode.js";
+import { dataOperationNames, isDataOperation } from "../../src/protocol/data-operations.js";
+import { scopeFault, transactOp } from "../../src/protocol/transaction-scope.js";
+import { decodeQuery } from "../../src/query/decode.js";
 import { tablesIn } from "../../src/query/decode-transaction.js";
+import { decodeDeleteRange } from "../../src/query/delete-range.js";
 import type { Query } from "../../src/query/query.js";
 import { type ClusterRequests, needsView } from "./cluster-requests.js";
 import { unknownOperation, unknownTable } from "./errors.js";
 import type { Located, ViewSource } from "./locations.js";
 import { startAggregate } from "./queries/aggregate.js";
+import type { RangeDeletes } from "./queries/delete-range.js";
+import type { ForwardedDeletes } from "./queries/forwarded-deletes.js";
 import { startGet, startGetMany } from "./queries/get.js";
 import { phantomsOp, startPhantoms } from "./queries/phantoms.js";
 import { startScan } from "./queries/scan.js";
 import { startWatch } from "./queries/watch.js";
 import { writer } from "./queries/write.js";
-import { clusterTable, parseSubject, timeoutOf, transactOp } from "./query-subject.js";
+import { clusterTable, parseSubject, timeoutOf } from "./query-subject.js";
 import type { Arrival, PendingRequest } from "./request-tracker.js";
 import type { QueryHandler, Services } from "./services.js";
+import type { StartSubrequest, Subrequests } from "./subrequests.js";
 import type { Transactions } from "./transactions/coordinator.js";
 import { decodeMaintenanceRequest, maintainIndex } from "./transactions/index-maintenance.js";
 
 export interface RequestHandler {
   accept(request: Request, context: Context, arrival?: Arrival): Effects;
+  readonly startSubrequest: StartSubrequest;
   viewChanged(context: Context): Effects;
   expire(context: Context): Effects;
 }
@@ -57,12 +64,17 @@ export const graceTimer = "router/grace";
 /** How long to wait for an unknown table. This exceeds the usual propagation delay of the ledger. */
 const graceMs = 120;
 
-export function createRequestHandler(
-  services: Services,
-  cluster: ClusterRequests,
-  transactions: Transactions,
-  source: ViewSource,
-): RequestHandler {
+export interface RequestHandlerParts {
+  readonly clusterRequests: ClusterRequests;
+  readonly transactions: Transactions;
+  readonly rangeDeletes: RangeDeletes;
+  readonly forwardedDeletes: ForwardedDeletes;
+  readonly subrequests: Subrequests;
+  readonly source: ViewSource;
+}
+
+export function createRequestHandler(services: Services, parts: RequestHandlerParts): RequestHandler {
+  const { clusterRequests: cluster, transactions, rangeDeletes, forwardedDeletes, subrequests, source } = parts;
   const { tracker, locations, hash } = services;
   const starters: Starters = { ...readers, write: writer(transactions) };
   let waiting: Waiting[] = [];
@@ -77,6 +89,7 @@ export function createRequestHandler(
   function begin(pending: PendingRequest, table: Located, op: string, body: unknown, context: Context): Effects {
     if (op === transactOp) return onTransaction(pending, body, context);
     if (op === phantomsOp) return startPhantoms(services, pending, table, body, context);
+    if (op === "deleteRange") return onDeleteRange(pending, table, body, context);
     const query = decodeQuery(op, body, table.def, hash);
     if (!query.ok) return tracker.reject(pending, query.fault);
     tracker.setDeadline(pending, query.value.deadlineMs, context);
@@ -94,6 +107,15 @@ export function createRequestHandler(
     return starter(services, pending, table, query as Parameters<QueryHandler<K>>[3], context);
   }
 
+  /** A client validates the request before it forwards it, because encoding would alter values such as undefined. */
+  function onDeleteRange(pending: PendingRequest, { def }: Located, body: unknown, context: Context): Effects {
+    const request = decodeDeleteRange(body, { table: def, hash });
+    if (!request.ok) return tracker.reject(pending, request.fault);
+    return services.config.reach === "edge"
+      ? forwardedDeletes.forward(pending, def.name, body, request.value.deadlineMs, context)
+      : rangeDeletes.begin(pending, def.name, request.value, context);
+  }
+
   /** Starts a transaction once all its tables are known. */
   function onTransaction(pending: PendingRequest, body: unknown, context: Context): Effects {
     const tables = tablesIn(body);
@@ -106,7 +128,7 @@ export function createRequestHandler(
   }
 
   function onTable(pending: PendingRequest, table: string, op: string, body: unknown, context: Context): Effects {
-    if (!queryOps.includes(op) && op !== phantomsOp) return tracker.reject(pending, unknownOperation(op, queryOps));
+    if (!isDataOperation(op)) return tracker.reject(pending, unknownOperation(op, dataOperationNames));
     const located = tableFor(table);
     return located === undefined
       ? awaitTable(pending, table, op, body, context)
@@ -176,7 +198,7 @@ export function createRequestHandler(
       if (request.subject === subjects.settle && rows === undefined)
         return [{ kind: "reply", to: request.from, body: {} }, ...transactions.recover(request.body, context)];
       const group = groupOf(request.user, services.config.clientGroups ?? noGroups);
-      const { table, op, isWellFormed, isSheddable } = parseSubject(request.subject);
+      const { table, op, isWellFormed, isSheddable, scope } = parseSubject(request.subject);
       // Requests that are never shed must find room among queries. Watches last long, so they get only half of it.
       const reserveAccess = isSheddable ? 0 : table === clusterTable ? 1 : 0.5;
       const caller = { user: request.user, group, trace: request.trace, arrival, reserveAccess };
@@ -186,11 +208,20 @@ export function createRequestHandler(
         return [{ kind: "reply", to: request.from, body: { fault: admitted.fault } }];
       }
       if (rows !== undefined) return maintainIndex(services, transactions, admitted.value, rows, context);
-      if (!isWellFormed) return tracker.reject(admitted.value, unknownOperation(op, queryOps));
-      if (table === clusterTable && op === transactOp) return onTransaction(admitted.value, request.body, context);
+      if (!isWellFormed) return tracker.reject(admitted.value, unknownOperation(op, dataOperationNames));
+      const forbidden = scope && scopeFault(scope, request.body);
+      if (forbidden !== undefined) return tracker.reject(admitted.value, forbidden);
+      if (op === transactOp) return onTransaction(admitted.value, request.body, context);
       return table === clusterTable
         ? onCluster(admitted.value, op, request.body, context)
         : onTable(admitted.value, table, op, request.body, context);
+    },
+    startSubrequest(subrequest, context) {
+      const { parent, table, op, body, isOnly } = subrequest;
+      const from = subrequests.addressOf(subrequest);
+      const admitted = tracker.admit(from, { ...parent, arrival: undefined, reserveAccess: isOnly ? 0.5 : 0 }, context);
+      if (!admitted.ok) return [{ kind: "reply", to: from, body: { fault: admitted.fault } }];
+      return onTable(admitted.value, table, op, body, context);
     },
     viewChanged: (context) => (waiting.length === 0 ? none : checkWaiting(context)),
     expire(context) {

@@ -10,12 +10,15 @@ import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { valueOfJson } from "../../src/kernel/json-text.js";
 import { subjects } from "../../src/names/subjects.js";
 import { changeStreamOf } from "../../src/protocol/change-subjects.js";
+import { dataOperationsWith } from "../../src/protocol/data-operations.js";
 import { type BodyOf, operationNames, operations } from "../../src/protocol/operations.js";
+import { scopedSubject, transactOp } from "../../src/protocol/transaction-scope.js";
 import { type AccountLimits, accountSlots, type EdgeUser } from "./accounts.js";
 import { generatePassword, writePrivate } from "./credentials.js";
 import { changesApi, changesService, discovery, events, followingOf, queryService } from "./roles.js";
 
 export type AddUserRequest = BodyOf<"addUser">;
+type Grant = Pick<AddUserRequest, "role" | "tables" | "reads">;
 
 const userLine = operations.addUser.body.extend({
   pass: z.string().min(16),
@@ -35,33 +38,38 @@ export function infoOf({ pass: _pass, seat: _seat, ...info }: StoredUser): UserI
   return info;
 }
 
-const readOps = ["get", "getMany", "scan", "aggregate", "watch"] as const;
-const writeOps = ["put", "insert", "update", "change", "delete", "batch"] as const;
 /** Operations that every client needs for routing. They reveal the names and fragment bounds of all tables. */
 const commonOps = operationNames.filter((op) => "isCommon" in operations[op]);
 
 /** The subjects on which a role may publish, including those that reach nodes directly and save a hop. */
-export function publishOf({
-  role,
-  tables,
-  reads,
-}: Pick<AddUserRequest, "role" | "tables" | "reads">): readonly string[] {
+export function publishOf(grant: Grant): readonly string[] {
+  const { role, tables, reads } = grant;
   if (role === "operator") return [queryService, discovery, ...changesService.map(changesApi)];
   if (role === "follower")
     return [...tables, ...reads].flatMap((one) => followingOf(one === "*" ? one : changeStreamOf(one)));
-  const granted = new Set<string>(commonOps.map(subjects.cluster));
+  const granted = new Set<string>([...commonOps.map(subjects.cluster), ...Object.values(mappingsOf(grant))]);
   for (const one of [...tables, ...reads]) {
-    for (const op of readOps) granted.add(`foreshard.query.${one}.${op}`);
+    for (const op of dataOperationsWith("read")) granted.add(`foreshard.query.${one}.${op}`);
     granted.add(`foreshard.query.${one}.read.*`);
   }
   if (role === "writer") {
     for (const one of reads) granted.add(`foreshard.query.${one}.check.*`);
     for (const one of tables) {
-      for (const op of writeOps) granted.add(`foreshard.query.${one}.${op}`);
+      for (const op of dataOperationsWith("write")) granted.add(`foreshard.query.${one}.${op}`);
       granted.add(`foreshard.query.${one}.write.*`);
     }
   }
   return [...granted];
+}
+
+/**
+ * The subject mappings of a user's account. They let every role send transactions to the same subject: the server
+ * rewrites it to one that names the user's tables, and checks the permission afterwards.
+ */
+export function mappingsOf({ role, tables, reads }: Grant): Readonly<Record<string, string>> {
+  if (role !== "writer" && role !== "reader") return {};
+  const scope = role === "writer" ? { writes: tables, reads } : { writes: [], reads: [...tables, ...reads] };
+  return { [subjects.cluster(transactOp)]: scopedSubject(scope) };
 }
 
 function edgeUserOf(line: StoredUser): EdgeUser {

@@ -1,19 +1,22 @@
-// Writes the audit log of administrative requests (user, operation, time, outcome) to an append-only stream.
+// Writes the audit log of administrative requests and range deletes (user, operation, time, outcome) to an append-only
+// stream.
 // - A request is recorded before the router sees it; a single connection preserves that order.
 // - The outcome is recorded when the reply is sent.
-// - A record has only the fields that the operation declares as audited: names and numbers, never documents or
-//   passwords.
+// - A record has only names, numbers and the bounds of a range, never documents or passwords.
 // - A record that cannot be stored is logged, and the request proceeds.
 
 import type { Msg, MsgHdrs } from "nats";
+import { faultIn } from "../../../actors/router/faults.js";
+import { parseSubject } from "../../../actors/router/query-subject.js";
 import { limits } from "../../../src/config/limits.js";
+import { type Fields, fieldsOf } from "../../../src/kernel/fields.js";
 import { subjects } from "../../../src/names/subjects.js";
-import { isOperation, operationOf } from "../../../src/protocol/operations.js";
 import type { Log } from "../../platform/log.js";
 import { bodyEncodingOf, decodeBody, headersIn } from "../../runtime/body.js";
 import type { Inbox } from "../../runtime/inbox.js";
 import type { Incoming, Origin } from "../../runtime/incoming.js";
 import { appendOutcome } from "../../runtime/log.js";
+import { ruleOf } from "./audit-rules.js";
 
 export interface AuditNote {
   readonly atMs: number;
@@ -29,7 +32,6 @@ export interface AuditNote {
   readonly decision?: string;
 }
 
-const maxTextLength = 128;
 const text = new TextEncoder();
 
 export interface AuditPorts {
@@ -40,7 +42,7 @@ export interface AuditPorts {
 
 export interface Audit {
   /** Call before the router gets the request. Returns a function that records the outcome. */
-  asked(op: string, incoming: Incoming): ((decision: string) => void) | undefined;
+  asked(incoming: Incoming): ((reply: unknown) => void) | undefined;
 }
 
 export function createAudit({ inbox, router, log }: AuditPorts): Audit {
@@ -58,17 +60,21 @@ export function createAudit({ inbox, router, log }: AuditPorts): Audit {
   }
 
   return {
-    asked(op, { msg, origin }) {
-      const fields = isOperation(op) ? operationOf(op).audited : undefined;
-      if (fields === undefined) return undefined;
+    asked({ subject, msg, origin }) {
+      const { table, op } = parseSubject(subject);
+      const rule = ruleOf(table, op);
+      if (rule === undefined) return undefined;
       const named = headersIn(msg);
       // A request with invalid headers is rejected before it reaches the router, so it is not audited.
       if (!named.ok) return undefined;
       const { user, account } = origin ?? stampOf(named.value);
       const id = `${router}.${born}.${count++}`;
-      const common = { id, router, user, account, op, what: whatOf(msg, named.value, fields) };
+      const common = { id, router, user, account, op, what: rule.ofRequest(bodyOf(msg, named.value)) };
       note({ ...common, atMs: Date.now(), phase: "asked" });
-      return (decision) => note({ ...common, atMs: Date.now(), phase: "decided", decision });
+      return (reply) => {
+        const what = { ...common.what, ...rule.ofReply?.(fieldsOf(reply)) };
+        note({ ...common, what, atMs: Date.now(), phase: "decided", decision: faultIn(reply)?.code ?? "done" });
+      };
     },
   };
 }
@@ -84,23 +90,9 @@ function stampOf(named: MsgHdrs | undefined): Origin {
   }
 }
 
-function whatOf(msg: Msg, named: MsgHdrs | undefined, auditedFields: readonly string[]): Record<string, unknown> {
+function bodyOf(msg: Msg, named: MsgHdrs | undefined): Fields {
   const form = bodyEncodingOf(named);
   if (form === undefined || msg.data.byteLength > limits.requestBytes) return {};
   const body = decodeBody(msg.data, form);
-  if (!body.ok || typeof body.value !== "object" || body.value === null) return {};
-  const fields: Readonly<Record<string, unknown>> = { ...body.value };
-  const kept: Record<string, unknown> = {};
-  for (const name of auditedFields) {
-    const value = Object.hasOwn(fields, name) ? shortOf(fields[name]) : undefined;
-    if (value !== undefined) kept[name] = value;
-  }
-  return kept;
-}
-
-function shortOf(value: unknown): unknown {
-  if (typeof value === "string") return value.slice(0, maxTextLength);
-  if (typeof value === "number" || typeof value === "boolean" || value === null) return value;
-  if (Array.isArray(value)) return value.slice(0, 16).map((one) => (typeof one === "string" ? one.slice(0, 64) : "…"));
-  return undefined;
+  return body.ok ? fieldsOf(body.value) : {};
 }

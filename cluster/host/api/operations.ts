@@ -1,6 +1,6 @@
-// Service discovery metadata for table operations: a description and the shapes of request and reply.
-// The handlers are in the router; a test checks that both list the same operations.
+// Service discovery metadata for the operations on rows: a description and the shapes of request and reply.
 
+import { type DataOperationName, dataOperationNames, dataOperations } from "../../../src/protocol/data-operations.js";
 import { isQueryOp } from "../../../src/query/decode.js";
 import { shapes } from "../../../src/query/request.js";
 
@@ -11,56 +11,28 @@ export interface OperationInfo {
   readonly answer: string;
 }
 
-const words: { readonly [O in keyof typeof shapes]: Omit<OperationInfo, "body"> } = {
-  get: {
-    description: "one row by key",
-    answer: "{row: {key, version, doc} | null}",
-  },
-  getMany: {
-    description: "several rows by key, in the order of the keys",
-    answer: "{rows: [{key, version, doc} | null]}",
-  },
-  put: {
-    description: "insert or replace a row",
-    answer: "{version}",
-  },
-  insert: {
-    description: "insert a row; fails if the key exists",
-    answer: "{version}",
-  },
-  update: {
-    description: "merge a patch into a row (RFC 7386)",
-    answer: "{version}",
-  },
-  change: {
-    description: "apply atomic field operations to a row, such as increment or append",
-    answer: "{version, doc}",
-  },
-  delete: {
-    description: "delete a row",
-    answer: "{version}",
-  },
-  batch: {
-    description: "apply several writes to one table atomically",
-    answer: "{versions}",
-  },
-  scan: {
-    description: "rows of a range in key order, in pages",
-    answer: "{rows: [{key, version, doc}], cursor: string | null}",
-  },
-  aggregate: {
-    description: "count, sum, min, max, avg over a range, in groups",
-    answer: "{groups: [{group, <as>: value}], rowsSeen}",
-  },
-  watch: {
-    description: "changes after a cursor, or from now on; waits for the first",
-    answer: "{changes: [{key, version, doc | null}], cursor}",
-  },
+const answers: { readonly [O in DataOperationName]: string } = {
+  get: "{row: {key, version, doc} | null}",
+  getMany: "{rows: [{key, version, doc} | null]}",
+  put: "{version}",
+  insert: "{version}",
+  update: "{version}",
+  change: "{version, doc}",
+  delete: "{version}",
+  batch: "{versions}",
+  scan: "{rows: [{key, version, doc}], cursor: string | null}",
+  aggregate: "{groups: [{group, <as>: value}], rowsSeen}",
+  watch: "{changes: [{key, version, doc | null}], cursor}",
+  deleteRange: "{deleted, cursor: string | null}",
+  transact: "{committed}",
+  phantoms: "{marks} | {changed}",
 };
 
-/** Field names are taken from the decoders, so the two cannot diverge. */
 export const tableOperations: Readonly<Record<string, OperationInfo>> = Object.fromEntries(
-  Object.entries(words).map(([op, info]) => [op, { ...info, body: fieldsOf(op) }]),
+  dataOperationNames.map((op) => [
+    op,
+    { description: dataOperations[op].description, body: fieldsOf(op), answer: answers[op] },
+  ]),
 );
 
 function fieldsOf(op: string): string {

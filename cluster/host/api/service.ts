@@ -2,7 +2,7 @@
 // - One endpoint per operation is announced, but a single subscription receives everything, so unknown operations also
 //   get a reply. Separate subscriptions would compete with the catch-all in the same queue group.
 // - Endpoint statistics cover answered requests: count, errors, and time from arrival to reply.
-// - Administrative requests are audited before the router sees them and again on reply (`audit.ts`).
+// - Administrative requests and range deletes are audited before the router sees them and again on reply (`audit.ts`).
 // - If a service import gives two pending requests the same reply subject (`reply-tag.ts`), the later one is rejected.
 //   That uses up the subject, so the reply to the earlier one cannot reach the wrong client.
 // - The number of tracked requests is bounded; unanswered ones expire after `forgetMs`.
@@ -15,6 +15,7 @@ import type { ActorId, ReplyTo } from "../../../src/kernel/effect.js";
 import { type Fault, fault } from "../../../src/kernel/fault.js";
 import { queues, subjects } from "../../../src/names/subjects.js";
 import { bodyText, operations } from "../../../src/protocol/operations.js";
+import { transactOp } from "../../../src/protocol/transaction-scope.js";
 import type { Log } from "../../platform/log.js";
 import type { Connection } from "../../runtime/connection.js";
 import type { Inbox } from "../../runtime/inbox.js";
@@ -57,7 +58,7 @@ interface Endpoint {
 interface InFlight {
   readonly endpoint: Endpoint;
   /** Set for audited requests. */
-  readonly decided: ((decision: string) => void) | undefined;
+  readonly decided: ((reply: unknown) => void) | undefined;
   readonly startedMs: number;
   /** The reply subject, if a service import chose it. */
   readonly mapped?: string | undefined;
@@ -100,7 +101,7 @@ export function openService({ connection, inbox, requests, actor, id, version, l
       if (rejection !== undefined) return count({ endpoint, startedMs, decided: undefined }, rejection);
     }
     requests.take(receiver, incoming, (from) => {
-      const decided = audit.asked(operationOf(subject), incoming);
+      const decided = audit.asked(incoming);
       if (decided === undefined && inFlight.size >= maxTracked) return;
       inFlight.set(from, { endpoint, decided, startedMs, mapped });
       if (mapped !== undefined) mappedSubjects.add(mapped);
@@ -114,7 +115,7 @@ export function openService({ connection, inbox, requests, actor, id, version, l
 
   function endpointFor(subject: string): Endpoint {
     const { table, op } = parseSubject(subject);
-    return endpoints.get(table === clusterTable ? `_cluster.${op}` : op) ?? unknown;
+    return endpoints.get(table === clusterTable && op !== transactOp ? `_cluster.${op}` : op) ?? unknown;
   }
 
   function forget(): void {
@@ -196,14 +197,8 @@ function endpointOf(name: string, subject: string, info: OperationInfo): Endpoin
   return { name, subject, info, requests: 0, errors: 0, lastError: "", busyNanos: 0 };
 }
 
-/** The name of a cluster operation; empty for table operations, which are not audited. */
-function operationOf(subject: string): string {
-  const { table, op } = parseSubject(subject);
-  return table === clusterTable ? op : "";
-}
-
 function count({ endpoint, startedMs, decided }: InFlight, body: unknown): void {
-  decided?.(isFault(body) ? body.fault.code : "done");
+  decided?.(body);
   endpoint.requests++;
   endpoint.busyNanos += Math.round((performance.now() - startedMs) * 1e6);
   if (!isFault(body)) return;

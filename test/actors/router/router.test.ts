@@ -3,6 +3,7 @@ import type { RouterStop } from "../../../actors/router.js";
 import { tableOperations } from "../../../cluster/host/api/operations.js";
 import { limits } from "../../../src/config/limits.js";
 import { fault } from "../../../src/kernel/fault.js";
+import { dataOperationNames } from "../../../src/protocol/data-operations.js";
 import { encodeExec } from "../../../src/protocol/exec-codec.js";
 import { operationNames } from "../../../src/protocol/operations.js";
 import { queryOps } from "../../../src/query/decode.js";
@@ -409,7 +410,7 @@ describe("router: limits and refusals", () => {
     const world = ready();
     const table = world.ask("foreshard.query.users.frobnicate", {});
     assert.equal(world.fault(table).code, "UNKNOWN_OPERATION");
-    assert.deepEqual(world.fault(table).detail?.operations, queryOps);
+    assert.deepEqual(world.fault(table).detail?.operations, dataOperationNames);
     const cluster = world.ask("foreshard.query._cluster.constructor", {});
     assert.equal(world.fault(cluster).code, "UNKNOWN_OPERATION");
     assert.deepEqual(world.fault(cluster).detail?.operations, operationNames);
@@ -426,7 +427,11 @@ describe("router: limits and refusals", () => {
   });
 
   it("announces exactly the operations that it has", () => {
-    assert.deepEqual(Object.keys(tableOperations).sort(), [...queryOps].sort());
+    assert.deepEqual(Object.keys(tableOperations), dataOperationNames);
+    for (const op of queryOps) assert.ok(op in tableOperations, op);
+    const world = ready();
+    for (const op of dataOperationNames)
+      assert.equal(world.fault(world.ask(`foreshard.query.users.${op}`, { unknown: 1 })).code, "BAD_REQUEST", op);
   });
 
   it("on graceful shutdown, waits for requests in flight and then rejects the rest", () => {

@@ -22,7 +22,11 @@ describe("NATS users", () => {
     const granted = publishOf(wishOf({ user: "ann", role: "reader", tables: ["orders"] }));
     ok(granted.includes("foreshard.query.orders.get") && granted.includes("foreshard.query.orders.read.*"));
     ok(granted.includes("foreshard.query._cluster.view"));
-    strictEqual(granted.filter((subject) => /\.(put|insert|update|delete|batch|write)\b|>/.test(subject)).length, 0);
+    strictEqual(
+      granted.filter((subject) => /\.(put|insert|update|delete|deleteRange|batch|write|transact$)\b|>/.test(subject))
+        .length,
+      0,
+    );
     ok(granted.every((subject) => /^foreshard\.query\.(orders|_cluster)\./.test(subject)));
   });
 
@@ -42,6 +46,14 @@ describe("NATS users", () => {
     const granted = publishOf(wishOf({ user: "w", role: "writer", tables: ["orders"], reads: ["prices"] }));
     ok(granted.includes("foreshard.query.orders.put") && granted.includes("foreshard.query.orders.write.*"));
     ok(granted.includes("foreshard.query.prices.scan"));
+    deepStrictEqual(
+      granted.filter((subject) => /transact|deleteRange/.test(subject)),
+      [
+        "foreshard.query._cluster.transact:orders:prices",
+        "foreshard.query.orders.deleteRange",
+        "foreshard.query.orders.transact",
+      ],
+    );
     ok(!granted.some((subject) => subject.startsWith("foreshard.query.prices.") && /put|write/.test(subject)));
   });
 

@@ -1,0 +1,190 @@
+// One step of a range delete: scans pages of keys and deletes each row, until the limit or most of the time is used.
+// - A row is deleted only if it still has the version that the scan saw, so a concurrent write is never lost.
+// - Each delete is an ordinary write, which maintains unique indexes and waits for locks.
+// - The cursor passes a page only when all its rows are done, so any step can be repeated.
+// - The reply is sent when no delete is in flight. Its count is exact, unless it is an error with an unknown outcome.
+
+import { limits } from "../../../src/config/limits.js";
+import type { Context } from "../../../src/kernel/context.js";
+import { type Effect, type Effects, none } from "../../../src/kernel/effect.js";
+import { type Fault, fault, retryOf } from "../../../src/kernel/fault.js";
+import type { Fields } from "../../../src/kernel/fields.js";
+import { encodeDeleteCursor, type RangeDelete } from "../../../src/query/delete-range.js";
+import { faultIn } from "../faults.js";
+import type { PendingRequest, RequestTracker } from "../request-tracker.js";
+import type { Row } from "../rows.js";
+import type { StartSubrequest, Subrequest } from "../subrequests.js";
+
+export const rangeDeletesTimer = "router/range-deletes";
+
+/** Deletes in flight for one step, and for all steps together. */
+const maxWindow = 128;
+const sharedWindow = 512;
+/** The parts of the timeout after which a step begins no further scan, and no further delete. */
+const scanShare = 0.4;
+const deleteShare = 0.8;
+const overloadPauseMs = 20;
+/** Subrequests end at the deadline. The step outlives them, so that it can report their results. */
+const reportMs = 1000;
+/** A projection that leaves the documents out. */
+const keysOnly = ["_"];
+
+interface Step {
+  readonly pending: PendingRequest;
+  readonly table: string;
+  readonly request: RangeDelete;
+  readonly startedMs: number;
+  /** The scan cursor before which all rows are done. */
+  cursor: string | null;
+  /** The current page: its rows that are still to be deleted, last first, and the cursor after it. */
+  page: { readonly rows: Row[]; readonly next: string | null } | undefined;
+  scanned: number;
+  deleted: number;
+  hasTriedDelete: boolean;
+  inFlight: number;
+  /** Set while the step waits for the timer. */
+  overload: Fault | undefined;
+  failure: Fault | undefined;
+}
+
+export class RangeDeletes {
+  private readonly steps = new Set<Step>();
+  private isArmed = false;
+
+  constructor(
+    private readonly tracker: RequestTracker,
+    private readonly startSubrequest: StartSubrequest,
+  ) {}
+
+  begin(pending: PendingRequest, table: string, request: RangeDelete, context: Context): Effects {
+    this.tracker.setDeadline(pending, request.deadlineMs + reportMs, context);
+    const step: Step = {
+      ...{ pending, table, request, startedMs: pending.deadlineMs - pending.timeoutMs },
+      ...{ cursor: request.scanCursor, page: undefined, scanned: 0, deleted: 0, hasTriedDelete: false },
+      ...{ inFlight: 0, overload: undefined, failure: undefined },
+    };
+    this.steps.add(step);
+    return this.advance(step, context);
+  }
+
+  /** Continues the steps that were paused by an overload. */
+  resume(context: Context): Effects {
+    this.isArmed = false;
+    return [...this.steps].flatMap((step) => {
+      if (step.overload === undefined) return none;
+      if (usedShare(step, context) >= deleteShare) step.failure ??= step.overload;
+      step.overload = undefined;
+      return this.advance(step, context);
+    });
+  }
+
+  private advance(step: Step, context: Context): Effects {
+    const { page } = step;
+    if (step.pending.finished) return this.end(step, {});
+    if (step.failure !== undefined) return step.inFlight > 0 ? none : this.fail(step, step.failure);
+    if (step.overload !== undefined) return none;
+    if (page === undefined) return this.scan(step, context);
+    if (page.rows.length > 0 && (!step.hasTriedDelete || usedShare(step, context) < deleteShare))
+      return this.deleteRows(step, page.rows, context);
+    if (step.inFlight > 0) return none;
+    if (page.rows.length > 0) return this.endEarly(step);
+    if (page.next === null) return this.end(step, { deleted: step.deleted, cursor: null });
+    step.cursor = page.next;
+    step.page = undefined;
+    const isOver = step.scanned >= step.request.limit || usedShare(step, context) >= scanShare;
+    return isOver ? this.endEarly(step) : this.scan(step, context);
+  }
+
+  private scan(step: Step, context: Context): Effects {
+    const limit = Math.min(limits.scanDefaultLimit, step.request.limit - step.scanned);
+    const body = { ...step.request.range, cursor: step.cursor, limit, fields: keysOnly };
+    return this.send(step, "scan", body, context, (reply, why) => {
+      if (why !== undefined) return noteFault(step, why);
+      const rows = (reply.rows as readonly Row[]).toReversed();
+      step.scanned += rows.length;
+      step.page = { rows, next: reply.cursor as string | null };
+    });
+  }
+
+  private deleteRows(step: Step, rows: Row[], context: Context): Effects {
+    const window = Math.min(maxWindow, Math.ceil(sharedWindow / this.steps.size));
+    const effects: Effect[] = [];
+    step.hasTriedDelete = true;
+    // If the router stops now, the caller must not be told that nothing was done.
+    step.pending.adminChanges = 1;
+    while (step.inFlight < window) {
+      const row = rows.pop();
+      if (row === undefined) break;
+      const record = (_reply: Fields, why: Fault | undefined): void => {
+        if (why === undefined) step.deleted++;
+        if (why === undefined || why.code === "CONFLICT") return;
+        rows.push(row);
+        noteFault(step, why);
+      };
+      effects.push(...this.send(step, "delete", { key: row.key, ifVersion: row.version }, context, record));
+    }
+    return effects;
+  }
+
+  private send(
+    step: Step,
+    op: string,
+    fields: Fields,
+    context: Context,
+    record: (reply: Fields, why: Fault | undefined) => void,
+  ): Effects {
+    const deadlineMs = Math.max(1, Math.floor(step.startedMs + step.request.deadlineMs - context.nowMs));
+    const done: Subrequest["done"] = (reply, later) => {
+      step.inFlight--;
+      record(reply, faultIn(reply));
+      return [...this.arm(step), ...this.advance(step, later)];
+    };
+    const isOnly = step.inFlight++ === 0;
+    const body = { ...fields, deadlineMs };
+    return this.startSubrequest({ parent: step.pending, table: step.table, op, body, isOnly, done }, context);
+  }
+
+  private arm({ overload }: Step): Effects {
+    if (overload === undefined || this.isArmed) return none;
+    this.isArmed = true;
+    return [{ kind: "wake", name: rangeDeletesTimer, afterMs: overloadPauseMs }];
+  }
+
+  /** A temporary failure after some progress only ends the step. The next step reports it if it persists. */
+  private fail(step: Step, why: Fault): Effects {
+    const { deleted } = step;
+    if (isTemporary(why) && (deleted > 0 || step.cursor !== step.request.scanCursor)) return this.endEarly(step);
+    if (why.code !== "UNKNOWN_OUTCOME")
+      return this.end(step, { fault: { ...why, detail: { ...why.detail, deleted } } });
+    const message = "some rows may or may not have been deleted; it is safe to repeat the request";
+    return this.end(step, { fault: fault(why.code, message, { deleted }) });
+  }
+
+  private endEarly(step: Step): Effects {
+    return this.end(step, { deleted: step.deleted, cursor: encodeDeleteCursor(step.cursor) });
+  }
+
+  private end(step: Step, reply: object): Effects {
+    this.steps.delete(step);
+    return this.tracker.reply(step.pending, reply);
+  }
+}
+
+function usedShare({ startedMs, request }: Step, { nowMs }: Context): number {
+  return (nowMs - startedMs) / request.deadlineMs;
+}
+
+/** An unknown outcome takes precedence, because it makes the count uncertain. */
+function noteFault(step: Step, why: Fault): void {
+  if (why.code === "OVERLOADED") step.overload = why;
+  else if (step.failure === undefined || isUncertain(why)) step.failure = why;
+}
+
+/** A write that timed out and may have been applied fails with UNKNOWN_OUTCOME instead of DEADLINE_EXCEEDED. */
+function isUncertain({ code }: Fault): boolean {
+  return retryOf(code) === "ask" && code !== "DEADLINE_EXCEEDED";
+}
+
+function isTemporary(why: Fault): boolean {
+  return retryOf(why.code) !== "no" && !isUncertain(why);
+}

@@ -1,0 +1,62 @@
+// Decides which requests are audited, and which parts of them. Bodies are not validated yet, so values are shortened.
+
+import { faultIn } from "../../../actors/router/faults.js";
+import { clusterTable } from "../../../actors/router/query-subject.js";
+import { type Fields, fieldsOf, isFields } from "../../../src/kernel/fields.js";
+import { isOperation, operationOf } from "../../../src/protocol/operations.js";
+import { toExactJson } from "../../../src/query/json.js";
+
+export interface AuditRule {
+  ofRequest(body: Fields): Fields;
+  ofReply?(reply: Fields): Fields;
+}
+
+const maxTextLength = 128;
+const maxElements = 16;
+const maxElementLength = 64;
+
+/** Returns undefined for an operation that is not audited. */
+export function ruleOf(table: string, op: string): AuditRule | undefined {
+  if (table !== clusterTable) return op === "deleteRange" ? rangeDeleteRule(table) : undefined;
+  const names = isOperation(op) ? operationOf(op).audited : undefined;
+  return names && { ofRequest: (body) => picked(body, names, shortOf) };
+}
+
+/** The values of a filter are contents of documents, so only its fields are recorded. */
+function rangeDeleteRule(table: string): AuditRule {
+  return {
+    ofRequest(body) {
+      const { $tenant: tenant, ...conditions } = fieldsOf(body.filter);
+      const fields = Object.keys(conditions);
+      return {
+        table: shortOf(table),
+        ...picked({ ...body, tenant }, ["tenant", "partition", "from", "to", "prefix", "all"], shortKeyOf),
+        ...(fields.length > 0 ? { filter: shortOf(fields) } : {}),
+        ...(typeof body.cursor === "string" ? { continued: true } : {}),
+      };
+    },
+    ofReply(reply) {
+      const deleted = reply.deleted ?? faultIn(reply)?.detail?.deleted;
+      return { deleted, ...(typeof reply.cursor === "string" ? { more: true } : {}) };
+    },
+  };
+}
+
+function picked(body: Fields, names: readonly string[], shorten: (value: unknown) => unknown): Fields {
+  const entries = names.map((name) => [name, Object.hasOwn(body, name) ? shorten(body[name]) : undefined] as const);
+  return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+}
+
+function shortOf(value: unknown): unknown {
+  if (typeof value === "string") return value.slice(0, maxTextLength);
+  if (typeof value === "number" || typeof value === "boolean" || value === null) return value;
+  if (!Array.isArray(value)) return undefined;
+  return value.slice(0, maxElements).map((one) => (typeof one === "string" ? one.slice(0, maxElementLength) : "…"));
+}
+
+function shortKeyOf(value: unknown, depth = 0): unknown {
+  if (value instanceof Date) return Number.isNaN(value.getTime()) ? "…" : toExactJson(value);
+  if (value instanceof Uint8Array) return toExactJson(value.subarray(0, maxElementLength));
+  if (!Array.isArray(value)) return isFields(value) ? "…" : shortOf(value);
+  return depth < 2 ? value.slice(0, maxElements).map((part) => shortKeyOf(part, depth + 1)) : "…";
+}

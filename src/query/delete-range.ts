@@ -1,0 +1,62 @@
+// Decodes one step of a range delete.
+// JSON drops an undefined partition, so a request that selects the whole table must say so with `all`.
+
+import * as z from "zod";
+import { limits } from "../config/limits.js";
+import { fail, ok, type Result } from "../kernel/fault.js";
+import { type Fields, isFields } from "../kernel/fields.js";
+import { decodeQuery } from "./decode.js";
+import type { Target } from "./decode-parts.js";
+import { readFields, shapes } from "./request.js";
+
+const rangeMask = { partition: true, from: true, to: true, prefix: true, filter: true } as const;
+
+export const deleteRangeShape = shapes.scan.pick({ ...rangeMask, cursor: true, deadlineMs: true }).extend({
+  all: z.boolean({ error: "must be true or false" }).optional(),
+  limit: shapes.scan.shape.limit.unwrap().default(limits.scanLimit),
+});
+
+export interface RangeDelete {
+  /** The fields of the scan that finds the rows. */
+  readonly range: Fields;
+  /** The cursor of that scan; null at the beginning. */
+  readonly scanCursor: string | null;
+  /** Maximum number of rows in this step. */
+  readonly limit: number;
+  readonly deadlineMs: number;
+}
+
+/** Keeps the cursor of an unfinished first page from being empty, and a scan's cursor from being accepted. */
+const cursorPrefix = "delete.";
+
+export function encodeDeleteCursor(scanCursor: string | null): string {
+  return cursorPrefix + (scanCursor ?? "");
+}
+
+/** Whether a range is limited to a partition, a tenant or an interval of keys. */
+export function isRestricted({ partition, from, to, prefix, filter }: Fields): boolean {
+  const isEmpty = (bound: unknown) => bound === undefined || (hasLength(bound) && bound.length === 0);
+  const hasTenant = isFields(filter) && filter.$tenant !== undefined;
+  return partition !== undefined || hasTenant || to !== undefined || !isEmpty(from) || !isEmpty(prefix);
+}
+
+function hasLength(value: unknown): value is { readonly length: number } {
+  return typeof value === "string" || value instanceof Uint8Array || Array.isArray(value);
+}
+
+export function decodeDeleteRange(body: unknown, { table, hash }: Target): Result<RangeDelete> {
+  const asked = readFields(deleteRangeShape, body, "a deleteRange request");
+  if (!asked.ok) return asked;
+  const { all, cursor, limit, deadlineMs, ...range } = asked.value;
+  const [unset] = Object.entries(range).find(([, value]) => value === undefined) ?? [];
+  if (unset !== undefined) return fail("BAD_REQUEST", `${unset} of deleteRange is undefined; give a value, or omit it`);
+  if (all !== true && !isRestricted(range)) return fail("BAD_REQUEST", unrestricted);
+  if (typeof cursor === "string" && !cursor.startsWith(cursorPrefix))
+    return fail("BAD_CURSOR", "this is not a cursor of deleteRange; start again without a cursor");
+  const scanCursor = cursor?.slice(cursorPrefix.length) || null;
+  const scan = decodeQuery("scan", { ...range, cursor: scanCursor }, table, hash);
+  return scan.ok ? ok({ range, scanCursor, limit, deadlineMs }) : scan;
+}
+
+const unrestricted =
+  'deleteRange needs partition, from, to, prefix or a filter with $tenant; to delete across the whole table, add "all": true';
