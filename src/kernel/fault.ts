@@ -57,7 +57,7 @@ export const faultCodes = {
 } as const satisfies Record<string, Retry>;
 
 export type FaultCode = keyof typeof faultCodes;
-export type Detail = string | number | boolean | null | readonly Detail[];
+export type Detail = string | number | boolean | null | Date | Uint8Array | readonly Detail[];
 
 /** An error with its cause and remedy. `detail` holds machine-readable parts, e.g. `{retryAfterMs: 20}`. */
 export interface Fault {
