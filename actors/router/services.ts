@@ -49,6 +49,8 @@ export interface OperationSpec extends Pick<Operation, "onlyChecks" | "isCommitt
   readonly done: (outcome: Outcome, context: Context) => Effects;
   /** Timeout of one attempt. The default is longer for scans and aggregates. */
   readonly attemptTimeoutMs?: number;
+  /** The router chose the rows to maintain a unique index, so the caller's tenant credential does not apply. */
+  readonly isMaintenance?: boolean | undefined;
 }
 
 export function send(
