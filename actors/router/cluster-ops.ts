@@ -24,6 +24,7 @@ import { listLocks } from "./locks.js";
 import type { NodeSurvey } from "./node-survey.js";
 import { requestPause } from "./pause.js";
 import { profileLines } from "./profile-lines.js";
+import { listJournalTables, readJournal } from "./queries/journal.js";
 import type { PendingRequest } from "./request-tracker.js";
 import type { Services } from "./services.js";
 import type { TableChanges } from "./table-changes.js";
@@ -63,6 +64,8 @@ export const clusterOps: ClusterOps = {
   hot: (services, pending, { table }) => listHotKeys(services, pending, table ?? undefined),
   transactions: listLocks,
   pauseTransactions: requestPause,
+  journalTables: (services, pending) => listJournalTables(services, pending, tableLine),
+  journal: readJournal,
   createTable: ({ tableChanges }, pending, body, context) => tableChanges.createTable(pending, body, context),
   dropTable({ tableChanges, drains }, pending, body, context) {
     const drop: Drop = (later, drained) => tableChanges.dropTable(pending, body.name, later, drained);

@@ -5,6 +5,7 @@
 // - When a fragment is closed for a merge, watchers at its end are answered at once.
 
 import { limits } from "../../src/config/limits.js";
+import { JournalBuffer } from "../../src/fragment/journal.js";
 import { decodeRecord, type FragmentRecord, lsnBefore } from "../../src/fragment/record.js";
 import { visibleChanges } from "../../src/fragment/visible-changes.js";
 import type { Context } from "../../src/kernel/context.js";
@@ -21,6 +22,7 @@ import type { Slot, Watcher } from "./jobs.js";
 import { mayRead } from "./read.js";
 import { isWithinRange, withoutHarmfulDeletions } from "./stale-deletions.js";
 import type { ShardState } from "./state.js";
+import { recordTimeMs } from "./time.js";
 
 const watchersLimit = 1024;
 const answerBytes = 256 * 1024;
@@ -57,13 +59,18 @@ export function takeWatcher(
   // Only a leased primary knows where the log ends. A backup that ended earlier would miss acknowledged writes.
   const permission = fromNow ? mayRead(state, { level: "strong" }, context.nowMs) : "now";
   if (permission !== "now") return [refuse(state, slot, permission === "wait" ? stillOpening : permission)];
+  const isJournal = op.journal !== undefined;
+  if (isJournal && merged === undefined && op.afterLsn > replica.lsn && knowsEnd(state))
+    return [refuse(state, slot, fault("TRIMMED", `the log of fragment ${replica.fragment} has lost its last records`))];
   const watcher: Watcher = {
     slot,
     table: state.config.table,
     limit: Math.min(op.limit, limits.watchChanges),
     filter: op.filter,
     ended: op.ended ?? [],
-    merged,
+    // The journal includes splits, which may follow the last change.
+    merged: isJournal && merged !== undefined ? { ...merged, changedLsn: merged.rightLsn } : merged,
+    journal: op.journal && new JournalBuffer(state.config.table, op.journal),
     untilMs: context.nowMs + Math.min(op.waitMs, limits.watchWaitMs),
     sinceMs: context.nowMs,
     afterLsn: fromNow ? replica.lsn : op.afterLsn,
@@ -78,6 +85,14 @@ export function takeWatcher(
   // A poll that does not wait gets an empty reply at once.
   const isDone = op.waitMs <= 0 && watcher.ticket === 0 && state.feed.watchers.has(watcher);
   return isDone ? [...effects, ...finish(state, watcher)] : effects;
+}
+
+function knowsEnd(state: ShardState): boolean {
+  return mayRead(state, { level: "strong" }, state.stepAtMs) === "now";
+}
+
+function hasFound({ found, journal }: Watcher): boolean {
+  return found.length > 0 || journal?.isEmpty === false;
 }
 
 /** Unfiltered changes by record, computed once for all watchers served in a step. */
@@ -104,12 +119,12 @@ function serveOne(state: ShardState, watcher: Watcher, shared: Shared): Effects 
   for (const { record, seq } of recent.slice(first))
     if (!collect(watcher, record, seq, shared)) return stopBefore(state, watcher, record);
   // Reply to an expired poll now, because the next timer may be much later.
-  return watcher.found.length > 0 || watcher.untilMs <= state.stepAtMs ? finish(state, watcher) : [];
+  return hasFound(watcher) || watcher.untilMs <= state.stepAtMs ? finish(state, watcher) : [];
 }
 
 /** The reply is full, or `record` is a merge that the watcher may not pass yet. */
 function stopBefore(state: ShardState, watcher: Watcher, { mark }: FragmentRecord): Effects {
-  if (watcher.found.length > 0 || mark?.kind !== "absorb") return finish(state, watcher);
+  if (hasFound(watcher) || mark?.kind !== "absorb") return finish(state, watcher);
   const { absorb, merged = [] } = state.assignment;
   const isKnown = absorb === mark.right || merged.some(({ right }) => right === mark.right);
   if (!isKnown && state.mode.kind === "serving") {
@@ -135,14 +150,19 @@ export function dismissWatchers(state: ShardState): Effects {
 /** Adds all of the record's changes to the reply. Returns false, adding none, if they must wait for the next poll. */
 function collect(watcher: Watcher, record: FragmentRecord, seq: number, shared: Shared): boolean {
   if (record.mark?.kind === "absorb" && !watcher.ended.includes(record.mark.right)) return false;
+  if (!(watcher.journal?.add(record) ?? addChanges(watcher, record, shared))) return false;
+  watcher.afterLsn = record.lsn;
+  watcher.afterSeq = seq;
+  return true;
+}
+
+function addChanges(watcher: Watcher, record: FragmentRecord, shared: Shared): boolean {
   const found = changesFor(watcher, record, shared);
   const bytes = found.reduce((sum, { document, position }) => sum + (document?.length ?? 0) + position.length, 0);
   const isOver = watcher.found.length + found.length > watcher.limit || watcher.foundBytes + bytes > answerBytes;
   if (watcher.found.length > 0 && isOver) return false;
   watcher.found.push(...found);
   watcher.foundBytes += bytes;
-  watcher.afterLsn = record.lsn;
-  watcher.afterSeq = seq;
   return true;
 }
 
@@ -190,7 +210,7 @@ export function onWatcherRead(state: ShardState, ticket: Ticket, outcome: ReadOu
   if (!collect(watcher, asApplied(state, watcher, record.value), outcome.record.seq, new Map()))
     return stopBefore(state, watcher, record.value);
   // A long run of records without a match must be answered before the router times out, or its progress is lost.
-  const budgetMs = watcher.found.length > 0 ? readingMs : state.config.timing.askTimeoutMs / 2;
+  const budgetMs = hasFound(watcher) ? readingMs : state.config.timing.askTimeoutMs / 2;
   if (state.stepAtMs - watcher.sinceMs > budgetMs || watcher.found.length >= watcher.limit)
     return finish(state, watcher);
   return serveOne(state, watcher, new Map());
@@ -205,7 +225,7 @@ function asApplied(state: ShardState, { merged }: Watcher, record: FragmentRecor
 
 /** A lagging NATS server also reports a record as missing, so `expireWatchers` repeats the read a few times. */
 function onMissing(state: ShardState, watcher: Watcher): Effects {
-  if (watcher.found.length > 0) return finish(state, watcher);
+  if (hasFound(watcher)) return finish(state, watcher);
   if (++watcher.misses < maxMisses) return [];
   state.feed.watchers.delete(watcher);
   const fragment = watcher.merged?.right ?? state.config.fragment;
@@ -215,10 +235,15 @@ function onMissing(state: ShardState, watcher: Watcher): Effects {
 
 function finish(state: ShardState, watcher: Watcher): Effects {
   state.feed.watchers.delete(watcher);
-  const { found, afterLsn, afterSeq, merged } = watcher;
-  const { replica, mode } = state;
-  // Only a serving primary knows where the log ends.
-  const more = merged === undefined ? afterLsn < replica.lsn || mode.kind !== "serving" : afterLsn < merged.changedLsn;
+  const { found, afterLsn, afterSeq, merged, journal } = watcher;
+  const { replica, mode, stepAtMs, wiring } = state;
+  // Only a serving primary knows where the log ends. A backup relies on that, so it needs the lease too.
+  const isSure = journal === undefined ? mode.kind === "serving" : knowsEnd(state);
+  const more = merged === undefined ? afterLsn < replica.lsn || !isSure : afterLsn < merged.changedLsn;
+  const page = journal?.encode(
+    merged?.right ?? replica.fragment,
+    recordTimeMs(state, stepAtMs, stepAtMs + wiring.shared.wallOffsetMs),
+  );
   const child = merged === undefined ? replica.cut?.child : undefined;
   return [
     answer(state, watcher.slot, {
@@ -228,6 +253,7 @@ function finish(state: ShardState, watcher: Watcher): Effects {
       lastSeq: afterSeq,
       ...(more ? { more } : {}),
       ...(child === undefined ? {} : { child }),
+      ...(page === undefined ? {} : { page }),
     }),
   ];
 }

@@ -1,5 +1,6 @@
 // Types for a shard's queued and running operations and its watchers.
 
+import type { JournalBuffer } from "../../src/fragment/journal.js";
 import type { FragmentRecord } from "../../src/fragment/record.js";
 import type { Lookup } from "../../src/indexes/plan.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
@@ -80,6 +81,8 @@ export interface Watcher {
   readonly ended: readonly FragmentId[];
   /** Set if the watcher reads the log of a fragment that was merged into this one. */
   readonly merged: AbsorbedFragment | undefined;
+  /** Set if the watcher reads the journal instead of changes. */
+  readonly journal: JournalBuffer | undefined;
   readonly sinceMs: number;
   untilMs: number;
   afterLsn: number;

@@ -22,6 +22,18 @@ export function readTimeMs(state: ShardState, nowMs: number, seenMs: number): nu
   return Math.max(hereMs, Math.min(seenMs, hereMs + maxSkewMs));
 }
 
+/** How far a record's time may be ahead of cluster time. */
+const maxLeadMs = 100;
+
+/**
+ * The time in log records and the journal. Cluster time lags by the delay of a heartbeat, so the wall clock is more
+ * exact, provided that it agrees with the cluster.
+ */
+export function recordTimeMs(state: ShardState, nowMs: number, wallMs: number): number {
+  const clusterMs = timeMs(state, nowMs);
+  return Math.floor(Math.min(Math.max(wallMs, clusterMs), clusterMs + maxLeadMs));
+}
+
 /** The time and default TTL with which a write checks and sets expiry. */
 export function rowTime(state: ShardState, nowMs: number): RowTime {
   return { timeMs: timeMs(state, nowMs), ttlMs: state.config.table.ttlMs ?? Number.POSITIVE_INFINITY };

@@ -37,7 +37,7 @@ import { nextMark } from "./reshape.js";
 import { hasNoSuccessor, mustEndAnchor, submitWrites } from "./sharing.js";
 import type { ShardState } from "./state.js";
 import { isPaused } from "./table-pause.js";
-import { rowTime } from "./time.js";
+import { recordTimeMs, rowTime } from "./time.js";
 import { wake } from "./timers.js";
 import { hasExpiredRows, takeExpired } from "./ttl.js";
 import { uniqueRule } from "./unique.js";
@@ -212,6 +212,9 @@ function send(
     epoch,
     lsn: state.replica.lsn + 1,
     stampMs: nextStampMs(state, context),
+    timeMs: supports(state.assignment, "backupReports")
+      ? recordTimeMs(state, context.nowMs, context.wallMs)
+      : undefined,
     writer: state.config.writer,
     previousHash: state.replica.hash,
     rowsDelta: batch.rowsDelta,

@@ -22,6 +22,7 @@ import type {
 } from "./cluster-types.js";
 import { optionNames } from "./deprecated.js";
 import type { ProfileOptions } from "./forecasts.js";
+import type { JournalOptions, JournalReply, JournalTables } from "./journal.js";
 import { checkOptions } from "./options.js";
 import type { PublicationOptions } from "./publications.js";
 import type { QuotaInfo, QuotaOptions } from "./quotas.js";
@@ -120,6 +121,14 @@ export class Admin {
   ): Promise<{ readonly quiet: boolean; readonly kept: boolean }> {
     const { quiet, kept } = await this.ask("pauseTransactions", { token, forMs, tables });
     return { quiet: quiet === true, kept: kept === true };
+  }
+  /** @internal Used by `foreshard backup --continuous`. */
+  async journalTables(): Promise<JournalTables> {
+    return (await this.ask("journalTables", {})) as unknown as JournalTables;
+  }
+  /** @internal Used by `foreshard backup --continuous`. */
+  async journal(request: JournalOptions): Promise<JournalReply> {
+    return (await this.ask("journal", request)) as unknown as JournalReply;
   }
   /** Replaces the calendar of special days. Throws `BAD_REQUEST` if it is malformed. */
   async setCalendar(request: CalendarOptions): Promise<void> {

@@ -55,6 +55,8 @@ export interface FragmentRecord {
   readonly lsn: number;
   /** The record's timestamp, by which request ids expire. */
   readonly stampMs: number;
+  /** When the primary built the record, for point-in-time restore. Set in data records from cluster version 3. */
+  readonly timeMs?: number | undefined;
   /** `node/incarnation` of the primary. */
   readonly writer: string;
   readonly previousHash: Bytes;
@@ -80,6 +82,9 @@ const anchorFlag = 0x80;
 const taggedFlag = 0x40;
 /** Flags a continuation with a `replicaSet`. */
 const replicaSetFlag = 0x20;
+/** Flags a record that has its `timeMs` before the hash. */
+const timedFlag = 0x10;
+const timeBytes = 8;
 const changeCode = { put: 1, delete: 2, putLock: 3, deleteLock: 4 } as const;
 const hashBytes = 8;
 const headBytes = 4 + 1 + 1 + 2 + 8 + 4 + 8 + 8 + hashBytes + 4 + 8;
@@ -128,7 +133,7 @@ export function lsnBefore({ kind, lsn, mark, previousHash }: RecordBody): number
 
 export function recordSize(record: RecordBody): number {
   let size = headBytes + record.writer.length + 4 + hashBytes + markBytes(record.mark);
-  size += continuationBytes(record.continuation);
+  size += continuationBytes(record.continuation) + (record.timeMs === undefined ? 0 : timeBytes);
   size += isTagged(record) ? sectionsBytes(record.requests) : markListBytes(record.requests.legacyMarks ?? []);
   for (const change of record.changes) size += changeBytes(change);
   return size;
@@ -139,7 +144,8 @@ export function encodeRecord(record: RecordBody, hash: Hash): { readonly bytes: 
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const tagged = isTagged(record);
   const marks = record.requests.legacyMarks ?? [];
-  const flags = continuationFlags(record.continuation) | (tagged ? taggedFlag : 0);
+  const flags =
+    continuationFlags(record.continuation) | (tagged ? taggedFlag : 0) | (record.timeMs === undefined ? 0 : timedFlag);
   view.setUint32(0, magic);
   view.setUint8(4, kinds.indexOf(record.kind) | flags);
   view.setUint8(5, record.writer.length);
@@ -175,6 +181,10 @@ export function encodeRecord(record: RecordBody, hash: Hash): { readonly bytes: 
   }
   if (record.mark !== undefined) writeMark(bytes, at, record.mark);
   at += markBytes(record.mark);
+  if (record.timeMs !== undefined) {
+    view.setFloat64(at, record.timeMs);
+    at += timeBytes;
+  }
   view.setBigUint64(at, hash.h64(bytes.subarray(0, at)));
   return { bytes, hash: copyBytes(bytes, at) };
 }
@@ -186,7 +196,7 @@ export function decodeRecord(bytes: Bytes, hash: Hash): Result<FragmentRecord> {
   if (end < headBytes + 1 || view.getUint32(0) !== magic) return fail("UNDECODABLE", "not a log record");
   if (view.getBigUint64(end) !== hash.h64(bytes.subarray(0, end)))
     return fail("UNDECODABLE", "the record's checksum does not match");
-  const kind = kinds[view.getUint8(4) & ~(anchorFlag | taggedFlag | replicaSetFlag)];
+  const kind = kinds[view.getUint8(4) & ~(anchorFlag | taggedFlag | replicaSetFlag | timedFlag)];
   if (kind === undefined)
     return fail("UNDECODABLE", "the record has an unknown type; it may have been written by a newer version");
   try {
@@ -223,13 +233,15 @@ function readBody(bytes: Bytes, view: DataView, kind: RecordKind, end: number): 
   const continuation = readContinuation(view, at);
   at += continuationBytes(continuation);
   const mark = kind === "split" || kind === "absorb" ? readMark(kind, bytes.subarray(0, end), at) : undefined;
-  if (at + markBytes(mark) !== end) throw new RangeError("wrong length");
+  const isTimed = (view.getUint8(4) & timedFlag) !== 0;
+  if (at + markBytes(mark) + (isTimed ? timeBytes : 0) !== end) throw new RangeError("wrong length");
   const record: FragmentRecord = {
     kind,
     fragment: view.getFloat64(8),
     epoch: view.getUint32(16),
     lsn: view.getFloat64(20),
     stampMs: view.getFloat64(28),
+    timeMs: isTimed ? view.getFloat64(end - timeBytes) : undefined,
     writer: byteText(bytes, headBytes, headBytes + writerLength),
     previousHash: bytes.subarray(36, 36 + hashBytes),
     rowsDelta: view.getInt32(44),
@@ -243,12 +255,22 @@ function readBody(bytes: Bytes, view: DataView, kind: RecordKind, end: number): 
 
 /** Lists the fields explicitly, because objects of one shape are several times faster to create and read. */
 export function withHash(body: RecordBody, hash: Bytes): FragmentRecord {
-  const { kind, fragment, epoch, lsn, stampMs, writer, previousHash, rowsDelta, bytesDelta, requests, changes } = body;
-  return withRareParts(
-    { kind, fragment, epoch, lsn, stampMs, writer, previousHash, rowsDelta, bytesDelta, requests, changes, hash },
-    body.mark,
-    body.continuation,
-  );
+  const record: FragmentRecord = {
+    kind: body.kind,
+    fragment: body.fragment,
+    epoch: body.epoch,
+    lsn: body.lsn,
+    stampMs: body.stampMs,
+    timeMs: body.timeMs,
+    writer: body.writer,
+    previousHash: body.previousHash,
+    rowsDelta: body.rowsDelta,
+    bytesDelta: body.bytesDelta,
+    requests: body.requests,
+    changes: body.changes,
+    hash,
+  };
+  return withRareParts(record, body.mark, body.continuation);
 }
 
 function withRareParts(

@@ -133,8 +133,9 @@ const opEncoders: Encoders<Op> = {
     op.waitMs,
     op.limit,
     filterOut(op.filter),
-    ...(op.ended === undefined && op.merged === undefined ? [] : [op.ended ?? []]),
-    ...(op.merged === undefined ? [] : [op.merged]),
+    ...((op.ended ?? op.merged ?? op.journal) === undefined ? [] : [op.ended ?? []]),
+    ...((op.merged ?? op.journal) === undefined ? [] : [op.merged ?? null]),
+    ...(op.journal === undefined ? [] : [op.journal]),
   ],
 };
 
@@ -176,12 +177,13 @@ const resultEncoders: Encoders<OpResult> = {
     next ?? null,
   ],
   aggregate: ({ groups, rowsSeen }) => [opCode.aggregate, groups, rowsSeen],
-  changes: ({ changes, lastLsn, lastSeq, more, child }) => [
+  changes: ({ changes, lastLsn, lastSeq, more, child, page }) => [
     opCode.changes,
     changes.map(({ lsn, position, version, document }) => [lsn, position, version, document ?? null]),
     lastLsn,
     lastSeq,
-    ...(more === undefined && child === undefined ? [] : [more === true, child ?? null]),
+    ...((more ?? child ?? page) === undefined ? [] : [more === true, child ?? null]),
+    ...(page === undefined ? [] : [page]),
   ],
   fault: ({ fault: { code, message, detail } }) => [opCode.fault, code, message, detail ?? null],
 };
@@ -207,7 +209,7 @@ function readGroupNames(given: unknown): readonly string[] | undefined {
 }
 
 /** Maximum number of elements of an operation, by operation code. */
-const longestOps: readonly number[] = [3, 6, 9, 7, 8];
+const longestOps: readonly number[] = [3, 6, 9, 7, 9];
 const longestStep = 5;
 
 function readOp(given: unknown): Op | undefined {
@@ -284,7 +286,7 @@ function readAggregate([, from, to, filter, groupBy, aggregates, level]: Wire): 
   return read.ok ? { op: "aggregate", ...range, groupBy: groups.paths, aggregates: read.value, ...rest } : undefined;
 }
 
-function readChanges([, afterLsn, afterSeq, waitMs, limit, given, ended, merged]: Wire): Op | undefined {
+function readChanges([, afterLsn, afterSeq, waitMs, limit, given, ended, merged, journal]: Wire): Op | undefined {
   const filter = readFilter(given);
   if (filter === undefined || !isWithin(afterLsn, -1, Number.MAX_SAFE_INTEGER) || !isCount(afterSeq)) return undefined;
   if (!isAmount(waitMs) || waitMs > limits.watchWaitMs || !isWithin(limit, 1, limits.watchChanges)) return undefined;
@@ -292,6 +294,10 @@ function readChanges([, afterLsn, afterSeq, waitMs, limit, given, ended, merged]
   if (ended === undefined) return op;
   if (!Array.isArray(ended) || ended.length > maxRememberedMerges || !ended.every(isCount)) return undefined;
   if (merged === undefined) return { ...op, ended };
+  if (journal !== undefined) {
+    if ((journal !== "rows" && journal !== "locks") || (merged !== null && !isCount(merged))) return undefined;
+    return { ...op, ended, journal, ...(merged !== null && { merged }) };
+  }
   return isCount(merged) ? { ...op, ended, merged } : undefined;
 }
 
@@ -389,7 +395,7 @@ function readGroups([, groups, rowsSeen]: Wire): OpResult | undefined {
   return isBytes(groups, limits.replyBytes) && isCount(rowsSeen) ? { op: "aggregate", groups, rowsSeen } : undefined;
 }
 
-function readChanged([, given, lastLsn, lastSeq, more, child]: Wire): OpResult | undefined {
+function readChanged([, given, lastLsn, lastSeq, more, child, page]: Wire): OpResult | undefined {
   const changes = readAll(given, readChange);
   if (changes === undefined || !isCount(lastLsn) || !isCount(lastSeq)) return undefined;
   return {
@@ -399,6 +405,7 @@ function readChanged([, given, lastLsn, lastSeq, more, child]: Wire): OpResult |
     lastSeq,
     ...(more === true ? { more } : {}),
     ...(isCount(child) ? { child } : {}),
+    ...(page instanceof Uint8Array ? { page } : {}),
   };
 }
 

@@ -18,6 +18,7 @@ import { tenantKeySchema } from "../table/tenant.js";
 import { backupOperations } from "./backup-operations.js";
 import { calendarOperations } from "./calendar-operations.js";
 import { count, name as plainName, uniqueScope } from "./fields.js";
+import { journalOperations } from "./journal-operations.js";
 import { at, atLeaders, atLeadersAs, type Operation, type Place } from "./operation.js";
 import { tenantOperations } from "./tenant-operations.js";
 
@@ -228,6 +229,7 @@ export const operations = {
     }),
     answer: "{quiet, kept}",
   }),
+  ...journalOperations,
   move: atLeadersAs({
     description: "move a fragment's replica, or only its primary role, to another node",
     body: z.strictObject({

@@ -54,6 +54,8 @@ export type Op =
       readonly ended?: readonly FragmentId[];
       /** Read the log of this fragment instead, which was merged into the addressed one. */
       readonly merged?: FragmentId;
+      /** Return a page of the journal (`src/fragment/journal.ts`) instead of changes. */
+      readonly journal?: "rows" | "locks";
     };
 
 export interface FragmentOps {
@@ -122,6 +124,8 @@ export type OpResult =
       readonly more?: true;
       /** The fragment that was last split off this one. A router that does not know it has an outdated view. */
       readonly child?: FragmentId;
+      /** The page of the journal, if it was requested. */
+      readonly page?: Bytes;
     }
   | { readonly op: "fault"; readonly fault: Fault };
 

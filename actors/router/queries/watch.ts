@@ -7,7 +7,8 @@
 // - An answer without `more` has read every log to its end.
 
 import { limits } from "../../../src/config/limits.js";
-import { emptyBytes } from "../../../src/kernel/bytes.js";
+import type { JournalDetail } from "../../../src/fragment/journal.js";
+import { type Bytes, emptyBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effects, none } from "../../../src/kernel/effect.js";
 import { type Fault, fault } from "../../../src/kernel/fault.js";
@@ -30,14 +31,22 @@ const minWaitMs = 5;
 const firstWaitMs = 100;
 const maxWaitMs = 1000;
 
+/** With `journal`, the poll returns pages of the journal instead of changes. */
+type Poll = Pick<QueryOf<"watch">, "after" | "fingerprint" | "waitMs" | "limit" | "filter" | "unmatched"> & {
+  readonly journal?: JournalDetail;
+};
+
 interface Watch {
   readonly services: Services;
   readonly pending: PendingRequest;
   readonly table: Located;
-  readonly query: QueryOf<"watch">;
+  readonly query: Poll;
   marks: Map<FragmentId, WatchMark>;
   readonly changes: Change[];
+  readonly pages: Bytes[];
   bytes: number;
+  /** A page was left for the next poll. */
+  isFull: boolean;
   /** Logs with a read in flight, and those among them whose read does not wait. */
   readonly reading: Set<FragmentId>;
   readonly immediate: Set<FragmentId>;
@@ -50,7 +59,15 @@ interface Watch {
   readonly readUntilMs: number;
 }
 
-export const startWatch: QueryHandler<"watch"> = (services, pending, table, query, context) => {
+export const startWatch: QueryHandler<"watch"> = startPoll;
+
+export function startPoll(
+  services: Services,
+  pending: PendingRequest,
+  table: Located,
+  query: Poll,
+  context: Context,
+): Effects {
   // In an older view, a fragment that was merged away would look like one that was never read.
   const behind = services.locations.catchUp(table, query.after.viewSeq);
   if (behind !== undefined) return [...services.tracker.reject(pending, viewBehind), ...behind];
@@ -64,7 +81,9 @@ export const startWatch: QueryHandler<"watch"> = (services, pending, table, quer
     query,
     marks: new Map(query.after.marks.map((mark) => [mark.fragment, mark])),
     changes: [],
+    pages: [],
     bytes: 0,
+    isFull: false,
     reading: new Set(),
     immediate: new Set(),
     caughtUp: new Set(),
@@ -73,7 +92,7 @@ export const startWatch: QueryHandler<"watch"> = (services, pending, table, quer
     readUntilMs: context.nowMs + Math.max(query.waitMs, askTimeoutMs),
   };
   return advance(watch, 0, context);
-};
+}
 
 /** Answers the poll, or sends the next reads. */
 function advance(watch: Watch, lastWaitMs: number, context: Context): Effects {
@@ -81,13 +100,13 @@ function advance(watch: Watch, lastWaitMs: number, context: Context): Effects {
   if (pending.finished || watch.immediate.size > 0) return none;
   const live = services.locations.fragmentsIn(table, emptyBytes, undefined);
   if (live.length === 0) return services.tracker.reject(pending, tableGone);
-  const plan = planWatch(watch.marks, live, services.locations.mergedFragments(table));
+  const plan = planWatch(watch.marks, live, mergedFragments(watch));
   if (!plan.ok) return services.tracker.reject(pending, plan.fault);
   const { logs, marks } = plan.value;
   watch.marks = marks;
   const more = logs.some((log) => hasMore(watch, log));
   const isOver = context.nowMs >= (more ? watch.readUntilMs : watch.waitUntilMs);
-  if (watch.changes.length > 0 || isOver) return answer(watch, more);
+  if (watch.changes.length > 0 || watch.isFull || isOver) return answer(watch, more);
 
   const idle = logs.filter(({ mark, isBlocked }) => !isBlocked && !watch.reading.has(mark.fragment));
   const unread = idle.filter((log) => hasMore(watch, log));
@@ -98,6 +117,12 @@ function advance(watch: Watch, lastWaitMs: number, context: Context): Effects {
   if (waitMs > minWaitMs) return readAll(watch, idle, waitMs, context);
   if (unread.length > 0) return readAll(watch, unread, firstWaitMs, context);
   return watch.reading.size === 0 ? answer(watch, more) : none;
+}
+
+/** The journal includes splits, which may follow the last change of a merged fragment. */
+function mergedFragments({ services, table, query }: Watch): ReturnType<Services["locations"]["mergedFragments"]> {
+  const merged = services.locations.mergedFragments(table);
+  return query.journal === undefined ? merged : merged.map((one) => ({ ...one, changedLsn: one.rightLsn }));
 }
 
 function hasMore({ caughtUp }: Watch, { mark, successor, ended }: WatchedLog): boolean {
@@ -138,6 +163,7 @@ function read(watch: Watch, log: WatchedLog, waitMs: number, context: Context): 
         filter: query.unmatched === true ? tenantPart(query.filter) : query.filter,
         ...(ended.length === 0 ? {} : { ended }),
         ...(successor === mark.fragment ? {} : { merged: mark.fragment }),
+        ...(query.journal === undefined ? {} : { journal: query.journal }),
       }),
       done: (outcome, at) => onRead(watch, log, waitMs, outcome, at),
     },
@@ -167,13 +193,18 @@ function collect(
   result: Extract<OpResult, { op: "changes" }>,
 ): Fault | undefined {
   const { fragment } = mark;
-  const { changes, lastLsn, lastSeq, more, child } = result;
+  const { changes, lastLsn, lastSeq, more, child, page } = result;
   // The fragment was merged during the read, and the plan has found that nothing in it is left to read.
   if (watch.marks.get(fragment) !== mark) return undefined;
   watch.caughtUp.delete(fragment);
-  const bytes = changes.reduce((sum, { position, document }) => sum + position.length + (document?.length ?? 0), 0);
+  const bytes =
+    page?.length ?? changes.reduce((sum, { position, document }) => sum + position.length + (document?.length ?? 0), 0);
   const isOver =
     watch.bytes + bytes > limits.replyBytes / 2 || watch.changes.length + changes.length > watch.query.limit;
+  if (page !== undefined && watch.pages.length > 0 && isOver && mark.lsn !== fromNow && lastLsn !== mark.lsn) {
+    watch.isFull = true;
+    return undefined;
+  }
   const [first] = changes;
   if (first !== undefined && watch.changes.length > 0 && isOver) {
     // These changes are left for the next poll, which must not start after them.
@@ -183,6 +214,7 @@ function collect(
   if (!watch.services.tracker.reserveBytes(watch.pending, bytes)) return noRoom;
   watch.bytes += bytes;
   watch.changes.push(...changes);
+  if (page !== undefined) watch.pages.push(page);
   watch.marks.set(fragment, { fragment, lsn: lastLsn, seq: lastSeq });
   if (more !== true && (child === undefined || watch.marks.has(child))) watch.caughtUp.add(fragment);
   if (lastLsn === mark.lsn) watch.stalled.set(fragment, ended.length);
@@ -193,9 +225,11 @@ function collect(
 function answer(watch: Watch, more: boolean): Effects {
   const { services, pending, table, query } = watch;
   const place = { viewSeq: services.locations.seq(table), marks: [...watch.marks.values()] };
+  const cursor = encodeWatchCursor(query.fingerprint, place, services.hash);
+  if (query.journal !== undefined) return services.tracker.reply(pending, { pages: watch.pages, cursor, more });
   return services.tracker.reply(pending, {
     changes: watch.changes.map((change) => eventOf(watch, change)),
-    cursor: encodeWatchCursor(query.fingerprint, place, services.hash),
+    cursor,
     ...(more ? { more } : {}),
   });
 }

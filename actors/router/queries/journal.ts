@@ -1,0 +1,77 @@
+// Serves the journal (`src/fragment/journal.ts`) to a continuous backup.
+
+import { limits } from "../../../src/config/limits.js";
+import { supports } from "../../../src/config/versions.js";
+import { emptyBytes } from "../../../src/kernel/bytes.js";
+import type { Context } from "../../../src/kernel/context.js";
+import type { Effects } from "../../../src/kernel/effect.js";
+import { fault, ok, type Result } from "../../../src/kernel/fault.js";
+import { mergedInto } from "../../../src/ledger/lineage.js";
+import type { ClusterView } from "../../../src/ledger/view.js";
+import { markAt } from "../../../src/ledger/watch-marks.js";
+import type { BodyOf } from "../../../src/protocol/operations.js";
+import { decodeWatchCursor, fingerprintOf } from "../../../src/query/cursor.js";
+import type { WatchPlace } from "../../../src/query/query.js";
+import type { TableDef } from "../../../src/table/table.js";
+import { unknownTable } from "../errors.js";
+import type { Located } from "../locations.js";
+import type { PendingRequest } from "../request-tracker.js";
+import type { Services } from "../services.js";
+import { startPoll } from "./watch.js";
+
+/** Lists every table that existed when the request arrived: a backup that missed one could cut a transaction. */
+export function listJournalTables(
+  services: Services,
+  pending: PendingRequest,
+  describe: (view: ClusterView, table: TableDef) => object,
+  partition = 0,
+): Effects {
+  const { tracker, barrier, locations } = services;
+  const views = locations.views();
+  if (partition < views.length)
+    return barrier.wait(pending, partition, () => listJournalTables(services, pending, describe, partition + 1));
+  if (!views.every((view) => supports(view, "backupReports"))) return tracker.reject(pending, versionTooLow);
+  const tables = views.flatMap((view) =>
+    [...view.tables.values()].map((table) => ({
+      ...describe(view, table),
+      id: table.id,
+      ...(table.valuesOf !== undefined && { valuesOf: table.valuesOf }),
+    })),
+  );
+  return tracker.reply(pending, { tables, clusterCreatedMs: views[0]?.createdMs ?? 0 });
+}
+
+export function readJournal(
+  services: Services,
+  pending: PendingRequest,
+  { table: name, id, detail, from }: BodyOf<"journal">,
+  context: Context,
+): Effects {
+  const { tracker, locations, hash } = services;
+  const table = locations.table(name);
+  if (table?.def.id !== id) return tracker.reject(pending, unknownTable(name));
+  if (!locations.views().every((view) => supports(view, "backupReports")))
+    return tracker.reject(pending, versionTooLow);
+  const fingerprint = fingerprintOf(table.def, "journal", hash);
+  const after = namedPlace(services, table, from) ?? decodeWatchCursor(fingerprint, from, hash);
+  if (!after.ok) return tracker.reject(pending, after.fault);
+  const query = { after: after.value, fingerprint, waitMs: 0, limit: limits.watchChanges, filter: undefined };
+  return startPoll(services, pending, table, { ...query, journal: detail }, context);
+}
+
+function namedPlace({ locations }: Services, table: Located, from: string): Result<WatchPlace> | undefined {
+  if (from === "now") return ok({ viewSeq: 0, marks: [] });
+  if (from !== "start") return undefined;
+  const live = locations.fragmentsIn(table, emptyBytes, undefined);
+  const merged = mergedInto(
+    locations.mergedFragments(table),
+    live.map(({ id }) => id),
+  );
+  const all = [...live, ...merged.map(({ right, base }) => ({ id: right, base }))];
+  return ok({ viewSeq: locations.seq(table), marks: all.map(({ id, base }) => markAt(id, base?.lsn ?? 0)) });
+}
+
+const versionTooLow = fault(
+  "NOT_POSSIBLE",
+  "a continuous backup needs cluster version 3: upgrade all hosts, and see foreshard upgrade status",
+);

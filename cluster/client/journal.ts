@@ -1,0 +1,32 @@
+// Types of the operations by which a continuous backup reads the logs of all tables.
+
+import type { TableInfo } from "./cluster-types.js";
+
+export interface JournalTable extends TableInfo {
+  /** Differs between tables that had the same name. */
+  readonly id: number;
+  /** For the table of a unique index: the indexed table. */
+  readonly valuesOf?: string;
+}
+
+export interface JournalTables {
+  readonly tables: readonly JournalTable[];
+  readonly clusterCreatedMs: number;
+}
+
+export interface JournalOptions {
+  readonly table: string;
+  readonly id: number;
+  readonly detail: "rows" | "locks";
+  /** `start`, `now`, or the cursor of an earlier reply. */
+  readonly from: string;
+  readonly deadlineMs?: number;
+}
+
+export interface JournalReply {
+  /** Encoded in an internal format. */
+  readonly pages: readonly Uint8Array[];
+  readonly cursor: string;
+  /** False if the pages reach the end of every log. */
+  readonly more: boolean;
+}
