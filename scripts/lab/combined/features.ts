@@ -27,13 +27,14 @@ export const allFeatures = [
   "park",
   "tenants",
   "calendar",
+  "pitr",
 ] as const;
 export type Feature = (typeof allFeatures)[number];
 
 /** The features and request shapes that an environment can postpone. */
 export type Deferrable =
   | Extract<Feature, "ttl" | "unique" | "bulk" | "rateQuota" | "drop" | "split" | "merge" | "move">
-  | Extract<Feature, "tenants" | "calendar">
+  | Extract<Feature, "tenants" | "calendar" | "pitr">
   | "spanningBatches"
   | "startingRouters"
   | "plainFunctions"
