@@ -56,6 +56,7 @@ const files: readonly CommandFile[] = [
     commands: ["backup", "restore"],
     load: async () => (await import("./backup.js")).addBackupCommands,
   },
+  { commands: ["tenant"], load: async () => (await import("./tenants.js")).addTenantCommands },
   {
     commands: ["nodes", "ring", "fragments", "incidents", "undrain", "remove"],
     load: async () => (await import("./cluster.js")).addClusterCommands,
