@@ -3,8 +3,9 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { limits } from "../../src/config/limits.js";
-import { afterPartialWork, FaultError, notRepeatable } from "../platform/fault-error.js";
+import { FaultError, notRepeatable } from "../platform/fault-error.js";
 import { type Call, type Fields, newRequestId, withoutUndefined } from "./call.js";
+import { deleteRange } from "./delete-range.js";
 import { noteOperators } from "./operators.js";
 import { checkChange, checkOptions, checkSteps, optionRules } from "./options.js";
 import { snapshot } from "./snapshot.js";
@@ -31,8 +32,6 @@ import type {
 
 /** Maximum backoff between conflicting attempts of `modify`. */
 const maxBackoffMs = 100;
-/** A projection that leaves the documents out. */
-const noField = "_";
 
 /**
  * A handle for one table. Invalid requests throw `BAD_KEY`, `BAD_DOCUMENT`, `UNKNOWN_TABLE` and similar codes; any call
@@ -191,42 +190,12 @@ export class Table<Doc extends object = Fields> {
   }
 
   /**
-   * Deletes the matching rows of a range, page by page. Not atomic: rows written concurrently are kept, and after an
-   * error the call can be repeated to delete the rest. `deadlineMs` applies to each page and each delete. `{}` deletes
-   * all rows; an undefined or unknown option is rejected.
+   * Deletes the matching rows of a range in steps, which appear in the audit log. Not atomic: rows written concurrently
+   * are kept, and after an error the call can be repeated to delete the rest. `deadlineMs` applies to each step. `{}`
+   * deletes all rows; an undefined or unknown option is rejected.
    */
-  async deleteRange(range: DeleteRangeOptions): Promise<{ readonly deleted: number }> {
-    const where = snapshot(checkOptions("deleteRange", range, optionRules.deleteRange));
-    const deadline = withoutUndefined({ deadlineMs: where.deadlineMs });
-    let deleted = 0;
-    try {
-      let cursor: string | null = null;
-      do {
-        const page: Page<Doc> = await this.page({ ...where, fields: [noField], cursor });
-        const results = await Promise.allSettled(
-          page.rows.map(({ key, version }) => this.deleteUnchanged(key, { ...deadline, ifVersion: version })),
-        );
-        deleted += results.filter((result) => result.status === "fulfilled" && result.value).length;
-        const errors = results.flatMap((result): unknown[] => (result.status === "rejected" ? [result.reason] : []));
-        if (errors.length > 0)
-          throw errors.find((error) => error instanceof FaultError && error.retry === "ask") ?? errors[0];
-        cursor = page.cursor;
-      } while (cursor !== null);
-    } catch (error) {
-      throw deleted === 0 ? error : afterPartialWork(error, `deleted ${deleted} of the rows`, { deleted });
-    }
-    return { deleted };
-  }
-
-  /** Returns false if the row was changed or deleted concurrently. */
-  private async deleteUnchanged(key: Key, options: WriteOptions): Promise<boolean> {
-    try {
-      await this.delete(key, options);
-      return true;
-    } catch (error) {
-      if (error instanceof FaultError && error.code === "CONFLICT") return false;
-      throw error;
-    }
+  deleteRange(range: DeleteRangeOptions): Promise<{ readonly deleted: number }> {
+    return deleteRange(this.call, this.name, range);
   }
 
   /**

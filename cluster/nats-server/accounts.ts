@@ -22,6 +22,8 @@ export interface EdgeUser {
   readonly publish: readonly string[];
   /** Subjects allowed in addition to the user's inbox. */
   readonly subscribe?: readonly string[];
+  /** Subjects that the server rewrites before it checks `publish`. */
+  readonly mappings?: Readonly<Record<string, string>>;
   readonly limits?: Partial<AccountLimits>;
 }
 
@@ -155,6 +157,7 @@ function seatOf(held: EdgeUser | undefined) {
   const limits = { ...defaultSeatLimits, ...held?.limits };
   return {
     users: held === undefined ? [] : [edgeUser(held)],
+    mappings: held?.mappings ?? {},
     limits: {
       max_connections: limits.maxConnections,
       max_subscriptions: limits.maxSubscriptions,

@@ -80,6 +80,7 @@ function edgeUserOf(line: StoredUser): EdgeUser {
     user: line.user,
     pass: line.pass,
     publish: publishOf(line),
+    mappings: mappingsOf(line),
     ...(line.role === "operator" ? { subscribe: [events] } : {}),
     limits: held,
   };

@@ -20,10 +20,21 @@ describe("outcomes of library calls", () => {
 
   it("deleteRange says not carried out only if no row can have been deleted", async () => {
     const deleteWith = (second: Fields | FaultCode) =>
-      scripted([page, "UNAVAILABLE", second]).table("t").deleteRange({});
+      scripted(["UNKNOWN_OPERATION", page, "UNAVAILABLE", second]).table("t").deleteRange({});
     await assert.rejects(deleteWith("UNAVAILABLE"), { retry: "yes" });
     await assert.rejects(deleteWith("UNKNOWN_OUTCOME"), { retry: "ask" });
     await assert.rejects(deleteWith({ version: 2 }), { retry: "ask", message: /deleted 1 of the rows/ });
+  });
+
+  it("deleteRange adds up its steps, waits for a router, and reports partial work", async () => {
+    const first = { deleted: 2, cursor: "c" };
+    const deleteWith = (...answers: (Fields | FaultCode)[]) =>
+      scripted([first, ...answers])
+        .table("t")
+        .deleteRange({});
+    assert.deepEqual(await deleteWith("UNAVAILABLE", { deleted: 3, cursor: null }), { deleted: 5 });
+    assert.deepEqual(await deleteWith("FORBIDDEN", page, { version: 2 }, "CONFLICT"), { deleted: 3 });
+    await assert.rejects(deleteWith("LOG_FULL"), { retry: "ask", message: /deleted 2 of the rows/ });
   });
 
   it("an accepted index or quota is not reported as rejected when polling fails", async () => {
