@@ -155,6 +155,7 @@ const awaited: ReadonlySet<LedgerEvent["kind"]> = new Set([
   "moveStarted",
   "moveAdvanced",
   "replicasRemoved",
+  "tableAltered",
 ]);
 
 /** Passes a message to the ledger readers, and applies any resulting change of the cluster view. */

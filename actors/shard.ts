@@ -202,6 +202,8 @@ function onCheckpoint(state: ShardState, context: Context): Effects {
 
 /** Applies a ledger change: a new epoch promotes this replica, or demotes it if another node is primary. */
 function onAssign(state: ShardState, assignment: Assignment, context: Context): Effects {
+  const { table = state.config.table } = assignment;
+  if (table !== state.config.table) state.config = { ...state.config, table };
   const { indexes, epoch } = state.assignment;
   const mayDiffer = assignment.indexes !== indexes || (epoch === 0 && state.replica.indexes.length > 0);
   const adjusted = mayDiffer ? adjustIndexes(state) : none;

@@ -14,6 +14,7 @@ import { lastLsnOf } from "../../src/ledger/first-lsn.js";
 import { replicasOn, tableNamed } from "../../src/ledger/lookup.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
+import { alterTable } from "./alter-table.js";
 import { reportBackup } from "./backup-reports.js";
 import { setCalendar } from "./calendar.js";
 import type { LeaderConfig } from "./config.js";
@@ -59,6 +60,7 @@ export function evaluate(
 
 const evaluators: Evaluators = {
   createTable: (state, draft, request) => validateNewTable(state, draft, request) ?? makeTable(state, draft, request),
+  alterTable: (_state, { view }, request) => alterTable(view, request),
   dropTable,
   dropDrainedTable: (state, draft, request, context) =>
     dropTable(state, draft, { ...request, kind: "dropTable" }, context),

@@ -46,6 +46,7 @@ export function assignmentOf(
     replicaSet: hasSets ? replicaSetId([state.config.id, ...peers], state.wiring.hash) : undefined,
     seal: view.merging.has(fragment.id),
     mayShare: older.every((node) => node.state === "down" && !peers.includes(node.id)),
+    table: view.tables.get(fragment.table),
     indexes: view.tables.get(fragment.table)?.indexes,
   };
 }
@@ -92,6 +93,6 @@ export function sameAssignment(a: Assignment, b: Assignment): boolean {
     a.mayShare === b.mayShare &&
     a.seal === b.seal &&
     a.movesLog === b.movesLog &&
-    a.indexes === b.indexes
+    a.table === b.table
   );
 }

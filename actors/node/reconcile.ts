@@ -145,6 +145,7 @@ function settle(
     return mayStart(state, view, fragment, prefixes) ? start(state, view, fragment, assignment) : [];
   if (sameAssignment(slot.assignment, assignment)) return [];
   slot.assignment = assignment;
+  slot.table = assignment.table ?? slot.table;
   state.shared.assignedEpochs.set(fragment.id, assignment.epoch);
   const { segment } = slot.log;
   slot.log = logLocationOf(view, fragment.id, fragment.group);

@@ -113,7 +113,7 @@ export interface ShardSlot {
   readonly actor: ActorId;
   log: LogLocation;
   readonly prefix: number;
-  readonly table: TableDef;
+  table: TableDef;
   assignment: Assignment;
   /** The shard threw and has not been reopened yet: see `closed-replicas.ts`. */
   isClosed: boolean;

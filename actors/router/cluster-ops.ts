@@ -67,6 +67,7 @@ export const clusterOps: ClusterOps = {
   journalTables: (services, pending) => listJournalTables(services, pending, tableLine),
   journal: readJournal,
   createTable: ({ tableChanges }, pending, body, context) => tableChanges.createTable(pending, body, context),
+  alterTable: ({ tableChanges }, pending, body, context) => tableChanges.alterTable(pending, body, context),
   dropTable({ tableChanges, drains }, pending, body, context) {
     const drop: Drop = (later, drained) => tableChanges.dropTable(pending, body.name, later, drained);
     return body.force === true ? drop(context) : drains.start(pending, body.name, drop, context);

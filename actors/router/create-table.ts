@@ -58,9 +58,11 @@ export function differenceFrom(found: TableDef, request: CreateTable, replicas: 
   const differing = settings.filter(([, has, wanted]) => has !== wanted);
   if (differing.length === 0) return undefined;
   const list = differing.map(([name, has, wanted]) => `${name} ${has} instead of ${wanted}`).join(", ");
-  return fault("TABLE_EXISTS", `table ${found.name} already exists with ${list}; use its settings or another name`, {
-    differs: differing.map(([name]) => name),
-  });
+  const differs = differing.map(([name]) => name);
+  const remedy = differs.some((name) => name === "partitioning" || name === "key")
+    ? "its key and partitioning cannot be changed, so use its settings or another name"
+    : "use its settings, or change them with alterTable (foreshard table alter)";
+  return fault("TABLE_EXISTS", `table ${found.name} already exists with ${list}; ${remedy}`, { differs });
 }
 
 /** Accepts `"string"`, `{partition, sort?}` or `["string", "date"]`. The default is a string key. */

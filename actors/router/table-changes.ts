@@ -1,10 +1,13 @@
-// Creates and drops tables, and splits and merges fragments. Each operation completes when its result appears in this
-// router's view; `createTable` also waits until the fragments serve requests.
+// Creates, alters and drops tables, and splits and merges fragments. Each operation completes when its result appears
+// in this router's view. `createTable` also waits until the fragments serve requests, and `alterTable` until the nodes
+// use a new TTL or tenant key.
 
 import type { Context } from "../../src/kernel/context.js";
 import { type Effect, type Effects, none } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
 import type { Hash } from "../../src/kernel/hash.js";
+import { tableNamed } from "../../src/ledger/lookup.js";
+import { isOverridden } from "../../src/ledger/table-settings.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import { isName } from "../../src/names/subjects.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
@@ -18,7 +21,7 @@ import type { PendingRequest, RequestTracker } from "./request-tracker.js";
 import type { Drained } from "./transactions/drain.js";
 import { dropRequest } from "./transactions/drain.js";
 
-type Change<O extends "createTable" | "split" | "merge"> = (
+type Change<O extends "createTable" | "alterTable" | "split" | "merge"> = (
   pending: PendingRequest,
   body: BodyOf<O>,
   context: Context,
@@ -26,12 +29,14 @@ type Change<O extends "createTable" | "split" | "merge"> = (
 
 export interface TableChanges {
   readonly createTable: Change<"createTable">;
+  readonly alterTable: Change<"alterTable">;
   dropTable(pending: PendingRequest, name: string, context: Context, drained?: Drained): Effects;
   readonly split: Change<"split">;
   readonly merge: Change<"merge">;
   viewChanged(): Effects;
 }
 
+const nothingToAlter = fault("BAD_REQUEST", "alterTable needs at least one of ttlMs, replicas and tenantKey");
 const viewIsBehind = fault("UNAVAILABLE", "the table was not dropped: this router does not know it yet; try again");
 
 export function createTableChanges(
@@ -55,6 +60,11 @@ export function createTableChanges(
     return leaders.submit({ ...change, partition: locations.partitionOf(table), changes: true }, context);
   }
 
+  function viewOf(table: string): ClusterView | undefined {
+    const partition = locations.partitionOf(table);
+    return locations.views().find((view) => view.partition === partition);
+  }
+
   function serving(name: string): object | undefined {
     const table = locations.table(name);
     if (table === undefined) return undefined;
@@ -73,10 +83,10 @@ export function createTableChanges(
   ): Effects {
     const { table } = request;
     if (locations.table(table) === undefined) return tracker.reject(pending, unknownTable(table));
-    const partition = locations.partitionOf(table);
-    const view = (): ClusterView | undefined => locations.views().find((one) => one.partition === partition);
     const done: LeaderCall["done"] = ({ viewSeq }) =>
-      waitFor(pending, `the ${kind} of fragment ${fragment} has begun`, () => endOf(view(), kind, fragment, viewSeq));
+      waitFor(pending, `the ${kind} of fragment ${fragment} has begun`, () =>
+        endOf(viewOf(table), kind, fragment, viewSeq),
+      );
     return submit(table, { pending, request, done }, context);
   }
 
@@ -99,6 +109,16 @@ export function createTableChanges(
       // With `ifAbsent`, an existing table is treated as the result of an earlier attempt.
       const maybeDone = body.ifAbsent === true;
       return submit(name, { pending, request: request.value, maybeDone, wasDone, done }, context);
+    },
+    alterTable(pending, body, context) {
+      const { name, replicas, ttlMs, tenantKey } = body;
+      const concernsNodes = ttlMs !== undefined || tenantKey !== undefined;
+      if (!concernsNodes && replicas === undefined) return tracker.reject(pending, nothingToAlter);
+      const done: LeaderCall["done"] = ({ viewSeq }) =>
+        waitFor(pending, `table ${name} was altered`, () => alteredIn(viewOf(name), name, viewSeq));
+      const request = { kind: "alterTable", ...body } as const;
+      const call = { pending, partition: locations.partitionOf(name), request, changes: true, done };
+      return concernsNodes ? leaders.submitAndAwait(call, context, name) : leaders.submit(call, context);
     },
     dropTable(pending, name, context, drained) {
       // Only the leader can confirm that the table does not exist. A request whose precondition has expired checks that
@@ -135,6 +155,20 @@ export function createTableChanges(
       waiting = still;
       return effects;
     },
+  };
+}
+
+/** The reply for a table that was altered at `viewSeq`, or undefined while the view is older. */
+function alteredIn(view: ClusterView | undefined, name: string, viewSeq: number): object | undefined {
+  if (view === undefined || view.seq < viewSeq) return undefined;
+  const table = tableNamed(view, name);
+  if (table === undefined) return { fault: unknownTable(name) };
+  const { id, replicas, ttlMs, tenantKey } = table;
+  const fragments = (view.order.get(id) ?? []).flatMap((fragment) => view.fragments.get(fragment) ?? []);
+  return {
+    ...{ table: name, replicas, ...(ttlMs !== undefined && { ttlMs }), ...(tenantKey !== undefined && { tenantKey }) },
+    copies: Math.min(...fragments.map((fragment) => fragment.replicas.filter(({ state }) => state === "ready").length)),
+    overridden: fragments.filter((fragment) => isOverridden(fragment, replicas)).map((fragment) => fragment.id),
   };
 }
 

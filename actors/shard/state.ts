@@ -143,6 +143,8 @@ export interface ShardWiring {
 
 /** The part of the ledger's view that a replica needs. */
 export interface Assignment {
+  /** The current definition, which replaces the one in `ShardConfig`. */
+  readonly table?: TableDef | undefined;
   readonly epoch: number;
   readonly primary: NodeId;
   readonly activatedLsn: number;
@@ -251,7 +253,8 @@ export type Mode =
 export type Behind = Extract<Mode, { kind: "behind" }>;
 
 export interface ShardState extends Components {
-  readonly config: ShardConfig;
+  /** Replaced when the table is altered. */
+  config: ShardConfig;
   readonly wiring: ShardWiring;
   readonly log: LogSubject;
   readonly tickets: ShardTickets;

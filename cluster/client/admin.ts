@@ -11,6 +11,8 @@ import { type CalendarOptions, withDays } from "./calendar.js";
 import type { Call, Fields } from "./call.js";
 import type {
   AddUserOptions,
+  AlterTableOptions,
+  AlterTableResult,
   CreateIndexOptions,
   CreateTableOptions,
   CreateTableResult,
@@ -51,6 +53,13 @@ export class Admin {
     const { table, fragments, replicas, copies } = await this.ask("createTable", request);
     const made = { table: String(table), fragments: Number(fragments), replicas: Number(replicas) };
     return typeof copies === "number" ? { ...made, copies } : made;
+  }
+  /**
+   * Changes a table's default TTL, replica count or tenant key, online. Every request that starts after the call has
+   * returned uses the new TTL and tenant key. Repeating the call is harmless. Throws `UNKNOWN_TABLE`.
+   */
+  async alterTable(request: AlterTableOptions): Promise<AlterTableResult> {
+    return (await this.ask("alterTable", request)) as unknown as AlterTableResult;
   }
   /**
    * Permanently removes a table and its rows, after waiting for its open transactions. `force` does not wait, and may
@@ -285,7 +294,10 @@ export class Admin {
   }
 
   private ask(op: OperationName, body: object, renamed: FieldNames = {}): Promise<Fields> {
-    const names = [...Object.keys(operationOf(op).body.shape), ...Object.keys(renamed), "deadlineMs"];
+    const { body: schema, rejects = {} } = operationOf(op);
+    const names = [...Object.keys(schema.shape), ...Object.keys(renamed), "deadlineMs"];
+    // The router rejects these with a remedy.
+    names.push(...Object.keys({ ...body }).filter((name) => Object.hasOwn(rejects, name)));
     // Profiles have a decoder of their own, which answers BAD_PROFILE.
     if (op === "putProfile") names.push(...Object.keys({ ...body }));
     const checked = checkOptions(op, body, { names, guards: guards[op] ?? [] });

@@ -151,6 +151,26 @@ export interface CreateTableOptions extends Deadline {
   readonly minVersion?: number;
 }
 
+/** Omitted settings are unchanged. */
+export interface AlterTableOptions extends Deadline {
+  readonly name: string;
+  /** Default TTL of rows written from now on; null for none. Existing rows keep their expiry time. */
+  readonly ttlMs?: number | null;
+  /** Replicas per fragment, also for the table's unique indexes. They are added or removed in the background. */
+  readonly replicas?: number;
+  /** Null for none. It applies to existing rows too, and so changes which rows a tenant's credentials can access. */
+  readonly tenantKey?: "partition" | `prefix:${string}` | null;
+}
+
+/** The settings of a table after `alterTable`. */
+export interface AlterTableResult extends Pick<TableInfo, "replicas" | "ttlMs" | "tenantKey"> {
+  readonly table: string;
+  /** The fewest complete replicas that any fragment has now. */
+  readonly copies: number;
+  /** Fragments that keep their own replica count. `setReplicas` with 0 removes such an override. */
+  readonly overridden: readonly number[];
+}
+
 export interface CreateIndexOptions extends Deadline {
   readonly table: string;
   readonly name: string;

@@ -12,6 +12,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   ],
   "table list": ["foreshard table list", "foreshard table list --json"],
   "table describe": ["foreshard table describe users"],
+  "table alter": ["foreshard table alter sessions --ttl 1h", "foreshard table alter users --replicas 5 --ttl none"],
   "table drop": ["foreshard table drop users --yes"],
   "index create": [
     "foreshard index create users by-mail email                 look-ups by one field",

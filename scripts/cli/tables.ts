@@ -1,9 +1,11 @@
-// Implements `foreshard table create|list|describe|drop`.
+// Implements `foreshard table create|alter|list|describe|drop`.
 
-import type { Command } from "commander";
-import type { CreateTableOptions, Key, KeyTypeName } from "../../cluster/client/index.js";
+import { type Command, Option } from "commander";
+import type { AlterTableOptions } from "../../cluster/client/cluster-types.js";
+import type { CreateTableOptions, Key, KeyTypeName, TableInfo } from "../../cluster/client/index.js";
 import type { TenantKey } from "../../src/table/table.js";
 import { isTenantKey, tenantKeyRule } from "../../src/table/tenant.js";
+import { readDuration } from "../../src/text/duration.js";
 import { keyArgument, listArgument } from "./arguments.js";
 import { UsageError } from "./failure.js";
 import { commandOf } from "./operation-command.js";
@@ -18,12 +20,16 @@ interface CreateOptions extends CommonOptions {
   readonly split?: string;
   readonly replicas?: number;
   readonly tenantKey?: string;
+  readonly ttl?: string;
 }
+
+const tenantKeyHelp = "what names the tenant: partition (the partition key), or prefix:/ (its text before /)";
+const ttlHelp = "default TTL of new rows, such as 90s, 1h or 30d";
 
 const keyTypes: readonly KeyTypeName[] = ["string", "number", "date", "bytes", "tuple", "any"];
 
 export function addTableCommands(program: Command): void {
-  const table = program.command("table").description("create, list, describe and drop tables");
+  const table = program.command("table").description("create, alter, list, describe and drop tables");
   withCommon(commandOf(table, "createTable").argument("<name>"))
     .option("--range", "keep rows in key order (default: spread them by hash)")
     .option(
@@ -37,11 +43,17 @@ export function addTableCommands(program: Command): void {
       "replicas per fragment (default: 3, or as many as there are nodes)",
       positive("--replicas"),
     )
-    .option(
-      "--tenant-key <part>",
-      "what names the tenant: partition (the partition key), or prefix:/ (its text before /)",
-    )
+    .option("--tenant-key <part>", tenantKeyHelp)
+    .option("--ttl <duration>", `${ttlHelp} (default: none)`)
     .action(acting(create));
+  const altering = withCommon(commandOf(table, "alterTable").argument("<name>"))
+    .option("--ttl <duration>", `${ttlHelp}, or none; existing rows keep their expiry`)
+    .option("--replicas <count>", "replicas per fragment", positive("--replicas"))
+    .option("--tenant-key <part>", `${tenantKeyHelp}, or none`)
+    .action(acting(alter));
+  // Accepted so that the cluster rejects them with a remedy.
+  for (const flags of ["--range", "--key <types>", "--fragments <count>", "--split <keys>"])
+    altering.addOption(new Option(flags).hideHelp());
   withCommon(commandOf(table, "tables")).action(acting(list));
   withCommon(commandOf(table, "table").argument("<name>")).action(acting(describe));
   withCommon(commandOf(table, "dropTable").argument("<name>"))
@@ -59,6 +71,7 @@ async function create(name: string, options: CreateOptions): Promise<void> {
     ...(options.split === undefined ? {} : { splitAt: splitKeys(options.split) }),
     ...(options.replicas === undefined ? {} : { replicas: options.replicas }),
     ...(options.tenantKey === undefined ? {} : { tenantKey: tenantKeyOf(options.tenantKey) }),
+    ...(options.ttl === undefined || options.ttl === "none" ? {} : { ttlMs: ttlOf(options.ttl) }),
     ...deadlineOf(options),
   };
   const made = await withClient(options, (client) => client.admin.createTable(request));
@@ -66,6 +79,52 @@ async function create(name: string, options: CreateOptions): Promise<void> {
   const { table, fragments, replicas, copies = replicas } = made;
   const more = copies < replicas ? `, and ${replicas} once there are enough nodes` : "";
   await write(`table ${table} is ready: ${fragments} fragments, ${copies} replicas each${more}\n`);
+}
+
+async function alter(name: string, options: CreateOptions): Promise<void> {
+  const { ttl, replicas, tenantKey, key, range, fragments, split } = options;
+  const fixed = { key, partitioning: range, fragments, splitAt: split };
+  if ([ttl, replicas, tenantKey, ...Object.values(fixed)].every((given) => given === undefined))
+    throw new UsageError("give at least one of --ttl, --replicas and --tenant-key");
+  const request: AlterTableOptions = {
+    name,
+    ...fixed,
+    ...(ttl !== undefined && { ttlMs: ttl === "none" ? null : ttlOf(ttl) }),
+    ...(replicas !== undefined && { replicas }),
+    ...(tenantKey !== undefined && { tenantKey: tenantKey === "none" ? null : tenantKeyOf(tenantKey) }),
+    ...deadlineOf(options),
+  };
+  const altered = await withClient(options, (client) => client.admin.alterTable(request));
+  if (options.json === true) return writeJson(altered);
+  await write(`table ${name} was altered: ${settingsText(altered)}\n`);
+  if (replicas === undefined) return;
+  if (altered.overridden.length > 0)
+    await write(
+      `fragments ${altered.overridden.join(", ")} keep their own replica count; reset one with: foreshard replicas ${name}/${altered.overridden[0]} 0\n`,
+    );
+  if (altered.copies !== replicas)
+    await write(
+      `replicas are adjusted in the background, to at most one per node; see: foreshard table describe ${name}\n`,
+    );
+}
+
+/** The unit is required, because seconds that are taken for milliseconds would make rows expire early. */
+function ttlOf(text: string): number {
+  const ttlMs = /^[\d\s.]*$/.test(text) ? 0 : Math.round(readDuration(text));
+  if (ttlMs > 0) return ttlMs;
+  throw new UsageError(`--ttl must be none or a duration with a unit, such as 90s or 30d, not ${JSON.stringify(text)}`);
+}
+
+function settingsText({ tenantKey, ttlMs, replicas }: Pick<TableInfo, "tenantKey" | "ttlMs" | "replicas">): string {
+  const tenant = tenantKey === undefined ? "" : `tenant key ${tenantKey}, `;
+  return `${tenant}${ttlMs === undefined ? "" : `TTL ${exactDuration(ttlMs)}, `}${replicas} replicas`;
+}
+
+/** Uses the largest unit that needs no rounding. */
+function exactDuration(ms: number): string {
+  const units = Object.entries({ d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 });
+  const [unit, size] = units.find(([, size]) => ms % size === 0) ?? ["ms", 1];
+  return `${ms / size}${unit}`;
 }
 
 function keyTypesOf(text: string): { partition: KeyTypeName; sort?: KeyTypeName } {
@@ -107,9 +166,8 @@ async function describe(name: string, options: CommonOptions): Promise<void> {
   const { table, fragments } = await withClient(options, (client) => client.cluster.table(name));
   if (options.json === true) return writeJson({ table, fragments });
   const { partition, sort } = table.key;
-  const tenant = table.tenantKey === undefined ? "" : `, tenant key ${table.tenantKey}`;
   await write(
-    `${table.name}: partitioned by ${table.partitioning}, key ${partition}${sort === undefined ? "" : `, then ${sort}`}${tenant}, ${table.replicas} replicas, ${table.serving} of ${table.fragments} fragments available\n\n`,
+    `${table.name}: partitioned by ${table.partitioning}, key ${partition}${sort === undefined ? "" : `, then ${sort}`}, ${settingsText(table)}, ${table.serving} of ${table.fragments} fragments available\n\n`,
   );
   await writeTable(
     ["FRAGMENT", "FROM", "TO", "PRIMARY", "EPOCH", "REPLICAS"],

@@ -16,6 +16,7 @@ import { logMoveAppliers, pruneLogHistories } from "./log-moves.js";
 import { firstPhase, type MoveOutcome, type MoveView, mayFollow, pastMovesKept, phasesKept } from "./move.js";
 import { type PastReshape, pastReshapesKept } from "./reshape.js";
 import { settingsAppliers } from "./settings.js";
+import { alterTable } from "./table-settings.js";
 import type { ClusterView, FragmentView, ReplicaView } from "./view.js";
 
 const incidentsKept = 100;
@@ -152,6 +153,7 @@ const appliers: Appliers = {
     );
     for (const fragment of fragments) addFragment(view, table.id, fragment);
   },
+  tableAltered: alterTable,
   tableDropped(view, { table, lastLsn }) {
     const known = view.tables.get(table);
     if (known === undefined) return;

@@ -131,7 +131,10 @@ function missingReplicas(view: ClusterView, counts: Counts, rules: RepairRules):
   };
 }
 
-/** Picks a surplus replica: preferably on a lost or draining node, then one still filling, then on the fullest node. */
+/**
+ * Picks a surplus replica: preferably on a lost or draining node, then one still filling, then on a node that is down,
+ * then in the zone with the most replicas, then on the fullest node.
+ */
 function surplusReplica(
   view: ClusterView,
   fragment: FragmentView,
@@ -155,9 +158,13 @@ function surplusReplica(
   if (stay.length <= wanted || ready.length < wanted) return undefined;
   const filling = others.find(({ node, state }) => state === "joining" && stay.some((kept) => kept.node === node));
   if (filling !== undefined) return filling;
+  const zoneOf = ({ node }: ReplicaView): string | undefined => view.nodes.get(node)?.zone;
+  const isDown = ({ node }: ReplicaView): number => Number(view.nodes.get(node)?.state !== "up");
+  const inZone = (replica: ReplicaView): number => stay.filter((other) => zoneOf(other) === zoneOf(replica)).length;
+  const held = ({ node }: ReplicaView): number => countOn(counts, node).replicas;
   return others
     .filter((replica) => stay.includes(replica))
     .sort(
-      (a, b) => countOn(counts, b.node).replicas - countOn(counts, a.node).replicas || (a.node < b.node ? -1 : 1),
+      (a, b) => isDown(b) - isDown(a) || inZone(b) - inZone(a) || held(b) - held(a) || (a.node < b.node ? -1 : 1),
     )[0];
 }

@@ -18,6 +18,13 @@ const keyType = z.enum(["string", "number", "date", "bytes", "tuple", "any"]);
 /** The condition under which a drained table may still be dropped; see `ledger/drop-fence.ts`. */
 const dropFence = z.object({ untilMs: z.number(), leadership: z.string() });
 
+/** The settings that `alterTable` changes. Omitted ones are unchanged, and null removes one. */
+export const tableChanges = {
+  ttlMs: z.int().min(1).max(limits.ttlMs).nullable().optional(),
+  replicas: z.int().min(1).max(limits.replicas).optional(),
+  tenantKey: tenantKeySchema.nullable().optional(),
+};
+
 export const leaderRequests = [
   z.object({
     kind: z.literal("createTable"),
@@ -41,6 +48,7 @@ export const leaderRequests = [
     tenantKey: tenantKeySchema.optional(),
     minVersion: count.max(maxFirstVersion).optional(),
   }),
+  z.object({ kind: z.literal("alterTable"), name: z.string(), ...tableChanges }),
   z.object({
     kind: z.literal("dropTable"),
     name: z.string(),

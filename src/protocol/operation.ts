@@ -15,6 +15,8 @@ export interface Declared<S extends z.ZodRawShape = z.ZodRawShape> {
   readonly command?: string;
   /** Request fields besides `deadlineMs`. New operations should use `strictObject` to reject unknown ones. */
   readonly body: z.ZodObject<S>;
+  /** Fields that a caller might expect, each with the reason for rejecting it and the remedy. */
+  readonly rejects?: Readonly<Record<string, string>>;
   /** The reply's fields, for documentation. */
   readonly answer: string;
   /**

@@ -15,6 +15,7 @@ import { isGroup } from "../load/group.js";
 import { isName } from "../names/subjects.js";
 import { reservedUsers } from "../names/users.js";
 import { tenantKeySchema } from "../table/tenant.js";
+import { tableChanges } from "./admin.js";
 import { backupOperations } from "./backup-operations.js";
 import { calendarOperations } from "./calendar-operations.js";
 import { count, name as plainName, uniqueScope } from "./fields.js";
@@ -36,6 +37,9 @@ const tableNames = (least: number) =>
     .min(least)
     .max(limits.grantedTables);
 const from1to = (most: number, least = 1) => z.int().min(least).max(most).optional();
+
+const copyRemedy = "create another table, and copy the rows with foreshard export and foreshard import";
+const reshapeRemedy = "use split and merge, which work online";
 
 export const operations = {
   ping: at("router", {
@@ -105,6 +109,20 @@ export const operations = {
     }),
     answer: "{table, fragments, replicas}",
     audited: ["name", "partitioning", "fragments", "replicas"],
+  }),
+  alterTable: at("router", {
+    description: "change a table's default TTL, replica count or tenant key, online",
+    command: "table alter",
+    body: z.strictObject({ name, ...tableChanges }),
+    rejects: {
+      key: copyRemedy,
+      partitioning: copyRemedy,
+      fragments: reshapeRemedy,
+      splitAt: reshapeRemedy,
+      indexes: "use createIndex and dropIndex",
+    },
+    answer: "{table, replicas, ttlMs?, tenantKey?, copies, overridden}",
+    audited: ["name", "ttlMs", "replicas", "tenantKey"],
   }),
   dropTable: at("router", {
     description: "drop a table and all its rows",
@@ -582,6 +600,8 @@ export function decodeBody<O extends OperationName>(
   op: O,
   { deadlineMs: _, ...fields }: Readonly<Record<string, unknown>>,
 ): Result<BodyOf<O>> {
+  for (const [field, remedy] of Object.entries(operationOf(op).rejects ?? {}))
+    if (fields[field] !== undefined) return fail("BAD_REQUEST", `${op} cannot change ${field}; ${remedy}`);
   const checked = operations[op].body.safeParse(fields);
   if (checked.success) return ok(checked.data as BodyOf<O>);
   const [issue] = checked.error.issues;

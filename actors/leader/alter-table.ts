@@ -1,0 +1,37 @@
+// Turns a request to alter a table into ledger events. Repairs then add or remove replicas.
+
+import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { quoted } from "../../src/kernel/quoted.js";
+import type { LedgerEvent } from "../../src/ledger/event.js";
+import { userTableNamed } from "../../src/ledger/lookup.js";
+import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
+import type { ClusterView } from "../../src/ledger/view.js";
+import type { AdminRequest } from "../../src/protocol/admin-codec.js";
+import { tenantKeyProblem } from "../../src/table/tenant.js";
+
+export function alterTable(
+  view: ClusterView,
+  request: Extract<AdminRequest, { kind: "alterTable" }>,
+): Result<readonly LedgerEvent[]> {
+  const table = userTableNamed(view, request.name);
+  if (table === undefined) return fail("UNKNOWN_TABLE", `there is no table ${quoted(request.name)}`);
+  const unsupported = unsupportedByCluster(view, "alterTable", "altering a table");
+  if (unsupported !== undefined) return unsupported;
+  const problem = request.tenantKey == null ? undefined : tenantKeyProblem(request.tenantKey, table.key);
+  if (problem !== undefined) return fail("BAD_REQUEST", problem);
+  const replicas = request.replicas ?? table.replicas;
+  const ttlMs = changed(table.ttlMs, request.ttlMs);
+  const tenantKey = changed(table.tenantKey, request.tenantKey);
+  if (replicas === table.replicas && ttlMs === table.ttlMs && tenantKey === table.tenantKey) return ok([]);
+  const settings = { ...(ttlMs !== undefined && { ttlMs }), ...(tenantKey !== undefined && { tenantKey }) };
+  const hidden = [...view.tables.values()].filter((one) => one.valuesOf === table.name && one.replicas !== replicas);
+  return ok([
+    { kind: "tableAltered", table: table.id, replicas, ...settings },
+    ...hidden.map(({ id }) => ({ kind: "tableAltered", table: id, replicas }) as const),
+  ]);
+}
+
+/** An omitted setting is unchanged, and null removes it. */
+function changed<T>(current: T | undefined, given: T | null | undefined): T | undefined {
+  return given === undefined ? current : (given ?? undefined);
+}
