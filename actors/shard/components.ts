@@ -3,6 +3,7 @@
 import { limits } from "../../src/config/limits.js";
 import { type CopyBounds, createCopyRate } from "../../src/fragment/copy-rate.js";
 import type { FragmentRecord } from "../../src/fragment/record.js";
+import { Reservations } from "../../src/fragment/reservations.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
 import type { LogRecord, Ticket } from "../../src/kernel/effect.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
@@ -260,7 +261,10 @@ export function createComponents(bounds: CopyBounds): Components {
     ttl: createTtlScan(),
     indexing: createIndexing(),
     claims: { runs: new Map(), expired: [], ticket: 0, asked: undefined, isArmed: false, notBeforeMs: 0 },
-    locks: { entries: new Map(), rows: new Map(), released: false, isArmed: false },
+    locks: {
+      ...{ entries: new Map(), rows: new Map(), released: false, isArmed: false },
+      ...{ reservations: new Reservations(), reservationsDueMs: Number.POSITIVE_INFINITY, picked: new Map() },
+    },
     recount: undefined,
   };
 }

@@ -49,7 +49,8 @@ export function onExpiry(state: ShardState, context: Context): Effects {
 
 /** Whether writes may be waiting for more than one append: for the primary to open, rows, locks or the throttle. */
 function mayWait({ mode, replica, locks, appends }: ShardState): boolean {
-  return mode.kind !== "serving" || isSparse(replica) || locks.rows.size > 0 || appends.throttle.isLimiting;
+  const isLocked = locks.rows.size > 0 || locks.reservations.size > 0;
+  return mode.kind !== "serving" || isSparse(replica) || isLocked || appends.throttle.isLimiting;
 }
 
 function expireScans(state: ShardState, nowMs: number): Effects {

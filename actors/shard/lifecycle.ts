@@ -161,6 +161,10 @@ const componentRules: { readonly [Name in Composite]: Record<keyof Components[Na
   locks: {
     entries: { ...untilEmptied, split: dropLocksOutside },
     rows: untilEmptied,
+    // Another primary may write the rows meanwhile, so a reservation must not be confirmed afterwards.
+    reservations: { ...whileServingRange, emptied: "reset" },
+    reservationsDueMs: keep,
+    picked: whileServing,
     released: untilEmptied,
     isArmed: untilEmptied,
   },

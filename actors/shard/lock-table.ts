@@ -1,5 +1,6 @@
 // Types for a replica's in-memory lock table; see `locks.ts`.
 
+import type { Reservations } from "../../src/fragment/reservations.js";
 import type { RowLock } from "../../src/fragment/row-locks.js";
 import type { HeldRow } from "../../src/protocol/peer.js";
 import type { TransactionId } from "../../src/query/phase.js";
@@ -22,6 +23,11 @@ export interface Locks {
   readonly entries: Map<string, LockedRow>;
   /** Held locks by the position of the row; see `fragment/row-locks.ts`. */
   readonly rows: Map<string, readonly RowLock[]>;
+  readonly reservations: Reservations;
+  /** When the timer for reservations fires, on the host's monotonic clock. */
+  reservationsDueMs: number;
+  /** Rows that were handed out to `updateFirst` and may not be locked yet, by position, oldest first. */
+  readonly picked: Map<string, { readonly id: TransactionId; readonly untilMs: number }>;
   /** Locks were released in this step, so waiters must be retried. */
   released: boolean;
   isArmed: boolean;

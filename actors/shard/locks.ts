@@ -131,9 +131,22 @@ export function armLocks(state: ShardState): Effects {
     // A commit becomes visible in the next step.
     effects.push({ kind: "tell", to: config.self, message: { kind: "pulled" } });
   }
+  if (locks.reservations.size > 0) effects.push(...armReservations(state));
   if (locks.isArmed || locks.entries.size === 0 || mode.kind !== "serving") return effects;
   locks.isArmed = true;
   return [...effects, wake("recovery", checkIntervalMs)];
+}
+
+function armReservations({ locks, stepAtMs }: ShardState): Effects {
+  const dueMs = locks.reservations.nextChangeMs(stepAtMs);
+  if (dueMs >= locks.reservationsDueMs) return none;
+  locks.reservationsDueMs = dueMs;
+  return [wake("reservations", Math.max(1, Math.ceil(dueMs - stepAtMs)))];
+}
+
+export function onReservationsTimer({ locks, stepAtMs }: ShardState): void {
+  locks.reservationsDueMs = Number.POSITIVE_INFINITY;
+  locks.reservations.prune(stepAtMs);
 }
 
 function homeIn({ replica, wiring }: ShardState, entry: Position): RowRef | undefined {

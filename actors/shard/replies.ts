@@ -18,7 +18,7 @@ import { onFollowOffer, onFollowPlace } from "./follower-copy.js";
 import { onFollowerPosition } from "./follower-lag.js";
 import { onFreshAnswer } from "./freshness.js";
 import { onIndexesDurable, onIndexingTimer } from "./indexes.js";
-import { onRecoveryTimer } from "./locks.js";
+import { onRecoveryTimer, onReservationsTimer } from "./locks.js";
 import { onLoopLagTimer } from "./loop-lag.js";
 import { onOwnedRowsTimer } from "./owned-rows.js";
 import { type Opening, onOpenCopy, onOpenRead, onOpenTail, onOpenTimer, onPosition } from "./promote.js";
@@ -118,6 +118,10 @@ const timerHandlers: Record<Timer, (state: ShardState, context: Context) => Effe
     return pump(state, context);
   },
   recovery: onRecoveryTimer,
+  reservations(state, context) {
+    onReservationsTimer(state);
+    return pump(state, context);
+  },
   throttle: pump,
   ttl(state, context) {
     onTtlTimer(state, context);

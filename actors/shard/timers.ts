@@ -20,6 +20,7 @@ export type Timer =
   | "readAhead"
   | "recount"
   | "recovery"
+  | "reservations"
   | "throttle"
   | "ttl";
 

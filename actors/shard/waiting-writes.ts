@@ -1,4 +1,4 @@
-// Defers writes that wait for missing rows or locks to a later record.
+// Defers writes that wait for missing rows, locks or reservations to a later record.
 
 import { supports } from "../../src/config/versions.js";
 import type { Batch } from "../../src/fragment/batch.js";
@@ -8,12 +8,16 @@ import { ignoreNullClaims } from "../../src/query/claims.js";
 import type { OpResult } from "../../src/query/exec.js";
 import type { WriteJob } from "./jobs.js";
 import { lacksAny } from "./pull.js";
+import { reservationCheck, reserve } from "./reservations.js";
 import type { ShardState } from "./state.js";
 
 export function addTo(state: ShardState, batch: Batch, op: WriteJob["op"]): OpResult | "full" | "held" | "partial" {
-  if (op.phase === undefined) return batch.isBlocked(op) ? "held" : batch.add(op);
-  const ignoresNulls = op.phase.kind === "prepare" && supports(state.assignment, "nullsNotUnique");
-  return batch.addPhase(op.phase, ignoresNulls ? ignoreNullClaims(state.config.table, op.steps) : op.steps);
+  const { phase } = op;
+  if (phase === undefined) return batch.isBlocked(op) ? "held" : batch.add(op, reservationCheck(state, undefined));
+  if (phase.kind === "reserve") return reserve(state, op.requestId, phase, batch.updatedLocks);
+  const ignoresNulls = phase.kind === "prepare" && supports(state.assignment, "nullsNotUnique");
+  const steps = ignoresNulls ? ignoreNullClaims(state.config.table, op.steps) : op.steps;
+  return batch.addPhase(phase, steps, reservationCheck(state, phase.id));
 }
 
 export interface Waiting {

@@ -5,13 +5,13 @@
 
 import { limits } from "../config/limits.js";
 import type { Bytes } from "../kernel/bytes.js";
-import { byteText } from "../kernel/bytes.js";
-import type { Fault } from "../kernel/fault.js";
+import { byteText, sameBytes } from "../kernel/bytes.js";
+import { type Fault, fault } from "../kernel/fault.js";
 import { invariant } from "../kernel/invariant.js";
 import { claimChangesRequired } from "../query/claims.js";
 import { checkDocument } from "../query/document.js";
 import type { OpResult } from "../query/exec.js";
-import type { IdempotencyKey, Phase } from "../query/phase.js";
+import { type IdempotencyKey, isRangePhase, type Phase } from "../query/phase.js";
 import { hasDocument, type WriteStep } from "../query/query.js";
 import type { Position } from "../table/table.js";
 import { nameStep, requestIdReused, tooLarge } from "./batch-faults.js";
@@ -47,6 +47,9 @@ export interface WriteRequest {
   readonly returnDoc?: true;
 }
 
+/** Returns the first of these rows that another transaction has reserved: see `reservations.ts`. */
+export type ReservationCheck = (updates: readonly Replacement[]) => Position | undefined;
+
 export interface Batch {
   readonly changes: readonly RowChange[];
   readonly requests: RequestSet;
@@ -60,16 +63,20 @@ export interface Batch {
   findReply(request: WriteRequest): OpResult | undefined;
   /** Returns the reply, or `full` if the request needs the next record. The caller must check `isBlocked` first. */
   add(request: WriteRequest): OpResult | "full";
+  /** Returns `held` if the request must wait for a reservation. */
+  add(request: WriteRequest, reserved: ReservationCheck | undefined): OpResult | "full" | "held";
   /** Whether the request must wait for locks. Most fragments have none most of the time. */
   isBlocked(request: WriteRequest): boolean;
   /**
    * Executes a transaction phase. Returns `held` if it must wait for locks or quota, and `partial` if it has filled
    * this batch and must be added to the next one again.
    */
-  addPhase(phase: Phase, steps: readonly WriteStep[]): OpResult | "full" | "held" | "partial";
+  addPhase(phase: Phase, steps: readonly WriteStep[], reserved?: ReservationCheck): PhaseResult;
   /** Deletes the expired rows among these, as far as the record has room. */
   deleteExpired(positions: readonly Position[]): void;
 }
+
+type PhaseResult = OpResult | "full" | "held" | "partial";
 
 export type { BatchOptions, RowRule };
 
@@ -176,7 +183,9 @@ class RecordBatch implements Batch, ParticipantState {
     return found && (found.isCommitted ? "committed" : "refused");
   }
 
-  add(request: WriteRequest): OpResult | "full" {
+  add(request: WriteRequest): OpResult | "full";
+  add(request: WriteRequest, reserved: ReservationCheck | undefined): OpResult | "full" | "held";
+  add(request: WriteRequest, reserved?: ReservationCheck): OpResult | "full" | "held" {
     const repeated = this.findReply(request);
     if (repeated !== undefined) return repeated;
     const { requestId, steps } = request;
@@ -184,6 +193,7 @@ class RecordBatch implements Batch, ParticipantState {
     if (!Array.isArray(updates)) return { op: "fault", fault: updates };
     const why = this.ruleFault(updates) ?? this.claimFault(updates);
     if (why !== undefined) return { op: "fault", fault: why };
+    if (reserved?.(updates) !== undefined) return "held";
     const documents = request.returnDoc === true ? updates.map(({ change }) => change.document ?? null) : undefined;
     const result = documents && encodeResult(documents);
     let size = requestBytes(requestId.length, result);
@@ -200,13 +210,21 @@ class RecordBatch implements Batch, ParticipantState {
     return documents === undefined ? answer : { ...answer, documents };
   }
 
-  addPhase(phase: Phase, steps: readonly WriteStep[]): OpResult | "full" | "held" | "partial" {
+  addPhase(phase: Phase, steps: readonly WriteStep[], reserved?: ReservationCheck): PhaseResult {
+    invariant(!isRangePhase(phase) && phase.kind !== "pick", "the shard answers the phases that use no log record");
+    if (phase.kind === "recall") return this.recall(phase.once);
     if (phase.kind === "result") {
       const isLocked = steps.some(({ position }) => this.locksOn(position).length > 0);
       return readReceipts(phase.receipts, this.lookup) ?? (isLocked ? "held" : { op: "fault", fault: noReceipt });
     }
-    const plan = planPhase(phase, steps, this);
-    if (plan === "wait") return "held";
+    const planned = planPhase(phase, steps, this);
+    if (planned === "wait") return "held";
+    // A prepare may hold locks elsewhere that the owner of the reservation waits for, so it must not wait in turn.
+    const row = planned.intents && reserved?.(planned.intents.map((change) => this.updateOf(change)));
+    const plan =
+      row === undefined
+        ? planned
+        : voteNo({ state: "busy", step: steps.findIndex(({ position }) => sameBytes(position, row)) });
     if (!this.hasRoom(sizeOf(plan), plan.changes.length + (plan.rows?.length ?? 0))) return "full";
     const overQuota =
       plan.intents &&
@@ -220,6 +238,13 @@ class RecordBatch implements Batch, ParticipantState {
     if (taken.isPartial === true) return "partial";
     const documents = preparedDocuments(phase, steps, this);
     return { op: "write", versions: [], vote: taken.told, ...(documents && { documents }) };
+  }
+
+  private recall(once: IdempotencyKey): OpResult {
+    const wasApplied = this.wasApplied(once);
+    if (wasApplied !== true) return { op: "fault", fault: wasApplied || notApplied };
+    const documents = this.lookup.find(once.requestId)?.documents;
+    return { op: "write", versions: [], vote: { state: "repeated" }, ...(documents && { documents }) };
   }
 
   private appendPlan(phase: Phase, plan: Plan): void {
@@ -260,9 +285,10 @@ class RecordBatch implements Batch, ParticipantState {
       this.lookup.addReceipts({ ...run, ...(result && { result }) }, documents);
     }
     if (once === undefined) return;
-    const { requestId, digest, writes: count, returnDoc } = once;
+    const { requestId, digest, writes: count, returnDoc, chosen } = once;
     const isCached = receipts.some((receipt) => receipt?.returnDoc);
-    const documents = returnDoc && !isCached ? documentsOf(rows.slice(0, count)) : undefined;
+    const returned = returnDoc && !isCached ? documentsOf(rows.slice(0, count)) : undefined;
+    const documents = chosen === undefined ? returned : [chosen];
     const result = documents && encodeResult(documents);
     if (result !== undefined) this.bytes += requestBytes(requestId.length, result);
     this.lookup.addWrite({ requestId, first, count, digest, ...(result && { result }) }, documents);
@@ -351,6 +377,8 @@ interface RowUpdate extends Replacement {
   readonly name: string;
 }
 
+/** Like every NOT_FOUND, it is sent only by a primary that may serve strong reads. */
+const notApplied = fault("NOT_FOUND", "no request with this id was applied");
 const absentRow: Stored = { version: 0, document: undefined };
 
 function documentsOf(rows: readonly RowChange[]): readonly (Bytes | null)[] {

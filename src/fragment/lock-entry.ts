@@ -40,6 +40,8 @@ export type LockEntry =
       /** The idempotency key. Stored with one written row of each table. */
       readonly once?: IdempotencyKey;
       readonly receipt?: Receipt;
+      /** Stored with the primary lock: only the coordinator may propose a commit. */
+      readonly needsDecision?: true;
     }
   /** The commit decision, which the primary lock keeps until all participants have learned it. */
   | { readonly state: "committed"; readonly home: RowRef; readonly others: readonly RowRef[] };
@@ -89,11 +91,13 @@ export function encodeLockEntry(entry: LockEntry, format: RecordFormat): Bytes {
   const home = encodeRowRef(entry.home);
   const others = entry.others?.map(encodeRowRef) ?? null;
   if (entry.state === "committed") return joinBytes(head, pack([codes.committed, home, others]));
-  const { document, once, receipt } = entry;
+  const { document, once, receipt, needsDecision } = entry;
   const code = document === undefined ? codes.read : codes.held;
   const row = document === undefined ? unchanged : document;
   const wire = [code, home, others, row, once === undefined ? null : encodeIdempotencyKey(once)];
   if (receipt !== undefined) wire.push(encodeReceipts({ ...receipt, rows: [receipt.row] }));
+  else if (needsDecision) wire.push(null);
+  if (needsDecision) wire.push(true);
   return joinBytes(head, pack(wire));
 }
 
@@ -109,7 +113,7 @@ export function decodeLockEntry(stored: Bytes): LockEntry | undefined {
   const read = unpack(stored.subarray(payloadStart(stored, 0)));
   const wire = read.ok ? read.value : undefined;
   if (!Array.isArray(wire)) return undefined;
-  const [code, givenHome, givenOthers, document, givenOnce, givenReceipt] = wire as unknown[];
+  const [code, givenHome, givenOthers, document, givenOnce, givenReceipt, needsDecision] = wire as unknown[];
   const home = decodeRowRef(givenHome);
   const others = givenOthers === null ? undefined : decodeRowRefs(givenOthers);
   if (home === undefined) return undefined;
@@ -124,6 +128,7 @@ export function decodeLockEntry(stored: Bytes): LockEntry | undefined {
     ...(others === undefined ? {} : { others }),
     ...(once === undefined ? {} : { once }),
     ...(receipt === undefined ? {} : { receipt }),
+    ...(needsDecision === true && { needsDecision }),
   };
 }
 

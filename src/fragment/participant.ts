@@ -5,6 +5,7 @@
 //       └── failed prepare, ask or end ──▶ remembered as refused: later prepares are rejected
 //
 // - A transaction is committed as soon as all of its rows are locked. Recovery must therefore query all of them.
+//   The exception is one with `needsDecision`, which is committed only by the coordinator's proposal at the home.
 // - A row stays locked until the outcome arrives. A rejection is logged before it is sent, so that a duplicate prepare
 //   cannot get a different result.
 // - The home row, whose lock entry records the decision, learns the outcome first and keeps a commit until all others
@@ -86,7 +87,7 @@ export interface Plan {
 
 /** Returns `wait` if other transactions hold conflicting locks. */
 export function planPhase(
-  phase: Exclude<Phase, { kind: "result" }>,
+  phase: Extract<Phase, { kind: "prepare" | "ask" | "end" | "forget" }>,
   steps: readonly WriteStep[],
   fragment: ParticipantState,
 ): Plan | "wait" {
@@ -96,13 +97,13 @@ export function planPhase(
     case "ask":
       return ask(phase.id, steps, fragment);
     case "end":
-      return end(phase.id, phase.committed, steps, fragment);
+      return end(phase, steps, fragment);
     case "forget":
       return forget(phase.id, steps, fragment);
   }
 }
 
-/** Whether `op` helps to finish a prepared transaction. Throttling it would only keep rows locked for longer. */
+/** Whether `op` is a phase that takes no locks. Throttling it would only keep rows locked or reserved for longer. */
 export function resolvesTransaction(op: Op): boolean {
   return op.op === "write" && op.phase !== undefined && op.phase.kind !== "prepare";
 }
@@ -115,8 +116,8 @@ function prepare(phase: Prepare, steps: readonly WriteStep[], fragment: Particip
   const outcome = fragment.outcome(id);
   if (outcome !== undefined) return { changes: [], told: { state: outcome } };
   if (fragment.isPaused) return voteNo({ state: "busy" });
-  const holders = holdersOf(id, steps, fragment);
-  if (holders.length > 0) return mayWait(id, holders) ? "wait" : voteNo({ state: "busy" });
+  const holders = holdersOf(phase, steps, fragment);
+  if (holders.length > 0) return mayWait(id, holders) ? "wait" : busyVote(id, steps, fragment);
   const wasApplied = phase.once === undefined ? false : fragment.wasApplied(phase.once);
   if (wasApplied === true) return voteNo({ state: "repeated" });
   if (wasApplied !== false) return voteNo({ state: "refused", why: wasApplied });
@@ -169,13 +170,15 @@ function isKnown({ id, home, others }: Prepare, steps: readonly WriteStep[], fra
 }
 
 /** A lock entry's optional fields. The idempotency key goes with the primary lock, or else the first written row. */
-function entryExtras({ home, others, once, receipts }: Prepare, steps: readonly WriteStep[]) {
+function entryExtras({ home, others, once, receipts, needsDecision }: Prepare, steps: readonly WriteStep[]) {
   const keyRow = others === undefined ? steps.find(({ act }) => act !== "check")?.position : home.position;
   const byRow = receipts && receiptsByRow(receipts, steps);
-  return (position: Position): Pick<Extract<LockEntry, { state: "held" }>, "others" | "once" | "receipt"> => {
+  return (position: Position): Omit<Extract<LockEntry, { state: "held" }>, "state" | "home" | "document"> => {
     const receipt = byRow?.get(byteText(position));
     const isKeyRow = keyRow !== undefined && sameBytes(position, keyRow);
-    return { ...(isKeyRow && others && { others }), ...(isKeyRow && once && { once }), ...(receipt && { receipt }) };
+    if (!isKeyRow) return { ...(receipt && { receipt }) };
+    const atHome = others && { others, ...(needsDecision && { needsDecision }) };
+    return { ...atHome, ...(once && { once }), ...(receipt && { receipt }) };
   };
 }
 
@@ -200,10 +203,28 @@ export function voteNo(told: PhaseReply): Plan {
   return { changes: [], outcome: "refused", told };
 }
 
-function holdersOf(id: TransactionId, steps: readonly WriteStep[], fragment: ParticipantState): readonly RowLock[] {
-  const holders = steps.flatMap(({ act, position }) =>
-    conflictingLocks(fragment.locksOn(position), act !== "check", id),
-  );
+/** Names the first step whose row an older transaction has locked. */
+function busyVote(id: TransactionId, steps: readonly WriteStep[], fragment: ParticipantState): Plan {
+  const step = steps.findIndex((one) => !mayWait(id, holdersOfRow(id, one, fragment)));
+  return voteNo(step < 0 ? { state: "busy" } : { state: "busy", step });
+}
+
+function holdersOfRow(id: TransactionId, { act, position }: WriteStep, fragment: ParticipantState): readonly RowLock[] {
+  return conflictingLocks(fragment.locksOn(position), act !== "check", id);
+}
+
+/** The home of `updateFirst` has a shared lock, so attempts of the same request must exclude each other explicitly. */
+function duplicatesOf({ id, home, once }: Prepare, fragment: ParticipantState): readonly RowLock[] {
+  if (once?.chosen === undefined) return [];
+  return fragment.locksOn(home.position).filter((lock) => {
+    const entry = lock.id === id ? undefined : entryAt(fragment, home.position, lock.id);
+    return entry?.state === "held" && entry.once?.requestId === once.requestId;
+  });
+}
+
+function holdersOf(phase: Prepare, steps: readonly WriteStep[], fragment: ParticipantState): readonly RowLock[] {
+  const { id } = phase;
+  const holders = [...steps.flatMap((step) => holdersOfRow(id, step, fragment)), ...duplicatesOf(phase, fragment)];
   // With a local unique index, any write intent in the fragment may conflict: see `unique.ts`.
   return fragment.rule === undefined ? holders : [...holders, ...conflictingLocks(fragment.writeLocks(), true, id)];
 }
@@ -252,18 +273,24 @@ function ask(id: TransactionId, steps: readonly WriteStep[], fragment: Participa
   if (entries.every((entry) => entry !== undefined)) {
     const others = entries.flatMap((entry) => entry?.others ?? []);
     const isHome = entries.some((entry) => entry?.others !== undefined);
-    return { changes: [], told: isHome ? { state: "held", others } : { state: "held" } };
+    const needsDecision = entries.some((entry) => entry?.state === "held" && entry.needsDecision);
+    const atHome = isHome && { others, ...(needsDecision && { needsDecision }) };
+    return { changes: [], told: { state: "held", ...atHome } };
   }
   const outcome = fragment.outcome(id);
   return outcome === undefined ? voteNo({ state: "refused" }) : { changes: [], told: { state: outcome } };
 }
 
 /** A recorded outcome applies to all rows and overrides any later proposal. */
-function end(id: TransactionId, proposed: boolean, steps: readonly WriteStep[], fragment: ParticipantState): Plan {
+function end(phase: Extract<Phase, { kind: "end" }>, steps: readonly WriteStep[], fragment: ParticipantState): Plan {
+  const { id, committed: proposed, isProposal } = phase;
   const positions = new Map(steps.map(({ position }) => [byteText(position), position]));
   const found = [...positions.values()].map((position) => ({ position, entry: entryAt(fragment, position, id) }));
   const remembered = fragment.outcome(id);
   const decided = found.some(({ entry }) => entry?.state === "committed") ? "committed" : remembered;
+  // The outcome has been forgotten, and may have been an abort.
+  if (isProposal && decided === undefined && found.every(({ entry }) => entry?.others === undefined))
+    return { changes: [], told: { state: "done" } };
   const outcome = decided ?? (proposed ? "committed" : "refused");
   const isCommitted = outcome === "committed";
   const unlocks: Unlock[] = [];

@@ -5,6 +5,7 @@ import type { Fault } from "../kernel/fault.js";
 import type { Position } from "../table/table.js";
 import { type ClaimChange, decodeClaimChanges, encodeClaimChanges } from "./claims.js";
 import { isRequestId } from "./request.js";
+import { decodeRangeRequest, encodeRangeRequest, type RangeRequest } from "./reservation-phase.js";
 
 /**
  * Identifies one attempt of a transaction, in hexadecimal. All attempts share a prefix of timestamp and random bytes,
@@ -55,7 +56,11 @@ export interface IdempotencyKey {
   readonly writes: number;
   /** Return the resulting documents. */
   readonly returnDoc?: true;
+  /** The row that `updateFirst` chose. It is remembered with the id, because a retry would choose another one. */
+  readonly chosen?: Position;
 }
+
+export type RangePhase = RangeRequest & { readonly id: TransactionId };
 
 /** Except in `prepare`, the write's steps only identify rows. `exchanges`: changes to these rows' unique values. */
 export type Phase =
@@ -73,33 +78,46 @@ export type Phase =
       /** The prepare may take several log records. */
       readonly staged?: true;
       readonly receipts?: Receipts;
+      /** Sent with `others`: the locks alone do not commit the transaction, so recovery must propose an abort. */
+      readonly needsDecision?: true;
     }
   /** Reads the versions that a committed batch gave to these rows. */
   | { readonly kind: "result"; readonly id: TransactionId; readonly receipts: Receipts }
   /** Queries the state of these rows, and prevents any that are not locked from being prepared later. */
   | { readonly kind: "ask"; readonly id: TransactionId }
-  /** Commits or aborts. */
-  | { readonly kind: "end"; readonly id: TransactionId; readonly committed: boolean }
+  /** Commits or aborts. `isProposal`: recovery may have aborted the transaction, so it commits only while locked. */
+  | { readonly kind: "end"; readonly id: TransactionId; readonly committed: boolean; readonly isProposal?: true }
   /** All participants know the outcome, so the primary lock may discard it. */
-  | { readonly kind: "forget"; readonly id: TransactionId };
+  | { readonly kind: "forget"; readonly id: TransactionId }
+  /** Asks whether a request was applied. The reply is `repeated` with its chosen row as the document, or NOT_FOUND. */
+  | { readonly kind: "recall"; readonly id: TransactionId; readonly once: IdempotencyKey }
+  /** Hands out the first step whose row is free and meets its condition. The reply's versions hold its index, if any. */
+  | { readonly kind: "pick"; readonly id: TransactionId }
+  | RangePhase;
+
+export function isRangePhase(phase: Phase): phase is RangePhase {
+  return phase.kind === "reserve" || phase.kind === "confirm" || phase.kind === "release";
+}
 
 export type PhaseReply =
   /** The rows are locked until the outcome arrives. */
-  | { readonly state: "held"; readonly others?: readonly RowRef[] }
+  | { readonly state: "held"; readonly others?: readonly RowRef[]; readonly needsDecision?: true }
   | { readonly state: "committed"; readonly others?: readonly RowRef[] }
   /** Aborted permanently. `why` is absent if the abort happened earlier. */
   | { readonly state: "refused"; readonly why?: Fault }
-  /** Aborted but retryable: an older transaction holds a lock, or transactions are paused. */
-  | { readonly state: "busy" }
+  /** Aborted but retryable: an older transaction holds the row of `step`, or transactions are paused. */
+  | { readonly state: "busy"; readonly step?: number }
   /** Aborted because an earlier attempt of the request was executed. */
   | { readonly state: "repeated" }
   | { readonly state: "done" };
 
-const kinds = ["prepare", "ask", "end", "forget", "result"] as const;
+const kinds = ["prepare", "ask", "end", "forget", "result", "recall", "pick", "reserve", "confirm", "release"] as const;
 
 export function encodePhase(phase: Phase): readonly unknown[] {
   const wire = [kinds.indexOf(phase.kind), phase.id];
-  if (phase.kind === "end") return [...wire, phase.committed];
+  if (phase.kind === "end") return phase.isProposal ? [...wire, phase.committed, true] : [...wire, phase.committed];
+  if (phase.kind === "recall") return [...wire, encodeIdempotencyKey(phase.once)];
+  if (isRangePhase(phase)) return [...wire, ...encodeRangeRequest(phase)];
   if (phase.kind !== "prepare") return wire;
   const { home, others, once, exchanges } = phase;
   const parts = [
@@ -107,6 +125,7 @@ export function encodePhase(phase: Phase): readonly unknown[] {
     others?.map(encodeRowRef) ?? null,
     once === undefined ? null : encodeIdempotencyKey(once),
   ];
+  if (phase.needsDecision) return [...wire, ...parts, encodeClaimChanges(exchanges ?? []), phase.staged ?? false, true];
   if (phase.staged) return [...wire, ...parts, encodeClaimChanges(exchanges ?? []), true];
   return exchanges === undefined ? [...wire, ...parts] : [...wire, ...parts, encodeClaimChanges(exchanges)];
 }
@@ -117,9 +136,30 @@ export function decodePhase(given: unknown, receipts?: Receipts): Phase | undefi
   const [code, id, ...rest] = given as unknown[];
   const kind = typeof code === "number" ? kinds[code] : undefined;
   if (kind === undefined || !isTransactionId(id)) return undefined;
-  if (kind === "end") return typeof rest[0] === "boolean" ? { kind, id, committed: rest[0] } : undefined;
-  if (kind === "result") return receipts && { kind, id, receipts };
-  if (kind !== "prepare") return { kind, id };
+  switch (kind) {
+    case "prepare":
+      return decodePrepare(id, rest, receipts);
+    case "end":
+      if (typeof rest[0] !== "boolean") return undefined;
+      return { kind, id, committed: rest[0], ...(rest[1] === true && { isProposal: true }) };
+    case "result":
+      return receipts && { kind, id, receipts };
+    case "recall": {
+      const once = decodeIdempotencyKey(rest[0]);
+      return once && { kind, id, once };
+    }
+    case "reserve":
+    case "confirm":
+    case "release": {
+      const request = decodeRangeRequest(kind, rest);
+      return request && { ...request, id };
+    }
+    default:
+      return { kind, id };
+  }
+}
+
+function decodePrepare(id: TransactionId, rest: readonly unknown[], receipts?: Receipts): Phase | undefined {
   const home = decodeRowRef(rest[0]);
   const others = rest[1] === null ? null : decodeRowRefs(rest[1]);
   const once = rest[2] === null ? null : decodeIdempotencyKey(rest[2]);
@@ -127,12 +167,13 @@ export function decodePhase(given: unknown, receipts?: Receipts): Phase | undefi
   if (home === undefined || others === undefined || once === undefined || exchanges === undefined) return undefined;
   const atHome = { ...(others === null ? {} : { others }), ...(once === null ? {} : { once }) };
   return {
-    kind,
+    kind: "prepare",
     id,
     home,
     ...atHome,
     ...(exchanges === null ? {} : { exchanges }),
     ...(rest[4] === true && { staged: true }),
+    ...(rest[5] === true && { needsDecision: true }),
     ...(receipts && { receipts }),
   };
 }
@@ -157,20 +198,25 @@ export function encodePhaseReply(told: PhaseReply): readonly unknown[] {
     const { code: why, message, detail } = told.why;
     return [code, [why, message, detail ?? null]];
   }
-  return "others" in told && told.others !== undefined ? [code, told.others.map(encodeRowRef)] : [code];
+  if (told.state === "busy" && told.step !== undefined) return [code, told.step];
+  if (!("others" in told) || told.others === undefined) return [code];
+  const wire = [code, told.others.map(encodeRowRef)];
+  return "needsDecision" in told ? [...wire, true] : wire;
 }
 
 /** `faultOf` decodes a fault. Returns undefined for malformed input. */
 export function decodePhaseReply(given: unknown, faultOf: (wire: readonly unknown[]) => Fault): PhaseReply | undefined {
   if (!Array.isArray(given)) return undefined;
-  const [code, more] = given as unknown[];
+  const [code, more, needsDecision] = given as unknown[];
   const state = typeof code === "number" ? states[code] : undefined;
   if (state === undefined) return undefined;
   if (state === "refused")
     return Array.isArray(more) ? { state, why: faultOf([0, ...(more as unknown[])]) } : { state };
+  if (state === "busy" && typeof more === "number") return { state, step: more };
   if (state !== "held" && state !== "committed") return { state };
   const others = more === undefined ? undefined : decodeRowRefs(more);
-  return others === undefined ? { state } : { state, others };
+  if (others === undefined) return { state };
+  return state === "held" && needsDecision === true ? { state, others, needsDecision } : { state, others };
 }
 
 export function newTransactionId(
@@ -182,7 +228,12 @@ export function newTransactionId(
     .toString(16)
     .padStart(2 * timestampBytes, "0")
     .slice(-2 * timestampBytes);
-  return (firstId?.slice(0, 2 * ageBytes) ?? timestamp + hexOf(randomBytes)) + hexOf(randomBytes);
+  return (firstId === undefined ? timestamp + hexOf(randomBytes) : ageOf(firstId)) + hexOf(randomBytes);
+}
+
+/** The prefix that all attempts of a transaction share. A smaller one is older. */
+export function ageOf(id: TransactionId): string {
+  return id.slice(0, 2 * ageBytes);
 }
 
 /** The wall-clock time at which the router received the transaction. */
@@ -214,16 +265,17 @@ export function decodeRowRefs(given: unknown): readonly RowRef[] | undefined {
   return places.length === given.length ? places : undefined;
 }
 
-export function encodeIdempotencyKey({ requestId, digest, writes, returnDoc }: IdempotencyKey): unknown {
+export function encodeIdempotencyKey({ requestId, digest, writes, returnDoc, chosen }: IdempotencyKey): unknown {
+  if (chosen !== undefined) return [requestId, digest, writes, returnDoc ?? false, chosen];
   return returnDoc === undefined ? [requestId, digest, writes] : [requestId, digest, writes, returnDoc];
 }
 
 export function decodeIdempotencyKey(given: unknown): IdempotencyKey | undefined {
   if (!Array.isArray(given)) return undefined;
-  const [requestId, digest, writes, returnDoc] = given as unknown[];
+  const [requestId, digest, writes, returnDoc, chosen] = given as unknown[];
   if (typeof digest !== "string" || typeof writes !== "number") return undefined;
   // The id and digest are logged in fields of limited size.
-  return isRequestId(requestId) && digest.length <= maxDigestLength
-    ? { requestId, digest, writes, ...(returnDoc === true ? { returnDoc } : {}) }
-    : undefined;
+  if (!isRequestId(requestId) || digest.length > maxDigestLength) return undefined;
+  const once: IdempotencyKey = { requestId, digest, writes, ...(returnDoc === true && { returnDoc }) };
+  return chosen instanceof Uint8Array ? { ...once, chosen } : once;
 }

@@ -1,0 +1,147 @@
+// A primary's handling of the phases that log nothing: reservations (`fragment/reservations.ts`), and the rows that it
+// hands out to `updateFirst`.
+// - A reservation begins in the write queue, so that every earlier write is applied before it is granted.
+// - It is confirmed under the conditions of a strong read.
+
+import type { ReservationCheck } from "../../src/fragment/batch.js";
+import { readRow, rowKey } from "../../src/fragment/layout.js";
+import { contains, covers } from "../../src/fragment/range.js";
+import type { RowLocks } from "../../src/fragment/row-locks.js";
+import { executeStep } from "../../src/fragment/step.js";
+import { byteText } from "../../src/kernel/bytes.js";
+import type { Effects } from "../../src/kernel/effect.js";
+import { fault } from "../../src/kernel/fault.js";
+import type { OpResult } from "../../src/query/exec.js";
+import { ageOf, type Phase, type TransactionId } from "../../src/query/phase.js";
+import type { WriteStep } from "../../src/query/query.js";
+import { maxReservedRanges } from "../../src/query/reservation-phase.js";
+import { checkPosition } from "../../src/table/key.js";
+import type { PositionRange } from "../../src/table/table.js";
+import { answer, notPrimary, refuseAll, wrongFragment } from "./answer.js";
+import type { Slot } from "./jobs.js";
+import { mayRead } from "./read.js";
+import type { ShardState } from "./state.js";
+import { rowTime, timeMs } from "./time.js";
+
+type PhaseOf<Kind> = Extract<Phase, { kind: Kind }>;
+
+/** Every write is compared with every reserved range of its fragment. */
+const maxRangesPerFragment = 4 * maxReservedRanges;
+/** A picked row is normally locked within milliseconds. This limit applies if the router has failed. */
+const pickedForMs = 500;
+
+const done: OpResult = { op: "write", versions: [] };
+const ended = fault("CONFLICT", "the reservation has ended");
+const tooMany = fault("OVERLOADED", "too many rows of this fragment are reserved; try again", { retryAfterMs: 50 });
+
+/** Undefined if nothing is reserved, which is the usual case. */
+export function reservationCheck(state: ShardState, writer: TransactionId | undefined): ReservationCheck | undefined {
+  const { reservations } = state.locks;
+  if (reservations.size === 0) return undefined;
+  return (updates) => reservations.blockedRow(state.config.table, updates, writer, state.stepAtMs);
+}
+
+/** `updatedLocks`: the locks that the record being built has changed so far. */
+export function reserve(
+  state: ShardState,
+  requestId: string,
+  { id, ranges, holdMs, isExclusive }: PhaseOf<"reserve">,
+  updatedLocks: RowLocks,
+): OpResult | "held" {
+  const { locks, replica, mode, stepAtMs: nowMs } = state;
+  const { reservations } = locks;
+  if (mode.kind !== "serving") return { op: "fault", fault: notPrimary(state) };
+  if (!ranges.every((range) => covers(replica.range, range))) return { op: "fault", fault: wrongFragment(state) };
+  let reservation = reservations.get(requestId);
+  if (reservation !== undefined && nowMs >= reservation.untilMs) return { op: "fault", fault: ended };
+  if (reservation === undefined && reservations.mustWait({ id, ranges, isExclusive }, nowMs)) return "held";
+  const writers = writersIn(new Map([...locks.rows, ...updatedLocks]), ranges);
+  if (reservation === undefined) {
+    if (reservations.rangeCount + ranges.length > maxRangesPerFragment) return { op: "fault", fault: tooMany };
+    reservation = {
+      ...{ id, ranges, isExclusive, serial: state.tickets.next(), sinceMs: nowMs, untilMs: nowMs + holdMs },
+      ...{ earlier: writers, hasBlocked: false, isBroken: false },
+    };
+    reservations.add(requestId, reservation);
+  }
+  if ([...reservation.earlier].some((writer) => writers.has(writer))) return "held";
+  return { op: "write", versions: [mode.epoch, reservation.serial] };
+}
+
+function writersIn(locks: RowLocks, ranges: readonly PositionRange[]): ReadonlySet<TransactionId> {
+  const writers = new Set<TransactionId>();
+  if (locks.size === 0) return writers;
+  const bounds = ranges.map(({ from, to }) => ({ from: byteText(from), to: to && byteText(to) }));
+  for (const [row, holders] of locks)
+    if (bounds.some(({ from, to }) => from <= row && (to === undefined || row < to)))
+      for (const { id, writes } of holders) if (writes) writers.add(id);
+  return writers;
+}
+
+/** Answers a phase that need not be queued. Returns undefined for all others. */
+export function answerPhase(
+  state: ShardState,
+  slot: Slot,
+  phase: Phase,
+  steps: readonly WriteStep[],
+): Effects | undefined {
+  switch (phase.kind) {
+    case "confirm":
+      return [answer(state, slot, isConfirmed(state, phase) ? done : { op: "fault", fault: ended })];
+    case "release":
+      return [...release(state, phase.id), answer(state, slot, done)];
+    case "pick":
+      return [answer(state, slot, pick(state, phase.id, steps))];
+    case "end":
+      unpick(state, phase.id);
+      return undefined;
+    default:
+      return undefined;
+  }
+}
+
+function isConfirmed(state: ShardState, { id, grant: [epoch, serial], untilMs }: PhaseOf<"confirm">): boolean {
+  const { mode, locks, stepAtMs: nowMs } = state;
+  if (mode.kind !== "serving" || mode.epoch !== epoch) return false;
+  if (untilMs !== undefined && timeMs(state, nowMs) >= untilMs) return false;
+  return mayRead(state, { level: "strong" }, nowMs) === "now" && locks.reservations.isIntact(id, serial, nowMs);
+}
+
+function release(state: ShardState, id: TransactionId): Effects {
+  state.locks.reservations.release(id, state.stepAtMs);
+  const isWithdrawn = ({ phase }: { readonly phase?: Phase }): boolean => phase?.kind === "reserve" && phase.id === id;
+  return refuseAll(
+    state,
+    state.writes.takeWhere(({ op }) => isWithdrawn(op)),
+    ended,
+  );
+}
+
+/** The result is only advice, because the prepare checks the row again. */
+function pick(state: ShardState, id: TransactionId, steps: readonly WriteStep[]): OpResult {
+  const { locks, mode, stepAtMs: nowMs } = state;
+  if (mode.kind !== "serving") return { op: "fault", fault: notPrimary(state) };
+  for (const [row, { untilMs }] of locks.picked) {
+    if (untilMs > nowMs) break;
+    locks.picked.delete(row);
+  }
+  const index = steps.findIndex((step) => isFree(state, id, step));
+  const step = steps[index];
+  if (step === undefined) return done;
+  locks.picked.set(byteText(step.position), { id, untilMs: nowMs + pickedForMs });
+  return { op: "write", versions: [index] };
+}
+
+function isFree(state: ShardState, id: TransactionId, step: WriteStep): boolean {
+  const { locks, replica, wiring, config } = state;
+  const { position } = step;
+  const row = byteText(position);
+  if ((locks.picked.get(row)?.id ?? id) !== id || locks.rows.get(row)?.some(({ writes }) => writes)) return false;
+  if (!contains(replica.range, position) || !checkPosition(config.table, position, wiring.hash).ok) return false;
+  const value = wiring.store.get(rowKey(replica.prefix, position));
+  return value !== undefined && executeStep(step, readRow(value), rowTime(state, state.stepAtMs)).ok;
+}
+
+function unpick({ locks: { picked } }: ShardState, id: TransactionId): void {
+  for (const [row, holder] of picked) if (ageOf(holder.id) === ageOf(id)) picked.delete(row);
+}

@@ -1,0 +1,141 @@
+// The ranges that transactions have reserved at a primary. A reservation blocks other writes to matching rows for a
+// limited time. It is kept only in memory, so an owner that depends on it must confirm it afterwards.
+// - A plain write waits, and a younger transaction is refused. An older one passes, and breaks the reservation.
+// - A new reservation waits only for older ones, which prevents deadlock (wound-wait).
+// - A reservation that has blocked a write is followed by a gap, so that successive ones cannot starve writers.
+
+import { sameBytes } from "../kernel/bytes.js";
+import { pack } from "../kernel/msgpack.js";
+import { FieldExtract, fieldsOf } from "../query/extract.js";
+import { encodeFilter, matches } from "../query/filter.js";
+import { ageOf, type TransactionId } from "../query/phase.js";
+import type { FilteredRange } from "../query/reservation-phase.js";
+import { tenantTest } from "../query/tenant-filter.js";
+import type { Position } from "../table/table.js";
+import type { TenantTable } from "../table/tenant.js";
+import { contains, intersect } from "./range.js";
+import type { Replacement } from "./row-growth.js";
+
+/** A blocked write is retried at most 150 ms after it has timed out. */
+const maxGapMs = 200;
+
+export interface ReservationRequest {
+  readonly id: TransactionId;
+  readonly ranges: readonly FilteredRange[];
+  readonly isExclusive: boolean;
+}
+
+export interface Reservation extends ReservationRequest {
+  readonly serial: number;
+  readonly sinceMs: number;
+  untilMs: number;
+  /** The transactions that had write locks in the ranges when the reservation began. */
+  readonly earlier: ReadonlySet<TransactionId>;
+  hasBlocked: boolean;
+  isBroken: boolean;
+}
+
+export class Reservations {
+  /** By the id of the operation that requested them. Includes those that have ended, until their gap is over. */
+  private readonly all = new Map<string, Reservation>();
+
+  get size(): number {
+    return this.all.size;
+  }
+
+  get rangeCount(): number {
+    return [...this.all.values()].reduce((sum, { ranges }) => sum + ranges.length, 0);
+  }
+
+  get(requestId: string): Reservation | undefined {
+    return this.all.get(requestId);
+  }
+
+  add(requestId: string, reservation: Reservation): void {
+    this.all.set(requestId, reservation);
+  }
+
+  mustWait(request: ReservationRequest, nowMs: number): boolean {
+    const age = ageOf(request.id);
+    const near = [...this.all.values()].filter((other) => nowMs < gapEndOf(other) && meet(other, request, () => true));
+    // The owner has had its turn already.
+    if (near.some((other) => nowMs < other.untilMs && ageOf(other.id) === age)) return false;
+    return near.some((other) => {
+      if (nowMs >= other.untilMs) return true;
+      if (ageOf(other.id) > age) return false;
+      return other.hasBlocked || ((other.isExclusive || request.isExclusive) && meet(other, request, mayShareRows));
+    });
+  }
+
+  /** The first row that `writer` (undefined for a plain write) may not write now. */
+  blockedRow(
+    table: TenantTable,
+    updates: readonly Replacement[],
+    writer: TransactionId | undefined,
+    nowMs: number,
+  ): Position | undefined {
+    const age = writer === undefined ? undefined : ageOf(writer);
+    const younger: Reservation[] = [];
+    for (const other of this.all.values()) {
+      if (nowMs >= other.untilMs || ageOf(other.id) === age) continue;
+      const hit = updates.find((update) => other.ranges.some((range) => affects(table, update, range)));
+      if (hit === undefined) continue;
+      if (age === undefined || age > ageOf(other.id)) {
+        other.hasBlocked = true;
+        return hit.change.position;
+      }
+      younger.push(other);
+    }
+    for (const other of younger) other.isBroken = true;
+    return undefined;
+  }
+
+  /** Whether no other writer has changed the reserved rows since the reservation began. */
+  isIntact(id: TransactionId, serial: number, nowMs: number): boolean {
+    const found = [...this.all.values()].find((one) => one.id === id && one.serial === serial);
+    return found !== undefined && !found.isBroken && nowMs < found.untilMs;
+  }
+
+  release(id: TransactionId, nowMs: number): void {
+    for (const one of this.all.values()) if (one.id === id) one.untilMs = Math.min(one.untilMs, nowMs);
+    this.prune(nowMs);
+  }
+
+  prune(nowMs: number): void {
+    for (const [requestId, one] of this.all) if (gapEndOf(one) <= nowMs) this.all.delete(requestId);
+  }
+
+  /** When the next reservation or gap ends. */
+  nextChangeMs(nowMs: number): number {
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const one of this.all.values()) nextMs = Math.min(nextMs, nowMs < one.untilMs ? one.untilMs : gapEndOf(one));
+    return nextMs;
+  }
+}
+
+function gapEndOf({ sinceMs, untilMs, hasBlocked }: Reservation): number {
+  return hasBlocked ? untilMs + Math.min(maxGapMs, Math.max(1, untilMs - sinceMs)) : untilMs;
+}
+
+function meet(
+  a: ReservationRequest,
+  b: ReservationRequest,
+  test: (a: FilteredRange, b: FilteredRange) => boolean,
+): boolean {
+  return a.ranges.some((one) => b.ranges.some((other) => intersect(one, other) !== undefined && test(one, other)));
+}
+
+/** Different filters are assumed to select different rows. If they do not, the younger owner has to retry. */
+function mayShareRows({ filter: a }: FilteredRange, { filter: b }: FilteredRange): boolean {
+  return a === undefined || b === undefined || sameBytes(pack(encodeFilter(a)), pack(encodeFilter(b)));
+}
+
+/** Whether the row belongs to the range before or after the write. */
+function affects(table: TenantTable, { before, change }: Replacement, range: FilteredRange): boolean {
+  const { filter } = range;
+  if (!contains(range, change.position)) return false;
+  if (filter === undefined) return true;
+  if (tenantTest(table, filter)?.(change.position) === false) return false;
+  const extract = new FieldExtract(fieldsOf(filter));
+  return [before, change.document].some((stored) => stored !== undefined && matches(filter, extract.from(stored)));
+}
