@@ -44,6 +44,7 @@ import { armRecount, startRecount } from "./shard/recount.js";
 import { onRepairRequest, reportRepair } from "./shard/repair.js";
 import { onAnswered, onAppenderMessage, onCommitted, onLogRead, onWoke } from "./shard/replies.js";
 import { emptyWindow, loadWindow } from "./shard/request-window.js";
+import { answerPhase } from "./shard/reservations.js";
 import { onSplitCount, prepare } from "./shard/reshape.js";
 import { startScrub } from "./shard/scrub.js";
 import { onPullRequest, onWindowRequest } from "./shard/sparse-source.js";
@@ -259,6 +260,8 @@ function take(
   if (deadlineAtMs <= context.nowMs) return [refuse(state, slot, deadlinePassed())];
   switch (op.op) {
     case "write": {
+      const answered = op.phase && answerPhase(state, slot, op.phase, op.steps);
+      if (answered !== undefined) return answered;
       const full = diskFullFault(state, op);
       if (full !== undefined) return [refuse(state, slot, full)];
       return takeWrite(state, { slot, op, deadlineAtMs, bytes: writeBytes(op) }, context);

@@ -18,6 +18,7 @@ import { estimatedWork } from "../../src/load/work.js";
 import { type DirectAccess, partitionOfFragment } from "../../src/names/subjects.js";
 import { decodeExec } from "../../src/protocol/exec-codec.js";
 import type { ExecRequest, FragmentOps, Op, OpResult } from "../../src/query/exec.js";
+import { isRangePhase } from "../../src/query/phase.js";
 import { admit, isQueued } from "./admission.js";
 import { finish, holdFor } from "./jobs.js";
 import { refuseBeyondQuota } from "./quotas.js";
@@ -82,13 +83,14 @@ function accessFault(state: NodeState, exec: ExecRequest, access: Access | undef
   return undefined;
 }
 
-/** Whether the operations only take or release read locks. */
+/** Whether the operations only take or release read locks and reservations. */
 function onlyChecks({ shared }: NodeState, { fragment, ops }: FragmentOps): boolean {
   const locks = shared.holders.get(fragment)?.rows(0) ?? [];
   const writers = new Set(locks.flatMap(({ id, writes }) => (writes ? [id] : [])));
   return ops.every((op) => {
     if (op.op !== "write" || op.phase === undefined || op.steps.some(({ act }) => act !== "check")) return false;
     const { phase } = op;
+    if (isRangePhase(phase)) return true;
     if (writers.has(phase.id)) return false;
     return phase.kind === "end" || (phase.kind === "prepare" && phase.others === undefined && phase.once === undefined);
   });

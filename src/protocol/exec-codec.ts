@@ -24,6 +24,7 @@ import {
   encodePhase,
   encodePhaseReply,
   encodeReceipts,
+  isRangePhase,
 } from "../query/phase.js";
 import type { Aggregate, FieldPath, Filter, ReadLevel, WriteAct, WriteStep } from "../query/query.js";
 import { isRequestId } from "../query/request.js";
@@ -238,8 +239,7 @@ function readGet([, position, level]: Wire): Op | undefined {
 }
 
 function readWrite([, requestId, given, returnDoc, asked, givenReceipts]: Wire): Op | undefined {
-  if (!isRequestId(requestId) || !Array.isArray(given) || given.length === 0 || given.length > limits.batchOps)
-    return undefined;
+  if (!isRequestId(requestId) || !Array.isArray(given) || given.length > limits.batchOps) return undefined;
   const steps = readAll(given, readStep);
   if (steps === undefined) return undefined;
   if (asked !== undefined) {
@@ -247,8 +247,10 @@ function readWrite([, requestId, given, returnDoc, asked, givenReceipts]: Wire):
     if (givenReceipts !== undefined && (receipts === undefined || receipts.rows.length > steps.length))
       return undefined;
     const phase = returnDoc === null ? decodePhase(asked, receipts) : undefined;
-    return phase === undefined ? undefined : { op: "write", requestId, steps, phase };
+    if (phase === undefined || (steps.length === 0) !== isRangePhase(phase)) return undefined;
+    return { op: "write", requestId, steps, phase };
   }
+  if (steps.length === 0) return undefined;
   if (returnDoc === undefined) return { op: "write", requestId, steps };
   return returnDoc === true ? { op: "write", requestId, steps, returnDoc } : undefined;
 }
