@@ -63,7 +63,7 @@ describe("a transaction participant", () => {
     const fragment = new Fragment();
     fragment.tell(prepareOther(idOf(5)), stepOf("put", "b", { n: 5 }));
     assert.equal(fragment.tell(prepareOther(idOf(4)), stepOf("put", "b", { n: 4 })), "held");
-    assert.deepEqual(fragment.tell(prepareOther(idOf(6)), stepOf("put", "b", { n: 6 })), { state: "busy" });
+    assert.deepEqual(fragment.tell(prepareOther(idOf(6)), stepOf("put", "b", { n: 6 })), { state: "busy", step: 0 });
   });
 
   it("shares a read lock among readers and excludes writers", () => {
