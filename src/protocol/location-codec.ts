@@ -92,7 +92,10 @@ export function encodeLocations(view: ClusterView, skip: number): unknown {
 function settingsOut({ ttlMs, indexes, valuesOf, tenantKey }: TableDef): readonly unknown[] {
   if (indexes === undefined && valuesOf === undefined && tenantKey === undefined)
     return ttlMs === undefined ? [] : [ttlMs];
-  const kept = (indexes ?? []).map(indexOut);
+  const kept = (indexes ?? []).filter((index) => index.caseInsensitive !== true).map(indexOut);
+  // Hidden from libraries of 0.2, which would take the case-folded unique values for stale and release them.
+  const folded = (indexes ?? []).filter((index) => index.caseInsensitive === true).map(indexOut);
+  if (folded.length > 0) return [ttlMs ?? null, kept, valuesOf ?? null, tenantKey ?? null, folded];
   if (tenantKey !== undefined) return [ttlMs ?? null, kept, valuesOf ?? null, tenantKey];
   return valuesOf === undefined ? [ttlMs ?? null, kept] : [ttlMs ?? null, kept, valuesOf];
 }
@@ -201,11 +204,13 @@ function indexFrom(item: readonly unknown[]): IndexDef | undefined {
 }
 
 function tableFrom(item: readonly unknown[]): TableDef | undefined {
-  const [id, name, partitioning, partition, sort, replicas, ttlMs, kept, valuesOf, tenantKey] = item;
+  const [id, name, partitioning, partition, sort, replicas, ttlMs, kept, valuesOf, tenantKey, folded] = item;
   if (!isCount(id) || !isName(name) || !isCount(replicas) || !isKeyType(partition)) return undefined;
   if (partitioning !== "hash" && partitioning !== "range") return undefined;
   const key: KeySchema = isKeyType(sort) ? { partition, sort } : { partition };
-  const indexes = listOf(kept, indexFrom);
+  const indexes = listOf(kept, indexFrom)
+    ?.concat(listOf(folded, indexFrom) ?? [])
+    .sort((a, b) => a.id - b.id);
   return {
     ...{ id, name, partitioning, key, replicas },
     ...(isCount(ttlMs) ? { ttlMs } : {}),
