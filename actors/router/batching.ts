@@ -51,6 +51,7 @@ const writeLimits: LaneLimits = {
 const promptLimits: LaneLimits = { messages: 32, ops: 512, bytes: 512 * 1024 };
 /** Leaves room above the largest send window for the scans of light client groups. */
 const slowLimits: LaneLimits = { messages: 128, ops: 1, bytes: 256 * 1024 };
+const probeLimits: LaneLimits = { ...slowLimits, ops: 16 };
 const waitingLimits: LaneLimits = { messages: 4096, ops: 1, bytes: 256 * 1024 };
 
 /** A node is busy with this many messages or operations in flight. */
@@ -69,6 +70,7 @@ const overloadDeadlineShare = 0.1;
 export function limitsOf({ lane, access }: { readonly lane: Lane; readonly access: DirectAccess }): LaneLimits {
   if (lane === "quick") return access === "write" ? writeLimits : readLimits;
   if (lane === "prompt") return promptLimits;
+  if (lane === "probe") return probeLimits;
   return lane === "slow" ? slowLimits : waitingLimits;
 }
 

@@ -11,9 +11,10 @@ import type { Located } from "./locations.js";
 
 /**
  * `quick` operations are batched. `prompt` operations are batched without delay, because other requests wait for them.
- * `slow` operations (large replies) and `waiting` operations (late replies) each get their own message.
+ * `slow` operations (large replies) and `waiting` operations (late replies) each get their own message. `probe`
+ * operations are scans that end after one slice with a small reply, so they are batched without delay.
  */
-export type Lane = "quick" | "prompt" | "slow" | "waiting";
+export type Lane = "quick" | "prompt" | "probe" | "slow" | "waiting";
 
 export type Result = Exclude<OpResult, { readonly op: "fault" }>;
 export type Outcome = { readonly result: Result; readonly fragment: FragmentView } | Failure;

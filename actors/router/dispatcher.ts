@@ -3,15 +3,19 @@
 // - A write that may have been applied is retried with the same request id, and is never reported as rejected.
 // - Retries are bounded by the deadline and, under overload, by a retry budget (`throttle.ts`).
 
+import { protocolVersion } from "../../src/config/versions.js";
 import { sameRange } from "../../src/fragment/range.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { AskOutcome, Effect, Effects, Ticket } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
 import { rejected } from "../../src/kernel/rejected.js";
+import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
+import type { FragmentView } from "../../src/ledger/view.js";
 import { tenantOfOp } from "../../src/load/tenant-group.js";
 import { decodeExecReply } from "../../src/protocol/exec-codec.js";
 import type { ExecReply, OpResult } from "../../src/query/exec.js";
+import { requirementOf } from "../../src/query/required-version.js";
 import { limitsOf } from "./batching.js";
 import { Call, flowOf, type Operation, type Outcome } from "./call.js";
 import type { RouterConfig } from "./config.js";
@@ -75,6 +79,9 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
         fault("UNAVAILABLE", `no fragment of table ${operation.table.def.name} is known to hold this key yet`),
         context,
       );
+    const tooNew = unsupported(operation, fragment);
+    if (tooNew !== undefined)
+      return [...end(call, { fault: tooNew, fragment: undefined }, context), ...source.hint(0, 0)];
     const node =
       operation.anyReplica && !call.toPrimary
         ? locations.readerOf(operation.table, fragment, context.random)
@@ -90,6 +97,13 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
       if (rejection !== undefined) return overloaded(call, rejection, false, context);
     }
     return queues.add(call, context);
+  }
+
+  function unsupported(operation: Operation, fragment: FragmentView): Fault | undefined {
+    const view = source.view(0);
+    if (view === undefined || view.clusterVersion === protocolVersion) return undefined;
+    const required = requirementOf(operation.opFor(fragment));
+    return required && unsupportedByCluster(view, ...required)?.fault;
   }
 
   /**

@@ -11,7 +11,7 @@ import { gatherSpans, nextPositions } from "../../src/indexes/lookup.js";
 import { planLookups } from "../../src/indexes/plan.js";
 import { afterBytes } from "../../src/kernel/bytes.js";
 import type { Filter } from "../../src/query/query.js";
-import type { Position, PositionRange } from "../../src/table/table.js";
+import type { IndexDef, Position, PositionRange } from "../../src/table/table.js";
 import type { IndexedRead, SliceJob } from "./jobs.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";
@@ -22,13 +22,14 @@ const maxMatchRatio = 0.25;
 const minPositions = 16;
 
 export function planRead(state: ShardState, filter: Filter | undefined): IndexedRead | undefined {
-  const lookups = planLookups(filter, usable(state));
+  const lookups = planLookups(filter, usableIndexes(state));
   return lookups === undefined
     ? undefined
     : { lookups, gathered: undefined, gatheredIn: undefined, slices: 0, isSequential: false };
 }
 
-function usable(state: ShardState): NonNullable<ReturnType<typeof indexesOf>>["defs"] {
+/** The indexes that have entries for all rows of the replica. */
+export function usableIndexes(state: ShardState): readonly IndexDef[] {
   if (state.replica.indexes.length === 0 || !isCompleteReplica(state.replica)) return [];
   return (indexesOf(state)?.defs ?? []).filter(({ id }) => isCovered(state.replica.indexes, id));
 }
@@ -51,7 +52,7 @@ export function indexedRows(
 ): IndexedRows | undefined {
   const { indexed } = job;
   if (indexed === undefined || indexed.isSequential) return undefined;
-  const defs = usable(state);
+  const defs = usableIndexes(state);
   if (!indexed.lookups.every(({ index }) => defs.some(({ id }) => id === index.id))) return giveUp(job);
   const { wiring, replica } = state;
   if (indexed.gatheredIn === undefined || !covers(indexed.gatheredIn, part)) {
@@ -61,6 +62,7 @@ export function indexedRows(
   if (indexed.gathered === undefined) return giveUp(job);
   const limit = Math.min(limits.sliceRows - 1, Math.max(minPositions, wanted));
   const { lookups, gathered } = indexed;
+  for (const { index } of lookups) job.indexesUsed.add(index.name);
   const { positions, isAll } = nextPositions(wiring.store, replica.prefix, lookups, gathered, part, reverse, limit);
   const last = positions.at(-1);
   if (isAll || last === undefined) return { rows: rowsAt(state, positions), next: undefined };

@@ -23,6 +23,7 @@ import { entryValues, type Indexes, positionStart } from "../../src/indexes/entr
 import { entriesOf, indexWrites } from "../../src/indexes/maintenance.js";
 import { afterBytes, type Bytes, byteText, compareBytes, sameBytes } from "../../src/kernel/bytes.js";
 import { type Effect, type Effects, none, type StoreClear, type StoreWrite } from "../../src/kernel/effect.js";
+import { noteIndexedWrites } from "./ordered-read.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState, ShardWiring } from "./state.js";
 import { publishStatus } from "./status.js";
@@ -46,6 +47,7 @@ export function maintainIndexes(state: ShardState, writes: readonly StoreWrite[]
   };
   const entries = indexWrites(indexes, state.replica.prefix, writes, areNew ? undefined : before);
   for (const { key, value } of writes) if (isRowKey(key)) written.set(byteText(key), value);
+  if (entries.length > 0) noteIndexedWrites(state, writes);
   if (findDuplicates(state, indexes, writes, before)) entries.push(metadataWrite(state.replica));
   read.clear();
   return entries;

@@ -2,6 +2,7 @@
 
 import type { JournalBuffer } from "../../src/fragment/journal.js";
 import type { FragmentRecord } from "../../src/fragment/record.js";
+import type { OrderWalk } from "../../src/indexes/order-walk.js";
 import type { Lookup } from "../../src/indexes/plan.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
 import type { Ticket } from "../../src/kernel/effect.js";
@@ -9,9 +10,12 @@ import type { AbsorbedFragment } from "../../src/ledger/reshape.js";
 import type { Grant } from "../../src/log/shared-writer.js";
 import type { FragmentId } from "../../src/names/subjects.js";
 import type { Groups } from "../../src/query/aggregate.js";
-import type { Change, Op, OpResult } from "../../src/query/exec.js";
+import type { Change, Op, OpResult, ScanOp } from "../../src/query/exec.js";
 import type { FieldExtract } from "../../src/query/extract.js";
-import type { Filter } from "../../src/query/query.js";
+import type { Projection } from "../../src/query/projection.js";
+import type { Filter, Order, Place } from "../../src/query/query.js";
+import type { TenantTest } from "../../src/query/tenant-filter.js";
+import type { TopRows } from "../../src/query/top-rows.js";
 import type { KeyedTable } from "../../src/table/key.js";
 import type { Position, PositionRange } from "../../src/table/table.js";
 import type { TenantTable } from "../../src/table/tenant.js";
@@ -57,6 +61,28 @@ export interface IndexedRead {
   isSequential: boolean;
 }
 
+/** A scan in the order of a field: see `ordered-read.ts`. */
+export interface OrderedRead {
+  readonly op: ScanOp;
+  readonly order: Order;
+  readonly top: TopRows;
+  readonly projection: Projection | undefined;
+  /** Undefined if no index has this order, or it has been read. */
+  search: IndexSearch | undefined;
+  /** Only rows without a sortable value remain to be found. */
+  hasAllValues: boolean;
+}
+
+export interface IndexSearch {
+  readonly walk: OrderWalk;
+  /** Rows that were written or locked during the walk, by position. */
+  readonly pending: Map<string, Position>;
+  /** The rows that the sweep has been allowed to read. */
+  sweptRows: number;
+  /** Set when the walk is over. Without a frontier, it has found all matching rows. */
+  end: { readonly frontier: Place | undefined } | undefined;
+}
+
 /** The state of a scan or aggregate between two batches of rows. */
 export interface SliceJob extends ReadJob {
   readonly op: Extract<ReadJob["op"], { op: "scan" | "aggregate" }>;
@@ -67,7 +93,13 @@ export interface SliceJob extends ReadJob {
   groups: Groups | undefined;
   /** Extracts only the fields that the query needs. */
   readonly extract: FieldExtract;
+  /** Undefined if the filter names no tenant. */
+  readonly isOwn: TenantTest | undefined;
   rowsSeen: number;
+  /** Index entries read in the order of a field. */
+  entriesSeen: number;
+  readonly indexesUsed: Set<string>;
+  readonly ordered: OrderedRead | undefined;
   /** Undefined if the read uses no index. */
   indexed: IndexedRead | undefined;
 }

@@ -12,21 +12,23 @@ import { isLiveRow } from "../../src/fragment/lock-entry.js";
 import { contains, covers } from "../../src/fragment/range.js";
 import { isCompleteReplica } from "../../src/fragment/replica.js";
 import { walk } from "../../src/fragment/store.js";
-import { afterBytes, type Bytes, compareBytes } from "../../src/kernel/bytes.js";
+import { afterBytes, type Bytes, emptyBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects, ReplyTo } from "../../src/kernel/effect.js";
+import type { Effects, ReplyTo } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
 import { isNullClaim, obsoleteNullClaim } from "../../src/legacy/null-claims.js";
 import { examineWork } from "../../src/load/work.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
 import type { PeerAnswer } from "../../src/protocol/peer.js";
 import { addRow, createGroups, encodeGroups, type Groups } from "../../src/query/aggregate.js";
-import { type OpResult, scanRowBytes } from "../../src/query/exec.js";
+import { type OpResult, type ScanOp, scanRowBytes } from "../../src/query/exec.js";
 import { FieldExtract, fieldsOf } from "../../src/query/extract.js";
 import { matches } from "../../src/query/filter.js";
+import { termFields, usesKey } from "../../src/query/grouping.js";
 import { createProjection, projectBytes } from "../../src/query/projection.js";
 import type { FieldPath, ReadLevel } from "../../src/query/query.js";
 import { tenantTest } from "../../src/query/tenant-filter.js";
+import { keyOfPosition } from "../../src/table/key.js";
 import type { PositionRange } from "../../src/table/table.js";
 import {
   answer,
@@ -48,7 +50,9 @@ import { indexedRows, planRead, weighIndex } from "./indexed-read.js";
 import type { ReadJob, SliceJob } from "./jobs.js";
 import { noteAccess } from "./key-sample.js";
 import { lockedFor, unlockedPart } from "./locks.js";
+import { orderedSlice, startOrderedRead } from "./ordered-read.js";
 import { knownPart, lacks } from "./pull.js";
+import { advancePast, examinedBy, isReverse, matchRow, type Progress, readSlice } from "./range-read.js";
 import { isSealing } from "./reshape.js";
 import type { Reader, ShardState } from "./state.js";
 import { isBlocked } from "./status.js";
@@ -169,7 +173,11 @@ function startSlices(state: ShardState, job: ReadJob, op: SliceJob["op"], contex
     bytes: 0,
     groups: op.op === "aggregate" ? createGroups(op.groupBy, op.aggregates) : undefined,
     extract: new FieldExtract(fieldsAsked(op)),
+    isOwn: tenantTest(state.config.table, op.filter),
     rowsSeen: 0,
+    entriesSeen: 0,
+    indexesUsed: new Set(),
+    ordered: op.op === "scan" && op.order !== undefined ? startOrderedRead(state, op, op.order) : undefined,
     indexed: planRead(state, op.filter),
   };
   const id = state.tickets.next();
@@ -181,11 +189,15 @@ function startSlices(state: ShardState, job: ReadJob, op: SliceJob["op"], contex
   return state.reads.scans.has(id) ? effects : [...effects, ...scans.request(state.config.self, id)];
 }
 
-/** The fields needed for filtering, grouping and aggregation. */
+/** The fields needed for filtering, ordering, grouping and aggregation. */
 function fieldsAsked(op: SliceJob["op"]): readonly FieldPath[] {
   const filtered = op.filter === undefined ? [] : fieldsOf(op.filter);
-  if (op.op === "scan") return filtered;
-  return [...filtered, ...op.groupBy, ...op.aggregates.flatMap(({ field }) => (field === undefined ? [] : [field]))];
+  if (op.op === "scan") return op.order === undefined ? filtered : [...filtered, op.order.field];
+  return [
+    ...filtered,
+    ...op.groupBy.flatMap(termFields),
+    ...op.aggregates.flatMap(({ field }) => (field === undefined ? [] : [field])),
+  ];
 }
 
 /** Processes the next batch of rows of a scan or aggregate. */
@@ -203,21 +215,26 @@ function runSlice(state: ShardState, id: number, context: Context): Effects {
   // Waiting here would mix rows from before and after a change of primary, so the scan must restart.
   if (permission === "wait")
     return end(state, id, [refuse(state, job.slot, state.mode.kind === "opening" ? noLease() : staleFor(job.op.read))]);
-  // A split has given away part of the remaining range.
-  if (!covers(state.replica.range, job)) return end(state, id, [refuse(state, job.slot, wrongFragment(state))]);
+  // A split has given away part of the remaining range. An ordered read needs all of it until the end.
+  if (!covers(state.replica.range, job.ordered?.op ?? job))
+    return end(state, id, [refuse(state, job.slot, wrongFragment(state))]);
   const known = knownPart(state, job);
-  const reverse = job.op.op === "scan" && job.op.reverse;
-  const part = known === undefined ? undefined : unlockedPart(state, known, job.op.read, reverse);
-  if (part === undefined && known !== undefined && state.mode.kind !== "serving")
+  const part = known === undefined ? undefined : unlockedPart(state, known, job.op.read, isReverse(job));
+  const progress = readPart(state, job, part);
+  if (progress === "more") return state.wiring.shared.scans.request(state.config.self, id);
+  if (progress !== "blocked") return end(state, id, [answer(state, job.slot, progress)]);
+  if (known !== undefined && state.mode.kind !== "serving")
     return end(state, id, [refuse(state, job.slot, staleFor(job.op.read))]);
-  if (part === undefined) {
-    state.pulls.slices.add(id);
-    state.pulls.wanted = true;
-    return [];
-  }
-  const ended = job.op.op === "scan" ? scanSlice(state, job, job.op, part) : aggregateSlice(state, job, part);
-  if (ended === undefined) return state.wiring.shared.scans.request(state.config.self, id);
-  return end(state, id, [ended]);
+  state.pulls.slices.add(id);
+  state.pulls.wanted = true;
+  return [];
+}
+
+/** `part` is the beginning of the remaining range that is neither locked nor missing, if there is one. */
+function readPart(state: ShardState, job: SliceJob, part: PositionRange | undefined): Progress {
+  if (job.ordered !== undefined) return orderedSlice(state, job, job.ordered, part);
+  if (part === undefined) return "blocked";
+  return job.op.op === "scan" ? scanSlice(state, job, job.op, part) : aggregateSlice(state, job, part);
 }
 
 /** The error that redirects a read to the primary, which alone can tell whether a lock's transaction has committed. */
@@ -230,99 +247,62 @@ function end(state: ShardState, id: number, effects: Effects): Effects {
   return effects;
 }
 
-function scanSlice(
-  state: ShardState,
-  job: SliceJob,
-  op: Extract<ReadJob["op"], { op: "scan" }>,
-  part: PositionRange,
-): Effect | undefined {
+function scanSlice(state: ShardState, job: SliceJob, op: ScanOp, part: PositionRange): Progress {
   const projection = op.fields === undefined ? undefined : createProjection(op.fields);
   // Filtered or projected rows are copied, so that they do not retain the store's whole read buffer.
   const keepsAll = projection === undefined && op.filter === undefined;
-  const { from, to } = rowRange(state.replica.prefix, part);
   const time = readTimeMs(state, state.stepAtMs, job.seenMs);
-  let examined = 0;
-  let examinedBytes = 0;
-  const before = job.rows.length;
-  const isOwn = tenantTest(state.config.table, op.filter);
-  const indexed = indexedRows(state, job, part, op.reverse, op.limit - before);
-  for (const { key, value } of indexed?.rows ?? state.wiring.store.range(from, to, op.reverse)) {
+  const outcome = readSlice(state, job, part, op.limit - job.rows.length, (key, value) => {
     const { version, document } = readRow(value);
-    let isFull = false;
-    const isLive = isLiveRow(document, time) && isOwn?.(positionOfRowKey(key)) !== false;
-    if (isLive && (op.filter === undefined || matches(op.filter, job.extract.from(document)))) {
-      const position = positionOfRowKey(key);
-      const kept = projection === undefined ? document : projectBytes(projection, document);
-      const row = keepsAll
-        ? { position, version, document }
-        : { position: new Uint8Array(position), version, document: new Uint8Array(kept) };
-      job.rows.push(row);
-      job.bytes += scanRowBytes(row);
-      isFull = job.rows.length >= op.limit || job.bytes >= op.maxBytes;
-    }
-    examined++;
-    examinedBytes += value.length;
-    if (!isFull && examined < limits.sliceRows && examinedBytes < limits.sliceBytes) continue;
-    state.wiring.shared.work?.examined(job.slot, examineWork(examined, examinedBytes, indexed !== undefined));
-    // The cursor is computed once per batch, not per row.
-    if (op.reverse) job.to = positionOfRowKey(key).slice();
-    else job.from = afterBytes(positionOfRowKey(key));
-    if (indexed === undefined) weighIndex(job, examined, job.rows.length - before);
-    return isFull ? scanned(state, job, op.reverse ? job.to : job.from) : undefined;
-  }
-  state.wiring.shared.work?.examined(job.slot, examineWork(examined, examinedBytes, indexed !== undefined));
-  if (indexed?.next !== undefined) {
-    if (op.reverse) job.to = indexed.next;
-    else job.from = indexed.next;
-    return undefined;
-  }
-  return advancePast(job, part) ? undefined : scanned(state, job, undefined);
+    const position = positionOfRowKey(key);
+    if (!matchRow(job, position, document, time)) return "skipped";
+    const kept = projection === undefined ? document : projectBytes(projection, document);
+    const row = keepsAll
+      ? { position, version, document }
+      : { position: new Uint8Array(position), version, document: new Uint8Array(kept) };
+    job.rows.push(row);
+    job.bytes += scanRowBytes(row);
+    return job.rows.length >= op.limit || job.bytes >= op.maxBytes ? "last" : "matched";
+  });
+  if (outcome === "more") return outcome;
+  const next = outcome === "done" ? undefined : op.reverse ? job.to : job.from;
+  return { op: "scan", rows: job.rows, next, ...examinedBy(job) };
 }
 
-/** Advances the cursor past `part`. Returns true if some of the range remains. */
-function advancePast(job: SliceJob, part: PositionRange): boolean {
-  const before = job.op.op === "scan" && job.op.reverse && compareBytes(part.from, job.from) > 0;
-  const after = part.to !== undefined && (job.to === undefined || compareBytes(part.to, job.to) < 0);
-  if (before) job.to = part.from;
-  else if (after && part.to !== undefined) job.from = part.to;
-  return before || after;
-}
-
-function scanned(state: ShardState, job: SliceJob, next: Uint8Array | undefined): Effect {
-  return answer(state, job.slot, { op: "scan", rows: job.rows, next });
-}
-
-function aggregateSlice(state: ShardState, job: SliceJob, part: PositionRange): Effect | undefined {
+function aggregateSlice(state: ShardState, job: SliceJob, part: PositionRange): Progress {
   const { groups, op } = job;
   if (groups === undefined || op.op !== "aggregate")
-    return refuse(state, job.slot, fault("INTERNAL", "the aggregate has no grouping state"));
+    return { op: "fault", fault: fault("INTERNAL", "the aggregate has no grouping state") };
   const { from, to } = rowRange(state.replica.prefix, part);
   const slice: { looked: number; fitting: number; fault: Fault | undefined } = {
     ...{ looked: 0, fitting: 0, fault: undefined },
   };
   const time = readTimeMs(state, state.stepAtMs, job.seenMs);
   let work = 0;
-  const isOwn = tenantTest(state.config.table, op.filter);
+  const needsKey = op.groupBy.some(usesKey);
   /** `key` is omitted if it is at the beginning of `bytes`. */
   const look = (bytes: Bytes, start: number, key?: Bytes): void => {
     work += examineWork(1, bytes.length, indexed !== undefined);
     if (!isLiveRow(bytes, time, start)) return;
-    if (isOwn?.(positionOfRowKey(key ?? bytes.subarray(0, start - documentStart))) === false) return;
+    const needsPosition = needsKey || job.isOwn !== undefined;
+    const position = needsPosition ? positionOfRowKey(key ?? bytes.subarray(0, start - documentStart)) : emptyBytes;
+    if (job.isOwn?.(position) === false) return;
     job.rowsSeen++;
     const document = job.extract.from(bytes, start);
     if (op.filter !== undefined && !matches(op.filter, document)) return;
     slice.fitting++;
-    const added = addRow(groups, document);
+    const decoded = needsKey ? keyOfPosition(state.config.table, position) : undefined;
+    const added = decoded?.ok === false ? decoded : addRow(groups, document, decoded?.value);
     if (!added.ok) slice.fault = added.fault;
   };
   const indexed = indexedRows(state, job, part, false, limits.sliceRows);
   if (indexed !== undefined) {
     for (const { key, value } of indexed.rows) look(value, documentStart, key);
     state.wiring.shared.work?.examined(job.slot, work);
-    if (slice.fault !== undefined) return refuse(state, job.slot, slice.fault);
-    if (indexed.next === undefined) return advancePast(job, part) ? undefined : aggregated(state, job, groups);
+    if (slice.fault !== undefined) return { op: "fault", fault: slice.fault };
+    if (indexed.next === undefined) return advancePast(job, part) ? "more" : aggregated(job, groups);
     job.from = indexed.next;
-    return undefined;
+    return "more";
   }
   let sliceBytes = 0;
   walk(state.wiring.store, from, to, (entry, keyLength) => {
@@ -334,15 +314,15 @@ function aggregateSlice(state: ShardState, job: SliceJob, part: PositionRange): 
     return false;
   });
   state.wiring.shared.work?.examined(job.slot, work);
-  if (slice.fault !== undefined) return refuse(state, job.slot, slice.fault);
+  if (slice.fault !== undefined) return { op: "fault", fault: slice.fault };
   weighIndex(job, slice.looked, slice.fitting);
-  if (slice.looked >= limits.sliceRows || sliceBytes >= limits.sliceBytes) return undefined;
-  if (advancePast(job, part)) return undefined;
-  return aggregated(state, job, groups);
+  if (slice.looked >= limits.sliceRows || sliceBytes >= limits.sliceBytes) return "more";
+  if (advancePast(job, part)) return "more";
+  return aggregated(job, groups);
 }
 
-function aggregated(state: ShardState, job: SliceJob, groups: Groups): Effect {
-  return answer(state, job.slot, { op: "aggregate", groups: encodeGroups(groups), rowsSeen: job.rowsSeen });
+function aggregated(job: SliceJob, groups: Groups): OpResult {
+  return { op: "aggregate", groups: encodeGroups(groups), rowsSeen: job.rowsSeen };
 }
 
 export function onResume(state: ShardState, context: Context): Effects {

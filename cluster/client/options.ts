@@ -1,6 +1,7 @@
 // Checks the options of library calls for mistakes that would be invisible once the request is built: options that are
 // not an object, unknown names, and conditions that are undefined. The router validates the values.
 
+import { limits } from "../../src/config/limits.js";
 import { fault } from "../../src/kernel/fault.js";
 import { isFields } from "../../src/kernel/fields.js";
 import { quoted } from "../../src/kernel/quoted.js";
@@ -31,7 +32,7 @@ export const optionRules = {
   step: { names: [...conditions, ...expiry, "upsert"], guards: conditions },
   modify: { names: [...expiry, "deadlineMs"], guards: [] },
   deleteRange: { names: [...range, "deadlineMs"], guards: range },
-  scan: { names: [...range, ...read, "reverse", "limit", "cursor", "fields"], guards: scope },
+  scan: { names: [...range, ...read, "reverse", "limit", "cursor", "fields", "orderBy", "maxRows"], guards: scope },
   aggregate: { names: [...range, ...read, "aggregates", "groupBy"], guards: scope },
   watch: { names: ["cursor", "filter", "unmatched", "waitMs", "signal", "limit", "deadlineMs"], guards: [] },
   transact: { names: ["requestId", "deadlineMs"], guards: [] },
@@ -68,6 +69,13 @@ export function checkChange(change: unknown): void {
   checkObject("change", change);
   for (const [field, operation] of Object.entries(change))
     if (isFields(operation)) checkDefined(`change[${quoted(field)}]`, operation, ["min", "max"]);
+}
+
+/** The `limit` of a page after which at most `maxRows` rows have been returned. An invalid `limit` is left as it is. */
+export function pageLimit(limit: number | undefined, maxRows: number | undefined): number | undefined {
+  if (maxRows === undefined) return limit;
+  if (!Number.isSafeInteger(maxRows) || maxRows < 1) throw badRequest("maxRows must be a whole number, at least 1");
+  return limit === undefined ? Math.min(limits.scanDefaultLimit, maxRows) : limit > maxRows ? maxRows : limit;
 }
 
 export function checkTableName(name: string): void {

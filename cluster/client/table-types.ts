@@ -89,11 +89,48 @@ export interface RangeOptions extends ReadOptions {
   readonly prefix?: Key;
   readonly filter?: Filter;
 }
+/**
+ * Sorts rows by a field, then in key order; `desc` reverses both. Types sort boolean < number < string < date < bytes.
+ * Rows in which the field is missing, null, a list or an object come last in either direction.
+ */
+export interface OrderBy {
+  readonly field: string;
+  /** Default `asc`. */
+  readonly direction?: "asc" | "desc";
+  /** Sorts strings regardless of case, as a case-insensitive index does. */
+  readonly caseInsensitive?: boolean;
+}
 export interface ScanOptions extends RangeOptions {
+  /** Descending key order. With `orderBy`, use its `direction` instead. */
   readonly reverse?: boolean;
-  /** Maximum number of rows per page. */
+  /** Maximum number of rows per page. It does not end a `scan`; `maxRows` does. */
   readonly limit?: number;
   readonly fields?: readonly string[];
+  /** Default: key order. */
+  readonly orderBy?: OrderBy;
+  /** Maximum number of rows that the call returns in total. */
+  readonly maxRows?: number;
+}
+export interface SuggestedIndex {
+  readonly fields: readonly string[];
+  readonly caseInsensitive?: true;
+}
+/** How a page was read. */
+export interface ScanPlan {
+  /** The indexes that were used. */
+  readonly indexes: readonly string[];
+  readonly why: string;
+  /** An index with which this order would examine fewer rows. Pass it to `createIndex` with a table and a name. */
+  readonly suggestedIndex?: SuggestedIndex;
+  readonly rowsExamined: number;
+  readonly fragments: readonly FragmentPlan[];
+}
+export interface FragmentPlan {
+  readonly fragment: number;
+  readonly rowsExamined: number;
+  /** Index entries read for `orderBy`. The fragments on a node share an index, so some entries are of other rows. */
+  readonly entriesRead: number;
+  readonly indexes: readonly string[];
 }
 /** Selects the rows for `deleteRange` by key range and filter. */
 export interface DeleteRangeOptions extends Deadline {
@@ -118,12 +155,24 @@ export interface AggregateSpec {
   /** Name of the result. */
   readonly as?: string;
 }
-export interface AggregateOptions extends RangeOptions {
-  readonly aggregates: readonly AggregateSpec[];
-  readonly groupBy?: readonly string[];
+/** Groups by a field, or by the tenant, partition key or sort key, optionally rounded down to a time bucket. */
+export type GroupSpec<Path extends string = string> = (
+  | { readonly field: Path; readonly key?: never }
+  | { readonly key: "tenant" | "partition" | "sort"; readonly field?: never }
+) & {
+  /** Applies to dates, milliseconds since 1970 and ISO 8601 text. The group is the bucket's start, as a date. */
+  readonly bucket?: "minute" | "hour" | "day" | "week" | "month" | "year";
+  /** A name such as `Europe/Oslo`. Default UTC. */
+  readonly timeZone?: string;
+  /** Name in `group`. Default: the value of `field` or `key`. */
+  readonly as?: string;
+};
+export interface AggregateOptions<Spec = AggregateSpec, Term = string | GroupSpec> extends RangeOptions {
+  readonly aggregates: readonly Spec[];
+  readonly groupBy?: readonly Term[];
 }
-export interface AggregateResult {
-  readonly groups: readonly Readonly<Record<string, unknown>>[];
+export interface AggregateResult<Group = Readonly<Record<string, unknown>>> {
+  readonly groups: readonly Group[];
   readonly rowsSeen: number;
 }
 export type BatchStep<Doc> =

@@ -4,14 +4,16 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { limits } from "../../src/config/limits.js";
 import { FaultError, notRepeatable } from "../platform/fault-error.js";
+import type { GroupOf } from "./aggregate-types.js";
 import { type Call, type Fields, newRequestId, withoutUndefined } from "./call.js";
 import { deleteRange } from "./delete-range.js";
 import { noteOperators } from "./operators.js";
-import { checkChange, checkOptions, checkSteps, optionRules } from "./options.js";
+import { checkChange, checkOptions, checkSteps, optionRules, pageLimit } from "./options.js";
 import { snapshot } from "./snapshot.js";
 import type {
   AggregateOptions,
   AggregateResult,
+  AggregateSpec,
   BatchStep,
   Change,
   ChangeBatch,
@@ -19,12 +21,14 @@ import type {
   DeleteRangeOptions,
   Filter,
   GetOptions,
+  GroupSpec,
   Key,
   ModifyOptions,
   Page,
   PageOptions,
   Row,
   ScanOptions,
+  ScanPlan,
   UpdateOptions,
   WatchOptions,
   WriteOptions,
@@ -167,22 +171,34 @@ export class Table<Doc extends object = Fields> {
     return { versions: versions as number[] };
   }
 
-  /** Returns one page of a range in key order: up to `limit` rows (default 1,000, at most 10,000) and about 2 MiB. */
+  /**
+   * Returns one page of a range, in key order or by `orderBy`: up to `limit` rows (default 1,000, at most 10,000) and
+   * about 2 MiB. A page of large rows may be shorter; only a null `cursor` marks the end.
+   */
   async page(options: PageOptions = {}): Promise<Page<Doc>> {
-    const { rows, cursor } = await this.ask("scan", checkOptions("page", options, optionRules.scan));
+    const { rows, cursor } = await this.ask("scan", scanRequest("page", options));
     return { rows: rows as Row<Doc>[], cursor: cursor as string | null };
   }
 
-  /** Iterates over a range in key order, prefetching the next page. */
+  /** Reads a page as `page` does, and returns the indexes that were used and the rows that each fragment examined. */
+  async explain(options: PageOptions = {}): Promise<ScanPlan> {
+    const { plan } = await this.ask("scan", { ...scanRequest("explain", options), explain: true });
+    return plan as ScanPlan;
+  }
+
+  /** Iterates over a range, in key order or by `orderBy`, prefetching the next page. `maxRows` ends it early. */
   scan(options: ScanOptions = {}): AsyncGenerator<Row<Doc>, void, undefined> {
     return this.rowsOf(snapshot(checkOptions("scan", options, optionRules.scan)));
   }
 
   private async *rowsOf(options: ScanOptions): AsyncGenerator<Row<Doc>, void, undefined> {
+    let { maxRows } = options;
     let next: Promise<Page<Doc>> | undefined = this.page(options);
     while (next !== undefined) {
       const { rows, cursor }: Page<Doc> = await next;
-      next = cursor === null ? undefined : this.page({ ...options, cursor });
+      if (maxRows !== undefined) maxRows -= rows.length;
+      const rest: PageOptions = { ...options, cursor, ...(maxRows !== undefined && { maxRows }) };
+      next = cursor === null || maxRows === 0 ? undefined : this.page(rest);
       // A prefetched page that is never read must not cause an unhandled rejection.
       next?.catch(() => undefined);
       yield* rows;
@@ -202,9 +218,11 @@ export class Table<Doc extends object = Fields> {
    * Aggregates a range on all its fragments in parallel. Each entry of `groups` has the `groupBy` values in `group`,
    * and each result under its `as` name (by default like `sum_amount`).
    */
-  async aggregate(options: AggregateOptions): Promise<AggregateResult> {
+  async aggregate<const Spec extends AggregateSpec, const Term extends string | GroupSpec = never>(
+    options: AggregateOptions<Spec, Term>,
+  ): Promise<AggregateResult<GroupOf<Doc, Key, Spec, Term>>> {
     const { groups, rowsSeen } = await this.ask("aggregate", checkOptions("aggregate", options, optionRules.aggregate));
-    return { groups: groups as AggregateResult["groups"], rowsSeen: Number(rowsSeen) };
+    return { groups: groups as GroupOf<Doc, Key, Spec, Term>[], rowsSeen: Number(rowsSeen) };
   }
 
   /**
@@ -254,6 +272,11 @@ export class Table<Doc extends object = Fields> {
     this.subjects[op] ??= this.subject + op;
     return this.subjects[op];
   }
+}
+
+function scanRequest(call: string, options: PageOptions): Fields {
+  const { maxRows, limit, ...request } = checkOptions(call, options, optionRules.scan);
+  return { ...request, limit: pageLimit(limit, maxRows) };
 }
 
 function versionIn({ version }: Fields): { readonly version: number } {

@@ -1,6 +1,8 @@
 // Types that check paths, filters, patches and changes against a table's document and key types.
 // At run time a typed table is an ordinary `Table`.
 
+import type { GroupOf } from "./aggregate-types.js";
+import type { Has, Inner, PathOf, ValueAt } from "./field-paths.js";
 import type { Watch } from "./table.js";
 import type {
   AggregateOptions,
@@ -9,40 +11,21 @@ import type {
   Change,
   DeleteRangeOptions,
   GetOptions,
+  GroupSpec,
   Key,
   ModifyOptions,
+  OrderBy,
   PageOptions,
   Row,
   ScanOptions,
+  ScanPlan,
   StepTerms,
   UpdateOptions,
   WatchOptions,
   WriteOptions,
 } from "./table-types.js";
 
-type Scalar = string | number | bigint | boolean | null | undefined | Date | Uint8Array;
-type Has<Value> = Exclude<Value, null | undefined>;
-type Inner<Value> = Has<Value> extends Scalar | readonly unknown[] ? never : Has<Value>;
-/** Depth counter for `PathOf`; deeper paths are rejected. */
-type Deeper = [never, 0, 1, 2, 3];
-
-/** The field paths of a document, such as `name` and `address.city`. */
-export type PathOf<Doc, Depth extends number = 4> = [Depth] extends [never]
-  ? never
-  : {
-      [Name in keyof Doc & string]:
-        | Name
-        | ([Inner<Doc[Name]>] extends [never] ? never : `${Name}.${PathOf<Inner<Doc[Name]>, Deeper[Depth]>}`);
-    }[keyof Doc & string];
-
-/** The type of the value at a path. */
-export type ValueAt<Doc, Path extends string> = Path extends keyof Doc
-  ? Doc[Path]
-  : Path extends `${infer Name}.${infer Rest}`
-    ? Name extends keyof Doc
-      ? ValueAt<Has<Doc[Name]>, Rest>
-      : never
-    : never;
+export type { PathOf, ValueAt };
 
 type Element<Value> = Has<Value> extends readonly (infer One)[] ? One : never;
 
@@ -58,6 +41,8 @@ type Condition<Value> =
       readonly in?: readonly Value[];
       readonly exists?: boolean;
       readonly prefix?: Has<Value> extends string ? string : never;
+      readonly ieq?: Has<Value> extends string ? string : never;
+      readonly iprefix?: Has<Value> extends string ? string : never;
       readonly contains?: Has<Value> extends string ? string : Element<Value>;
     };
 
@@ -112,6 +97,11 @@ type Range<Options, Doc, K> = Omit<Options, "filter" | "fields" | "partition" | 
   readonly to?: Bound<K>;
   readonly prefix?: Bound<K>;
 };
+type Scanning<Options, Doc, K> = Range<Omit<Options, "orderBy">, Doc, K> & {
+  readonly orderBy?: Omit<OrderBy, "field"> & { readonly field: PathOf<Doc> };
+};
+type AggregateSpecOf<Doc> = Omit<AggregateSpec, "field"> & { readonly field?: PathOf<Doc> };
+type GroupTermOf<Doc> = PathOf<Doc> | GroupSpec<PathOf<Doc>>;
 type Writing<Options, Doc> = Omit<Options, "if"> & If<Doc>;
 type Terms<Doc> = Writing<StepTerms, Doc>;
 
@@ -158,17 +148,18 @@ export interface TypedTable<Doc extends object, K extends Key> {
     ops: readonly TypedStep<Doc, K>[],
     options?: Writing<Omit<WriteOptions, "ifVersion">, Doc>,
   ): Promise<{ readonly versions: readonly number[] }>;
-  page(options: Range<PageOptions, Doc, K> & Named<Doc>): Promise<TypedPage<PartOf<Doc>, K>>;
-  page(options?: Range<PageOptions, Doc, K>): Promise<TypedPage<Doc, K>>;
-  scan(options: Range<ScanOptions, Doc, K> & Named<Doc>): AsyncGenerator<TypedRow<PartOf<Doc>, K>, void, undefined>;
-  scan(options?: Range<ScanOptions, Doc, K>): AsyncGenerator<TypedRow<Doc, K>, void, undefined>;
+  page(options: Scanning<PageOptions, Doc, K> & Named<Doc>): Promise<TypedPage<PartOf<Doc>, K>>;
+  page(options?: Scanning<PageOptions, Doc, K>): Promise<TypedPage<Doc, K>>;
+  explain(options?: Scanning<PageOptions, Doc, K> & Partial<Named<Doc>>): Promise<ScanPlan>;
+  scan(options: Scanning<ScanOptions, Doc, K> & Named<Doc>): AsyncGenerator<TypedRow<PartOf<Doc>, K>, void, undefined>;
+  scan(options?: Scanning<ScanOptions, Doc, K>): AsyncGenerator<TypedRow<Doc, K>, void, undefined>;
   deleteRange(range: Range<DeleteRangeOptions, Doc, K>): Promise<{ readonly deleted: number }>;
-  aggregate(
+  aggregate<const Spec extends AggregateSpecOf<Doc>, const Term extends GroupTermOf<Doc> = never>(
     options: Range<Omit<AggregateOptions, "aggregates" | "groupBy">, Doc, K> & {
-      readonly aggregates: readonly (Omit<AggregateSpec, "field"> & { readonly field?: PathOf<Doc> })[];
-      readonly groupBy?: readonly PathOf<Doc>[];
+      readonly aggregates: readonly Spec[];
+      readonly groupBy?: readonly Term[];
     },
-  ): Promise<AggregateResult>;
+  ): Promise<AggregateResult<GroupOf<Doc, K, Spec, Term>>>;
   watch(
     options?: Omit<WatchOptions, "filter"> & { readonly filter?: FilterOf<Doc> },
   ): Watch<Doc> & AsyncIterable<Change<Doc> & { readonly key: K }>;

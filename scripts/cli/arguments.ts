@@ -1,6 +1,7 @@
 // Parses command-line arguments into keys, documents, conditions and aggregates.
 
 import type { AggregateSpec, Filter, Key } from "../../cluster/client/index.js";
+import type { GroupSpec, OrderBy } from "../../cluster/client/table-types.js";
 import { fromJson } from "../../src/query/json.js";
 import { readInstant } from "../../src/table/instant.js";
 import { readBoolean } from "../../src/text/boolean.js";
@@ -110,6 +111,32 @@ export function aggregateArgument(text: string): AggregateSpec {
     ...(field === undefined || field === "" ? {} : { field }),
     ...(as === undefined || as === "" ? {} : { as }),
   };
+}
+
+/** `amount`, `amount:desc`, or as in SQL, `amount DESC`. */
+export function orderArgument(text: string): OrderBy {
+  const [, field, direction] = /^(.+?)(?::|\s+)(asc|desc)$/i.exec(text.trim()) ?? [];
+  if (field !== undefined) return { field, direction: direction?.toLowerCase() === "desc" ? "desc" : "asc" };
+  if (!/[:,]/.test(text)) return { field: text };
+  throw new UsageError(`--order-by takes one field, such as amount or amount:desc, not ${JSON.stringify(text)}`);
+}
+
+const keyParts = ["tenant", "partition", "sort"] as const;
+const buckets = ["minute", "hour", "day", "week", "month", "year"] as const;
+
+/** `status`, `@tenant`, `created:day`, `@sort:hour`. Other words with `@` or `:` are field names. */
+export function groupArguments(text: string, timeZone: string | undefined): (string | (GroupSpec & { as: string }))[] {
+  const terms = listArgument(text).map((word) => {
+    const bucket = buckets.find((unit) => word.endsWith(`:${unit}`));
+    const name = bucket === undefined ? word : word.slice(0, -bucket.length - 1);
+    const key = keyParts.find((part) => name === `@${part}`);
+    if (key === undefined && bucket === undefined) return word;
+    const rounding = bucket && { bucket, ...(timeZone !== undefined && { timeZone }) };
+    return { ...(key === undefined ? { field: name } : { key }), ...rounding, as: word };
+  });
+  if (timeZone !== undefined && !terms.some((term) => typeof term !== "string" && "bucket" in term))
+    throw new UsageError("--time-zone needs a time bucket, such as --by created:day");
+  return terms;
 }
 
 export function listArgument(text: string): string[] {

@@ -1,8 +1,17 @@
 // Implements `foreshard put|get|delete|scan|aggregate|watch`.
 
 import type { Command } from "commander";
-import type { Client, GetOptions, RangeOptions, Row } from "../../cluster/client/index.js";
-import { aggregateArgument, documentArgument, filterOf, gather, keyArgument, listArgument } from "./arguments.js";
+import type { Client, GetOptions, RangeOptions, Row, ScanOptions } from "../../cluster/client/index.js";
+import {
+  aggregateArgument,
+  documentArgument,
+  filterOf,
+  gather,
+  groupArguments,
+  keyArgument,
+  listArgument,
+  orderArgument,
+} from "./arguments.js";
 import { exitCodes, UsageError } from "./failure.js";
 import { cellText, jsonText, note, write, writeJson, writeTable } from "./output.js";
 import { acting, type CommonOptions, deadlineOf, milliseconds, positive, withClient, withCommon } from "./session.js";
@@ -25,7 +34,13 @@ interface ScanFlags extends RangeFlags {
   readonly limit?: number;
   readonly all?: boolean;
   readonly reverse?: boolean;
+  readonly orderBy?: string;
+  readonly caseInsensitive?: boolean;
   readonly fields?: string;
+}
+interface AggregateFlags extends RangeFlags {
+  readonly by?: string;
+  readonly timeZone?: string;
 }
 interface WriteFlags extends CommonOptions {
   readonly ifVersion?: number;
@@ -52,12 +67,14 @@ export function addRowCommands(program: Command): void {
     .option("--if-version <version>", "only if the row has this version", wholeNumber)
     .action(acting(remove));
   ranging(withCommon(program.command("scan").argument("<table>")))
-    .description("read rows in key order")
+    .description("read rows in key order, or in the order of a field")
     .option("--limit <rows>", `how many rows to show (default: ${shownByDefault})`, positive("--limit"))
     .option("--all", "show all rows")
-    .option("--reverse", "scan in descending key order")
+    .option("--reverse", "scan in descending order")
+    .option("--order-by <field>", "sort by this field; amount:desc sorts in descending order")
+    .option("--case-insensitive", "with --order-by, sort strings regardless of case")
     .option("--fields <paths>", "only these fields, comma-separated")
-    .option("--explain", "show which indexes would be used and why, without running the query")
+    .option("--explain", "show the plan instead of the rows; with --order-by, also the rows that one page examines")
     .action(acting(scan));
   ranging(
     withCommon(
@@ -68,7 +85,11 @@ export function addRowCommands(program: Command): void {
     ),
   )
     .description("count, sum, min, max and avg over rows")
-    .option("--by <fields>", "group by these fields, comma-separated")
+    .option(
+      "--by <fields>",
+      "group by these fields or @tenant, @partition, @sort, comma-separated; created:day groups by minute, hour, day, week, month or year",
+    )
+    .option("--time-zone <name>", "time zone of the time buckets, such as Europe/Oslo (default: UTC)")
     .option("--explain", "show which indexes would be used and why, without running the query")
     .action(acting(aggregate));
   withCommon(program.command("watch").argument("<table>"))
@@ -181,15 +202,39 @@ async function explain(table: string, flags: RangeFlags): Promise<void> {
   await (flags.json === true ? writeJson(plan) : write(`${plan.why}\n`));
 }
 
+async function explainPage(table: string, options: ScanOptions, flags: ScanFlags): Promise<void> {
+  const plan = await withClient(flags, (client) => client.table(table).explain(options));
+  if (flags.json === true) return writeJson(plan);
+  await write(`${plan.why}\n`);
+  await writeTable(
+    ["FRAGMENT", "ROWS EXAMINED", "INDEX ENTRIES", "INDEXES"],
+    plan.fragments.map((one) => [one.fragment, one.rowsExamined, one.entriesRead, one.indexes.join(", ")].map(String)),
+  );
+}
+
+function orderOptions({ orderBy, reverse, caseInsensitive }: ScanFlags): Pick<ScanOptions, "orderBy" | "reverse"> {
+  if (orderBy === undefined) {
+    if (caseInsensitive === true) throw new UsageError("--case-insensitive needs --order-by");
+    return reverse === true ? { reverse } : {};
+  }
+  const { field, direction } = orderArgument(orderBy);
+  if (reverse === true && direction !== undefined)
+    throw new UsageError(`give either --reverse or the direction in --order-by ${orderBy}`);
+  const chosen = direction ?? (reverse === true ? "desc" : "asc");
+  return { orderBy: { field, direction: chosen, ...(caseInsensitive === true && { caseInsensitive }) } };
+}
+
 async function scan(table: string, flags: ScanFlags): Promise<void> {
-  if (flags.explain === true) return explain(table, flags);
+  const order = orderOptions(flags);
+  if (flags.explain === true && order.orderBy === undefined) return explain(table, flags);
   const maxRows = flags.all === true ? Number.POSITIVE_INFINITY : (flags.limit ?? shownByDefault);
   const options = {
     ...rangeOptions(flags),
     ...fieldsOf(flags),
-    ...(flags.reverse === true ? { reverse: true } : {}),
+    ...order,
     limit: Math.min(pageRows, maxRows),
   };
+  if (flags.explain === true) return explainPage(table, options, flags);
   const shown = await withClient(flags, (client) => show(client, table, options, maxRows, flags.json === true));
   if (shown.more) note(`${shown.rows} rows shown, there are more: see them with --all or --limit`);
 }
@@ -210,19 +255,19 @@ async function show(
   return { rows, more: false };
 }
 
-async function aggregate(table: string, words: readonly string[], flags: RangeFlags & { by?: string }): Promise<void> {
+async function aggregate(table: string, words: readonly string[], flags: AggregateFlags): Promise<void> {
   if (flags.explain === true) return explain(table, flags);
-  const groupBy = flags.by === undefined ? [] : listArgument(flags.by);
+  const groupBy = groupArguments(flags.by ?? "", flags.timeZone);
+  const columns = groupBy.map((term) => (typeof term === "string" ? term : term.as));
   const options = { ...rangeOptions(flags), aggregates: words.map(aggregateArgument), groupBy };
   const answer = await withClient(flags, (client) => client.table(table).aggregate(options));
   if (flags.json === true) return writeJson(answer);
   const names = [...new Set(answer.groups.flatMap((group) => Object.keys(group)))].filter((name) => name !== "group");
   await writeTable(
-    [...groupBy, ...names],
+    [...columns, ...names],
     answer.groups.map((row) => {
-      const group =
-        typeof row.group === "object" && row.group !== null ? new Map(Object.entries(row.group)) : new Map();
-      return [...groupBy.map((path) => cellText(group.get(path))), ...names.map((name) => cellText(row[name]))];
+      const group = new Map(Object.entries(row.group));
+      return [...columns.map((name) => cellText(group.get(name))), ...names.map((name) => cellText(row[name]))];
     }),
   );
 }

@@ -7,26 +7,28 @@ import { type Bytes, joinBytes } from "../../src/kernel/bytes.js";
 import { ok, type Result } from "../../src/kernel/fault.js";
 import { claimsOf } from "../../src/query/claims.js";
 import { decodeDocument } from "../../src/query/document.js";
+import { comparedAs } from "../../src/query/fold-case.js";
 import { parsePath } from "../../src/query/path.js";
 import type { Document, Value } from "../../src/query/query.js";
 import { isFields } from "../../src/query/value.js";
 import { readKeyValue } from "../../src/table/tuple.js";
 import type { CheckedRow } from "./row-check.js";
 
-export type IndexShape = Pick<IndexInfo, "name" | "fields" | "unique">;
+export type IndexShape = Pick<IndexInfo, "name" | "fields" | "unique" | "caseInsensitive">;
 /** Two rows clash if they have a value in common. Fails with `TOO_LARGE` if the index cannot hold the row. */
 export type UniqueValues = (row: CheckedRow) => Result<readonly Bytes[]>;
 
 const hashBytes = 4;
 
-export function uniqueValuesOf({ name, fields, unique }: IndexShape, fragments: number): UniqueValues {
+export function uniqueValuesOf(shape: IndexShape, fragments: number): UniqueValues {
+  const { name, fields, unique, caseInsensitive } = shape;
   const paths = fields.map(parsePath).flatMap((parsed) => ("path" in parsed ? [parsed.path] : []));
-  const index = { id: 0, name, fields: paths };
+  const index = { id: 0, name, fields: paths, ...(caseInsensitive && { caseInsensitive }) };
   // An index that one fragment enforces alone has no limit on the length of values.
   const isLocal = unique === "partition" || fragments === 1;
   return ({ doc, position }) => {
     const document = decodeDocument(doc);
-    const values = claimsOf(index, isLocal ? withShortValues(document) : document);
+    const values = claimsOf(index, isLocal ? withShortValues(shape, document) : document);
     if (!values.ok || unique !== "partition") return values;
     const reader = { bytes: position, at: hashBytes };
     readKeyValue(reader);
@@ -34,13 +36,15 @@ export function uniqueValuesOf({ name, fields, unique }: IndexShape, fragments: 
   };
 }
 
-function withShortValues(document: Document): Document {
-  return Object.fromEntries(Object.entries(document).map(([name, value]) => [name, shortened(value)]));
+function withShortValues(index: IndexShape, document: Document): Document {
+  return Object.fromEntries(
+    Object.entries(document).map(([name, value]) => [name, shortened(index, comparedAs(index, value))]),
+  );
 }
 
-function shortened(value: Value): Value {
-  if (Array.isArray(value)) return value.map(shortened);
-  if (isFields(value)) return withShortValues(value);
+function shortened(index: IndexShape, value: Value): Value {
+  if (Array.isArray(value)) return value.map((member) => shortened(index, member));
+  if (isFields(value)) return withShortValues(index, value);
   if (typeof value !== "string" && !(value instanceof Uint8Array)) return value;
   // Keep a value only if it is certain to fit into an index key, where a character takes up to three bytes.
   if (value.length * 4 * limits.indexFields <= limits.keyBytes) return value;

@@ -7,6 +7,7 @@ import { indexPrefixBytes } from "../fragment/layout.js";
 import { isLockEntry } from "../fragment/lock-entry.js";
 import { type Bytes, joinBytes } from "../kernel/bytes.js";
 import { FieldExtract } from "../query/extract.js";
+import { comparedAs } from "../query/fold-case.js";
 import { valueAt } from "../query/path.js";
 import type { Document } from "../query/query.js";
 import type { IndexDef } from "../table/table.js";
@@ -34,12 +35,12 @@ export function prepareIndexes(defs: readonly IndexDef[], of = defs): Indexes {
 }
 
 /** The encoded field values of each index entry of `document`. */
-export function entryValues({ fields }: IndexDef, document: Document): readonly Bytes[] {
-  const [first, ...others] = fields;
-  let entries = first === undefined ? [] : valueKeys(valueAt(document, first));
+export function entryValues(index: IndexDef, document: Document): readonly Bytes[] {
+  const [first, ...others] = index.fields;
+  let entries = first === undefined ? [] : valueKeys(comparedAs(index, valueAt(document, first)));
   if (entries.length === 0) return entries;
   for (const field of others) {
-    const found = valueKeys(valueAt(document, field));
+    const found = valueKeys(comparedAs(index, valueAt(document, field)));
     const keys = found.length === 0 ? [noValue] : found;
     if (entries.length * keys.length > entriesPerRow) return [anyValue];
     entries = entries.flatMap((entry) => keys.map((key) => joinBytes(entry, key)));

@@ -3,6 +3,7 @@
 // - Indexes that match more fields are preferred, then those with the fewest values to look up.
 
 import { type Bytes, joinBytes } from "../kernel/bytes.js";
+import { comparedAs, foldCase } from "../query/fold-case.js";
 import { pathText } from "../query/path.js";
 import type { FieldPath, Filter, Value } from "../query/query.js";
 import type { IndexDef } from "../table/table.js";
@@ -17,6 +18,8 @@ export interface Lookup {
   /** The number of leading fields with an equality or range condition. */
   readonly fields: number;
 }
+
+type Collation = Pick<IndexDef, "caseInsensitive">;
 
 /** Maximum equality keys per lookup. Each needs a separate seek. */
 export const maxExactKeys = 64;
@@ -49,6 +52,11 @@ export function describeLookups(lookups: readonly Lookup[]): string {
   return [...new Set(parts)].join(", and ");
 }
 
+/** The conditions on `field` that every matching row satisfies. */
+export function conditionsOn(filter: Filter | undefined, field: FieldPath): readonly Filter[] {
+  return filter === undefined ? [] : conjuncts(filter).filter((condition) => isAbout(condition, field));
+}
+
 function conjuncts(filter: Filter): readonly Filter[] {
   return filter.op === "and" ? filter.all.flatMap(conjuncts) : [filter];
 }
@@ -62,12 +70,12 @@ function lookupIn(index: IndexDef, conditions: readonly Filter[]): Lookup | unde
   let exact: readonly Bytes[] = [new Uint8Array(0)];
   for (const [at, field] of index.fields.entries()) {
     const own = conditions.filter((condition) => isAbout(condition, field));
-    const fixed = fixedKeys(own);
+    const fixed = fixedKeys(index, own);
     if (fixed !== undefined && exact.length * fixed.length <= maxExactKeys) {
       exact = exact.flatMap((before) => fixed.map((key) => joinBytes(before, key)));
       continue;
     }
-    const spans = spansOf(own);
+    const spans = spansOf(index, own);
     if (spans !== undefined) return spanned(index, exact, spans.spans, at + 1, spans.exact);
     if (at === 0) return undefined;
     return {
@@ -110,29 +118,30 @@ function isAbout(condition: Filter, field: FieldPath): boolean {
 }
 
 /** The keys to which the conditions restrict a field, or undefined if they allow other values too. */
-function fixedKeys(conditions: readonly Filter[]): readonly Bytes[] | undefined {
+export function fixedKeys(index: Collation, conditions: readonly Filter[]): readonly Bytes[] | undefined {
   let fewest: readonly Bytes[] | undefined;
   for (const condition of conditions) {
-    const keys = keysOf(condition);
+    const keys = keysOf(index, condition);
     if (keys !== undefined && (fewest === undefined || keys.length < fewest.length)) fewest = keys;
   }
   return fewest;
 }
 
-function keysOf(condition: Filter): readonly Bytes[] | undefined {
-  if (condition.op === "eq") return allKeys([condition.value], false);
+function keysOf(index: Collation, condition: Filter): readonly Bytes[] | undefined {
+  if (condition.op === "eq" || (condition.op === "ieq" && index.caseInsensitive))
+    return allKeys(index, [condition.value], false);
   if (condition.op === "in")
-    return condition.values.length <= maxExactKeys ? allKeys(condition.values, false) : undefined;
+    return condition.values.length <= maxExactKeys ? allKeys(index, condition.values, false) : undefined;
   // `contains` with a string also matches substrings, which needs a range: see `spansOf`.
   return condition.op === "contains" && typeof condition.value !== "string"
-    ? allKeys([condition.value], true)
+    ? allKeys(index, [condition.value], true)
     : undefined;
 }
 
-function allKeys(values: readonly Value[], inList: boolean): readonly Bytes[] | undefined {
+function allKeys(index: Collation, values: readonly Value[], inList: boolean): readonly Bytes[] | undefined {
   const keys = new Map<string, Bytes>();
   for (const value of values) {
-    const key = valueKey(value, inList);
+    const key = valueKey(comparedAs(index, value), inList);
     if (key === undefined) return undefined;
     keys.set(String.fromCharCode(...key), key);
   }
@@ -140,11 +149,17 @@ function allKeys(values: readonly Value[], inList: boolean): readonly Bytes[] | 
 }
 
 /** The key ranges, and any additional exact keys, that cover the conditions. */
-function spansOf(conditions: readonly Filter[]): { spans: readonly KeySpan[]; exact: readonly Bytes[] } | undefined {
+function spansOf(
+  index: Collation,
+  conditions: readonly Filter[],
+): { spans: readonly KeySpan[]; exact: readonly Bytes[] } | undefined {
   let low: Value | undefined;
   let high: Value | undefined;
   for (const condition of conditions) {
-    if (condition.op === "prefix") return { spans: [spanOfPrefix(condition.value)], exact: [] };
+    if (condition.op === "prefix" || (condition.op === "iprefix" && index.caseInsensitive))
+      return { spans: [spanOfPrefix(index.caseInsensitive ? foldCase(condition.value) : condition.value)], exact: [] };
+    // Folding changes the order of strings.
+    if (index.caseInsensitive && "value" in condition && typeof condition.value === "string") continue;
     if (condition.op === "gt" || condition.op === "ge") low ??= condition.value;
     if (condition.op === "lt" || condition.op === "le") high ??= condition.value;
   }
@@ -152,7 +167,7 @@ function spansOf(conditions: readonly Filter[]): { spans: readonly KeySpan[]; ex
   if (span !== undefined) return { spans: [span], exact: [] };
   for (const condition of conditions) {
     if (condition.op !== "contains" || typeof condition.value !== "string") continue;
-    const member = valueKey(condition.value, true);
+    const member = valueKey(comparedAs(index, condition.value), true);
     if (member !== undefined) return { spans: [spanOfPrefix("")], exact: [member] };
   }
   return undefined;

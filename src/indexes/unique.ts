@@ -9,6 +9,7 @@ import { contains } from "../fragment/range.js";
 import type { Store } from "../fragment/store.js";
 import { type Bytes, byteText, emptyBytes, joinBytes, sameBytes } from "../kernel/bytes.js";
 import { combinations, uniqueMembers } from "../query/claim-keys.js";
+import { comparedAs } from "../query/fold-case.js";
 import { valueAt } from "../query/path.js";
 import type { Document, Value } from "../query/query.js";
 import { compareValues } from "../query/value.js";
@@ -79,7 +80,7 @@ export function createUniqueCheck(
       const own = live(document);
       if (own === undefined) return undefined;
       for (const index of defs) {
-        const fields = index.fields.map((field) => uniqueMembers(valueAt(own, field)));
+        const fields = index.fields.map((field) => uniqueMembers(comparedAs(index, valueAt(own, field))));
         if (!isComplete(fields)) continue;
         if (entryValues(index, own)[0] === anyValue) return { index, other: undefined };
         const scope = scopeOf(index, table, position);
@@ -124,9 +125,9 @@ function entriesFor(fields: Members): readonly Bytes[] {
 }
 
 /** The values in `own` that the other row also has. */
-function sharedWith({ fields }: IndexDef, own: Members, other: Document | undefined): Members {
-  return fields.map((field, at) => {
-    const theirs = uniqueMembers(other && valueAt(other, field));
+function sharedWith(index: IndexDef, own: Members, other: Document | undefined): Members {
+  return index.fields.map((field, at) => {
+    const theirs = uniqueMembers(comparedAs(index, other && valueAt(other, field)));
     return (own[at] ?? []).filter((value) => theirs.some((second) => compareValues(value, second) === 0));
   });
 }

@@ -25,14 +25,14 @@ const utf8 = new TextEncoder();
 const number = new DataView(new ArrayBuffer(8));
 
 /** Encodes a value, or a list member if `inList` is set. Returns undefined if it cannot be indexed. */
-export function valueKey(value: Value, inList = false): Bytes | undefined {
+export function valueKey(value: Value, inList = false, maxBytes = partBytes): Bytes | undefined {
   const mark = inList ? member : 0;
   if (value === null) return Uint8Array.of(code.null + mark);
   if (typeof value === "boolean") return Uint8Array.of(code.boolean + mark, value ? 1 : 0);
   if (typeof value === "number") return numberKey(code.number + mark, value);
-  if (typeof value === "string") return textKey(code.string + mark, value, true);
+  if (typeof value === "string") return textKey(code.string + mark, value, true, maxBytes);
   if (value instanceof Date) return numberKey(code.date + mark, value.getTime());
-  if (value instanceof Uint8Array) return escaped(code.bytes + mark, value, true);
+  if (value instanceof Uint8Array) return escaped(code.bytes + mark, value, true, maxBytes);
   return undefined;
 }
 
@@ -40,6 +40,23 @@ export function valueKey(value: Value, inList = false): Bytes | undefined {
 export interface KeySpan {
   readonly from: Bytes;
   readonly to: Bytes;
+}
+
+/** The keys of all scalars other than null. */
+export const sortableKeys: KeySpan = { from: Uint8Array.of(code.boolean), to: Uint8Array.of(code.bytes + 1) };
+
+/** The keys of all values of the same type as `key`. */
+export function typeSpan([type = 0]: Bytes): KeySpan {
+  return { from: Uint8Array.of(type), to: Uint8Array.of(type + 1) };
+}
+
+export function isStringKey(key: Bytes): boolean {
+  return key[0] === code.string;
+}
+
+/** Whether several values share this key. */
+export function isTruncated(key: Bytes): boolean {
+  return key.length === partBytes && key.at(-1) !== end;
 }
 
 /** A key range that includes all values from `low` to `high`. A missing bound extends to the end of the type. */
@@ -54,7 +71,7 @@ export function spanBetween(low: Value | undefined, high: Value | undefined): Ke
 
 /** The key range of strings that start with `prefix`. */
 export function spanOfPrefix(prefix: string): KeySpan {
-  const from = textKey(code.string, prefix, false);
+  const from = textKey(code.string, prefix, false, partBytes);
   return { from, to: prefixEnd(from) };
 }
 
@@ -109,15 +126,15 @@ function numberKey(type: number, value: number): Bytes {
   return key;
 }
 
-function textKey(type: number, text: string, whole: boolean): Bytes {
+function textKey(type: number, text: string, whole: boolean, maxBytes: number): Bytes {
   // Each UTF-16 code unit needs at least one byte, so the rest would be truncated anyway.
-  const short = text.length > partBytes ? text.slice(0, partBytes) : text;
-  return plainKey(type, short, whole) ?? escaped(type, utf8.encode(short), whole);
+  const short = text.length > maxBytes ? text.slice(0, maxBytes) : text;
+  return plainKey(type, short, whole, maxBytes) ?? escaped(type, utf8.encode(short), whole, maxBytes);
 }
 
 /** Fast path for short ASCII strings, which avoids TextEncoder. */
-function plainKey(type: number, text: string, whole: boolean): Bytes | undefined {
-  if (text.length > partBytes - 2) return undefined;
+function plainKey(type: number, text: string, whole: boolean, maxBytes: number): Bytes | undefined {
+  if (text.length > maxBytes - 2) return undefined;
   const key = new Uint8Array(text.length + (whole ? 2 : 1));
   key[0] = type;
   for (let at = 0; at < text.length; at++) {
@@ -128,17 +145,17 @@ function plainKey(type: number, text: string, whole: boolean): Bytes | undefined
   return key;
 }
 
-function escaped(type: number, bytes: Bytes, whole: boolean): Bytes {
-  const key = new Uint8Array(Math.min(partBytes, bytes.length * 2 + 2));
+function escaped(type: number, bytes: Bytes, whole: boolean, maxBytes: number): Bytes {
+  const key = new Uint8Array(Math.min(maxBytes, bytes.length * 2 + 2));
   key[0] = type;
   let at = 1;
   for (const byte of bytes) {
-    if (at >= partBytes) return key;
+    if (at >= maxBytes) return key;
     if (byte <= escapeCode) {
       key[at++] = escapeCode;
-      if (at < partBytes) key[at++] = byte + 1;
+      if (at < maxBytes) key[at++] = byte + 1;
     } else key[at++] = byte;
   }
-  if (whole && at < partBytes) key[at++] = end;
+  if (whole && at < maxBytes) key[at++] = end;
   return key.subarray(0, at);
 }

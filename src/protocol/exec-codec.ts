@@ -16,6 +16,8 @@ import { decodeAggregates } from "../query/decode.js";
 import type { Change, ExecReply, ExecRequest, FragmentOps, Op, OpResult, ScanRow } from "../query/exec.js";
 import { decodeExecOptions, encodeExecOptions } from "../query/exec-options.js";
 import { encodeFilter } from "../query/filter.js";
+import { encodeGroupTerm, readGroupTerm } from "../query/grouping.js";
+import { sortKeyBytes } from "../query/order.js";
 import { parsePath, pathText } from "../query/path.js";
 import {
   decodePhase,
@@ -31,6 +33,7 @@ import { isRequestId } from "../query/request.js";
 import { decodeRangeFilter } from "../query/tenant-filter.js";
 import { positionBytesLimit } from "../table/key.js";
 import type { Position } from "../table/table.js";
+import { decodeScanExtras, decodeScanOptions, encodeScanExtras, encodeScanOptions } from "./scan-options.js";
 import { decodeStepOptions, encodeStepOptions } from "./step-options.js";
 
 export const opCode = { get: 0, write: 1, scan: 2, aggregate: 3, changes: 4, fault: 5 } as const;
@@ -117,13 +120,14 @@ const opEncoders: Encoders<Op> = {
     filterOut(op.filter),
     op.fields?.map(pathText) ?? null,
     encodeLevel(op.read),
+    ...encodeScanOptions(op),
   ],
   aggregate: (op) => [
     opCode.aggregate,
     op.from,
     op.to ?? null,
     filterOut(op.filter),
-    op.groupBy.map(pathText),
+    op.groupBy.map(encodeGroupTerm),
     op.aggregates.map(encodeAggregate),
     encodeLevel(op.read),
   ],
@@ -172,11 +176,7 @@ const resultEncoders: Encoders<OpResult> = {
     if (vote !== undefined) return [opCode.write, versions, documents ?? null, encodePhaseReply(vote)];
     return documents === undefined ? [opCode.write, versions] : [opCode.write, versions, documents];
   },
-  scan: ({ rows, next }) => [
-    opCode.scan,
-    rows.map(({ position, version, document }) => [position, version, document]),
-    next ?? null,
-  ],
+  scan: (result) => [opCode.scan, result.rows.map(encodeScanRow), result.next ?? null, ...encodeScanExtras(result)],
   aggregate: ({ groups, rowsSeen }) => [opCode.aggregate, groups, rowsSeen],
   changes: ({ changes, lastLsn, lastSeq, more, child, page }) => [
     opCode.changes,
@@ -188,6 +188,10 @@ const resultEncoders: Encoders<OpResult> = {
   ],
   fault: ({ fault: { code, message, detail } }) => [opCode.fault, code, message, detail ?? null],
 };
+
+function encodeScanRow({ position, version, document, sortKey }: ScanRow): Wire {
+  return sortKey === undefined ? [position, version, document] : [position, version, document, sortKey];
+}
 
 function encodeResult(result: OpResult): Wire {
   const encode = resultEncoders[result.op] as (result: OpResult) => Wire;
@@ -210,7 +214,7 @@ function readGroupNames(given: unknown): readonly string[] | undefined {
 }
 
 /** Maximum number of elements of an operation, by operation code. */
-const longestOps: readonly number[] = [3, 6, 9, 7, 9];
+const longestOps: readonly number[] = [3, 6, 10, 7, 9];
 const longestStep = 5;
 
 function readOp(given: unknown): Op | undefined {
@@ -268,24 +272,26 @@ function readStep(given: unknown): WriteStep | undefined {
   return read === undefined || (act === "change") !== (read.change !== undefined) ? undefined : { ...step, ...read };
 }
 
-function readScan([, from, to, reverse, limit, maxBytes, filter, fields, level]: Wire): Op | undefined {
+function readScan([, from, to, reverse, limit, maxBytes, filter, fields, level, more]: Wire): Op | undefined {
   const range = readRange(from, to);
   const rest = readFiltered(filter, level);
   const paths = fields === null ? { paths: undefined } : readPaths(fields, limits.projectionFields);
   if (range === undefined || rest === undefined || paths === undefined) return undefined;
   if (typeof reverse !== "boolean" || !isWithin(limit, 1, limits.scanLimit)) return undefined;
   if (!isWithin(maxBytes, 1, limits.replyBytes)) return undefined;
-  return { op: "scan", ...range, reverse, limit, maxBytes, fields: paths.paths, ...rest };
+  const options = decodeScanOptions(more);
+  return options && { op: "scan", ...range, reverse, limit, maxBytes, fields: paths.paths, ...rest, ...options };
 }
 
 function readAggregate([, from, to, filter, groupBy, aggregates, level]: Wire): Op | undefined {
   const range = readRange(from, to);
   const rest = readFiltered(filter, level);
-  const groups = readPaths(groupBy, limits.groupByFields);
+  const groups =
+    Array.isArray(groupBy) && groupBy.length <= limits.groupByFields ? readAll(groupBy, readGroupTerm) : undefined;
   if (range === undefined || rest === undefined || groups === undefined) return undefined;
   if (!Array.isArray(aggregates) || aggregates.length > limits.aggregates) return undefined;
   const read = decodeAggregates(aggregates);
-  return read.ok ? { op: "aggregate", ...range, groupBy: groups.paths, aggregates: read.value, ...rest } : undefined;
+  return read.ok ? { op: "aggregate", ...range, groupBy: groups, aggregates: read.value, ...rest } : undefined;
 }
 
 function readChanges([, afterLsn, afterSeq, waitMs, limit, given, ended, merged, journal]: Wire): Op | undefined {
@@ -379,18 +385,20 @@ function readRow(wire: Wire): OpResult | undefined {
   return { op: "get", row: { version, document } };
 }
 
-function readRows([, given, next]: Wire): OpResult | undefined {
+function readRows([, given, next, more]: Wire): OpResult | undefined {
   const rows = readAll(given, readScanRow);
-  if (rows === undefined) return undefined;
-  if (next === null) return { op: "scan", rows, next: undefined };
-  return isPosition(next) ? { op: "scan", rows, next } : undefined;
+  const extras = decodeScanExtras(more);
+  if (rows === undefined || extras === undefined) return undefined;
+  if (next === null) return { op: "scan", rows, next: undefined, ...extras };
+  return isPosition(next) ? { op: "scan", rows, next, ...extras } : undefined;
 }
 
 function readScanRow(given: unknown): ScanRow | undefined {
-  if (!isWire(given, 3)) return undefined;
-  const [position, version, document] = given;
+  if (!isWire(given, 3) && !isWire(given, 4)) return undefined;
+  const [position, version, document, sortKey] = given;
   if (!isPosition(position) || !isCount(version) || !isBytes(document, limits.documentBytes)) return undefined;
-  return { position, version, document };
+  if (sortKey === undefined) return { position, version, document };
+  return isBytes(sortKey, sortKeyBytes) ? { position, version, document, sortKey } : undefined;
 }
 
 function readGroups([, groups, rowsSeen]: Wire): OpResult | undefined {

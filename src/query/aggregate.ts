@@ -7,6 +7,7 @@ import { limits } from "../config/limits.js";
 import type { Bytes } from "../kernel/bytes.js";
 import { type Fault, fail, fault, ok, type Result } from "../kernel/fault.js";
 import { pack, unpack } from "../kernel/msgpack.js";
+import type { RowKey } from "../table/table.js";
 import {
   addToSum,
   createSum,
@@ -17,12 +18,13 @@ import {
   roundedMean,
   roundedSum,
 } from "./exact-sum.js";
-import { pathText, valueAt } from "./path.js";
-import type { Aggregate, AggregateFn, Document, FieldPath, Value } from "./query.js";
+import { isFieldPath, termName, termValue } from "./grouping.js";
+import { valueAt } from "./path.js";
+import type { Aggregate, AggregateFn, Document, GroupTerm, Value } from "./query.js";
 import { canonicalValue, cleanValue, compareValues, isFields, sortedFields } from "./value.js";
 
 export interface Groups {
-  readonly groupBy: readonly FieldPath[];
+  readonly groupBy: readonly GroupTerm[];
   readonly aggregates: readonly Aggregate[];
   readonly byKey: Map<string, Group>;
   /** An upper bound of the encoded size. */
@@ -30,7 +32,7 @@ export interface Groups {
 }
 
 interface Group {
-  /** The values at the groupBy paths. Missing values (undefined) form their own group. */
+  /** The values at the groupBy terms. Missing values (undefined) form their own group. */
   readonly values: readonly (Value | undefined)[];
   readonly tallies: Tally[];
 }
@@ -47,16 +49,16 @@ export interface GroupRow {
   readonly [as: string]: Value;
 }
 
-export function createGroups(groupBy: readonly FieldPath[], aggregates: readonly Aggregate[]): Groups {
+export function createGroups(groupBy: readonly GroupTerm[], aggregates: readonly Aggregate[]): Groups {
   const groups: Groups = { groupBy, aggregates, byKey: new Map(), bytes: 64 };
   // Without groupBy there is exactly one group, even if there are no rows.
   if (groupBy.length === 0) groupOf(groups, []);
   return groups;
 }
 
-/** Adds a row to its group. After TOO_MANY_GROUPS, the groups are unusable. */
-export function addRow(groups: Groups, document: Document): Result<void> {
-  const { tallies } = groupOfRow(groups, document);
+/** Adds a row to its group. `rowKey` is needed to group by key. After TOO_MANY_GROUPS, the groups are unusable. */
+export function addRow(groups: Groups, document: Document, rowKey?: RowKey): Result<void> {
+  const { tallies } = groupOfRow(groups, document, rowKey);
   let index = 0;
   for (const { fn, field } of groups.aggregates) {
     const tally = tallies[index++];
@@ -95,6 +97,7 @@ export function mergeGroups(target: Groups, part: Bytes): Result<void> {
 
 /** Returns the rows sorted by group. Fails with TOO_LARGE if a sum overflows. */
 export function finishGroups(groups: Groups): Result<readonly GroupRow[]> {
+  if (mistakesKeyForField(groups)) return keyIsNoField;
   const rows: GroupRow[] = [];
   for (const { values, tallies } of [...groups.byKey.values()].sort(compareGroups)) {
     const results: Record<string, Value> = {};
@@ -110,6 +113,17 @@ export function finishGroups(groups: Groups): Result<readonly GroupRow[]> {
   return ok(rows);
 }
 
+/** Whether `groupBy` has the plain path `key`, and none of the rows has such a field. */
+function mistakesKeyForField({ groupBy, byKey }: Groups): boolean {
+  const at = groupBy.findIndex((term) => isFieldPath(term) && termName(term) === "key");
+  return at >= 0 && byKey.size > 0 && [...byKey.values()].every(({ values }) => values[at] === undefined);
+}
+
+const keyIsNoField = fail(
+  "BAD_REQUEST",
+  'groupBy "key" names a field that none of the rows has; group by {"key": "partition"} or {"key": "tenant"} for the row key, or by {"field": "key"} for that field',
+);
+
 const finish: { readonly [Fn in AggregateFn]: (tally: Tally) => Value } = {
   count: ({ count }) => count,
   sum: ({ sum }) => roundedSum(sum),
@@ -118,24 +132,24 @@ const finish: { readonly [Fn in AggregateFn]: (tally: Tally) => Value } = {
   max: ({ best }) => best ?? null,
 };
 
-function groupFields(groupBy: readonly FieldPath[], values: readonly (Value | undefined)[]): { [path: string]: Value } {
+function groupFields(groupBy: readonly GroupTerm[], values: readonly (Value | undefined)[]): { [path: string]: Value } {
   const fields: Record<string, Value> = {};
-  for (const [index, path] of groupBy.entries()) {
+  for (const [index, term] of groupBy.entries()) {
     const value = values[index];
-    if (value !== undefined) fields[pathText(path)] = value;
+    if (value !== undefined) fields[termName(term)] = value;
   }
   return fields;
 }
 
 /** Most rows belong to an existing group, so only the group's key string is computed first. */
-function groupOfRow(groups: Groups, document: Document): Group {
+function groupOfRow(groups: Groups, document: Document, rowKey: RowKey | undefined): Group {
   let key = "";
-  for (const path of groups.groupBy) key += keyTextOf(valueAt(document, path));
+  for (const term of groups.groupBy) key += keyTextOf(termValue(term, document, rowKey));
   const known = groups.byKey.get(key);
   if (known !== undefined) return known;
   return groupOf(
     groups,
-    groups.groupBy.map((path) => valueAt(document, path)),
+    groups.groupBy.map((term) => termValue(term, document, rowKey)),
   );
 }
 
@@ -221,7 +235,7 @@ const fits: Result<void> = ok(undefined);
 function tooManyGroups(bound: string): Fault {
   return fault(
     "TOO_MANY_GROUPS",
-    `an aggregate is limited to ${bound}; group by fewer fields, or use a smaller range or a filter`,
+    `an aggregate is limited to ${bound}; group by fewer fields or by a time bucket, or use a smaller range or a filter`,
   );
 }
 

@@ -3,13 +3,14 @@
 //   With `withNulls`, null is a value, as it is until the cluster version is raised (`legacy/null-claims.ts`).
 // - A stored key tags each field that came from a list. Its plain key has no tags: two rows clash exactly when they
 //   share a plain key, so a row with a list claims both. Routers of 0.2 claim only the stored key.
-// - Keys contain whole values, so a value that is too long for a key is rejected.
+// - Keys contain whole values (case-folded if the index ignores case), so a value that is too long is rejected.
 
 import { type Bytes, byteText, sameBytes } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import { nullKeyValue } from "../legacy/null-claims.js";
 import { decodeKey, encodeKey } from "../table/key.js";
 import type { IndexDef, KeyValue } from "../table/table.js";
+import { comparedAs } from "./fold-case.js";
 import { pathText, valueAt } from "./path.js";
 import type { Document, Value } from "./query.js";
 
@@ -34,7 +35,9 @@ export function storedKeys(
   document: Document | undefined,
   withNulls = false,
 ): Result<readonly Bytes[]> {
-  const fields = index.fields.map((field) => keyValues(document && valueAt(document, field), withNulls));
+  const fields = index.fields.map((field) =>
+    keyValues(comparedAs(index, document && valueAt(document, field)), withNulls),
+  );
   const count = fields.reduce((product, members) => product * members.length, 1);
   if (count === 0) return ok([]);
   if (count > maxValuesPerRow)

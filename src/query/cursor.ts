@@ -1,5 +1,5 @@
 // Encodes opaque pagination cursors: base64url of a checksum and msgpack.
-// - A cursor is valid only for its table, operation and query (range, direction, filter); otherwise it is BAD_CURSOR.
+// - A cursor is valid only for its table, operation and query (range, order, filter); otherwise it is BAD_CURSOR.
 // - A forged cursor grants no extra access, because the reader clamps positions to the query's range.
 
 import { limits } from "../config/limits.js";
@@ -10,7 +10,8 @@ import { pack, unpack } from "../kernel/msgpack.js";
 import { positionBytesLimit } from "../table/key.js";
 import type { Position, TableDef } from "../table/table.js";
 import { fromBase64Url, toBase64Url } from "./base64.js";
-import type { WatchMark, WatchPlace } from "./query.js";
+import { decodePlace, encodePlace } from "./order.js";
+import type { Place, WatchMark, WatchPlace } from "./query.js";
 
 /** A watch cursor can be resumed across this many merges in its control partition. */
 export const maxRememberedMerges = 1024;
@@ -32,6 +33,18 @@ export function decodeScanCursor(fingerprint: Bytes, cursor: unknown, hash: Hash
   const next = open(fingerprint, cursor, hash);
   if (!next.ok) return next;
   return next.value instanceof Uint8Array && next.value.length <= positionBytesLimit ? ok(next.value) : broken;
+}
+
+/** `last` is the last row that was returned. The cursor reveals nothing about other rows. */
+export function encodeOrderCursor(fingerprint: Bytes, last: Place, hash: Hash): string {
+  return signed([fingerprint, encodePlace(last)], hash);
+}
+
+export function decodeOrderCursor(fingerprint: Bytes, cursor: unknown, hash: Hash): Result<Place> {
+  const given = open(fingerprint, cursor, hash);
+  if (!given.ok) return given;
+  const last = decodePlace(given.value);
+  return last === undefined ? broken : ok(last);
 }
 
 export function encodeWatchCursor(fingerprint: Bytes, { viewSeq, marks }: WatchPlace, hash: Hash): string {
@@ -69,7 +82,7 @@ const broken = fail(
 );
 const foreign = fail(
   "BAD_CURSOR",
-  "this cursor belongs to another table or query, or its table was dropped and then created or restored; repeat the query with the same range, direction and filter, or start again without a cursor",
+  "this cursor belongs to another table or query, or its table was dropped and then created or restored; repeat the query with the same range, order and filter, or start again without a cursor",
 );
 
 function signed(content: unknown, hash: Hash): string {

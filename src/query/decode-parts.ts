@@ -1,10 +1,11 @@
 // Shared request decoders for keys, filters and lists.
 
-import { type Fault, fault, ok, type Result } from "../kernel/fault.js";
+import { type Fault, fail, fault, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
 import { decodeRowKey, positionOf } from "../table/key.js";
 import type { Position, TableDef } from "../table/table.js";
-import type { Filter } from "./query.js";
+import { parsePath } from "./path.js";
+import type { FieldPath, Filter } from "./query.js";
 import { decodeRangeFilter } from "./tenant-filter.js";
 
 /** The context for decoding a request's keys. */
@@ -20,6 +21,11 @@ export function positionAt(target: Target, given: unknown): Result<Position> {
 
 export function filterIn(given: unknown): Result<Filter | undefined> {
   return given === undefined ? ok(undefined) : decodeRangeFilter(given);
+}
+
+export function pathIn(text: string): Result<FieldPath> {
+  const parsed = parsePath(text);
+  return "path" in parsed ? ok(parsed.path) : fail("BAD_REQUEST", `the path ${parsed.mistake}`);
 }
 
 /** Decodes each element. A fault names the index of the invalid one. */

@@ -2,18 +2,20 @@
 // In the result, keys are positions, documents are validated bytes and all limits hold.
 
 import { limits } from "../config/limits.js";
-import { type Bytes, compareBytes } from "../kernel/bytes.js";
+import { afterBytes, type Bytes, compareBytes } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
 import type { Position, PositionRange, TableDef } from "../table/table.js";
-import { decodeScanCursor, decodeWatchCursor, fingerprintOf } from "./cursor.js";
-import { each, filterIn, positionAt, type Target } from "./decode-parts.js";
+import { decodeOrderCursor, decodeScanCursor, decodeWatchCursor, fingerprintOf } from "./cursor.js";
+import { each, filterIn, pathIn, positionAt, type Target } from "./decode-parts.js";
 import { decodeBatch, decodeSingle } from "./decode-write.js";
 import { encodeFilter } from "./filter.js";
-import { parsePath, pathText } from "./path.js";
-import type { Aggregate, FieldPath, Filter, Query, ReadLevel } from "./query.js";
+import { decodeGroupTerm, termName } from "./grouping.js";
+import { hasValue } from "./order.js";
+import { pathText } from "./path.js";
+import type { Aggregate, FieldPath, Filter, GroupTerm, Order, Query, ReadLevel } from "./query.js";
 import { decodeRange, noTenantKey } from "./range.js";
-import { aggregateShape, type Fields, isDeadline, readFields, shapes } from "./request.js";
+import { aggregateShape, type Fields, isDeadline, orderByShape, readFields, shapes } from "./request.js";
 import { tenantOfFilter } from "./tenant-filter.js";
 import { fieldNameError, isFields } from "./value.js";
 
@@ -86,19 +88,54 @@ function decodeGetMany(body: unknown, target: Target): Result<Query> {
 function decodeScan(body: unknown, target: Target): Result<Query> {
   const asked = readFields(shapes.scan, body, "a scan request");
   if (!asked.ok) return asked;
-  const { reverse, limit, cursor } = asked.value;
+  const { reverse, limit, cursor, orderBy, explain } = asked.value;
   const range = decodeRange(target.table, asked.value, target.hash);
   if (!range.ok) return range;
   const filter = filterIn(asked.value.filter);
   if (!filter.ok) return filter;
   const common = decodeReading(asked.value);
   if (!common.ok) return common;
+  const scan = { op: "scan", limit, filter: filter.value, ...common.value, ...(explain && { explain }) } as const;
+  if (orderBy !== undefined)
+    return reverse
+      ? fail("BAD_REQUEST", 'reverse applies to key order; with orderBy, use "direction": "desc"')
+      : decodeOrdered({ ...scan, ...range.value, reverse: orderBy.direction === "desc" }, orderBy, cursor, target);
   const bound = ["scan", range.value.from, range.value.to ?? null, reverse, wireOf(filter.value)];
   const fingerprint = fingerprintOf(target.table, bound, target.hash);
   const rest = resumed(range.value, cursor, reverse, fingerprint, target.hash);
   if (!rest.ok) return rest;
   const { from, to } = rest.value;
-  return ok({ op: "scan", from, to, reverse, limit, filter: filter.value, fingerprint, ...common.value });
+  return ok({ ...scan, from, to, reverse, fingerprint });
+}
+
+function decodeOrdered(
+  scan: Omit<Extract<Query, { op: "scan" }>, "fingerprint">,
+  orderBy: Fields<typeof orderByShape>,
+  cursor: string | null | undefined,
+  { table, hash }: Target,
+): Result<Query> {
+  const order = orderOf(orderBy);
+  if (!order.ok) return order;
+  const { from, to, reverse, filter } = scan;
+  const bound = ["ordered", from, to ?? null, reverse, wireOf(filter), order.value.field, order.value.caseInsensitive];
+  const fingerprint = fingerprintOf(table, bound, hash);
+  if (cursor === undefined || cursor === null) return ok({ ...scan, fingerprint, order: order.value });
+  const last = decodeOrderCursor(fingerprint, cursor, hash);
+  if (!last.ok) return last;
+  const { position } = last.value;
+  // Rows without a value come last and in key order, so among them the cursor also narrows the range.
+  const rest = hasValue(last.value) ? {} : restFrom(scan, reverse ? position : afterBytes(position), reverse);
+  return ok({ ...scan, ...rest, fingerprint, order: { ...order.value, after: last.value } });
+}
+
+export function decodeOrderBy(given: unknown): Result<Order> {
+  const asked = readFields(orderByShape, given, "orderBy");
+  return asked.ok ? orderOf(asked.value) : asked;
+}
+
+function orderOf({ field, caseInsensitive = false }: Fields<typeof orderByShape>): Result<Order> {
+  const path = pathIn(field);
+  return path.ok ? ok({ field: path.value, caseInsensitive }) : fail("BAD_REQUEST", `orderBy: ${path.fault.message}`);
 }
 
 /** The remaining range after the cursor, clipped to the requested range. */
@@ -111,9 +148,12 @@ function resumed(
 ): Result<PositionRange> {
   if (cursor === undefined || cursor === null) return ok({ from, to });
   const next = decodeScanCursor(fingerprint, cursor, hash);
-  if (!next.ok) return next;
-  const inside = later(from, to === undefined ? next.value : earlier(to, next.value));
-  return ok(reverse ? { from, to: inside } : { from: inside, to });
+  return next.ok ? ok(restFrom({ from, to }, next.value, reverse)) : next;
+}
+
+function restFrom({ from, to }: PositionRange, next: Position, reverse: boolean): PositionRange {
+  const inside = later(from, to === undefined ? next : earlier(to, next));
+  return reverse ? { from, to: inside } : { from: inside, to };
 }
 
 function later(a: Position, b: Position): Position {
@@ -131,7 +171,7 @@ function decodeAggregate(body: unknown, target: Target): Result<Query> {
   if (!range.ok) return range;
   const filter = filterIn(asked.value.filter);
   if (!filter.ok) return filter;
-  const groupBy = each(asked.value.groupBy, "groupBy", pathIn);
+  const groupBy = decodeGroupBy(asked.value.groupBy, target.table);
   if (!groupBy.ok) return groupBy;
   const aggregates = decodeAggregates(asked.value.aggregates);
   if (!aggregates.ok) return aggregates;
@@ -148,6 +188,18 @@ function decodeAggregate(body: unknown, target: Target): Result<Query> {
     aggregates: aggregates.value,
     read: read.value,
   });
+}
+
+function decodeGroupBy(given: readonly unknown[], { tenantKey, key }: TableDef): Result<readonly GroupTerm[]> {
+  const terms = each(given, "groupBy", (one) =>
+    decodeGroupTerm(one, { tenantKey, hasSortKey: key.sort !== undefined }),
+  );
+  if (!terms.ok) return terms;
+  const names = terms.value.map(termName);
+  // Repeating a plain path is harmless.
+  const twice = names.find((name, at) => given[names.indexOf(name)] !== given[at]);
+  if (twice === undefined) return terms;
+  return fail("BAD_REQUEST", `two groups have the name ${JSON.stringify(twice)}; rename one with "as"`);
 }
 
 /** Decodes the aggregates of a client request, or of a router's request to a node. */
@@ -226,9 +278,4 @@ function readLevelOf(asked: {
   }
   if (maxStaleMs === undefined) return ok({ level });
   return fail("BAD_REQUEST", `maxStaleMs requires level "bounded", not "${level}"`);
-}
-
-function pathIn(text: string): Result<FieldPath> {
-  const parsed = parsePath(text);
-  return "path" in parsed ? ok(parsed.path) : fail("BAD_REQUEST", `the path ${parsed.mistake}`);
 }

@@ -7,7 +7,7 @@ import type { FragmentId } from "../names/subjects.js";
 import type { Position } from "../table/table.js";
 import type { ExecOptions } from "./exec-options.js";
 import type { Phase, PhaseReply } from "./phase.js";
-import type { Aggregate, FieldPath, Filter, ReadLevel, WriteStep } from "./query.js";
+import type { Aggregate, FieldPath, Filter, GroupTerm, Order, Place, ReadLevel, WriteStep } from "./query.js";
 
 export type Op =
   | { readonly op: "get"; readonly position: Position; readonly read: ReadLevel }
@@ -32,13 +32,20 @@ export type Op =
       readonly filter: Filter | undefined;
       readonly fields: readonly FieldPath[] | undefined;
       readonly read: ReadLevel;
+      /** Absent: key order. */
+      readonly order?: Order;
+      /** With `order` and an index: read at most this many entries, and do not search for rows without a value. */
+      readonly maxEntries?: number;
+      /** With `order`: read one slice of an index, and reply without waiting, if need be with no rows. */
+      readonly isProbe?: true;
+      readonly explain?: true | undefined;
     }
   | {
       readonly op: "aggregate";
       readonly from: Position;
       readonly to: Position | undefined;
       readonly filter: Filter | undefined;
-      readonly groupBy: readonly FieldPath[];
+      readonly groupBy: readonly GroupTerm[];
       readonly aggregates: readonly Aggregate[];
       readonly read: ReadLevel;
     }
@@ -57,6 +64,9 @@ export type Op =
       /** Return a page of the journal (`src/fragment/journal.ts`) instead of changes. */
       readonly journal?: "rows" | "locks";
     };
+
+export type ScanOp = Extract<Op, { op: "scan" }>;
+export type ScanResult = Extract<OpResult, { op: "scan" }>;
 
 export interface FragmentOps {
   readonly fragment: FragmentId;
@@ -79,11 +89,21 @@ export interface ScanRow {
   readonly position: Position;
   readonly version: number;
   readonly document: Bytes;
+  /** Only in ordered scans. */
+  readonly sortKey?: Bytes;
+}
+export type OrderedRow = ScanRow & Place;
+
+/** The work of a scan with `explain`: rows read, entries read in index order, and the names of the indexes used. */
+export interface Examined {
+  readonly rows: number;
+  readonly entries: number;
+  readonly indexes: readonly string[];
 }
 
 /** The size of a row for page limits, including encoding overhead. */
-export function scanRowBytes({ position, document }: ScanRow): number {
-  return document.length + position.length + 16;
+export function scanRowBytes({ position, document, sortKey }: ScanRow): number {
+  return document.length + position.length + (sortKey?.length ?? 0) + 16;
 }
 
 export interface Change {
@@ -112,8 +132,15 @@ export type OpResult =
        */
       readonly isUnverified?: true;
     }
-  /** `next`: where to resume (the exclusive end if reversed); undefined when this fragment is done. */
-  | { readonly op: "scan"; readonly rows: readonly ScanRow[]; readonly next: Position | undefined }
+  | {
+      readonly op: "scan";
+      readonly rows: readonly ScanRow[];
+      /** In key order: where to resume (the exclusive end if reversed); undefined when this fragment is done. */
+      readonly next: Position | undefined;
+      /** With `order`: `rows` are complete up to this place. Absent if there are no further rows. */
+      readonly frontier?: Place;
+      readonly examined?: Examined;
+    }
   | { readonly op: "aggregate"; readonly groups: PartialGroups; readonly rowsSeen: number }
   | {
       readonly op: "changes";

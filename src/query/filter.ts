@@ -2,6 +2,7 @@
 //   filter    = { path: condition, …, "$and": [filter, …], "$or": [filter, …], "$not": filter }
 //   condition = value (means eq; not an object) | { op: operand, … }
 //   op        = eq ne lt le gt ge (a value) | in (values) | prefix (text) | exists (true or false) | contains (a value)
+//               | ieq iprefix (text; like eq and prefix, but ignoring case)
 // - Values of different types are unequal, and neither less nor greater: `lt` and the like hold only within one type.
 // - An absent field satisfies only `ne` and `exists: false` (before `$not` is applied). null is a value, not absence.
 // - Decoding has bounds; matching takes time linear in filter and document.
@@ -9,6 +10,7 @@
 import { limits } from "../config/limits.js";
 import { type Fault, fault, ok, type Result } from "../kernel/fault.js";
 import { quoted } from "../kernel/quoted.js";
+import { foldCase } from "./fold-case.js";
 import { parsePath, pathText, valueAt } from "./path.js";
 import type { Comparator, Document, FieldPath, Filter, Value } from "./query.js";
 import { cleanValue, compareValues, isFields, typeOfValue } from "./value.js";
@@ -35,6 +37,9 @@ function holds(condition: Condition, found: Value | undefined): boolean {
   if (found === undefined) return condition.op === "ne";
   if (condition.op === "in") return condition.values.some((value) => compareValues(found, value) === 0);
   if (condition.op === "prefix") return typeof found === "string" && found.startsWith(condition.value);
+  if (condition.op === "ieq") return typeof found === "string" && foldCase(found) === foldCase(condition.value);
+  if (condition.op === "iprefix")
+    return typeof found === "string" && foldCase(found).startsWith(foldCase(condition.value));
   if (condition.op === "contains") return contains(found, condition.value);
   return compares(condition.op, found, condition.value);
 }
@@ -151,7 +156,7 @@ function readField(walk: Walk, name: string, given: unknown, place: string, dept
   return readAll(walk, conditions, depth, (op, operand, at) => readCondition(walk, path, op, operand, here, at));
 }
 
-const operatorHelp = `write a value, or an object of eq, ne, lt, le, gt, ge, in, prefix, exists, contains; to compare with a whole object use {"eq": {…}}`;
+const operatorHelp = `write a value, or an object of eq, ne, lt, le, gt, ge, in, prefix, exists, contains, ieq, iprefix; to compare with a whole object use {"eq": {…}}`;
 
 /** The mapped type makes a missing operator a compile error. */
 const operators: { readonly [Op in Condition["op"]]: true } = {
@@ -164,6 +169,8 @@ const operators: { readonly [Op in Condition["op"]]: true } = {
   contains: true,
   in: true,
   prefix: true,
+  ieq: true,
+  iprefix: true,
   exists: true,
 };
 
@@ -189,8 +196,8 @@ function readCondition(
   if (value === undefined) return undefined;
   if (op === "in")
     return Array.isArray(value) ? { op, field, values: value } : refuse(walk, `${place}.in must be an array of values`);
-  if (op === "prefix")
-    return typeof value === "string" ? { op, field, value } : refuse(walk, `${place}.prefix must be a string`);
+  if (op === "prefix" || op === "ieq" || op === "iprefix")
+    return typeof value === "string" ? { op, field, value } : refuse(walk, `${place}.${op} must be a string`);
   return op === "contains" ? { op, field, value } : { op, field, value };
 }
 

@@ -2,7 +2,8 @@
 // Decoders are in `decode.ts`; evaluation is in `filter.ts`, `projection.ts`, `patch.ts` and `aggregate.ts`.
 
 import type { Bytes } from "../kernel/bytes.js";
-import type { Position, RowKey } from "../table/table.js";
+import type { Position, RowKey, TenantKey } from "../table/table.js";
+import type { TimeZone } from "../text/time-zone.js";
 
 /** A value inside a document. Numbers are finite; int64 outside ±2^53 is refused. */
 export type Value =
@@ -30,6 +31,8 @@ export type Filter =
   | { readonly op: Comparator; readonly field: FieldPath; readonly value: Value }
   | { readonly op: "in"; readonly field: FieldPath; readonly values: readonly Value[] }
   | { readonly op: "prefix"; readonly field: FieldPath; readonly value: string }
+  | { readonly op: "ieq"; readonly field: FieldPath; readonly value: string }
+  | { readonly op: "iprefix"; readonly field: FieldPath; readonly value: string }
   | { readonly op: "exists"; readonly field: FieldPath; readonly value: boolean }
   | { readonly op: "contains"; readonly field: FieldPath; readonly value: Value }
   | { readonly op: "and" | "or"; readonly all: readonly Filter[] }
@@ -62,6 +65,34 @@ export interface Aggregate {
   readonly field?: FieldPath;
   /** The field name in the result. */
   readonly as: string;
+}
+
+export type GroupSource =
+  | { readonly field: FieldPath }
+  | { readonly key: "partition" | "sort" }
+  | { readonly key: "tenant"; readonly tenantKey: TenantKey };
+export type TimeUnit = "minute" | "hour" | "day" | "week" | "month" | "year";
+/** An element of `groupBy`; see `grouping.ts`. */
+export type GroupTerm =
+  | FieldPath
+  | {
+      readonly source: GroupSource;
+      readonly bucket?: { readonly unit: TimeUnit; readonly zone: TimeZone };
+      readonly as: string;
+    };
+
+/** A point in the order of a scan; see `order.ts`. `sortKey` is empty for a row without a sortable value. */
+export interface Place {
+  readonly sortKey: Bytes;
+  readonly position: Position;
+}
+
+/** A decoded `orderBy`. The direction is the scan's `reverse`. */
+export interface Order {
+  readonly field: FieldPath;
+  readonly caseInsensitive: boolean;
+  /** The last row of the previous page. */
+  readonly after?: Place | undefined;
 }
 
 /** `check` writes nothing, but its conditions must hold for the other steps to be applied. */
@@ -132,13 +163,16 @@ export type Query = { readonly deadlineMs: number } & (
       readonly read: ReadLevel;
       /** A hash of the original query, which binds the next cursor to it (`cursor.ts`). */
       readonly fingerprint: Bytes;
+      /** Absent: key order. */
+      readonly order?: Order;
+      readonly explain?: true;
     }
   | {
       readonly op: "aggregate";
       readonly from: Position;
       readonly to: Position | undefined;
       readonly filter: Filter | undefined;
-      readonly groupBy: readonly FieldPath[];
+      readonly groupBy: readonly GroupTerm[];
       readonly aggregates: readonly Aggregate[];
       readonly read: ReadLevel;
     }

@@ -49,6 +49,36 @@ const returnDoc = z.boolean({ error: mustBe("true or false") }).optional();
 const upsert = z.boolean({ error: mustBe("true or false") }).optional();
 export const once = { requestId, deadlineMs, returnDoc };
 
+const path = z.string({ error: mustBe("a field path such as address.city") });
+const flag = z.boolean({ error: mustBe("true or false") }).optional();
+
+export const orderByShape = z.strictObject(
+  {
+    field: path,
+    direction: z.enum(["asc", "desc"], { error: mustBe('"asc" or "desc"') }).default("asc"),
+    caseInsensitive: flag,
+  },
+  { error: mustBe('one object such as {"field": "amount", "direction": "desc"}') },
+);
+
+export const groupShape = z.strictObject({
+  field: path.optional(),
+  key: z.enum(["tenant", "partition", "sort"], { error: mustBe('"tenant", "partition" or "sort"') }).optional(),
+  bucket: z
+    .enum(["minute", "hour", "day", "week", "month", "year"], {
+      error: mustBe('"minute", "hour", "day", "week", "month" or "year"'),
+    })
+    .optional(),
+  timeZone: z.string({ error: mustBe("a name such as Europe/Oslo") }).optional(),
+  as: z.string({ error: mustBe("a name for the result") }).optional(),
+});
+const groupRule = mustBe(
+  'a field path, {"key": "tenant", "partition" or "sort"}, or {"field", "bucket": "minute", "hour", "day", "week", "month" or "year", "timeZone"}',
+);
+const groupBy = z
+  .array(z.union([path, groupShape], { error: groupRule }), { error: mustBe("an array of field paths") })
+  .max(limits.groupByFields, { error: mustBe(`an array of at most ${limits.groupByFields} field paths`) });
+
 export const shapes = {
   get: z.strictObject({ key: anything, fields, ...read }),
   getMany: z.strictObject({ keys: listOf(limits.getManyKeys, "keys"), fields, ...read }),
@@ -64,11 +94,13 @@ export const shapes = {
     limit: whole(1, limits.scanLimit, " of rows").default(limits.scanDefaultLimit),
     cursor,
     fields,
+    orderBy: orderByShape.optional(),
+    explain: flag,
     ...read,
   }),
   aggregate: z.strictObject({
     ...range,
-    groupBy: paths(limits.groupByFields).default([]),
+    groupBy: groupBy.default([]),
     aggregates: listOf(limits.aggregates, 'aggregates such as {"fn": "sum", "field": "amount"}'),
     ...read,
   }),
@@ -111,6 +143,8 @@ export function readFields<S extends z.ZodObject>(shape: S, body: unknown, what:
   const [issue] = parsed.error.issues;
   if (issue?.code === "unrecognized_keys") {
     const unknown = issue.keys.slice(0, 3).map((key) => JSON.stringify(key.slice(0, 80)));
+    if (issue.path.length > 0)
+      return fail("BAD_REQUEST", `${placeOf(issue.path)} in ${what} has no field ${unknown.join(", ")}`);
     return fail("BAD_REQUEST", `${what} has no field ${unknown.join(", ")}; its fields are ${names()}`);
   }
   return fail("BAD_REQUEST", `${placeOf(issue?.path ?? [])} in ${what} ${issue?.message ?? "is wrong"}`);

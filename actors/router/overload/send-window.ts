@@ -192,6 +192,6 @@ export class SendWindows {
 
 function windowKindOf({ lane, access }: Operation): WindowKind | undefined {
   if (lane === "quick") return access;
-  if (lane === "slow") return "scan";
+  if (lane === "slow" || lane === "probe") return "scan";
   return lane === "waiting" && access === "write" ? "prepare" : undefined;
 }

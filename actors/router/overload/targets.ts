@@ -84,6 +84,6 @@ function locate(
   if (!decoded.ok || !("from" in decoded.value)) return [];
   const query = decoded.value;
   const fragments = locations.fragmentsIn(table, query.from, query.to);
-  if (query.op !== "scan" || query.filter !== undefined) return fragments.map(targetAt);
+  if (query.op !== "scan" || query.filter !== undefined || query.order !== undefined) return fragments.map(targetAt);
   return (query.reverse ? fragments.slice(-1) : fragments.slice(0, 1)).map(targetAt);
 }

@@ -4,6 +4,7 @@
 import type { Context } from "../../../src/kernel/context.js";
 import type { Effects } from "../../../src/kernel/effect.js";
 import { claimsOf, isGlobalUnique, ownerIn } from "../../../src/query/claims.js";
+import { pathText } from "../../../src/query/path.js";
 import type { Document, FieldPath, Filter, Value } from "../../../src/query/query.js";
 import type { IndexDef, Position } from "../../../src/table/table.js";
 import type { Located } from "../locations.js";
@@ -42,7 +43,7 @@ export function findByValue(
 function valueIn(index: IndexDef, filter: Filter | undefined): Uint8Array | undefined {
   let document: Document = {};
   for (const field of index.fields) {
-    const value = fixedTo(filter, field);
+    const value = fixedTo(index, filter, field);
     // Lists are indexed by their members, not as a whole.
     if (value === undefined || Array.isArray(value)) return undefined;
     document = withValue(document, field, value);
@@ -52,16 +53,16 @@ function valueIn(index: IndexDef, filter: Filter | undefined): Uint8Array | unde
   return others.length === 0 ? only : undefined;
 }
 
-function fixedTo(filter: Filter | undefined, field: FieldPath): Value | undefined {
+function fixedTo(index: IndexDef, filter: Filter | undefined, field: FieldPath): Value | undefined {
   if (filter?.op === "and") {
     for (const part of filter.all) {
-      const value = fixedTo(part, field);
+      const value = fixedTo(index, part, field);
       if (value !== undefined) return value;
     }
     return undefined;
   }
-  const isIt = filter?.op === "eq" && filter.field.length === field.length;
-  return isIt && field.every((name, at) => filter.field[at] === name) ? filter.value : undefined;
+  if (filter?.op !== "eq" && (filter?.op !== "ieq" || index.caseInsensitive !== true)) return undefined;
+  return pathText(filter.field) === pathText(field) ? filter.value : undefined;
 }
 
 function withValue(document: Document, [name = "", ...rest]: FieldPath, value: Value): Document {

@@ -3,13 +3,11 @@
 // - Buffered rows are limited to one page, plus one reply for each prefetched fragment. No fragment is asked for more
 //   rows than the page can hold.
 
-import { limits } from "../../../src/config/limits.js";
 import { planLookups } from "../../../src/indexes/plan.js";
 import { afterBytes, compareBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import type { Effect, Effects } from "../../../src/kernel/effect.js";
 import { none } from "../../../src/kernel/effect.js";
-import { fault } from "../../../src/kernel/fault.js";
 import type { FragmentView } from "../../../src/ledger/view.js";
 import { encodeScanCursor } from "../../../src/query/cursor.js";
 import { type ScanRow, scanRowBytes } from "../../../src/query/exec.js";
@@ -20,14 +18,10 @@ import type { PendingRequest } from "../request-tracker.js";
 import { rowOf } from "../rows.js";
 import { type QueryHandler, type QueryOf, rejectForFragment, type Services, send } from "../services.js";
 import { findByValue } from "./by-value.js";
+import { scanInOrder } from "./ordered-scan.js";
+import { maxReplyBytes, noRoom, pageBytesOf } from "./scan-limits.js";
+import { addExamined, type ExaminedByFragment, planField } from "./scan-plan.js";
 
-/**
- * Maximum row bytes in a node's reply or in a page sent over NATS. It leaves room for one more row of the maximum size,
- * and for JSON, which is larger than msgpack.
- */
-const maxReplyBytes = Math.floor(limits.replyBytes / 2);
-/** Maximum page size in the client library, where the page is not sent over NATS. */
-const edgePageBytes = 2 * 1024 * 1024;
 /** Maximum number of fragments read concurrently. */
 const fragmentsAhead = 4;
 /** Index lookups are cheap, so more fragments are read concurrently, the later ones for only a few rows each. */
@@ -51,6 +45,7 @@ interface Scan {
   readonly query: QueryOf<"scan">;
   readonly parts: readonly Part[];
   readonly pageBytes: number;
+  readonly examined: ExaminedByFragment;
   /** The number of fragments to read concurrently through an index, or 0 if no index applies. */
   readonly indexedPrefetch: number;
   /** The fallback after a unique-value lookup, because the value may have moved to another row since. */
@@ -64,7 +59,8 @@ export const startScan: QueryHandler<"scan"> = (services, pending, table, query,
       row !== undefined &&
       compareBytes(row, query.from) >= 0 &&
       (query.to === undefined || compareBytes(row, query.to) < 0);
-    if (!isInside) return services.tracker.reply(pending, { rows: [], cursor: null });
+    if (!isInside)
+      return services.tracker.reply(pending, { rows: [], cursor: null, ...planField(table.def, query, new Map()) });
     const only = { ...query, from: row, to: afterBytes(row) };
     return scanAll(services, pending, table, only, later, (last) => scanAll(services, pending, table, query, last));
   };
@@ -83,12 +79,15 @@ function scanAll(
   context: Context,
   orElse?: (context: Context) => Effects,
 ): Effects {
+  const { order } = query;
+  if (order !== undefined) return scanInOrder({ services, pending, table, query, order, orElse }, context);
   const fragments = services.locations.fragmentsIn(table, query.from, query.to);
   const parts = fragments.map((fragment) => partOf(fragment, query.from, query.to));
   if (query.reverse) parts.reverse();
-  const pageBytes = services.config.reach === "edge" ? edgePageBytes : maxReplyBytes;
+  const pageBytes = pageBytesOf(services.config);
   const indexedPrefetch = planLookups(query.filter, table.def.indexes ?? []) === undefined ? 0 : indexedAhead;
-  return advance({ services, pending, table, query, parts, pageBytes, indexedPrefetch, orElse }, context);
+  const examined: ExaminedByFragment = new Map();
+  return advance({ services, pending, table, query, parts, pageBytes, examined, indexedPrefetch, orElse }, context);
 }
 
 function partOf(fragment: FragmentView, from: Position, to: Position | undefined): Part {
@@ -187,6 +186,7 @@ function read(scan: Scan, part: Part, left: PageBudget, context: Context): Effec
         filter: query.filter,
         fields: query.fields,
         read: query.read,
+        ...(query.explain && { explain: query.explain }),
       }),
       done: (outcome, at) => onRead(scan, part, outcome, at),
     },
@@ -212,6 +212,7 @@ function onRead(scan: Scan, part: Part, outcome: Outcome, context: Context): Eff
     bytes += scanRowBytes(row);
   }
   part.bytes += bytes;
+  addExamined(scan.examined, fragment.id, result.examined);
   advancePart(part, fragment, result.next, scan.query.reverse);
   if (scan.services.tracker.reserveBytes(scan.pending, bytes)) return advance(scan, context);
   // The router is out of buffer space, so return a short page if its first rows have arrived.
@@ -220,10 +221,6 @@ function onRead(scan: Scan, part: Part, outcome: Outcome, context: Context): Eff
     ? page(scan, context)
     : scan.services.tracker.reject(scan.pending, noRoom);
 }
-
-const noRoom = fault("OVERLOADED", "the router's reply buffers are full; try again later", {
-  retryAfterMs: 50,
-});
 
 /** Advances the subrange to `next`, or to the fragment's boundary if the fragment is exhausted. */
 function advancePart(part: Part, fragment: FragmentView, next: Position | undefined, reverse: boolean): void {
@@ -261,7 +258,7 @@ function page(scan: Scan, context: Context): Effects {
   const last = taken.at(-1);
   const cursor = isComplete || last === undefined ? null : cursorAfter(scan, last);
   const rows = taken.map((row) => rowOf(table.def, row.position, row, undefined));
-  return services.tracker.reply(pending, { rows, cursor });
+  return services.tracker.reply(pending, { rows, cursor, ...planField(table.def, query, scan.examined) });
 }
 
 function cursorAfter({ services, query }: Scan, last: ScanRow): string {

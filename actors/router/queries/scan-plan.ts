@@ -1,0 +1,35 @@
+// Collects what each fragment examined for a scan with `explain`, and describes the plan.
+
+import { explainPlan } from "../../../src/indexes/explain.js";
+import type { FragmentId } from "../../../src/names/subjects.js";
+import type { Examined } from "../../../src/query/exec.js";
+import type { TableDef } from "../../../src/table/table.js";
+import type { QueryOf } from "../services.js";
+
+export type ExaminedByFragment = Map<FragmentId, Examined>;
+
+export function addExamined(all: ExaminedByFragment, fragment: FragmentId, more: Examined | undefined): void {
+  if (more === undefined) return;
+  const { rows = 0, entries = 0, indexes = [] } = all.get(fragment) ?? {};
+  all.set(fragment, {
+    rows: rows + more.rows,
+    entries: entries + more.entries,
+    indexes: [...new Set([...indexes, ...more.indexes])],
+  });
+}
+
+/** The `plan` field of the reply, if it was requested. */
+export function planField(table: TableDef, query: QueryOf<"scan">, all: ExaminedByFragment): { plan?: object } {
+  if (query.explain !== true) return {};
+  const fragments = [...all]
+    .sort(([a], [b]) => a - b)
+    .map(([fragment, { rows, entries, indexes }]) => ({ fragment, rowsExamined: rows, entriesRead: entries, indexes }));
+  const indexes = [...new Set(fragments.flatMap((one) => one.indexes))];
+  const usable = (table.indexes ?? []).filter(({ refused }) => refused === undefined);
+  const plan = explainPlan(table, usable, query.filter, query.order);
+  const unused = fragments.filter((one) => !one.indexes.some((name) => plan.indexes.includes(name))).length;
+  const exception = `; ${unused} of ${fragments.length} fragments did not use it, because it is incomplete there or would not help`;
+  const why = plan.indexes.length > 0 && unused > 0 ? plan.why + exception : plan.why;
+  const rowsExamined = fragments.reduce((sum, one) => sum + one.rowsExamined, 0);
+  return { plan: { ...plan, indexes, why, rowsExamined, fragments } };
+}

@@ -1,0 +1,208 @@
+// Finds a fragment's first rows in the order of a field. Two searches feed one bounded list, and the first to finish
+// answers: a walk of an index in that order, and a sweep of the range in key order. The sweep always works. It also
+// wins when most entries are of no use, as for a small tenant among large ones, so it gets a share of the slices.
+//
+// Invariant: each row is judged in a committed state that it had during the read. The walk would miss a row that moves
+// behind it, so rows that are written or locked meanwhile are `pending`, and are looked at separately. A lock delays
+// the reply only if the row belongs in it before or after the transaction.
+
+import { limits } from "../../src/config/limits.js";
+import { documentStart, isRowKey, positionOfRowKey, readRow, rowKey } from "../../src/fragment/layout.js";
+import { decodeLockEntry, lockPosition } from "../../src/fragment/lock-entry.js";
+import { contains } from "../../src/fragment/range.js";
+import { planOrder } from "../../src/indexes/order-plan.js";
+import { OrderWalk } from "../../src/indexes/order-walk.js";
+import { sortKeyOf } from "../../src/indexes/sort-key.js";
+import { type Bytes, byteText, copyBytes, emptyBytes } from "../../src/kernel/bytes.js";
+import type { StoreWrite } from "../../src/kernel/effect.js";
+import { examineWork } from "../../src/load/work.js";
+import type { ScanOp, ScanResult } from "../../src/query/exec.js";
+import { comparePlaces, hasValue, startOfRows } from "../../src/query/order.js";
+import { createProjection, projectBytes } from "../../src/query/projection.js";
+import type { Order, Place } from "../../src/query/query.js";
+import { TopRows } from "../../src/query/top-rows.js";
+import type { Position, PositionRange } from "../../src/table/table.js";
+import { usableIndexes } from "./indexed-read.js";
+import type { IndexSearch, OrderedRead, SliceJob } from "./jobs.js";
+import { lockedFor } from "./locks.js";
+import { examinedBy, matchRow, type Progress, readSlice } from "./range-read.js";
+import type { ShardState } from "./state.js";
+import { readTimeMs } from "./time.js";
+
+/** Skipping an index entry costs about half as much as reading a row in key order. */
+const entriesPerRow = 2;
+/** With more pending rows, the walk is abandoned. */
+const maxPending = 4096;
+
+interface Slice {
+  readonly state: ShardState;
+  readonly job: SliceJob;
+  readonly read: OrderedRead;
+  readonly timeMs: number;
+}
+
+export function startOrderedRead(state: ShardState, op: ScanOp, order: Order): OrderedRead {
+  const { limit, maxBytes, reverse: descending } = op;
+  const hasAllValues = order.after !== undefined && !hasValue(order.after);
+  return {
+    op,
+    order,
+    top: new TopRows({ limit, maxBytes, descending, after: order.after }),
+    projection: op.fields === undefined ? undefined : createProjection(op.fields),
+    search: hasAllValues ? undefined : startSearch(state, op, order),
+    hasAllValues,
+  };
+}
+
+function startSearch(state: ShardState, op: ScanOp, order: Order): IndexSearch | undefined {
+  const plan = planOrder(order, op.filter, usableIndexes(state));
+  if (plan === undefined) return undefined;
+  const pending = new Map<string, Position>();
+  for (const { row } of state.locks.entries.values())
+    if (contains(op, row) && lockedFor(state, row, op.read)) pending.set(byteText(row), row);
+  const walk = new OrderWalk(state.wiring.store, state.replica.prefix, plan, op.reverse, order.after);
+  return { walk, pending, sweptRows: 0, end: undefined };
+}
+
+/** Called with the writes of each commit that changes index entries. */
+export function noteIndexedWrites({ reads }: ShardState, writes: readonly StoreWrite[]): void {
+  for (const { ordered } of reads.scans.values()) {
+    const search = ordered?.search;
+    if (ordered === undefined || search === undefined || search.end !== undefined) continue;
+    for (const { key } of writes) {
+      const position = positionOfRowKey(key);
+      if (isRowKey(key) && contains(ordered.op, position)) search.pending.set(byteText(position), copyBytes(position));
+    }
+    if (search.pending.size > maxPending) ordered.search = undefined;
+  }
+}
+
+/** `part` is what the sweep may read now. */
+export function orderedSlice(
+  state: ShardState,
+  job: SliceJob,
+  read: OrderedRead,
+  part: PositionRange | undefined,
+): Progress {
+  const slice = { state, job, read, timeMs: readTimeMs(state, state.stepAtMs, job.seenMs) };
+  if (!usableIndexes(state).some(({ id }) => id === read.search?.walk.plan.index.id)) read.search = undefined;
+  const { search, op } = read;
+  if (op.isProbe) {
+    const progress = search === undefined ? "blocked" : searchIndex(slice, search);
+    return typeof progress === "string" ? resultOf(slice, startOfRows(op.reverse)) : progress;
+  }
+  if (search !== undefined && (part === undefined || !isSweepDue(search, op))) return searchIndex(slice, search);
+  if (search !== undefined) search.sweptRows += limits.sliceRows;
+  return part === undefined ? "blocked" : sweep(slice, part);
+}
+
+/** The walk has a head start, in which it finishes if most entries are of use. */
+function isSweepDue({ walk, sweptRows, end }: IndexSearch, { limit }: ScanOp): boolean {
+  return end === undefined && walk.entries > entriesPerRow * (limit + sweptRows);
+}
+
+function sweep(slice: Slice, part: PositionRange): Progress {
+  const { top, hasAllValues } = slice.read;
+  const outcome = readSlice(slice.state, slice.job, part, limits.sliceRows, (key, value) => {
+    const position = positionOfRowKey(key);
+    if (!offer(slice, position, value)) return "skipped";
+    // Rows without a value are in the order of the sweep.
+    return hasAllValues && top.endsBy({ sortKey: emptyBytes, position }) ? "last" : "matched";
+  });
+  return outcome === "more" ? outcome : resultOf(slice, undefined);
+}
+
+function searchIndex(slice: Slice, search: IndexSearch): Progress {
+  const { state, read } = slice;
+  for (const [name, position] of search.pending) {
+    if (lockedFor(state, position, read.op.read)) continue;
+    search.pending.delete(name);
+    fetchRow(slice, position);
+  }
+  search.end ??= walkEntries(slice, search);
+  if (search.end === undefined) return "more";
+  const { frontier } = search.end;
+  for (const position of search.pending.values()) if (mayEnter(slice, position, frontier)) return "blocked";
+  if (frontier === undefined || read.top.endsBy(frontier) || read.op.maxEntries !== undefined || read.op.isProbe)
+    return resultOf(slice, frontier);
+  read.search = undefined;
+  read.hasAllValues = true;
+  return "more";
+}
+
+/** Returns undefined if the walk goes on in another slice. */
+function walkEntries(slice: Slice, { walk, pending }: IndexSearch): IndexSearch["end"] {
+  const { state, job, read } = slice;
+  const { op, top } = read;
+  const before = walk.entries;
+  const isOver = (): boolean => top.endsBy(walk.frontier) || walk.entries >= (op.maxEntries ?? Infinity);
+  let rows = 0;
+  let bytes = 0;
+  walk.advance((position) => {
+    if (contains(op, position) && job.isOwn?.(position) !== false) {
+      rows++;
+      if (lockedFor(state, position, op.read)) pending.set(byteText(position), copyBytes(position));
+      else bytes += fetchRow(slice, position);
+    }
+    const hasRoom = rows < limits.sliceRows && bytes < limits.sliceBytes;
+    return hasRoom && walk.entries - before < entriesPerRow * limits.sliceRows && !isOver();
+  });
+  job.entriesSeen += walk.entries - before;
+  job.indexesUsed.add(walk.plan.index.name);
+  const work = examineWork(rows, bytes, true) + examineWork(walk.entries - before - rows, 0) / entriesPerRow;
+  state.wiring.shared.work?.examined(job.slot, work);
+  if (walk.isExhausted) return { frontier: walk.mayLackValues() ? walk.frontier : undefined };
+  return isOver() || op.isProbe ? { frontier: walk.frontier } : undefined;
+}
+
+/** Offers the stored row, and returns its size. */
+function fetchRow(slice: Slice, position: Position): number {
+  const value = storedAt(slice, position);
+  slice.job.rowsSeen++;
+  if (value !== undefined) offer(slice, position, value);
+  return value?.length ?? 0;
+}
+
+/** Adds a matching row to the list if it belongs there. Returns whether it matches. */
+function offer(slice: Slice, position: Position, value: Bytes): boolean {
+  const { top, projection } = slice.read;
+  const { version, document } = readRow(value);
+  const place = placeOf(slice, position, document);
+  if (place === undefined || !top.admits(place)) return place !== undefined;
+  // Rows are copied, so that they do not retain the store's whole read buffer.
+  const kept = new Uint8Array(projection === undefined ? document : projectBytes(projection, document));
+  top.add({ sortKey: place.sortKey, position: copyBytes(position), version, document: kept });
+  return true;
+}
+
+/** Returns undefined unless the row matches. */
+function placeOf({ job, read, timeMs }: Slice, position: Position, document: Bytes): Place | undefined {
+  if (!matchRow(job, position, document, timeMs)) return undefined;
+  return { sortKey: sortKeyOf(read.order, job.extract.from(document)), position };
+}
+
+/** Whether a locked row belongs in the reply, either as it is or as a transaction would leave it. */
+function mayEnter(slice: Slice, position: Position, frontier: Place | undefined): boolean {
+  const { top, op } = slice.read;
+  const enters = (document: Bytes | null | undefined): boolean => {
+    const place = document ? placeOf(slice, position, document) : undefined;
+    if (place === undefined || !top.admits(place)) return false;
+    return frontier === undefined || comparePlaces(place, frontier, op.reverse) <= 0;
+  };
+  if (enters(storedAt(slice, position)?.subarray(documentStart))) return true;
+  return (slice.state.locks.rows.get(byteText(position)) ?? []).some(({ id }) => {
+    const stored = storedAt(slice, lockPosition(position, id));
+    const entry = stored && decodeLockEntry(stored.subarray(documentStart));
+    return entry?.state !== "held" || enters(entry.document);
+  });
+}
+
+function storedAt({ state }: Slice, position: Position): Bytes | undefined {
+  return state.wiring.store.get(rowKey(state.replica.prefix, position));
+}
+
+/** `searched`: how far the rows have been searched; undefined for all of them. */
+function resultOf({ job, read: { top } }: Slice, searched: Place | undefined): ScanResult {
+  const frontier = searched === undefined || top.endsBy(searched) ? top.bound : searched;
+  return { op: "scan", rows: top.upTo(frontier), next: undefined, ...(frontier && { frontier }), ...examinedBy(job) };
+}

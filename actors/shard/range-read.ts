@@ -1,0 +1,82 @@
+// Reads one slice of a scan's range in key order, through an index if the filter has one, and decides which rows match.
+
+import { limits } from "../../src/config/limits.js";
+import { positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
+import { isLiveRow } from "../../src/fragment/lock-entry.js";
+import { afterBytes, type Bytes, compareBytes } from "../../src/kernel/bytes.js";
+import { examineWork } from "../../src/load/work.js";
+import type { OpResult, ScanResult } from "../../src/query/exec.js";
+import { matches } from "../../src/query/filter.js";
+import type { Position, PositionRange } from "../../src/table/table.js";
+import { indexedRows, weighIndex } from "./indexed-read.js";
+import type { SliceJob } from "./jobs.js";
+import type { ShardState } from "./state.js";
+
+/** The outcome of a slice. `blocked`: the read must wait for a lock or for missing rows. */
+export type Progress = OpResult | "more" | "blocked";
+
+/** `last`: the row matches, and no further row is needed. */
+export type Verdict = "skipped" | "matched" | "last";
+
+/** Whether a scan, ordered or not, may return this stored row. */
+export function matchRow(job: SliceJob, position: Position, document: Bytes, timeMs: number): boolean {
+  if (!isLiveRow(document, timeMs) || job.isOwn?.(position) === false) return false;
+  return job.op.filter === undefined || matches(job.op.filter, job.extract.from(document));
+}
+
+/** Visits the next rows of `part` and advances the job's range. `wanted` is the number of rows that are still needed. */
+export function readSlice(
+  state: ShardState,
+  job: SliceJob,
+  part: PositionRange,
+  wanted: number,
+  visit: (key: Bytes, value: Bytes) => Verdict,
+): "stopped" | "more" | "done" {
+  const reverse = isReverse(job);
+  const { from, to } = rowRange(state.replica.prefix, part);
+  const indexed = indexedRows(state, job, part, reverse, wanted);
+  let examined = 0;
+  let examinedBytes = 0;
+  let matched = 0;
+  const account = (): void => {
+    job.rowsSeen += examined;
+    state.wiring.shared.work?.examined(job.slot, examineWork(examined, examinedBytes, indexed !== undefined));
+  };
+  for (const { key, value } of indexed?.rows ?? state.wiring.store.range(from, to, reverse)) {
+    const verdict = visit(key, value);
+    if (verdict !== "skipped") matched++;
+    examined++;
+    examinedBytes += value.length;
+    if (verdict !== "last" && examined < limits.sliceRows && examinedBytes < limits.sliceBytes) continue;
+    account();
+    // The cursor is computed once per batch, not per row.
+    if (reverse) job.to = positionOfRowKey(key).slice();
+    else job.from = afterBytes(positionOfRowKey(key));
+    if (indexed === undefined) weighIndex(job, examined, matched);
+    return verdict === "last" ? "stopped" : "more";
+  }
+  account();
+  if (indexed?.next === undefined) return advancePast(job, part) ? "more" : "done";
+  if (reverse) job.to = indexed.next;
+  else job.from = indexed.next;
+  return "more";
+}
+
+export function isReverse({ op }: SliceJob): boolean {
+  return op.op === "scan" && op.reverse;
+}
+
+/** Advances the cursor past `part`. Returns true if some of the range remains. */
+export function advancePast(job: SliceJob, part: PositionRange): boolean {
+  const before = isReverse(job) && compareBytes(part.from, job.from) > 0;
+  const after = part.to !== undefined && (job.to === undefined || compareBytes(part.to, job.to) < 0);
+  if (before) job.to = part.from;
+  else if (after && part.to !== undefined) job.from = part.to;
+  return before || after;
+}
+
+/** The part of a scan's result that answers `explain`. */
+export function examinedBy({ op, rowsSeen, entriesSeen, indexesUsed }: SliceJob): Pick<ScanResult, "examined"> {
+  if (op.op !== "scan" || op.explain !== true) return {};
+  return { examined: { rows: rowsSeen, entries: entriesSeen, indexes: [...indexesUsed] } };
+}

@@ -1,0 +1,112 @@
+// Describes in words how a scan or aggregate uses indexes, and which index would serve its order.
+
+import { limits } from "../config/limits.js";
+import { fieldsOf } from "../query/extract.js";
+import { pathText } from "../query/path.js";
+import type { Filter, Order } from "../query/query.js";
+import type { IndexDef, TableDef } from "../table/table.js";
+import { fixedKey, type OrderPlan, planOrder } from "./order-plan.js";
+import { conditionsOn, describeLookups, planLookups } from "./plan.js";
+
+export interface SuggestedIndex {
+  readonly fields: string[];
+  readonly caseInsensitive?: true;
+}
+
+export interface ReadPlan {
+  readonly indexes: string[];
+  readonly why: string;
+  /** An index with which an ordered scan would examine fewer rows. */
+  readonly suggestedIndex?: SuggestedIndex;
+}
+
+type IndexedTable = Pick<TableDef, "name" | "indexes">;
+
+/** `ready` are those of the table's indexes that have been built. */
+export function explainPlan(
+  table: IndexedTable,
+  ready: readonly IndexDef[],
+  filter: Filter | undefined,
+  order?: Order,
+): ReadPlan {
+  if (order !== undefined) return explainOrder(table, ready, filter, order);
+  if (filter === undefined)
+    return { indexes: [], why: "there is no filter: the rows are read in the order of their keys" };
+  return explainFilter(table, ready, filter);
+}
+
+function explainFilter(table: IndexedTable, ready: readonly IndexDef[], filter: Filter): ReadPlan {
+  const lookups = planLookups(filter, ready);
+  if (lookups !== undefined) {
+    const indexes = [...new Set(lookups.map(({ index }) => index.name))];
+    return { indexes, why: `the filter is looked up in ${describeLookups(lookups)}` };
+  }
+  return { indexes: [], why: `all rows are read: ${whyNoLookup(table, filter)}` };
+}
+
+function whyNoLookup(table: IndexedTable, filter: Filter): string {
+  const coming = planLookups(filter, declared(table));
+  if (coming !== undefined) return `${describeLookups(coming)} matches the filter but is still being built`;
+  const those = (table.indexes ?? []).map(({ name, fields }) => `${name} (${fields.map(pathText).join(", ")})`);
+  if (those.length === 0) return `table ${table.name} has no index`;
+  const ignoresCase = fieldsOf(filter).some((field) => ignoresCaseOf(filter, pathText(field)));
+  const hint = ignoresCase ? "; ieq and iprefix need a case-insensitive index" : "";
+  return `no index begins with a field that the filter fixes or bounds; there are ${those.join(", ")}${hint}`;
+}
+
+function explainOrder(
+  table: IndexedTable,
+  ready: readonly IndexDef[],
+  filter: Filter | undefined,
+  order: Order,
+): ReadPlan {
+  const plan = planOrder(order, filter, ready);
+  const { indexes, why } = plan === undefined ? explainSort(table, ready, filter, order) : explainWalk(plan, order);
+  const best = planOrder(order, filter, declared(table));
+  if (best !== undefined && best.index !== plan?.index)
+    return { indexes, why: `${why}; index ${best.index.name} has this order but is still being built` };
+  const suggestedIndex = suggestIndex(filter, order);
+  if (plan !== undefined && plan.fixedFields + 1 >= suggestedIndex.fields.length) return { indexes, why };
+  const advice = `to examine fewer rows, run: ${createCommand(table, suggestedIndex)}`;
+  return { indexes, why: `${why}; ${advice}`, suggestedIndex };
+}
+
+function explainWalk({ index, fixedFields }: OrderPlan, order: Order): ReadPlan {
+  const fixed = index.fields.slice(0, fixedFields).map(pathText).join(", ");
+  const source = `index ${index.name}${fixed === "" ? "" : `, by the value of ${fixed}`}`;
+  return { indexes: [index.name], why: `rows are read in the order of ${pathText(order.field)} from ${source}` };
+}
+
+function explainSort(
+  table: IndexedTable,
+  ready: readonly IndexDef[],
+  filter: Filter | undefined,
+  order: Order,
+): ReadPlan {
+  const { indexes, why } = filter === undefined ? { indexes: [], why: "" } : explainFilter(table, ready, filter);
+  const source = indexes.length === 0 ? "all rows are read" : why;
+  return { indexes, why: `${source}, and each fragment keeps its first rows by ${pathText(order.field)}` };
+}
+
+function suggestIndex(filter: Filter | undefined, order: Order): SuggestedIndex {
+  const last = pathText(order.field);
+  const paths = filter === undefined ? [] : fieldsOf(filter);
+  const fixed = paths.filter((field) => fixedKey({ caseInsensitive: true }, filter, field) !== undefined);
+  const leading = [...new Set(fixed.map(pathText))].filter((field) => field !== last).slice(0, limits.indexFields - 1);
+  const ignoresCase = order.caseInsensitive || leading.some((field) => ignoresCaseOf(filter, field));
+  return { fields: [...leading, last], ...(ignoresCase && { caseInsensitive: true }) };
+}
+
+function ignoresCaseOf(filter: Filter | undefined, field: string): boolean {
+  return conditionsOn(filter, field.split(".")).some(({ op }) => op === "ieq" || op === "iprefix");
+}
+
+function createCommand(table: IndexedTable, { fields, caseInsensitive }: SuggestedIndex): string {
+  const name = `by-${fields.join("-").replace(/[^\w-]+/g, "-")}${caseInsensitive ? "-any-case" : ""}`;
+  const words = [table.name, name.slice(0, limits.nameLength), fields.join(",")];
+  return `foreshard index create ${words.join(" ")}${caseInsensitive ? " --case-insensitive" : ""}`;
+}
+
+function declared({ indexes = [] }: IndexedTable): readonly IndexDef[] {
+  return indexes.filter(({ refused }) => refused === undefined);
+}

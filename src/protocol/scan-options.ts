@@ -1,0 +1,77 @@
+// Encodes the optional last element of a scan, and of its result, between routers and nodes. Both are maps.
+// The decoders return undefined for malformed input.
+
+import { isFields } from "../kernel/fields.js";
+import type { Examined, ScanOp, ScanResult } from "../query/exec.js";
+import { decodePlace, encodePlace } from "../query/order.js";
+import { parsePath, pathText } from "../query/path.js";
+
+type Options = Pick<ScanOp, "order" | "maxEntries" | "isProbe" | "explain">;
+type Extras = Pick<ScanResult, "frontier" | "examined">;
+
+/** Returns no element for a scan that release 0.2 can decode. */
+export function encodeScanOptions({ order, maxEntries, isProbe, explain }: Options): readonly unknown[] {
+  if (order === undefined) return explain ? [{ explain }] : [];
+  const after = order.after === undefined ? null : encodePlace(order.after);
+  return [
+    {
+      order: [pathText(order.field), order.caseInsensitive, after],
+      ...(maxEntries !== undefined && { maxEntries }),
+      ...(isProbe && { isProbe }),
+      ...(explain && { explain }),
+    },
+  ];
+}
+
+export function decodeScanOptions(given: unknown): Options | undefined {
+  if (given === undefined) return {};
+  if (!isFields(given)) return undefined;
+  const { order: givenOrder, maxEntries, isProbe, explain, ...unknown } = given;
+  const order = decodeOrder(givenOrder);
+  if (Object.keys(unknown).length > 0 || (givenOrder !== undefined && order === undefined)) return undefined;
+  if (maxEntries !== undefined && !isCount(maxEntries)) return undefined;
+  return {
+    ...(order && { order }),
+    ...(maxEntries !== undefined && { maxEntries }),
+    ...(isProbe === true && { isProbe }),
+    ...(explain === true && { explain }),
+  };
+}
+
+function decodeOrder(given: unknown): Options["order"] {
+  if (!Array.isArray(given) || given.length !== 3) return undefined;
+  const [field, caseInsensitive, givenAfter]: readonly unknown[] = given;
+  const parsed = parsePath(typeof field === "string" ? field : "");
+  if (!("path" in parsed) || typeof caseInsensitive !== "boolean") return undefined;
+  const after = decodePlace(givenAfter);
+  return after === undefined && givenAfter !== null ? undefined : { field: parsed.path, caseInsensitive, after };
+}
+
+export function encodeScanExtras({ frontier, examined }: Extras): readonly unknown[] {
+  if (frontier === undefined && examined === undefined) return [];
+  return [
+    {
+      ...(frontier && { frontier: encodePlace(frontier) }),
+      ...(examined && { examined: [examined.rows, examined.entries, examined.indexes] }),
+    },
+  ];
+}
+
+/** Ignores what a newer node may have added. */
+export function decodeScanExtras(given: unknown): Extras | undefined {
+  if (!isFields(given)) return {};
+  const frontier = decodePlace(given.frontier);
+  const examined = decodeExamined(given.examined);
+  if (given.frontier !== undefined && frontier === undefined) return undefined;
+  return { ...(frontier && { frontier }), ...(examined && { examined }) };
+}
+
+function decodeExamined(given: unknown): Examined | undefined {
+  const [rows, entries, indexes]: readonly unknown[] = Array.isArray(given) ? given : [];
+  if (!isCount(rows) || !isCount(entries) || !Array.isArray(indexes)) return undefined;
+  return { rows, entries, indexes: indexes.filter((name) => typeof name === "string") };
+}
+
+function isCount(value: unknown): value is number {
+  return typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
+}

@@ -1,0 +1,100 @@
+// Decodes and evaluates the terms of `groupBy`: a field or a part of the key, optionally rounded to a time bucket.
+// The router puts the table's tenant key into a term, so that all fragments use the same one while it is being altered.
+
+import { fail, ok, type Result } from "../kernel/fault.js";
+import { quoted } from "../kernel/quoted.js";
+import type { RowKey, TableDef } from "../table/table.js";
+import { isTenantKey, tenantOfKey } from "../table/tenant.js";
+import { type TimeZone, timeZoneNamed } from "../text/time-zone.js";
+import { pathIn } from "./decode-parts.js";
+import { pathText, valueAt } from "./path.js";
+import type { Document, FieldPath, GroupSource, GroupTerm, Value } from "./query.js";
+import { type Fields, groupShape, readFields } from "./request.js";
+import { bucketOf } from "./time-bucket.js";
+import { fieldNameError, isFields } from "./value.js";
+
+type GroupedTable = Pick<TableDef, "tenantKey"> & { readonly hasSortKey: boolean };
+
+export function isFieldPath(term: GroupTerm): term is FieldPath {
+  return Array.isArray(term);
+}
+
+/** The name of the term in a result's `group`. */
+export function termName(term: GroupTerm): string {
+  return isFieldPath(term) ? pathText(term) : term.as;
+}
+
+export function termFields(term: GroupTerm): readonly FieldPath[] {
+  if (isFieldPath(term)) return [term];
+  return "field" in term.source ? [term.source.field] : [];
+}
+
+export function usesKey(term: GroupTerm): boolean {
+  return termFields(term).length === 0;
+}
+
+/** `key` is required if the term `usesKey`. Rows for which this is undefined form a group of their own. */
+export function termValue(term: GroupTerm, document: Document, key: RowKey | undefined): Value | undefined {
+  if (isFieldPath(term)) return valueAt(document, term);
+  const value = sourceValue(term.source, document, key);
+  return term.bucket === undefined ? value : bucketOf(value, term.bucket.unit, term.bucket.zone);
+}
+
+function sourceValue(source: GroupSource, document: Document, key: RowKey | undefined): Value | undefined {
+  if ("field" in source) return valueAt(document, source.field);
+  return source.key === "tenant" ? tenantOfKey(source.tenantKey, key?.[0]) : key?.[source.key === "sort" ? 1 : 0];
+}
+
+export function decodeGroupTerm(given: unknown, table: GroupedTable): Result<GroupTerm> {
+  if (typeof given === "string") return pathIn(given);
+  const asked = readFields(groupShape, given, "a group");
+  if (!asked.ok) return asked;
+  const { field, key, bucket, timeZone, as = field ?? key ?? "" } = asked.value;
+  const source = decodeSource(asked.value, table);
+  if (!source.ok) return source;
+  const problem = as === "" ? "is empty" : as === field ? undefined : fieldNameError(as);
+  if (problem !== undefined) return fail("BAD_REQUEST", `"as" ${quoted(as)} ${problem}`);
+  if (bucket === undefined)
+    return timeZone === undefined ? ok({ source: source.value, as }) : fail("BAD_REQUEST", "timeZone needs a bucket");
+  const zone = zoneNamed(timeZone ?? "UTC");
+  if (zone !== undefined) return ok({ source: source.value, as, bucket: { unit: bucket, zone } });
+  return fail("BAD_REQUEST", `there is no time zone ${quoted(timeZone ?? "")}; use a name such as Europe/Oslo`);
+}
+
+function decodeSource({ field, key }: Fields<typeof groupShape>, table: GroupedTable): Result<GroupSource> {
+  if (field !== undefined && key === undefined) {
+    const path = pathIn(field);
+    return path.ok ? ok({ field: path.value }) : path;
+  }
+  if (field !== undefined || key === undefined) return fail("BAD_REQUEST", "a group needs either field or key");
+  if (key === "sort" && !table.hasSortKey)
+    return fail("BAD_REQUEST", 'this table has no sort key; group by {"key": "partition"}');
+  if (key !== "tenant") return ok({ key });
+  if (table.tenantKey !== undefined) return ok({ key, tenantKey: table.tenantKey });
+  return fail("BAD_REQUEST", 'this table has no tenant key; set one with alterTable, or group by {"key": "partition"}');
+}
+
+/** The form in requests to nodes. */
+export function encodeGroupTerm(term: GroupTerm): unknown {
+  if (isFieldPath(term)) return pathText(term);
+  const { source, bucket, as } = term;
+  return {
+    ...("field" in source ? { field: pathText(source.field) } : source),
+    ...(bucket && { bucket: bucket.unit, timeZone: bucket.zone.name }),
+    as,
+  };
+}
+
+/** The inverse of `encodeGroupTerm`. Returns undefined for malformed input. */
+export function readGroupTerm(given: unknown): GroupTerm | undefined {
+  const { tenantKey, ...rest } = isFields(given) ? given : {};
+  const table = { tenantKey: isTenantKey(tenantKey) ? tenantKey : undefined, hasSortKey: true };
+  const term = decodeGroupTerm(isFields(given) ? rest : given, table);
+  return term.ok ? term.value : undefined;
+}
+
+const utc: TimeZone = { name: "UTC", offsetAt: () => 0, instantOf: (localMs) => localMs };
+
+function zoneNamed(name: string): TimeZone | undefined {
+  return name === utc.name ? utc : timeZoneNamed(name);
+}
