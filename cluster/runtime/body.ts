@@ -1,17 +1,19 @@
 // Encodes and decodes message bodies as msgpack or JSON, according to the request's Content-Type header.
-// JSON is meant for manual use. `src/query/json.ts` defines its dates and bytes; integers beyond 2^53 become strings.
+// `src/query/json.ts` defines dates and bytes in JSON. The two JSON types differ only in replies: `exactJson` marks
+// dates, so that a value can be written back unchanged, and `json` shows them as text.
 
 import { Match, type Msg, type MsgHdrs } from "nats";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { encodeLargeIntegers } from "../../src/kernel/integers.js";
 import { packMessage, unpackInPlace } from "../../src/kernel/msgpack.js";
-import { fromJson, toJson } from "../../src/query/json.js";
+import { fromJson, toExactJson, toJson } from "../../src/query/json.js";
 import { readJsonWithBigInts } from "../../src/text/json.js";
 
-export type BodyEncoding = "msgpack" | "json";
+export type BodyEncoding = "msgpack" | "json" | "exactJson";
 
 export const contentType = "Content-Type";
 export const jsonType = "application/json";
+export const exactJsonType = "application/vnd.foreshard+json";
 const msgpackTypes: readonly string[] = ["application/msgpack", "application/x-msgpack", "application/vnd.msgpack"];
 
 /**
@@ -38,7 +40,8 @@ export function encodedOnce(named: MsgHdrs): MsgHdrs {
 export function bodyEncodingOf(headers: MsgHdrs | undefined): BodyEncoding | undefined {
   const named = headers?.get(contentType, Match.IgnoreCase).split(";")[0]?.trim().toLowerCase() ?? "";
   if (named === "" || msgpackTypes.includes(named)) return "msgpack";
-  return named === jsonType ? "json" : undefined;
+  if (named === jsonType) return "json";
+  return named === exactJsonType ? "exactJson" : undefined;
 }
 
 const utf8 = new TextDecoder("utf-8", { fatal: true });
@@ -47,7 +50,7 @@ const text = new TextEncoder();
 /** An empty body is an empty object. */
 export function decodeBody(bytes: Uint8Array, form: BodyEncoding): Result<unknown> {
   if (bytes.byteLength === 0) return ok({});
-  if (form === "json") return parse(bytes);
+  if (form !== "msgpack") return parse(bytes);
   const unpacked = unpackInPlace(asBuffer(bytes));
   return unpacked.ok || !looksLikeJson(bytes) ? unpacked : jsonUnnamed;
 }
@@ -67,7 +70,8 @@ export function formLike(bytes: Uint8Array): BodyEncoding {
 
 /** The result must be sent immediately. */
 export function encodeBody(body: unknown, form: BodyEncoding): Uint8Array {
-  return form === "msgpack" ? packMessage(body) : text.encode(JSON.stringify(toJson(body), bigAsText));
+  if (form === "msgpack") return packMessage(body);
+  return text.encode(JSON.stringify(form === "json" ? toJson(body) : toExactJson(body), bigAsText));
 }
 
 /** Like `encodeBody`, but encodes integers as such, because the client may decode them into an integer type. */

@@ -16,6 +16,7 @@ import {
   encodeAnswer,
   encodeBody,
   encodedOnce,
+  exactJsonType,
   formLike,
   headersIn,
   jsonType,
@@ -92,16 +93,22 @@ interface EncodedReply {
 
 /** Room for headers within the server's limit of one message. */
 const headerRoomBytes = 1024;
-const jsonHeaders = headers();
-jsonHeaders.set(contentType, jsonType);
-encodedOnce(jsonHeaders);
+const successHeaders = {
+  msgpack: undefined,
+  json: encodedOnce(typed("json")),
+  exactJson: encodedOnce(typed("exactJson")),
+};
 
 export function createRequests({ connection, inbox, request, onUndecodable, arrivals }: RequestsPorts): Requests {
   const { nats } = connection;
   const counts = { taken: 0, refused: 0, noReply: 0, innerReply: 0, tooLargeReplies: 0, undelivered: 0 };
   const senderOf = createSenderReader();
   /** Caches the encoding of frozen replies, which are constants such as the rejections of an overloaded router. */
-  const constantReplies = { msgpack: new WeakMap<object, EncodedReply>(), json: new WeakMap<object, EncodedReply>() };
+  const constantReplies = {
+    msgpack: new WeakMap<object, EncodedReply>(),
+    json: new WeakMap<object, EncodedReply>(),
+    exactJson: new WeakMap<object, EncodedReply>(),
+  };
   let imports: ClientImports | undefined;
   const endpoints = new Set<() => void>();
   const listeners: ((to: ReplyTo, body: unknown) => void)[] = [];
@@ -266,12 +273,17 @@ const statusOf = { no: 400, yes: 503, ask: 504 } as const;
 /** Sets Content-Type for JSON, and the NATS micro service error headers for a fault. */
 function headersOf(body: unknown, form: BodyEncoding): MsgHdrs | undefined {
   const refused = typeof body === "object" && body !== null && "fault" in body ? faultIn(body.fault) : undefined;
-  if (refused === undefined) return form === "json" ? jsonHeaders : undefined;
-  const named = headers();
-  if (form === "json") named.set(contentType, jsonType);
+  if (refused === undefined) return successHeaders[form];
+  const named = typed(form);
   named.set("Nats-Service-Error-Code", String(isFaultCode(refused.code) ? statusOf[retryOf(refused.code)] : 500));
   named.set("Nats-Service-Error", `${refused.code}: ${refused.message}`.replace(/[^\x20-\x7e]/g, "?"));
   return encodedOnce(named);
+}
+
+function typed(form: BodyEncoding): MsgHdrs {
+  const named = headers();
+  if (form !== "msgpack") named.set(contentType, form === "json" ? jsonType : exactJsonType);
+  return named;
 }
 
 function faultIn(value: unknown): { readonly code: string; readonly message: string } | undefined {
@@ -301,7 +313,7 @@ function askOutcome(answer: Answer): AskOutcome {
 function bodyOf(msg: Msg, form: BodyEncoding | undefined, maxBytes: number) {
   if (form === undefined) {
     const named = JSON.stringify(msg.headers?.get(contentType, Match.IgnoreCase).slice(0, 64));
-    const why = `the content type ${named} is not supported; send application/json, or msgpack with no content type`;
+    const why = `the content type ${named} is not supported; send ${jsonType}, ${exactJsonType}, or msgpack with no content type`;
     return { ok: false, fault: fault("UNSUPPORTED_CONTENT_TYPE", why) } as const;
   }
   const sizeBytes = msg.data.byteLength;

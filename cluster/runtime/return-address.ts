@@ -11,14 +11,23 @@ export interface ReturnAddress {
   readonly tag: string;
 }
 
+const letters: { readonly [F in BodyEncoding]: string } = { msgpack: "m", json: "j", exactJson: "x" };
+
+function formOf(letter: string | undefined): BodyEncoding | undefined {
+  if (letter === letters.msgpack) return "msgpack";
+  if (letter === letters.json) return "json";
+  return letter === letters.exactJson ? "exactJson" : undefined;
+}
+
 export function replyTo({ subject, form, tag }: ReturnAddress): ReplyTo {
-  const reply = `${form === "json" ? "j" : "m"}${subject}`;
+  const reply = letters[form] + subject;
   return { reply: tag === "" ? reply : `${reply} ${tag}` };
 }
 
 export function returnAddress({ reply }: ReplyTo): ReturnAddress | undefined {
-  if (typeof reply !== "string" || (reply[0] !== "m" && reply[0] !== "j")) return undefined;
-  const form = reply[0] === "j" ? "json" : "msgpack";
+  if (typeof reply !== "string") return undefined;
+  const form = formOf(reply[0]);
+  if (form === undefined) return undefined;
   const end = reply.indexOf(" ");
   return end < 0
     ? { subject: reply.slice(1), form, tag: "" }

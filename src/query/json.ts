@@ -10,8 +10,8 @@ import { fromBase64, toBase64 } from "./base64.js";
 import { forbiddenNames, isFields } from "./value.js";
 
 const special = /^\$+(bytes|date)$/;
-/** A request wraps documents and filters in a few levels of its own. */
-const depthLimit = limits.documentDepth + 8;
+/** A value may be inside a filter, whose levels are lists of objects, and a request adds a few levels of its own. */
+const depthLimit = limits.documentDepth + 2 * limits.filterDepth + 8;
 
 /** Converts a document or reply for `JSON.stringify`. */
 export function toJson(value: unknown): unknown {

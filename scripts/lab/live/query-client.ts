@@ -1,8 +1,9 @@
 // Test client that sends raw msgpack requests over NATS, as a client in any language would. Query failures are returned
 // as values.
 
-import { type ConnectionOptions, connect, type NatsConnection, NatsError } from "nats";
+import { type ConnectionOptions, connect, ErrorCode, type NatsConnection, NatsError } from "nats";
 import * as z from "zod";
+import { fault } from "../../../src/kernel/fault.js";
 import { pack, unpack } from "../../../src/kernel/msgpack.js";
 import { subjects } from "../../../src/names/subjects.js";
 import type { AttemptOutcome } from "../consistency/attempt.js";
@@ -70,6 +71,8 @@ async function ask(nats: NatsConnection, subject: string, body: object, timeoutM
     const decoded = unpack(answer.data);
     return decoded.ok ? { kind: "answer", body: decoded.value } : { kind: "silence" };
   } catch (error) {
+    if (error instanceof NatsError && error.code === ErrorCode.PermissionsViolation)
+      return { kind: "answer", body: { fault: fault("FORBIDDEN", error.message) } };
     // 503 means no responders. After any other error (timeout, disconnect) the outcome is unknown.
     return error instanceof NatsError && error.code === "503" ? { kind: "nobody" } : { kind: "silence" };
   }

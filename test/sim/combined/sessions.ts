@@ -4,7 +4,7 @@ import { createRouter, routerActorId } from "../../../actors/router.js";
 import { type Call, createCall, type Fields } from "../../../cluster/client/call.js";
 import { createClient } from "../../../cluster/client/client.js";
 import type { AddUserOptions } from "../../../cluster/client/index.js";
-import { publishOf } from "../../../cluster/nats-server/users.js";
+import { mappingsOf, publishOf } from "../../../cluster/nats-server/users.js";
 import type { Session } from "../../../scripts/lab/combined/environment.js";
 import { plainCall } from "../../../scripts/lab/combined/plain-call.js";
 import type { AskOutcome } from "../../../src/kernel/effect.js";
@@ -19,6 +19,7 @@ import type { VirtualTime } from "./virtual-time.js";
 
 export class Sessions {
   private readonly grants = new Map<string, readonly string[]>();
+  private readonly mappings = new Map<string, Readonly<Record<string, string>>>();
   private readonly requestIds = new Map<unknown, string>();
   private opened = 0;
 
@@ -29,7 +30,9 @@ export class Sessions {
   ) {}
 
   addUser({ user, role, tables = ["*"], reads = [] }: AddUserOptions): void {
-    this.grants.set(user, publishOf({ role, tables: [...tables], reads: [...reads] }));
+    const grant = { role, tables: [...tables], reads: [...reads] };
+    this.grants.set(user, publishOf(grant));
+    this.mappings.set(user, mappingsOf(grant));
   }
 
   plain(user = "client"): Call {
@@ -37,7 +40,7 @@ export class Sessions {
     return plainCall(
       (subject, body, timeoutMs) =>
         new Promise((resolve) =>
-          this.world.network.ask(host, subject, this.stable(body), timeoutMs, this.time.waking(resolve)),
+          this.ask(user, host, subject, this.stable(body), timeoutMs, this.time.waking(resolve)),
         ),
     );
   }
@@ -62,10 +65,7 @@ export class Sessions {
       if (effect.kind !== "ask") return;
       const { subject, body, timeoutMs, ticket } = effect;
       const done = (outcome: AskOutcome): void => kernel.deliver(actor, { kind: "answered", ticket, outcome });
-      if (this.grants.get(user)?.some((pattern) => matches(pattern, subject)) ?? true)
-        return network.ask(host, subject, body, timeoutMs, done);
-      const denied = { fault: fault("FORBIDDEN", `this user may not publish on ${subject}`) };
-      clock.after(network.transitMs(), () => done({ kind: "answer", body: denied }));
+      this.ask(user, host, subject, body, timeoutMs, done);
     };
     const kernel: Kernel = new Kernel(
       {
@@ -102,6 +102,23 @@ export class Sessions {
       isAlive = false;
     };
     return { client: createClient(call, async () => undefined), exit };
+  }
+
+  /** Like a NATS server, maps the subject and then checks the permission. */
+  private ask(
+    user: string,
+    host: string,
+    given: string,
+    body: unknown,
+    timeoutMs: number,
+    done: (outcome: AskOutcome) => void,
+  ): void {
+    const { clock, network } = this.world;
+    const subject = this.mappings.get(user)?.[given] ?? given;
+    if (this.grants.get(user)?.some((pattern) => matches(pattern, subject)) ?? true)
+      return network.ask(host, subject, body, timeoutMs, done);
+    const denied = { fault: fault("FORBIDDEN", `this user may not publish on ${subject}`) };
+    clock.after(network.transitMs(), () => done({ kind: "answer", body: denied }));
   }
 
   private newHost(user: string): string {
