@@ -62,8 +62,8 @@ async function upgrade(cleanup: Cleanup, previousBuild: string, scenario: Scenar
   const rollout = new Rollout({ previousBuild, machines, newcomer: machine("south"), db, core, application, dwellMs });
   workload.start();
   const allowAllButGated = (): void => {
-    for (const name of deferred)
-      if (name !== "spanningBatches" && name !== "uniqueNulls" && name !== "calendar") deferred.delete(name);
+    const gated: readonly string[] = ["spanningBatches", "uniqueNulls", "calendar", "alter"];
+    for (const name of deferred) if (!gated.includes(name)) deferred.delete(name);
   };
   await rollout.run(allowAllButGated, () => deferred.clear());
 

@@ -27,6 +27,7 @@ export const allFeatures = [
   "park",
   "tenants",
   "calendar",
+  "alter",
   "pitr",
 ] as const;
 export type Feature = (typeof allFeatures)[number];
@@ -34,7 +35,7 @@ export type Feature = (typeof allFeatures)[number];
 /** The features and request shapes that an environment can postpone. */
 export type Deferrable =
   | Extract<Feature, "ttl" | "unique" | "bulk" | "rateQuota" | "drop" | "split" | "merge" | "move">
-  | Extract<Feature, "tenants" | "calendar" | "pitr">
+  | Extract<Feature, "tenants" | "calendar" | "alter" | "pitr">
   | "spanningBatches"
   | "startingRouters"
   | "plainFunctions"

@@ -11,10 +11,15 @@ export interface Interval {
   readonly endMs: number;
 }
 
+export interface Expiry extends Interval {
+  /** The row was written while the table's default TTL was being set or removed, so it may never expire. */
+  readonly isOptional?: boolean;
+}
+
 export interface Row {
   readonly doc: Doc;
   /** The expiry time. It is an interval because a TTL counts from an unknown instant during the write. */
-  readonly expiry: Interval | undefined;
+  readonly expiry: Expiry | undefined;
 }
 
 /** Rows by `rowId`. Expired rows stay in the map. */
@@ -75,10 +80,19 @@ export interface QuotaRule extends Period {
   readonly maxRows: number;
 }
 
+/** A new default TTL, which takes effect during `call`; on different fragments at different instants. */
+export interface TtlChange {
+  readonly table: string;
+  readonly ttlMs: number | undefined;
+  readonly call: Interval;
+}
+
 export interface Rules {
   /** Max difference between the callers' clock and the cluster's. */
   readonly skewMs: number;
   readonly defaultTtlMs: ReadonlyMap<string, number>;
+  /** Later changes to `defaultTtlMs`, in order. */
+  readonly ttlChanges?: readonly TtlChange[];
   readonly unique: readonly UniqueRule[];
   readonly quotas: readonly QuotaRule[];
 }
@@ -151,7 +165,7 @@ class Evaluation {
   }
 
   private isSurelyExpired({ expiry }: Row): boolean {
-    return expiry !== undefined && expiry.endMs < this.operation.startMs - this.rules.skewMs;
+    return expiry !== undefined && !expiry.isOptional && expiry.endMs < this.operation.startMs - this.rules.skewMs;
   }
 
   private current(id: string): Row | undefined {
@@ -174,7 +188,8 @@ class Evaluation {
     if (row === undefined || read.row === null) return row === undefined && read.row === null;
     const { doc, expiresAtMs } = read.row;
     if (!sameDoc(row.doc, doc)) return false;
-    if (row.expiry === undefined || expiresAtMs === undefined) return row.expiry === expiresAtMs;
+    if (expiresAtMs === undefined) return row.expiry === undefined || row.expiry.isOptional === true;
+    if (row.expiry === undefined) return false;
     const toleranceMs = row.expiry.startMs === row.expiry.endMs ? 0 : this.rules.skewMs;
     return expiresAtMs >= row.expiry.startMs - toleranceMs && expiresAtMs <= row.expiry.endMs + toleranceMs;
   }
@@ -224,13 +239,26 @@ class Evaluation {
     return doc;
   }
 
-  private expiryAfter({ table, ttlMs, expiresAtMs }: Step, modified: Row | undefined): Interval | undefined {
+  private expiryAfter({ table, ttlMs, expiresAtMs }: Step, modified: Row | undefined): Expiry | undefined {
     if (expiresAtMs === null) return undefined;
     if (expiresAtMs !== undefined) return { startMs: expiresAtMs, endMs: expiresAtMs };
     if (ttlMs === undefined && modified !== undefined) return modified.expiry;
-    const afterMs = ttlMs ?? this.rules.defaultTtlMs.get(table);
+    const possible = ttlMs === undefined ? this.defaultTtls(table) : [ttlMs];
+    const ttls = possible.filter((one) => one !== undefined);
+    if (ttls.length === 0) return undefined;
     const { startMs, endMs } = this.operation;
-    return afterMs === undefined ? undefined : { startMs: startMs + afterMs, endMs: endMs + afterMs };
+    const expiry = { startMs: startMs + Math.min(...ttls), endMs: endMs + Math.max(...ttls) };
+    return ttls.length < possible.length ? { ...expiry, isOptional: true } : expiry;
+  }
+
+  /** The default TTLs that the table may have had during the operation. */
+  private defaultTtls(table: string): readonly (number | undefined)[] {
+    let ttls = [this.rules.defaultTtlMs.get(table)];
+    for (const change of this.rules.ttlChanges ?? []) {
+      if (change.table !== table || change.call.startMs > this.operation.endMs) continue;
+      ttls = change.call.endMs < this.operation.startMs ? [change.ttlMs] : [...ttls, change.ttlMs];
+    }
+    return ttls;
   }
 
   private checkUnique({ table, field, perPartition, sure, possible }: UniqueRule): void {

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { seededRandom } from "../../../src/kernel/random.js";
 import { tenantGroup } from "../../../src/load/tenant-group.js";
 import type { CheckResult } from "../consistency/history.js";
+import { Alterations } from "./alterations.js";
 import { Backups } from "./backups.js";
 import { CalendarChanges } from "./calendar.js";
 import { type Action, actionFeatures, Caller, type CallerOptions } from "./caller.js";
@@ -57,10 +58,12 @@ export class CombinedWorkload {
   private readonly tasks: Promise<void>[] = [];
   private readonly backups: Backups;
   private readonly calendar: CalendarChanges;
+  private readonly alterations: Alterations;
 
   private constructor(private readonly run: Run) {
     this.backups = new Backups(run);
     this.calendar = new CalendarChanges(run);
+    this.alterations = new Alterations(run);
   }
 
   /** Creates the tables, users and feeds. */
@@ -88,6 +91,7 @@ export class CombinedWorkload {
         spawn(run.whenAllowed("drop", () => recreateRepeatedly(run, table, () => this.watch(table))));
     }
     if (run.has("rowQuota")) for (const tenant of run.tenants.slice(1)) spawn(setRowQuota(run, tenant));
+    if (run.has("alter")) spawn(run.whenAllowed("alter", () => this.alterations.alterRepeatedly()));
     if (run.has("calendar")) spawn(run.whenAllowed("calendar", () => this.calendar.changeRepeatedly()));
     if (run.has("backup")) spawn(this.backups.takeRepeatedly());
   }
@@ -112,8 +116,9 @@ export class CombinedWorkload {
   report(): CombinedReport {
     const { run } = this;
     const { unique, defaultTtlMs, env } = run;
+    const { ttlChanges } = this.alterations;
     for (const { history, quotas } of run.tenants) {
-      const deadEnd = findDeadEnd(history, { skewMs: env.skewMs, defaultTtlMs, unique, quotas });
+      const deadEnd = findDeadEnd(history, { skewMs: env.skewMs, defaultTtlMs, ttlChanges, unique, quotas });
       run.expect("model", !deadEnd, () => (deadEnd ? this.explain(deadEnd, history) : ""), history.length);
     }
     const verdicts = [
@@ -122,6 +127,7 @@ export class CombinedWorkload {
       run.result("indexes", 1),
       run.result("feeds", Number(run.has("watch") || run.has("publish"))),
       run.result("backups", Number(run.has("backup"))),
+      run.result("alterations", Number(run.has("alter"))),
       run.result("calendar", Number(run.has("calendar"))),
       run.result("quotas", Number(run.has("rowQuota"))),
     ];
@@ -207,6 +213,7 @@ export class CombinedWorkload {
     await this.readEverything();
     for (const table of run.tables) await checkIndexes(run, table);
     await Promise.all(this.feeds.map((feed) => checkFeed(run, feed)));
+    if (run.has("alter")) await this.alterations.check();
     if (run.has("calendar")) await this.calendar.check();
     await Promise.all(run.tenants.filter(({ quotas }) => quotas.length > 0).map((tenant) => checkQuota(run, tenant)));
   }

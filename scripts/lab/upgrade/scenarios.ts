@@ -12,6 +12,7 @@ const always: Deferrals = {
   spanningBatches: "a batch that spans fragments is rejected",
   plainFunctions: "routers lack the phantom check, which only the library's own router needs",
   merge: "a merge ends watches that lag, and expired rows are not deleted after it",
+  alter: "tables cannot be altered",
   calendar: "there is no calendar of special days",
   repeatedKeys: "a transaction can insert one key twice",
   racingWrites: "the change feed shows only the last write of a row in one log record",

@@ -79,7 +79,7 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
   const main = async (): Promise<void> => {
     world.open();
     await sleep(2500);
-    const held: Deferrable[] = ["uniqueNulls", "spanningBatches", "tenants", "calendar"];
+    const held: Deferrable[] = ["uniqueNulls", "spanningBatches", "tenants", "calendar", "alter"];
     const deferred = new Set(shape.holdVersion ? held : []);
     const env = Object.assign(environment(world, new Sessions(world, time, hash), profile, folder), { deferred });
     workload = await CombinedWorkload.open(env, seed, features);
