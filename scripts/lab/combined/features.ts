@@ -29,6 +29,7 @@ export const allFeatures = [
   "calendar",
   "alter",
   "pitr",
+  "deleteRange",
 ] as const;
 export type Feature = (typeof allFeatures)[number];
 

@@ -16,6 +16,7 @@ import { type Interval, type Operation, rowId } from "./model.js";
 import { drainRepeatedly } from "./parking.js";
 import { changePlacement } from "./placement.js";
 import { checkQuota, setRowQuota } from "./quotas.js";
+import { RangeDeletes } from "./range-deletes.js";
 import { describeOperation, Run, readsOfScan } from "./run.js";
 import {
   droppedTable,
@@ -59,11 +60,13 @@ export class CombinedWorkload {
   private readonly backups: Backups;
   private readonly calendar: CalendarChanges;
   private readonly alterations: Alterations;
+  private readonly rangeDeletes: RangeDeletes;
 
   private constructor(private readonly run: Run) {
     this.backups = new Backups(run);
     this.calendar = new CalendarChanges(run);
     this.alterations = new Alterations(run);
+    this.rangeDeletes = new RangeDeletes(run);
   }
 
   /** Creates the tables, users and feeds. */
@@ -93,6 +96,7 @@ export class CombinedWorkload {
     if (run.has("rowQuota")) for (const tenant of run.tenants.slice(1)) spawn(setRowQuota(run, tenant));
     if (run.has("alter")) spawn(run.whenAllowed("alter", () => this.alterations.alterRepeatedly()));
     if (run.has("calendar")) spawn(run.whenAllowed("calendar", () => this.calendar.changeRepeatedly()));
+    if (run.has("deleteRange")) spawn(run.whenAllowed("plainFunctions", () => this.rangeDeletes.deleteRepeatedly()));
     if (run.has("backup")) spawn(this.backups.takeRepeatedly());
   }
 
@@ -107,6 +111,7 @@ export class CombinedWorkload {
     run.healthySinceMs = Math.min(run.healthySinceMs, run.now() + recoveryMs);
     run.isStopping = true;
     await Promise.all(this.tasks);
+    this.rangeDeletes.recordResults();
     await sleep(Math.max(0, run.healthySinceMs - run.now()) + 1);
     await this.guard(this.checkAtRest());
     await Promise.all([...this.feeds, ...this.callers].map((part) => part.close()));
@@ -178,9 +183,11 @@ export class CombinedWorkload {
     const common = { tenant, source, isElection, actions: isElection ? (["elect", "snapshot"] as const) : usual };
     const restricted = run.has("roles") && !tenant.isBulk ? "restricted" : undefined;
     const throttled = run.has("rateQuota") && !tenant.isBulk ? "throttled" : undefined;
+    // Routers of release 0.2 accept plain transactions only from operators.
+    const plainUser = run.defers("plainFunctions") ? throttled : pick(random, [throttled, restricted] as const);
     const callers: CallerOptions[] = [
       { ...common, name: `${tenant.name}-lib`, kind: "library", user: restricted },
-      { ...common, name: `${tenant.name}-plain`, kind: "plain", user: throttled },
+      { ...common, name: `${tenant.name}-plain`, kind: "plain", user: plainUser },
       { ...common, name: `${tenant.name}-lib2`, kind: "library", user: random.next() < 0.3 ? throttled : undefined },
     ];
     return tenant.isBulk ? callers.slice(0, 2) : callers;
