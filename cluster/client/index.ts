@@ -24,6 +24,8 @@ export type { Client } from "./client.js";
 export { Cluster } from "./cluster.js";
 export type {
   AddUserOptions,
+  AlterTableOptions,
+  AlterTableResult,
   AuditEntry,
   AuditPage,
   CreateIndexOptions,
