@@ -31,6 +31,7 @@ export const programs = {
     hostile: test("hostile-table", "the guarantees of docs/SECURITY.md"),
     hosts: lab("hosts", "partition and loss of machines, in network namespaces"),
     join: lab("check/join", "the time for a node to join, and the bytes that a returning node receives"),
+    ordered: lab("check/ordered", "rows examined and latency for the top 20 of a million indexed rows"),
     overload: lab("check/overload", "goodput, memory and recovery under overload"),
     predictive: lab("check/predictive", "static, reactive and predictive scaling on recorded load"),
     rolling: test("rolling", "a rolling restart under load", { FORESHARD_NATS_SERVERS: "3" }),

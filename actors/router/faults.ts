@@ -23,5 +23,6 @@ function detailOf(value: unknown): Record<string, Detail> | undefined {
 function isDetail(value: unknown): value is Detail {
   if (value === null || typeof value === "string" || typeof value === "number" || typeof value === "boolean")
     return true;
+  if (value instanceof Date || value instanceof Uint8Array) return true;
   return Array.isArray(value) && value.every(isDetail);
 }

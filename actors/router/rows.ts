@@ -6,7 +6,7 @@ import { decodeDocument } from "../../src/query/document.js";
 import type { Change } from "../../src/query/exec.js";
 import { type Projection, project } from "../../src/query/projection.js";
 import type { Document } from "../../src/query/query.js";
-import { keyOfPosition } from "../../src/table/key.js";
+import { clientKey, keyOfPosition } from "../../src/table/key.js";
 import type { KeyValue, Position, RowKey, TableDef } from "../../src/table/table.js";
 
 /** `key` is a bare value where the table has no sort key, else `[partition, sort]`. */
@@ -52,8 +52,7 @@ function keyOf(table: TableDef, position: Position): KeyValue | RowKey {
   const key = keyOfPosition(table, position);
   // Keys are validated before they are stored, so a decoding failure is a bug.
   if (!key.ok) throw new Error(`cannot decode a stored key: ${key.fault.message}`);
-  const [partition] = key.value;
-  return key.value.length === 1 && !Array.isArray(partition) ? partition : key.value;
+  return clientKey(key.value);
 }
 
 /** Decodes a stored document and its expiry time. */

@@ -109,7 +109,7 @@ function duplicateFault(state: ShardState, { index, other }: UniqueViolation): F
       "TOO_LARGE",
       `unique index ${index.name} cannot index the list in ${on}, which has too many members; shorten the list`,
     );
-  return uniqueViolation(index.name, index.fields, boundText(state.config.table, other));
+  return uniqueViolation(index, state.config.table, other);
 }
 
 function duplicateText(state: ShardState, { index, other }: UniqueViolation, position: Position): string {

@@ -441,11 +441,13 @@ function readDetail(given: unknown): Record<string, Detail> | undefined {
   return Object.fromEntries(Object.entries(given).filter((entry): entry is [string, Detail] => isDetail(entry[1], 0)));
 }
 
-const detailDepth = 4;
+/** A detail may be a row key. */
+const detailDepth = limits.keyDepth + 2;
 
 function isDetail(given: unknown, depth: number): given is Detail {
   if (given === null || typeof given === "string" || typeof given === "number" || typeof given === "boolean")
     return true;
+  if (given instanceof Date || given instanceof Uint8Array) return true;
   return depth < detailDepth && Array.isArray(given) && given.every((inner) => isDetail(inner, depth + 1));
 }
 

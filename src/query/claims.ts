@@ -6,7 +6,8 @@
 import type { Bytes } from "../kernel/bytes.js";
 import { type Fault, fault, ok, type Result } from "../kernel/fault.js";
 import { type ClaimTable, isNullClaim } from "../legacy/null-claims.js";
-import type { IndexDef, KeySchema, Position } from "../table/table.js";
+import { boundText, clientKey, keyOfPosition } from "../table/key.js";
+import type { IndexDef, KeySchema, Position, TableDef } from "../table/table.js";
 import { fromBase64, toBase64 } from "./base64.js";
 import { plainKey, storedKeys } from "./claim-keys.js";
 import { pathText, valueAt } from "./path.js";
@@ -180,11 +181,16 @@ export function hasValues({ fields }: IndexDef, document: Document): Filter {
   };
 }
 
-/** The unique violation. `key` identifies the row that already has the value. */
-export function uniqueViolation(index: string, fields: IndexDef["fields"], key: string): Fault {
-  const on = fields.length === 0 ? "value" : fields.map(pathText).join(", ");
-  return fault("EXISTS", `index ${index} allows one row with this ${on}, and row ${key} has it already`, {
-    index,
-    key,
-  });
+/** The unique violation. `owner` is the row that already has the value. */
+export function uniqueViolation(
+  { name: index, fields, caseInsensitive }: Pick<IndexDef, "name" | "fields" | "caseInsensitive">,
+  table: TableDef,
+  owner: Position,
+): Fault {
+  const on =
+    (fields.length === 0 ? "value" : fields.map(pathText).join(", ")) + (caseInsensitive ? " in any case" : "");
+  const key = boundText(table, owner);
+  const decoded = keyOfPosition(table, owner);
+  const detail = { table: table.name, index, key, ...(decoded.ok && { rowKey: clientKey(decoded.value) }) };
+  return fault("EXISTS", `index ${index} allows one row with this ${on}, and row ${key} has it already`, detail);
 }

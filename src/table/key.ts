@@ -46,6 +46,11 @@ export function keyOfPosition(table: KeyedTable, position: Position): Result<Row
   return keyError(table.key, key.value) === undefined ? key : notAPosition;
 }
 
+/** The key as clients give and receive it: a bare value, unless it has a sort key or is a tuple. */
+export function clientKey(key: RowKey): KeyValue {
+  return key.length === 1 && !Array.isArray(key[0]) ? key[0] : key;
+}
+
 /** Formats a bound for display: as a key if possible, else in hexadecimal, or as `(start)` or `(end)`. */
 export function boundText(table: KeyedTable, position: Position | undefined): string {
   if (position === undefined) return "(end)";

@@ -51,11 +51,11 @@ const changes: Readonly<Record<"split" | "merge" | "move", Change>> = {
   },
 };
 
-export async function changePlacement(run: Run, kind: keyof typeof changes): Promise<void> {
+export async function changePlacement(run: Run, kind: keyof typeof changes, tables = run.tables): Promise<void> {
   const random = run.random.fork(kind);
   const meanMs = run.env.operatorMs * pick(random, [0.1, 0.3, 1]);
   while (await run.pause(random, meanMs)) {
-    const table = pick(random, run.tables);
+    const table = pick(random, tables);
     const startMs = run.now();
     if ((await changes[kind](run, table, random).catch(asFault)) !== true) continue;
     run.overlaps.record(kind, [table.name], run.since(startMs));

@@ -1,0 +1,220 @@
+// Checks ordered pages, grouping and case-insensitive uniqueness on a table with a single writer, whose rows are
+// therefore known exactly. Meanwhile its fragments split, merge and move, and its indexes come and go.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { inspect, isDeepStrictEqual } from "node:util";
+import type { Page, Table } from "../../../cluster/client/index.js";
+import type { Random } from "../../../src/kernel/random.js";
+import { subjects } from "../../../src/names/subjects.js";
+import { anyCase, type Doc, inOrder, type OrderBy, ownerOfMail, periodNames } from "./order-model.js";
+import { changePlacement } from "./placement.js";
+import { asFault, type Run } from "./run.js";
+import { keyText, pick, TestTable } from "./scenario.js";
+
+const name = "ranked";
+/** They sort among the other tenants, whose keys are the split points. */
+const tenants = ["t0o", "t1o", "t2o"];
+const keys = tenants.flatMap((tenant, at) => Array.from({ length: 14 - 5 * at }, (_, n) => `${tenant}/${n % 3}/${n}`));
+/** Longer than an index entry. */
+const long = "x".repeat(230);
+const scalars = [1, 2, 2, 3, -0.5, true, "a", "B", "b", "É", "é", `${long}a`, `${long}B`, new Date(5), Buffer.of(0)];
+const values = [...scalars, undefined, null, [1, 2], [], { v: 1 }];
+const mails = ["ada@x", "Ada@X", "ADA@x", "straße@x", "STRASSE@x", "åse@x", "ÅSE@x", "bo@x", "Bo@x", "cy@x"];
+const indexes = [{ fields: ["v"] }, { fields: ["g", "v"] }, { fields: ["v", "g"] }];
+const buildTimeoutMs = 90_000;
+
+export class OrderedTable {
+  private readonly rows = new Map<string, Doc>();
+  private readonly random: Random;
+  private readonly table: TestTable;
+  /** Empty until the table has been filled. In a hash table, only a scan can tell the order. */
+  private keyOrder: readonly string[] = [];
+  private writes = 0;
+
+  constructor(private readonly run: Run) {
+    this.random = run.random.fork("ordered table");
+    const hasSortKey = this.random.next() < 0.5;
+    const key = hasSortKey ? ({ partition: "string", sort: "string" } as const) : "string";
+    const layout =
+      this.random.next() < 0.6
+        ? { fragments: pick(this.random, [1, 2, 4]) }
+        : ({ partitioning: "range", splitAt: ["t0o/1", "t1"] } as const);
+    this.table = new TestTable({ name, key, tenantKey: "prefix:/", ...layout }, hasSortKey);
+  }
+
+  async drive(): Promise<void> {
+    const { run, random } = this;
+    await this.create();
+    const operators = (["split", "merge", "move"] as const)
+      .filter((kind) => run.has(kind))
+      .map((kind) => run.whenAllowed(kind, () => changePlacement(run, kind, [this.table])));
+    const work = async (): Promise<void> => {
+      while (await run.pause(random, run.env.thinkMs * 4)) await this.round();
+    };
+    await Promise.all([work(), this.changeIndexes(), ...operators]);
+  }
+
+  async checkAtRest(): Promise<void> {
+    if (this.keyOrder.length === 0) await this.create();
+    await this.round();
+    await this.checkGroups();
+  }
+
+  private get handle(): Table {
+    return this.run.db.table(name);
+  }
+
+  private async create(): Promise<void> {
+    const { run } = this;
+    await run.administer(() => run.db.admin.createTable({ ...this.table.definition, ifAbsent: true }));
+    const index = { table: name, name: "by-mail", fields: ["mail"], unique: true, caseInsensitive: true };
+    for (const startMs = run.now(); ; await sleep(300)) {
+      // A unique index is rejected while a fragment is being split or merged.
+      await run.administer(() => run.env.request(subjects.cluster("createIndex"), index), "NOT_POSSIBLE");
+      if ((await run.retry(() => run.db.cluster.indexes(name)))[0]?.state === "ready") break;
+      if (run.now() > Math.max(startMs, run.healthySinceMs) + buildTimeoutMs) throw new Error("by-mail is never built");
+    }
+    await Promise.all(keys.map((key) => this.put(key, this.drawDoc(undefined))));
+    this.keyOrder = (await run.scan(name)).map(({ key }) => keyText(key));
+    this.expect("the keys", this.keyOrder.toSorted(), keys.toSorted());
+  }
+
+  private async changeIndexes(): Promise<void> {
+    const { run } = this;
+    const random = run.random.fork("ordered indexes");
+    for (let count = 0; await run.pause(random, run.env.operatorMs / 4); count++) {
+      const index = {
+        table: name,
+        name: `by-${count}`,
+        ...pick(random, indexes),
+        caseInsensitive: random.next() < 0.3,
+      };
+      await run.administer(() => run.env.request(subjects.cluster("createIndex"), index), "NOT_POSSIBLE");
+      if (!(await run.pause(random, run.env.operatorMs * 2))) return;
+      await run.administer(() => run.db.admin.dropIndex(name, index.name), "NOT_FOUND");
+    }
+  }
+
+  private async round(): Promise<void> {
+    await this.race();
+    await this.checkLookup();
+    await this.checkPages();
+    if (this.random.next() < 0.2) await this.checkGroups();
+  }
+
+  private drawDoc(mail: string | undefined): Doc {
+    const { random } = this;
+    const at = new Date(Date.UTC(2026, 2, 28) + random.below(100) * 3_600_000);
+    const fields = { v: pick(random, values), g: random.below(2), at, mail };
+    return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
+  }
+
+  /** Returns the key of the row that has the address already, or undefined if the row was written. */
+  private async put(key: string, doc: Doc): Promise<string | undefined> {
+    const requestId = `${name}-${++this.writes}`;
+    let owner: string | undefined;
+    await this.run.administer(async () => {
+      try {
+        await this.handle.put(this.table.key(key), doc, { requestId });
+        this.rows.set(key, doc);
+      } catch (error) {
+        const { code, detail } = asFault(error);
+        if (code !== "EXISTS") throw error;
+        owner = [detail.rowKey].flat().join("/");
+      }
+    });
+    return owner;
+  }
+
+  /** Writes two rows at once, often with the same address. One of the two serial orders must explain the results. */
+  private async race(): Promise<void> {
+    const { random } = this;
+    const first = pick(random, keys);
+    const second = pick(
+      random,
+      keys.filter((key) => key !== first),
+    );
+    const mail = pick(random, mails);
+    const rival = pick(random, [mail.toUpperCase(), mail.toUpperCase(), undefined]);
+    const before = new Map(this.rows);
+    const drawn = [
+      { key: first, doc: this.drawDoc(mail) },
+      { key: second, doc: this.drawDoc(rival) },
+    ];
+    const writes = await Promise.all(drawn.map(async (one) => ({ ...one, owner: await this.put(one.key, one.doc) })));
+    const explains = (order: typeof writes): boolean => {
+      const rows = new Map(before);
+      return order.every(({ key, doc, owner }) => {
+        if (owner === undefined) rows.set(key, doc);
+        return ownerOfMail(rows, key, doc) === owner;
+      });
+    };
+    const isSerial = explains(writes) || explains(writes.toReversed());
+    this.run.expect("ordered", isSerial, () => `${text(writes)} after ${text([...before].filter(([, d]) => d.mail))}`);
+  }
+
+  private async checkLookup(): Promise<void> {
+    const mail = pick(this.random, mails);
+    const { rows } = await this.run.retry(() => this.handle.page({ filter: { mail: { ieq: mail } } }));
+    const found = rows.map(({ key }) => keyText(key));
+    this.expect(`the rows with ${mail}`, found, [ownerOfMail(this.rows, "", { mail }) ?? []].flat());
+  }
+
+  private async checkPages(): Promise<void> {
+    const { run, random } = this;
+    const direction = pick(random, ["asc", "desc"] as const);
+    const orderBy: OrderBy = { field: "v", direction, caseInsensitive: random.next() < 0.3 };
+    const { scope, includes } = this.drawScope();
+    const options = { ...scope, orderBy, limit: pick(random, [2, 3, 5, 8, 100]), fields: ["g"] };
+    const found: string[] = [];
+    let cursor: string | null = null;
+    do {
+      if (cursor !== null) await sleep(random.below(run.env.thinkMs));
+      const after: string | null = cursor;
+      const page: Page<Doc> = await run.retry(() => this.handle.page({ ...options, cursor: after }));
+      found.push(...page.rows.map(({ key }) => keyText(key)));
+      cursor = page.cursor;
+    } while (cursor !== null && found.length <= keys.length);
+    const rows = this.keyOrder.map((key) => ({ key, doc: this.rows.get(key) ?? {} }));
+    const expected = inOrder(rows.filter(includes), orderBy).map(({ key }) => key);
+    this.expect(`the pages of ${text(options)}`, found, expected);
+  }
+
+  private drawScope(): { scope: object; includes: (row: { key: string; doc: Doc }) => boolean } {
+    const tenant = pick(this.random, tenants);
+    const isB = (v: unknown): boolean => typeof v === "string" && anyCase(v) === "b";
+    const scopes: ReturnType<OrderedTable["drawScope"]>[] = [
+      { scope: {}, includes: () => true },
+      { scope: { filter: { g: 1 } }, includes: ({ doc }) => doc.g === 1 },
+      { scope: { filter: { v: { gt: 1 } } }, includes: ({ doc }) => typeof doc.v === "number" && doc.v > 1 },
+      { scope: { filter: { v: { ieq: "B" } } }, includes: ({ doc }) => isB(doc.v) },
+      { scope: { filter: { $tenant: tenant } }, includes: ({ key }) => key.startsWith(tenant) },
+    ];
+    if (this.table.hasSortKey)
+      scopes.push({ scope: { partition: `${tenant}/1` }, includes: ({ key }) => key.startsWith(`${tenant}/1/`) });
+    return pick(this.random, scopes);
+  }
+
+  private async checkGroups(): Promise<void> {
+    const { run, random } = this;
+    const bucket = pick(random, ["day", "month", "year"] as const);
+    const timeZone = pick(random, ["UTC", "Europe/Oslo", "Asia/Kathmandu"]);
+    const nameOf = periodNames(bucket, timeZone);
+    const groupBy = [{ key: "tenant" }, { field: "at", bucket, timeZone }] as const;
+    const { groups } = await run.retry(() => this.handle.aggregate({ groupBy, aggregates: [{ fn: "count" }] }));
+    const found = groups.flatMap(({ group: { tenant, at = new Date(0) }, count }) => {
+      const isStart = nameOf(new Date(at.getTime() - 1)) !== nameOf(at);
+      return Array.from({ length: count }, () => `${tenant} ${isStart ? nameOf(at) : at.toISOString()}`);
+    });
+    const expected = [...this.rows].map(([key, { at }]) => `${key.split("/")[0]} ${nameOf(at as Date)}`);
+    this.expect(`the groups by ${bucket} in ${timeZone}`, found.sort(), expected.sort());
+  }
+
+  private expect(what: string, found: readonly string[], expected: readonly string[]): void {
+    this.run.expect("ordered", isDeepStrictEqual(found, expected), () => `${what} are [${found}], not [${expected}]`);
+  }
+}
+
+function text(value: unknown): string {
+  return inspect(value, { depth: 4, breakLength: Number.POSITIVE_INFINITY, maxStringLength: 20 });
+}
