@@ -19,6 +19,7 @@ export { FaultError } from "../platform/fault-error.js";
 export type { ConnectOptions } from "./address.js";
 export type { ClusterVersionInfo } from "./admin.js";
 export { Admin } from "./admin.js";
+export type { GroupOf } from "./aggregate-types.js";
 export type { CalendarInfo, CalendarOptions, SpecialDay } from "./calendar.js";
 export type { Client } from "./client.js";
 export { Cluster } from "./cluster.js";
@@ -103,16 +104,21 @@ export type {
   DeleteRangeOptions,
   FieldChange,
   Filter,
+  FragmentPlan,
   GetOptions,
+  GroupSpec,
   Key,
   Level,
   ModifyOptions,
+  OrderBy,
   Page,
   PageOptions,
   RangeOptions,
   ReadOptions,
   Row,
   ScanOptions,
+  ScanPlan,
+  SuggestedIndex,
   UpdateOptions,
   WatchOptions,
   WriteOptions,

@@ -9,7 +9,6 @@ import type { Fault } from "../../../src/kernel/fault.js";
 import { claimedKeys } from "../../../src/query/claim-keys.js";
 import { uniqueViolation } from "../../../src/query/claims.js";
 import type { TableStep } from "../../../src/query/decode-transaction.js";
-import { boundText } from "../../../src/table/key.js";
 import type { IndexDef, Position } from "../../../src/table/table.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
@@ -137,5 +136,5 @@ function releaseOf({ table, owner, wanted }: ClaimOwner, row: ReadRow | undefine
 /** The unique violation for a value that the row `owner` already has. */
 export function uniqueViolationOf(services: Services, wanted: RowClaimChange, owner: Position): Fault {
   const { table, claimChange } = wanted;
-  return uniqueViolation(claimChange.index, indexOf(services, wanted)?.fields ?? [], boundText(table.def, owner));
+  return uniqueViolation(indexOf(services, wanted) ?? { name: claimChange.index, fields: [] }, table.def, owner);
 }

@@ -29,6 +29,7 @@ export const allFeatures = [
   "calendar",
   "alter",
   "pitr",
+  "ordered",
   "deleteRange",
 ] as const;
 export type Feature = (typeof allFeatures)[number];
@@ -36,7 +37,7 @@ export type Feature = (typeof allFeatures)[number];
 /** The features and request shapes that an environment can postpone. */
 export type Deferrable =
   | Extract<Feature, "ttl" | "unique" | "bulk" | "rateQuota" | "drop" | "split" | "merge" | "move">
-  | Extract<Feature, "tenants" | "calendar" | "alter" | "pitr">
+  | Extract<Feature, "tenants" | "calendar" | "alter" | "pitr" | "ordered">
   | "spanningBatches"
   | "startingRouters"
   | "plainFunctions"

@@ -10,7 +10,16 @@ import type { Doc, Filter, Interval, Operation, Read, UniqueRule } from "./model
 import { drawTables, drawTenants, keyText, type Tenant, type TestTable } from "./scenario.js";
 import { WriteTurns } from "./write-turns.js";
 
-export type Check = "model" | "errors" | "feeds" | "backups" | "quotas" | "indexes" | "calendar" | "alterations";
+export type Check =
+  | "model"
+  | "errors"
+  | "feeds"
+  | "backups"
+  | "quotas"
+  | "indexes"
+  | "calendar"
+  | "alterations"
+  | "ordered";
 
 export const never = Number.POSITIVE_INFINITY;
 const retryTimeoutMs = 90_000;
