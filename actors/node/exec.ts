@@ -20,7 +20,8 @@ import { decodeExec } from "../../src/protocol/exec-codec.js";
 import type { ExecRequest, FragmentOps, Op, OpResult } from "../../src/query/exec.js";
 import { isRangePhase } from "../../src/query/phase.js";
 import { admit, isQueued } from "./admission.js";
-import { finish, holdFor } from "./jobs.js";
+import { deniedResults, type Restricted, restrictBatch } from "./credentials.js";
+import { finish, holdFor, onDone } from "./jobs.js";
 import { refuseBeyondQuota } from "./quotas.js";
 import type { Counted, Job, NodeState, TenantParts } from "./state.js";
 import { divideByTenant, profilesOf, tenantCell } from "./tenants.js";
@@ -41,8 +42,10 @@ export function onExec(state: NodeState, request: Request, access: Access | unde
       { kind: "reply", to: request.from, body: { fault: decoded.fault } },
       rejected("exec request", decoded.fault.message),
     ];
-  const divided = divideByTenant(state, decoded.value.parts);
-  const exec = divided === undefined ? decoded.value : { ...decoded.value, parts: divided.parts };
+  const restricted = restrictBatch(state, decoded.value.parts, context);
+  const divided = divideByTenant(state, restricted?.parts ?? decoded.value.parts);
+  const parts = divided?.parts ?? restricted?.parts;
+  const exec = parts === undefined ? decoded.value : { ...decoded.value, parts };
   const user = access === undefined || request.user === "" ? undefined : request.user;
   const caller = access === undefined ? undefined : groupOf(request.user, state.config.clientGroups ?? {});
   if (exec.shed !== undefined) noteShed(state, exec, access, caller);
@@ -60,7 +63,7 @@ export function onExec(state: NodeState, request: Request, access: Access | unde
     if (refused.code === "OVERLOADED") state.sampling?.refused(countOf(exec));
     return [{ kind: "reply", to: request.from, body: { fault: refused } }];
   }
-  return begin(state, request, exec, divided, { group: caller, user }, context);
+  return begin(state, request, exec, divided, { group: caller, user, denied: restricted?.denied }, context);
 }
 
 /** Checks that the batch stays within the table and access type of its subject. */
@@ -191,13 +194,19 @@ function countOf(exec: ExecRequest): number {
   return exec.parts.reduce((sum, part) => sum + part.ops.length, 0);
 }
 
-/** `caller` describes a direct client. Its fields are undefined for a router's request. */
+interface Caller {
+  /** The group and name of a direct client. They are undefined for a router's request. */
+  readonly group: string | undefined;
+  readonly user: string | undefined;
+  readonly denied: Restricted["denied"] | undefined;
+}
+
 function begin(
   state: NodeState,
   request: Request,
   exec: ExecRequest,
   divided: TenantParts | undefined,
-  caller: { readonly group: string | undefined; readonly user: string | undefined },
+  caller: Caller,
   context: Context,
 ): Effects {
   const id = state.nextJob++;
@@ -225,6 +234,8 @@ function begin(
   holdFor(state, job, count);
   state.bytesUnderWay += bytes;
   if (count === 0) return finish(state, id, job);
+  const denied = caller.denied === undefined ? none : onDone(state, deniedResults(id, job, caller.denied));
+  if (job.missing === 0) return denied;
   const refused = state.shared.quotas.isActive ? refuseBeyondQuota(state, id, job, groups, context.nowMs) : none;
   if (job.missing === 0) return refused;
   return admit(state, id, job, groups, context);

@@ -38,7 +38,9 @@ export function refuseBeyondQuota(
   job.parts.forEach(({ fragment, ops }, part) => {
     const isIndex = state.shards.get(fragment)?.table.valuesOf !== undefined;
     const counts = { operation: 0, part: 0, free: 0 };
-    for (const op of ops) counts[chargeOf(op, isIndex)]++;
+    // An operation that a credential was denied must not use up the rate of the tenant whose key it named.
+    for (const [index, op] of ops.entries())
+      if (job.results[part]?.[index] === undefined) counts[chargeOf(op, isIndex)]++;
     const tenant = job.divided?.tenants[part] ?? noTenant;
     for (const charge of ["operation", "part"] as const) {
       const count = counts[charge];

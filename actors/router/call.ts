@@ -58,6 +58,8 @@ export interface Operation {
 export class Call {
   /** Undefined until the call is routed, and for a table without a tenant key. */
   tenant: TenantGroup | undefined;
+  /** The user name of the tenant credential that the node must check. */
+  credential: string | undefined;
   /** An attempt got no reply, so the write may have been applied. */
   maybeDone: boolean;
   ended = false;

@@ -26,6 +26,7 @@ import { requestPause } from "./pause.js";
 import { profileLines } from "./profile-lines.js";
 import { listJournalTables, readJournal } from "./queries/journal.js";
 import type { PendingRequest } from "./request-tracker.js";
+import { reportRevocation } from "./revocations.js";
 import type { Services } from "./services.js";
 import type { TableChanges } from "./table-changes.js";
 import type { Drains, Drop } from "./transactions/drain.js";
@@ -87,6 +88,7 @@ export const clusterOps: ClusterOps = {
   },
   putProfile: onPutProfile,
   setQuota: onSetQuota,
+  tenantRevocation: reportRevocation,
 };
 
 function onSetQuota(

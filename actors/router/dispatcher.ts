@@ -30,7 +30,11 @@ import { type RetryDecision, retryAfterMsOf, retryDecisionOf } from "./retry-dec
 import { createThrottle } from "./throttle.js";
 
 export interface Dispatcher {
-  submit(operation: Operation, context: Context): { readonly call: Call; readonly effects: Effects };
+  submit(
+    operation: Operation,
+    context: Context,
+    credential?: string,
+  ): { readonly call: Call; readonly effects: Effects };
   /** Abandons a call. A late reply is ignored. */
   cancel(call: Call): void;
   answered(ticket: Ticket, outcome: AskOutcome, context: Context): Effects | undefined;
@@ -287,8 +291,9 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
   }
 
   return {
-    submit(operation, context) {
+    submit(operation, context, credential) {
       const call = new Call(operation, limitsOf(operation).ops);
+      call.credential = credential;
       return { call, effects: place(call, context) };
     },
     cancel(call) {

@@ -58,11 +58,12 @@ interface Queue extends Traffic {
   delayedUntilMs: number | undefined;
 }
 
-/** Operations of one message for one fragment, sent in the same epoch for the same client group. */
+/** Operations of one message for one fragment, sent in the same epoch for the same client group and credential. */
 interface BatchPart {
   readonly fragment: FragmentView;
   readonly epoch: number;
   readonly group: number;
+  readonly credential: string | undefined;
   readonly number: number;
   readonly calls: Call[];
   readonly ops: Op[];
@@ -230,9 +231,10 @@ export function createNodeQueues(config: RouterConfig, ports: NodeQueuePorts): N
         same = [];
         byFragment.set(fragment, same);
       }
-      let part = same.find((one) => one.epoch === epoch && one.group === group);
+      const { credential } = call;
+      let part = same.find((one) => one.epoch === epoch && one.group === group && one.credential === credential);
       if (part === undefined) {
-        part = { fragment, epoch, group, number: batchParts.length, calls: [], ops: [] };
+        part = { fragment, epoch, group, credential, number: batchParts.length, calls: [], ops: [] };
         same.push(part);
         batchParts.push(part);
       }
@@ -257,8 +259,9 @@ export function createNodeQueues(config: RouterConfig, ports: NodeQueuePorts): N
     const parts: FragmentOps[] = [];
     const calls: Call[][] = [];
     for (const part of batchParts) {
-      const { fragment, epoch, ops, group } = part;
-      parts.push(sendsGroups ? { fragment: fragment.id, epoch, ops, group } : { fragment: fragment.id, epoch, ops });
+      const { fragment, epoch, ops, group, credential } = part;
+      const sent = sendsGroups ? { fragment: fragment.id, epoch, ops, group } : { fragment: fragment.id, epoch, ops };
+      parts.push(credential === undefined ? sent : { ...sent, credential });
       calls.push(part.calls);
     }
     const ticket = tickets.next();

@@ -13,6 +13,7 @@ import { decodeQuery } from "../../src/query/decode.js";
 import { tablesIn } from "../../src/query/decode-transaction.js";
 import { decodeDeleteRange } from "../../src/query/delete-range.js";
 import type { Query } from "../../src/query/query.js";
+import { isTenantUser } from "../../src/tenant/credential.js";
 import { type ClusterRequests, needsView } from "./cluster-requests.js";
 import { unknownOperation, unknownTable } from "./errors.js";
 import type { Located, ViewSource } from "./locations.js";
@@ -24,10 +25,11 @@ import { phantomsOp, startPhantoms } from "./queries/phantoms.js";
 import { startScan } from "./queries/scan.js";
 import { startWatch } from "./queries/watch.js";
 import { writer } from "./queries/write.js";
-import { clusterTable, parseSubject, timeoutOf } from "./query-subject.js";
+import { clusterTable, parseSubject, type QuerySubject, timeoutOf } from "./query-subject.js";
 import type { Arrival, PendingRequest } from "./request-tracker.js";
 import type { QueryHandler, Services } from "./services.js";
 import type { StartSubrequest, Subrequests } from "./subrequests.js";
+import { admitTenantRequest, narrowToTenant } from "./tenant-requests.js";
 import type { Transactions } from "./transactions/coordinator.js";
 import { decodeMaintenanceRequest, maintainIndex } from "./transactions/index-maintenance.js";
 
@@ -88,6 +90,12 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
 
   function begin(pending: PendingRequest, table: Located, op: string, body: unknown, context: Context): Effects {
     if (op === transactOp) return onTransaction(pending, body, context);
+    if (!pending.isTenant) return execute(pending, table, op, body, context);
+    const narrowed = narrowToTenant(pending.user, table.def, op, body);
+    return narrowed.ok ? execute(pending, table, op, narrowed.value, context) : tracker.reject(pending, narrowed.fault);
+  }
+
+  function execute(pending: PendingRequest, table: Located, op: string, body: unknown, context: Context): Effects {
     if (op === phantomsOp) return startPhantoms(services, pending, table, body, context);
     if (op === "deleteRange") return onDeleteRange(pending, table, body, context);
     const query = decodeQuery(op, body, table.def, hash);
@@ -125,6 +133,15 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
     return unknown === undefined
       ? transactions.begin(pending, body, context)
       : awaitTable(pending, unknown, transactOp, body, context);
+  }
+
+  function route(pending: PendingRequest, subject: QuerySubject, body: unknown, context: Context): Effects {
+    const { table, op, isWellFormed, scope } = subject;
+    if (!isWellFormed) return tracker.reject(pending, unknownOperation(op, dataOperationNames));
+    const forbidden = scope && scopeFault(scope, body);
+    if (forbidden !== undefined) return tracker.reject(pending, forbidden);
+    if (op === transactOp) return onTransaction(pending, body, context);
+    return table === clusterTable ? onCluster(pending, op, body, context) : onTable(pending, table, op, body, context);
   }
 
   function onTable(pending: PendingRequest, table: string, op: string, body: unknown, context: Context): Effects {
@@ -194,11 +211,13 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
 
   return {
     accept(request, context, arrival) {
-      const rows = request.subject === subjects.settle ? decodeMaintenanceRequest(request.body) : undefined;
-      if (request.subject === subjects.settle && rows === undefined)
+      const isSettle = request.subject === subjects.settle && !isTenantUser(request.user);
+      const rows = isSettle ? decodeMaintenanceRequest(request.body) : undefined;
+      if (isSettle && rows === undefined)
         return [{ kind: "reply", to: request.from, body: {} }, ...transactions.recover(request.body, context)];
       const group = groupOf(request.user, services.config.clientGroups ?? noGroups);
-      const { table, op, isWellFormed, isSheddable, scope } = parseSubject(request.subject);
+      const subject = parseSubject(request.subject);
+      const { table, isSheddable } = subject;
       // Requests that are never shed must find room among queries. Watches last long, so they get only half of it.
       const reserveAccess = isSheddable ? 0 : table === clusterTable ? 1 : 0.5;
       const caller = { user: request.user, group, trace: request.trace, arrival, reserveAccess };
@@ -208,13 +227,10 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
         return [{ kind: "reply", to: request.from, body: { fault: admitted.fault } }];
       }
       if (rows !== undefined) return maintainIndex(services, transactions, admitted.value, rows, context);
-      if (!isWellFormed) return tracker.reject(admitted.value, unknownOperation(op, dataOperationNames));
-      const forbidden = scope && scopeFault(scope, request.body);
-      if (forbidden !== undefined) return tracker.reject(admitted.value, forbidden);
-      if (op === transactOp) return onTransaction(admitted.value, request.body, context);
-      return table === clusterTable
-        ? onCluster(admitted.value, op, request.body, context)
-        : onTable(admitted.value, table, op, request.body, context);
+      const pending = admitted.value;
+      if (!pending.isTenant) return route(pending, subject, request.body, context);
+      const body = admitTenantRequest(services, pending, subject, request.body, context);
+      return body.ok ? route(pending, subject, body.value, context) : tracker.reject(pending, body.fault);
     },
     startSubrequest(subrequest, context) {
       const { parent, table, op, body, isOnly } = subrequest;

@@ -9,6 +9,7 @@ import type { Effect, Effects, ReplyTo } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import { type Fault, fault, ok, type Result } from "../../src/kernel/fault.js";
 import { IdMap } from "../../src/kernel/id-map.js";
+import { isTenantUser } from "../../src/tenant/credential.js";
 import type { Call } from "./call.js";
 import type { Dispatcher } from "./dispatcher.js";
 import { tableGone } from "./errors.js";
@@ -32,8 +33,12 @@ export class PendingRequest {
   readonly group: string;
   /** The caller, as identified by the NATS server. */
   readonly user: string;
+  /** Whether `user` is a tenant credential. */
+  readonly isTenant: boolean;
   /** Trace handle, if the request is traced. */
   readonly trace: string | undefined;
+  /** Changes the reply just before it is sent. */
+  amendReply: ((reply: object) => object) | undefined;
   timeoutMs: number = limits.defaultDeadlineMs;
   bytes = emptyRequestBytes;
   finished = false;
@@ -63,6 +68,7 @@ export class PendingRequest {
     this.arrival = caller.arrival;
     this.group = caller.group;
     this.user = caller.user;
+    this.isTenant = isTenantUser(caller.user);
     this.trace = caller.trace;
   }
 
@@ -161,7 +167,7 @@ export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimit
     quota.free(pending.user);
     bytes -= pending.bytes;
     pending.cancelCalls(dispatcher);
-    return [{ kind: "reply", to: pending.from, body }];
+    return [{ kind: "reply", to: pending.from, body: pending.amendReply?.(body) ?? body }];
   }
 
   return {

@@ -78,7 +78,7 @@ export function send(
     opFor: spec.opFor,
     done: spec.done,
   };
-  return sendOperation(services, pending, operation, context);
+  return sendOperation(services, pending, operation, context, spec.isMaintenance);
 }
 
 /** Replying to a request cancels its calls, so `done` is never called for a finished request. */
@@ -87,9 +87,12 @@ export function sendOperation(
   pending: PendingRequest,
   operation: Operation,
   context: Context,
+  isMaintenance = false,
 ): Effects {
   if (pending.finished) return none;
-  const { call, effects } = services.dispatcher.submit(operation, context);
+  // The entries of a unique index belong to no tenant. A request cannot name them, so the router chose these.
+  const isRestricted = pending.isTenant && !isMaintenance && operation.table.def.valuesOf === undefined;
+  const { call, effects } = services.dispatcher.submit(operation, context, isRestricted ? pending.user : undefined);
   if (!call.ended) pending.addCall(call);
   return effects;
 }

@@ -2,6 +2,7 @@
 
 import { readFile } from "node:fs/promises";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { isTenantUser, tenantSubjects } from "../../src/tenant/credential.js";
 import { readCredentials } from "../runtime/credentials-file.js";
 import type { NatsAddress } from "../runtime/nats-address.js";
 import { addressOfUrl } from "../runtime/nats-url.js";
@@ -60,6 +61,7 @@ async function tlsError(tls: ConnectOptions["tls"]): Promise<string | undefined>
 }
 
 function inboxOf(user: string | undefined): string {
+  if (user !== undefined && isTenantUser(user)) return tenantSubjects.inboxPrefix(user);
   return user === undefined ? "_INBOX" : `_INBOX_${user}`;
 }
 

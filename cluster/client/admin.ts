@@ -29,6 +29,7 @@ import { checkOptions } from "./options.js";
 import type { PublicationOptions } from "./publications.js";
 import type { QuotaInfo, QuotaOptions } from "./quotas.js";
 import type { Deadline } from "./table-types.js";
+import type { TenantCredentialOptions, TenantLogin } from "./tenant-credentials.js";
 
 /** The state of an upgrade. Version 3 corresponds to release 0.3. */
 export interface ClusterVersionInfo {
@@ -194,6 +195,10 @@ export class Admin {
   async addUser(request: AddUserOptions): Promise<UserLogin> {
     return (await this.ask("addUser", request)) as unknown as UserLogin;
   }
+  /** Issues a login that is limited to one tenant's rows. The password is returned only once. */
+  async addTenantCredential(request: TenantCredentialOptions): Promise<TenantLogin> {
+    return (await this.ask("addTenantCredential", request)) as unknown as TenantLogin;
+  }
   /** Removes a user and closes its connections. */
   async removeUser(user: string): Promise<void> {
     await this.ask("removeUser", { user });
@@ -312,6 +317,7 @@ export class Admin {
 /** Options that may be omitted but must not be undefined. A user created without `tables` can access all tables. */
 const guards: { readonly [Op in OperationName]?: readonly string[] } = {
   addUser: ["tables"],
+  addTenantCredential: ["role", "tables", "ttlMs"],
   revokeTenantCredentials: ["id"],
 };
 

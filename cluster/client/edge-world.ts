@@ -234,4 +234,7 @@ const viewDenied = fault(
   "FORBIDDEN",
   `this user may not publish on ${subjects.cluster("view")}, which the client library needs to locate rows; grant it, with the table's read.* and write.* (docs/PROTOCOL.md)`,
 );
-const closedFault = fault("UNAVAILABLE", "this client is closed, and the request was not carried out; connect again");
+export const closedFault = fault(
+  "UNAVAILABLE",
+  "this client is closed, and the request was not carried out; connect again",
+);

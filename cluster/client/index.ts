@@ -4,6 +4,7 @@
 // The router is built in: operations go directly to the nodes, batched per node and turn of the event loop.
 
 import { setTimeout as pause } from "node:timers/promises";
+import { credentialOf } from "../../src/tenant/credential.js";
 import { FaultError } from "../platform/fault-error.js";
 import { openConnection } from "../runtime/connection.js";
 import { registeredProvider, tracingOf } from "../runtime/tracing/tracing.js";
@@ -11,6 +12,7 @@ import { addressOf, type ConnectOptions } from "./address.js";
 import { createCall } from "./call.js";
 import { type Client, createClient } from "./client.js";
 import { type EdgeWorld, openEdgeWorld } from "./edge-world.js";
+import { openTenantWorld } from "./tenant-world.js";
 import { createTracedCall } from "./traced-call.js";
 
 export type { Bottleneck, HealthReport, HealthVerdict, NodeHealth } from "../../src/health/report.js";
@@ -20,6 +22,7 @@ export type { ConnectOptions } from "./address.js";
 export type { ClusterVersionInfo } from "./admin.js";
 export { Admin } from "./admin.js";
 export type { GroupOf } from "./aggregate-types.js";
+export type { BackupGap, BackupInfo, BackupReport, ReportBackupOptions } from "./backup-reports.js";
 export type { CalendarInfo, CalendarOptions, SpecialDay } from "./calendar.js";
 export type { Client } from "./client.js";
 export { Cluster } from "./cluster.js";
@@ -123,6 +126,7 @@ export type {
   WatchOptions,
   WriteOptions,
 } from "./table-types.js";
+export type { TenantCredentialOptions, TenantLogin } from "./tenant-credentials.js";
 export type { Transaction, TransactionStep, TransactionTable, TransactOptions } from "./transaction.js";
 export type {
   ChangesOf,
@@ -176,7 +180,12 @@ async function connectOnce(options: string | ConnectOptions, name: string): Prom
   if (!address.ok) throw new FaultError(address.fault);
   const connection = await openConnection({ address: address.value, name, waitOnFirstConnect: false });
   if (!connection.ok) throw new FaultError(connection.fault);
-  const world: EdgeWorld = await openEdgeWorld(connection.value);
+  const { user = "" } = address.value;
+  const credential = credentialOf(user);
+  const world: EdgeWorld =
+    credential === undefined
+      ? await openEdgeWorld(connection.value)
+      : openTenantWorld(connection.value, user, credential);
   const provider = registeredProvider();
   const call =
     provider === undefined

@@ -7,13 +7,17 @@
 //   all hosts. Subject mappings name the users instead (`seat-users.ts`).
 // - All slots exist from the start, and users never change slots. A reload only fills or empties them, because
 //   clustered nats-server 2.14.0 may lose the imports of an account added by a reload (nats-server#8560).
+// - Tenant credentials share the account TENANTS. It has no configured users: a supervisor admits each connection and
+//   limits it to subjects that contain its user name (`supervisor/api/tenant-logins.ts`).
 // - Published changes are stored in the account CHANGES, which clients reach as the JetStream domain `changes`. They
 //   can read only the streams in their permissions, and cannot create, update or delete streams.
 
 import { type InnerUser, innerUsers } from "../../src/names/users.js";
-import { clientSubjects, seatUser } from "../runtime/client-subjects.js";
+import { tenantSubjects } from "../../src/tenant/credential.js";
+import { clientSubjects, seatUser, tenantAccount } from "../runtime/client-subjects.js";
 import { type Credentials, publisherOf, type UserCredentials } from "./credentials.js";
 import { changesApi, changesService, discovery, events, permissionsOf, queryService } from "./roles.js";
+import { issuerOf } from "./tenant-keys.js";
 
 /** Another user for clients, limited to the subjects named (e.g. `foreshard.query.orders.get`). */
 export interface EdgeUser {
@@ -70,6 +74,10 @@ export function accountsOf({ credentials, seats, streamImports }: AccountsSpec):
       imports: [
         ...(streamImports === "none" ? [] : [requestImport("EDGE", client.user)]),
         ...streamed.map(({ account }) => requestImport(account, seatUser)),
+        {
+          stream: { account: tenantAccount, subject: tenantRequests },
+          to: `${clientSubjects.requestPrefix(tenantAccount, "$1")}.foreshard.query.$2.$3`,
+        },
       ],
       mappings: Object.fromEntries(streamed.flatMap(({ account, held }) => seatMapping(account, held))),
     },
@@ -85,9 +93,29 @@ export function accountsOf({ credentials, seats, streamImports }: AccountsSpec):
         { ...seatOf(held), ...(streamImports === "all" ? streamLinks(account, held) : serviceLinks) },
       ]),
     ),
+    [tenantAccount]: {
+      exports: [{ stream: tenantRequests, accounts: ["CORE"] }],
+      imports: [
+        {
+          stream: { account: "CORE", subject: clientSubjects.replyPrefix(tenantAccount, ">") },
+          to: tenantSubjects.inboxPrefix(">"),
+        },
+      ],
+      limits: { max_connections: maxTenantConnections },
+    },
     SYS: { users: [{ user: sys.user, password: sys.pass }] },
   };
 }
+
+/** Logins of configured users are never delegated, so they do not depend on a supervisor. */
+export function authorizationOf({ keeper }: Credentials): object {
+  const issuer = issuerOf(keeper.pass).publicKey;
+  return { auth_callout: { issuer, account: "CORE", auth_users: [keeper.user], allowed_accounts: [tenantAccount] } };
+}
+
+/** Per server, for all tenant credentials together. */
+export const maxTenantConnections = 20_000;
+const tenantRequests = `${tenantSubjects.requestPrefix("*")}.*.*`;
 
 const followAny = changesService.map(changesApi);
 

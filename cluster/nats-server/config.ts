@@ -6,7 +6,7 @@
 // - Messages are synced before they are acknowledged (`sync_interval: always`), unless the operator has relaxed this.
 
 import type { TlsPaths } from "../runtime/nats-address.js";
-import { type AccountsSpec, accountsOf } from "./accounts.js";
+import { type AccountsSpec, accountsOf, authorizationOf, maxTenantConnections } from "./accounts.js";
 
 export type Durability = "always" | "interval";
 
@@ -60,7 +60,7 @@ function configOf(spec: ServerSpec) {
     logfile_max_num: 3,
     max_payload: MiB,
     max_control_line: 4096,
-    max_connections: 10_000,
+    max_connections: 10_000 + maxTenantConnections,
     max_subscriptions: 100_000,
     max_pending: 64 * MiB,
     write_deadline: "5s",
@@ -74,6 +74,7 @@ function configOf(spec: ServerSpec) {
       max_memory_store: 256 * MiB,
     },
     ...(spec.cluster === undefined ? {} : { cluster: clusterOf(spec.cluster, spec) }),
+    authorization: authorizationOf(spec.credentials),
     accounts: accountsOf(spec),
     system_account: "SYS",
   };

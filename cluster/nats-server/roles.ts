@@ -19,6 +19,9 @@ export const discovery = "$SRV.>";
 /** Events published by leaders. Clients can only subscribe to them. */
 export const events = "foreshard.event.>";
 
+/** The server asks a supervisor about each login that is not in its configuration. */
+export const authCallout = { requests: "$SYS.REQ.USER.AUTH", replies: "$SYS._INBOX.>" } as const;
+
 /** Subject prefix of the JetStream API calls that a supervisor checks and forwards (see `changes/gateway.ts`). */
 export const gatewayPrefix = "foreshard.gateway.";
 
@@ -169,6 +172,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
       "foreshard.audit",
       clientSubjects.seats,
       "$SRV.STATS.foreshard",
+      authCallout.replies,
       ...inboxesOf("router", "core"),
     ],
     subscribe: [
@@ -179,6 +183,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
       "foreshard.forecaster.said",
       "foreshard.event.move",
       "foreshard.keeper.ask",
+      authCallout.requests,
     ],
   },
   // For direct maintenance by the data folder's owner (step-downs, repair), not for long-lived connections.

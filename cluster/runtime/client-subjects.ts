@@ -5,6 +5,9 @@
 /** Stands for the user in the requests of a seat, whose import must stay the same when its user changes. */
 export const seatUser = "_";
 
+/** The account of all tenant credentials. */
+export const tenantAccount = "TENANTS";
+
 export const clientSubjects = {
   /** Precedes the subject of a request. */
   requestPrefix: (account: string, user: string) => `foreshard.client.${account}.${user}`,

@@ -3,7 +3,8 @@
 // account, or send a protocol line for which the server would disconnect it.
 
 import { type Msg, nuid, type Subscription } from "nats";
-import { clientSubjects, seatUser } from "./client-subjects.js";
+import { tenantSubjects } from "../../src/tenant/credential.js";
+import { clientSubjects, seatUser, tenantAccount } from "./client-subjects.js";
 import type { Connection } from "./connection.js";
 import { openSeatUsers } from "./seat-users.js";
 
@@ -98,5 +99,12 @@ function imported(msg: Msg, { subject, origin, replyPrefix }: Route): Incoming {
   const given = msg.reply ?? "";
   if (given === "") return { msg, subject, reply: "", origin };
   const inbox = given.length <= maxInboxLength && validSubject.test(given) ? given : noInbox;
-  return { msg, subject, reply: replyPrefix + inbox, origin };
+  const reply = replyPrefix + (origin.account === tenantAccount ? withinTenantInbox(origin.user, inbox) : inbox);
+  return { msg, subject, reply, origin };
+}
+
+/** The import of replies puts the credential's inbox prefix back, so no reply can reach another credential. */
+function withinTenantInbox(user: string, inbox: string): string {
+  const prefix = `${tenantSubjects.inboxPrefix(user)}.`;
+  return inbox.startsWith(prefix) ? inbox.slice(prefix.length) : noInbox;
 }

@@ -3,6 +3,8 @@
 
 import type { Msg } from "nats";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { fieldsOf } from "../../src/kernel/fields.js";
+import { isTenantUser } from "../../src/tenant/credential.js";
 import { type BodyEncoding, bodyEncodingOf, headersIn } from "./body.js";
 import { isValidTag, maxTagLength, tagHeader, tagIn } from "./reply-tag.js";
 
@@ -83,9 +85,9 @@ function userOf(msg: Msg): string {
   if (!stamp) return "";
   try {
     const info: unknown = JSON.parse(stamp);
-    return typeof info === "object" && info !== null && "user" in info && typeof info.user === "string"
-      ? info.user
-      : "";
+    const { user } = fieldsOf(info);
+    // A client in the cluster's own account can write this header. Tenant credentials never arrive that way.
+    return typeof user === "string" && !isTenantUser(user) ? user : "";
   } catch {
     return "";
   }

@@ -22,6 +22,7 @@ import { checkExporter } from "../runtime/tracing/exporter.js";
 import { announceDeath } from "./announcer.js";
 import { supervisorHandlers } from "./api/handlers.js";
 import { openSupervisorService } from "./api/service.js";
+import { openTenantCredentials } from "./api/tenant-credentials.js";
 import { checkNamesFree, recordOwner } from "./cluster-identity.js";
 import { connectionFiles } from "./connection-files.js";
 import { openDataDir } from "./data-dir.js";
@@ -174,6 +175,15 @@ async function bringUp(
     log,
     notice,
   });
+  const isOneOfSeveral = options.machine !== undefined;
+  const tenantCredentials = openTenantCredentials({
+    access: access.value,
+    connection: connection.value,
+    inbox,
+    isOneOfSeveral,
+    log,
+  });
+  closers.push(async () => tenantCredentials.close());
   const supervisorService = openSupervisorService(
     connection.value,
     supervisorHandlers({
@@ -184,7 +194,8 @@ async function bringUp(
       log,
       publications,
       natsLoad: () => balancing.load,
-      isOneOfSeveral: options.machine !== undefined,
+      tenantCredentials,
+      isOneOfSeveral,
       notice: (text) => watch.onNotice?.(text),
     }),
     log,

@@ -61,6 +61,8 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     "foreshard restore --from history --at 2026-03-01T09:30:00Z --tables users --as users=users-before",
   ],
   tenant: ["foreshard tenant list", "foreshard tenant usage acme"],
+  "tenant grant": ["foreshard tenant grant acme --ttl 7d --out acme.json"],
+  "tenant revoke": ["foreshard tenant revoke acme", "foreshard tenant revoke acme --id 3f9c2a61d07b84e5"],
   "tenant list": ["foreshard tenant list", "foreshard tenant list --json"],
   "tenant usage": ["foreshard tenant usage acme"],
   "tenant export": ["foreshard tenant export acme acme.ndjson"],

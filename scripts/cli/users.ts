@@ -11,7 +11,7 @@ import { commandOf } from "./operation-command.js";
 import { write, writeJson, writeList } from "./output.js";
 import { acting, type CommonOptions, positive, withClient, withCommon } from "./session.js";
 
-interface OutOptions extends CommonOptions {
+export interface OutOptions extends CommonOptions {
   readonly out?: string;
 }
 
@@ -77,14 +77,14 @@ async function rotate(name: string, options: OutOptions): Promise<void> {
   await writeLogin(login, options);
 }
 
-async function writeLogin(login: UserLogin, { out, json }: OutOptions): Promise<void> {
+export async function writeLogin(login: UserLogin, { out, json }: OutOptions, owner = login.user): Promise<void> {
   if (out === undefined && json === true) return writeJson(login);
   const [server = ""] = login.servers;
   if (out === undefined) return write(`nats://${login.user}:${login.pass}@${server}\n`);
   const path = resolve(out);
   await writePrivate(path, `${JSON.stringify(login, null, 2)}\n`);
   if (json === true) return writeJson({ user: login.user, file: path });
-  await write(`credentials of ${login.user} written to ${path}: foreshard … --url nats://${server} --creds ${out}\n`);
+  await write(`credentials of ${owner} written to ${path}: foreshard … --url nats://${server} --creds ${out}\n`);
 }
 
 async function remove(name: string, session: CommonOptions): Promise<void> {

@@ -63,6 +63,8 @@ export const limits = {
   indexFields: 4,
   /** Maximum number of tables that one user's grants may name. */
   grantedTables: 256,
+  /** The user name of a tenant credential appears twice in a NATS protocol line, which has at most 4,096 bytes. */
+  tenantUserLength: 700,
   /** Maximum request ids that a fragment remembers, so that a retried request is applied only once (I5). */
   requestWindow: 65_536,
   requestWindowMs: 120_000,

@@ -3,17 +3,22 @@
 // - Group names are displayed and stored, but never used as subject tokens.
 
 import { limits } from "../config/limits.js";
+import { isTenantUser } from "../tenant/credential.js";
 
 /** Pools the groups beyond the tracking limit. */
 export const otherGroup = "other";
 /** Group for requests without a user: internal ones, or those from a NATS server that supplies none. */
 export const unnamedGroup = "unnamed";
 
+/** Group of all tenant credentials. Their load is attributed to tenants by key, like any other. */
+export const tenantCredentialsGroup = "tenants";
+
 /** Maps user names to client groups. */
 export type ClientGroups = Readonly<Record<string, string>>;
 
 export function groupOf(user: string, groups: ClientGroups): string {
   if (user === "") return unnamedGroup;
+  if (isTenantUser(user)) return tenantCredentialsGroup;
   const given = Object.hasOwn(groups, user) ? groups[user] : undefined;
   return given ?? user.slice(0, limits.nameLength);
 }

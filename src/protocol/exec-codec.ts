@@ -1,5 +1,5 @@
 // Encodes `ExecRequest` and `ExecReply` as nested arrays with numeric codes, which are compact and fast to validate.
-//   request  [timeLeftMs, [[fragment, epoch, [op, …], group?], …], groups?, options?]
+//   request  [timeLeftMs, [[fragment, epoch, [op, …], group?, credential?], …], groups?, options?]
 //   reply    [[viewSeq, …], [[result, …], …], timesMs?]
 // - Decoding never throws and validates shapes, numbers and lengths. The shard validates positions and documents.
 // - Codes are never reused.
@@ -48,9 +48,7 @@ type Encoders<U extends { readonly op: string }> = {
 /** Nodes before version 0.3 reject options, so without `withOptions` only the time is sent, in its legacy form. */
 export function encodeExec(request: ExecRequest, withOptions = false): unknown {
   const { timeLeftMs, parts, groups, seenMs } = request;
-  const wire = parts.map(({ fragment, epoch, ops, group }) =>
-    group === undefined ? [fragment, epoch, ops.map(encodeOp)] : [fragment, epoch, ops.map(encodeOp), group],
-  );
+  const wire = parts.map(encodePart);
   const options = withOptions ? encodeExecOptions(request) : undefined;
   if (options !== undefined) return [timeLeftMs, wire, groups ?? [], options];
   if (seenMs !== undefined) return [timeLeftMs, wire, appendTimeGroup(groups, seenMs)];
@@ -144,6 +142,11 @@ const opEncoders: Encoders<Op> = {
   ],
 };
 
+function encodePart({ fragment, epoch, ops, group, credential }: FragmentOps): Wire {
+  if (credential !== undefined) return [fragment, epoch, ops.map(encodeOp), group ?? null, credential];
+  return group === undefined ? [fragment, epoch, ops.map(encodeOp)] : [fragment, epoch, ops.map(encodeOp), group];
+}
+
 function encodeOp(op: Op): Wire {
   const encode = opEncoders[op.op] as (op: Op) => Wire;
   return encode(op);
@@ -201,10 +204,14 @@ function encodeResult(result: OpResult): Wire {
 // The readers below return undefined for malformed input.
 
 function readPart(given: unknown): FragmentOps | undefined {
-  if (!isWire(given, 3) && !isWire(given, 4)) return undefined;
-  const [fragment, epoch, , group] = given;
+  if (!isWire(given, 3) && !isWire(given, 4) && !isWire(given, 5)) return undefined;
+  const [fragment, epoch, , group, credential] = given;
   const ops = readAll(given[2], readOp);
   if (!isCount(fragment) || !isCount(epoch) || ops === undefined) return undefined;
+  if (given.length === 5) {
+    if (typeof credential !== "string" || (group !== null && !isCount(group))) return undefined;
+    return group === null ? { fragment, epoch, ops, credential } : { fragment, epoch, ops, group, credential };
+  }
   if (group === undefined) return { fragment, epoch, ops };
   return isCount(group) ? { fragment, epoch, ops, group } : undefined;
 }

@@ -2,8 +2,9 @@
 
 import * as z from "zod";
 import { limits } from "../config/limits.js";
-import { revocationKey } from "../ledger/revocations.js";
-import { atLeadersAs } from "./operation.js";
+import { maxCredentialLifetimeMs, revocationKey } from "../ledger/revocations.js";
+import { isName } from "../names/subjects.js";
+import { at, atLeadersAs } from "./operation.js";
 
 /** A tenant with a binary key is named in hexadecimal, after `0x`. */
 export const tenantName = z
@@ -11,10 +12,35 @@ export const tenantName = z
   .min(1)
   .max(2 * limits.keyBytes + 2);
 
+const credentialId = z.string().min(1).max(256);
+const defaultLifetimeMs = 30 * 86_400_000;
+
 export const tenantOperations = {
+  addTenantCredential: at("supervisor", {
+    description: "issue a login that is limited to one tenant's rows; the password is shown only once",
+    command: "tenant grant",
+    body: z.strictObject({
+      tenant: tenantName,
+      role: z.enum(["reader", "writer"]).default("writer"),
+      tables: z
+        .array(z.string().refine(isName, { error: "must be the name of a table" }))
+        .min(1)
+        .max(limits.grantedTables)
+        .optional(),
+      ttlMs: z.int().min(1).max(maxCredentialLifetimeMs).default(defaultLifetimeMs),
+    }),
+    answer: "{user, pass, id, tenant, expiresAt, subjectPrefix, inboxPrefix, servers}",
+    audited: ["tenant", "role", "tables", "ttlMs"],
+  }),
+  tenantRevocation: at("router", {
+    description: "whether a tenant's credentials, or one of them, were revoked",
+    body: z.strictObject({ tenant: tenantName, id: credentialId.optional() }),
+    answer: "{revokedAtMs, isIdRevoked}",
+  }),
   revokeTenantCredentials: atLeadersAs({
     description: "revoke one credential of a tenant, or all that were issued so far",
-    body: z.strictObject({ tenant: tenantName, id: z.string().min(1).max(256).optional() }),
+    command: "tenant revoke",
+    body: z.strictObject({ tenant: tenantName, id: credentialId.optional() }),
     answer: "{done}",
     audited: ["tenant", "id"],
     leaders: "first",

@@ -75,6 +75,8 @@ export interface FragmentOps {
   readonly ops: readonly Op[];
   /** The requesting client group, if known, as an index into the request's `groups`. */
   readonly group?: number;
+  /** The user name of the tenant credential that the operations are sent for. The node restricts them to its rows. */
+  readonly credential?: string;
 }
 
 export interface ExecRequest extends ExecOptions {

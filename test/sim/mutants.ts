@@ -13,6 +13,7 @@ import { reading } from "./mutants/reading.js";
 import { reshaping } from "./mutants/reshaping.js";
 import { services } from "./mutants/services.js";
 import { sharing } from "./mutants/sharing.js";
+import { tenants } from "./mutants/tenants.js";
 import type { Mutant } from "./mutants/tools.js";
 import { transactions } from "./mutants/transactions.js";
 import { values } from "./mutants/values.js";
@@ -36,6 +37,7 @@ export const mutants: readonly Mutant[] = [
   ...transactions,
   ...values,
   ...interactions,
+  ...tenants,
 ];
 
 /** The number of seeds within which each mutant must be caught. */

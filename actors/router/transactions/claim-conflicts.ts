@@ -75,7 +75,7 @@ export function resolveClaimConflict(
     );
   };
   const readClaimOwner = ({ table, owner }: ClaimOwner, done: Callback<ReadRow | undefined>, now: Context): Effects =>
-    readRow(services, pending, table, owner, done, now);
+    readRow(services, pending, table, owner, done, now, { isMaintenance: true });
   const onOwners: Callback<readonly (Position | undefined)[]> = (owners, now) => {
     const claimOwners = findClaimOwners(maintenance, plan, owners);
     return mapConcurrently(claimOwners, readClaimOwner, (rows, later) => checkOwners(claimOwners, rows, later), now);

@@ -10,7 +10,7 @@ import type { Outcome } from "../call.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import { documentOf } from "../rows.js";
-import { type Services, send } from "../services.js";
+import { type OperationSpec, type Services, send } from "../services.js";
 
 export interface ReadRow {
   readonly version: number;
@@ -54,6 +54,10 @@ export function mapConcurrently<T, R>(
   return fill(context);
 }
 
+interface ReadRowOptions extends Pick<OperationSpec, "isMaintenance"> {
+  readonly onDropped?: (context: Context) => Effects;
+}
+
 /** A fault ends the request, unless the table was dropped and `onDropped` is given. */
 export function readRow(
   services: Services,
@@ -62,7 +66,7 @@ export function readRow(
   position: Position,
   then: Callback<ReadRow | undefined>,
   context: Context,
-  onDropped?: (context: Context) => Effects,
+  { onDropped, isMaintenance }: ReadRowOptions = {},
 ): Effects {
   const done = (outcome: Outcome, later: Context): Effects => {
     if ("fault" in outcome && isObsoleteNullClaim(outcome.fault)) return then(undefined, later);
@@ -79,7 +83,7 @@ export function readRow(
     find: () => services.locations.fragmentAt(table, position),
     opFor: () => ({ op: "get", position, read: { level: "strong" } }) as const,
   };
-  return send(services, pending, table, { ...spec, done }, context);
+  return send(services, pending, table, { ...spec, isMaintenance, done }, context);
 }
 
 /** The row that has claimed each value, if any. The values of a dropped index have no owner. */
@@ -96,7 +100,7 @@ export function readOwners(
     now: Context,
   ): Effects => {
     const onRow: Callback<ReadRow | undefined> = (row, later) => done(row && ownerIn(row.document), later);
-    return readRow(services, pending, values, place, onRow, now, (later) => done(undefined, later));
+    return readRow(services, pending, values, place, onRow, now, { onDropped: (later) => done(undefined, later) });
   };
   return mapConcurrently(claims, read, then, context);
 }

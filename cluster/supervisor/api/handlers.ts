@@ -12,6 +12,7 @@ import type { Supervisor } from "../processes/supervisor.js";
 import { readAudit } from "./audit-log.js";
 import { createRolling } from "./rolling.js";
 import type { SupervisorAnswer, SupervisorHandlers } from "./service.js";
+import type { TenantCredentials } from "./tenant-credentials.js";
 import { createUserAdmin } from "./users.js";
 
 export interface HandlerPorts {
@@ -22,6 +23,7 @@ export interface HandlerPorts {
   readonly inbox: Inbox;
   readonly log: Log;
   readonly publications: Publications;
+  readonly tenantCredentials: TenantCredentials;
   /** Whether the cluster also has processes on other machines. */
   readonly isOneOfSeveral: boolean;
   natsLoad(): NatsLoad | undefined;
@@ -35,6 +37,7 @@ export function supervisorHandlers({
   inbox,
   log,
   publications,
+  tenantCredentials,
   isOneOfSeveral,
   natsLoad,
   notice,
@@ -50,6 +53,7 @@ export function supervisorHandlers({
   });
   return {
     ...createUserAdmin(registry, access),
+    addTenantCredential: tenantCredentials.issue,
     publishChanges: publications.publishChanges,
     unpublishChanges: publications.unpublishChanges,
     publications: publications.publications,

@@ -42,6 +42,8 @@ export interface CallerOptions {
   readonly actions: readonly Action[];
   /** The caller only moves a flag among the rows of the first table, and scans for the flagged row. */
   readonly isElection: boolean;
+  /** The tables that the caller can use, if not all. */
+  readonly tables?: readonly TestTable[];
 }
 
 /** The request in progress. */
@@ -80,7 +82,9 @@ export class Caller {
     const { run, random, options } = this;
     const action = pick(random, options.actions);
     if (options.kind === "plain" && actionFeatures[action] === "functions" && run.defers("plainFunctions")) return;
-    const open = options.isElection ? run.tables.slice(0, 1) : run.tables.filter(({ isOpen }) => isOpen);
+    const open = options.isElection
+      ? run.tables.slice(0, 1)
+      : (options.tables ?? run.tables).filter(({ isOpen }) => isOpen);
     const spansTables = ["transact", "bulk", "function", "snapshot"].includes(action);
     const tables = spansTables ? [pick(random, open), pick(random, open)] : [pick(random, open)];
     const startMs = run.now();

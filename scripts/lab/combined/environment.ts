@@ -11,6 +11,11 @@ export interface Session {
   exit(): Promise<void>;
 }
 
+export interface TenantSession extends Session {
+  /** The id of its credential. */
+  readonly id: string;
+}
+
 export interface FeedEntry {
   readonly key: Key;
   readonly version: number;
@@ -37,6 +42,8 @@ export interface Environment {
   addUser(user: AddUserOptions): Promise<void>;
   /** Opens a client. `library` routes requests itself; `plain` sends each request once to the cluster's routers. */
   connect(kind: "library" | "plain", user?: string): Promise<Session>;
+  /** Issues a tenant credential, and opens the client library with it. */
+  connectTenant(tenant: string, ttlMs?: number): Promise<TenantSession>;
   backup(name: string, tables: readonly string[], since: string | undefined): Promise<void>;
   /** Checks the backup, then restores each table under a new name. */
   restore(name: string, newNames: ReadonlyMap<string, string>): Promise<void>;

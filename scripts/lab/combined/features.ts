@@ -31,6 +31,7 @@ export const allFeatures = [
   "pitr",
   "ordered",
   "deleteRange",
+  "credentials",
 ] as const;
 export type Feature = (typeof allFeatures)[number];
 

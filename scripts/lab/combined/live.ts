@@ -7,8 +7,9 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { connect as connectNats } from "nats";
 import { createClient } from "../../../cluster/client/client.js";
-import { type AddUserOptions, connect } from "../../../cluster/client/index.js";
+import { type AddUserOptions, connect, FaultError } from "../../../cluster/client/index.js";
 import { limits } from "../../../src/config/limits.js";
+import { fault } from "../../../src/kernel/fault.js";
 import { changeStreamOf } from "../../../src/protocol/change-subjects.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { type Login, openQueryClient } from "../live/query-client.js";
@@ -55,6 +56,15 @@ export async function liveEnvironment(cleanup: Cleanup, cluster: LiveCluster, lo
       const session = await openSession(kind, logins.get(user) ?? login);
       cleanup.later(session.exit);
       return session;
+    },
+    async connectTenant(tenant, ttlMs) {
+      const { id, user, pass } = await admin.addTenantCredential(ttlMs === undefined ? { tenant } : { tenant, ttlMs });
+      const session = await openSession("library", { ...login, user, pass }).catch((error: unknown) => {
+        // The server rejects a login while no supervisor answers, or if the credential has expired already.
+        throw new FaultError(fault("UNAVAILABLE", String(error)));
+      });
+      cleanup.later(session.exit);
+      return { ...session, id };
     },
     backup(name, tables, since) {
       const incremental = since === undefined ? [] : ["--incremental", "--since", join(folder, since)];

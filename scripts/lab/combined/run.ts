@@ -19,7 +19,8 @@ export type Check =
   | "indexes"
   | "calendar"
   | "alterations"
-  | "ordered";
+  | "ordered"
+  | "credentials";
 
 export const never = Number.POSITIVE_INFINITY;
 const retryTimeoutMs = 90_000;
@@ -49,7 +50,9 @@ export class Run {
     readonly db: Client,
   ) {
     this.tenants = drawTenants(random.fork("tenants"), features, env.batchBytes);
-    const initial = features.filter((feature) => (feature !== "ttl" && feature !== "tenants") || !this.defers(feature));
+    const initial = features
+      .map((feature) => (feature === "credentials" ? "tenants" : feature))
+      .filter((feature) => (feature !== "ttl" && feature !== "tenants") || !this.defers(feature));
     this.tables = drawTables(random.fork("tables"), initial, this.tenants);
   }
 

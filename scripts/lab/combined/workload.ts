@@ -9,6 +9,7 @@ import { Alterations } from "./alterations.js";
 import { Backups } from "./backups.js";
 import { CalendarChanges } from "./calendar.js";
 import { type Action, actionFeatures, Caller, type CallerOptions } from "./caller.js";
+import { Intruder, tenantTables } from "./credentials.js";
 import type { Environment } from "./environment.js";
 import type { Feature } from "./features.js";
 import { checkFeed, type Feed, openPublication, openWatch } from "./feeds.js";
@@ -97,6 +98,7 @@ export class CombinedWorkload {
     if (run.has("alter")) spawn(run.whenAllowed("alter", () => this.alterations.alterRepeatedly()));
     if (run.has("calendar")) spawn(run.whenAllowed("calendar", () => this.calendar.changeRepeatedly()));
     if (run.has("deleteRange")) spawn(run.whenAllowed("plainFunctions", () => this.rangeDeletes.deleteRepeatedly()));
+    if (tenantTables(run).length > 0) spawn(new Intruder(run).tryRepeatedly());
     if (run.has("backup")) spawn(this.backups.takeRepeatedly());
   }
 
@@ -134,6 +136,7 @@ export class CombinedWorkload {
       run.result("backups", Number(run.has("backup"))),
       run.result("alterations", Number(run.has("alter"))),
       run.result("calendar", Number(run.has("calendar"))),
+      run.result("credentials", Number(tenantTables(run).length > 0)),
       run.result("quotas", Number(run.has("rowQuota"))),
     ];
     return { verdicts, outcomes: Object.fromEntries(run.outcomes), overlaps: run.overlaps.pairs() };
@@ -159,7 +162,9 @@ export class CombinedWorkload {
     if (run.has("rateQuota") && run.has("tenants") && !run.defers("tenants"))
       await run.retry(() => run.db.admin.setQuota({ group: tenantGroup(throttledTenant), perSecond }));
     for (const options of run.tenants.flatMap((tenant) => this.callersOf(tenant))) {
-      const session = await run.env.connect(options.kind, options.user);
+      const session = await (options.tables === undefined
+        ? run.env.connect(options.kind, options.user)
+        : run.retry(() => run.env.connectTenant(options.tenant.name)));
       this.callers.push(new Caller(run, options, run.random.fork(options.name), session));
     }
   }
@@ -190,7 +195,12 @@ export class CombinedWorkload {
       { ...common, name: `${tenant.name}-plain`, kind: "plain", user: plainUser },
       { ...common, name: `${tenant.name}-lib2`, kind: "library", user: random.next() < 0.3 ? throttled : undefined },
     ];
-    return tenant.isBulk ? callers.slice(0, 2) : callers;
+    if (tenant.isBulk) return callers.slice(0, 2);
+    const tables = tenantTables(run);
+    // A tenant credential uses the cluster's routers, like a plain client.
+    if (tables.length > 0)
+      callers[1] = { ...common, name: `${tenant.name}-own`, kind: "plain", user: undefined, tables };
+    return callers;
   }
 
   /** The callers of a tenant send in simultaneous bursts, so that they collide, and rows expire in the pauses. */

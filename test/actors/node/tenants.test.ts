@@ -35,7 +35,11 @@ describe("a tenant's load", () => {
       { group: "import", perSecond: 1, keys: [] },
     ]);
     const state = { shared: { quotas }, shards: new Map(), jobs: new Map() } as never;
-    const job = { parts: [{ fragment: 0, ops: [{ op: "get" }] }], divided: { tenants: ["tenant:a"] } } as never;
+    const job = {
+      parts: [{ fragment: 0, ops: [{ op: "get" }] }],
+      results: [[undefined]],
+      divided: { tenants: ["tenant:a"] },
+    } as never;
     for (let attempt = 0; attempt < 20; attempt++) refuseBeyondQuota(state, 1, job, ["import"], 0);
     assert.equal(quotas.tenantRate.take("tenant:a", 4, 0), undefined);
     assert.equal(quotas.tenantRate.take("tenant:a", 1, 0)?.code, "OVERLOADED");

@@ -179,6 +179,7 @@ function environment(world: World, sessions: Sessions, profile: Profile, folder:
       kind === "library"
         ? sessions.library(user)
         : { client: createClient(sessions.plain(user), nothing), exit: nothing },
+    connectTenant: (tenant, ttlMs) => sessions.tenant(tenant, ttlMs),
     async backup(name, tables, since) {
       const place = { folder: join(folder, name), since: since && join(folder, since) };
       await takeBackup(client, { ...place, tables, rateBytes: 64 * 1024, onProgress: nothing });

@@ -4,13 +4,16 @@ import { createRouter, routerActorId } from "../../../actors/router.js";
 import { type Call, createCall, type Fields } from "../../../cluster/client/call.js";
 import { createClient } from "../../../cluster/client/client.js";
 import type { AddUserOptions } from "../../../cluster/client/index.js";
+import { retryingAsk } from "../../../cluster/client/retrying-ask.js";
 import { mappingsOf, publishOf } from "../../../cluster/nats-server/users.js";
-import type { Session } from "../../../scripts/lab/combined/environment.js";
+import type { Session, TenantSession } from "../../../scripts/lab/combined/environment.js";
 import { plainCall } from "../../../scripts/lab/combined/plain-call.js";
 import type { AskOutcome } from "../../../src/kernel/effect.js";
 import { fault } from "../../../src/kernel/fault.js";
 import type { Hash } from "../../../src/kernel/hash.js";
 import { Kernel, type Outward } from "../../../src/kernel/kernel.js";
+import { subjects } from "../../../src/names/subjects.js";
+import { tenantUserOf } from "../../../src/tenant/credential.js";
 import { type Alarm, epochMs } from "../clock.js";
 import { matches } from "../network.js";
 import { tapped } from "../tap.js";
@@ -43,6 +46,21 @@ export class Sessions {
           this.ask(user, host, subject, this.stable(body), timeoutMs, this.time.waking(resolve)),
         ),
     );
+  }
+
+  /** Issues the credential as a supervisor would. The simulated network has no passwords. */
+  async tenant(tenant: string, ttlMs = 86_400_000): Promise<TenantSession> {
+    const { revokedAtMs } = await this.plain()(subjects.cluster("tenantRevocation"), { tenant });
+    const id = `credential-${this.opened}`;
+    const claims = { tenant, id, issuedAtMs: Number(revokedAtMs) + 1, expiresAtMs: Date.now() + ttlMs };
+    const host = this.newHost(tenantUserOf({ ...claims, role: "writer", tables: [] }));
+    const ask = retryingAsk({
+      send: (subject, body, timeoutMs, done) =>
+        this.world.network.ask(host, subject, this.stable(body), timeoutMs, this.time.waking(done)),
+      obstacle: () => undefined,
+    });
+    const exit = async (): Promise<void> => undefined;
+    return { client: createClient(createCall(ask), exit), exit, id };
   }
 
   library(user = "client"): Session {
