@@ -67,6 +67,8 @@ export async function openConnection(options: OpenConnectionOptions): Promise<Re
   try {
     const backoff = createBackoff();
     const nats = await connect(natsOptionsOf(options, backoff));
+    // From now on, keep retrying: the server may reject the user only temporarily.
+    Object.assign((nats as { options?: object }).options ?? {}, { ignoreAuthErrorAbort: true });
     usePooledCommands(nats);
     useFrameReader(nats);
     return ok(watch(nats, options, backoff));
@@ -121,8 +123,8 @@ function natsOptionsOf(options: OpenConnectionOptions, backoff: Backoff): Connec
     timeout: connectTimeoutMs,
     noAsyncTraces: true,
     noRandomize: address.isNearestFirst ?? false,
-    // Keep retrying: the server may not know the user yet, or only temporarily.
-    ignoreAuthErrorAbort: true,
+    // Each server of a cluster announces the others, so a rejected first login would otherwise be repeated forever.
+    ignoreAuthErrorAbort: options.waitOnFirstConnect,
     ...tlsOptionsOf(address.tls, address.servers),
     ...identity(address),
   };
