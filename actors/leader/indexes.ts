@@ -5,7 +5,7 @@
 //   hidden table that is created and dropped with the index.
 
 import { limits } from "../../src/config/limits.js";
-import { describeLookups, planLookups } from "../../src/indexes/plan.js";
+import { explainPlan } from "../../src/indexes/explain.js";
 import { type Fault, fail, fault, ok, type Result } from "../../src/kernel/fault.js";
 import { quoted } from "../../src/kernel/quoted.js";
 import type { LedgerEvent } from "../../src/ledger/event.js";
@@ -18,6 +18,7 @@ import type { Done, IndexLine } from "../../src/protocol/admin.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import type { ReplicaStatus } from "../../src/protocol/control.js";
 import { valueKeySchema } from "../../src/query/claims.js";
+import { decodeOrderBy } from "../../src/query/decode.js";
 import { parsePath, pathText } from "../../src/query/path.js";
 import type { FieldPath } from "../../src/query/query.js";
 import { decodeRangeFilter } from "../../src/query/tenant-filter.js";
@@ -267,36 +268,18 @@ export function indexLines(
   );
 }
 
-/** Explains how a scan or aggregate with this filter would run. */
-export function explainRead(state: LeaderState, { table, filter: given }: Of<"explainRead">): Result<Explained> {
-  const lines = indexLines(state, { kind: "listIndexes", table });
+/** Explains how a scan or aggregate with this filter and order would run. */
+export function explainRead(state: LeaderState, request: Of<"explainRead">): Result<Explained> {
+  const table = userTableNamed(state.tail.view, request.table);
+  if (table === undefined) return unknownTable(request.table);
+  const lines = indexLines(state, { kind: "listIndexes", table: table.name });
   if (!lines.ok) return lines;
-  const defs = tableNamed(state.tail.view, table)?.indexes ?? [];
-  if (given === undefined || given === null)
-    return ok({ indexes: [], why: "there is no filter: the rows are read in the order of their keys" });
-  const filter = decodeRangeFilter(given);
+  const filter = request.filter == null ? ok(undefined) : decodeRangeFilter(request.filter);
   if (!filter.ok) return filter;
-  const ready = defs.filter(({ name }) => lines.value.find((line) => line.name === name)?.state === "ready");
-  const lookups = planLookups(filter.value, ready);
-  if (lookups !== undefined) {
-    const indexes = [...new Set(lookups.map(({ index }) => index.name))];
-    return ok({ indexes, why: `the filter is looked up in ${describeLookups(lookups)}` });
-  }
-  const coming = planLookups(
-    filter.value,
-    defs.filter(({ refused }) => refused === undefined),
-  );
-  if (coming !== undefined)
-    return ok({
-      indexes: [],
-      why: `all rows are read: ${describeLookups(coming)} matches the filter but is still being built`,
-    });
-  const those = defs.map((index) => `${index.name} (${index.fields.map(pathText).join(", ")})`).join(", ");
-  const why =
-    those === ""
-      ? `table ${table} has no index`
-      : `no index begins with a field that the filter fixes or bounds; there are ${those}`;
-  return ok({ indexes: [], why: `all rows are read: ${why}` });
+  const order = request.orderBy == null ? ok(undefined) : decodeOrderBy(request.orderBy);
+  if (!order.ok) return order;
+  const ready = (table.indexes ?? []).filter((_, at) => lines.value[at]?.state === "ready");
+  return ok(explainPlan(table, ready, filter.value, order.value));
 }
 
 function unknownTable(name: string): { ok: false; fault: Fault } {

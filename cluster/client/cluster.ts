@@ -28,10 +28,11 @@ import type {
 import { addCurrentNames, resultNames } from "./deprecated.js";
 import type { ForecastOptions, ForecastResult, ProfileInfo } from "./forecasts.js";
 import type { NatsLoad } from "./nats-load.js";
+import { checkOptions } from "./options.js";
 import type { PlanInfo } from "./plans.js";
 import type { PublicationInfo } from "./publications.js";
 import type { QuotaInfo } from "./quotas.js";
-import type { Deadline } from "./table-types.js";
+import type { Deadline, OrderBy, SuggestedIndex } from "./table-types.js";
 
 interface FragmentPage {
   readonly fragments: readonly FragmentInfo[];
@@ -58,12 +59,17 @@ export class Cluster {
   async indexes(table: string): Promise<readonly IndexInfo[]> {
     return (await this.ask<{ indexes: readonly IndexInfo[] }>("indexes", { table })).indexes;
   }
-  /** Explains which indexes a scan or aggregate with this filter would use. */
+  /**
+   * Explains which indexes a scan or aggregate with this filter and order would use. `Table.explain` runs a scan, and
+   * also reports the rows examined.
+   */
   async explain(
     table: string,
     filter?: object,
-  ): Promise<{ readonly indexes: readonly string[]; readonly why: string }> {
-    return this.ask("explain", { table, filter });
+    options: { readonly orderBy?: OrderBy } = {},
+  ): Promise<{ readonly indexes: readonly string[]; readonly why: string; readonly suggestedIndex?: SuggestedIndex }> {
+    const { orderBy } = checkOptions("explain", options, { names: ["orderBy"], guards: [] });
+    return this.ask("explain", { table, filter, orderBy });
   }
   /** Lists the nodes and the leader of each control partition. */
   async nodes(): Promise<{ readonly nodes: readonly NodeInfo[]; readonly partitions: readonly PartitionInfo[] }> {

@@ -106,7 +106,12 @@ export const leaderRequests = [
     caseInsensitive: z.literal(true).optional(),
   }),
   z.object({ kind: z.literal("listIndexes"), table: z.string() }),
-  z.object({ kind: z.literal("explainRead"), table: z.string(), filter: z.unknown() }),
+  z.object({
+    kind: z.literal("explainRead"),
+    table: z.string(),
+    filter: z.unknown().optional(),
+    orderBy: z.unknown().optional(),
+  }),
   /** The fields are validated by `quotaAfter`. */
   z.object({
     kind: z.literal("setQuota"),
@@ -191,8 +196,12 @@ const indexLine = z.object({
 });
 export type IndexLine = Immutable<z.output<typeof indexLine>>;
 
-/** The query plan for a filter. */
-const explained = z.object({ indexes: z.array(z.string()), why: z.string() });
+/** The query plan for a filter and an order. */
+const explained = z.object({
+  indexes: z.array(z.string()),
+  why: z.string(),
+  suggestedIndex: z.object({ fields: z.array(z.string()), caseInsensitive: z.literal(true).optional() }).optional(),
+});
 
 const use = z.object({
   limit: z.number().nullable(),

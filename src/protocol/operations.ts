@@ -172,12 +172,13 @@ export const operations = {
     toReply: (_body, [answer]) => ({ indexes: answer?.indexes ?? [] }),
   }),
   explain: atLeadersAs({
-    description: "which indexes a scan or aggregate with this filter reads, and why",
-    body: z.strictObject({ table, filter: anything }),
-    answer: "{indexes, why}",
+    description: "which indexes a scan or aggregate with this filter and order reads, and why",
+    body: z.strictObject({ table, filter: anything, orderBy: anything }),
+    answer: "{indexes, why, suggestedIndex?}",
     isCommon: true,
     leaders: "table",
-    asks: ({ table, filter }) => ({ kind: "explainRead", table, filter }),
+    fieldsRequire: { orderBy: "orderedQueries" },
+    asks: ({ table, filter, orderBy }) => ({ kind: "explainRead", table, filter, orderBy }),
     toReply: (_body, [answer]) => answer?.explained ?? {},
   }),
   drain: atLeadersAs({

@@ -40,6 +40,17 @@ describe("cluster settings", function () {
       );
   });
 
+  it("explain an order, and suggest the index for it", () => {
+    cluster.create("orders");
+    const query = { table: "orders", orderBy: { field: "amount", direction: "desc" } };
+    assert.deepEqual(ask("explain", query).suggestedIndex, { fields: ["amount"] });
+    ask("createIndex", { table: "orders", name: "by-amount", fields: "amount" });
+    cluster.pass(1500);
+    assert.deepEqual(ask("explain", query).indexes, ["by-amount"]);
+    assert.deepEqual(ask("explain", { table: "orders" }).indexes, []);
+    assert.match(refusal("explain", { ...query, orderBy: { field: "amount", direction: "up" } }), /^BAD_REQUEST/);
+  });
+
   it("keep a backup's last report through a restart of the leader, and its lag grows", () => {
     const gaps = Array.from({ length: 100 }, (_, at) => ({ fromMs: 10 * at + 1, toMs: 10 * at + 5 }));
     ask("reportBackup", { name: "/srv/b", coveredUntilMs: 2000, oldestMs: 0, gaps: [] });
