@@ -36,6 +36,7 @@ describe("tutorial", () => {
   const readme = blocksOf(pageText("README.md"));
   let folder: string;
   let cluster: ChildProcess;
+  let load: ChildProcess | undefined;
   let words = "";
 
   before(async () => {
@@ -59,9 +60,10 @@ describe("tutorial", () => {
     }
   });
   after(async () => {
-    if (cluster !== undefined && cluster.exitCode === null) {
-      const ended = once(cluster, "exit");
-      cluster.kill("SIGTERM");
+    for (const child of [load, cluster]) {
+      if (child === undefined || child.exitCode !== null) continue;
+      const ended = once(child, "exit");
+      child.kill("SIGTERM");
       await ended;
     }
     await rm(folder, { recursive: true, force: true, maxRetries: 5, retryDelay: 100 });
@@ -110,10 +112,16 @@ describe("tutorial", () => {
   });
 
   it("shows a forecast and a plan", async () => {
+    assert.ok(tutorial.some(({ text }) => text === "node load.mjs\n"));
+    load = spawn(process.execPath, ["load.mjs"], { cwd: folder, stdio: "ignore" });
+    const hasRange = (text: string): boolean => {
+      const [, low, high] = /between ([\d.]+) and ([\d.]+)/.exec(text) ?? [];
+      return Number(high) > Math.max(20, Number(low));
+    };
     const client = ["dist/scripts/foreshard.js", "forecast", "people"];
     const isThere = () =>
-      promisify(execFile)(process.execPath, client, { cwd: folder }).then(({ stdout }) => stdout.includes("FROM"));
-    assert.ok(await until(isThere, hangMs), "a forecast within the seconds that the tutorial speaks of");
+      promisify(execFile)(process.execPath, client, { cwd: folder }).then(({ stdout }) => hasRange(stdout));
+    assert.ok(await until(isThere, hangMs), "a forecast of the load, with a range");
     const [said = ""] = await follow(tutorial, "Look ahead");
     assert.match(said, /then 12 steps of 6 s/);
     assert.match(said, /^Policy: predictive/m);
@@ -123,6 +131,8 @@ describe("tutorial", () => {
     const [said = ""] = await follow(tutorial, "Move a fragment");
     assert.match(said, promised(tutorial, "Move a fragment"));
     assert.match(said, /^why: to see a move$/m);
+    assert.match(said, /from n1 to n4 by log-shipping/);
+    assert.equal(load?.exitCode, null, "no write of the load program has failed");
   });
 
   it("survives the kill of a node", async () => {
