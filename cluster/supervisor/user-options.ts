@@ -26,7 +26,7 @@ const user = z.strictObject({
   publish: z.array(
     z
       .string({ error: "publish must be a list of strings" })
-      .regex(/^foreshard\.query\.([A-Za-z0-9_*-]+\.)*([A-Za-z0-9_*-]+|>)$/, {
+      .regex(/^foreshard\.query\.([A-Za-z0-9_*-]+\.)*([A-Za-z0-9_*:,-]+|>)$/, {
         error: "publish must list subjects below foreshard.query, e.g. foreshard.query.orders.get",
       }),
     {
