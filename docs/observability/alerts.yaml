@@ -137,6 +137,20 @@ groups:
         annotations:
           summary: "{{ $labels.node }} has {{ $value }} bytes left on its disk"
           action: "Free disk space: JetStream stops writing on a full disk"
+      - alert: ForeshardBackupBehind
+        expr: max by (backup) (foreshard_backup_lag_seconds) > 60
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The continuous backup {{ $labels.backup }} is {{ $value }} s behind"
+          action: "foreshard doctor; is foreshard backup --continuous running?"
+      - alert: ForeshardBackupGap
+        expr: max by (backup) (foreshard_backup_gaps) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The continuous backup {{ $labels.backup }} cannot restore some times"
+          action: "foreshard doctor lists them"
       - alert: ForeshardNatsServerDown
         expr: max by (server) (foreshard_nats_server_up) == 0
         for: 2m

@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import { addressOf } from "../../cluster/client/address.js";
 import { type Client, connect, FaultError, type HealthReport } from "../../cluster/client/index.js";
+import { backupChecks } from "../../cluster/monitoring/health/backups.js";
 import { type Check, checksOf, type Findings, longLockMs } from "../../cluster/monitoring/health/checks.js";
 import { natsChecks } from "../../cluster/monitoring/health/nats-checks.js";
 import { publicationChecks } from "../../cluster/monitoring/health/publications.js";
@@ -69,9 +70,10 @@ async function examine(options: CommonOptions, versions: readonly string[]): Pro
   }
   try {
     const publications = client.cluster.publications().catch(() => undefined);
+    const backups = client.cluster.backups().catch(() => []);
     const [findings, health] = await Promise.all([findingsOf(client, options, versions), fetchHealth(client.cluster)]);
     const checks = checksOf({ ...findings, verdict: health.verdict });
-    return { checks: [...checks, ...publicationChecks(await publications)], health };
+    return { checks: [...checks, ...publicationChecks(await publications), ...backupChecks(await backups)], health };
   } catch (error) {
     return unreachable(
       error,

@@ -11,6 +11,7 @@ import type { OperationName } from "../../../src/protocol/operations.js";
 import { type NatsStatus, natsStatusSchema } from "../../nats-server/status.js";
 import { askCluster, nodesAnswer } from "../../runtime/ask-cluster.js";
 import type { Inbox } from "../../runtime/inbox.js";
+import { type BackupHealth, backupHealth } from "../health/backups.js";
 import { longLockMs } from "../health/checks.js";
 import { type PublicationHealth, publicationHealth } from "../health/publications.js";
 import {
@@ -43,6 +44,8 @@ export interface StatePoller {
   incidents(): readonly IncidentLine[];
   profiles(): readonly ProfileLine[];
   publications(): readonly PublicationHealth[];
+  /** Their lags keep growing while the cluster does not reply. */
+  backups(): readonly BackupHealth[];
   quotas(): readonly QuotaLine[];
   natsStatus(): NatsStatus | undefined;
   /** Rows locked for at least `longLockMs`; undefined if unknown. */
@@ -65,6 +68,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
   let profiles: readonly ProfileLine[] = [];
   let quotas: readonly QuotaLine[] = [];
   let publications: readonly PublicationHealth[] = [];
+  let backups = { list: [] as readonly BackupHealth[], atMs: 0 };
   let plan: unknown;
   let natsStatus: NatsStatus | undefined;
   let longLocks: readonly LockLine[] | undefined;
@@ -132,7 +136,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
     moves = (await listOf("moves", "moves", moveLine)) ?? moves;
     if (!changed && nowMs - slowAtMs < slowEveryMs) return;
     slowAtMs = nowMs;
-    const [past, found, declared, allowed, published, planned, nats, locks] = await Promise.all([
+    const [past, found, declared, allowed, published, planned, nats, locks, reported] = await Promise.all([
       listOf("moves", "moves", moveLine, { history: true }),
       listOf("incidents", "incidents", incidentLine),
       listOf("profiles", "profiles", profileLine),
@@ -141,12 +145,14 @@ export function createStatePoller(inbox: Inbox): StatePoller {
       ask("plan"),
       ask("natsStatus"),
       listOf("transactions", "rows", lockLine, { heldMs: longLockMs }),
+      listOf("backups", "backups", backupHealth),
     ]);
     pastMoves = past ?? pastMoves;
     incidents = found ?? incidents;
     profiles = declared ?? profiles;
     quotas = allowed ?? quotas;
     publications = published ?? publications;
+    if (reported !== undefined) backups = { list: reported, atMs: performance.now() };
     plan = planned;
     natsStatus = natsStatusSchema.safeParse(nats).data;
     longLocks = locks;
@@ -171,6 +177,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
     profiles: () => profiles,
     quotas: () => quotas,
     publications: () => publications,
+    backups: () => backups.list.map((one) => ({ ...one, lagMs: one.lagMs + performance.now() - backups.atMs })),
     natsStatus: () => natsStatus,
     longLocks: () => longLocks,
     plan: () => plan,

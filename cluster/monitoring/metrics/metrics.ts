@@ -6,6 +6,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { packageVersion } from "../../platform/version.js";
 import type { ClusterMonitor } from "../collector/monitor.js";
+import { backupMetrics } from "./backup-metrics.js";
 import { clusterMetrics } from "./cluster-metrics.js";
 import { forecastMetrics } from "./forecast-metrics.js";
 import { healthMetrics } from "./health-metrics.js";
@@ -41,6 +42,7 @@ export function createMetrics(monitor: ClusterMonitor, page: () => PageCounts): 
     hostMetrics(metricSet, monitor),
     natsMetrics(metricSet, monitor),
     publicationMetrics(metricSet, monitor),
+    backupMetrics(metricSet, monitor),
     quotaMetrics(metricSet, monitor),
   ];
   const build = metricSet.gauge("foreshard_build_info", "Always 1; the labels give the running version", [
