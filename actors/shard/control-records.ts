@@ -1,10 +1,12 @@
 // Appends records without rows, and timestamps a primary's records.
 
+import { supports } from "../../src/config/versions.js";
 import { encodeRecord, type FragmentRecord, noChanges, type RecordKind } from "../../src/fragment/record.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effects } from "../../src/kernel/effect.js";
 import { checkOutgoing } from "./invariants.js";
 import type { ShardState } from "./state.js";
+import { recordTimeMs } from "./time.js";
 
 /**
  * The next record's timestamp: the previous one plus elapsed monotonic time. Request ids expire by this time, so it
@@ -12,6 +14,11 @@ import type { ShardState } from "./state.js";
  */
 export function nextStampMs({ replica, replication }: ShardState, { nowMs, wallMs }: Context): number {
   return replica.lsn === 0 ? wallMs : replica.stampMs + Math.max(0, nowMs - replication.stampedAtMs);
+}
+
+/** The next record's time for point-in-time restore, once the cluster version allows it. */
+export function nextTimeMs(state: ShardState, { nowMs, wallMs }: Context): number | undefined {
+  return supports(state.assignment, "backupReports") ? recordTimeMs(state, nowMs, wallMs) : undefined;
 }
 
 /** Appends a record without rows, which starts an epoch, continues a truncated log, or serves as a checkpoint. */
@@ -29,6 +36,7 @@ export function submitMark(
     epoch,
     lsn: state.replica.lsn === 0 ? (state.config.table.firstLsn ?? 1) : state.replica.lsn + 1,
     stampMs: nextStampMs(state, context),
+    timeMs: state.replica.lsn === 0 ? nextTimeMs(state, context) : undefined,
     writer: state.config.writer,
     previousHash: state.replica.hash,
     ...noChanges,

@@ -25,7 +25,7 @@ import {
   wrongFragment,
 } from "./answer.js";
 import { exchangeRule, withoutClaims } from "./claims.js";
-import { nextStampMs, submitMark } from "./control-records.js";
+import { nextStampMs, nextTimeMs, submitMark } from "./control-records.js";
 import type { GrowthGuard } from "./growth.js";
 import { growthGuard } from "./growth-guard.js";
 import { storeForBatch } from "./indexes.js";
@@ -37,7 +37,7 @@ import { nextMark } from "./reshape.js";
 import { hasNoSuccessor, mustEndAnchor, submitWrites } from "./sharing.js";
 import type { ShardState } from "./state.js";
 import { isPaused } from "./table-pause.js";
-import { recordTimeMs, rowTime } from "./time.js";
+import { rowTime } from "./time.js";
 import { wake } from "./timers.js";
 import { hasExpiredRows, takeExpired } from "./ttl.js";
 import { uniqueRule } from "./unique.js";
@@ -212,9 +212,7 @@ function send(
     epoch,
     lsn: state.replica.lsn + 1,
     stampMs: nextStampMs(state, context),
-    timeMs: supports(state.assignment, "backupReports")
-      ? recordTimeMs(state, context.nowMs, context.wallMs)
-      : undefined,
+    timeMs: nextTimeMs(state, context),
     writer: state.config.writer,
     previousHash: state.replica.hash,
     rowsDelta: batch.rowsDelta,

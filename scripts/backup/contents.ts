@@ -74,7 +74,7 @@ export async function* contentsOf(parts: readonly Part[]): AsyncGenerator<readon
 
 const changesAtOnce = 1000;
 
-function isRow(record: BackupRecord): record is Row<object> {
+export function isRow(record: BackupRecord): record is Row<object> {
   return record.doc !== null;
 }
 

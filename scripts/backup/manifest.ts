@@ -5,7 +5,7 @@
 // - Unknown formats are rejected.
 
 import { createHash } from "node:crypto";
-import { readFile, rename, writeFile } from "node:fs/promises";
+import { open, readFile, rename, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import * as z from "zod";
 import { FaultError } from "../../cluster/client/index.js";
@@ -20,13 +20,13 @@ const chainLimit = 1000;
 
 const keyType = z.enum(["string", "number", "date", "bytes", "tuple", "any"]);
 const count = z.number().int().min(0);
-const file = z.object({
+export const fileSchema = z.object({
   name: z.string().regex(/^[A-Za-z0-9_-]+\.(rows|changes)\.\d{5}\.bin$/),
   records: count,
   bytes: count,
   sha256: z.string(),
 });
-const table = z.object({
+export const definitionSchema = z.object({
   name: z.string(),
   partitioning: z.enum(["hash", "range"]),
   key: z.object({ partition: keyType, sort: keyType.optional() }),
@@ -38,11 +38,18 @@ const table = z.object({
   /** Definitions only; a restore rebuilds the indexes from the rows. */
   indexes: z
     .array(
-      z.object({ name: z.string(), fields: z.array(z.string()), unique: z.enum(["table", "partition"]).nullable() }),
+      z.object({
+        name: z.string(),
+        fields: z.array(z.string()),
+        unique: z.enum(["table", "partition"]).nullable(),
+        caseInsensitive: z.literal(true).exactOptional(),
+      }),
     )
     .optional(),
   /** Split keys of a range table, as base64-encoded msgpack because keys may be bytes or dates. */
   splitAt: z.string(),
+});
+const table = definitionSchema.extend({
   /** Change feed position at which the next incremental backup starts. */
   cursor: z.string(),
   /** Identifies the cluster in which the cursor is valid. */
@@ -52,7 +59,7 @@ const table = z.object({
   /** True if this backup holds a full copy of the table rather than an increment. */
   full: z.boolean(),
   /** Row files, followed by change files. */
-  files: z.array(file),
+  files: z.array(fileSchema),
   /** Row count and digest of the whole table, including earlier backups in the chain. */
   rows: count,
   digest: z.string(),
@@ -65,7 +72,12 @@ const quota = z.object({
   bytes: count.optional(),
 });
 const publication = z.object({ table: z.string(), before: z.boolean().optional(), maxBytes: z.number().optional() });
-const manifest = z.object({
+/** Each is absent if it was not recorded: by version 0.2 or earlier, or because the cluster did not list it. */
+export const settingsSchema = z.object({
+  quotas: z.array(quota).optional(),
+  publications: z.array(publication).optional(),
+});
+const manifest = settingsSchema.extend({
   format: z.literal(backupFormat),
   id: z.string(),
   madeBy: z.string(),
@@ -74,41 +86,63 @@ const manifest = z.object({
   cut: z.object({ fromMs: count, toMs: count }),
   since: z.object({ id: z.string(), folder: z.string() }).nullable(),
   tables: z.array(table),
-  /** Each is absent if it was not recorded: by version 0.2 or earlier, or because the cluster did not list it. */
-  quotas: z.array(quota).optional(),
-  publications: z.array(publication).optional(),
 });
 
 export type Manifest = z.output<typeof manifest>;
+export type Definition = z.output<typeof definitionSchema>;
 export type TableEntry = z.output<typeof table>;
-export type FileEntry = z.output<typeof file>;
+export type FileEntry = z.output<typeof fileSchema>;
 
 export interface Backup {
   readonly folder: string;
   readonly manifest: Manifest;
 }
 
-export async function writeManifest(folder: string, content: Manifest): Promise<void> {
-  const draft = join(folder, `${manifestName}.new`);
-  const text = JSON.stringify({ sha256: checksum(content), manifest: content }, null, 1);
-  await writeFile(draft, `${text}\n`, { flush: true });
-  await rename(draft, join(folder, manifestName));
+export function writeManifest(folder: string, content: Manifest): Promise<void> {
+  return writeChecked(join(folder, manifestName), content, 1);
 }
 
 export async function readBackup(folder: string): Promise<Backup> {
-  const path = join(folder, manifestName);
-  const text = await readFile(path, "utf8").catch(() => undefined);
-  if (text === undefined)
+  const content = await readChecked(join(folder, manifestName), manifest, backupFormat);
+  if (content === undefined)
     throw refusal(`${folder} is not a complete backup: it lacks ${manifestName}, which is written last`);
-  const { sha256, manifest: content }: { sha256?: unknown; manifest?: unknown } = Object(valueOfJson(text));
+  return { folder, manifest: content };
+}
+
+/** Replaces a JSON file atomically and durably, adding a checksum. */
+export async function writeChecked(path: string, content: object, indent = 0): Promise<void> {
+  const text = JSON.stringify({ sha256: checksum(content), manifest: content }, null, indent);
+  await writeFile(`${path}.new`, `${text}\n`, { flush: true });
+  await rename(`${path}.new`, path);
+  await syncFolder(dirname(path));
+}
+
+/** Undefined if the file does not exist. */
+export async function readChecked<T>(path: string, schema: z.ZodType<T>, known: number): Promise<T | undefined> {
+  const text = await readFile(path, "utf8").catch((error: NodeJS.ErrnoException) => {
+    if (error.code === "ENOENT" || error.code === "ENOTDIR") return undefined;
+    throw refusal(`${path} cannot be read (${error.message})`);
+  });
+  if (text === undefined) return undefined;
+  const { sha256, manifest: content = null }: { sha256?: unknown; manifest?: unknown } = Object(valueOfJson(text));
   const { format }: { format?: unknown } = Object(content);
-  if (typeof format === "number" && format !== backupFormat)
-    throw refusal(
-      `${path} has format ${format}; this version reads format ${backupFormat}: use the version that made it`,
-    );
-  const parsed = manifest.safeParse(content);
+  if (typeof format === "number" && format !== known)
+    throw refusal(`${path} has format ${format}; this version reads format ${known}: use the version that made it`);
+  const parsed = schema.safeParse(content);
   if (!parsed.success || sha256 !== checksum(content)) throw damaged(path, "its checksum does not match");
-  return { folder, manifest: parsed.data };
+  return parsed.data;
+}
+
+export async function syncFolder(folder: string): Promise<void> {
+  const handle = await open(folder, "r");
+  try {
+    await handle.sync();
+  } catch (error) {
+    // Some network file systems cannot sync a folder.
+    if (!["EINVAL", "ENOTSUP", "EPERM"].includes(Object(error).code)) throw error;
+  } finally {
+    await handle.close();
+  }
 }
 
 /** Returns the backup and its predecessors, oldest first. */
@@ -125,8 +159,8 @@ export async function readChain(folder: string): Promise<readonly Backup[]> {
   return chain;
 }
 
-export function damaged(path: string, why: string): FaultError {
-  return new FaultError(fault("UNDECODABLE", `${path} is damaged: ${why}; restore from another copy of this backup`));
+export function damaged(path: string, why: string, remedy = "restore from another copy of this backup"): FaultError {
+  return new FaultError(fault("UNDECODABLE", `${path} is damaged: ${why}; ${remedy}`));
 }
 
 export function refusal(why: string): FaultError {

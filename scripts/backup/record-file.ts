@@ -15,9 +15,11 @@ export interface BackupRecord {
   readonly doc: object | null;
   /** Absent if the row never expires. */
   readonly expiresAt?: Date;
+  /** The commit time of a change in a continuous backup. */
+  readonly timeMs?: number;
 }
 
-const fileBytes = 64 * 1024 * 1024;
+export const fileBytes = 64 * 1024 * 1024;
 /** Larger blocks are split, unless they hold a single document. */
 const blockBytes = 4 * 1024 * 1024;
 const chunkBytes = 1024 * 1024;
@@ -27,6 +29,24 @@ const lengthBytes = 4;
  * cluster's logs.
  */
 const unsyncedBytes = 1024 * 1024;
+
+export function blocksOf(records: readonly BackupRecord[]): { readonly block: Buffer; readonly records: number }[] {
+  if (records.length === 0) return [];
+  const content = pack(records.map(wireOf));
+  if (content.length > blockBytes && records.length > 1) {
+    const half = records.length >> 1;
+    return [...blocksOf(records.slice(0, half)), ...blocksOf(records.slice(half))];
+  }
+  const block = Buffer.alloc(lengthBytes + content.length);
+  block.writeUInt32BE(content.length);
+  block.set(content, lengthBytes);
+  return [{ block, records: records.length }];
+}
+
+function wireOf({ key, version, doc, expiresAt, timeMs }: BackupRecord): readonly unknown[] {
+  if (timeMs !== undefined) return [key, version, doc, expiresAt ?? null, timeMs];
+  return expiresAt ? [key, version, doc, expiresAt] : [key, version, doc];
+}
 
 /** Writes one table's rows or changes to a sequence of files. */
 export class RecordWriter {
@@ -41,19 +61,12 @@ export class RecordWriter {
 
   /** Returns the number of bytes written. */
   async write(records: readonly BackupRecord[]): Promise<number> {
-    if (records.length === 0) return 0;
-    const content = pack(
-      records.map(({ key, version, doc, expiresAt }) => [key, version, doc, ...(expiresAt ? [expiresAt] : [])]),
-    );
-    if (content.length > blockBytes && records.length > 1) {
-      const half = records.length >> 1;
-      return (await this.write(records.slice(0, half))) + (await this.write(records.slice(half)));
+    let bytes = 0;
+    for (const { block, records: count } of blocksOf(records)) {
+      await this.append(block, count);
+      bytes += block.length;
     }
-    const block = Buffer.alloc(lengthBytes + content.length);
-    block.writeUInt32BE(content.length);
-    block.set(content, lengthBytes);
-    await this.append(block, records.length);
-    return block.length;
+    return bytes;
   }
 
   private async append(block: Buffer, records: number): Promise<void> {
@@ -75,8 +88,7 @@ export class RecordWriter {
     if (this.current === undefined) return;
     const { name, handle, hash, records, bytes } = this.current;
     this.current = undefined;
-    await handle.sync();
-    await handle.close();
+    await handle.sync().finally(() => handle.close());
     this.files.push({ name, records, bytes, sha256: hash.digest("hex") });
   }
 
@@ -105,16 +117,20 @@ interface OpenFile {
 
 /**
  * Yields the file's blocks. The checksum is verified only at the end, so a caller that needs verified data must read
- * the file twice.
+ * the file twice. With `mayBeLonger`, anything after the expected size is ignored.
  */
-export async function* readRecords(folder: string, file: FileEntry): AsyncGenerator<readonly BackupRecord[]> {
+export async function* readRecords(
+  folder: string,
+  file: FileEntry,
+  mayBeLonger = false,
+): AsyncGenerator<readonly BackupRecord[]> {
   const path = join(folder, file.name);
   const hash = createHash("sha256");
   let records = 0;
   let bytes = 0;
   let buffered: Buffer = Buffer.alloc(0);
   try {
-    for await (const chunk of chunksOf(path)) {
+    for await (const chunk of chunksOf(path, mayBeLonger ? file.bytes : Number.POSITIVE_INFINITY)) {
       hash.update(chunk);
       bytes += chunk.length;
       buffered = buffered.length === 0 ? chunk : Buffer.concat([buffered, chunk]);
@@ -137,13 +153,14 @@ export async function* readRecords(folder: string, file: FileEntry): AsyncGenera
   if (records !== file.records || hash.digest("hex") !== file.sha256) throw damaged(path, "its SHA-256 does not match");
 }
 
-async function* chunksOf(path: string): AsyncGenerator<Buffer> {
+async function* chunksOf(path: string, maxBytes: number): AsyncGenerator<Buffer> {
   const handle = await open(path, "r");
   try {
-    for (;;) {
-      const buffer = Buffer.allocUnsafe(chunkBytes);
-      const { bytesRead } = await handle.read(buffer, 0, chunkBytes, null);
+    for (let left = maxBytes; left > 0; ) {
+      const buffer = Buffer.allocUnsafe(Math.min(left, chunkBytes));
+      const { bytesRead } = await handle.read(buffer, 0, buffer.length, null);
       if (bytesRead === 0) return;
+      left -= bytesRead;
       yield buffer.subarray(0, bytesRead);
     }
   } finally {
@@ -155,10 +172,11 @@ function recordsIn(block: Uint8Array, path: string): readonly BackupRecord[] {
   const content = unpack(block);
   if (!content.ok || !Array.isArray(content.value)) throw damaged(path, "a block cannot be read");
   return content.value.map((record: unknown) => {
-    const [key, version, doc, expiresAt]: readonly unknown[] = Array.isArray(record) ? record : [];
+    const [key, version, doc, expiresAt, timeMs]: readonly unknown[] = Array.isArray(record) ? record : [];
     if (!isKey(key) || typeof version !== "number" || typeof doc !== "object")
       throw damaged(path, "a block contains an invalid row");
-    return expiresAt instanceof Date ? { key, version, doc, expiresAt } : { key, version, doc };
+    const row = expiresAt instanceof Date ? { key, version, doc, expiresAt } : { key, version, doc };
+    return typeof timeMs === "number" ? { ...row, timeMs } : row;
   });
 }
 

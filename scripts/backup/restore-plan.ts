@@ -11,29 +11,29 @@ import { nodeSupports } from "../../src/ledger/node-versions.js";
 import { partitionOfTable } from "../../src/names/subjects.js";
 import { decodeBody } from "../../src/protocol/operations.js";
 import { withRetries } from "../rows/retry.js";
-import { type Backup, type Manifest, readChain, refusal, type TableEntry } from "./manifest.js";
+import { type Manifest, refusal } from "./manifest.js";
 import type { QuotaInputs, Usage } from "./quota-plan.js";
 import { readQuotas } from "./settings.js";
+import { onlyTenant, openSnapshot, type SavedTable, type SnapshotOptions } from "./snapshot.js";
 import { QuotaTally, type Survey, surveyTable } from "./survey.js";
 import { type TableOptions, tableOptionsOf } from "./table-options.js";
 
-export interface Selection {
-  readonly folder: string;
-  /** Defaults to all tables. */
-  readonly tables: readonly string[] | undefined;
+export interface Selection extends SnapshotOptions {
+  /** Restores only this tenant's rows, and only the tables that have a tenant key. */
+  readonly tenant?: string | undefined;
   /** Maps old table names to new ones. */
   readonly names: ReadonlyMap<string, string>;
 }
 
-interface Target {
-  readonly entry: TableEntry;
+interface Target extends SavedTable {
   readonly options: TableOptions;
 }
 
 export interface TablePlan extends Target, Survey {}
 
 export interface RestorePlan {
-  readonly chain: readonly Backup[];
+  /** Set for a continuous backup. */
+  readonly atMs: number | undefined;
   readonly hash: Hash;
   readonly tables: readonly TablePlan[];
   readonly quotas: QuotaInputs;
@@ -45,15 +45,15 @@ export interface RestorePlan {
 
 /** Without a client, plans for an empty cluster. Throws the fault that the restore would meet. */
 export async function planRestore(client: Client | undefined, selection: Selection): Promise<RestorePlan> {
-  const chain = await readChain(selection.folder);
-  const manifest = chain.at(-1)?.manifest;
   const hash = await loadHash();
-  const targets = targetsOf(manifest?.tables ?? [], selection, hash);
+  const snapshot = await openSnapshot(selection, hash);
+  const targets = targetsOf(ofTenant(snapshot.tables, selection), selection, hash);
+  for (const target of targets) target.check?.();
   const notes = (["quotas", "publications"] as const)
-    .filter((what) => manifest?.[what] === undefined)
+    .filter((what) => snapshot[what] === undefined)
     .map((what) => `this backup does not record ${what}; set them up again if there were any`);
   const existing = client === undefined ? new Set<string>() : await checkCluster(client, targets, hash, notes);
-  const saved = manifest?.quotas ?? [];
+  const saved = snapshot.quotas ?? [];
   const inForce = client === undefined ? [] : await readQuotas(client);
   if (inForce === undefined && saved.length > 0)
     throw refusal("the backup has quotas, which cannot be set here: upgrade the cluster, and restore as an operator");
@@ -62,32 +62,42 @@ export async function planRestore(client: Client | undefined, selection: Selecti
   for (const target of targets) {
     const { entry, options } = target;
     const counters = [ofSaved.counter(entry.name, options), ofInForce.counter(options.name, options)];
-    const survey = await surveyTable(chain, target, hash, (row) => {
+    const survey = await surveyTable(target, hash, (row) => {
       for (const count of counters) count(row);
     });
     tables.push({ ...target, ...survey });
   }
   const names = new Map(targets.map(({ entry, options }) => [entry.name, options.name]));
-  const isWholeBackup = selection.tables === undefined;
+  const isWholeBackup = selection.tables === undefined && selection.tenant === undefined;
   const quotas = { saved, inForce: inForce ?? [], names, existing, usage: ofSaved.usage, isWholeBackup };
-  return { chain, hash, tables, quotas, charged: ofInForce.usage, publications: manifest?.publications ?? [], notes };
+  const { atMs, publications = [] } = snapshot;
+  return { atMs, hash, tables, quotas, charged: ofInForce.usage, publications, notes };
 }
 
-function targetsOf(all: readonly TableEntry[], { folder, tables, names }: Selection, hash: Hash): readonly Target[] {
-  const missing = tables?.find((name) => !all.some((entry) => entry.name === name));
-  if (missing !== undefined)
-    throw refusal(`${folder} contains no table ${missing}; it contains ${all.map(({ name }) => name).join(", ")}`);
-  const entries = all.filter(({ name }) => tables?.includes(name) ?? true);
+function ofTenant(saved: readonly SavedTable[], { tenant, tables, folder }: Selection): readonly SavedTable[] {
+  if (tenant === undefined) return saved;
+  const kept = saved.flatMap((table) => {
+    const { name, tenantKey } = table.entry;
+    if (tenantKey === undefined && tables !== undefined) throw refusal(`${name} has no tenant key in ${folder}`);
+    return tenantKey === undefined ? [] : onlyTenant(table, tenantKey, tenant);
+  });
+  if (kept.length === 0) throw refusal(`no table in ${folder} has a tenant key`);
+  return kept;
+}
+
+function targetsOf(saved: readonly SavedTable[], { names }: Selection, hash: Hash): readonly Target[] {
+  const entries = saved.map(({ entry }) => entry);
   const unknown = [...names.keys()].find((old) => !entries.some(({ name }) => name === old));
   if (unknown !== undefined) throw refusal(`--as ${unknown}=…: no table ${unknown} is restored`);
   const wanted = entries.map(({ name }) => names.get(name) ?? name);
   const twice = wanted.find((name, at) => wanted.indexOf(name) < at);
   if (twice !== undefined) throw refusal(`two tables would be restored as ${twice}: give them different names`);
-  return entries.map((entry) => {
+  return saved.map((table) => {
+    const { entry } = table;
     const options = tableOptionsOf(entry, names.get(entry.name) ?? entry.name, hash);
     const body = decodeBody("createTable", { ...options });
     const request = body.ok ? createTableRequest(body.value, hash) : body;
-    if (request.ok) return { entry, options };
+    if (request.ok) return { ...table, options };
     throw new FaultError({ ...request.fault, message: `table ${options.name}: ${request.fault.message}` });
   });
 }
@@ -138,6 +148,6 @@ function checkTableLimit(
 }
 
 /** How many of the table's unique indexes span fragments, and so have a hidden table. */
-export function hiddenTables({ entry, options }: Target): number {
+export function hiddenTables({ entry, options }: Pick<Target, "entry" | "options">): number {
   return options.fragments === 1 ? 0 : (entry.indexes ?? []).filter(({ unique }) => unique === "table").length;
 }

@@ -12,15 +12,13 @@ import { createRowCheck } from "../rows/row-check.js";
 import { readPages } from "../rows/row-reader.js";
 import { createRowWriter } from "../rows/row-writer.js";
 import type { IndexShape } from "../rows/unique-values.js";
-import { contentsOf, Digest, partsOf } from "./contents.js";
-import type { Backup } from "./manifest.js";
+import { Digest } from "./contents.js";
 import type { RateLimiter } from "./rate-limit.js";
 import { hiddenTables, type TablePlan } from "./restore-plan.js";
 import { pageRows, rowsFor } from "./take.js";
 
 export interface RestoreRun {
   readonly client: Client;
-  readonly chain: readonly Backup[];
   readonly hash: Hash;
   readonly pace: RateLimiter | undefined;
   readonly signal: AbortSignal | undefined;
@@ -43,7 +41,7 @@ export async function restoreTable(run: RestoreRun, plan: TablePlan): Promise<nu
   const expired = await createAndFill(run, plan, written);
   const { name } = plan.options;
   const found = new DigestsByExpiry(run.hash);
-  const options = { limit: rowsFor(plan.entry.rows, written.bytes, pageRows), deadlineMs };
+  const options = { limit: rowsFor(plan.rows, written.bytes, pageRows), deadlineMs };
   try {
     for await (const rows of readPages(run.client.table<object>(name), options, stallTimeoutMs)) {
       run.signal?.throwIfAborted();
@@ -83,10 +81,10 @@ async function createAndFill(run: RestoreRun, plan: TablePlan, written: DigestsB
   }
 }
 
-async function createTable({ client, chain }: RestoreRun, plan: TablePlan, isRetry: boolean): Promise<void> {
+async function createTable({ client }: RestoreRun, plan: TablePlan, isRetry: boolean): Promise<void> {
   const options = { ...plan.options, deadlineMs: createDeadlineMs, ...(isRetry && { ifAbsent: true }) };
   // A version that a client read from the original must not match a restored row, in any cluster.
-  const minVersion = versionAfterBackup(plan.entry.marks, Date.now() - (chain.at(-1)?.manifest.beganMs ?? 0));
+  const minVersion = versionAfterBackup([{ lsn: plan.lastLsn }], Date.now() - plan.lastLsnMs);
   try {
     await client.admin.createTable({ ...options, minVersion });
   } catch (error) {
@@ -115,7 +113,11 @@ export function violationNote({ options, violations }: TablePlan, index: string)
   return `unique index ${index} of ${options.name} is left out (${violations.get(index)}); correct the rows and create it again`;
 }
 
-async function writeRows(run: RestoreRun, { entry, options }: TablePlan, written: DigestsByExpiry): Promise<number> {
+async function writeRows(
+  run: RestoreRun,
+  { entry, options, contents }: TablePlan,
+  written: DigestsByExpiry,
+): Promise<number> {
   const { client, hash, signal } = run;
   const check = createRowCheck(options, hash, `the backup of ${entry.name}`);
   const map = await withRetries(() => loadFragmentMap(client, options, hash));
@@ -127,7 +129,7 @@ async function writeRows(run: RestoreRun, { entry, options }: TablePlan, written
   signal?.addEventListener("abort", abort);
   let number = 0;
   try {
-    for await (const block of contentsOf(partsOf(run.chain, entry.name))) {
+    for await (const block of contents()) {
       for (const row of block) {
         const bytes = written.add(row);
         await run.pace?.spend(bytes);

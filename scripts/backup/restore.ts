@@ -14,6 +14,8 @@ import { readPublications } from "./settings.js";
 export interface CheckOptions extends Selection {
   /** Receives warnings, such as deviations from the backup. */
   onWarning?(text: string): void;
+  /** Receives the time as of which a continuous backup is restored. */
+  onTime?(atMs: number): void;
 }
 
 export interface RestoreOptions extends CheckOptions {
@@ -42,6 +44,7 @@ export function checkBackup(folder: string, tables: readonly string[] | undefine
 /** Returns what `restoreBackup` would restore, or throws its fault. Without a client, assumes an empty cluster. */
 export async function checkRestore(client: Client | undefined, options: CheckOptions): Promise<readonly Restored[]> {
   const plan = await planRestore(client, options);
+  if (plan.atMs !== undefined) options.onTime?.(plan.atMs);
   const violations = plan.tables.flatMap((table) =>
     [...table.violations.keys()].map((index) => violationNote(table, index)),
   );
@@ -54,6 +57,7 @@ export async function checkRestore(client: Client | undefined, options: CheckOpt
 
 export async function restoreBackup(client: Client, options: RestoreOptions): Promise<readonly Restored[]> {
   const plan = await planRestore(client, options);
+  if (plan.atMs !== undefined) options.onTime?.(plan.atMs);
   const run = runOf(client, plan, options);
   for (const text of plan.notes) run.note(text);
   const restored: Restored[] = [];
@@ -80,10 +84,9 @@ async function keepCompleted(run: RestoreRun, plan: RestorePlan, restored: reado
   await restoreSettings(run, plan, names).catch(() => run.note(`quotas and publications of ${done} were not restored`));
 }
 
-function runOf(client: Client, { chain, hash }: RestorePlan, options: RestoreOptions): RestoreRun {
+function runOf(client: Client, { hash }: RestorePlan, options: RestoreOptions): RestoreRun {
   return {
     client,
-    chain,
     hash,
     pace: options.rateBytes === undefined ? undefined : createRateLimiter(options.rateBytes),
     signal: options.signal,
@@ -92,6 +95,6 @@ function runOf(client: Client, { chain, hash }: RestorePlan, options: RestoreOpt
   };
 }
 
-function resultOf({ entry, options }: TablePlan, expired: number): Restored {
-  return { table: entry.name, as: options.name, rows: entry.rows, digest: entry.digest, expired };
+function resultOf({ entry, options, rows, digest }: TablePlan, expired: number): Restored {
+  return { table: entry.name, as: options.name, rows, digest, expired };
 }

@@ -20,7 +20,12 @@ export async function readIndexes(client: Client, table: TableInfo): Promise<Non
   const states = hasUnique ? await ifSupported(() => client.cluster.indexes(table.name)) : undefined;
   return indexes
     .filter((index) => states?.find(({ name }) => name === index.name)?.state !== "refused")
-    .map(({ name, fields, unique }) => ({ name, fields: [...fields], unique }));
+    .map(({ name, fields, unique, caseInsensitive }) => ({
+      name,
+      fields: [...fields],
+      unique,
+      ...(caseInsensitive && { caseInsensitive }),
+    }));
 }
 
 /** Undefined if the cluster is too old for quotas, or this user may not list them. */

@@ -7,12 +7,15 @@ import type { Quota } from "../../src/quota/quota.js";
 import { type CheckedRow, createRowCheck } from "../rows/row-check.js";
 import { createSeenKeys } from "../rows/seen-keys.js";
 import { type IndexShape, uniqueValuesOf } from "../rows/unique-values.js";
-import { contentsOf, Digest, partsOf } from "./contents.js";
-import { type Backup, damaged, type TableEntry } from "./manifest.js";
+import { Digest } from "./contents.js";
+import { damaged } from "./manifest.js";
 import type { Usage } from "./quota-plan.js";
+import type { SavedTable } from "./snapshot.js";
 import type { TableOptions } from "./table-options.js";
 
 export interface Survey {
+  readonly rows: number;
+  readonly digest: string;
   /** Rows expired according to the local clock. The restore itself uses the cluster's clock. */
   readonly expired: number;
   /** Maps the name of each violated index to a description of the violation. */
@@ -38,8 +41,7 @@ export class QuotaTally {
 
 /** `onRow` is called for each row that has not expired. */
 export async function surveyTable(
-  chain: readonly Backup[],
-  { entry, options }: { readonly entry: TableEntry; readonly options: TableOptions },
+  { entry, options, expected, contents }: SavedTable & { readonly options: TableOptions },
   hash: Hash,
   onRow: (row: CheckedRow) => void,
 ): Promise<Survey> {
@@ -52,7 +54,7 @@ export async function surveyTable(
   const nowMs = Date.now();
   let expired = 0;
   let invalid: unknown;
-  for await (const block of contentsOf(partsOf(chain, entry.name)))
+  for await (const block of contents())
     for (const record of block) {
       digest.add(record);
       try {
@@ -64,13 +66,13 @@ export async function surveyTable(
         invalid ??= error;
       }
     }
-  if (digest.rows !== entry.rows || digest.text !== entry.digest)
+  if (expected !== undefined && (digest.rows !== expected.rows || digest.text !== expected.digest))
     throw damaged(
       entry.name,
-      `its files add up to ${digest.rows} rows with digest ${digest.text} instead of ${entry.rows} with ${entry.digest}`,
+      `its files add up to ${digest.rows} rows with digest ${digest.text} instead of ${expected.rows} with ${expected.digest}`,
     );
   if (invalid !== undefined) throw invalid;
-  return { expired, violations };
+  return { rows: digest.rows, digest: digest.text, expired, violations };
 }
 
 /** Limit on the values tracked for one unique index; their hashes take 2 GiB. */

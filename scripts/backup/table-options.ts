@@ -6,11 +6,11 @@ import type { Hash } from "../../src/kernel/hash.js";
 import { unpack } from "../../src/kernel/msgpack.js";
 import { fromBase64 } from "../../src/query/base64.js";
 import { decodeBound, decodeKey, type KeyedTable, positionOfBound } from "../../src/table/key.js";
-import { damaged, type TableEntry } from "./manifest.js";
+import { type Definition, damaged } from "./manifest.js";
 
 export type TableOptions = CreateTableOptions & KeyedTable & { readonly fragments: number };
 
-export function tableOptionsOf(entry: TableEntry, name: string, hash: Hash): TableOptions {
+export function tableOptionsOf(entry: Definition, name: string, hash: Hash): TableOptions {
   const { partitioning, replicas, fragments, ttlMs, tenantKey } = entry;
   const { partition, sort } = entry.key;
   const key = sort === undefined ? { partition } : { partition, sort };
@@ -21,7 +21,7 @@ export function tableOptionsOf(entry: TableEntry, name: string, hash: Hash): Tab
   return { ...options, splitAt, fragments: splitAt.length + 1 };
 }
 
-function boundsIn({ name, splitAt }: TableEntry): readonly unknown[] {
+function boundsIn({ name, splitAt }: Definition): readonly unknown[] {
   const bytes = fromBase64(splitAt);
   const bounds = bytes === undefined ? undefined : unpack(bytes);
   if (bounds?.ok !== true || !Array.isArray(bounds.value)) throw damaged(name, "its split keys cannot be read");

@@ -21,6 +21,7 @@ import { Feed, type FeedEnd } from "./feed.js";
 import {
   type Backup,
   backupFormat,
+  type Definition,
   type FileEntry,
   type Manifest,
   readChain,
@@ -63,7 +64,8 @@ export async function takeBackup(client: Client, options: BackupOptions): Promis
   try {
     for (const table of await chosen(client, options.tables))
       drafts.push(await begin(client, table, lastOf(before, table), options));
-    for (const draft of drafts) if (draft.last === undefined) await copyRows(client, draft, options, pace);
+    for (const draft of drafts)
+      if (draft.last === undefined) draft.files = await copyRows(client, draft.table, options, pace);
     // The feeds are still open and fail if a table is replaced, so definitions and rows belong to the same table.
     const defined: Defined[] = [];
     for (const draft of drafts) defined.push({ ...draft, definition: await definitionOf(client, draft.table) });
@@ -116,11 +118,6 @@ interface Draft {
   files: readonly FileEntry[];
 }
 
-type Definition = Pick<
-  TableEntry,
-  "name" | "partitioning" | "key" | "replicas" | "fragments" | "ttlMs" | "tenantKey" | "indexes" | "splitAt"
->;
-
 interface Defined extends Draft {
   readonly definition: Definition;
 }
@@ -149,7 +146,10 @@ async function begin(
   return { ...draft, last: undefined, feed: await Feed.open(client, table) };
 }
 
-async function settingsOf(client: Client, options: BackupOptions): Promise<Pick<Manifest, "quotas" | "publications">> {
+export async function settingsOf(
+  client: Client,
+  options: Pick<BackupOptions, "tables" | "onWarning">,
+): Promise<Pick<Manifest, "quotas" | "publications">> {
   const isChosen = (table: string): boolean => options.tables?.includes(table) ?? true;
   const quotas = (await readQuotas(client))
     ?.filter(({ keys }) => options.tables === undefined || keys.some((key) => isChosen(ownedKeys(key).table)))
@@ -170,23 +170,34 @@ function sinceOf(folder: string, { folder: last, manifest }: Backup): NonNullabl
   return { id: manifest.id, folder: relative(resolve(folder, ".."), last) };
 }
 
-async function copyRows(client: Client, draft: Draft, options: BackupOptions, pace: RateLimiter): Promise<void> {
-  const name = draft.table;
+interface CopyOptions {
+  readonly folder: string;
+  readonly signal?: AbortSignal;
+  onProgress?(rows: number): void;
+}
+
+export async function copyRows(
+  client: Client,
+  name: string,
+  options: CopyOptions,
+  pace: RateLimiter,
+): Promise<readonly FileEntry[]> {
   const writer = new RecordWriter(options.folder, name, "rows");
   let limit = firstRows;
   try {
     for (let cursor: string | null | undefined; cursor !== null; ) {
+      options.signal?.throwIfAborted();
       const { rows, cursor: next }: Page<object> = await pageOf(client, name, cursor, limit);
       const bytes = await writer.write(rows);
       limit = rowsFor(rows.length, bytes, limit);
-      options.onProgress(rows.length);
+      options.onProgress?.(rows.length);
       cursor = next;
       await pace.spend(bytes);
     }
   } finally {
     await writer.finish();
   }
-  draft.files = writer.files;
+  return writer.files;
 }
 
 /** Chooses the row limit of the next page from the size of the previous one. */
@@ -201,7 +212,7 @@ async function pageOf(client: Client, table: string, cursor: string | undefined,
   return withRetries(() => client.table<object>(table).page(options));
 }
 
-async function definitionOf(client: Client, name: string): Promise<Definition> {
+export async function definitionOf(client: Client, name: string): Promise<Definition> {
   const { table } = await withRetries(() => client.cluster.table(name));
   const { partitioning, key, replicas, ttlMs, tenantKey } = table;
   const fragments = await withRetries(() => client.cluster.fragments(name));

@@ -4,19 +4,25 @@ import { constants, setPriority } from "node:os";
 import type { Command } from "commander";
 import { type Client, connect, FaultError } from "../../cluster/client/index.js";
 import { fault } from "../../src/kernel/fault.js";
+import { timeText } from "../backup/continuous/coverage.js";
 import { type CheckOptions, checkRestore, type Restored, restoreBackup } from "../backup/restore.js";
-import { takeBackup } from "../backup/take.js";
+import { type BackupOptions, takeBackup } from "../backup/take.js";
 import { gather, listArgument } from "./arguments.js";
+import { backUpContinuously, forgetBackup, retention } from "./backup-continuous.js";
 import { UsageError } from "./failure.js";
 import { note, write, writeJson, writeTable } from "./output.js";
 import { type Progress, startProgress } from "./progress.js";
 import { acting, addressFor, type CommonOptions, positive, withClient, withCommonButDeadline } from "./session.js";
+import { atHelp, pastTime } from "./time-argument.js";
 
 const MiB = 1024 * 1024;
 const defaultRate = 8;
 
 interface BackupFlags extends CommonOptions {
-  readonly out: string;
+  readonly out?: string;
+  readonly continuous?: boolean;
+  readonly retention?: number;
+  readonly forget?: string;
   readonly tables?: string;
   readonly incremental?: boolean;
   readonly since?: string;
@@ -24,6 +30,8 @@ interface BackupFlags extends CommonOptions {
 }
 interface RestoreFlags extends CommonOptions {
   readonly from: string;
+  readonly at?: number;
+  readonly tenant?: string;
   readonly tables?: string;
   readonly as?: readonly string[];
   readonly check?: boolean;
@@ -33,16 +41,21 @@ interface RestoreFlags extends CommonOptions {
 
 export function addBackupCommands(program: Command): void {
   withCommonButDeadline(program.command("backup"))
-    .description("write a consistent online backup of all tables to a new folder")
-    .requiredOption("--out <folder>", "a new or empty folder")
+    .description("write a consistent online backup of all tables to a new folder, once or continuously")
+    .option("--out <folder>", "a new or empty folder, or that of the continuous backup to resume (required)")
     .option("--tables <names>", "comma-separated table names (default: all)")
     .option("--incremental", "only what changed after the backup named with --since")
     .option("--since <folder>", "base backup, which must be kept next to this one")
     .option("--rate <MiB>", `maximum read rate in MiB per second (default: ${defaultRate})`, positive("--rate"))
+    .option("--continuous", "record all changes until stopped, so that any time can be restored")
+    .option("--retention <duration>", "how far back --continuous can restore (default: as before, or 7d)", retention)
+    .option("--forget <name>", "only remove a continuous backup from doctor and the metrics; its folder is kept")
     .action(acting(backup));
   withCommonButDeadline(program.command("restore"))
     .description("restore tables from a backup and its base backups, then verify digests; the tables must not exist")
-    .requiredOption("--from <folder>", "the backup, full or incremental")
+    .requiredOption("--from <folder>", "the backup: full, incremental or continuous")
+    .option("--at <time>", atHelp, pastTime("--at"))
+    .option("--tenant <name>", "only this tenant's rows; to put them into the live tables, use: tenant restore")
     .option("--tables <names>", "comma-separated table names (default: all)")
     .option("--as <old=new>", "restore a table under another name; repeatable", gather)
     .option(
@@ -56,17 +69,32 @@ export function addBackupCommands(program: Command): void {
 }
 
 async function backup(flags: BackupFlags): Promise<void> {
+  const { out: folder, forget } = flags;
+  if (forget !== undefined && (folder ?? flags.continuous) !== undefined)
+    throw new UsageError("--forget takes no backup, so omit --out and --continuous");
+  if (forget !== undefined) return forgetBackup(flags, forget);
+  if (folder === undefined) throw new UsageError("required option '--out <folder>' not specified");
+  const tables = flags.tables === undefined ? undefined : listArgument(flags.tables);
+  const options = { folder, tables, rateBytes: (flags.rate ?? defaultRate) * MiB };
+  if (flags.continuous !== true) return backUpOnce(flags, options);
+  if ((flags.incremental ?? flags.since) !== undefined)
+    throw new UsageError("--continuous resumes by itself, so omit --incremental and --since");
+  return backUpContinuously(flags, { ...options, retentionMs: flags.retention });
+}
+
+async function backUpOnce(
+  flags: BackupFlags,
+  options: Pick<BackupOptions, "folder" | "tables" | "rateBytes">,
+): Promise<void> {
+  if (flags.retention !== undefined) throw new UsageError("--retention needs --continuous");
   if ((flags.incremental === true) !== (flags.since !== undefined))
     throw new UsageError("--incremental and --since FOLDER must be used together; FOLDER is the base backup");
-  const tables = flags.tables === undefined ? undefined : listArgument(flags.tables);
   const startedMs = performance.now();
   const manifest = await withProgress(flags, (onProgress) =>
     withClient(flags, (client) =>
       takeBackup(client, {
-        folder: flags.out,
-        tables,
+        ...options,
         since: flags.since,
-        rateBytes: (flags.rate ?? defaultRate) * MiB,
         onProgress,
         onWarning: note,
       }),
@@ -101,10 +129,15 @@ async function restore(flags: RestoreFlags): Promise<void> {
     notes.push(text);
     if (flags.json !== true) note(text);
   };
-  const options = { folder: flags.from, tables, names, onWarning };
+  let at: string | undefined;
+  const onTime = (atMs: number): void => {
+    at = timeText(atMs);
+  };
+  const options = { folder: flags.from, atMs: flags.at, tenant: flags.tenant, tables, names, onWarning, onTime };
   try {
     const isCheck = flags.check === true || flags.filesOnly === true;
-    await report(flags, await (isCheck ? runCheck : runRestore)(flags, options), notes);
+    const outcome = await (isCheck ? runCheck : runRestore)(flags, options);
+    await report(flags, outcome, notes, at);
   } catch (error) {
     if (!(error instanceof FaultError) || notes.length === 0) throw error;
     throw new FaultError(fault(error.code, error.message, { ...error.detail, notes }));
@@ -159,12 +192,18 @@ const verdicts = {
   cluster: "checked the files and the cluster: the backup can be restored there",
 } as const;
 
-async function report({ json }: RestoreFlags, { tables, scope }: Outcome, notes: readonly string[]): Promise<void> {
-  if (json === true) return writeJson({ checked: scope !== undefined, scope, tables, notes });
+async function report(
+  { json }: RestoreFlags,
+  { tables, scope }: Outcome,
+  notes: readonly string[],
+  at: string | undefined,
+): Promise<void> {
+  if (json === true) return writeJson({ checked: scope !== undefined, scope, at, tables, notes });
   await writeTable(
     ["TABLE", scope === undefined ? "RESTORED AS" : "CHECKED AS", "ROWS", "DIGEST (SAME)", "EXPIRED"],
     tables.map((line) => Object.values(line)),
   );
+  if (at !== undefined) await write(`as of ${at}\n`);
   if (scope !== undefined) await write(`${verdicts[scope]}\n`);
 }
 

@@ -67,8 +67,7 @@ export class JournalBuffer {
     const next = entryOf(record, this.table, this.detail);
     const size = next?.events.reduce((sum, event) => sum + sizeOf(event), eventBytes) ?? 0;
     if (!this.isEmpty && this.bytes + size > pageBytes) return false;
-    // Only a fragment's first record is stamped with the wall clock.
-    if (lsnBefore(record) === 0) this.createdMs = record.stampMs;
+    if (lsnBefore(record) === 0) this.createdMs = record.timeMs ?? null;
     if (next !== undefined) this.entries.push(next);
     this.bytes += size;
     return true;

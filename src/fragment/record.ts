@@ -3,7 +3,7 @@
 // - The last eight bytes are the XXH64 of the rest, and serve as both hash and checksum.
 // - A record contains effects, not conditions, so replaying the log over newer rows gives the same result.
 // - A tagged record stores its requests as sections (`sections.ts`) and marks changes of lock entries. Control records
-//   have neither, and are the same in all versions.
+//   have neither.
 // Row versions are `lsn * limits.recordWrites + index`. They increase and are never reused.
 
 import { limits } from "../config/limits.js";
@@ -55,7 +55,7 @@ export interface FragmentRecord {
   readonly lsn: number;
   /** The record's timestamp, by which request ids expire. */
   readonly stampMs: number;
-  /** When the primary built the record, for point-in-time restore. Set in data records from cluster version 3. */
+  /** When the record was built, for point-in-time restore. From version 3, in data and first records. */
   readonly timeMs?: number | undefined;
   /** `node/incarnation` of the primary. */
   readonly writer: string;

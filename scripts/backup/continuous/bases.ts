@@ -1,0 +1,96 @@
+// Copies tables in the background, one at a time, while their journals are being read.
+// A copy reads strongly, so it waits for the locks that were taken before the journal was opened. It may contain
+// anything written before it ended, and so serves only the times after all such writes.
+
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { type Client, FaultError } from "../../../cluster/client/index.js";
+import { type FileEntry, syncFolder } from "../manifest.js";
+import type { RateLimiter } from "../rate-limit.js";
+import { copyRows } from "../take.js";
+import { type Catalog, newFileName, type Span } from "./catalog.js";
+import type { ChangeWriter } from "./change-writer.js";
+import { needsBase } from "./coverage.js";
+import { removeFiles } from "./folder.js";
+
+interface Copy {
+  readonly span: Span;
+  readonly folder: string;
+  readonly files: readonly FileEntry[];
+}
+
+export class Bases {
+  /** The last error of the cluster, until a copy succeeds. */
+  problem: string | undefined;
+  private running: Promise<void> | undefined;
+  private readonly finished: Copy[] = [];
+  /** Spans with a copy that the catalog does not list yet. */
+  private readonly copied = new Set<Span>();
+  private failure: unknown;
+  private readonly stop = new AbortController();
+
+  constructor(
+    private readonly client: Client,
+    private readonly root: string,
+    private readonly catalog: Catalog,
+    private readonly changes: ChangeWriter,
+    private readonly pace: RateLimiter,
+  ) {}
+
+  /** Starts copying the tables that need it. No changes may be appended during the call. */
+  start(): void {
+    if (this.failure !== undefined) throw this.failure;
+    if (this.running !== undefined) return;
+    const due = this.catalog.spans.filter((span) => !this.copied.has(span) && needsBase(span, this.catalog));
+    const urgent = due.filter(({ bases }) => bases.length === 0);
+    const jobs = (urgent.length > 0 ? urgent : due.slice(0, 1)).map((span) => {
+      this.changes.endFile(span);
+      return { span, folder: newFileName(this.catalog, "rows") };
+    });
+    if (jobs.length === 0) this.problem = undefined;
+    this.running = this.copyAll(jobs)
+      .catch((error: unknown) => {
+        this.failure = error;
+      })
+      .finally(() => {
+        this.running = undefined;
+      });
+  }
+
+  /** Call before a pass. Returns a function that lists the finished copies, given the latest time after that pass. */
+  prepare(): (latestMs: number) => void {
+    const count = this.finished.length;
+    return (latestMs) => {
+      for (const { span, folder, files } of this.finished.splice(0, count)) {
+        span.bases.push({ fromMs: latestMs + 1, folder, files: [...files] });
+        this.copied.delete(span);
+      }
+    };
+  }
+
+  async close(): Promise<void> {
+    this.stop.abort();
+    await this.running;
+  }
+
+  private async copyAll(jobs: readonly Omit<Copy, "files">[]): Promise<void> {
+    const { signal } = this.stop;
+    for (const { span, folder } of jobs) {
+      if (span.end !== undefined) continue;
+      const path = join(this.root, folder);
+      try {
+        await mkdir(path);
+        const files = await copyRows(this.client, span.table, { folder: path, signal }, this.pace);
+        await syncFolder(path);
+        this.finished.push({ span, folder, files });
+        this.copied.add(span);
+        this.problem = undefined;
+      } catch (error) {
+        await removeFiles(this.root, [folder]);
+        if (signal.aborted) return;
+        if (!(error instanceof FaultError)) throw error;
+        if (span.end === undefined) this.problem = `${span.table} cannot be copied: ${error.message}`;
+      }
+    }
+  }
+}

@@ -1,0 +1,68 @@
+// Appends the changes of each table to its current file. A new process never appends to the files of an earlier one,
+// which may end with data that the catalog does not list.
+
+import { createHash, type Hash } from "node:crypto";
+import { constants } from "node:fs";
+import { open } from "node:fs/promises";
+import { join } from "node:path";
+import { changeOf } from "../../../actors/router/rows.js";
+import { type BackupRecord, blocksOf, fileBytes } from "../record-file.js";
+import { type Catalog, type ChangeFile, newFileName, type Span } from "./catalog.js";
+import type { TimedWrite } from "./commit-order.js";
+
+const blockRows = 1000;
+
+export class ChangeWriter {
+  private readonly current = new WeakMap<Span, { readonly file: ChangeFile; readonly hash: Hash }>();
+
+  constructor(
+    private readonly folder: string,
+    private readonly catalog: Catalog,
+  ) {}
+
+  /** Makes the next changes go to a new file. */
+  endFile(span: Span): void {
+    this.current.delete(span);
+  }
+
+  /** Resolves once the writes are on disk. Their times must not precede those of earlier calls. */
+  async append(span: Span, writes: readonly TimedWrite[]): Promise<void> {
+    const { file, hash } = this.current.get(span) ?? this.beginFile(span);
+    const flags = file.bytes === 0 ? "wx" : constants.O_WRONLY | constants.O_APPEND;
+    const handle = await open(join(this.folder, file.name), flags);
+    try {
+      for (let at = 0; at < writes.length; at += blockRows)
+        for (const { block, records } of blocksOf(recordsOf(span, writes.slice(at, at + blockRows)))) {
+          await handle.appendFile(block);
+          hash.update(block);
+          file.records += records;
+          file.bytes += block.length;
+        }
+      await handle.datasync();
+    } finally {
+      await handle.close();
+    }
+    file.sha256 = hash.copy().digest("hex");
+    if (file.bytes >= fileBytes) this.endFile(span);
+  }
+
+  private beginFile(span: Span) {
+    const name = newFileName(this.catalog, "changes");
+    const file = { name, fromMs: this.catalog.coveredMs, records: 0, bytes: 0, sha256: "" };
+    const begun = { file, hash: createHash("sha256") };
+    span.changes.push(file);
+    this.current.set(span, begun);
+    return begun;
+  }
+}
+
+function recordsOf({ table: name, definitions }: Span, writes: readonly TimedWrite[]): BackupRecord[] {
+  // Decoding a key does not depend on its declared types.
+  const partitioning = definitions[0]?.definition.partitioning ?? "hash";
+  const sort = definitions[0]?.definition.key.sort && { sort: "any" as const };
+  const table = { id: 0, name, partitioning, key: { partition: "any" as const, ...sort }, replicas: 0 };
+  return writes.map(({ position, version, document, timeMs }) => ({
+    ...changeOf(table, { lsn: 0, position, version, document: document ?? undefined }),
+    timeMs,
+  }));
+}

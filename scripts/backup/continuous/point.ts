@@ -1,0 +1,98 @@
+// Reconstructs the tables of a continuous backup as of a time: the latest usable copy of each table, overridden by the
+// last change of each row before that time.
+// Memory holds only keys and versions, and of those only one share at a time.
+
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Row } from "../../../cluster/client/index.js";
+import type { Hash } from "../../../src/kernel/hash.js";
+import { isRow, keyId } from "../contents.js";
+import { damaged } from "../manifest.js";
+import { type BackupRecord, readRecords } from "../record-file.js";
+import type { SavedTable, Snapshot } from "../snapshot.js";
+import { type Base, type Catalog, changesAfter, readCatalog, readSettings, type Span } from "./catalog.js";
+import { baseAt, inForceFrom, spansAt } from "./coverage.js";
+
+const changesPerShare = 4_000_000;
+const pollIntervalMs = 100;
+/** A backup whose catalog does not change for this long is taken to have stopped. */
+const stalledMs = 5000;
+const maxWaitMs = 30_000;
+
+/** `atMs` defaults to the latest time. */
+export async function snapshotAt(folder: string, read: Catalog, wantedMs: number | undefined, hash: Hash) {
+  const catalog = wantedMs === undefined ? read : await caughtUp(folder, read, wantedMs);
+  const atMs = wantedMs ?? catalog.coveredMs;
+  const tables = spansAt(catalog, atMs).map((span) => tableAt(folder, span, atMs, catalog, hash));
+  const [file] = inForceFrom(catalog.settings, atMs);
+  const settings = file === undefined ? {} : await readSettings(folder, file.name);
+  return {
+    atMs,
+    tables: tables.sort((a, b) => (a.entry.name < b.entry.name ? -1 : 1)),
+    ...settings,
+  } satisfies Snapshot;
+}
+
+/** A running backup is about a second behind, so a very recent time is worth waiting for. */
+async function caughtUp(folder: string, first: Catalog, atMs: number): Promise<Catalog> {
+  let catalog = first;
+  if (atMs > Date.now() + stalledMs || first.coveredMs < Date.now() - 2 * maxWaitMs) return catalog;
+  const startMs = performance.now();
+  for (let changedMs = startMs; catalog.coveredMs < atMs; ) {
+    if (performance.now() > Math.min(changedMs + stalledMs, startMs + maxWaitMs)) break;
+    await sleep(pollIntervalMs);
+    const next = (await readCatalog(folder)) ?? catalog;
+    if (next.coveredMs > catalog.coveredMs) changedMs = performance.now();
+    catalog = next;
+  }
+  return catalog;
+}
+
+function tableAt(folder: string, span: Span, atMs: number, { coveredMs }: Catalog, hash: Hash): SavedTable {
+  const [current] = inForceFrom(span.definitions, atMs);
+  if (current === undefined) throw damaged(folder, `it lacks the definition of ${span.table}`);
+  return {
+    entry: current.definition,
+    lastLsn: span.lastLsn,
+    lastLsnMs: span.end?.coveredMs ?? coveredMs,
+    check: () => void baseAt(span, atMs),
+    contents: () => contentsAt(folder, span, baseAt(span, atMs), atMs, hash),
+  };
+}
+
+export async function* contentsAt(
+  folder: string,
+  span: Span,
+  base: Base,
+  atMs: number,
+  hash: Hash,
+  perShare = changesPerShare,
+): AsyncGenerator<readonly Row<object>[]> {
+  const files = changesAfter(span, base).filter(({ fromMs }) => fromMs < atMs);
+  async function* changes(): AsyncGenerator<readonly BackupRecord[]> {
+    for (const file of files)
+      for await (const block of readRecords(folder, file, true)) yield block.filter(({ timeMs = 0 }) => timeMs < atMs);
+  }
+  const shares = Math.max(1, Math.ceil(files.reduce((sum, { records }) => sum + records, 0) / perShare));
+  for (let share = 0; share < shares; share++) {
+    const isInShare = (id: string): boolean => shares === 1 || hash.h32(Buffer.from(id, "latin1")) % shares === share;
+    const versions = new Map<string, number>();
+    for await (const block of changes())
+      for (const { key, version } of block) {
+        const id = keyId(key);
+        if (isInShare(id)) versions.set(id, Math.max(version, versions.get(id) ?? 0));
+      }
+    for (const file of base.files)
+      for await (const block of readRecords(join(folder, base.folder ?? ""), file))
+        yield block.filter(isRow).filter(({ key, version }) => {
+          const id = keyId(key);
+          if ((versions.get(id) ?? version) < version) throw damaged(file.name, "a row is newer than its last change");
+          return isInShare(id) && !versions.has(id);
+        });
+    for await (const block of changes())
+      yield block
+        .filter(({ key, version }) => versions.get(keyId(key)) === version)
+        .map(({ timeMs: _, ...record }) => record)
+        .filter(isRow);
+  }
+}

@@ -1,0 +1,120 @@
+// Moves the journals of a cluster into the folder of a continuous backup, one pass at a time.
+
+import { join } from "node:path";
+import type { Client } from "../../../cluster/client/index.js";
+import type { Hash } from "../../../src/kernel/hash.js";
+import { pack, unpack } from "../../../src/kernel/msgpack.js";
+import { watchPlaceOf } from "../../../src/query/cursor.js";
+import { damaged, writeChecked } from "../manifest.js";
+import type { RateLimiter } from "../rate-limit.js";
+import { Bases } from "./bases.js";
+import { type Catalog, catalogName, fileNames, newFileName, type Settings, writeCatalog } from "./catalog.js";
+import { ChangeWriter } from "./change-writer.js";
+import { CommitOrder, type PendingWrites, type TimedWrite } from "./commit-order.js";
+import { type Coverage, coverageOf, prune } from "./coverage.js";
+import { removeFiles } from "./folder.js";
+import { Journals } from "./journals.js";
+import { Spans } from "./spans.js";
+
+export interface RecorderOptions {
+  readonly client: Client;
+  readonly folder: string;
+  readonly catalog: Catalog;
+  readonly hash: Hash;
+  readonly pace: RateLimiter;
+  warn(text: string): void;
+}
+
+export class Recorder {
+  readonly journals: Journals;
+  readonly bases: Bases;
+  /** What the catalog on disk covers. */
+  coverage: Coverage;
+  private readonly order: CommitOrder;
+  private readonly spans: Spans;
+  private readonly changes: ChangeWriter;
+  private newSettings: { readonly fromMs: number; readonly settings: Settings } | undefined;
+
+  constructor(private readonly options: RecorderOptions) {
+    const { client, folder, catalog, pace, warn } = options;
+    this.order = new CommitOrder(pendingIn(catalog));
+    this.journals = new Journals(client, catalog, this.order, warn);
+    this.spans = new Spans(client, catalog);
+    this.changes = new ChangeWriter(folder, catalog);
+    this.bases = new Bases(client, folder, catalog, this.changes, pace);
+    this.coverage = coverageOf(catalog);
+  }
+
+  /** No write that has been read so far gets a later time. */
+  get latestMs(): number {
+    return this.order.latestMs;
+  }
+
+  /** May be called again after an error of the cluster. */
+  async pass(signal: AbortSignal): Promise<void> {
+    const { journals, order, bases } = this;
+    const listCopies = bases.prepare();
+    await journals.pass(signal);
+    const sources = [...journals.sources.values()].filter((source) => journals.isBackedUp(source));
+    await this.spans.update(sources, order.passMs);
+    listCopies(order.latestMs);
+  }
+
+  /** Stores the quotas and publications with the next checkpoint. */
+  setSettings(settings: Settings): void {
+    this.newSettings = { fromMs: this.order.passMs, settings };
+  }
+
+  /** Stores the writes whose time is final. Call it directly after a pass. After an error the recorder is unusable. */
+  async checkpoint(): Promise<void> {
+    const { folder, catalog } = this.options;
+    const { untilMs, writes } = this.order.release();
+    if (untilMs <= catalog.coveredMs) return;
+    await this.append(writes);
+    await this.saveSettings();
+    if (catalog.coveredMs === 0) catalog.oldestMs = untilMs;
+    catalog.coveredMs = untilMs;
+    catalog.positions = this.journals.positions();
+    catalog.pending = Buffer.from(pack(this.order.save())).toString("base64");
+    const before = fileNames(catalog);
+    prune(catalog);
+    await writeCatalog(folder, catalog);
+    this.coverage = coverageOf(catalog);
+    const kept = fileNames(catalog);
+    await removeFiles(
+      folder,
+      [...before].filter((name) => !kept.has(name)),
+    );
+  }
+
+  private async append(writes: readonly TimedWrite[]): Promise<void> {
+    const bySource = new Map<number, TimedWrite[]>();
+    for (const write of writes) {
+      if (!bySource.has(write.source)) bySource.set(write.source, []);
+      bySource.get(write.source)?.push(write);
+    }
+    for (const [source, span] of this.spans.open()) {
+      const own = bySource.get(source);
+      if (own !== undefined) await this.changes.append(span, own);
+      const place = watchPlaceOf(this.journals.sources.get(source)?.cursor, this.options.hash);
+      if (place.ok) span.lastLsn = Math.max(span.lastLsn, ...place.value.marks.map(({ lsn }) => lsn));
+    }
+  }
+
+  private async saveSettings(): Promise<void> {
+    const { newSettings, options } = this;
+    if (newSettings === undefined) return;
+    this.newSettings = undefined;
+    const name = newFileName(options.catalog, "settings");
+    await writeChecked(join(options.folder, name), newSettings.settings);
+    options.catalog.settings.push({ fromMs: newSettings.fromMs, name });
+  }
+}
+
+/** The catalog's checksum and format vouch for the shape. */
+function pendingIn({ pending }: Catalog): PendingWrites | undefined {
+  if (pending === null) return undefined;
+  const content = unpack(Buffer.from(pending, "base64"));
+  if (!content.ok) throw damaged(catalogName, "its pending writes cannot be read");
+  return content.value as PendingWrites;
+}

@@ -1,0 +1,74 @@
+// The slow work of a continuous backup: reports its progress to the cluster, and watches quotas and publications.
+// Neither delays the reading of the journals, and a failure of either is only retried.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Client, FaultError } from "../../../cluster/client/index.js";
+import { settingsOf } from "../take.js";
+import type { Catalog, Settings } from "./catalog.js";
+import type { Recorder } from "./recorder.js";
+
+const reportEveryMs = 10_000;
+/** A new gap or problem is reported after at most this long. */
+const checkEveryMs = 1000;
+const deadlineMs = 3000;
+
+export class Reporter {
+  /** What keeps the journals from being read. */
+  problem: string | undefined;
+  private refusal: string | undefined;
+
+  constructor(
+    private readonly client: Client,
+    private readonly catalog: Catalog,
+    private readonly recorder: Recorder,
+    private readonly warn: (text: string) => void,
+  ) {}
+
+  async reportRepeatedly(signal: AbortSignal): Promise<void> {
+    let last = { atMs: Number.NEGATIVE_INFINITY, state: "" };
+    while (await pause(checkEveryMs, signal)) {
+      const { gaps, coveredUntilMs } = this.recorder.coverage;
+      const isBehind = coveredUntilMs < this.catalog.coveredMs - reportEveryMs;
+      const state = [gaps.length, isBehind, (this.problem ?? this.recorder.bases.problem) === undefined].join();
+      if (state === last.state && performance.now() < last.atMs + reportEveryMs) continue;
+      if (await this.report()) last = { atMs: performance.now(), state };
+    }
+  }
+
+  /** Returns whether the cluster has stored the report. */
+  async report(): Promise<boolean> {
+    const { coverage, bases } = this.recorder;
+    const problem = this.problem ?? bases.problem;
+    if (coverage.coveredUntilMs === 0) return false;
+    try {
+      await this.client.admin.reportBackup({
+        name: this.catalog.name,
+        ...coverage,
+        ...(problem && { problem }),
+        deadlineMs,
+      });
+      return true;
+    } catch (error) {
+      if (!(error instanceof FaultError)) throw error;
+      if (error.retry === "no" && error.message !== this.refusal)
+        this.warn(`doctor cannot see this backup: ${error.message}`);
+      this.refusal = error.message;
+      return false;
+    }
+  }
+
+  async watchSettings(saved: Settings, signal: AbortSignal): Promise<void> {
+    let known = saved;
+    do {
+      const read = await settingsOf(this.client, { tables: this.catalog.tables ?? undefined }).catch(() => known);
+      const now = { quotas: read.quotas ?? known.quotas, publications: read.publications ?? known.publications };
+      if (JSON.stringify(now) !== JSON.stringify(known)) this.recorder.setSettings(now);
+      known = now;
+    } while (await pause(reportEveryMs, signal));
+  }
+}
+
+/** Returns false, early, once the signal is aborted. */
+export function pause(ms: number, signal: AbortSignal): Promise<boolean> {
+  return sleep(Math.max(0, ms), true, { signal }).catch(() => false);
+}

@@ -1,0 +1,154 @@
+// Runs a continuous backup until it is stopped. Errors of the cluster are retried for as long as it takes. An error of
+// the folder ends the run, and leaves the last checkpoint intact.
+
+import { type Client, FaultError } from "../../../cluster/client/index.js";
+import type { JournalTables } from "../../../cluster/client/journal.js";
+import { loadHash } from "../../../cluster/platform/hash.js";
+import { withRetries } from "../../rows/retry.js";
+import { createRateLimiter } from "../rate-limit.js";
+import { readSettings } from "./catalog.js";
+import type { Coverage } from "./coverage.js";
+import { explainWriteError, type FolderOptions, lockBackup, openCatalog } from "./folder.js";
+import { Recorder } from "./recorder.js";
+import { pause, Reporter } from "./reporter.js";
+
+export interface ContinuousOptions extends FolderOptions {
+  /** Limits the copies of tables. Changes are read as fast as they arrive. */
+  readonly rateBytes: number;
+  /** Ends the backup, once it covers the writes that were acknowledged before. */
+  readonly signal: AbortSignal;
+  /** Called after each checkpoint at which every table can be restored. */
+  onCovered?(coverage: Coverage): void;
+  onWarning?(text: string): void;
+}
+
+const checkpointEveryMs = 1000;
+const minPauseMs = 20;
+const retryAfterMs = 500;
+/** Nodes keep 128 records of a fragment in memory. Passes are spaced so that they rarely need older ones. */
+const recordsPerPass = 48;
+const stopTimeoutMs = 10_000;
+/** Shorter interruptions, such as a failover, are not worth reporting. */
+const quietMs = 5000;
+
+export async function runContinuousBackup(client: Client, options: ContinuousOptions): Promise<Coverage> {
+  try {
+    const cluster = await identifyCluster(client);
+    const unlock = await lockBackup(options.folder);
+    try {
+      return await record(client, options, cluster);
+    } finally {
+      await unlock();
+    }
+  } catch (error) {
+    throw explainWriteError(error, options.folder);
+  }
+}
+
+async function identifyCluster({ admin }: Client): Promise<JournalTables> {
+  try {
+    return await withRetries(() => admin.journalTables());
+  } catch (error) {
+    if (!(error instanceof FaultError) || error.code !== "UNKNOWN_OPERATION") throw error;
+    throw new FaultError({
+      code: "NOT_POSSIBLE",
+      message: "a continuous backup needs Foreshard 0.3: upgrade all hosts",
+    });
+  }
+}
+
+async function record(client: Client, options: ContinuousOptions, cluster: JournalTables): Promise<Coverage> {
+  const { folder } = options;
+  const warn = (text: string): void => options.onWarning?.(text);
+  const catalog = await openCatalog(options, cluster);
+  const lastSettings = catalog.settings.at(-1);
+  const settings = lastSettings === undefined ? {} : await readSettings(folder, lastSettings.name);
+  const pace = createRateLimiter(options.rateBytes);
+  const recorder = new Recorder({ client, folder, catalog, hash: await loadHash(), pace, warn });
+  const reporter = new Reporter(client, catalog, recorder, warn);
+  const ending = new AbortController();
+  const reporting = reporter.reportRepeatedly(ending.signal);
+  void reporter.watchSettings(settings, ending.signal);
+  const loop = new Loop(recorder, reporter, options, () => catalog.coveredMs);
+  try {
+    await loop.follow();
+    await recorder.bases.close();
+    await loop.catchUp();
+    reporter.problem = "the backup was stopped";
+    return recorder.coverage;
+  } catch (error) {
+    const explained = explainWriteError(error, folder);
+    reporter.problem = `the backup has failed: ${explained instanceof Error ? explained.message : explained}`;
+    throw explained;
+  } finally {
+    ending.abort();
+    await Promise.all([recorder.bases.close(), reporting]);
+    if (!loop.isOtherCluster) await reporter.report();
+  }
+}
+
+class Loop {
+  isOtherCluster = false;
+
+  constructor(
+    private readonly recorder: Recorder,
+    private readonly reporter: Reporter,
+    private readonly options: ContinuousOptions,
+    private readonly coveredMs: () => number,
+  ) {}
+
+  async follow(): Promise<void> {
+    const { recorder, options } = this;
+    const { signal } = options;
+    let pauseMs = checkpointEveryMs / 4;
+    for (let dueMs = 0; await this.pass(signal); await pause(Math.min(pauseMs, dueMs - performance.now()), signal)) {
+      const factor = Math.min(2, recordsPerPass / Math.max(1, recorder.journals.busiest));
+      pauseMs = Math.min(checkpointEveryMs, Math.max(minPauseMs, pauseMs * factor));
+      if (performance.now() < dueMs - minPauseMs) continue;
+      // A second pass makes the times of the first one final.
+      if (!(await this.pass(signal))) return;
+      await recorder.checkpoint();
+      recorder.bases.start();
+      if (recorder.coverage.coveredUntilMs === this.coveredMs()) options.onCovered?.(recorder.coverage);
+      dueMs = performance.now() + checkpointEveryMs;
+    }
+  }
+
+  async catchUp(): Promise<void> {
+    const late = new AbortController();
+    const timer = setTimeout(() => late.abort(), stopTimeoutMs);
+    try {
+      // The first pass lists finished copies, whose first time is just after the latest write.
+      for (let goalMs: number | undefined; await this.pass(late.signal); await pause(minPauseMs, late.signal)) {
+        goalMs ??= this.recorder.latestMs + 1;
+        await this.recorder.checkpoint();
+        if (this.coveredMs() >= goalMs) return;
+      }
+      this.options.onWarning?.("the cluster did not answer in time, so the last writes are not in the backup yet");
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  /** Retries until a pass is complete. Returns false if the signal is aborted first. */
+  private async pass(signal: AbortSignal): Promise<boolean> {
+    const { recorder, reporter, options } = this;
+    for (const startMs = performance.now(); !signal.aborted; await pause(retryAfterMs, signal)) {
+      try {
+        await recorder.pass(signal);
+        if (reporter.problem !== undefined) options.onWarning?.("the backup continues");
+        reporter.problem = undefined;
+        return true;
+      } catch (error) {
+        if (signal.aborted) break;
+        if (!(error instanceof FaultError)) throw error;
+        this.isOtherCluster = error.detail.isOtherCluster === true;
+        if (this.isOtherCluster || error.code === "FORBIDDEN") throw error;
+        if (performance.now() < startMs + quietMs) continue;
+        if (reporter.problem === undefined) options.onWarning?.(`the backup is waiting: ${error.message}`);
+        reporter.problem = error.message;
+      }
+    }
+    return false;
+  }
+}

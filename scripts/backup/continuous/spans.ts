@@ -1,0 +1,67 @@
+// Keeps the spans of the catalog in step with the sources and with the definitions of their tables.
+
+import { isDeepStrictEqual } from "node:util";
+import type { Client } from "../../../cluster/client/index.js";
+import type { Definition } from "../manifest.js";
+import { definitionOf } from "../take.js";
+import type { Catalog, Span } from "./catalog.js";
+import type { Source } from "./journals.js";
+
+/** The list of tables does not show that a unique index was refused, so such tables are described again. */
+const describeEveryMs = 60_000;
+
+export class Spans {
+  private readonly described = new WeakMap<Source, string>();
+
+  constructor(
+    private readonly client: Client,
+    private readonly catalog: Catalog,
+  ) {}
+
+  open(): ReadonlyMap<number, Span> {
+    return new Map(this.catalog.spans.filter(({ end }) => end === undefined).map((span) => [span.source, span]));
+  }
+
+  /** Call after a pass that ended at `passMs`, with the sources that are backed up. Changes nothing if it throws. */
+  async update(sources: readonly Source[], passMs: number): Promise<void> {
+    const changed = new Map<Source, Definition>();
+    for (const source of sources)
+      if (this.described.get(source) !== summaryOf(source, passMs))
+        changed.set(source, await definitionOf(this.client, source.name));
+    const open = this.open();
+    for (const [source, definition] of changed) {
+      const { definitions } = open.get(source.source) ?? this.begin(source, passMs);
+      if (!isSame(definitions.at(-1)?.definition, definition)) definitions.push({ fromMs: passMs, definition });
+      this.described.set(source, summaryOf(source, passMs));
+    }
+    const current = new Set(sources.map(({ source }) => source));
+    for (const span of open.values()) if (!current.has(span.source)) this.end(span, passMs);
+  }
+
+  private begin({ name: table, source, origin, createdMs }: Source, passMs: number): Span {
+    const { coveredMs, spans } = this.catalog;
+    const freeMs = spans.findLast((span) => span.table === table)?.end?.atMs ?? 0;
+    const beganMs = Math.max(coveredMs, freeMs, origin === "created" ? Math.min(createdMs ?? passMs, passMs) : 0);
+    const bases = origin === "created" ? [{ fromMs: beganMs, folder: null, files: [] }] : [];
+    const span = { table, source, origin, beganMs, lastLsn: 0, definitions: [], bases, changes: [] };
+    spans.push(span);
+    return span;
+  }
+
+  private end(span: Span, passMs: number): void {
+    const { coveredMs, spans } = this.catalog;
+    const next = spans.find((other) => other !== span && other.table === span.table && other.end === undefined);
+    span.end = { coveredMs, atMs: next?.beganMs ?? passMs };
+  }
+}
+
+function summaryOf({ info }: Source, passMs: number): string {
+  const hasUnique = info?.indexes?.some(({ unique }) => unique !== null) === true;
+  return JSON.stringify([{ ...info, fragments: 0, serving: 0 }, hasUnique && Math.floor(passMs / describeEveryMs)]);
+}
+
+/** Splits and merges alone do not count, because they would add definitions all the time. */
+function isSame(before: Definition | undefined, now: Definition): boolean {
+  const withoutLayout = (definition: Definition | undefined) => ({ ...definition, fragments: 0, splitAt: "" });
+  return isDeepStrictEqual(withoutLayout(before), withoutLayout(now));
+}

@@ -1,0 +1,78 @@
+// Presents an ordinary backup, or a continuous one as of some time, in the one form that restores read.
+
+import type { Row } from "../../cluster/client/index.js";
+import type { Hash } from "../../src/kernel/hash.js";
+import type { TenantKey } from "../../src/table/table.js";
+import { tenantOfKey } from "../../src/table/tenant.js";
+import { contentsOf, partsOf } from "./contents.js";
+import { readCatalog } from "./continuous/catalog.js";
+import { timeText } from "./continuous/coverage.js";
+import { snapshotAt } from "./continuous/point.js";
+import { type Definition, type Manifest, readChain, refusal } from "./manifest.js";
+
+export interface SavedTable {
+  readonly entry: Definition;
+  /** The highest LSN that the original is known to have had, and when. */
+  readonly lastLsn: number;
+  readonly lastLsnMs: number;
+  /** The number of rows and their digest, if the backup records them. */
+  readonly expected?: { readonly rows: number; readonly digest: string } | undefined;
+  /** Throws if the table cannot be restored as of the snapshot's time. */
+  check?(): void;
+  /** Yields the rows in blocks. Damage may be detected only at the end. */
+  contents(): AsyncIterable<readonly Row<object>[]>;
+}
+
+export interface Snapshot extends Pick<Manifest, "quotas" | "publications"> {
+  /** Set for a continuous backup. */
+  readonly atMs?: number;
+  readonly tables: readonly SavedTable[];
+}
+
+export interface SnapshotOptions {
+  readonly folder: string;
+  /** For a continuous backup; defaults to its latest time. */
+  readonly atMs?: number | undefined;
+  /** Defaults to all tables. */
+  readonly tables: readonly string[] | undefined;
+}
+
+/** Returns only the selected tables. */
+export async function openSnapshot({ folder, atMs, tables }: SnapshotOptions, hash: Hash): Promise<Snapshot> {
+  const catalog = await readCatalog(folder);
+  const whole: Snapshot = catalog
+    ? await snapshotAt(folder, catalog, atMs, hash)
+    : await ordinarySnapshot(folder, atMs);
+  const names = whole.tables.map(({ entry }) => entry.name);
+  const missing = tables?.find((name) => !names.includes(name));
+  const when = whole.atMs === undefined ? "" : ` as of ${timeText(whole.atMs)}`;
+  if (missing !== undefined)
+    throw refusal(`${folder} contains no table ${missing}${when}; it contains ${names.join(", ") || "none"}`);
+  return { ...whole, tables: whole.tables.filter(({ entry }) => tables?.includes(entry.name) ?? true) };
+}
+
+async function ordinarySnapshot(folder: string, atMs: number | undefined): Promise<Snapshot> {
+  const chain = await readChain(folder);
+  const { tables = [], beganMs = 0, cut, quotas, publications } = chain.at(-1)?.manifest ?? {};
+  if (atMs !== undefined)
+    throw refusal(`${folder} is not a continuous backup and holds only ${timeText(cut?.toMs ?? 0)}: omit --at`);
+  const saved = tables.map((entry) => ({
+    entry,
+    lastLsn: Math.max(0, ...entry.marks.map(({ lsn }) => lsn)),
+    lastLsnMs: beganMs,
+    expected: entry,
+    contents: () => contentsOf(partsOf(chain, entry.name)),
+  }));
+  return { tables: saved, quotas, publications };
+}
+
+export function onlyTenant(table: SavedTable, tenantKey: TenantKey, tenant: string): SavedTable {
+  return {
+    ...table,
+    expected: undefined,
+    async *contents() {
+      for await (const block of table.contents())
+        yield block.filter(({ key }) => tenantOfKey(tenantKey, key) === tenant);
+    },
+  };
+}
