@@ -65,7 +65,7 @@ export class Backups {
       for (const tenant of run.tenants) {
         const reads = tables.flatMap(({ id }, at) => readsOfScan(tenant, id, rows[at] ?? []));
         run.recordEach(tenant, reads, { label: `restore of ${name}`, startMs, endMs, restoredMs: run.now() });
-        this.checkAtomicity(name, tenant, reads);
+        checkAtomicity(run, name, tenant, reads);
       }
     } catch (error) {
       run.expect("backups", false, () => `the restore of ${name} failed: ${error}`);
@@ -73,16 +73,14 @@ export class Backups {
     for (const table of tables)
       await run.administer(() => run.db.admin.dropTable(table.name + suffix), "UNKNOWN_TABLE");
   }
+}
 
-  /**
-   * Checks that a backup containing one write of a transaction has no older version of the transaction's other rows.
-   */
-  private checkAtomicity(name: string, { history }: Tenant, reads: readonly Read[]): void {
-    const writers = new Map(history.flatMap((write) => write.steps.map((step) => [stampOf(step), write] as const)));
-    const restored = new Map(reads.map((read) => [rowId(read), read.row && writers.get(read.row.doc.stamp)]));
-    const torn = [...new Set(restored.values())].find((write) =>
-      write?.steps.some((step) => step.op !== "check" && (restored.get(rowId(step)) ?? write).endMs < write.startMs),
-    );
-    this.run.expect("backups", !torn, () => `${name} has a part of ${torn && describeOperation(torn)}`);
-  }
+/** Checks that a backup containing one write of a transaction has no older version of the transaction's other rows. */
+export function checkAtomicity(run: Run, name: string, { history }: Tenant, reads: readonly Read[]): void {
+  const writers = new Map(history.flatMap((write) => write.steps.map((step) => [stampOf(step), write] as const)));
+  const restored = new Map(reads.map((read) => [rowId(read), read.row && writers.get(read.row.doc.stamp)]));
+  const torn = [...new Set(restored.values())].find((write) =>
+    write?.steps.some((step) => step.op !== "check" && (restored.get(rowId(step)) ?? write).endMs < write.startMs),
+  );
+  run.expect("backups", !torn, () => `${name} has a part of ${torn && describeOperation(torn)}`);
 }

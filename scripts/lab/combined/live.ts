@@ -36,9 +36,9 @@ export async function liveEnvironment(cleanup: Cleanup, cluster: LiveCluster, lo
   cleanup.later(close);
   const plain = await openQueryClient(login);
   cleanup.later(() => plain.close());
-  const command = async (...args: readonly string[]): Promise<void> => {
+  const command = (...args: readonly string[]) => {
     const env = { ...process.env, FORESHARD_URL: cluster.ready.natsUrl };
-    await promisify(execFile)(process.execPath, [cli, ...args], { env, timeout: commandTimeoutMs });
+    return promisify(execFile)(process.execPath, [cli, ...args], { env, timeout: commandTimeoutMs });
   };
   return {
     skewMs: 1500,
@@ -66,15 +66,32 @@ export async function liveEnvironment(cleanup: Cleanup, cluster: LiveCluster, lo
       cleanup.later(session.exit);
       return { ...session, id };
     },
-    backup(name, tables, since) {
+    async backup(name, tables, since) {
       const incremental = since === undefined ? [] : ["--incremental", "--since", join(folder, since)];
-      return command("backup", "--out", join(folder, name), "--tables", tables.join(), ...incremental);
+      await command("backup", "--out", join(folder, name), "--tables", tables.join(), ...incremental);
     },
-    async restore(name, newNames) {
+    backUpContinuously(name) {
+      const running = command("backup", "--continuous", "--out", join(folder, name));
+      const ended = running.then(
+        () => undefined,
+        (error: { readonly signal?: unknown }) => (error.signal == null ? error : undefined),
+      );
+      cleanup.later(async () => void running.child.kill("SIGKILL"));
+      return {
+        async stop(isAbrupt) {
+          running.child.kill(isAbrupt ? "SIGKILL" : "SIGTERM");
+          const error = await ended;
+          if (error !== undefined) throw error;
+        },
+      };
+    },
+    backupFolder: (name) => join(folder, name),
+    async restore(name, newNames, atMs) {
       const args = [
         "restore",
         "--from",
         join(folder, name),
+        ...(atMs === undefined ? [] : ["--at", String(atMs), "--tables", [...newNames.keys()].join()]),
         ...[...newNames].flatMap((pair) => ["--as", pair.join("=")]),
       ];
       await command(...args, "--check");

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Publisher } from "../../../cluster/changes/publisher.js";
 import { initialMetadata } from "../../../cluster/changes/setup.js";
 import { createClient } from "../../../cluster/client/client.js";
+import { runContinuousBackup } from "../../../scripts/backup/continuous/run.js";
 import { checkRestore, restoreBackup } from "../../../scripts/backup/restore.js";
 import { takeBackup } from "../../../scripts/backup/take.js";
 import type { Environment, FeedEntry } from "../../../scripts/lab/combined/environment.js";
@@ -142,7 +143,7 @@ function smallLimits(random: Random): object {
 }
 
 function readsLog(features: readonly Feature[]): boolean {
-  return features.some((feature) => ["watch", "publish", "backup"].includes(feature));
+  return features.some((feature) => ["watch", "publish", "backup", "pitr"].includes(feature));
 }
 
 function profileFor(seed: number, features: readonly Feature[]): Profile {
@@ -151,7 +152,7 @@ function profileFor(seed: number, features: readonly Feature[]): Profile {
   const profile = profileOf(seed);
   // The workload makes its own load, splits and merges.
   const excluded: FaultKind[] = ["overload", "split", "merge", "flipBit"];
-  if (features.includes("ttl")) excluded.push("wallJump");
+  if (features.includes("ttl") || features.includes("pitr")) excluded.push("wallJump");
   if (readsLog(features)) excluded.push("trimHead");
   if (!features.includes("move")) excluded.push("move", "copyOnWrite", "moveCrash");
   const everyS = new Map([...profile.everyS].filter(([kind]) => !excluded.includes(kind)));
@@ -184,9 +185,28 @@ function environment(world: World, sessions: Sessions, profile: Profile, folder:
       const place = { folder: join(folder, name), since: since && join(folder, since) };
       await takeBackup(client, { ...place, tables, rateBytes: 64 * 1024, onProgress: nothing });
     },
-    async restore(name, names) {
-      await checkRestore(client, { folder: join(folder, name), tables: undefined, names });
-      await restoreBackup(client, { folder: join(folder, name), tables: undefined, names, onProgress: nothing });
+    backUpContinuously(name) {
+      const stop = new AbortController();
+      const options = { folder: join(folder, name), tables: undefined, retentionMs: 3_600_000, rateBytes: 64 * 1024 };
+      const running = runContinuousBackup(client, { ...options, signal: stop.signal });
+      running.catch(nothing);
+      return {
+        async stop() {
+          stop.abort();
+          await running;
+        },
+      };
+    },
+    backupFolder: (name) => join(folder, name),
+    async restore(name, names, atMs) {
+      const selection = {
+        folder: join(folder, name),
+        tables: atMs === undefined ? undefined : [...names.keys()],
+        names,
+        atMs,
+      };
+      await checkRestore(client, selection);
+      await restoreBackup(client, { ...selection, onProgress: nothing });
     },
     async publish(table) {
       const stream = new MemoryStream(await initialMetadata(client, { table, past: false, before: false }));

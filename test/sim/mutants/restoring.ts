@@ -1,0 +1,31 @@
+// Bugs in the journal from which a continuous backup derives commit times.
+
+import { decodeJournalPage, type JournalEntry } from "../../../src/fragment/journal.js";
+import { pack } from "../../../src/kernel/msgpack.js";
+import { type Mutant, onEffects, replied } from "./tools.js";
+
+export const restoring: readonly Mutant[] = [
+  {
+    name: "tornRestore",
+    what: "a continuous backup dates each part of a transaction by its own fragment, so a restore can cut it",
+    features: ["transactions", "pitr"],
+    tamper: onJournal((entry) => ({ ...entry, events: entry.events.filter(([kind]) => kind === "row") })),
+  },
+  {
+    name: "restoreKeepsDeletedRows",
+    what: "a continuous backup misses deletions",
+    features: ["pitr"],
+    tamper: onJournal((entry) => ({ ...entry, events: entry.events.filter((event) => event.at(3) !== null) })),
+  },
+];
+
+function onJournal(change: (entry: JournalEntry) => JournalEntry): NonNullable<Mutant["tamper"]> {
+  const changePage = (bytes: Uint8Array): Uint8Array => {
+    const page = decodeJournalPage(bytes);
+    return page.ok ? pack({ ...page.value, entries: page.value.entries.map(change) }) : bytes;
+  };
+  return onEffects(
+    "router",
+    replied((body) => (Array.isArray(body.pages) ? { ...body, pages: body.pages.map(changePage) } : body)),
+  );
+}
