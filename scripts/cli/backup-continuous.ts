@@ -45,6 +45,8 @@ export async function backUpContinuously(flags: CommonOptions, options: Omit<Con
 function announce({ json }: CommonOptions, state: string, folder: string, coverage: Coverage): Promise<void> {
   if (json === true) return writeJson({ state, folder, ...coverage });
   const { oldestMs, coveredUntilMs, gaps } = coverage;
+  if (state === "stopped" && oldestMs === coveredUntilMs)
+    return write(`stopped before all tables were copied; the same command resumes the backup\n`);
   const until = state === "running" ? "on" : `to ${timeText(coveredUntilMs)}`;
   const except = gaps.length === 0 ? "" : ", except in the gaps that foreshard doctor lists";
   return write(`${state}: ${folder} can restore any time from ${timeText(oldestMs)} ${until}${except}\n`);
