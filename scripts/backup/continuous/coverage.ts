@@ -15,8 +15,9 @@ export interface Coverage {
 const minChangeBytes = 64 * 1024 * 1024;
 
 /** The period for which all tables can be restored. It ends where a table still lacks its copy. */
-export function coverageOf({ spans, oldestMs, coveredMs }: Catalog): Coverage {
-  const lacking = spans.filter((span) => span.end === undefined && firstTimeOf(span) > coveredMs);
+export function coverageOf(catalog: Catalog): Coverage {
+  const { spans, oldestMs, coveredMs } = catalog;
+  const lacking = spansWithoutCopy(catalog);
   const coveredUntilMs = Math.min(coveredMs, ...lacking.map(({ beganMs }) => Math.max(beganMs, oldestMs)));
   const unknown = (origin: Span["origin"]) =>
     spans
@@ -25,6 +26,11 @@ export function coverageOf({ spans, oldestMs, coveredMs }: Catalog): Coverage {
       .filter(({ toMs }) => toMs > oldestMs);
   const firstMs = Math.max(oldestMs, ...unknown("start").map(({ toMs }) => toMs));
   return { oldestMs: Math.min(firstMs, coveredUntilMs), coveredUntilMs, gaps: joined(unknown("gap")) };
+}
+
+/** The tables that cannot be restored as of the latest time, because their copy is not complete. */
+export function spansWithoutCopy({ spans, coveredMs }: Catalog): readonly Span[] {
+  return spans.filter((span) => span.end === undefined && firstTimeOf(span) > coveredMs);
 }
 
 function firstTimeOf({ bases }: Span): number {

@@ -6,8 +6,8 @@ import type { JournalTables } from "../../../cluster/client/journal.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
 import { withRetries } from "../../rows/retry.js";
 import { createRateLimiter } from "../rate-limit.js";
-import { readSettings } from "./catalog.js";
-import type { Coverage } from "./coverage.js";
+import { type Catalog, readSettings } from "./catalog.js";
+import { type Coverage, spansWithoutCopy } from "./coverage.js";
 import { explainWriteError, type FolderOptions, lockBackup, openCatalog } from "./folder.js";
 import { Recorder } from "./recorder.js";
 import { pause, Reporter } from "./reporter.js";
@@ -69,7 +69,7 @@ async function record(client: Client, options: ContinuousOptions, cluster: Journ
   const ending = new AbortController();
   const reporting = reporter.reportRepeatedly(ending.signal);
   void reporter.watchSettings(settings, ending.signal);
-  const loop = new Loop(recorder, reporter, options, () => catalog.coveredMs);
+  const loop = new Loop(recorder, reporter, options, catalog);
   try {
     await loop.follow();
     await recorder.bases.close();
@@ -94,11 +94,11 @@ class Loop {
     private readonly recorder: Recorder,
     private readonly reporter: Reporter,
     private readonly options: ContinuousOptions,
-    private readonly coveredMs: () => number,
+    private readonly catalog: Catalog,
   ) {}
 
   async follow(): Promise<void> {
-    const { recorder, options } = this;
+    const { recorder, options, catalog } = this;
     const { signal } = options;
     let pauseMs = checkpointEveryMs / 4;
     for (let dueMs = 0; await this.pass(signal); await pause(Math.min(pauseMs, dueMs - performance.now()), signal)) {
@@ -109,7 +109,7 @@ class Loop {
       if (!(await this.pass(signal))) return;
       await recorder.checkpoint();
       recorder.bases.start();
-      if (recorder.coverage.coveredUntilMs === this.coveredMs()) options.onCovered?.(recorder.coverage);
+      if (catalog.coveredMs > 0 && spansWithoutCopy(catalog).length === 0) options.onCovered?.(recorder.coverage);
       dueMs = performance.now() + checkpointEveryMs;
     }
   }
@@ -122,7 +122,7 @@ class Loop {
       for (let goalMs: number | undefined; await this.pass(late.signal); await pause(minPauseMs, late.signal)) {
         goalMs ??= this.recorder.latestMs + 1;
         await this.recorder.checkpoint();
-        if (this.coveredMs() >= goalMs) return;
+        if (this.catalog.coveredMs >= goalMs) return;
       }
       this.options.onWarning?.("the cluster did not answer in time, so the last writes are not in the backup yet");
     } finally {
