@@ -79,6 +79,8 @@ export class Call {
   /** The node to which the latest attempt was routed. */
   node: NodeId = "";
   epochTried = 0;
+  /** The view refresh after which an operation that needs a higher cluster version is rejected. */
+  awaitedRefresh: number | undefined;
   dueMs = 0;
   lastFault: Fault | undefined;
 

@@ -60,6 +60,8 @@ const maxOverloads = 3;
 const firstPauseMs = 4;
 const maxPauseMs = 150;
 
+const staleVersion = fault("UNAVAILABLE", "the cluster version could not be read; try again");
+
 export const retryTimer = "router/retry";
 
 export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): Dispatcher {
@@ -84,8 +86,7 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
         context,
       );
     const tooNew = unsupported(operation, fragment);
-    if (tooNew !== undefined)
-      return [...end(call, { fault: tooNew, fragment: undefined }, context), ...source.hint(0, 0)];
+    if (tooNew !== undefined) return awaitVersion(call, tooNew, context);
     const node =
       operation.anyReplica && !call.toPrimary
         ? locations.readerOf(operation.table, fragment, context.random)
@@ -104,10 +105,19 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
   }
 
   function unsupported(operation: Operation, fragment: FragmentView): Fault | undefined {
-    const view = source.view(0);
+    const view = source.view(operation.table.partition);
     if (view === undefined || view.clusterVersion === protocolVersion) return undefined;
     const required = requirementOf(operation.opFor(fragment));
     return required && unsupportedByCluster(view, ...required)?.fault;
+  }
+
+  /** A client's view may predate the raise of the cluster version, so it is refreshed before the call is rejected. */
+  function awaitVersion(call: Call, why: Fault, context: Context): Effects {
+    const { partition } = call.operation.table;
+    const { begun, ended } = source.refreshes(partition);
+    call.awaitedRefresh ??= begun + 1;
+    if (ended >= call.awaitedRefresh) return end(call, { fault: why, fragment: undefined }, context);
+    return [...pause(call, 0, staleVersion, context), ...source.hint(partition, 0)];
   }
 
   /**

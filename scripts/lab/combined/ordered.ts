@@ -33,7 +33,9 @@ export class OrderedQueries {
       const startMs = run.now();
       await this.readPage(random).catch((error: unknown) => {
         const { code, retry } = asFault(error);
-        if (retry === "no" || (startMs >= run.healthySinceMs && code !== "OVERLOADED")) throw error;
+        // During faults, a router may not know yet that the cluster version was raised.
+        const isTemporary = retry !== "no" || code === "NOT_POSSIBLE";
+        if (!isTemporary || (startMs >= run.healthySinceMs && code !== "OVERLOADED")) throw error;
       });
     }
   }
