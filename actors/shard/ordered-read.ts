@@ -135,7 +135,8 @@ function walkEntries(slice: Slice, { walk, pending }: IndexSearch): IndexSearch[
   const { state, job, read } = slice;
   const { op, top } = read;
   const before = walk.entries;
-  const isOver = (): boolean => top.endsBy(walk.frontier) || walk.entries >= (op.maxEntries ?? Infinity);
+  const isOver = (): boolean =>
+    (top.bound !== undefined && top.endsBy(walk.frontier)) || walk.entries >= (op.maxEntries ?? Infinity);
   let rows = 0;
   let bytes = 0;
   walk.advance((position) => {

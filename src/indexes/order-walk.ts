@@ -23,9 +23,10 @@ import {
 } from "./value-key.js";
 
 export class OrderWalk {
-  frontier: Place;
   /** The number of entries visited. */
   entries = 0;
+  /** The last entry visited in value order. */
+  private lastKey: Bytes | undefined;
   /** The store keys that remain. */
   private readonly spans: KeySpan[];
 
@@ -36,7 +37,6 @@ export class OrderWalk {
     private readonly descending: boolean,
     after: Place | undefined,
   ) {
-    this.frontier = startOfRows(descending);
     const values = this.keysOf(plan.prefix, after === undefined ? plan.span : this.spanAfter(after));
     // A long list in a later field replaces all entries of a row by one that has no values.
     this.spans = plan.hasLaterFields ? [this.overflowKeys(), values] : [values];
@@ -44,6 +44,11 @@ export class OrderWalk {
 
   get isExhausted(): boolean {
     return this.spans.length === 0;
+  }
+
+  get frontier(): Place {
+    if (this.isExhausted) return endOfValues(this.descending);
+    return this.lastKey === undefined ? startOfRows(this.descending) : this.frontierAt(this.lastKey);
   }
 
   /** Visits entries until `visit` returns false. `frontier` already includes the entry that is being visited. */
@@ -54,14 +59,13 @@ export class OrderWalk {
       for (const { key } of compareBytes(from, to) < 0 ? this.store.range(from, to, descending) : []) {
         const position = key.subarray(positionStart(this.plan.index, key));
         this.entries++;
-        if (spans.length === 1) this.frontier = this.frontierAt(key, position);
+        if (spans.length === 1) this.lastKey = key;
         if (visit(position)) continue;
         spans[0] = descending ? { from, to: new Uint8Array(key) } : { from: afterBytes(key), to };
         return;
       }
       spans.shift();
     }
-    this.frontier = endOfValues(descending);
   }
 
   /** Whether matching rows without a sortable value may exist. They have entries only after a fixed field. */
@@ -76,11 +80,11 @@ export class OrderWalk {
     return unsortable.some((keys) => !isEmptyRange(this.store, keys));
   }
 
-  private frontierAt(key: Bytes, position: Position): Place {
+  private frontierAt(key: Bytes): Place {
     const start = indexPrefixBytes + this.plan.prefix.length;
     const sortKey = key.subarray(start, endOfValueKey(key, start));
     const group = this.groupOf(sortKey);
-    if (group === undefined) return { sortKey, position };
+    if (group === undefined) return { sortKey, position: key.subarray(start + sortKey.length) };
     return { sortKey: this.descending ? prefixEnd(group) : group, position: emptyBytes };
   }
 
