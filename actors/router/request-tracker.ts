@@ -257,7 +257,12 @@ const outcomeUnknown = "may have completed or still be running; check before rep
 
 function mayHaveWritten(pending: PendingRequest): boolean {
   if (pending.inDoubt) return true;
-  return pending.openCalls().some((call) => call.operation.access === "write" && (call.maybeDone || call.sent));
+  return pending
+    .openCalls()
+    .some(
+      ({ operation, maybeDone, sent }) =>
+        operation.access === "write" && !operation.cannotCommit && (maybeDone || sent),
+    );
 }
 
 function unknownWrite({ requestId }: PendingRequest, why: string): Fault {

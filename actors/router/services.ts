@@ -38,7 +38,7 @@ export type QueryHandler<K extends Query["op"]> = (
 ) => Effects;
 
 /** The fields of an operation that cannot be derived from its request. */
-export interface OperationSpec extends Pick<Operation, "onlyChecks" | "isCommitted"> {
+export interface OperationSpec extends Pick<Operation, "onlyChecks" | "isCommitted" | "cannotCommit"> {
   readonly access: "read" | "write";
   readonly lane: Lane;
   readonly read: ReadLevel | undefined;
@@ -65,6 +65,7 @@ export function send(
     access: spec.access,
     onlyChecks: spec.onlyChecks,
     isCommitted: spec.isCommitted,
+    cannotCommit: spec.cannotCommit,
     // The write itself was charged to the group's rate already.
     group: spec.isCommitted === true ? unnamedGroup : pending.group,
     trace: pending.trace,

@@ -1,5 +1,6 @@
 // Compares keys without knowing the key types of their table.
 
+import { toHex } from "../../src/kernel/bytes.js";
 import { parseInstant } from "../../src/table/instant.js";
 import type { Key } from "./table-types.js";
 
@@ -8,11 +9,15 @@ export function keyText(key: Key): string {
   return partText(partsOf(key));
 }
 
-/** Whether two keys may name the same row: a table with date keys also accepts them as ISO strings. */
-export function mayBeSameKey(a: Key, b: Key): boolean {
-  const withDates = (key: Key): string =>
-    partText(partsOf(key).map((part) => (typeof part === "string" ? (parseInstant(part) ?? part) : part)));
-  return withDates(a) === withDates(b);
+/** Keys that may name the same row have the same text: a table with date keys also accepts them as ISO strings. */
+export function looseKeyText(key: Key): string {
+  return partText(partsOf(key).map((part) => (typeof part === "string" ? (parseInstant(part) ?? part) : part)));
+}
+
+/** Formats a key for error messages. */
+export function shownKey(key: Key): string {
+  const shown = (part: unknown): string => (part instanceof Uint8Array ? `0x${toHex(part)}` : JSON.stringify(part));
+  return partsOf(key).map(shown).join(" ");
 }
 
 function partsOf(key: Key): readonly unknown[] {

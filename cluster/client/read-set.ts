@@ -1,4 +1,5 @@
-// The reads of one attempt of a transaction function, and the check that they all held at one moment.
+// The reads of one attempt of a transaction function. A commit checks them as conditions. For a function that writes
+// nothing, they are checked here, without delaying any writer.
 //
 // Everything is read a second time, and the moment lies between the two passes. A row with the same version in both
 // was unchanged. A row missing from both may still have existed in between and then been deleted, updated or expired.
@@ -6,71 +7,103 @@
 // reads wait for locks, so this includes transactions that were committed but not yet applied.
 
 import { phantomsOp } from "../../actors/router/queries/phantoms.js";
+import { limits } from "../../src/config/limits.js";
 import { subjects } from "../../src/names/subjects.js";
+import { checkRangeOp, RowsDigest, stampOf } from "../../src/query/range-check.js";
 import { type Call, type Fields, withoutUndefined } from "./call.js";
 import { keyText } from "./key-text.js";
-import { checkOptions, optionRules } from "./options.js";
-import { snapshot } from "./snapshot.js";
 import { Table } from "./table.js";
-import type { Key, Row, ScanOptions } from "./table-types.js";
+import type { Key, PageOptions } from "./table-types.js";
 
-export interface RowRead {
-  readonly table: string;
+export interface RowVersion {
   readonly key: Key;
   /** 0 if there was no row. */
   readonly version: number;
 }
 
-interface RangeRead {
+export interface RowRead extends RowVersion {
   readonly table: string;
-  readonly range: ScanOptions;
-  /** Stores only versions and keys, because the transaction function may sort or modify the rows. */
-  readonly stamps: readonly string[];
-  readonly hasNoPhantoms: () => Promise<boolean>;
+}
+
+/** What another writer has changed. The key is unknown if, for example, a fragment was split. */
+export interface Conflict {
+  readonly table: string;
+  readonly key?: Key | undefined;
+}
+
+type Check = Promise<Conflict | undefined>;
+
+/** The part of a scan that the function has received so far. */
+export class RangeRead {
+  /** By `stampOf`, in the order of the scan. Pages may overlap. */
+  readonly rows = new Map<string, RowVersion>();
+  hasMore = true;
+
+  constructor(
+    readonly table: string,
+    /** The options that select and order the rows. */
+    readonly query: PageOptions,
+    readonly findPhantom: () => Check,
+  ) {}
+
+  add(rows: readonly RowVersion[], hasMore: boolean): void {
+    for (const { key, version } of rows) this.rows.set(stampOf({ key, version }), { key, version });
+    this.hasMore = hasMore;
+  }
 }
 
 /** A projection that leaves the documents out. */
 const keysOnly = ["_"];
+/** Up to this many scanned rows are listed in a commit, so that its error can name the one that changed. */
+const maxListedRows = 64;
 
 export class ReadSet {
-  readonly rows: RowRead[] = [];
   readonly ranges: RangeRead[] = [];
-  private readonly gets = new Map<string, Promise<Row<Fields> | null>>();
-  private readonly started: Promise<unknown>[] = [];
+  private readonly byName = new Map<string, RowRead>();
 
   constructor(
     private readonly call: Call,
     private readonly leftMs: () => number,
   ) {}
 
-  get(table: string, key: Key): Promise<Row<Fields> | null> {
-    const name = `${table} ${keyText(key)}`;
-    const row = this.gets.get(name) ?? this.track(this.readRow(table, snapshot(key)));
-    this.gets.set(name, row);
-    return row;
+  /** A row that was read at two versions appears twice, and so fails every check. */
+  get rows(): readonly RowRead[] {
+    return [...this.byName.values()];
   }
 
-  scan(table: string, range: ScanOptions): Promise<readonly Row<Fields>[]> {
-    return this.track(this.readRange(table, range));
+  addRow(row: RowRead): void {
+    this.byName.set(`${row.table} ${row.version} ${keyText(row.key)}`, row);
   }
 
-  /**
-   * Returns the row versions that the commit must validate. Throws if a get failed, even if the transaction function
-   * caught the error.
-   */
-  async versions(): Promise<readonly RowRead[]> {
-    await Promise.all([...this.gets.values(), ...this.started]);
-    return this.rows;
+  /** Call before the first page is read, and add the result to `ranges` afterwards. */
+  async openRange(table: string, options: PageOptions): Promise<RangeRead> {
+    const { reverse, orderBy, cursor } = options;
+    const range = rangeOf(options);
+    const query = { ...range, ...withoutUndefined({ reverse, orderBy, cursor }) };
+    return new RangeRead(table, query, await this.watch(table, range));
   }
 
-  /** Whether the successful reads form a consistent snapshot. A read of a single row always does. */
-  async isConsistent(): Promise<boolean> {
-    await Promise.all(this.started);
-    return (this.ranges.length === 0 && this.rows.length < 2) || this.isCurrent();
+  /** The operations with which a commit checks the reads. */
+  conditions(): readonly Fields[] {
+    const isListed = this.ranges.reduce((sum, { rows }) => sum + rows.size, 0) <= maxListedRows;
+    const ranges = this.ranges.map(({ table, query, rows, hasMore }) => {
+      const seen = [...rows.values()];
+      const expected = isListed ? { rows: seen } : { digest: new RowsDigest().add(seen).text };
+      return { table, op: checkRangeOp, ...query, ...expected, more: hasMore };
+    });
+    return [
+      ...ranges,
+      ...this.rows.map(({ table, key, version }) => ({ table, op: "check", key, ifVersion: version })),
+    ];
   }
 
-  /** Whether the successful reads all held at one moment during this call. */
-  async isCurrent(): Promise<boolean> {
+  /** Undefined if the reads form a consistent snapshot. A read of a single row always does. */
+  async findInconsistency(): Check {
+    return this.ranges.length === 0 && this.byName.size < 2 ? undefined : this.findChange();
+  }
+
+  /** Undefined if the reads all held at one moment during this call. */
+  async findChange(): Check {
     const absent = this.rows.filter(({ version }) => version === 0);
     const present = this.rows.filter(({ version }) => version !== 0);
     // Absent rows are read twice here, after the log positions are recorded, so that `get` need not record them. A
@@ -81,59 +114,49 @@ export class ReadSet {
         this.watch(table, { keys: watched.filter((row) => row.table === table).map(({ key }) => key) }),
       ),
     );
-    if (!(await all(absent.map((row) => this.isSameRow(row))))) return false;
-    const rows = [...present, ...watched].map((row) => this.isSameRow(row));
-    if (!(await all([...rows, ...this.ranges.map((range) => this.isSameRange(range))]))) return false;
-    return all(phantomChecks.map((check) => check()));
+    const reread = (rows: readonly RowRead[]): Check[] => rows.map((row) => this.rereadRow(row));
+    return (
+      (await firstOf(reread(absent))) ??
+      (await firstOf([...reread([...present, ...watched]), ...this.ranges.map((range) => this.rereadRange(range))])) ??
+      firstOf(phantomChecks.map((check) => check()))
+    );
   }
 
-  private track<T>(read: Promise<T>): Promise<T> {
-    this.started.push(read.catch(() => undefined));
-    return read;
-  }
-
-  private async readRow(table: string, key: Key): Promise<Row<Fields> | null> {
-    const row = await new Table(this.call, table).get(key, { deadlineMs: this.leftMs() });
-    this.rows.push({ table, key, version: row?.version ?? 0 });
-    return row;
-  }
-
-  private async readRange(table: string, options: ScanOptions): Promise<readonly Row<Fields>[]> {
-    // Always a strong read: a follower could return the same stale rows twice.
-    const { level: _level, maxStaleMs: _stale, ...range } = snapshot(checkOptions("scan", options, optionRules.scan));
-    const { partition, from, to, prefix, filter } = range;
-    const hasNoPhantoms = await this.watch(table, withoutUndefined({ partition, from, to, prefix, filter }));
-    const rows: Row<Fields>[] = [];
-    for await (const row of new Table(this.call, table).scan({ ...range, deadlineMs: this.leftMs() })) rows.push(row);
-    this.ranges.push({ table, range, stamps: rows.map(stampOf), hasNoPhantoms });
-    return rows;
-  }
-
-  /** Records the current log positions. Returns a function that checks that no matching row has appeared since. */
-  private async watch(table: string, where: Fields): Promise<() => Promise<boolean>> {
+  /** Records the current log positions. Returns a function that finds a matching row that was written since. */
+  private async watch(table: string, where: object): Promise<() => Check> {
     const ask = (more: Fields): Promise<Fields> =>
       this.call(subjects.query(table, phantomsOp), { ...where, ...more, deadlineMs: this.leftMs() });
     const { marks } = await ask({});
-    return async () => (await ask({ since: marks })).changed === false;
+    return async () => {
+      const { changed, key } = await ask({ since: marks });
+      return changed === false ? undefined : { table, key: key as Key | undefined };
+    };
   }
 
-  private async isSameRow({ table, key, version }: RowRead): Promise<boolean> {
+  private async rereadRow({ table, key, version }: RowRead): Check {
     const row = await new Table(this.call, table).get(key, { fields: keysOnly, deadlineMs: this.leftMs() });
-    return (row?.version ?? 0) === version;
+    return (row?.version ?? 0) === version ? undefined : { table, key };
   }
 
-  private async isSameRange({ table, range, stamps, hasNoPhantoms }: RangeRead): Promise<boolean> {
-    const rows = new Table(this.call, table).scan({ ...range, fields: keysOnly, deadlineMs: this.leftMs() });
-    let count = 0;
-    for await (const row of rows) if (stampOf(row) !== stamps[count++]) return false;
-    return count === stamps.length && hasNoPhantoms();
+  private async rereadRange({ table, query, rows, hasMore, findPhantom }: RangeRead): Check {
+    const missing = new Map(rows);
+    const maxRows = rows.size + (hasMore ? 0 : 1);
+    const options = { ...query, maxRows, limit: limits.scanLimit, fields: keysOnly, deadlineMs: this.leftMs() };
+    let added: Key | undefined;
+    if (maxRows > 0)
+      for await (const row of new Table(this.call, table).scan(options))
+        if (!missing.delete(stampOf(row))) added ??= row.key;
+    const [removed] = missing.values();
+    const key = removed?.key ?? added;
+    return key === undefined ? findPhantom() : { table, key };
   }
 }
 
-function stampOf({ version, key }: Row<Fields>): string {
-  return `${version} ${keyText(key)}`;
+/** The options that select rows. */
+export function rangeOf({ partition, from, to, prefix, filter }: PageOptions): PageOptions {
+  return withoutUndefined({ partition, from, to, prefix, filter });
 }
 
-async function all(checks: readonly Promise<boolean>[]): Promise<boolean> {
-  return (await Promise.all(checks)).every(Boolean);
+async function firstOf(checks: readonly Check[]): Check {
+  return (await Promise.all(checks)).find(Boolean);
 }

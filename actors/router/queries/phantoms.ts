@@ -1,7 +1,7 @@
 // Phantom detection for read-only transactions: was a row written at these keys, or in this range, since given log
-// positions? The client library asks its own router; the operation is not part of the public protocol.
+// positions? Deletions do not count, because a row must have been written before it can be deleted.
 //
-// Without `since` the answer is {marks}, the current log positions. With `since` it is {changed}, which is false only
+// Without `since` the answer is {marks}, the current log positions. With `since` it is {changed, key?}: false only
 // if every log was read to its end on the same primary. A split, merge, failover or trimmed log counts as a change.
 
 import * as z from "zod";
@@ -21,11 +21,12 @@ import type { Call, Outcome } from "../call.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import { rejectForFragment, type Services, send } from "../services.js";
+import { namedRow } from "../transactions/row-faults.js";
 
 export const phantomsOp = "phantoms";
 
 const markShape = z.object({ fragment: z.int(), epoch: z.int(), lsn: z.int().min(0), seq: z.int().min(0) });
-const requestShape = shapes.scan
+export const phantomsShape = shapes.scan
   .pick({ partition: true, from: true, to: true, prefix: true, filter: true, deadlineMs: true })
   .extend({ keys: z.array(z.unknown()).optional(), since: z.array(markShape).optional() });
 
@@ -53,7 +54,7 @@ export function startPhantoms(
   context: Context,
 ): Effects {
   const { tracker, locations, hash } = services;
-  const request = readFields(requestShape, body, "a read of a transaction");
+  const request = readFields(phantomsShape, body, "a read of a transaction");
   if (!request.ok) return tracker.reject(pending, request.fault);
   const filter = filterIn(request.value.filter);
   if (!filter.ok) return tracker.reject(pending, filter.fault);
@@ -70,7 +71,7 @@ export function startPhantoms(
   return since === undefined ? takeMarks(probe, context) : findChanges(probe, since, context);
 }
 
-function rangesOf(request: Fields<typeof requestShape>, target: Target): Result<readonly PositionRange[]> {
+function rangesOf(request: Fields<typeof phantomsShape>, target: Target): Result<readonly PositionRange[]> {
   if (request.keys === undefined) {
     const range = decodeRange(target.table, request, target.hash);
     return range.ok ? ok([range.value]) : range;
@@ -94,7 +95,7 @@ function takeMarks(probe: Probe, context: Context): Effects {
 }
 
 function findChanges(probe: Probe, since: readonly Mark[], context: Context): Effects {
-  const { services, pending, ranges } = probe;
+  const { services, pending, table, ranges } = probe;
   const answer = (changed: boolean): Effects => services.tracker.reply(pending, { changed });
   if (since.length !== ranges.size || since.some(({ fragment }) => !ranges.has(fragment))) return answer(true);
   let open = since.length;
@@ -104,8 +105,11 @@ function findChanges(probe: Probe, since: readonly Mark[], context: Context): Ef
     return readLog(probe, mark, now, (page, later) => {
       if (page === undefined || page.lastLsn <= mark.lsn) return answer(true);
       const watched = ranges.get(mark.fragment) ?? [];
-      const isHit = page.changes.some(({ position }) => watched.some((range) => contains(range, position)));
-      return isHit ? answer(true) : readUpTo(endLsn, { ...mark, lsn: page.lastLsn, seq: page.lastSeq }, later);
+      const hit = page.changes.find(
+        ({ position, document }) => document !== undefined && watched.some((range) => contains(range, position)),
+      );
+      if (hit === undefined) return readUpTo(endLsn, { ...mark, lsn: page.lastLsn, seq: page.lastSeq }, later);
+      return services.tracker.reply(pending, { changed: true, key: namedRow(table.def, hit.position).detail.rowKey });
     });
   }
   return since.flatMap((mark) =>

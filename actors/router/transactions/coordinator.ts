@@ -1,10 +1,11 @@
 // Coordinates a transaction from its request to its reply. The home row holds the primary lock, which records the
 // outcome. Each attempt is a state machine:
 //
-//   queued ──▶ preparing ── all parts prepared ─────────────────────────▶ committed
-//                  ├─────── a vote is missing ──▶ aborting ── home row ─▶ committed or aborted
-//                  └─────── a part can never be prepared ───────────────▶ aborted
+//   queued ──▶ preparing ── all parts prepared ──────────────────────────▶ committed
+//                  ├─────── a vote is missing ──▶ proposing ── home row ─▶ committed or aborted
+//                  └─────── a part can never be prepared ────────────────▶ aborted
 //
+// - An attempt with range conditions verifies them first, and commits only through a proposal (`range-checks.ts`).
 // - The router keeps no durable state: if it dies, the primaries recover the outcome (`resolve.ts`).
 // - A request fails or is retried only after its attempt is known to be aborted.
 // - Temporary refusals are retried until the deadline, under a new id of the same age.
@@ -23,9 +24,10 @@ import type { Position } from "../../../src/table/table.js";
 import type { Call, Outcome } from "../call.js";
 import { tableGone } from "../errors.js";
 import type { Located } from "../locations.js";
-import { isWorthReporting, memoryLimitReached, type PendingRequest } from "../request-tracker.js";
+import { memoryLimitReached, type PendingRequest } from "../request-tracker.js";
 import { mayHaveBeenApplied } from "../retry-decision.js";
 import { type Services, send } from "../services.js";
+import type { StartSubrequest } from "../subrequests.js";
 import { type ConflictHandlers, resolveClaimConflict, uniqueViolationOf } from "./claim-conflicts.js";
 import {
   type ClaimStep,
@@ -40,33 +42,38 @@ import { type AbortCause, isPermanent } from "./decision.js";
 import { findListClaims } from "./list-claims.js";
 import { olderNode } from "./older-node.js";
 import { bytesOf, type Part, participantsOf, partsOf, rowName } from "./parts.js";
+import { Pauses } from "./pauses.js";
 import { noAnswer, prepare, routeOf, valuesChanged } from "./prepare.js";
+import { RangeChecks } from "./range-checks.js";
+import { recall } from "./recall.js";
 import { type Attempt, type Commit, moveTo, type Request, type TransactionSpec } from "./request.js";
 import { abortAll, decodeOverdue, finish, type Release, recover, type Verdict } from "./resolve.js";
-import { createRowQueues } from "./row-queues.js";
+import { inBatch, inStep } from "./row-faults.js";
+import { createRowQueues, type LockModes } from "./row-queues.js";
 import { dropped, routingFault } from "./send-phase.js";
+import { whenUpgraded } from "./upgraded.js";
 
+export { transactionsTimer } from "./pauses.js";
 export type { TransactionSpec } from "./request.js";
 
-export const transactionsTimer = "router/transactions";
 const triesWithoutPause = 8;
-const firstPauseMs = 2;
-const maxPauseMs = 64;
 const maxRecoveries = 1024;
 const fragmentsUnknown = fault("UNAVAILABLE", "the fragments of some rows are not known yet");
 const nodeLags = fault("UNAVAILABLE", "a node has not learned of the raised cluster version yet");
 const homeDropped = fault("UNKNOWN_TABLE", "a table was dropped during the transaction");
-
-type Resume = (context: Context) => Effects;
+const overtaken: AbortCause = { kind: "busy", why: fault("UNAVAILABLE", "the commit took too long and was aborted") };
 
 export class Transactions {
-  private readonly paused = new Map<Request, { readonly dueMs: number; readonly resume: Resume }>();
+  readonly pauses = new Pauses();
   private readonly recovering = new Set<TransactionId>();
   private readonly rowQueues = createRowQueues<Attempt>();
-  /** Attempts that are queued or may hold locks. */
+  /** Attempts that are queued, or may hold locks or reservations. */
   private readonly active = new Set<Attempt>();
 
-  constructor(private readonly services: Services) {}
+  constructor(
+    readonly services: Services,
+    readonly startSubrequest: StartSubrequest,
+  ) {}
 
   /** All tables that the body names must be known. */
   begin(pending: PendingRequest, body: unknown, context: Context): Effects {
@@ -76,7 +83,14 @@ export class Transactions {
     if (old !== undefined) return tracker.reject(pending, old);
     const decoded = decodeTransaction(body, (name) => userTable(services, name), services.hash);
     if (!decoded.ok) return tracker.reject(pending, decoded.fault);
-    const { steps, deadlineMs, requestId = services.requestId(context) } = decoded.value;
+    const {
+      steps,
+      opIndexes,
+      ranges,
+      reservation: age,
+      deadlineMs,
+      requestId = services.requestId(context),
+    } = decoded.value;
     tracker.setDeadline(pending, deadlineMs, context);
     pending.requestId = requestId;
     const all = steps.map(({ step }) => step);
@@ -85,12 +99,15 @@ export class Transactions {
     const once = { requestId, digest: digestOf(requestId, all), writes };
     const maintenance = createMaintenance();
     predictInsertClaims(maintenance, steps);
-    return this.execute({ pending, steps, once, maintenance }, context);
+    const execute = (now: Context) => this.execute({ pending, steps, opIndexes, ranges, age, once, maintenance }, now);
+    const table = ranges[0]?.table;
+    if (table === undefined) return execute(context);
+    return whenUpgraded(services, { pending, table, what: "a transaction that scans and writes" }, execute, context);
   }
 
   /** Runs a transaction whose steps are already decoded. */
   execute(spec: TransactionSpec, context: Context): Effects {
-    return this.attempt({ ...spec, firstId: undefined, tries: 0, isStaged: false }, context);
+    return this.attempt({ ...spec, firstId: spec.age, tries: 0, isStaged: false }, context);
   }
 
   /** Recovers a transaction for a primary whose locks are overdue. */
@@ -105,9 +122,7 @@ export class Transactions {
 
   /** Resumes the requests whose backoff has elapsed. */
   retry(context: Context): Effects {
-    const due = [...this.paused].filter(([{ pending }, { dueMs }]) => dueMs <= context.nowMs || pending.finished);
-    for (const [request] of due) this.paused.delete(request);
-    return [...due.flatMap(([, { resume }]) => resume(context)), ...this.armTimer(context)];
+    return this.pauses.resumeDue(context);
   }
 
   /** Aborts the attempts of requests that have timed out, so that their locks need not wait for recovery. */
@@ -116,7 +131,8 @@ export class Transactions {
       if (!attempt.request.pending.finished) return none;
       if (attempt.state === "preparing")
         return this.abort(attempt, { kind: "failed", why: noAnswer, maybePrepared: true }, false, context);
-      return attempt.state === "queued" ? this.startAll(this.withdraw(attempt), context) : none;
+      if (attempt.state !== "queued" && attempt.state !== "verifying") return none;
+      return [...releaseRanges(attempt, context), ...this.startAll(this.withdraw(attempt), context)];
     });
   }
 
@@ -125,8 +141,8 @@ export class Transactions {
     const { pending, maintenance } = request;
     if (pending.finished) return none;
     request.tries++;
-    const gone = request.steps.find(({ table }) => services.locations.table(table.def.name)?.def.id !== table.def.id);
-    if (gone !== undefined) return this.fail(request, dropped(gone.table), context);
+    const gone = tablesOf(request).find(({ def }) => services.locations.table(def.name)?.def.id !== def.id);
+    if (gone !== undefined) return this.fail(request, dropped(gone), context);
     const plan = planSteps(services, request.steps, maintenance);
     // An index was just created or dropped, so the primaries must report the changed unique values again.
     if (plan === undefined) maintenance.exchanges.clear();
@@ -137,16 +153,57 @@ export class Transactions {
     if (plan === undefined || parts === undefined) return this.pause(request, fragmentsUnknown, context);
     const [only] = parts;
     // Only a prepare can declare that a row gives up a unique value, even one whose index entry it does not own.
-    if (parts.length === 1 && only !== undefined && plan.given.size === 0)
+    // It also carries the id that lets a transaction pass its own reservations.
+    const { ranges = [], age, anchor } = request;
+    if (parts.length === 1 && only !== undefined && plan.given.size === 0 && ranges.length === 0 && age === undefined)
       return request.direct?.(context) ?? this.writeOne(request, only, context);
     const id = newTransactionId(context.wallMs, (bytes) => context.random.hex(bytes), request.firstId);
     request.firstId ??= id;
-    const { participants, wanted } = participantsOf(id, plan.steps, commitsInKeyOrder(request, parts));
-    const attempt: Attempt = { request, plan, participants, documents: new Map(), state: "queued" };
+    const { participants, wanted } = participantsOf(id, plan.steps, commitsInKeyOrder(request, parts), anchor);
+    const checks = ranges.length === 0 ? undefined : new RangeChecks(this, request, ranges, id);
+    const attempt: Attempt = {
+      ...{ request, plan, documents: new Map(), ranges: checks, state: checks ? "verifying" : "queued" },
+      participants: checks ? { ...participants, needsDecision: true } : participants,
+    };
     this.active.add(attempt);
-    if (this.rowQueues.enter(attempt, wanted)) return this.start(attempt, parts, context);
-    pending.waitingFor = "queued behind other transactions on the same rows";
-    return none;
+    if (checks !== undefined)
+      return checks.verify((why, later) => this.onVerified(attempt, wanted, why, later), context);
+    return this.enqueue(attempt, wanted) ? this.start(attempt, parts, context) : none;
+  }
+
+  /** Returns whether the attempt may start at once. */
+  private enqueue(attempt: Attempt, wanted: LockModes): boolean {
+    if (this.rowQueues.enter(attempt, wanted)) return true;
+    attempt.request.pending.waitingFor = "queued behind other transactions on the same rows";
+    return false;
+  }
+
+  private onVerified(attempt: Attempt, wanted: LockModes, why: Fault | undefined, context: Context): Effects {
+    if (attempt.state !== "verifying") return none;
+    if (why === undefined) {
+      moveTo(attempt, "queued");
+      return this.enqueue(attempt, wanted) ? this.startAll([attempt], context) : none;
+    }
+    this.withdraw(attempt);
+    const next = why.code === "CONFLICT" ? this.onRangeChanged(attempt, why, context) : undefined;
+    const cause = { kind: "failed", why, maybePrepared: false } as const;
+    return [...releaseRanges(attempt, context), ...(next ?? this.onAborted(attempt, cause, context))];
+  }
+
+  /** The request's own first execution may be what changed the range. */
+  private onRangeChanged({ request }: Attempt, why: Fault, context: Context): Effects {
+    const { pending, once, steps } = request;
+    const home = steps.find(({ step }) => step.act !== "check");
+    if (home === undefined) return this.fail(request, why, context);
+    return recall(
+      this.services,
+      { pending, once, table: home.table, position: home.step.position },
+      (applied, later) =>
+        applied.ok && applied.value !== undefined
+          ? this.succeed(request, { isRepeat: true, documents: new Map() }, later)
+          : this.fail(request, applied.ok ? why : applied.fault, later),
+      context,
+    );
   }
 
   /** A transaction within one fragment needs no locks and is written as a batch. */
@@ -167,7 +224,7 @@ export class Transactions {
       }
       if (outcome.fault.code === "SPANS_FRAGMENTS") return this.attempt(request, later);
       pending.inDoubt = mayHaveBeenApplied(outcome);
-      return this.fail(request, outcome.fault, later);
+      return this.fail(request, inBatch(request, outcome.fault), later);
     };
     const opFor = () => ({ op: "write", requestId: once.requestId, steps }) as const;
     return send(
@@ -204,7 +261,7 @@ export class Transactions {
       if (parts !== undefined) effects.push(...this.start(attempt, parts, context));
       else {
         queue.push(...this.withdraw(attempt));
-        effects.push(...this.pause(request, fragmentsUnknown, context));
+        effects.push(...releaseRanges(attempt, context), ...this.pause(request, fragmentsUnknown, context));
       }
     }
     return effects;
@@ -229,34 +286,48 @@ export class Transactions {
   }
 
   private commit(attempt: Attempt, context: Context): Effects {
+    const { request, participants, documents, ranges } = attempt;
+    if (ranges !== undefined) return ranges.confirm((why, later) => this.onConfirmed(attempt, why, later), context);
     moveTo(attempt, "committed");
-    const { request, participants, documents } = attempt;
     const reply = this.succeed(request, { isRepeat: false, documents }, context);
     return [...reply, ...finish(this.services, participants, true, this.releaseOf(attempt), context)];
   }
 
-  private abort(attempt: Attempt, cause: AbortCause, isCertain: boolean, context: Context): Effects {
-    moveTo(attempt, isCertain ? "aborted" : "aborting");
-    if (!isCertain) return this.proposeAbort(attempt, cause, context);
-    const unlock = abortAll(this.services, attempt.participants, this.releaseOf(attempt), context);
-    return [...unlock, ...this.onAborted(attempt, cause, context)];
+  private onConfirmed(attempt: Attempt, why: Fault | undefined, context: Context): Effects {
+    if (attempt.state !== "preparing") return none;
+    if (why !== undefined) return this.abort(attempt, { kind: "failed", why, maybePrepared: true }, true, context);
+    moveTo(attempt, "proposing");
+    return this.propose(attempt, true, overtaken, context);
   }
 
-  private proposeAbort(attempt: Attempt, cause: AbortCause, context: Context): Effects {
+  private abort(attempt: Attempt, cause: AbortCause, isCertain: boolean, context: Context): Effects {
+    const mayCommit = !isCertain && attempt.participants.needsDecision !== true;
+    moveTo(attempt, mayCommit ? "proposing" : "aborted");
+    if (mayCommit) return this.propose(attempt, false, cause, context);
+    const unlock = abortAll(this.services, attempt.participants, this.releaseOf(attempt), context);
+    return [...unlock, ...releaseRanges(attempt, context), ...this.onAborted(attempt, cause, context)];
+  }
+
+  /** `cause` applies if the outcome is an abort. */
+  private propose(attempt: Attempt, commit: boolean, cause: AbortCause, context: Context): Effects {
     const { request, participants, documents } = attempt;
     const { pending } = request;
     pending.inDoubt = true;
-    const decided = (verdict: Verdict, later: Context): Effects => {
+    const onVerdict = (verdict: Verdict, later: Context): Effects => {
       if (pending.finished) return none;
       if (verdict === "dropped") return this.fail(request, homeDropped, later);
       if (verdict === "unreachable")
-        return this.pause(request, noAnswer, later, (last) => this.proposeAbort(attempt, cause, last));
+        return this.pauses.pause(request, noAnswer, (last) => this.propose(attempt, commit, cause, last), later);
       moveTo(attempt, verdict);
       pending.inDoubt = false;
       if (verdict === "aborted") return this.onAborted(attempt, cause, later);
       return this.succeed(request, { isRepeat: false, documents }, later);
     };
-    return finish(this.services, participants, false, { ...this.releaseOf(attempt), decided }, context);
+    const decided = (verdict: Verdict, later: Context): Effects => [
+      ...releaseRanges(attempt, later),
+      ...onVerdict(verdict, later),
+    ];
+    return finish(this.services, participants, commit, { ...this.releaseOf(attempt), decided }, context);
   }
 
   private onAborted(attempt: Attempt, cause: AbortCause, context: Context): Effects {
@@ -298,7 +369,8 @@ export class Transactions {
       release: ({ steps, maintenance, resume }, later) => {
         const once = { requestId: this.services.requestId(later), digest: "", writes: 0 };
         const committed = (_: Commit, last: Context): Effects => resume(last);
-        return this.execute({ pending: request.pending, steps, once, maintenance, committed, obsolete: resume }, later);
+        const spec = { pending: request.pending, steps, once, maintenance, committed, obsolete: resume };
+        return this.execute({ ...spec, age: request.age, isMaintenance: true }, later);
       },
     };
     return resolveClaimConflict(this.services, request, plan, handlers, context);
@@ -331,13 +403,13 @@ export class Transactions {
     return committed?.(commit, context) ?? this.services.tracker.reply(pending, { committed: true });
   }
 
-  private fail({ pending, steps, obsolete }: Request, why: Fault, context: Context): Effects {
+  private fail(request: Request, why: Fault, context: Context): Effects {
+    const { pending, obsolete, failed } = request;
     if (obsolete !== undefined && (why.code === "CONFLICT" || why.code === "UNKNOWN_TABLE")) return obsolete(context);
     // If the table was recreated, the request is decoded again with the new definition.
-    const exists = ({ table }: Request["steps"][number]): boolean =>
-      userTable(this.services, table.def.name) !== undefined;
-    const startsOver = why.code === "UNKNOWN_TABLE" && steps.every(exists);
-    return this.services.tracker.reject(pending, startsOver ? tableGone : why);
+    const exists = ({ def }: Located): boolean => userTable(this.services, def.name) !== undefined;
+    const startsOver = why.code === "UNKNOWN_TABLE" && tablesOf(request).every(exists);
+    return failed?.(why, context) ?? this.services.tracker.reject(pending, startsOver ? tableGone : why);
   }
 
   /** Retries with the corrected unique index changes. */
@@ -347,25 +419,8 @@ export class Transactions {
       : this.pause(request, valuesChanged, context);
   }
 
-  private pause(
-    request: Request,
-    why: Fault,
-    context: Context,
-    resume: Resume = (later) => this.attempt(request, later),
-  ): Effects {
-    request.pending.waitingFor = why.message;
-    request.pending.obstacle = isWorthReporting(why) ? why : undefined;
-    const backoffMs = Math.min(maxPauseMs, firstPauseMs * 2 ** (request.tries - 1));
-    const retryAfterMs = typeof why.detail?.retryAfterMs === "number" ? why.detail.retryAfterMs : 0;
-    const pauseMs = Math.max(backoffMs, retryAfterMs) * (0.5 + context.random.next());
-    this.paused.set(request, { dueMs: context.nowMs + pauseMs, resume });
-    return this.armTimer(context);
-  }
-
-  private armTimer({ nowMs }: Context): Effects {
-    if (this.paused.size === 0) return none;
-    const firstMs = Math.min(...Array.from(this.paused.values(), ({ dueMs }) => dueMs));
-    return [{ kind: "wake", name: transactionsTimer, afterMs: Math.max(1, Math.ceil(firstMs - nowMs)) }];
+  private pause(request: Request, why: Fault, context: Context): Effects {
+    return this.pauses.pause(request, why, (later) => this.attempt(request, later), context);
   }
 }
 
@@ -379,15 +434,15 @@ function commitsInKeyOrder({ receipts }: Request, parts: readonly Part[]): boole
   return receipts.returnDoc === true || parts.filter(({ table }) => table.def.valuesOf === undefined).length > 1;
 }
 
+function releaseRanges({ ranges }: Attempt, context: Context): Effects {
+  return ranges?.release(context) ?? none;
+}
+
+function tablesOf({ steps, ranges = [] }: Request): readonly Located[] {
+  return [...steps, ...ranges].map(({ table }) => table);
+}
+
 function userTable({ locations }: Services, name: string): Located | undefined {
   const located = locations.table(name);
   return located?.def.valuesOf === undefined ? located : undefined;
-}
-
-/** Adds the failed step to the message, as `ops[i]` for a transaction or `step i of n` for a batch. */
-function inStep({ steps, direct }: Request, step: number, { code, message, detail }: Fault): Fault {
-  const { step: _inPart, ...rest } = detail ?? {};
-  if (direct === undefined) return fault(code, `ops[${step}]: ${message}`, { ...rest, step });
-  if (steps.length === 1 || step >= steps.length) return fault(code, message, rest);
-  return fault(code, `step ${step + 1} of ${steps.length}: ${message}`, { ...rest, step });
 }

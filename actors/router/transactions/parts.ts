@@ -15,6 +15,8 @@ export interface Participants {
   readonly id: TransactionId;
   readonly home: RowRef;
   readonly others: readonly RowRef[];
+  /** Locking all rows does not commit the transaction; only the coordinator's proposal does. */
+  readonly needsDecision?: boolean;
 }
 
 export interface Part {
@@ -67,12 +69,13 @@ export function rowName({ table, position }: Pick<RowRef, "table" | "position">)
 /**
  * Chooses the first written row for the primary lock (`home`). This exclusive lock serializes retries of the same
  * request. With `inKeyOrder`, the other rows are committed in key order, which keeps the record of their versions
- * compact.
+ * compact. `anchor` is the index of a step whose row takes the primary lock instead.
  */
 export function participantsOf(
   id: TransactionId,
   steps: readonly TableStep<Located>[],
   inKeyOrder: boolean,
+  anchor?: number,
 ): { readonly participants: Participants; readonly wanted: LockModes } {
   const places = new Map<string, RowRef>();
   const wanted = new Map<string, boolean>();
@@ -83,7 +86,10 @@ export function participantsOf(
     wanted.set(name, step.act !== "check" || wanted.get(name) === true);
   }
   const all = [...places.values()];
-  const home = all[Math.max(0, [...wanted.values()].indexOf(true))];
+  const anchored = anchor === undefined ? undefined : steps[anchor];
+  const home = anchored
+    ? places.get(rowName({ table: anchored.table.def.name, position: anchored.step.position }))
+    : all[Math.max(0, [...wanted.values()].indexOf(true))];
   invariant(home !== undefined, "a transaction has at least one row");
   const others = all.filter((place) => place !== home);
   if (inKeyOrder) others.sort((a, b) => compareBytes(a.position, b.position));

@@ -14,6 +14,7 @@ import { claimChangesFor, recordClaimChanges } from "./claims.js";
 import { type Ballot, type Decision, decide, isPermanent, type Vote } from "./decision.js";
 import { bytesOf, type Part } from "./parts.js";
 import type { Attempt } from "./request.js";
+import { namedRow } from "./row-faults.js";
 import { routingFault } from "./send-phase.js";
 
 /** Maximum sends of one prepare. A stuck attempt must be abandoned long before its participants forget its outcome. */
@@ -53,6 +54,8 @@ export function prepare(
       // A message is answered as a whole, so a prepare that waits for a lock must not share one: that could deadlock.
       lane: "waiting",
       onlyChecks: steps.every(({ act }) => act === "check"),
+      cannotCommit: participants.needsDecision,
+      isMaintenance: request.isMaintenance,
       abandonReason: (call) => giveUp(services, part, call, request.isStaged),
       ...(request.isStaged && { attemptTimeoutMs: request.pending.timeoutMs / 2 }),
       opFor: () => ({ op: "write", requestId: participants.id, steps, phase }),
@@ -86,13 +89,14 @@ function firstWritesOf({ request, participants }: Attempt): ReadonlySet<number> 
 
 function phaseOf({ request, participants }: Attempt, part: Part, isHome: boolean, deduplicates: boolean): Phase {
   const { once, maintenance, receipts } = request;
-  const { id, home, others } = participants;
+  const { id, home, others, needsDecision } = participants;
   const exchanges = claimChangesFor(maintenance, part.table, part.steps);
   const rows = receipts === undefined ? [] : part.indexes.flatMap((index) => receipts.rows[index] ?? []);
   return {
     ...{ kind: "prepare", id, home },
     ...(request.isStaged && { staged: true }),
     ...(isHome && { others }),
+    ...(isHome && needsDecision && { needsDecision }),
     ...(deduplicates && { once }),
     ...(exchanges !== undefined && { exchanges }),
     ...(receipts !== undefined && rows.length > 0 && { receipts: { ...receipts, rows } }),
@@ -131,7 +135,8 @@ function voteIn({ request }: Attempt, part: Part, told: PhaseReply): Vote {
   if (told.state === "held" || told.state === "committed") return { kind: "prepared" };
   if (told.state === "repeated") return { kind: "repeated" };
   if (told.state === "done") return { kind: "failed", why: noVote, maybePrepared: true };
-  if (told.state === "busy" || told.why === undefined) return { kind: "busy", why: locked };
+  if (told.state === "busy") return { kind: "busy", why: lockedAt(part, told.step) };
+  if (told.why === undefined) return { kind: "busy", why: locked };
   const { why } = told;
   const wanted = requiredClaimChanges(why);
   if (wanted !== undefined) {
@@ -143,6 +148,14 @@ function voteIn({ request }: Attempt, part: Part, told: PhaseReply): Vote {
   const step = part.indexes[typeof why.detail?.step === "number" ? why.detail.step : 0];
   invariant(step !== undefined, "a rejection names a step of its part");
   return { kind: "rejected", step, why };
+}
+
+/** The rows of a unique index are not named, because their keys are values of other rows. */
+function lockedAt({ table: { def }, steps }: Part, index: number | undefined): Fault {
+  const step = steps[index ?? -1];
+  if (step === undefined || def.valuesOf !== undefined) return locked;
+  const { text, detail } = namedRow(def, step.position);
+  return fault("UNAVAILABLE", `${text} is locked by another transaction`, detail);
 }
 
 /** Collects the documents for `returnDoc`. Returns a fault if they would not fit into the reply. */

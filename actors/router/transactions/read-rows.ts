@@ -1,9 +1,10 @@
-// Strong reads of single rows on behalf of a request, for maintaining unique indexes.
+// Strong reads of single rows on behalf of a request, and a way to run many of them.
 
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effect, type Effects, none } from "../../../src/kernel/effect.js";
 import { isObsoleteNullClaim } from "../../../src/legacy/null-claims.js";
 import { ownerIn } from "../../../src/query/claims.js";
+import type { OpResult } from "../../../src/query/exec.js";
 import type { Document } from "../../../src/query/query.js";
 import type { Position } from "../../../src/table/table.js";
 import type { Outcome } from "../call.js";
@@ -16,6 +17,8 @@ export interface ReadRow {
   readonly version: number;
   readonly document: Document;
 }
+
+type StoredRow = Extract<OpResult, { op: "get" }>["row"];
 
 export type Callback<T> = (result: T, context: Context) => Effects;
 
@@ -58,13 +61,28 @@ interface ReadRowOptions extends Pick<OperationSpec, "isMaintenance"> {
   readonly onDropped?: (context: Context) => Effects;
 }
 
-/** A fault ends the request, unless the table was dropped and `onDropped` is given. */
+/** Like `readStored`, but decodes the document. */
 export function readRow(
   services: Services,
   pending: PendingRequest,
   table: Located,
   position: Position,
   then: Callback<ReadRow | undefined>,
+  context: Context,
+  options?: ReadRowOptions,
+): Effects {
+  const decode: Callback<StoredRow> = (row, later) =>
+    then(row && { version: row.version, document: documentOf(row.document, undefined).doc }, later);
+  return readStored(services, pending, table, position, decode, context, options);
+}
+
+/** A fault ends the request, unless the table was dropped and `onDropped` is given. */
+export function readStored(
+  services: Services,
+  pending: PendingRequest,
+  table: Located,
+  position: Position,
+  then: Callback<StoredRow>,
   context: Context,
   { onDropped, isMaintenance }: ReadRowOptions = {},
 ): Effects {
@@ -74,9 +92,7 @@ export function readRow(
       return outcome.fault.code === "UNKNOWN_TABLE" && onDropped !== undefined
         ? onDropped(later)
         : services.tracker.reject(pending, outcome.fault);
-    if (outcome.result.op !== "get") return none;
-    const { row } = outcome.result;
-    return then(row && { version: row.version, document: documentOf(row.document, undefined).doc }, later);
+    return outcome.result.op === "get" ? then(outcome.result.row, later) : none;
   };
   const spec = {
     ...({ access: "read", lane: "quick", read: { level: "strong" }, bytes: position.length + 32 } as const),

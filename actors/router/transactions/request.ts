@@ -3,8 +3,9 @@
 import type { Bytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import type { Effects } from "../../../src/kernel/effect.js";
+import type { Fault } from "../../../src/kernel/fault.js";
 import { invariant } from "../../../src/kernel/invariant.js";
-import type { TableStep } from "../../../src/query/decode-transaction.js";
+import type { TableRange, TableStep } from "../../../src/query/decode-transaction.js";
 import type { IdempotencyKey, Receipts, TransactionId } from "../../../src/query/phase.js";
 import type { Position } from "../../../src/table/table.js";
 import type { Located } from "../locations.js";
@@ -17,6 +18,15 @@ export interface TransactionSpec {
   readonly steps: readonly TableStep<Located>[];
   readonly once: IdempotencyKey;
   readonly maintenance: IndexMaintenance;
+  readonly ranges?: readonly TableRange<Located>[];
+  /** The index of each step in the caller's `ops`, for errors. */
+  readonly opIndexes?: readonly number[];
+  /** The id under which the caller has reserved or picked rows. All attempts have its age. */
+  readonly age?: TransactionId | undefined;
+  /** The index of the step that takes the primary lock, instead of the first write. */
+  readonly anchor?: number;
+  /** The router chose the rows to maintain a unique index. */
+  readonly isMaintenance?: true;
   /** For a write to one table: makes the fragments remember the versions of its rows. */
   readonly receipts?: Receipts | undefined;
   /** Called if a node is too old to support `receipts`. Nothing was written. */
@@ -29,6 +39,8 @@ export interface TransactionSpec {
   readonly taken?: (wanted: ClaimStep, owner: Position, context: Context) => Effects;
   /** For a transaction inside another request: called instead of failing it when a row has changed or is dropped. */
   readonly obsolete?: (context: Context) => Effects;
+  /** Called when the transaction has failed for good. The request fails too, unless this returns effects. */
+  readonly failed?: (why: Fault, context: Context) => Effects | undefined;
 }
 
 export interface Commit {
@@ -46,22 +58,32 @@ export interface Request extends TransactionSpec {
 }
 
 const transitions = {
+  /** Its ranges are being reserved and compared. */
+  verifying: ["queued", "aborted"],
   /** Queued behind this router's other transactions on the same rows. */
   queued: ["preparing", "aborted"],
-  preparing: ["committed", "aborted", "aborting"],
-  /** An abort was proposed at the primary lock, which may have recorded a commit already. */
-  aborting: ["committed", "aborted"],
+  preparing: ["committed", "aborted", "proposing"],
+  /** An outcome was proposed at the primary lock, which may have recorded the other one already. */
+  proposing: ["committed", "aborted"],
   committed: [],
   aborted: [],
 } as const;
 
 type AttemptState = keyof typeof transitions;
 
+/** See `range-checks.ts`. */
+export interface HeldRanges {
+  confirm(then: (why: Fault | undefined, context: Context) => Effects, context: Context): Effects;
+  release(context: Context): Effects;
+}
+
 export interface Attempt {
   readonly request: Request;
   readonly plan: StepPlan;
   readonly participants: Participants;
   readonly documents: Map<string, Bytes | null>;
+  /** Set if the transaction has range conditions. */
+  readonly ranges: HeldRanges | undefined;
   state: AttemptState;
 }
 

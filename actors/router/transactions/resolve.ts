@@ -1,6 +1,7 @@
 // The second phase of a transaction, and its recovery. The outcome is recorded at the primary lock (`home`) and then
 // sent to the other rows, after which the record may be deleted.
-// - A transaction is committed if all of its rows are prepared, and aborted if one never will be.
+// - A transaction is committed if all of its rows are prepared, and aborted if one never will be. One with range
+//   conditions also needs its coordinator's proposal (`range-checks.ts`).
 // - Competing proposals are decided at the primary lock; only that decision is passed on.
 // - A table is drained before it is dropped (`drain.ts`), so a transaction that is undecided afterwards was not
 //   prepared there. An index is dropped without that, but then its vote no longer matters.
@@ -13,6 +14,7 @@ import {
   decodeRowRefs,
   isTransactionId,
   mayBeIndex,
+  type Phase,
   type RowRef,
   type TransactionId,
 } from "../../../src/query/phase.js";
@@ -39,15 +41,16 @@ export function finish(
   release: Release,
   context: Context,
 ): Effects {
-  const { id, home, others } = participants;
+  const { id, home, others, needsDecision = false } = participants;
+  const phase: Phase = { kind: "end", id, committed: commit, ...(commit && needsDecision && { isProposal: true }) };
   const { decided = () => none, unlocked = () => none, finished = () => none } = release;
   const propose = (near: ReadonlySet<RowRef>, now: Context): Effects => {
     const rows = [home, ...near];
-    return sendPhaseToFragment(services, rows, { kind: "end", id, committed: commit }, now, (answer, later) => {
+    return sendPhaseToFragment(services, rows, phase, now, (answer, later) => {
       if (answer === "divide" && near.size > 0) return propose(new Set(), later);
       const verdict = verdictOf(answer);
       if (verdict === "unreachable") return [...decided(verdict, later), ...finished(later)];
-      const committed = verdict === "dropped" ? commit : verdict === "committed";
+      const committed = verdict === "dropped" ? commit && !needsDecision : verdict === "committed";
       const rest = { id, home, others: others.filter((place) => !near.has(place)) };
       return [
         ...unlocked(rows, later),
@@ -143,6 +146,7 @@ export function recover(
       onDone();
       return broadcastOutcome(services, participants, verdictOf(answer) === "committed", {}, later);
     }
+    if (answer.needsDecision) return finish(services, participants, false, { decided: end }, later);
     return sendPhase(services, others, ask, later, ({ told, dropped, isComplete }, last) => {
       const mayCommit = told.every(({ state }) => state !== "refused") && dropped.every(mayBeIndex);
       return mayCommit && !isComplete ? end() : finish(services, participants, mayCommit, { decided: end }, last);

@@ -9,6 +9,7 @@ import { type Doc, type Operation, type Read, type Step, stampOf } from "./model
 import { asFault, collect, describeOperation, type Run, readOf, readsOfScan } from "./run.js";
 import { keyText, pick, readOnlyTable, type Tenant, type TestTable, throttledTenant } from "./scenario.js";
 import { libraryStep, type StepSource } from "./steps.js";
+import { type Drawing, FirstUpdate, scanAndWrite, writeAndRead } from "./transaction-requests.js";
 
 export type Action =
   | "get"
@@ -20,7 +21,10 @@ export type Action =
   | "elect"
   | "bulk"
   | "function"
-  | "snapshot";
+  | "snapshot"
+  | "scanAndWrite"
+  | "writeAndRead"
+  | "updateFirst";
 
 /** The feature that enables each optional action. */
 export const actionFeatures: Readonly<Partial<Record<Action, Feature>>> = {
@@ -30,7 +34,12 @@ export const actionFeatures: Readonly<Partial<Record<Action, Feature>>> = {
   bulk: "bulk",
   function: "functions",
   snapshot: "functions",
+  scanAndWrite: "functions",
+  writeAndRead: "functions",
+  updateFirst: "transactions",
 };
+
+const fullTransactions: readonly Action[] = ["scanAndWrite", "writeAndRead", "updateFirst"];
 
 export interface CallerOptions {
   readonly name: string;
@@ -67,7 +76,7 @@ const longDeadlineMs = 20_000;
 const declined = new Error("the function declined to write");
 
 export class Caller {
-  /** No other caller of the tenant is running, so a transaction function cannot starve. */
+  /** No other caller of the tenant is running, so no row of the tenant is locked. */
   isAlone = false;
   private requests = 0;
 
@@ -82,10 +91,11 @@ export class Caller {
     const { run, random, options } = this;
     const action = pick(random, options.actions);
     if (options.kind === "plain" && actionFeatures[action] === "functions" && run.defers("plainFunctions")) return;
+    if (fullTransactions.includes(action) && run.defers("fullTransactions")) return;
     const open = options.isElection
       ? run.tables.slice(0, 1)
       : (options.tables ?? run.tables).filter(({ isOpen }) => isOpen);
-    const spansTables = ["transact", "bulk", "function", "snapshot"].includes(action);
+    const spansTables = ["transact", "bulk", "function", "snapshot", "writeAndRead"].includes(action);
     const tables = spansTables ? [pick(random, open), pick(random, open)] : [pick(random, open)];
     const startMs = run.now();
     const deadlineMs = startMs >= run.healthySinceMs ? longDeadlineMs : pick(random, [500, 3000, 3000, longDeadlineMs]);
@@ -142,6 +152,13 @@ export class Caller {
       case "function":
       case "snapshot":
         return this.runFunction(request);
+      case "scanAndWrite":
+      case "writeAndRead":
+        return this.runDrawnFunction(request);
+      case "updateFirst":
+        return this.isForbidden(table)
+          ? this.read({ ...request, action: "scan" }, table)
+          : this.updateFirst(request, table);
     }
   }
 
@@ -278,6 +295,70 @@ export class Caller {
     this.record({ ...request, label: `${request.label} (${ending})` }, "ok");
   }
 
+  private async runDrawnFunction(request: Request): Promise<void> {
+    const tables = request.tables.filter((table) => !this.isForbidden(table));
+    const [table] = tables;
+    if (table === undefined) return;
+    await this.session.client.transact(
+      (tx) => {
+        const [reads, steps]: [Read[], Step[]] = [[], []];
+        Object.assign(request, { reads, steps });
+        const write = (step: Step): Promise<unknown> => {
+          steps.push(step);
+          const converted = libraryStep(tableOf(request, step), step);
+          return sendStep(tx.table(converted.table), converted, {});
+        };
+        const run = { tx, reads, steps, write };
+        return request.action === "scanAndWrite"
+          ? scanAndWrite(this.drawing, table, run)
+          : writeAndRead(this.drawing, tables, run);
+      },
+      { deadlineMs: request.deadlineMs },
+    );
+    this.record(request, "ok");
+  }
+
+  /** Resends like `write`. If no reply names the row, any row of the tenant may have been updated. */
+  private async updateFirst(request: Request, table: TestTable): Promise<void> {
+    const { run } = this;
+    const { tenant } = this.options;
+    const update = new FirstUpdate(this.drawing, table);
+    const options = { filter: update.filter, patch: update.patch, requestId: request.label.replace(" ", "-") };
+    const recordUnknown = (startMs: number): void => {
+      for (const key of tenant.keys) this.record({ ...request, startMs, steps: [update.stepAt(key)] }, "unknown");
+    };
+    for (let isUnknown = false; ; await sleep(200)) {
+      const sentMs = run.now();
+      const deadlineMs = sentMs < run.healthySinceMs ? request.deadlineMs : longDeadlineMs;
+      const reply = await this.session.client
+        .table(table.name)
+        .updateFirst({ ...options, deadlineMs })
+        .catch(asFault);
+      if (!(reply instanceof Error)) {
+        const common = { label: request.label, ...run.since(request.startMs) };
+        run.recordEach(tenant, update.unmatched(reply, this.isAlone), common);
+        if (reply === null) return isUnknown ? recordUnknown(sentMs) : undefined;
+        return this.record(
+          { ...request, steps: [update.stepAt(keyText(reply.key))], reads: [update.readOf(reply)] },
+          "ok",
+        );
+      }
+      isUnknown ||= reply.retry === "ask";
+      if (isUnknown) table.unsettledUntilMs = run.now() + run.env.maxDelayMs;
+      if (!isUnknown || reply.retry === "no" || run.now() > request.startMs + resendForMs) {
+        if (isUnknown) recordUnknown(request.startMs);
+        // While a unique index is being built, a row that has a duplicate cannot be written.
+        if (reply.code === "EXISTS" && run.has("unique")) return;
+        throw reply;
+      }
+      this.checkError({ ...request, startMs: sentMs }, reply);
+    }
+  }
+
+  private get drawing(): Drawing {
+    return { run: this.run, random: this.random, tenant: this.options.tenant, source: this.options.source };
+  }
+
   private record(request: Request, outcome: string): void {
     this.run.record(this.options.tenant, this.operationOf(request, outcome));
   }
@@ -314,7 +395,7 @@ export class Caller {
       if (request.steps.length > 0) this.record(request, "unknown");
       for (const table of request.tables) table.unsettledUntilMs = run.now() + run.env.maxDelayMs;
     } else for (const step of request.steps) run.rejected.set(stampOf(step), `${error.code} ${error.message}`);
-    if (request.steps.length > 0 && dataErrors.includes(error.code) && !this.isStarved(request, error))
+    if (request.steps.length > 0 && dataErrors.includes(error.code) && !isExhausted(error))
       this.record({ ...request, reads: [], label: `${request.label} (${error.message})` }, error.code);
     else this.checkError(request, error);
   }
@@ -331,19 +412,21 @@ export class Caller {
     if (error.code === "TOO_LARGE") return request.action === "bulk";
     if (error.code === "OVERLOADED" && (kind === "plain" || user === "throttled")) return true;
     if (error.code === "OVERLOADED" && this.isThrottledTenant()) return true;
-    if (this.isStarved(request, error)) return true;
+    if (this.mayStarve(request, error)) return true;
     const isDisturbed = request.startMs < this.run.healthySinceMs || request.tables.some(({ isOpen }) => !isOpen);
-    return isDisturbed && (error.retry !== "no" || error.code === "UNKNOWN_TABLE");
+    return isDisturbed && (error.retry !== "no" || error.code === "UNKNOWN_TABLE" || isExhausted(error));
   }
 
   private isThrottledTenant(): boolean {
     return this.options.tenant.name === throttledTenant && this.run.has("rateQuota") && this.run.has("tenants");
   }
 
-  /** Transaction functions are optimistic: under contention they may use up their deadline. */
-  private isStarved({ action, startMs, deadlineMs }: Request, { code, retry }: FaultError): boolean {
-    const isLate = this.run.now() > startMs + deadlineMs * 0.75;
-    return actionFeatures[action] === "functions" && !this.isAlone && isLate && (code === "CONFLICT" || retry !== "no");
+  /** A function that keeps losing gets priority, except in an older cluster or if a rate quota slows down its reads. */
+  private mayStarve({ action, startMs, deadlineMs }: Request, error: FaultError): boolean {
+    const { run, options } = this;
+    const lacksPriority = run.defers("fullTransactions") || options.user === "throttled" || this.isThrottledTenant();
+    const isLate = run.now() > startMs + deadlineMs * 0.75 && (isExhausted(error) || error.retry !== "no");
+    return actionFeatures[action] === "functions" && lacksPriority && !this.isAlone && isLate;
   }
 
   private isForbidden({ name }: TestTable): boolean {
@@ -357,6 +440,11 @@ export class Caller {
   private count(outcome: string): void {
     this.run.outcomes.set(outcome, (this.run.outcomes.get(outcome) ?? 0) + 1);
   }
+}
+
+/** The function conflicted with other writers until its deadline. */
+function isExhausted({ code, detail }: FaultError): boolean {
+  return code === "CONFLICT" && detail.attempts !== undefined;
 }
 
 function tableOf({ tables }: Request, step: Step): TestTable {

@@ -49,6 +49,8 @@ export interface Read extends Address {
   /** Null if there was no row, or none that matches `filter`. */
   readonly row: { readonly doc: Doc; readonly expiresAtMs: number | undefined } | null;
   readonly filter?: Filter;
+  /** The read shows this many of its operation's own steps. */
+  readonly afterSteps?: number;
 }
 
 /** Reads and writes that took effect together at one instant of the interval. */
@@ -141,9 +143,14 @@ class Evaluation {
 
   run(): State | undefined {
     const { reads, steps, outcome } = this.operation;
-    if (!reads.every((read) => this.explains(read))) return undefined;
+    const explainsAfter = (count: number): boolean =>
+      reads.every((read) => (read.afterSteps ?? 0) !== count || this.explains(read));
+    if (!explainsAfter(0)) return undefined;
     if (steps.length === 0) return this.state;
-    for (const step of steps) this.apply(step);
+    for (const [at, step] of steps.entries()) {
+      this.apply(step);
+      if (!explainsAfter(at + 1)) return undefined;
+    }
     for (const rule of this.rules.unique) this.checkUnique(rule);
     for (const rule of this.rules.quotas) this.checkQuota(rule);
     if (outcome !== "ok" && outcome !== "unknown") return this.errors.has(outcome) ? this.state : undefined;
@@ -183,7 +190,8 @@ class Evaluation {
 
   private explains(read: Read): boolean {
     const id = rowId(read);
-    if (!matches(this.state.get(id)?.doc ?? {}, read.filter)) return read.row === null;
+    const latest = this.written.has(id) ? this.written.get(id) : this.state.get(id);
+    if (!matches(latest?.doc ?? {}, read.filter)) return read.row === null;
     const row = this.current(id);
     if (row === undefined || read.row === null) return row === undefined && read.row === null;
     const { doc, expiresAtMs } = read.row;

@@ -1,7 +1,7 @@
 // Checks strict serializability: searches for an order of all operations that respects real time and that the reference
 // model accepts. This is the search of Wing and Gong, with Lowe's cache of visited configurations.
 
-import { type Operation, type Row, type Rules, type State, stampOf, successors } from "./model.js";
+import { type Operation, type Row, type Rules, rowId, type State, stampOf, successors } from "./model.js";
 
 /** The furthest point that any order reached. */
 export interface DeadEnd {
@@ -25,8 +25,12 @@ const maxConfigurations = 300_000;
 export function findDeadEnd(history: readonly Operation[], rules: Rules): DeadEnd | undefined {
   const operations = history.toSorted((a, b) => a.startMs - b.startMs);
   const keyOf = configurationKeys(operations);
-  // A write with an unknown outcome was applied if any read saw it.
-  const observed = new Set(history.flatMap(({ reads }) => reads.flatMap(({ row }): unknown => row?.doc.stamp ?? [])));
+  // A write with an unknown outcome was applied if another operation saw it.
+  const observed = new Set(
+    history
+      .flatMap(({ reads }) => reads)
+      .flatMap((read) => (read.row === null || read.afterSteps ? [] : `${rowId(read)} ${read.row.doc.stamp}`)),
+  );
   const visited = new Set<string>();
   const stack: Configuration[] = [{ state: new Map(), started: 0, pending: [] }];
   let tried = 0;
@@ -43,7 +47,7 @@ export function findDeadEnd(history: readonly Operation[], rules: Rules): DeadEn
     for (const operation of pending.filter(writes).reverse())
       for (const next of successors(state, operation, rules).reverse())
         stack.push({ state: next, started, pending: pending.filter((other) => other !== operation) });
-    if (due.outcome === "unknown" && !due.steps.some((step) => observed.has(stampOf(step))))
+    if (due.outcome === "unknown" && !due.steps.some((step) => observed.has(`${rowId(step)} ${stampOf(step)}`)))
       stack.push({ state, started, pending: pending.slice(1) });
   }
   return furthest && { ...furthest, isProven: tried < maxConfigurations };

@@ -109,7 +109,7 @@ export class StepSource {
     );
   }
 
-  private identity(): { readonly tenant: string; readonly stamp: string } {
+  identity(): { readonly tenant: string; readonly stamp: string } {
     return { tenant: this.tenant.name, stamp: `${this.tenant.name}.${++this.stamps}` };
   }
 

@@ -28,7 +28,7 @@ function falseCluster(before: (request: number, op: string) => void) {
     }
     if (op === "scan") return { rows: [...rows].map(([key, row]) => ({ key, ...row })), cursor: null };
     if (op === "phantoms") return { marks: written.length, changed: written.includes(table, Number(body.since)) };
-    return { quiet: true, kept: true };
+    return {};
   };
   const move = (from: string, to: string): void => {
     remove(from, "x");
@@ -63,15 +63,12 @@ describe("snapshot reads", () => {
       assert.ok(cluster.asked.length > looks);
     });
 
-  it("pauses transactions if they keep changing its rows", async () => {
-    let isPaused = false;
+  it("reserves its ranges if other writers keep changing them, and releases them afterwards", async () => {
     const cluster = falseCluster((_request, op) => {
-      if (op === "pauseTransactions") isPaused = true;
-      else if (!isPaused) cluster.put("left", "x");
+      if (op !== "reserve" && !cluster.asked.includes("reserve")) cluster.put("left", "x");
     });
-    const work = async (tx: { table(name: string): { scan(): Promise<readonly unknown[]> } }) =>
-      (await tx.table("left").scan()).length;
-    assert.equal(await runTransaction(cluster.call, work, { deadlineMs: 1000 }), 1);
-    assert.ok(isPaused);
+    assert.equal(await runTransaction(cluster.call, async (tx) => (await tx.table("left").scan()).length, {}), 1);
+    assert.equal(cluster.asked.filter((op) => op === "reserve").length, 2);
+    assert.equal(cluster.asked.at(-1), "reserve");
   });
 });

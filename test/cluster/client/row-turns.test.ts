@@ -15,6 +15,7 @@ describe("transaction functions that contend for a row", () => {
     const call: Call = async (subject, body) => {
       await new Promise((resolve) => setImmediate(resolve));
       if (subject.endsWith(".get")) return { row: { key: "stock", ...row } };
+      if (subject.endsWith(".reserve")) return {};
       const [check, put] = body.ops as readonly Fields[];
       if (check?.ifVersion !== row.version) throw new FaultError(fault("CONFLICT", "it changed"));
       row = { version: row.version + 1, doc: put?.doc as { n: number } };

@@ -1,0 +1,125 @@
+// Enforces the `checkRange` conditions of one attempt:
+//   1. The ranges are reserved, which keeps other writers out of them.
+//   2. Ordinary strong scans compare them with the expected rows.
+//   3. The coordinator locks the transaction's rows.
+//   4. The reservations are confirmed. Between steps 3 and 4, all conditions therefore held at the same instant.
+//   5. The coordinator proposes the commit. Recovery cannot repeat step 4, so it aborts the attempt if it comes first.
+
+import { limits } from "../../../src/config/limits.js";
+import { contains } from "../../../src/fragment/range.js";
+import { sameBytes } from "../../../src/kernel/bytes.js";
+import type { Context } from "../../../src/kernel/context.js";
+import type { Effects } from "../../../src/kernel/effect.js";
+import { type Fault, fault } from "../../../src/kernel/fault.js";
+import type { TableRange } from "../../../src/query/decode-transaction.js";
+import type { TransactionId } from "../../../src/query/phase.js";
+import { type RangeCheck, RowsDigest } from "../../../src/query/range-check.js";
+import { maxHoldMs } from "../../../src/query/reservation-phase.js";
+import type { Position } from "../../../src/table/table.js";
+import type { Located } from "../locations.js";
+import { type Callback, mapConcurrently } from "./read-rows.js";
+import type { Request } from "./request.js";
+import { ReservedRanges } from "./reserved-ranges.js";
+import { inOp, namedRow } from "./row-faults.js";
+import { keysOnly, type ScannedRow, type Scanner, scanPage } from "./scan-page.js";
+
+/** Each further attempt may hold the ranges for this much longer. */
+const holdStepMs = 1000;
+
+export class RangeChecks {
+  private readonly reserved: ReservedRanges;
+  /** When the first of the expected rows expires, which no reservation can prevent. */
+  private untilMs: number | undefined;
+
+  constructor(
+    private readonly scanner: Scanner,
+    private readonly request: Request,
+    private readonly ranges: readonly TableRange<Located>[],
+    id: TransactionId,
+  ) {
+    const wanted = ranges.map(({ table, check: { range } }) => {
+      const isExclusive = request.steps.some(
+        ({ table: { def }, step }) => def === table.def && step.act !== "check" && contains(range, step.position),
+      );
+      return { table, range, isExclusive };
+    });
+    this.reserved = new ReservedRanges(scanner.services, request.pending, id, wanted);
+  }
+
+  /** Steps 1 and 2. The fault is CONFLICT if a range has other rows. */
+  verify(then: Callback<Fault | undefined>, context: Context): Effects {
+    const { request, ranges } = this;
+    request.pending.waitingFor = `other transactions use a range of table ${ranges[0]?.table.def.name}`;
+    const compareAll = (now: Context): Effects =>
+      mapConcurrently<TableRange<Located>, Fault | undefined>(
+        ranges,
+        (range, done, later) => this.compare(range, done, later),
+        (faults, later) => then(faults.find(Boolean), later),
+        now,
+      );
+    const holdMs = Math.min(maxHoldMs, holdStepMs * request.tries);
+    return this.reserved.reserve(holdMs, (why, later) => (why ? then(why, later) : compareAll(later)), context);
+  }
+
+  /** Step 4. */
+  confirm(then: Callback<Fault | undefined>, context: Context): Effects {
+    return this.reserved.confirm(this.untilMs, then, context);
+  }
+
+  release(context: Context): Effects {
+    return this.reserved.release(context);
+  }
+
+  private compare(range: TableRange<Located>, done: Callback<Fault | undefined>, context: Context): Effects {
+    const { table, check, opIndex } = range;
+    const digest = new RowsDigest();
+    const wanted = check.count + (check.allowsMore ? 0 : 1);
+    const readFrom = (cursor: unknown, seen: number, now: Context): Effects => {
+      const body = { ...check.scan, cursor, limit: Math.min(limits.scanLimit, wanted - seen), fields: keysOnly };
+      const scan = { pending: this.request.pending, table, body, isOnly: range === this.ranges[0] };
+      return scanPage(this.scanner, scan, now, (page, later) => {
+        if (!page.ok) return done(page.fault, later);
+        const { rows, cursor: next } = page.value;
+        const isEnd = next === null || seen + rows.length >= wanted;
+        const row = changedRow(check, seen, rows, isEnd);
+        if (row !== undefined) return done(inOp(opIndex, changed(table, row)), later);
+        this.noteExpiry(rows);
+        digest.add(rows.map((one) => one.row));
+        if (!isEnd) return readFrom(next, seen + rows.length, later);
+        const isSame = typeof check.expected !== "string" || check.expected === digest.text;
+        return done(isSame ? undefined : inOp(opIndex, changed(table, undefined)), later);
+      });
+    };
+    return wanted === 0 ? done(undefined, context) : readFrom(check.scan.cursor, 0, context);
+  }
+
+  private noteExpiry(rows: readonly ScannedRow[]): void {
+    for (const { row } of rows)
+      if (row.expiresAt !== undefined) this.untilMs = Math.min(row.expiresAt.getTime(), this.untilMs ?? Infinity);
+  }
+}
+
+/** The first row that was added, removed or written. `rows` begin at index `first` of the scan. */
+function changedRow(
+  { expected }: RangeCheck,
+  first: number,
+  rows: readonly ScannedRow[],
+  isEnd: boolean,
+): Position | undefined {
+  if (typeof expected === "string") return undefined;
+  for (const [at, { position, row }] of rows.entries()) {
+    const wanted = expected[first + at];
+    if (wanted === undefined) return position;
+    if (sameBytes(wanted.position, position) && wanted.version === row.version) continue;
+    const isUnchanged = expected.some((one) => sameBytes(one.position, position) && one.version === row.version);
+    return isUnchanged ? wanted.position : position;
+  }
+  return isEnd ? expected[first + rows.length]?.position : undefined;
+}
+
+function changed({ def }: Located, position: Position | undefined): Fault {
+  const row = position && namedRow(def, position);
+  const what = row?.text ?? `a row of table ${def.name}`;
+  const note = `the range no longer has the expected rows: ${what} was added, changed or removed`;
+  return fault("CONFLICT", note, row?.detail ?? { table: def.name });
+}

@@ -1,0 +1,64 @@
+// Reads one page of a strong scan on behalf of another request.
+
+import type { Context } from "../../../src/kernel/context.js";
+import { type Effects, none } from "../../../src/kernel/effect.js";
+import { ok, type Result } from "../../../src/kernel/fault.js";
+import type { Fields } from "../../../src/kernel/fields.js";
+import { each, positionAt } from "../../../src/query/decode-parts.js";
+import type { Position } from "../../../src/table/table.js";
+import { tableGone } from "../errors.js";
+import { faultIn } from "../faults.js";
+import type { Located } from "../locations.js";
+import type { PendingRequest } from "../request-tracker.js";
+import type { Row } from "../rows.js";
+import type { Services } from "../services.js";
+import type { StartSubrequest } from "../subrequests.js";
+import type { Callback } from "./read-rows.js";
+
+/** A projection that leaves the documents out. */
+export const keysOnly = ["_"];
+
+export interface Scanner {
+  readonly services: Services;
+  readonly startSubrequest: StartSubrequest;
+}
+
+export interface PageRequest {
+  readonly pending: PendingRequest;
+  readonly table: Located;
+  readonly body: Fields;
+  /** See `Subrequest`. */
+  readonly isOnly: boolean;
+}
+
+export interface ScannedRow {
+  readonly position: Position;
+  readonly row: Row;
+}
+
+export interface ScannedPage {
+  readonly rows: readonly ScannedRow[];
+  readonly cursor: string | null;
+}
+
+/** `then` is not called once the request has finished. */
+export function scanPage(
+  { services, startSubrequest }: Scanner,
+  { pending, table: { def }, body, isOnly }: PageRequest,
+  context: Context,
+  then: Callback<Result<ScannedPage>>,
+): Effects {
+  const pageIn = (reply: Fields): Result<ScannedPage> => {
+    const why = services.locations.table(def.name)?.def.id === def.id ? faultIn(reply) : tableGone;
+    if (why !== undefined) return { ok: false, fault: why };
+    const rows = each(reply.rows as readonly Row[], "rows", (row) => {
+      const position = positionAt({ table: def, hash: services.hash }, row.key);
+      return position.ok ? ok({ position: position.value, row }) : position;
+    });
+    return rows.ok ? ok({ rows: rows.value, cursor: reply.cursor as string | null }) : rows;
+  };
+  const deadlineMs = Math.max(1, Math.floor(pending.deadlineMs - context.nowMs));
+  const done = (reply: Fields, later: Context): Effects => (pending.finished ? none : then(pageIn(reply), later));
+  const subrequest = { parent: pending, table: def.name, op: "scan", body: { ...body, deadlineMs }, isOnly, done };
+  return startSubrequest(subrequest, context);
+}

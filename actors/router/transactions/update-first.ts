@@ -1,0 +1,210 @@
+// Updates the first matching row of a range that no other transaction is writing, like SKIP LOCKED in SQL.
+//   1. A strong scan finds candidates.
+//   2. Their primaries hand out the first free one, so that concurrent requests choose different rows.
+//   3. A transaction writes that row if it still matches, and remembers the request id at the anchor
+//      (`src/query/update-first.ts`). Only this step matters for correctness.
+// The reply is null only after a scan that found no matching row at all.
+
+import { receiptsFor } from "../../../src/fragment/receipts.js";
+import { type Bytes, byteText, emptyBytes } from "../../../src/kernel/bytes.js";
+import type { Context } from "../../../src/kernel/context.js";
+import { type Effects, none } from "../../../src/kernel/effect.js";
+import { type Fault, fault } from "../../../src/kernel/fault.js";
+import { newTransactionId, type Phase, type Receipts, type TransactionId } from "../../../src/query/phase.js";
+import type { WriteStep } from "../../../src/query/query.js";
+import { decodeUpdateFirst, type UpdateFirst } from "../../../src/query/update-first.js";
+import type { Position } from "../../../src/table/table.js";
+import type { Located } from "../locations.js";
+import { memoryLimitReached, type PendingRequest } from "../request-tracker.js";
+import { rowOf } from "../rows.js";
+import { type OperationSpec, send } from "../services.js";
+import { createMaintenance } from "./claims.js";
+import type { Transactions } from "./coordinator.js";
+import { bytesOf } from "./parts.js";
+import { routeOf } from "./prepare.js";
+import { readStored } from "./read-rows.js";
+import { recall } from "./recall.js";
+import type { TransactionSpec } from "./request.js";
+import { namedRow } from "./row-faults.js";
+import { keysOnly, type ScannedPage, scanPage } from "./scan-page.js";
+import { whenUpgraded } from "./upgraded.js";
+
+/** The first page is small, because a scan examines rows until it is full. Each further page is larger. */
+const firstPageRows = 8;
+const maxPageRows = 256;
+
+const notRemembered = fault("INTERNAL", "the result of the update is no longer remembered");
+
+export function startUpdateFirst(
+  transactions: Transactions,
+  pending: PendingRequest,
+  table: Located,
+  body: unknown,
+  context: Context,
+): Effects {
+  const { services } = transactions;
+  const { tracker, hash } = services;
+  const request = decodeUpdateFirst(body, { table: table.def, hash }, { requestId: services.requestId(context) });
+  if (!request.ok) return tracker.reject(pending, request.fault);
+  tracker.setDeadline(pending, request.value.deadlineMs, context);
+  pending.requestId = request.value.once.requestId;
+  if (!tracker.reserveBytes(pending, 2 * bytesOf([request.value.write])))
+    return tracker.reject(pending, memoryLimitReached);
+  const id = newTransactionId(context.wallMs, (bytes) => context.random.hex(bytes));
+  const search = new Search(transactions, pending, table, request.value, id);
+  return whenUpgraded(services, { pending, table, what: "updateFirst" }, (now) => search.begin(now), context);
+}
+
+class Search {
+  tries = 0;
+  /** The first candidate of this try, all of which have been taken so far. */
+  private skipped: Position | undefined;
+
+  constructor(
+    private readonly transactions: Transactions,
+    readonly pending: PendingRequest,
+    private readonly table: Located,
+    private readonly request: UpdateFirst,
+    private readonly id: TransactionId,
+  ) {}
+
+  begin(context: Context): Effects {
+    if (this.pending.finished) return none;
+    this.tries++;
+    this.skipped = undefined;
+    return this.scan(null, firstPageRows, context);
+  }
+
+  private scan(cursor: string | null, limit: number, context: Context): Effects {
+    const { pending, table, request } = this;
+    const body = { ...request.scan, cursor, limit, fields: keysOnly };
+    return scanPage(this.transactions, { pending, table, body, isOnly: true }, context, (page, later) =>
+      page.ok ? this.pick(page.value, 0, later) : this.fail(page.fault),
+    );
+  }
+
+  /** Offers the candidates from index `first` on, as far as they share a fragment. */
+  private pick(page: ScannedPage, first: number, context: Context): Effects {
+    const { table, request, id } = this;
+    const rest = page.rows.slice(first).map(({ position }) => position);
+    this.skipped ??= rest[0];
+    if (rest.length === 0)
+      return page.cursor === null
+        ? this.onExhausted(context)
+        : this.scan(page.cursor, Math.min(maxPageRows, 4 * Math.max(page.rows.length, firstPageRows)), context);
+    const fragments = rest.map((position) => this.transactions.services.locations.fragmentAt(table, position)?.id);
+    const other = fragments.findIndex((fragment) => fragment !== fragments[0]);
+    const { condition } = request.write;
+    const steps = (other < 0 ? rest : rest.slice(0, other)).map(
+      (position): WriteStep => ({ act: "check", position, document: emptyBytes, ...(condition && { condition }) }),
+    );
+    return this.ask(steps, { kind: "pick", id }, context, ([index = -1], _documents, later) => {
+      const chosen = steps[index]?.position;
+      return chosen === undefined ? this.pick(page, first + steps.length, later) : this.update(chosen, later);
+    });
+  }
+
+  private onExhausted(context: Context): Effects {
+    const { transactions, pending, table, request, skipped } = this;
+    if (skipped !== undefined) {
+      const { text, detail } = namedRow(table.def, skipped);
+      return this.retry(fault("UNAVAILABLE", `other transactions are writing ${text}`, detail), context);
+    }
+    const replyNone = (): Effects => transactions.services.tracker.reply(pending, { row: null });
+    return request.mayBeRetry ? this.repeatReply(replyNone, context) : replyNone();
+  }
+
+  private update(chosen: Position, context: Context): Effects {
+    const { transactions, pending, table, request } = this;
+    const spec: TransactionSpec = {
+      ...{ pending, maintenance: createMaintenance(), once: { ...request.once, chosen }, age: this.id, anchor: 1 },
+      steps: [{ ...request.write, position: chosen }, request.anchor].map((step) => ({ table, step })),
+      receipts: this.receiptsOf(chosen),
+      committed: ({ isRepeat, documents }, later) => {
+        pending.inDoubt = true;
+        if (isRepeat) return this.repeatReply(() => this.fail(notRemembered), later);
+        return this.replyWith(chosen, documents.get(byteText(chosen)), later);
+      },
+      failed: (why, later) => (isNoMatch(why) ? this.retry(why, later) : undefined),
+    };
+    return transactions.execute(spec, context);
+  }
+
+  private repeatReply(orElse: () => Effects, context: Context): Effects {
+    const { transactions, pending, table, request } = this;
+    return recall(
+      transactions.services,
+      { pending, table, once: request.once, position: request.anchor.position },
+      (applied, later) => {
+        if (!applied.ok) return this.fail(applied.fault);
+        if (applied.value === undefined) return orElse();
+        pending.inDoubt = true;
+        const { chosen } = applied.value;
+        return chosen === undefined ? this.fail(notRemembered) : this.replyWith(chosen, undefined, later);
+      },
+      context,
+    );
+  }
+
+  /** Fetches the row's version. A large document is not remembered, so a retry gets the current one instead. */
+  private replyWith(position: Position, prepared: Bytes | null | undefined, context: Context): Effects {
+    const { transactions, pending, table, id } = this;
+    const { services } = transactions;
+    const reply = (row: { readonly version: number; readonly document: Bytes }): Effects =>
+      services.tracker.reply(pending, { row: rowOf(table.def, position, row, undefined) });
+    const steps = [{ act: "check", position, document: emptyBytes }] as const;
+    const phase = { kind: "result", id, receipts: this.receiptsOf(position) } as const;
+    return this.ask(steps, phase, context, ([version = 0], documents, later) => {
+      const document = prepared ?? documents?.[0];
+      if (document) return reply({ version, document });
+      return readStored(
+        services,
+        pending,
+        table,
+        position,
+        (row) => reply(row ?? { version, document: noFields }),
+        later,
+      );
+    });
+  }
+
+  private receiptsOf(position: Position): Receipts {
+    const { once, write } = this.request;
+    return receiptsFor({ requestId: once.requestId, steps: [{ ...write, position }], returnDoc: true });
+  }
+
+  private ask(
+    steps: readonly WriteStep[],
+    phase: Phase,
+    context: Context,
+    then: (versions: readonly number[], documents: readonly (Bytes | null)[] | undefined, context: Context) => Effects,
+  ): Effects {
+    const { transactions, pending, table } = this;
+    const spec: OperationSpec = {
+      ...routeOf(transactions.services, { table, steps }),
+      ...(phase.kind === "pick" ? { lane: "prompt", cannotCommit: true } : { lane: "waiting", isCommitted: true }),
+      opFor: () => ({ op: "write", requestId: phase.id, steps, phase }),
+      done: (outcome, later) => {
+        if ("fault" in outcome) return this.fail(outcome.fault);
+        return outcome.result.op === "write" ? then(outcome.result.versions, outcome.result.documents, later) : none;
+      },
+    };
+    return send(transactions.services, pending, table, spec, context);
+  }
+
+  private retry(why: Fault, context: Context): Effects {
+    return this.transactions.pauses.pause(this, why, (later) => this.begin(later), context);
+  }
+
+  private fail(why: Fault): Effects {
+    return this.transactions.services.tracker.reject(this.pending, why);
+  }
+}
+
+/** The empty msgpack map. */
+const noFields = Uint8Array.of(0x80);
+
+/** Whether the row was deleted or no longer matches the filter. A counter's bound also fails with CONFLICT. */
+function isNoMatch({ code, detail }: Fault): boolean {
+  return code === "NOT_FOUND" || (code === "CONFLICT" && detail?.found !== undefined);
+}
