@@ -36,7 +36,7 @@ import { ForwardedDeletes } from "./router/queries/forwarded-deletes.js";
 import { createRequestHandler, graceTimer, type RequestHandler } from "./router/request-handler.js";
 import { createRequestTracker, type RequestTracker, routerStopping, sweepTimer } from "./router/request-tracker.js";
 import type { Services } from "./router/services.js";
-import { Subrequests } from "./router/subrequests.js";
+import { type StartSubrequest, Subrequests } from "./router/subrequests.js";
 import { createTableChanges, type TableChanges } from "./router/table-changes.js";
 import { Transactions, transactionsTimer } from "./router/transactions/coordinator.js";
 import { createDrains, type Drains, drainTimer } from "./router/transactions/drain.js";
@@ -109,11 +109,10 @@ export function createRouter(config: RouterConfig, { hash }: RouterPorts): Route
   const services: Services = { config, dispatcher, tracker, locations, hash, requestId, telling, barrier };
   const drains = createDrains(services, survey);
   const clusterRequests = createClusterRequests({ ...services, leaders, tableChanges, survey, drains }, tickets);
-  const transactions = new Transactions(services);
   const subrequests = new Subrequests();
-  const rangeDeletes = new RangeDeletes(tracker, (request, context) =>
-    requestHandler.startSubrequest(request, context),
-  );
+  const startSubrequest: StartSubrequest = (request, context) => requestHandler.startSubrequest(request, context);
+  const transactions = new Transactions(services, startSubrequest);
+  const rangeDeletes = new RangeDeletes(tracker, startSubrequest);
   const forwardedDeletes = new ForwardedDeletes(tracker, tickets);
   const executors = { clusterRequests, transactions, rangeDeletes, forwardedDeletes };
   const requestHandler: RequestHandler = createRequestHandler(services, { ...executors, subrequests, source });

@@ -33,6 +33,8 @@ export interface Operation {
   readonly onlyChecks?: boolean | undefined;
   /** The operation fetches the result of a committed write, so it is retried until the deadline. */
   readonly isCommitted?: boolean | undefined;
+  /** A phase of a transaction that cannot make it commit, so its loss leaves no doubt about the outcome. */
+  readonly cannotCommit?: boolean | undefined;
   /** The caller's client group. */
   readonly group: string;
   /** Trace handle, if the request is traced. */

@@ -32,6 +32,7 @@ import type { StartSubrequest, Subrequests } from "./subrequests.js";
 import { admitTenantRequest, narrowToTenant } from "./tenant-requests.js";
 import type { Transactions } from "./transactions/coordinator.js";
 import { decodeMaintenanceRequest, maintainIndex } from "./transactions/index-maintenance.js";
+import { transactionOperations } from "./transactions/operations.js";
 
 export interface RequestHandler {
   accept(request: Request, context: Context, arrival?: Arrival): Effects;
@@ -98,10 +99,12 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
   function execute(pending: PendingRequest, table: Located, op: string, body: unknown, context: Context): Effects {
     if (op === phantomsOp) return startPhantoms(services, pending, table, body, context);
     if (op === "deleteRange") return onDeleteRange(pending, table, body, context);
+    pending.restart = () => awaitTable(pending, table.def.name, op, body, context);
+    const startOperation = transactionOperations.get(op);
+    if (startOperation !== undefined) return startOperation(transactions, pending, table, body, context);
     const query = decodeQuery(op, body, table.def, hash);
     if (!query.ok) return tracker.reject(pending, query.fault);
     tracker.setDeadline(pending, query.value.deadlineMs, context);
-    pending.restart = () => awaitTable(pending, table.def.name, op, body, context);
     return start(pending, table, query.value, context);
   }
 

@@ -8,6 +8,7 @@ import { createRowTurns } from "./row-turns.js";
 import { Table } from "./table.js";
 import type { Deadline, Key } from "./table-types.js";
 import {
+  type RangeCheck,
   runTransaction,
   type Transaction,
   type TransactionStep,
@@ -23,7 +24,7 @@ export interface Client {
   /** Returns a handle whose keys, paths, filters, patches and changes are checked by the compiler. */
   table<Doc extends object, K extends Key>(name: string): TypedTable<Doc, K>;
   /** Writes rows of any tables atomically. A failed step throws `CONFLICT`, `EXISTS` or `NOT_FOUND` and aborts all. */
-  transact(ops: readonly TransactionStep[], options?: TransactOptions): Promise<void>;
+  transact(ops: readonly (TransactionStep | RangeCheck)[], options?: TransactOptions): Promise<void>;
   /**
    * Runs a function as a transaction and returns its result. Its reads and writes take effect atomically at one
    * instant. After a conflict the function runs again, so it should have no side effects. It takes no `requestId`.
@@ -49,7 +50,10 @@ export function createClient(call: Call, close: () => Promise<void>): Client {
       checkTableName(table);
       return new Table<Doc>(call, table) as Table<Doc> & TypedTable<Doc, Key>;
     },
-    transact<T>(work: readonly TransactionStep[] | ((tx: Transaction) => Promise<T> | T), options = {}): Promise<T> {
+    transact<T>(
+      work: readonly (TransactionStep | RangeCheck)[] | ((tx: Transaction) => Promise<T> | T),
+      options = {},
+    ): Promise<T> {
       if (typeof work === "function") return runTransaction(call, work, options, turns);
       return transact(call, work, options) as Promise<T>;
     },

@@ -127,7 +127,14 @@ export type {
   WriteOptions,
 } from "./table-types.js";
 export type { TenantCredentialOptions, TenantLogin } from "./tenant-credentials.js";
-export type { Transaction, TransactionStep, TransactionTable, TransactOptions } from "./transaction.js";
+export type {
+  RangeCheck,
+  Transaction,
+  TransactionScan,
+  TransactionStep,
+  TransactionTable,
+  TransactOptions,
+} from "./transaction.js";
 export type {
   ChangesOf,
   FilterOf,
@@ -140,6 +147,7 @@ export type {
   TypedTable,
   ValueAt,
 } from "./typed-table.js";
+export type { UpdateFirstOptions, UpdateFirstRange } from "./update-first.js";
 
 const retryMs = 100;
 

@@ -33,6 +33,7 @@ import type {
   WatchOptions,
   WriteOptions,
 } from "./table-types.js";
+import { type UpdateFirstOptions, updateFirst } from "./update-first.js";
 
 /** Maximum backoff between conflicting attempts of `modify`. */
 const maxBackoffMs = 100;
@@ -144,6 +145,14 @@ export class Table<Doc extends object = Fields> {
         await pause(waitMs);
       }
     }
+  }
+
+  /**
+   * Atomically updates the first matching row that no other transaction is writing, and returns it as updated. Returns
+   * null if no row matches. Concurrent calls get different rows, as the workers of a job queue need.
+   */
+  updateFirst(options: UpdateFirstOptions): Promise<Row<Doc> | null> {
+    return updateFirst(this.call, this.name, options);
   }
 
   /** Changes only a row's expiry: `{ttlMs}`, `{expiresAt}`, or `{expiresAt: null}` for never. */

@@ -24,6 +24,7 @@ import type {
   WatchOptions,
   WriteOptions,
 } from "./table-types.js";
+import type { UpdateFirstRange } from "./update-first.js";
 
 export type { PathOf, ValueAt };
 
@@ -141,6 +142,10 @@ export interface TypedTable<Doc extends object, K extends Key> {
     key: K,
     decide: (doc: Doc | undefined) => Doc | null | undefined | Promise<Doc | null | undefined>,
     options?: ModifyOptions,
+  ): Promise<TypedRow<Doc, K> | null>;
+  updateFirst(
+    options: Scanning<UpdateFirstRange, Doc, K> &
+      ({ readonly patch: PatchOf<Doc> } | { readonly change: ChangesOf<Doc> }),
   ): Promise<TypedRow<Doc, K> | null>;
   touch(key: K, options: Writing<WriteOptions, Doc>): Written;
   delete(key: K, options?: Writing<Omit<WriteOptions, "ttlMs" | "expiresAt">, Doc>): Written;

@@ -53,7 +53,7 @@ export function publishOf(grant: Grant): readonly string[] {
     granted.add(`foreshard.query.${one}.read.*`);
   }
   if (role === "writer") {
-    for (const one of reads) granted.add(`foreshard.query.${one}.check.*`);
+    for (const one of reads) granted.add(`foreshard.query.${one}.check.*`).add(`foreshard.query.${one}.reserve`);
     for (const one of tables) {
       for (const op of dataOperationsWith("write")) granted.add(`foreshard.query.${one}.${op}`);
       granted.add(`foreshard.query.${one}.write.*`);

@@ -21,7 +21,10 @@ export const dataOperations = {
   aggregate: { access: "read", description: "count, sum, min, max, avg over a range, in groups" },
   watch: { access: "read", description: "changes after a cursor, or from now on; waits for the first" },
   deleteRange: { access: "write", description: "delete the matching rows of a range, in steps" },
+  updateFirst: { access: "write", description: "update the first matching row that is not locked, and return it" },
   transact: { access: "write", description: "apply writes and check conditions atomically" },
+  reserve: { access: "write", description: "make other writers of some rows wait briefly, for a transaction" },
+  preview: { access: "read", description: "a row or page as it would be after some writes" },
   phantoms: { access: "read", description: "whether rows were written in a range since an earlier request" },
 } as const satisfies Readonly<Record<string, DataOperation>>;
 

@@ -21,7 +21,7 @@ export interface TransactionScope {
 
 const allTables = "_all";
 /** The steps that write nothing. Any other step needs the permission to write. */
-const conditionOps: readonly unknown[] = ["check"];
+const conditionOps: readonly unknown[] = ["check", "checkRange"];
 
 /** `scope` has valid table names, or `*` for all tables. */
 export function scopedSubject({ writes, reads }: TransactionScope): string {

@@ -9,6 +9,7 @@ import { leading } from "./mutants/leading.js";
 import { logMoves } from "./mutants/log-moves.js";
 import { moving } from "./mutants/moving.js";
 import { parking } from "./mutants/parking.js";
+import { phantoms } from "./mutants/phantoms.js";
 import { reading } from "./mutants/reading.js";
 import { reshaping } from "./mutants/reshaping.js";
 import { services } from "./mutants/services.js";
@@ -38,6 +39,7 @@ export const mutants: readonly Mutant[] = [
   ...values,
   ...interactions,
   ...tenants,
+  ...phantoms,
 ];
 
 /** The number of seeds within which each mutant must be caught. */

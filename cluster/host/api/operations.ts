@@ -24,7 +24,10 @@ const answers: { readonly [O in DataOperationName]: string } = {
   aggregate: "{groups: [{group, <as>: value}], rowsSeen}",
   watch: "{changes: [{key, version, doc | null}], cursor}",
   deleteRange: "{deleted, cursor: string | null}",
+  updateFirst: "{row: {key, version, doc} | null}",
   transact: "{committed}",
+  reserve: "{reservation}",
+  preview: "{read, row} | {read, rows, cursor, scanned, more} | {read, error}",
   phantoms: "{marks} | {changed}",
 };
 

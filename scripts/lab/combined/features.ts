@@ -42,6 +42,7 @@ export type Deferrable =
   | "spanningBatches"
   | "startingRouters"
   | "plainFunctions"
+  | "fullTransactions"
   | "repeatedKeys"
   | "racingWrites"
   | "expiringCommits"

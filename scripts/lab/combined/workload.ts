@@ -50,6 +50,9 @@ const allActions: readonly Action[] = [
   "elect",
   "function",
   "snapshot",
+  "scanAndWrite",
+  "writeAndRead",
+  "updateFirst",
 ];
 const soloRequests = 4;
 const minRequests = 30;

@@ -11,6 +11,7 @@ const always: Deferrals = {
   drop: "dropping a table can undo a transaction's writes to other tables",
   spanningBatches: "a batch that spans fragments is rejected",
   plainFunctions: "routers lack the phantom check, which only the library's own router needs",
+  fullTransactions: "a function cannot scan and write or read its own writes, and there is no updateFirst",
   merge: "a merge ends watches that lag, and expired rows are not deleted after it",
   alter: "tables cannot be altered",
   calendar: "there is no calendar of special days",
