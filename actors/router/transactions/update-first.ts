@@ -14,6 +14,7 @@ import { newTransactionId, type Phase, type Receipts, type TransactionId } from 
 import type { WriteStep } from "../../../src/query/query.js";
 import { decodeUpdateFirst, type UpdateFirst } from "../../../src/query/update-first.js";
 import type { Position } from "../../../src/table/table.js";
+import { credentialOf } from "../../../src/tenant/credential.js";
 import type { Located } from "../locations.js";
 import { memoryLimitReached, type PendingRequest } from "../request-tracker.js";
 import { rowOf } from "../rows.js";
@@ -44,7 +45,8 @@ export function startUpdateFirst(
 ): Effects {
   const { services } = transactions;
   const { tracker, hash } = services;
-  const request = decodeUpdateFirst(body, { table: table.def, hash }, { requestId: services.requestId(context) });
+  const defaults = { requestId: services.requestId(context), tenant: credentialOf(pending.user)?.tenant };
+  const request = decodeUpdateFirst(body, { table: table.def, hash }, defaults);
   if (!request.ok) return tracker.reject(pending, request.fault);
   tracker.setDeadline(pending, request.value.deadlineMs, context);
   pending.requestId = request.value.once.requestId;

@@ -21,6 +21,9 @@ export function requestsOn(table: string, partition: string, tenant: string): Re
     change: { key, change: { n: { add: 1 } } },
     batch: { ops: [{ op: "put", key, doc }] },
     transact: { ops: [{ table, op: "put", key, doc }] },
+    updateFirst: { partition, patch: doc },
+    reserve: { ranges: [{ partition }], holdMs: 1 },
+    preview: { ops: [{ op: "update", key, patch: doc }], key },
     delete: { key },
     deleteRange: { partition },
   };
