@@ -99,9 +99,9 @@ function namesOtherTenant({ tenant }: TenantCredential, table: TableDef, partiti
   return key.ok && table.tenantKey !== undefined && tenantOfKey(table.tenantKey, key.value) !== tenant;
 }
 
-/** A range delete is repeated with its cursor instead. */
+/** A range delete is repeated with its cursor instead, and a reservation changes no row. */
 function takesRequestId(op: string): boolean {
-  return isDataOperation(op) && dataOperations[op].access === "write" && op !== "deleteRange";
+  return isDataOperation(op) && dataOperations[op].access === "write" && op !== "deleteRange" && op !== "reserve";
 }
 
 /** The part for the tenant is not influenced by the id, so a caller cannot construct a collision with another's ids. */

@@ -41,6 +41,7 @@ import {
 import { type AbortCause, isPermanent } from "./decision.js";
 import { findListClaims } from "./list-claims.js";
 import { olderNode } from "./older-node.js";
+import { withOwnRanges } from "./own-ranges.js";
 import { bytesOf, type Part, participantsOf, partsOf, rowName } from "./parts.js";
 import { Pauses } from "./pauses.js";
 import { noAnswer, prepare, routeOf, valuesChanged } from "./prepare.js";
@@ -81,7 +82,8 @@ export class Transactions {
     const { tracker } = services;
     const old = olderNode(services);
     if (old !== undefined) return tracker.reject(pending, old);
-    const decoded = decodeTransaction(body, (name) => userTable(services, name), services.hash);
+    const own = withOwnRanges(services.locations, pending, body);
+    const decoded = own.ok ? decodeTransaction(own.value, (name) => userTable(services, name), services.hash) : own;
     if (!decoded.ok) return tracker.reject(pending, decoded.fault);
     const {
       steps,

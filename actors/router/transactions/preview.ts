@@ -23,6 +23,7 @@ import type { PendingRequest } from "../request-tracker.js";
 import { rowOf } from "../rows.js";
 import type { Transactions } from "./coordinator.js";
 import { mergePage } from "./merge-page.js";
+import { ownScan } from "./own-ranges.js";
 import { type Callback, mapConcurrently, readStored } from "./read-rows.js";
 import { atRow, namedRow } from "./row-faults.js";
 import { type ScannedRow, scanPage } from "./scan-page.js";
@@ -69,7 +70,10 @@ export function startPreview(
   if (!steps.ok) return tracker.reject(pending, steps.fault);
   tracker.setDeadline(pending, deadlineMs, context);
   const preview = { transactions, pending, table, steps: steps.value };
-  if (scan !== undefined) return previewPage(preview, scan, context);
+  if (scan !== undefined) {
+    const own = ownScan(pending, table, scan);
+    return own.ok ? previewPage(preview, own.value, context) : tracker.reject(pending, own.fault);
+  }
   const position = positionAt(target, key);
   if (!position.ok) return tracker.reject(pending, position.fault);
   const reply = ({ rows, read, error }: Written): Effects =>

@@ -15,6 +15,7 @@ import { type FilteredRange, maxHoldMs, maxReservedRanges } from "../../../src/q
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import type { Transactions } from "./coordinator.js";
+import { ownScan } from "./own-ranges.js";
 import { ReservedRanges } from "./reserved-ranges.js";
 import { whenUpgraded } from "./upgraded.js";
 
@@ -40,7 +41,7 @@ export function startReserve(
   const { tracker, hash } = services;
   const request = readFields(reserveShape, body, "a reserve request");
   if (!request.ok) return tracker.reject(pending, request.fault);
-  const ranges = rangesOf(request.value, { table: table.def, hash });
+  const ranges = rangesOf(request.value, { table: table.def, hash }, (range) => ownScan(pending, table, range));
   if (!ranges.ok) return tracker.reject(pending, ranges.fault);
   const { exclusive: isExclusive, holdMs, deadlineMs } = request.value;
   const { reservation = newTransactionId(context.wallMs, (bytes) => context.random.hex(bytes)) } = request.value;
@@ -56,13 +57,20 @@ export function startReserve(
   return whenUpgraded(services, { pending, table, what: "reserve" }, run, context);
 }
 
-function rangesOf({ keys, ranges }: Fields<typeof reserveShape>, target: Target): Result<readonly FilteredRange[]> {
+function rangesOf(
+  { keys, ranges }: Fields<typeof reserveShape>,
+  target: Target,
+  restrict: (range: unknown) => Result<unknown>,
+): Result<readonly FilteredRange[]> {
   const count = keys.length + ranges.length;
   if (count === 0 || count > maxReservedRanges)
     return fail("BAD_REQUEST", `a reserve request needs 1 to ${maxReservedRanges} keys and ranges, not ${count}`);
   const positions = each(keys, "keys", (key) => positionAt(target, key));
   if (!positions.ok) return positions;
-  const scans = each(ranges, "ranges", (range) => decodeScanBody(range, target));
+  const scans = each(ranges, "ranges", (range) => {
+    const own = restrict(range);
+    return own.ok ? decodeScanBody(own.value, target) : own;
+  });
   if (!scans.ok) return scans;
   return ok([
     ...positions.value.map((from) => ({ from, to: afterBytes(from), filter: undefined })),
