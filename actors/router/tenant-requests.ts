@@ -16,6 +16,7 @@ import { decodeKeyValue } from "../../src/table/key.js";
 import type { TableDef } from "../../src/table/table.js";
 import { tenantOfKey } from "../../src/table/tenant.js";
 import {
+  explainDenied,
   malformedCredential,
   otherTenantFault,
   readOnlyFault,
@@ -31,7 +32,6 @@ import type { PendingRequest } from "./request-tracker.js";
 import type { Services } from "./services.js";
 
 const notOnRows = fault("FORBIDDEN", "a tenant credential allows only operations on rows; use an operator's login");
-const explainDenied = fault("FORBIDDEN", "explain counts the rows of all tenants; use an operator's login");
 const utf8 = new TextEncoder();
 
 /** Returns the body to execute instead. */

@@ -41,6 +41,8 @@ export function tableFault(credential: TenantCredential, table: TableDef): Fault
 
 export const readOnlyFault = fault("FORBIDDEN", "this tenant credential has the role reader, so it cannot write");
 
+export const explainDenied = fault("FORBIDDEN", "explain counts the rows of all tenants; use an operator's login");
+
 export function otherTenantFault({ tenant }: TenantCredential): Fault {
   return fault("FORBIDDEN", `this credential is limited to the rows of tenant ${quoted(tenant)}; check the key`);
 }
@@ -68,7 +70,8 @@ export function restrictOp(credential: TenantCredential, table: TableDef, op: Op
     case "scan":
     case "aggregate":
     case "changes": {
-      if ("journal" in op && op.journal !== undefined) return foreign();
+      if (op.op === "changes" && op.journal !== undefined) return foreign();
+      if (op.op === "scan" && op.explain) return { ok: false, fault: explainDenied };
       const filter = restrictFilter(credential, op.filter);
       return filter === undefined ? foreign() : ok({ ...op, filter });
     }

@@ -12,6 +12,7 @@ import { parking } from "./mutants/parking.js";
 import { phantoms } from "./mutants/phantoms.js";
 import { reading } from "./mutants/reading.js";
 import { reshaping } from "./mutants/reshaping.js";
+import { restoring } from "./mutants/restoring.js";
 import { services } from "./mutants/services.js";
 import { sharing } from "./mutants/sharing.js";
 import { tenants } from "./mutants/tenants.js";
@@ -38,6 +39,7 @@ export const mutants: readonly Mutant[] = [
   ...transactions,
   ...values,
   ...interactions,
+  ...restoring,
   ...tenants,
   ...phantoms,
 ];

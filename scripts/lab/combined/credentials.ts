@@ -20,7 +20,7 @@ const trespasses: Readonly<Record<string, Trespass>> = {
   update: (_, table, key) => table.update(key, stolen),
   delete: (_, table, key) => table.delete(key),
   transact: (client, { name }, key) => client.transact([{ table: name, op: "put", key, doc: stolen }]),
-  check: (client, { name }, key) => client.transact([{ table: name, op: "check", key }]),
+  function: (client, { name }, key) => client.transact((tx) => tx.table(name).get(key)),
 };
 
 /** Reads without any restriction, which must return only the keys of the credential's tenant. */

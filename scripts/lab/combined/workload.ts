@@ -16,6 +16,7 @@ import { checkFeed, type Feed, openPublication, openWatch } from "./feeds.js";
 import { type Interval, type Operation, rowId } from "./model.js";
 import { drainRepeatedly } from "./parking.js";
 import { changePlacement } from "./placement.js";
+import { PointInTime } from "./point-in-time.js";
 import { checkQuota, setRowQuota } from "./quotas.js";
 import { RangeDeletes } from "./range-deletes.js";
 import { describeOperation, Run, readsOfScan } from "./run.js";
@@ -62,12 +63,14 @@ export class CombinedWorkload {
   private readonly feeds: Feed[] = [];
   private readonly tasks: Promise<void>[] = [];
   private readonly backups: Backups;
+  private readonly pointInTime: PointInTime;
   private readonly calendar: CalendarChanges;
   private readonly alterations: Alterations;
   private readonly rangeDeletes: RangeDeletes;
 
   private constructor(private readonly run: Run) {
     this.backups = new Backups(run);
+    this.pointInTime = new PointInTime(run);
     this.calendar = new CalendarChanges(run);
     this.alterations = new Alterations(run);
     this.rangeDeletes = new RangeDeletes(run);
@@ -103,6 +106,7 @@ export class CombinedWorkload {
     if (run.has("deleteRange")) spawn(run.whenAllowed("plainFunctions", () => this.rangeDeletes.deleteRepeatedly()));
     if (tenantTables(run).length > 0) spawn(new Intruder(run).tryRepeatedly());
     if (run.has("backup")) spawn(this.backups.takeRepeatedly());
+    if (run.has("pitr")) spawn(this.pointInTime.recordWithInterruptions());
   }
 
   /** Records when a fault was active (in milliseconds since 1970), for the report of overlapping features. */
@@ -229,6 +233,7 @@ export class CombinedWorkload {
       for (let count = 0; count < soloRequests; count++) await caller.next();
     }
     if (run.has("backup")) await this.backups.finish();
+    if (run.has("pitr")) await this.pointInTime.check();
     if (run.has("ttl")) await sleep(maxTtlMs + run.env.skewMs);
     await this.readEverything();
     for (const table of run.tables) await checkIndexes(run, table);
