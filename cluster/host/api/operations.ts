@@ -1,8 +1,14 @@
 // Service discovery metadata for the operations on rows: a description and the shapes of request and reply.
 
+import type * as z from "zod";
+import { phantomsShape } from "../../../actors/router/queries/phantoms.js";
+import { previewShape } from "../../../actors/router/transactions/preview.js";
+import { reserveShape } from "../../../actors/router/transactions/reserve.js";
 import { type DataOperationName, dataOperationNames, dataOperations } from "../../../src/protocol/data-operations.js";
-import { isQueryOp } from "../../../src/query/decode.js";
+import { transactionShape } from "../../../src/query/decode-transaction.js";
+import { deleteRangeShape } from "../../../src/query/delete-range.js";
 import { shapes } from "../../../src/query/request.js";
+import { updateFirstShape } from "../../../src/query/update-first.js";
 
 export interface OperationInfo {
   readonly description: string;
@@ -10,6 +16,17 @@ export interface OperationInfo {
   readonly body: string;
   readonly answer: string;
 }
+
+/** The schemas with which routers decode the requests. */
+export const requestShapes: { readonly [O in DataOperationName]: z.ZodObject } = {
+  ...shapes,
+  deleteRange: deleteRangeShape,
+  transact: transactionShape,
+  phantoms: phantomsShape,
+  updateFirst: updateFirstShape,
+  reserve: reserveShape,
+  preview: previewShape,
+};
 
 const answers: { readonly [O in DataOperationName]: string } = {
   get: "{row: {key, version, doc} | null}",
@@ -34,11 +51,10 @@ const answers: { readonly [O in DataOperationName]: string } = {
 export const tableOperations: Readonly<Record<string, OperationInfo>> = Object.fromEntries(
   dataOperationNames.map((op) => [
     op,
-    { description: dataOperations[op].description, body: fieldsOf(op), answer: answers[op] },
+    {
+      description: dataOperations[op].description,
+      body: `{${Object.keys(requestShapes[op].shape).join(", ")}}`,
+      answer: answers[op],
+    },
   ]),
 );
-
-function fieldsOf(op: string): string {
-  const shape = isQueryOp(op) ? shapes[op].shape : {};
-  return `{${Object.keys(shape).join(", ")}}`;
-}
