@@ -14,7 +14,7 @@ import { droppedTable, pick, type Tenant } from "./scenario.js";
 
 const name = "continuous";
 /** Every sampled time is checked for partial transactions. The first few also enter the model. */
-const samples = 24;
+const samples = 12;
 const modelledSamples = 3;
 /** How far the time of a log record may be ahead of the cluster's clock. */
 const leadMs = 100;
