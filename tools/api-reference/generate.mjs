@@ -12,6 +12,21 @@ function removeConstructors({ project }) {
   for (const one of project.getReflectionsByKind(ReflectionKind.Constructor)) project.removeReflection(one);
 }
 
+/**
+ * Shows the types of a signature as they were declared. TypeDoc takes them from the type checker, which expands
+ * aliases, and then abbreviates the recursive ones.
+ */
+function keepDeclaredTypes(context, signature, declaration) {
+  const declare = (reflection, node) => {
+    if (reflection === undefined || node === undefined) return;
+    reflection.type = context.converter.convertType(context.withScope(signature), node);
+  };
+  for (const [at, { type }] of declaration?.parameters?.entries() ?? []) declare(signature.parameters?.[at], type);
+  for (const [at, { constraint }] of declaration?.typeParameters?.entries() ?? [])
+    declare(signature.typeParameters?.[at], constraint);
+  declare(signature, declaration?.type);
+}
+
 /** TypeDoc's own check would also require comments on `TypedTable`, whose methods are documented on `Table`. */
 function uncommented(project) {
   return project
@@ -27,6 +42,7 @@ try {
   const app = await Application.bootstrapWithPlugins({ options: pathOf("typedoc.json"), out });
   // The priority puts this before the plugin that adds the types which signatures refer to.
   app.converter.on(Converter.EVENT_RESOLVE_BEGIN, removeConstructors, Number.MAX_SAFE_INTEGER);
+  app.converter.on(Converter.EVENT_CREATE_SIGNATURE, keepDeclaredTypes);
   const project = await app.convert();
   if (project !== undefined) {
     app.validate(project);

@@ -7,6 +7,35 @@ import { promisify } from "node:util";
 import * as library from "../../../cluster/index.js";
 import { anchorsOf, pageText, root } from "./pages.js";
 
+const builtIn = [
+  ...[
+    "Promise",
+    "AsyncGenerator",
+    "AsyncIterable",
+    "AsyncIterableIterator",
+    "Iterable",
+    "AbortSignal",
+    "Error",
+    "Date",
+  ],
+  ...["Uint8Array", "Map", "Set", "ReadonlyMap", "ReadonlySet", "Record", "Readonly", "Partial", "Required", "Pick"],
+  ...["Omit", "Exclude", "Extract", "NonNullable", "NoInfer", "Awaited", "ArrayBufferLike", "Parameters", "ReturnType"],
+];
+
+/** The type names in signatures and type columns that are neither defined on the page, type parameters nor built in. */
+function undefinedTypes(page: string): readonly string[] {
+  const namesOf = (pattern: RegExp, text = page): string[] => [...text.matchAll(pattern)].map(([, name = ""]) => name);
+  const known = new Set([
+    ...builtIn,
+    ...namesOf(/^### (?:~~)?(\w+)/gm),
+    ...namesOf(/^\| (?:<a id="[\w-]+"><\/a> )?`([A-Z]\w*)`/gm),
+    ...namesOf(/\binfer (\w+)/g),
+    ...namesOf(/\[(\w+) in /g),
+  ]);
+  const types = [...namesOf(/^> (.*)$/gm), ...namesOf(/^\| .*?[^\\]\| (.*?[^\\])\|/gm)];
+  return [...new Set(namesOf(/`([A-Z][a-z]\w*)`/g, types.join("\n")))].filter((name) => !known.has(name));
+}
+
 describe("API reference", () => {
   const page = pageText("docs/API.md");
 
@@ -26,6 +55,16 @@ describe("API reference", () => {
     const anchors = anchorsOf("docs/API.md");
     for (const name of [...Object.keys(library), "EmbeddedOptions", "deleteRange", "KeyValue", "Fields", "Detail"])
       assert.ok(anchors.has(name.toLowerCase()), name);
+  });
+
+  it("defines every type that it names", () => {
+    assert.deepEqual(undefinedTypes(page), []);
+    assert.deepEqual(undefinedTypes(page.replace("\n### StepTerms\n", "\n")), ["StepTerms"]);
+    assert.deepEqual(undefinedTypes("| `limit?` | `number` \\| `Count` | Like `Other`. |"), ["Count"]);
+  });
+
+  it("abbreviates no type", () => {
+    assert.deepEqual(page.match(/^.{0,60}(?=.*(\(\.\.\.\)|\.\.\. \d+ more|(?:[:|&<] ?|\[)\.\.\.[\s;,\\]))/gm), null);
   });
 
   it("keeps every member of a union that has comments between its members", () => {
