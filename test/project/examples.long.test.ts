@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { type EmbeddedCluster, startCluster } from "../../cluster/index.js";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
-const examples = ["sessions", "telemetry", "leaderboard", "orders", "search", "jobs"] as const;
+const examples = ["sessions", "telemetry", "leaderboard", "orders", "search", "jobs", "tickets"] as const;
 const importer = {
   user: "acme-import",
   pass: "import-at-night",
