@@ -2,8 +2,9 @@
 // - A revocation is stored under a digest of its tenant and credential id, so its size does not depend on theirs.
 // - Expired revocations are removed when another is added, by that one's time, so that all views stay equal (I9).
 
-import { createHash } from "node:crypto";
+import { sha256 } from "@noble/hashes/sha2.js";
 import * as z from "zod";
+import { toBase64Url } from "../query/base64.js";
 
 /** Tenant credentials must not live longer, because their revocation may then be forgotten. */
 export const maxCredentialLifetimeMs = 366 * 86_400_000;
@@ -30,12 +31,13 @@ export interface Credential {
 
 /** 132 bits, in base 64. */
 const keyLength = 22;
+const utf8 = new TextEncoder();
 
 export const revocationSchema = z.object({ key: z.string().length(keyLength), atMs: z.number(), untilMs: z.number() });
 
 export function revocationKey(tenant: string, id: string | undefined): string {
   const text = JSON.stringify([tenant, id ?? null]);
-  return createHash("sha256").update(text).digest("base64url").slice(0, keyLength);
+  return toBase64Url(sha256(utf8.encode(text))).slice(0, keyLength);
 }
 
 /** The view of the first control partition, built from the ledger. */
