@@ -99,7 +99,7 @@ export function createRouter(config: RouterConfig, { hash }: RouterPorts): Route
     reports,
     detectorOf: ({ operation, tenant }) => admission.detectorOf(operation.group, tenant),
   });
-  const tracker = createRequestTracker(dispatcher, config);
+  const tracker = createRequestTracker(dispatcher, { ...config, cachesTables: config.reach === "edge" });
   const leaders = createLeaders(config, tracker, locations, tickets);
   const tableChanges = createTableChanges(config, tracker, locations, leaders, hash);
   const survey = createNodeSurvey(tracker, locations, tickets, config.timing.askTimeoutMs);

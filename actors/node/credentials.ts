@@ -13,7 +13,7 @@ import type { Job, NodeState } from "./state.js";
 export interface Restricted {
   readonly parts: readonly FragmentOps[];
   /** The operations of `parts` that must not be executed. */
-  readonly denied: ReadonlyMap<Op, Fault>;
+  readonly denied: Map<Op, Fault>;
 }
 
 /** Returns undefined if no part of the batch has a credential. */

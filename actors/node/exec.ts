@@ -24,6 +24,7 @@ import { deniedResults, type Restricted, restrictBatch } from "./credentials.js"
 import { finish, holdFor, onDone } from "./jobs.js";
 import { refuseBeyondQuota } from "./quotas.js";
 import type { Counted, Job, NodeState, TenantParts } from "./state.js";
+import { denyOutdated } from "./tenant-keys.js";
 import { divideByTenant, profilesOf, tenantCell } from "./tenants.js";
 
 const fullRetryMs = 50;
@@ -63,7 +64,8 @@ export function onExec(state: NodeState, request: Request, access: Access | unde
     if (refused.code === "OVERLOADED") state.sampling?.refused(countOf(exec));
     return [{ kind: "reply", to: request.from, body: { fault: refused } }];
   }
-  return begin(state, request, exec, divided, { group: caller, user, denied: restricted?.denied }, context);
+  const denied = denyOutdated(state, exec.parts, restricted?.denied);
+  return begin(state, request, exec, divided, { group: caller, user, denied }, context);
 }
 
 /** Checks that the batch stays within the table and access type of its subject. */

@@ -10,10 +10,10 @@ import type { AskOutcome, Effect, Effects, OnBehalf, Ticket } from "../../src/ke
 import { none } from "../../src/kernel/effect.js";
 import { IdMap } from "../../src/kernel/id-map.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
-import type { FragmentView } from "../../src/ledger/view.js";
 import { type DirectAccess, type NodeId, subjects } from "../../src/names/subjects.js";
 import { encodeExec } from "../../src/protocol/exec-codec.js";
-import type { FragmentOps, Op } from "../../src/query/exec.js";
+import type { FragmentOps } from "../../src/query/exec.js";
+import { BatchParts, sentPart } from "./batch-parts.js";
 import { adaptTimeout, batchDelayMs, limitsOf, overloadDelayMs, type Traffic } from "./batching.js";
 import type { Call, Lane, Operation } from "./call.js";
 import type { RouterConfig } from "./config.js";
@@ -56,17 +56,6 @@ interface Queue extends Traffic {
   open: Call[];
   /** When the open batch must be sent, if it is being delayed. */
   delayedUntilMs: number | undefined;
-}
-
-/** Operations of one message for one fragment, sent in the same epoch for the same client group and credential. */
-interface BatchPart {
-  readonly fragment: FragmentView;
-  readonly epoch: number;
-  readonly group: number;
-  readonly credential: string | undefined;
-  readonly number: number;
-  readonly calls: Call[];
-  readonly ops: Op[];
 }
 
 export interface SentBatch {
@@ -211,9 +200,7 @@ export function createNodeQueues(config: RouterConfig, ports: NodeQueuePorts): N
   }
 
   function send(queue: Queue, load: readonly Call[], context: Context): Effect {
-    const batchParts: BatchPart[] = [];
-    const byFragment = new Map<FragmentView, BatchPart[]>();
-    const groups: string[] = [];
+    const batchParts = new BatchParts();
     let behalf: OnBehalf[] | undefined;
     let timeLeftMs = 1;
     let tryMs = 1;
@@ -223,31 +210,15 @@ export function createNodeQueues(config: RouterConfig, ports: NodeQueuePorts): N
     for (const call of load) {
       const fragment = call.fragment;
       if (fragment === undefined) continue;
-      const epoch = call.operation.anyReplica && !call.toPrimary ? 0 : call.epochTried;
-      let group = groups.indexOf(call.operation.group);
-      if (group < 0) group = groups.push(call.operation.group) - 1;
-      let same = byFragment.get(fragment);
-      if (same === undefined) {
-        same = [];
-        byFragment.set(fragment, same);
-      }
-      const { credential } = call;
-      let part = same.find((one) => one.epoch === epoch && one.group === group && one.credential === credential);
-      if (part === undefined) {
-        part = { fragment, epoch, group, credential, number: batchParts.length, calls: [], ops: [] };
-        same.push(part);
-        batchParts.push(part);
-      }
+      const part = batchParts.add(call, fragment);
       call.sent = true;
       call.reachedNode = true;
       queuedMs = Math.max(queuedMs, call.queuedMs);
       const { trace } = call.operation;
       if (trace !== undefined) {
         behalf ??= [];
-        behalf.push({ trace, place: [part.number, part.ops.length] });
+        behalf.push({ trace, place: [part.number, part.ops.length - 1] });
       }
-      part.calls.push(call);
-      part.ops.push(call.operation.opFor(fragment));
       partition = call.operation.table.partition;
       // Each partition has its own clock, and only the earliest time is valid for all of them.
       if (call.operation.access === "read")
@@ -258,10 +229,8 @@ export function createNodeQueues(config: RouterConfig, ports: NodeQueuePorts): N
     }
     const parts: FragmentOps[] = [];
     const calls: Call[][] = [];
-    for (const part of batchParts) {
-      const { fragment, epoch, ops, group, credential } = part;
-      const sent = sendsGroups ? { fragment: fragment.id, epoch, ops, group } : { fragment: fragment.id, epoch, ops };
-      parts.push(credential === undefined ? sent : { ...sent, credential });
+    for (const part of batchParts.all) {
+      parts.push(sentPart(part, sendsGroups));
       calls.push(part.calls);
     }
     const ticket = tickets.next();
@@ -282,7 +251,7 @@ export function createNodeQueues(config: RouterConfig, ports: NodeQueuePorts): N
       router,
     };
     const body = encodeExec(
-      sendsGroups ? { ...request, groups } : request,
+      sendsGroups ? { ...request, groups: batchParts.groups } : request,
       supports(locations.views()[0], "execOptions"),
     );
     const timeoutMs = queue.lane === "quick" ? Math.min(timeLeftMs, adaptTimeout(tryMs, queue)) : tryMs;

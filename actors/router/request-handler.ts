@@ -7,13 +7,13 @@ import type { Effect, Effects, Request } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import { type ClientGroups, groupOf } from "../../src/load/group.js";
 import { subjects } from "../../src/names/subjects.js";
+import { isTenantUser } from "../../src/names/users.js";
 import { dataOperationNames, isDataOperation } from "../../src/protocol/data-operations.js";
 import { scopeFault, transactOp } from "../../src/protocol/transaction-scope.js";
 import { decodeQuery } from "../../src/query/decode.js";
 import { tablesIn } from "../../src/query/decode-transaction.js";
 import { decodeDeleteRange } from "../../src/query/delete-range.js";
 import type { Query } from "../../src/query/query.js";
-import { isTenantUser } from "../../src/tenant/credential.js";
 import { type ClusterRequests, needsView } from "./cluster-requests.js";
 import { unknownOperation, unknownTable } from "./errors.js";
 import type { Located, ViewSource } from "./locations.js";
@@ -97,9 +97,9 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
   }
 
   function execute(pending: PendingRequest, table: Located, op: string, body: unknown, context: Context): Effects {
+    pending.restart = () => awaitTable(pending, table.def.name, op, body, context);
     if (op === phantomsOp) return startPhantoms(services, pending, table, body, context);
     if (op === "deleteRange") return onDeleteRange(pending, table, body, context);
-    pending.restart = () => awaitTable(pending, table.def.name, op, body, context);
     const startOperation = transactionOperations.get(op);
     if (startOperation !== undefined) return startOperation(transactions, pending, table, body, context);
     const query = decodeQuery(op, body, table.def, hash);
@@ -193,14 +193,15 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
         continue;
       }
       const located = tableFor(wait.table);
-      if (located !== undefined) {
+      const isRefreshed = source.refreshes(wait.partition).ended >= wait.refresh;
+      const isOver = wait.untilMs !== undefined && context.nowMs >= wait.untilMs;
+      if (located !== undefined && (!wait.pending.isRechecked || isRefreshed || isOver)) {
         wait.pending.waitingFor = undefined;
         effects.push(...begin(wait.pending, located, wait.op, wait.body, context));
         continue;
       }
       if (wait.untilMs === undefined && locations.ready()) wait.untilMs = context.nowMs + graceMs;
-      const isRefreshed = source.refreshes(wait.partition).ended >= wait.refresh;
-      if (isRefreshed && wait.untilMs !== undefined && context.nowMs >= wait.untilMs) {
+      if (isRefreshed && isOver) {
         effects.push(...tracker.reject(wait.pending, unknownTable(wait.table)));
         continue;
       }

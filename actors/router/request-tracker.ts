@@ -9,7 +9,8 @@ import type { Effect, Effects, ReplyTo } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import { type Fault, fault, ok, type Result } from "../../src/kernel/fault.js";
 import { IdMap } from "../../src/kernel/id-map.js";
-import { isTenantUser } from "../../src/tenant/credential.js";
+import { isTenantUser } from "../../src/names/users.js";
+import { isTenantKeyChanged } from "../../src/tenant/planned-key.js";
 import type { Call } from "./call.js";
 import type { Dispatcher } from "./dispatcher.js";
 import { tableGone } from "./errors.js";
@@ -54,6 +55,8 @@ export class PendingRequest {
   waitingFor: string | undefined;
   /** Restarts the request after its table was dropped, in case the table has been recreated. */
   restart: (() => Effects) | undefined;
+  /** The request did not fit its table's cached definition, and is decoded again after a refresh. */
+  isRechecked = false;
   /** Most requests make a single call, which needs no list. */
   private firstCall: Call | undefined;
   private laterCalls: Call[] | undefined;
@@ -137,10 +140,12 @@ export interface TrackerLimits {
   readonly maxRequests?: number;
   /** Rate limit per user. */
   readonly userPerSecond?: number;
+  /** The router does not follow the ledger, so a table may have been altered or recreated without its knowledge. */
+  readonly cachesTables?: boolean;
 }
 
 export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimits = {}): RequestTracker {
-  const { maxRequests = limits.routerRequests, userPerSecond } = rules;
+  const { maxRequests = limits.routerRequests, userPerSecond, cachesTables = false } = rules;
   const maxInFlight = Math.max(1, Math.floor(maxRequests * limits.userShare));
   const quota = createQuota({ maxInFlight, ...(userPerSecond === undefined ? {} : { perSecond: userPerSecond }) });
   const open = new IdMap<PendingRequest>();
@@ -199,7 +204,10 @@ export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimit
     reply: close,
     reject(pending, why) {
       if (pending.inDoubt) return close(pending, { fault: unknownWrite(pending, `no result (${why.code})`) });
-      if (why !== tableGone || pending.restart === undefined || pending.finished) return close(pending, { fault: why });
+      const isRecheck = isTenantKeyChanged(why) || (cachesTables && !pending.isRechecked && dependsOnDefinition(why));
+      if ((why !== tableGone && !isRecheck) || pending.restart === undefined || pending.finished)
+        return close(pending, { fault: why });
+      pending.isRechecked ||= isRecheck;
       pending.cancelCalls(dispatcher);
       return pending.restart();
     },
@@ -222,6 +230,10 @@ export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimit
     },
     waiting: () => open.size,
   };
+}
+
+function dependsOnDefinition(why: Fault): boolean {
+  return why.code === "BAD_KEY" || why.detail?.needs === "tenantKey";
 }
 
 function shutdownFault(pending: PendingRequest): Fault {

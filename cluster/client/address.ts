@@ -2,7 +2,8 @@
 
 import { readFile } from "node:fs/promises";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { isTenantUser, tenantSubjects } from "../../src/tenant/credential.js";
+import { isTenantUser } from "../../src/names/users.js";
+import { tenantSubjects } from "../../src/tenant/credential.js";
 import { readCredentials } from "../runtime/credentials-file.js";
 import type { NatsAddress } from "../runtime/nats-address.js";
 import { addressOfUrl } from "../runtime/nats-url.js";

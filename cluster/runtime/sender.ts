@@ -4,7 +4,7 @@
 import type { Msg } from "nats";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { fieldsOf } from "../../src/kernel/fields.js";
-import { isTenantUser } from "../../src/tenant/credential.js";
+import { isTenantUser } from "../../src/names/users.js";
 import { type BodyEncoding, bodyEncodingOf, headersIn } from "./body.js";
 import { isValidTag, maxTagLength, tagHeader, tagIn } from "./reply-tag.js";
 

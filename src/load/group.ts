@@ -3,7 +3,7 @@
 // - Group names are displayed and stored, but never used as subject tokens.
 
 import { limits } from "../config/limits.js";
-import { isTenantUser } from "../tenant/credential.js";
+import { isTenantUser } from "../names/users.js";
 
 /** Pools the groups beyond the tracking limit. */
 export const otherGroup = "other";

@@ -7,3 +7,10 @@ export type InnerUser = (typeof innerUsers)[number];
 export const publisherUser = "changes.publisher";
 /** `client`: applications. `sys`: the server's system account. `route`: connections between servers. */
 export const reservedUsers = [...innerUsers, "client", "sys", "route"] as const;
+
+/** Begins the user name of a tenant credential. No other user name can contain its last character. */
+export const tenantUserPrefix = "tenant~";
+
+export function isTenantUser(user: string): boolean {
+  return user.startsWith(tenantUserPrefix);
+}

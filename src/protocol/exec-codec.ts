@@ -1,5 +1,5 @@
 // Encodes `ExecRequest` and `ExecReply` as nested arrays with numeric codes, which are compact and fast to validate.
-//   request  [timeLeftMs, [[fragment, epoch, [op, …], group?, credential?], …], groups?, options?]
+//   request  [timeLeftMs, [[fragment, epoch, [op, …], group?, credential?, tenantKey?], …], groups?, options?]
 //   reply    [[viewSeq, …], [[result, …], …], timesMs?]
 // - Decoding never throws and validates shapes, numbers and lengths. The shard validates positions and documents.
 // - Codes are never reused.
@@ -33,6 +33,7 @@ import { isRequestId } from "../query/request.js";
 import { decodeRangeFilter } from "../query/tenant-filter.js";
 import { positionBytesLimit } from "../table/key.js";
 import type { Position } from "../table/table.js";
+import { isTenantKey } from "../table/tenant.js";
 import { decodeScanExtras, decodeScanOptions, encodeScanExtras, encodeScanOptions } from "./scan-options.js";
 import { decodeStepOptions, encodeStepOptions } from "./step-options.js";
 
@@ -142,8 +143,9 @@ const opEncoders: Encoders<Op> = {
   ],
 };
 
-function encodePart({ fragment, epoch, ops, group, credential }: FragmentOps): Wire {
-  if (credential !== undefined) return [fragment, epoch, ops.map(encodeOp), group ?? null, credential];
+function encodePart({ fragment, epoch, ops, group, credential, tenantKey }: FragmentOps): Wire {
+  if (credential !== undefined || tenantKey !== undefined)
+    return [fragment, epoch, ops.map(encodeOp), group ?? null, credential ?? null, tenantKey ?? null];
   return group === undefined ? [fragment, epoch, ops.map(encodeOp)] : [fragment, epoch, ops.map(encodeOp), group];
 }
 
@@ -204,16 +206,24 @@ function encodeResult(result: OpResult): Wire {
 // The readers below return undefined for malformed input.
 
 function readPart(given: unknown): FragmentOps | undefined {
-  if (!isWire(given, 3) && !isWire(given, 4) && !isWire(given, 5)) return undefined;
-  const [fragment, epoch, , group, credential] = given;
+  if (!isWire(given, 3) && !isWire(given, 4) && !isWire(given, 6)) return undefined;
+  const [fragment, epoch, , group] = given;
   const ops = readAll(given[2], readOp);
   if (!isCount(fragment) || !isCount(epoch) || ops === undefined) return undefined;
-  if (given.length === 5) {
-    if (typeof credential !== "string" || (group !== null && !isCount(group))) return undefined;
-    return group === null ? { fragment, epoch, ops, credential } : { fragment, epoch, ops, group, credential };
-  }
+  if (given.length === 6) return withTenancy({ fragment, epoch, ops }, given);
   if (group === undefined) return { fragment, epoch, ops };
   return isCount(group) ? { fragment, epoch, ops, group } : undefined;
+}
+
+function withTenancy(part: FragmentOps, [, , , group, credential, tenantKey]: Wire): FragmentOps | undefined {
+  if ((group !== null && !isCount(group)) || (credential !== null && typeof credential !== "string")) return undefined;
+  if (tenantKey !== null && !isTenantKey(tenantKey)) return undefined;
+  return {
+    ...part,
+    ...(group === null ? {} : { group }),
+    credential: credential ?? undefined,
+    tenantKey: tenantKey ?? undefined,
+  };
 }
 
 function readGroupNames(given: unknown): readonly string[] | undefined {

@@ -4,7 +4,7 @@
 import type { Bytes } from "../kernel/bytes.js";
 import type { Fault } from "../kernel/fault.js";
 import type { FragmentId } from "../names/subjects.js";
-import type { Position } from "../table/table.js";
+import type { Position, TenantKey } from "../table/table.js";
 import type { ExecOptions } from "./exec-options.js";
 import type { Phase, PhaseReply } from "./phase.js";
 import type { Aggregate, FieldPath, Filter, GroupTerm, Order, Place, ReadLevel, WriteStep } from "./query.js";
@@ -76,7 +76,9 @@ export interface FragmentOps {
   /** The requesting client group, if known, as an index into the request's `groups`. */
   readonly group?: number;
   /** The user name of the tenant credential that the operations are sent for. The node restricts them to its rows. */
-  readonly credential?: string;
+  readonly credential?: string | undefined;
+  /** The tenant key with which the sender planned the operations, if they depend on it. */
+  readonly tenantKey?: TenantKey | undefined;
 }
 
 export interface ExecRequest extends ExecOptions {

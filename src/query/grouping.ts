@@ -71,7 +71,11 @@ function decodeSource({ field, key }: Fields<typeof groupShape>, table: GroupedT
     return fail("BAD_REQUEST", 'this table has no sort key; group by {"key": "partition"}');
   if (key !== "tenant") return ok({ key });
   if (table.tenantKey !== undefined) return ok({ key, tenantKey: table.tenantKey });
-  return fail("BAD_REQUEST", 'this table has no tenant key; set one with alterTable, or group by {"key": "partition"}');
+  return fail(
+    "BAD_REQUEST",
+    'this table has no tenant key; set one with alterTable, or group by {"key": "partition"}',
+    { needs: "tenantKey" },
+  );
 }
 
 /** The form in requests to nodes. */

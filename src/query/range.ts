@@ -41,6 +41,7 @@ export function decodeRange(table: KeyedTable & TenantTable, words: RangeOptions
 export const noTenantKey = fail(
   "BAD_FILTER",
   "$tenant needs a table with a tenant key; set one with alterTable, or select rows by partition or prefix",
+  { needs: "tenantKey" },
 );
 
 /** The part of `range` within `bounds`, which is empty if they do not overlap. */

@@ -5,6 +5,7 @@
 import { limits } from "../config/limits.js";
 import { pack, unpack } from "../kernel/msgpack.js";
 import { isName } from "../names/subjects.js";
+import { isTenantUser, tenantUserPrefix } from "../names/users.js";
 import { fromBase64Url, toBase64Url } from "../query/base64.js";
 
 export interface TenantCredential {
@@ -19,21 +20,14 @@ export interface TenantCredential {
   readonly tables: readonly string[];
 }
 
-/** No other user name can contain this character. */
-const userPrefix = "tenant~";
-
-export function isTenantUser(user: string): boolean {
-  return user.startsWith(userPrefix);
-}
-
 export function tenantUserOf({ tenant, id, issuedAtMs, expiresAtMs, role, tables }: TenantCredential): string {
-  return userPrefix + toBase64Url(pack([tenant, id, issuedAtMs, expiresAtMs, role === "writer", tables]));
+  return tenantUserPrefix + toBase64Url(pack([tenant, id, issuedAtMs, expiresAtMs, role === "writer", tables]));
 }
 
 /** Returns undefined unless `user` is the name of a tenant credential. */
 export function credentialOf(user: string): TenantCredential | undefined {
   if (!isTenantUser(user) || user.length > limits.tenantUserLength) return undefined;
-  const bytes = fromBase64Url(user.slice(userPrefix.length));
+  const bytes = fromBase64Url(user.slice(tenantUserPrefix.length));
   const claims = bytes && unpack(bytes);
   if (claims?.ok !== true || !Array.isArray(claims.value) || claims.value.length !== 6) return undefined;
   const [tenant, id, issuedAtMs, expiresAtMs, mayWrite, tables]: readonly unknown[] = claims.value;

@@ -33,6 +33,28 @@ describe("a replaced table", function () {
     await db.table("versions").put("k", { n: 3 }, { ifVersion: current });
   });
 
+  it("is used with its new key types and tenant key by a client that cached the old ones", async () => {
+    await create("keys", 1);
+    await db.table("keys").get("k");
+    await admin.admin.dropTable("keys");
+    await admin.admin.createTable({ name: "keys", fragments: 1, key: { partition: "string", sort: "number" } });
+    await db.table("keys").put(["k", 1], {});
+    await assert.rejects(db.table("keys").get("k"), { code: "BAD_KEY" });
+    await admin.admin.alterTable({ name: "keys", tenantKey: "partition" });
+    assert.equal((await db.table("keys").page({ filter: { $tenant: "k" } })).rows.length, 1);
+  });
+
+  it("is read by its new tenant key in a client that cached the old one", async () => {
+    await admin.admin.createTable({ name: "rekeyed", fragments: 4, tenantKey: "partition" });
+    const table = db.table("rekeyed");
+    for (const key of ["a/1", "a/2", "b-1"]) await table.put(key, {});
+    await admin.admin.alterTable({ name: "rekeyed", tenantKey: "prefix:/" });
+    assert.equal((await table.page({ filter: { $tenant: "a" } })).rows.length, 2);
+    await admin.admin.alterTable({ name: "rekeyed", tenantKey: "prefix:-" });
+    const { groups } = await table.aggregate({ aggregates: [{ fn: "count" }], groupBy: [{ key: "tenant" }] });
+    assert.ok(groups.some(({ group }) => group?.tenant === "b"));
+  });
+
   it("begins above minVersion, while an unused name has small versions", async () => {
     await admin.admin.createTable({ name: "moved", fragments: 1, minVersion: 2 ** 52 });
     assert.ok((await db.table("moved").put("k", {})).version >= 2 ** 52);
