@@ -1,5 +1,6 @@
 // Projects documents onto field paths. A path selects its whole subtree, and absent fields stay absent.
 
+import { expiryOf, withExpiry, withoutExpiry } from "../fragment/expiry.js";
 import type { Bytes } from "../kernel/bytes.js";
 import { pack } from "../kernel/msgpack.js";
 import { decodeDocument } from "./document.js";
@@ -46,7 +47,7 @@ export function project(projection: Projection, document: Document): Document {
   return picked;
 }
 
-/** Projects an encoded document. */
+/** Projects a stored document, and keeps its expiry time. */
 export function projectBytes(projection: Projection, document: Bytes): Bytes {
-  return pack(project(projection, decodeDocument(document)));
+  return withExpiry(pack(project(projection, decodeDocument(withoutExpiry(document)))), expiryOf(document));
 }

@@ -1,0 +1,160 @@
+// Range conditions and reservations in plain requests, with lost messages and failures at chosen steps of the commit.
+
+import assert from "node:assert/strict";
+import { faultIn } from "../../../actors/router/faults.js";
+import type { Fields } from "../../../src/kernel/fields.js";
+import { maxHoldMs } from "../../../src/query/reservation-phase.js";
+import { SimulatedCluster } from "./simulated-cluster.js";
+
+describe("range conditions and reservations", () => {
+  let cluster: SimulatedCluster;
+  let [table, tables] = ["", 0];
+  let fragments: readonly number[] = [];
+
+  before(() => {
+    cluster = new SimulatedCluster();
+  });
+  beforeEach(() => {
+    Object.assign(cluster, { loses: () => false, lost: 0 });
+    table = `t${++tables}`;
+    fragments = cluster.create(table, ["m"]);
+    cluster.ok(table, "put", { key: "b", doc: { open: true } });
+  });
+
+  const put = (key: string): Fields => ({ table, op: "put", key, doc: { open: true } });
+  /** Depends on the rows that a scan returns now, and writes one row in each fragment. */
+  function scanAndWrite(scan: Fields = {}): Fields {
+    const { rows } = cluster.ok(table, "scan", scan);
+    return { ops: [put("c"), put("x"), { table, op: "checkRange", ...scan, rows }] };
+  }
+  const transact = (body: Fields) => cluster.send("_cluster", "transact", body);
+  const written = (): boolean[] => ["c", "x"].map((key) => cluster.get(table, key) !== null);
+  const stallAt = (kind: string): void => {
+    cluster.loses = (phase) => phase.kind === kind;
+  };
+  function resume(): void {
+    assert.ok(cluster.lost > 0, "no message was lost");
+    cluster.loses = () => false;
+  }
+
+  for (const [op, fields] of [
+    ["put", { key: "a", doc: { open: true } }],
+    ["put", { key: "z", doc: { open: true } }],
+    ["update", { key: "b", patch: { open: false } }],
+    ["delete", { key: "b" }],
+  ] as const)
+    it(`fails after ${op} ${fields.key}, and names that row`, () => {
+      const body = scanAndWrite({ filter: { open: true } });
+      cluster.ok(table, op, fields);
+      const why = faultIn(transact(body)());
+      assert.deepEqual(
+        [why?.code, why?.detail],
+        ["CONFLICT", { table, key: `"${fields.key}"`, rowKey: fields.key, step: 2 }],
+      );
+      assert.match(why?.message ?? "", new RegExp(`row "${fields.key}" of table ${table}`));
+      assert.deepEqual(written(), [false, false]);
+    });
+
+  it("ignores rows outside the filter, and recognises a retry although the commit changed the range", () => {
+    const body = { ...scanAndWrite({ filter: { open: true } }), requestId: "once" };
+    cluster.ok(table, "put", { key: "a", doc: { open: false } });
+    assert.deepEqual(transact(body)(), { committed: true });
+    const { version } = cluster.get(table, "x") ?? {};
+    assert.deepEqual([transact(body)(), cluster.get(table, "x")?.version], [{ committed: true }, version]);
+  });
+
+  it("delays matching plain writes between the check and the commit, but no others", () => {
+    stallAt("prepare");
+    const reply = transact(scanAndWrite({ filter: { open: true } }));
+    cluster.pass(100);
+    const phantom = cluster.send(table, "put", { key: "d", doc: { open: true } });
+    cluster.ok(table, "put", { key: "e", doc: { open: false } });
+    cluster.pass(300);
+    assert.equal(cluster.get(table, "d"), null);
+    resume();
+    // The lost prepare is repeated only after the reservation has ended, so the plain write comes first.
+    assert.deepEqual([faultIn(phantom()), faultIn(reply())?.detail?.rowKey], [undefined, "d"]);
+    assert.deepEqual(written(), [false, false]);
+  });
+
+  const interruptions: Readonly<Record<string, () => void>> = {
+    "a split": () => cluster.ok("_cluster", "split", { table, fragment: fragments[1], at: "y" }),
+    "a merge": () => cluster.ok("_cluster", "merge", { table, left: fragments[0], right: fragments[1] }),
+  };
+  for (const [name, interrupt] of Object.entries(interruptions))
+    it(`notices a row that was added after ${name} ended its reservation`, () => {
+      stallAt("confirm");
+      const reply = transact(scanAndWrite());
+      cluster.pass(100);
+      interrupt();
+      cluster.ok(table, "put", { key: "z", doc: {} });
+      resume();
+      assert.deepEqual([faultIn(reply())?.detail?.rowKey, written()], ["z", [false, false]]);
+    });
+
+  it("fails if a row of the range expires before the commit", () => {
+    // The attempt checks its range, and then waits half a second for a row whose commit is repeated late.
+    cluster.loses = ({ kind }) => kind === "end";
+    transact({ ops: [put("d"), { table, op: "check", key: "x", ifVersion: 0 }] })();
+    cluster.pass(500);
+    cluster.ok(table, "put", { key: "a", doc: {}, ttlMs: 300 });
+    const reply = transact(scanAndWrite({ to: "c" }));
+    resume();
+    assert.deepEqual([faultIn(reply())?.detail?.rowKey, written()], ["a", [false, false]]);
+  });
+
+  it("is aborted by recovery if the router fails with all rows locked", () => {
+    stallAt("confirm");
+    transact(scanAndWrite());
+    cluster.killRouter();
+    assert.equal((cluster.ok("_cluster", "transactions", {}).rows as unknown[]).length, 2);
+    assert.deepEqual(written(), [false, false]);
+    cluster.ok(table, "put", { key: "d", doc: {} });
+  });
+
+  it("is completed by recovery if the router fails after the decision", () => {
+    cluster.loses = ({ kind }, fragment) => kind === "end" && fragment === fragments[1];
+    assert.deepEqual(transact(scanAndWrite())(), { committed: true });
+    cluster.killRouter();
+    assert.deepEqual(written(), [true, true]);
+  });
+
+  it("does not commit after recovery has aborted it", () => {
+    cluster.loses = (phase) => phase.kind === "end" && phase.isProposal === true;
+    const reply = transact(scanAndWrite());
+    cluster.pass(100);
+    assert.deepEqual(written(), [false, false]);
+    cluster.ok(table, "put", { key: "z", doc: {} });
+    resume();
+    assert.deepEqual([faultIn(reply())?.detail?.rowKey, written()], ["z", [false, false]]);
+  });
+
+  it("lets only the owner write a reserved row, until the reservation ends by itself", () => {
+    const { reservation } = cluster.ok(table, "reserve", { keys: ["c"], holdMs: maxHoldMs });
+    const startMs = cluster.world.clock.nowMs;
+    const other = faultIn(transact({ ops: [put("c"), put("x")], deadlineMs: 500 })());
+    assert.deepEqual([other?.code, other?.detail?.table, other?.detail?.rowKey], ["DEADLINE_EXCEEDED", table, "c"]);
+    assert.deepEqual(transact({ ops: [put("c")], reservation, deadlineMs: 500 })(), { committed: true });
+    cluster.ok(table, "put", { key: "c", doc: {} });
+    const waitedMs = cluster.world.clock.nowMs - startMs;
+    assert.ok(waitedMs > maxHoldMs - 100 && waitedMs < maxHoldMs + 300, `${waitedMs} ms`);
+  });
+
+  it("rejects invalid requests", () => {
+    const check = { table, op: "checkRange" };
+    for (const [subject, op, body, message] of [
+      ["_cluster", "transact", { ops: [put("c"), check] }, /needs rows/],
+      ["_cluster", "transact", { ops: [put("c"), { ...check, rows: ["b"] }] }, /\{key, version\}/],
+      ["_cluster", "transact", { ops: [put("c"), { ...check, rows: [], limit: 1 }] }, /no field "limit"/],
+      ["_cluster", "transact", { ops: [{ ...check, rows: [] }] }, /must write/],
+      ["_cluster", "transact", { ops: [put("c")], reservation: "mine" }, /reply to a reserve/],
+      [table, "reserve", {}, /1 to 1000 keys and ranges/],
+      [table, "reserve", { keys: ["a"], holdMs: maxHoldMs + 1 }, /holdMs/],
+      [table, "preview", { ops: [{ op: "delete", key: "a" }], key: "a", scan: {} }, /either key or scan/],
+    ] as const) {
+      const why = faultIn(cluster.send(subject, op, body)());
+      assert.equal(why?.code, "BAD_REQUEST");
+      assert.match(why.message, message);
+    }
+  });
+});
