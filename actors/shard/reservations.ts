@@ -14,7 +14,7 @@ import { fault } from "../../src/kernel/fault.js";
 import type { OpResult } from "../../src/query/exec.js";
 import { ageOf, type Phase, type TransactionId } from "../../src/query/phase.js";
 import type { WriteStep } from "../../src/query/query.js";
-import { maxReservedRanges } from "../../src/query/reservation-phase.js";
+import { maxHoldMs, maxReservedRanges } from "../../src/query/reservation-phase.js";
 import { checkPosition } from "../../src/table/key.js";
 import type { PositionRange } from "../../src/table/table.js";
 import { answer, notPrimary, refuseAll, wrongFragment } from "./answer.js";
@@ -54,12 +54,15 @@ export function reserve(
   if (!ranges.every((range) => covers(replica.range, range))) return { op: "fault", fault: wrongFragment(state) };
   let reservation = reservations.get(requestId);
   if (reservation !== undefined && nowMs >= reservation.untilMs) return { op: "fault", fault: ended };
-  if (reservation === undefined && reservations.mustWait({ id, ranges, isExclusive }, nowMs)) return "held";
+  const request = { id, ranges, isExclusive };
+  if (reservation === undefined && reservations.mustWait(request, nowMs)) return "held";
   const writers = writersIn(new Map([...locks.rows, ...updatedLocks]), ranges);
   if (reservation === undefined) {
     if (reservations.rangeCount + ranges.length > maxRangesPerFragment) return { op: "fault", fault: tooMany };
+    const sinceMs = reservations.turnOf(request, nowMs) ?? nowMs;
     reservation = {
-      ...{ id, ranges, isExclusive, serial: state.tickets.next(), sinceMs: nowMs, untilMs: nowMs + holdMs },
+      ...request,
+      ...{ serial: state.tickets.next(), sinceMs, untilMs: Math.min(nowMs + holdMs, sinceMs + maxHoldMs) },
       ...{ earlier: writers, hasBlocked: false, isBroken: false },
     };
     reservations.add(requestId, reservation);

@@ -79,7 +79,7 @@ export async function runTransaction<T>(
   const { deadlineMs = limits.defaultDeadlineMs, requestId } = checkOptions("transact", options, optionRules.transact);
   if (requestId !== undefined) throw badRequest(noRequestId);
   const runs = new Runs(call, work, deadlineMs);
-  let last = await runs.run(undefined);
+  let last = await runs.first();
   while (last.conflict !== undefined) last = await runs.retry(last, last.conflict, turns);
   if (last.outcome.status === "rejected") throw last.outcome.reason;
   return last.outcome.value;
@@ -108,7 +108,17 @@ class Runs<T> {
     this.endMs = performance.now() + deadlineMs;
   }
 
-  async run(priority: Priority | undefined): Promise<Run<T>> {
+  /** A request reports only the time that was left for it, which would puzzle the caller. */
+  first(): Promise<Run<T>> {
+    return this.run(undefined).catch((error: unknown) => {
+      if (!this.isTimeout(error) || error.detail.deadlineMs !== undefined) throw error;
+      const { deadlineMs } = this;
+      const note = `the transaction did not finish within ${deadlineMs} ms; its last request was ${error.message}`;
+      throw new FaultError(fault(error.code, note, { ...error.detail, deadlineMs }));
+    });
+  }
+
+  private async run(priority: Priority | undefined): Promise<Run<T>> {
     this.count++;
     const startMs = performance.now();
     const attempt = new Attempt(this.call, this.leftMs, priority);
@@ -148,7 +158,7 @@ class Runs<T> {
     }
   }
 
-  private isTimeout(error: unknown): boolean {
+  private isTimeout(error: unknown): error is FaultError {
     return error instanceof FaultError && error.code === "DEADLINE_EXCEEDED" && this.leftMs() < lateMs;
   }
 
@@ -166,7 +176,7 @@ class Runs<T> {
     const ended = new AbortController();
     const late = pause(this.leftMs(), undefined, { signal: ended.signal }).then(() => {
       const why = `the transaction's function did not finish within ${this.deadlineMs} ms, and nothing was written`;
-      throw new FaultError(fault("DEADLINE_EXCEEDED", why));
+      throw new FaultError(fault("DEADLINE_EXCEEDED", why, { deadlineMs: this.deadlineMs }));
     });
     late.catch(() => undefined);
     try {

@@ -27,6 +27,7 @@ export interface ReservationRequest {
 
 export interface Reservation extends ReservationRequest {
   readonly serial: number;
+  /** When the owner's turn began. */
   readonly sinceMs: number;
   untilMs: number;
   /** The transactions that had write locks in the ranges when the reservation began. */
@@ -55,12 +56,18 @@ export class Reservations {
     this.all.set(requestId, reservation);
   }
 
+  /** When the owner's current turn on these ranges began, if it has one. Further reservations belong to that turn. */
+  turnOf(request: ReservationRequest, nowMs: number): number | undefined {
+    const own = this.near(request, nowMs).filter(
+      ({ id, untilMs }) => nowMs < untilMs && ageOf(id) === ageOf(request.id),
+    );
+    return own.length === 0 ? undefined : Math.min(...own.map(({ sinceMs }) => sinceMs));
+  }
+
   mustWait(request: ReservationRequest, nowMs: number): boolean {
+    if (this.turnOf(request, nowMs) !== undefined) return false;
     const age = ageOf(request.id);
-    const near = [...this.all.values()].filter((other) => nowMs < gapEndOf(other) && meet(other, request, () => true));
-    // The owner has had its turn already.
-    if (near.some((other) => nowMs < other.untilMs && ageOf(other.id) === age)) return false;
-    return near.some((other) => {
+    return this.near(request, nowMs).some((other) => {
       if (nowMs >= other.untilMs) return true;
       if (ageOf(other.id) > age) return false;
       return other.hasBlocked || ((other.isExclusive || request.isExclusive) && meet(other, request, mayShareRows));
@@ -110,6 +117,10 @@ export class Reservations {
     let nextMs = Number.POSITIVE_INFINITY;
     for (const one of this.all.values()) nextMs = Math.min(nextMs, nowMs < one.untilMs ? one.untilMs : gapEndOf(one));
     return nextMs;
+  }
+
+  private near(request: ReservationRequest, nowMs: number): readonly Reservation[] {
+    return [...this.all.values()].filter((other) => nowMs < gapEndOf(other) && meet(other, request, () => true));
   }
 }
 

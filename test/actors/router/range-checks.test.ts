@@ -140,6 +140,17 @@ describe("range conditions and reservations", () => {
     assert.ok(waitedMs > maxHoldMs - 100 && waitedMs < maxHoldMs + 300, `${waitedMs} ms`);
   });
 
+  it("lets a plain write through although the owner keeps renewing its reservation", () => {
+    const { reservation } = cluster.ok(table, "reserve", { keys: ["c"], holdMs: maxHoldMs });
+    const write = cluster.send(table, "put", { key: "c", doc: {} });
+    for (let renewals = 0; renewals < 8; renewals++) {
+      cluster.pass(maxHoldMs / 6);
+      cluster.send(table, "reserve", { keys: ["c"], holdMs: maxHoldMs, reservation });
+    }
+    assert.notEqual(cluster.get(table, "c"), null);
+    assert.equal(faultIn(write()), undefined);
+  });
+
   it("rejects invalid requests", () => {
     const check = { table, op: "checkRange" };
     for (const [subject, op, body, message] of [

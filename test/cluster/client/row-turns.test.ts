@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import type { Call, Fields } from "../../../cluster/client/call.js";
 import { createRowTurns } from "../../../cluster/client/row-turns.js";
-import { runTransaction } from "../../../cluster/client/transaction.js";
+import { runTransaction, type Transaction } from "../../../cluster/client/transaction.js";
 import { FaultError } from "../../../cluster/platform/fault-error.js";
 import { fault } from "../../../src/kernel/fault.js";
 
@@ -38,6 +38,22 @@ describe("transaction functions that contend for a row", () => {
     await Promise.all(Array.from({ length: functions }, take));
     assert.equal(row.doc.n, functions);
     assert.ok(calls <= 2 * functions, `${calls} calls`);
+  });
+
+  it("name the row, the deadline and the number of attempts if they never win", async () => {
+    const call: Call = async (subject) => {
+      if (subject.endsWith(".transact")) throw new FaultError(fault("CONFLICT", "it changed", { step: 0 }));
+      return { row: { key: "stock", version: 1, doc: {} } };
+    };
+    let attempts = 0;
+    const work = async (tx: Transaction): Promise<void> => {
+      attempts++;
+      await tx.table("accounts").put("copy", { found: await tx.table("accounts").get("stock") });
+    };
+    const error = await runTransaction(call, work, { deadlineMs: 200 }).catch((thrown: unknown) => thrown);
+    assert.ok(error instanceof FaultError);
+    assert.deepEqual(error.detail, { table: "accounts", key: '"stock"', rowKey: "stock", attempts, deadlineMs: 200 });
+    assert.match(error.message, /within 200 ms .* row "stock" of table accounts/);
   });
 
   it("stop waiting at their deadline", async () => {
