@@ -13,8 +13,9 @@ import { decodeBody } from "../../src/protocol/operations.js";
 import { withRetries } from "../rows/retry.js";
 import { type Manifest, refusal } from "./manifest.js";
 import type { QuotaInputs, Usage } from "./quota-plan.js";
+import { onlyTenant, type SavedTable } from "./saved-table.js";
 import { readQuotas } from "./settings.js";
-import { onlyTenant, openSnapshot, type SavedTable, type SnapshotOptions } from "./snapshot.js";
+import { openSnapshot, type SnapshotOptions } from "./snapshot.js";
 import { QuotaTally, type Survey, surveyTable } from "./survey.js";
 import { type TableOptions, tableOptionsOf } from "./table-options.js";
 

@@ -1,33 +1,12 @@
-// Presents an ordinary backup, or a continuous one as of some time, in the one form that restores read.
+// Opens an ordinary backup, or a continuous one as of some time, for a restore.
 
-import type { Row } from "../../cluster/client/index.js";
 import type { Hash } from "../../src/kernel/hash.js";
-import type { TenantKey } from "../../src/table/table.js";
-import { tenantOfKey } from "../../src/table/tenant.js";
 import { contentsOf, partsOf } from "./contents.js";
 import { readCatalog } from "./continuous/catalog.js";
 import { timeText } from "./continuous/coverage.js";
 import { snapshotAt } from "./continuous/point.js";
-import { type Definition, type Manifest, readChain, refusal } from "./manifest.js";
-
-export interface SavedTable {
-  readonly entry: Definition;
-  /** The highest LSN that the original is known to have had, and when. */
-  readonly lastLsn: number;
-  readonly lastLsnMs: number;
-  /** The number of rows and their digest, if the backup records them. */
-  readonly expected?: { readonly rows: number; readonly digest: string } | undefined;
-  /** Throws if the table cannot be restored as of the snapshot's time. */
-  check?(): void;
-  /** Yields the rows in blocks. Damage may be detected only at the end. */
-  contents(): AsyncIterable<readonly Row<object>[]>;
-}
-
-export interface Snapshot extends Pick<Manifest, "quotas" | "publications"> {
-  /** Set for a continuous backup. */
-  readonly atMs?: number;
-  readonly tables: readonly SavedTable[];
-}
+import { readChain, refusal } from "./manifest.js";
+import type { Snapshot } from "./saved-table.js";
 
 export interface SnapshotOptions {
   readonly folder: string;
@@ -64,15 +43,4 @@ async function ordinarySnapshot(folder: string, atMs: number | undefined): Promi
     contents: () => contentsOf(partsOf(chain, entry.name)),
   }));
   return { tables: saved, quotas, publications };
-}
-
-export function onlyTenant(table: SavedTable, tenantKey: TenantKey, tenant: string): SavedTable {
-  return {
-    ...table,
-    expected: undefined,
-    async *contents() {
-      for await (const block of table.contents())
-        yield block.filter(({ key }) => tenantOfKey(tenantKey, key) === tenant);
-    },
-  };
 }

@@ -10,7 +10,7 @@ import { type IndexShape, uniqueValuesOf } from "../rows/unique-values.js";
 import { Digest } from "./contents.js";
 import { damaged } from "./manifest.js";
 import type { Usage } from "./quota-plan.js";
-import type { SavedTable } from "./snapshot.js";
+import type { SavedTable } from "./saved-table.js";
 import type { TableOptions } from "./table-options.js";
 
 export interface Survey {

@@ -9,7 +9,7 @@ import type { Hash } from "../../../src/kernel/hash.js";
 import { isRow, keyId } from "../contents.js";
 import { damaged } from "../manifest.js";
 import { type BackupRecord, readRecords } from "../record-file.js";
-import type { SavedTable, Snapshot } from "../snapshot.js";
+import type { SavedTable, Snapshot } from "../saved-table.js";
 import { type Base, type Catalog, changesAfter, readCatalog, readSettings, type Span } from "./catalog.js";
 import { baseAt, inForceFrom, spansAt } from "./coverage.js";
 

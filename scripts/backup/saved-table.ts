@@ -1,0 +1,36 @@
+// The form in which restores read the tables of any kind of backup.
+
+import type { Row } from "../../cluster/client/index.js";
+import type { TenantKey } from "../../src/table/table.js";
+import { tenantOfKey } from "../../src/table/tenant.js";
+import type { Definition, Manifest } from "./manifest.js";
+
+export interface SavedTable {
+  readonly entry: Definition;
+  /** The highest LSN that the original is known to have had, and when. */
+  readonly lastLsn: number;
+  readonly lastLsnMs: number;
+  /** The number of rows and their digest, if the backup records them. */
+  readonly expected?: { readonly rows: number; readonly digest: string } | undefined;
+  /** Throws if the table cannot be restored as of the snapshot's time. */
+  check?(): void;
+  /** Yields the rows in blocks. Damage may be detected only at the end. */
+  contents(): AsyncIterable<readonly Row<object>[]>;
+}
+
+export interface Snapshot extends Pick<Manifest, "quotas" | "publications"> {
+  /** Set for a continuous backup. */
+  readonly atMs?: number;
+  readonly tables: readonly SavedTable[];
+}
+
+export function onlyTenant(table: SavedTable, tenantKey: TenantKey, tenant: string): SavedTable {
+  return {
+    ...table,
+    expected: undefined,
+    async *contents() {
+      for await (const block of table.contents())
+        yield block.filter(({ key }) => tenantOfKey(tenantKey, key) === tenant);
+    },
+  };
+}
