@@ -8,6 +8,7 @@ import { interactions } from "./mutants/interactions.js";
 import { leading } from "./mutants/leading.js";
 import { logMoves } from "./mutants/log-moves.js";
 import { moving } from "./mutants/moving.js";
+import { ordering } from "./mutants/ordering.js";
 import { parking } from "./mutants/parking.js";
 import { phantoms } from "./mutants/phantoms.js";
 import { reading } from "./mutants/reading.js";
@@ -38,6 +39,7 @@ export const mutants: readonly Mutant[] = [
   ...services,
   ...transactions,
   ...values,
+  ...ordering,
   ...interactions,
   ...restoring,
   ...tenants,

@@ -62,7 +62,14 @@ async function upgrade(cleanup: Cleanup, previousBuild: string, scenario: Scenar
   const rollout = new Rollout({ previousBuild, machines, newcomer: machine("south"), db, core, application, dwellMs });
   workload.start();
   const allowAllButGated = (): void => {
-    const gated: readonly string[] = ["spanningBatches", "uniqueNulls", "calendar", "alter", "fullTransactions"];
+    const gated: readonly string[] = [
+      "spanningBatches",
+      "uniqueNulls",
+      "calendar",
+      "alter",
+      "fullTransactions",
+      "ordered",
+    ];
     for (const name of deferred) if (!gated.includes(name)) deferred.delete(name);
   };
   await rollout.run(allowAllButGated, () => deferred.clear());

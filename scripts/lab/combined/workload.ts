@@ -14,6 +14,7 @@ import type { Environment } from "./environment.js";
 import type { Feature } from "./features.js";
 import { checkFeed, type Feed, openPublication, openWatch } from "./feeds.js";
 import { type Interval, type Operation, rowId } from "./model.js";
+import { OrderedQueries } from "./ordered.js";
 import { drainRepeatedly } from "./parking.js";
 import { changePlacement } from "./placement.js";
 import { PointInTime } from "./point-in-time.js";
@@ -63,6 +64,7 @@ export class CombinedWorkload {
   private readonly feeds: Feed[] = [];
   private readonly tasks: Promise<void>[] = [];
   private readonly backups: Backups;
+  private readonly ordered: OrderedQueries;
   private readonly pointInTime: PointInTime;
   private readonly calendar: CalendarChanges;
   private readonly alterations: Alterations;
@@ -70,6 +72,7 @@ export class CombinedWorkload {
 
   private constructor(private readonly run: Run) {
     this.backups = new Backups(run);
+    this.ordered = new OrderedQueries(run);
     this.pointInTime = new PointInTime(run);
     this.calendar = new CalendarChanges(run);
     this.alterations = new Alterations(run);
@@ -102,6 +105,7 @@ export class CombinedWorkload {
     }
     if (run.has("rowQuota")) for (const tenant of run.tenants.slice(1)) spawn(setRowQuota(run, tenant));
     if (run.has("alter")) spawn(run.whenAllowed("alter", () => this.alterations.alterRepeatedly()));
+    if (run.has("ordered")) spawn(run.whenAllowed("ordered", () => this.ordered.drive()));
     if (run.has("calendar")) spawn(run.whenAllowed("calendar", () => this.calendar.changeRepeatedly()));
     if (run.has("deleteRange")) spawn(run.whenAllowed("plainFunctions", () => this.rangeDeletes.deleteRepeatedly()));
     if (tenantTables(run).length > 0) spawn(new Intruder(run).tryRepeatedly());
@@ -144,6 +148,7 @@ export class CombinedWorkload {
       run.result("alterations", Number(run.has("alter"))),
       run.result("calendar", Number(run.has("calendar"))),
       run.result("credentials", Number(tenantTables(run).length > 0)),
+      run.result("ordered", Number(run.has("ordered"))),
       run.result("quotas", Number(run.has("rowQuota"))),
     ];
     return { verdicts, outcomes: Object.fromEntries(run.outcomes), overlaps: run.overlaps.pairs() };
@@ -239,6 +244,7 @@ export class CombinedWorkload {
     for (const table of run.tables) await checkIndexes(run, table);
     await Promise.all(this.feeds.map((feed) => checkFeed(run, feed)));
     if (run.has("alter")) await this.alterations.check();
+    if (run.has("ordered")) await this.ordered.checkAtRest();
     if (run.has("calendar")) await this.calendar.check();
     await Promise.all(run.tenants.filter(({ quotas }) => quotas.length > 0).map((tenant) => checkQuota(run, tenant)));
   }

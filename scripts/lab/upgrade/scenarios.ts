@@ -14,6 +14,7 @@ const always: Deferrals = {
   fullTransactions: "a function cannot scan and write or read its own writes, and there is no updateFirst",
   merge: "a merge ends watches that lag, and expired rows are not deleted after it",
   alter: "tables cannot be altered",
+  ordered: "scans have no orderBy",
   calendar: "there is no calendar of special days",
   repeatedKeys: "a transaction can insert one key twice",
   racingWrites: "the change feed shows only the last write of a row in one log record",

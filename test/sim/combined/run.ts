@@ -80,7 +80,15 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
   const main = async (): Promise<void> => {
     world.open();
     await sleep(2500);
-    const held: Deferrable[] = ["uniqueNulls", "spanningBatches", "tenants", "calendar", "alter", "fullTransactions"];
+    const held: Deferrable[] = [
+      "uniqueNulls",
+      "spanningBatches",
+      "tenants",
+      "calendar",
+      "alter",
+      "fullTransactions",
+      "ordered",
+    ];
     const deferred = new Set(shape.holdVersion ? held : []);
     const env = Object.assign(environment(world, new Sessions(world, time, hash), profile, folder), { deferred });
     workload = await CombinedWorkload.open(env, seed, features);
