@@ -18,7 +18,7 @@ import {
   roundedMean,
   roundedSum,
 } from "./exact-sum.js";
-import { isFieldPath, termName, termValue } from "./grouping.js";
+import { termName, termValue } from "./grouping.js";
 import { valueAt } from "./path.js";
 import type { Aggregate, AggregateFn, Document, GroupTerm, Value } from "./query.js";
 import { canonicalValue, cleanValue, compareValues, isFields, sortedFields } from "./value.js";
@@ -97,7 +97,6 @@ export function mergeGroups(target: Groups, part: Bytes): Result<void> {
 
 /** Returns the rows sorted by group. Fails with TOO_LARGE if a sum overflows. */
 export function finishGroups(groups: Groups): Result<readonly GroupRow[]> {
-  if (mistakesKeyForField(groups)) return keyIsNoField;
   const rows: GroupRow[] = [];
   for (const { values, tallies } of [...groups.byKey.values()].sort(compareGroups)) {
     const results: Record<string, Value> = {};
@@ -112,17 +111,6 @@ export function finishGroups(groups: Groups): Result<readonly GroupRow[]> {
   }
   return ok(rows);
 }
-
-/** Whether `groupBy` has the plain path `key`, and none of the rows has such a field. */
-function mistakesKeyForField({ groupBy, byKey }: Groups): boolean {
-  const at = groupBy.findIndex((term) => isFieldPath(term) && termName(term) === "key");
-  return at >= 0 && byKey.size > 0 && [...byKey.values()].every(({ values }) => values[at] === undefined);
-}
-
-const keyIsNoField = fail(
-  "BAD_REQUEST",
-  'groupBy "key" names a field that none of the rows has; group by {"key": "partition"} or {"key": "tenant"} for the row key, or by {"field": "key"} for that field',
-);
 
 const finish: { readonly [Fn in AggregateFn]: (tally: Tally) => Value } = {
   count: ({ count }) => count,

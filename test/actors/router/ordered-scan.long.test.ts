@@ -118,9 +118,8 @@ describe("router: ordered scans", () => {
       { count: 395, group: { tenant: "a", month: new Date("1970-01-01T05:00Z") } },
       { count: 100, group: { tenant: "b", month: new Date("1970-01-01T05:00Z") } },
     ]);
-    cluster.ok("ranged", "aggregate", { aggregates, groupBy: [{ field: "key" }] });
+    cluster.ok("ranged", "aggregate", { aggregates, groupBy: ["key"] });
     for (const [terms, message] of [
-      [["key"], /group by {"key": "partition"}/],
       [[{ key: "tenant" }], /no tenant key/],
       [[{ key: "sort" }], /no sort key/],
       [[{ key: "sort", field: "at" }], /either field or key/],
