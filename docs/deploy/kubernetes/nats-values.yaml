@@ -33,7 +33,7 @@ config:
     00$include: ../foreshard-nats/accounts.conf
     max_payload: 1048576
     max_control_line: 4096
-    max_connections: 10000
+    max_connections: 30000
     max_subscriptions: 100000
     max_pending: 67108864
     write_deadline: 5s

@@ -66,7 +66,7 @@ describe("docs/deploy/kubernetes", () => {
     };
     const files = machineFiles({ ...options, durability: "always" }, generateCredentials());
     const own: Record<string, unknown> = JSON.parse(files.find(({ path }) => path === "nats-0/nats.conf")?.text ?? "");
-    const { accounts, system_account } = own;
+    const { accounts, authorization, system_account } = own;
     const { "00$include": include, ...limits } = values.config.merge;
     for (const [name, value] of Object.entries(limits)) assert.equal(own[name], value, name);
     const { jetstream } = own;
@@ -88,7 +88,7 @@ describe("docs/deploy/kubernetes", () => {
     try {
       await mkdir(join(place, "nats-config"));
       await mkdir(join(place, "foreshard-nats"));
-      await writeFile(join(place, "foreshard-nats", file), JSON.stringify({ accounts, system_account }));
+      await writeFile(join(place, "foreshard-nats", file), JSON.stringify({ accounts, authorization, system_account }));
       const config = join(place, "nats-config", "nats.conf");
       await writeFile(config, `{\ninclude ${include};\n${JSON.stringify({ ...limits, port: 4222 }).slice(1, -1)}\n}\n`);
       const binary = must(await findBinary(undefined));
