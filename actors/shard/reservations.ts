@@ -8,11 +8,12 @@ import { readRow, rowKey } from "../../src/fragment/layout.js";
 import { contains, covers } from "../../src/fragment/range.js";
 import type { RowLocks } from "../../src/fragment/row-locks.js";
 import { executeStep } from "../../src/fragment/step.js";
-import { byteText } from "../../src/kernel/bytes.js";
+import { byteText, sameBytes } from "../../src/kernel/bytes.js";
 import type { Effects } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
+import { pack } from "../../src/kernel/msgpack.js";
 import type { OpResult } from "../../src/query/exec.js";
-import { ageOf, type Phase, type TransactionId } from "../../src/query/phase.js";
+import { ageOf, encodePhase, type Phase, type TransactionId } from "../../src/query/phase.js";
 import type { WriteStep } from "../../src/query/query.js";
 import { maxHoldMs, maxReservedRanges } from "../../src/query/reservation-phase.js";
 import { checkPosition } from "../../src/table/key.js";
@@ -32,6 +33,7 @@ const pickedForMs = 500;
 
 const done: OpResult = { op: "write", versions: [] };
 const ended = fault("CONFLICT", "the reservation has ended");
+const superseded = fault("UNAVAILABLE", "the reservation was requested again");
 const tooMany = fault("OVERLOADED", "too many rows of this fragment are reserved; try again", { retryAfterMs: 50 });
 
 /** Undefined if nothing is reserved, which is the usual case. */
@@ -63,7 +65,7 @@ export function reserve(
     reservation = {
       ...request,
       ...{ serial: state.tickets.next(), sinceMs, untilMs: Math.min(nowMs + holdMs, sinceMs + maxHoldMs) },
-      ...{ earlier: writers, hasBlocked: false, isBroken: false },
+      ...{ earlier: writers, hasBlocked: false, hasWritten: false, isBroken: false },
     };
     reservations.add(requestId, reservation);
   }
@@ -89,6 +91,9 @@ export function answerPhase(
   steps: readonly WriteStep[],
 ): Effects | undefined {
   switch (phase.kind) {
+    case "reserve":
+      withdrawDuplicates(state, phase);
+      return undefined;
     case "confirm":
       return [answer(state, slot, isConfirmed(state, phase) ? done : { op: "fault", fault: ended })];
     case "release":
@@ -112,12 +117,16 @@ function isConfirmed(state: ShardState, { id, grant: [epoch, serial], untilMs }:
 
 function release(state: ShardState, id: TransactionId): Effects {
   state.locks.reservations.release(id, state.stepAtMs);
-  const isWithdrawn = ({ phase }: { readonly phase?: Phase }): boolean => phase?.kind === "reserve" && phase.id === id;
-  return refuseAll(
-    state,
-    state.writes.takeWhere(({ op }) => isWithdrawn(op)),
-    ended,
-  );
+  const withdrawn = state.writes.takeWhere(({ op: { phase } }) => phase?.kind === "reserve" && phase.id === id);
+  return refuseAll(state, withdrawn, ended);
+}
+
+/** A router repeats a request that waits for longer than its timeout. Without this, the queue would grow ever faster. */
+function withdrawDuplicates(state: ShardState, phase: PhaseOf<"reserve">): void {
+  const isSame = (other: Phase | undefined): boolean =>
+    other?.kind === "reserve" && other.id === phase.id && sameBytes(pack(encodePhase(other)), pack(encodePhase(phase)));
+  const duplicates = state.writes.takeWhere(({ op }) => isSame(op.phase));
+  state.deferred.push(...refuseAll(state, duplicates, superseded));
 }
 
 /** The result is only advice, because the prepare checks the row again. */

@@ -83,6 +83,6 @@ function groupsOf(wanted: readonly Wanted[]): Iterable<readonly Wanted[]> {
   return groups.values();
 }
 
-function nameOf(wanted: Wanted): string {
+export function nameOf(wanted: Wanted): string {
   return `${wanted.table} ${"key" in wanted ? keyText(wanted.key) : inspect(wanted.range, { depth: null })}`;
 }

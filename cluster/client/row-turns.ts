@@ -1,5 +1,5 @@
-// Serialises the retries of one client's transaction functions that conflict on the same rows. Concurrent retries would
-// read the same versions, and all but one would abort again.
+// Serialises the retries of one client's transaction functions that conflict on the same rows or ranges. Concurrent
+// retries would read the same versions, and all but one would abort again.
 
 import { setTimeout as pause } from "node:timers/promises";
 import { createRowQueues } from "../../actors/router/transactions/row-queues.js";

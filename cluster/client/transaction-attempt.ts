@@ -10,7 +10,7 @@ import { type Call, type Fields, newRequestId, withoutUndefined } from "./call.j
 import { keyText, looseKeyText } from "./key-text.js";
 import { noteOperators } from "./operators.js";
 import { checkOptions, checkSteps, optionRules, pageLimit } from "./options.js";
-import type { Priority, Wanted } from "./priority.js";
+import { nameOf, type Priority, type Wanted } from "./priority.js";
 import { type Conflict, type RangeRead, ReadSet, type RowVersion, rangeOf } from "./read-set.js";
 import { snapshot } from "./snapshot.js";
 import { Table } from "./table.js";
@@ -75,20 +75,20 @@ export class Attempt {
     return this.buffered.length > 0;
   }
 
-  /** Maps the name of each accessed row to whether it is written. */
-  get rows(): ReadonlyMap<string, boolean> {
-    const read = this.reads.rows.map(({ table, key }) => [`${table} ${looseKeyText(key)}`, false] as const);
-    return new Map([...read, ...this.buffered.map(({ row }) => [row, true] as const)]);
+  /** Maps the name of each accessed row and range to whether it is written. */
+  get accesses(): ReadonlyMap<string, boolean> {
+    const written = this.buffered.map(({ table, step: { key } }) => ({ table, key, exclusive: true }));
+    return new Map([...this.wanted, ...written].map((one) => [nameOf(one), one.exclusive]));
   }
 
   /** What the next run should reserve, if it behaves like this one. */
   get wanted(): readonly Wanted[] {
-    const rows = this.rows;
+    const rows = new Set(this.buffered.map(({ row }) => row));
     const written = new Set(this.buffered.map(({ table }) => table));
     return [
       ...this.reads.ranges.map(({ table, query }) => ({ table, range: rangeOf(query), exclusive: written.has(table) })),
       ...this.reads.rows.map(({ table, key }) => {
-        return { table, key, exclusive: rows.get(`${table} ${looseKeyText(key)}`) === true };
+        return { table, key, exclusive: rows.has(`${table} ${looseKeyText(key)}`) };
       }),
     ];
   }

@@ -57,7 +57,7 @@ export async function transact(
 }
 
 const maxBackoffMs = 100;
-/** A function gets priority after this many conflicts, or after one if it has used this share of its deadline. */
+/** A function gets priority after this many conflicts, or after one if its run took this share of its deadline. */
 const optimisticRuns = 2;
 const optimisticShare = 0.1;
 /** Reservations last this long plus three times the previous run, and twice as long after each further conflict. */
@@ -134,11 +134,11 @@ class Runs<T> {
     await pause(waitMs);
     const rerun = (): Promise<Run<T>> => {
       if (this.leftMs() <= 1) throw this.exhausted(conflict);
-      const isLosing = this.count >= optimisticRuns || this.leftMs() < (1 - optimisticShare) * this.deadlineMs;
+      const isLosing = this.count >= optimisticRuns || last.tookMs > optimisticShare * this.deadlineMs;
       return isLosing ? this.runWithPriority(last) : this.run(undefined);
     };
     try {
-      const next = await (last.attempt.writes ? turns.inTurn(last.attempt.rows, this.leftMs(), rerun) : rerun());
+      const next = await (last.attempt.writes ? turns.inTurn(last.attempt.accesses, this.leftMs(), rerun) : rerun());
       if (next.outcome.status === "rejected" && this.isTimeout(next.outcome.reason)) throw next.outcome.reason;
       return next;
     } catch (error) {

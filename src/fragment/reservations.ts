@@ -18,6 +18,8 @@ import type { Replacement } from "./row-growth.js";
 
 /** A blocked write is retried at most 150 ms after it has timed out. */
 const maxGapMs = 200;
+/** How long exclusive requests are treated as shared after an exclusive owner has written nothing. */
+const sharedMs = maxGapMs + 50;
 
 export interface ReservationRequest {
   readonly id: TransactionId;
@@ -33,12 +35,19 @@ export interface Reservation extends ReservationRequest {
   /** The transactions that had write locks in the ranges when the reservation began. */
   readonly earlier: ReadonlySet<TransactionId>;
   hasBlocked: boolean;
+  hasWritten: boolean;
   isBroken: boolean;
 }
 
 export class Reservations {
   /** By the id of the operation that requested them. Includes those that have ended, until their gap is over. */
   private readonly all = new Map<string, Reservation>();
+  private readonly byAge = new Map<string, readonly Reservation[]>();
+  /**
+   * The last exclusive reservation, if its owner wrote nothing. Those who wait behind it will probably decide the same,
+   * for example because the last seat is taken, so they need not run one after the other.
+   */
+  private unused: Reservation | undefined;
 
   get size(): number {
     return this.all.size;
@@ -53,25 +62,29 @@ export class Reservations {
   }
 
   add(requestId: string, reservation: Reservation): void {
+    const age = ageOf(reservation.id);
     this.all.set(requestId, reservation);
+    this.byAge.set(age, [...(this.byAge.get(age) ?? []), reservation]);
   }
 
   /** When the owner's current turn on these ranges began, if it has one. Further reservations belong to that turn. */
   turnOf(request: ReservationRequest, nowMs: number): number | undefined {
-    const own = this.near(request, nowMs).filter(
-      ({ id, untilMs }) => nowMs < untilMs && ageOf(id) === ageOf(request.id),
-    );
+    const own = (this.byAge.get(ageOf(request.id)) ?? []).filter((one) => nowMs < one.untilMs && meet(one, request));
     return own.length === 0 ? undefined : Math.min(...own.map(({ sinceMs }) => sinceMs));
   }
 
   mustWait(request: ReservationRequest, nowMs: number): boolean {
     if (this.turnOf(request, nowMs) !== undefined) return false;
     const age = ageOf(request.id);
-    return this.near(request, nowMs).some((other) => {
-      if (nowMs >= other.untilMs) return true;
-      if (ageOf(other.id) > age) return false;
-      return other.hasBlocked || ((other.isExclusive || request.isExclusive) && meet(other, request, mayShareRows));
-    });
+    const { unused } = this;
+    const isShared = unused !== undefined && nowMs < unused.untilMs + sharedMs && meet(unused, request, mayShareRows);
+    for (const other of this.all.values()) {
+      const isEnded = nowMs >= other.untilMs;
+      if (isEnded ? nowMs >= gapEndOf(other) : ageOf(other.id) > age) continue;
+      if (other.hasBlocked && meet(other, request)) return true;
+      if (!isShared && (other.isExclusive || request.isExclusive) && meet(other, request, mayShareRows)) return true;
+    }
+    return false;
   }
 
   /** The first row that `writer` (undefined for a plain write) may not write now. */
@@ -82,34 +95,45 @@ export class Reservations {
     nowMs: number,
   ): Position | undefined {
     const age = writer === undefined ? undefined : ageOf(writer);
-    const younger: Reservation[] = [];
+    const passed: Reservation[] = [];
     for (const other of this.all.values()) {
-      if (nowMs >= other.untilMs || ageOf(other.id) === age) continue;
+      if (nowMs >= other.untilMs) continue;
       const hit = updates.find((update) => other.ranges.some((range) => affects(table, update, range)));
       if (hit === undefined) continue;
       if (age === undefined || age > ageOf(other.id)) {
         other.hasBlocked = true;
         return hit.change.position;
       }
-      younger.push(other);
+      passed.push(other);
     }
-    for (const other of younger) other.isBroken = true;
+    for (const other of passed) other[ageOf(other.id) === age ? "hasWritten" : "isBroken"] = true;
     return undefined;
   }
 
   /** Whether no other writer has changed the reserved rows since the reservation began. */
   isIntact(id: TransactionId, serial: number, nowMs: number): boolean {
-    const found = [...this.all.values()].find((one) => one.id === id && one.serial === serial);
+    const found = this.byAge.get(ageOf(id))?.find((one) => one.id === id && one.serial === serial);
     return found !== undefined && !found.isBroken && nowMs < found.untilMs;
   }
 
   release(id: TransactionId, nowMs: number): void {
-    for (const one of this.all.values()) if (one.id === id) one.untilMs = Math.min(one.untilMs, nowMs);
+    for (const one of this.byAge.get(ageOf(id)) ?? []) {
+      if (one.id !== id || one.untilMs <= nowMs) continue;
+      one.untilMs = nowMs;
+      if (one.isExclusive) this.unused = one.hasWritten || one.isBroken ? undefined : one;
+    }
     this.prune(nowMs);
   }
 
   prune(nowMs: number): void {
-    for (const [requestId, one] of this.all) if (gapEndOf(one) <= nowMs) this.all.delete(requestId);
+    for (const [requestId, one] of this.all) {
+      if (gapEndOf(one) > nowMs) continue;
+      this.all.delete(requestId);
+      const age = ageOf(one.id);
+      const left = this.byAge.get(age)?.filter((other) => other !== one) ?? [];
+      if (left.length === 0) this.byAge.delete(age);
+      else this.byAge.set(age, left);
+    }
   }
 
   /** When the next reservation or gap ends. */
@@ -117,10 +141,6 @@ export class Reservations {
     let nextMs = Number.POSITIVE_INFINITY;
     for (const one of this.all.values()) nextMs = Math.min(nextMs, nowMs < one.untilMs ? one.untilMs : gapEndOf(one));
     return nextMs;
-  }
-
-  private near(request: ReservationRequest, nowMs: number): readonly Reservation[] {
-    return [...this.all.values()].filter((other) => nowMs < gapEndOf(other) && meet(other, request, () => true));
   }
 }
 
@@ -131,7 +151,7 @@ function gapEndOf({ sinceMs, untilMs, hasBlocked }: Reservation): number {
 function meet(
   a: ReservationRequest,
   b: ReservationRequest,
-  test: (a: FilteredRange, b: FilteredRange) => boolean,
+  test: (a: FilteredRange, b: FilteredRange) => boolean = () => true,
 ): boolean {
   return a.ranges.some((one) => b.ranges.some((other) => intersect(one, other) !== undefined && test(one, other)));
 }

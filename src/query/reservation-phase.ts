@@ -46,7 +46,7 @@ export function encodeRangeRequest(request: RangeRequest): readonly unknown[] {
   }
 }
 
-function encodeRange({ from, to, filter }: FilteredRange): unknown {
+export function encodeRange({ from, to, filter }: FilteredRange): unknown {
   return [from, to ?? null, filter === undefined ? null : encodeFilter(filter)];
 }
 

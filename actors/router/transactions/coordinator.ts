@@ -46,6 +46,7 @@ import { bytesOf, type Part, participantsOf, partsOf, rowName } from "./parts.js
 import { Pauses } from "./pauses.js";
 import { noAnswer, prepare, routeOf, valuesChanged } from "./prepare.js";
 import { RangeChecks } from "./range-checks.js";
+import { RangeTurns } from "./range-turns.js";
 import { recall } from "./recall.js";
 import { type Attempt, type Commit, moveTo, type Request, type TransactionSpec } from "./request.js";
 import { abortAll, decodeOverdue, finish, type Release, recover, type Verdict } from "./resolve.js";
@@ -66,6 +67,7 @@ const overtaken: AbortCause = { kind: "busy", why: fault("UNAVAILABLE", "the com
 
 export class Transactions {
   readonly pauses = new Pauses();
+  readonly rangeTurns = new RangeTurns();
   private readonly recovering = new Set<TransactionId>();
   private readonly rowQueues = createRowQueues<Attempt>();
   /** Attempts that are queued, or may hold locks or reservations. */

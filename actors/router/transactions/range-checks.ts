@@ -6,17 +6,19 @@
 //   5. The coordinator proposes the commit. Recovery cannot repeat step 4, so it aborts the attempt if it comes first.
 
 import { limits } from "../../../src/config/limits.js";
-import { contains } from "../../../src/fragment/range.js";
 import { sameBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
-import type { Effects } from "../../../src/kernel/effect.js";
+import { type Effects, none } from "../../../src/kernel/effect.js";
 import { type Fault, fault } from "../../../src/kernel/fault.js";
+import { invariant } from "../../../src/kernel/invariant.js";
 import type { TableRange } from "../../../src/query/decode-transaction.js";
 import type { TransactionId } from "../../../src/query/phase.js";
 import { type RangeCheck, RowsDigest } from "../../../src/query/range-check.js";
 import { maxHoldMs } from "../../../src/query/reservation-phase.js";
 import type { Position } from "../../../src/table/table.js";
 import type { Located } from "../locations.js";
+import type { Resume } from "./pauses.js";
+import type { RangeTurns } from "./range-turns.js";
 import { type Callback, mapConcurrently } from "./read-rows.js";
 import type { Request } from "./request.js";
 import { ReservedRanges } from "./reserved-ranges.js";
@@ -26,29 +28,26 @@ import { keysOnly, type ScannedRow, type Scanner, scanPage } from "./scan-page.j
 /** Each further attempt may hold the ranges for this much longer. */
 const holdStepMs = 1000;
 
+interface Coordinator extends Scanner {
+  readonly rangeTurns: RangeTurns;
+}
+
 export class RangeChecks {
-  private readonly reserved: ReservedRanges;
+  private turn: Resume | undefined;
+  private reserved: ReservedRanges | undefined;
   /** When the first of the expected rows expires, which no reservation can prevent. */
   private untilMs: number | undefined;
 
   constructor(
-    private readonly scanner: Scanner,
+    private readonly coordinator: Coordinator,
     private readonly request: Request,
     private readonly ranges: readonly TableRange<Located>[],
-    id: TransactionId,
-  ) {
-    const wanted = ranges.map(({ table, check: { range } }) => {
-      const isExclusive = request.steps.some(
-        ({ table: { def }, step }) => def === table.def && step.act !== "check" && contains(range, step.position),
-      );
-      return { table, range, isExclusive };
-    });
-    this.reserved = new ReservedRanges(scanner.services, request.pending, id, wanted);
-  }
+    private readonly id: TransactionId,
+  ) {}
 
   /** Steps 1 and 2. The fault is CONFLICT if a range has other rows. */
   verify(then: Callback<Fault | undefined>, context: Context): Effects {
-    const { request, ranges } = this;
+    const { request, ranges, coordinator } = this;
     request.pending.waitingFor = `other transactions use a range of table ${ranges[0]?.table.def.name}`;
     const compareAll = (now: Context): Effects =>
       mapConcurrently<TableRange<Located>, Fault | undefined>(
@@ -57,17 +56,25 @@ export class RangeChecks {
         (faults, later) => then(faults.find(Boolean), later),
         now,
       );
-    const holdMs = Math.min(maxHoldMs, holdStepMs * request.tries);
-    return this.reserved.reserve(holdMs, (why, later) => (why ? then(why, later) : compareAll(later)), context);
+    this.turn = (now) => {
+      // Rivals that expect the same rows all fail once one of them commits, so they need not wait for each other.
+      const wanted = ranges.map(({ table, check: { range } }) => ({ table, range, isExclusive: false }));
+      const holdMs = Math.min(maxHoldMs, holdStepMs * request.tries);
+      this.reserved = new ReservedRanges(coordinator.services, request.pending, this.id, wanted);
+      return this.reserved.reserve(holdMs, (why, later) => (why ? then(why, later) : compareAll(later)), now);
+    };
+    return coordinator.rangeTurns.enter(request, this.turn, context);
   }
 
   /** Step 4. */
   confirm(then: Callback<Fault | undefined>, context: Context): Effects {
+    invariant(this.reserved !== undefined, "ranges are verified before they are confirmed");
     return this.reserved.confirm(this.untilMs, then, context);
   }
 
   release(context: Context): Effects {
-    return this.reserved.release(context);
+    const released = this.reserved?.release(context) ?? none;
+    return this.turn === undefined ? released : [...released, ...this.coordinator.rangeTurns.leave(this.turn, context)];
   }
 
   private compare(range: TableRange<Located>, done: Callback<Fault | undefined>, context: Context): Effects {
@@ -77,7 +84,7 @@ export class RangeChecks {
     const readFrom = (cursor: unknown, seen: number, now: Context): Effects => {
       const body = { ...check.scan, cursor, limit: Math.min(limits.scanLimit, wanted - seen), fields: keysOnly };
       const scan = { pending: this.request.pending, table, body, isOnly: range === this.ranges[0] };
-      return scanPage(this.scanner, scan, now, (page, later) => {
+      return scanPage(this.coordinator, scan, now, (page, later) => {
         if (!page.ok) return done(page.fault, later);
         const { rows, cursor: next } = page.value;
         const isEnd = next === null || seen + rows.length >= wanted;

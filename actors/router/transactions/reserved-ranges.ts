@@ -37,6 +37,8 @@ const releaseTries = 3;
 
 export class ReservedRanges {
   private readonly shares: readonly Share[];
+  /** A table that was dropped has no fragments, so nothing would be reserved. */
+  private readonly gone: Located | undefined;
   private isReleased = false;
 
   constructor(
@@ -46,10 +48,12 @@ export class ReservedRanges {
     wanted: readonly WantedRange[],
   ) {
     this.shares = sharesOf(services, wanted);
+    this.gone = wanted.find(({ table: { def } }) => services.locations.table(def.name)?.def.id !== def.id)?.table;
   }
 
   /** `then` gets the first fault, or undefined once all ranges are reserved. */
   reserve(holdMs: number, then: Callback<Fault | undefined>, context: Context): Effects {
+    if (this.gone !== undefined) return then(interrupted(this.gone), context);
     const phaseOf = ({ ranges, isExclusive }: Share) =>
       ({ kind: "reserve", id: this.id, ranges, holdMs, isExclusive }) as const;
     return this.askAll(phaseOf, then, context);

@@ -63,6 +63,15 @@ describe("range conditions and reservations", () => {
     assert.deepEqual([transact(body)(), cluster.get(table, "x")?.version], [{ committed: true }, version]);
   });
 
+  it("commits one of thirty rivals, and takes no locks for the others", () => {
+    const check = { table, op: "checkRange", rows: cluster.ok(table, "scan", {}).rows };
+    const prepared = new Set<string>();
+    cluster.loses = ({ kind, id }) => kind === "prepare" && prepared.add(id) === undefined;
+    const replies = Array.from({ length: 30 }, (_, at) => transact({ ops: [check, put(`rival${at}`)] }));
+    const codes = replies.map((reply) => faultIn(reply())?.code);
+    assert.deepEqual([codes.filter((code) => code !== "CONFLICT"), prepared.size], [[undefined], 1]);
+  });
+
   it("delays matching plain writes between the check and the commit, but no others", () => {
     stallAt("prepare");
     const reply = transact(scanAndWrite({ filter: { open: true } }));

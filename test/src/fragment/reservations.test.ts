@@ -16,7 +16,7 @@ function reserved(more: Partial<Reservation> = {}): Reservations {
   const reservations = new Reservations();
   reservations.add("request", {
     ...{ id: owner, ranges: [rangeOf()], isExclusive: false, serial: 7, sinceMs: 0, untilMs: 1000 },
-    ...{ earlier: new Set(), hasBlocked: false, isBroken: false, ...more },
+    ...{ earlier: new Set(), hasBlocked: false, hasWritten: false, isBroken: false, ...more },
   });
   return reservations;
 }
@@ -70,6 +70,17 @@ describe("a reservation", () => {
       [waits(younger, true), waits(younger, false), waits(owner, true), waits(older, true)],
       [true, false, false, false],
     );
+  });
+
+  it("lets exclusive waiters run together after an owner that wrote nothing", () => {
+    for (const writes of [true, false]) {
+      const reservations = reserved({ isExclusive: true });
+      const first = reservations.get("request") as Reservation;
+      if (writes) blocks(reservations, { by: owner });
+      reservations.release(owner, 10);
+      reservations.add("next", { ...first, id: younger, untilMs: 1000 });
+      assert.equal(reservations.mustWait({ id: idOf(4), ranges: [rangeOf()], isExclusive: true }, 10), writes);
+    }
   });
 
   it("is followed by a gap for the writers that it has blocked", () => {
