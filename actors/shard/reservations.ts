@@ -3,9 +3,9 @@
 // - A reservation begins in the write queue, so that every earlier write is applied before it is granted.
 // - It is confirmed under the conditions of a strong read.
 
-import type { ReservationCheck } from "../../src/fragment/batch.js";
 import { readRow, rowKey } from "../../src/fragment/layout.js";
 import { contains, covers } from "../../src/fragment/range.js";
+import type { ReservationCheck } from "../../src/fragment/reservations.js";
 import type { RowLocks } from "../../src/fragment/row-locks.js";
 import { executeStep } from "../../src/fragment/step.js";
 import { byteText, sameBytes } from "../../src/kernel/bytes.js";

@@ -8,8 +8,9 @@
 
 import { phantomsOp } from "../../actors/router/queries/phantoms.js";
 import { limits } from "../../src/config/limits.js";
+import { RowsDigest, stampOf } from "../../src/fragment/rows-digest.js";
 import { subjects } from "../../src/names/subjects.js";
-import { checkRangeOp, RowsDigest, stampOf } from "../../src/query/range-check.js";
+import { checkRangeOp } from "../../src/query/range-check.js";
 import { type Call, type Fields, withoutUndefined } from "./call.js";
 import { keyText } from "./key-text.js";
 import { Table } from "./table.js";

@@ -30,3 +30,6 @@ export function nameStep(why: Fault, index: number, count: number): Fault {
     ? why
     : fault(why.code, `step ${index + 1} of ${count}: ${why.message}`, { ...why.detail, step: index });
 }
+
+/** Like every NOT_FOUND, it is sent only by a primary that may serve strong reads. */
+export const notApplied = fault("NOT_FOUND", "no request with this id was applied");

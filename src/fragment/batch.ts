@@ -6,7 +6,7 @@
 import { limits } from "../config/limits.js";
 import type { Bytes } from "../kernel/bytes.js";
 import { byteText, sameBytes } from "../kernel/bytes.js";
-import { type Fault, fault } from "../kernel/fault.js";
+import type { Fault } from "../kernel/fault.js";
 import { invariant } from "../kernel/invariant.js";
 import { claimChangesRequired } from "../query/claims.js";
 import { checkDocument } from "../query/document.js";
@@ -14,7 +14,7 @@ import type { OpResult } from "../query/exec.js";
 import { type IdempotencyKey, isRangePhase, type Phase } from "../query/phase.js";
 import { hasDocument, type WriteStep } from "../query/query.js";
 import type { Position } from "../table/table.js";
-import { nameStep, requestIdReused, tooLarge } from "./batch-faults.js";
+import { nameStep, notApplied, requestIdReused, tooLarge } from "./batch-faults.js";
 import type { BatchOptions, RowRule } from "./batch-options.js";
 import { BatchRequests } from "./batch-requests.js";
 import type { ClaimRule, RowTransition } from "./claim-rule.js";
@@ -36,6 +36,7 @@ import { noReceipt, readReceipts, recallFromReceipts, runsOf } from "./receipts.
 import { changeBytes, type RowChange, versionOf } from "./record.js";
 import { digestOf } from "./request-digest.js";
 import { encodeResult, type RecordFormat, type RequestSet, receiptKey, requestBytes } from "./request-set.js";
+import type { ReservationCheck } from "./reservations.js";
 import { growthOf, type Replacement } from "./row-growth.js";
 import { conflictingLocks, noRowLocks, type RowLock, type RowLocks } from "./row-locks.js";
 import { executeStep, type RowTime, type Stored } from "./step.js";
@@ -46,9 +47,6 @@ export interface WriteRequest {
   /** Return the resulting documents. */
   readonly returnDoc?: true;
 }
-
-/** Returns the first of these rows that another transaction has reserved: see `reservations.ts`. */
-export type ReservationCheck = (updates: readonly Replacement[]) => Position | undefined;
 
 export interface Batch {
   readonly changes: readonly RowChange[];
@@ -377,8 +375,6 @@ interface RowUpdate extends Replacement {
   readonly name: string;
 }
 
-/** Like every NOT_FOUND, it is sent only by a primary that may serve strong reads. */
-const notApplied = fault("NOT_FOUND", "no request with this id was applied");
 const absentRow: Stored = { version: 0, document: undefined };
 
 function documentsOf(rows: readonly RowChange[]): readonly (Bytes | null)[] {

@@ -21,6 +21,9 @@ const maxGapMs = 200;
 /** How long exclusive requests are treated as shared after an exclusive owner has written nothing. */
 const sharedMs = maxGapMs + 50;
 
+/** Returns the first of these rows that another transaction has reserved. */
+export type ReservationCheck = (updates: readonly Replacement[]) => Position | undefined;
+
 export interface ReservationRequest {
   readonly id: TransactionId;
   readonly ranges: readonly FilteredRange[];

@@ -1,11 +1,8 @@
 // Decodes `checkRange`, the condition of a transaction that a scan still returns certain rows at certain versions.
 
 import * as z from "zod";
-import { hashOf } from "../fragment/request-digest.js";
-import { byteText } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import type { Fields } from "../kernel/fields.js";
-import { pack } from "../kernel/msgpack.js";
 import type { Position } from "../table/table.js";
 import { decodeQuery } from "./decode.js";
 import { each, positionAt, type Target } from "./decode-parts.js";
@@ -32,11 +29,6 @@ export const checkRangeShape = orderedRangeShape.extend({
     .optional(),
   more: z.boolean({ error: "must be true or false" }).optional(),
 });
-
-export interface RowVersion {
-  readonly key: unknown;
-  readonly version: number;
-}
 
 export interface RangeCheck {
   /** The body of the scan, without a limit. */
@@ -71,28 +63,4 @@ export type ScanQuery = Extract<Query, { op: "scan" }>;
 
 export function decodeScanBody(body: unknown, { table, hash }: Target): Result<ScanQuery> {
   return decodeQuery("scan", body, table, hash) as Result<ScanQuery>;
-}
-
-/** Summarises a sequence of rows, so that a transaction can depend on more rows than fit into a request. */
-export class RowsDigest {
-  private count = 0;
-  private sums: readonly number[] = [1, 2, 3, 4];
-
-  add(rows: readonly RowVersion[]): this {
-    for (const row of rows) {
-      const text = stampOf(row);
-      this.sums = this.sums.map((sum) => hashOf(text, sum));
-    }
-    this.count += rows.length;
-    return this;
-  }
-
-  get text(): string {
-    return `${this.count}:${this.sums.map((sum) => (sum >>> 0).toString(16).padStart(8, "0")).join("")}`;
-  }
-}
-
-/** Identifies one version of one row. The key must be as a router returned it. */
-export function stampOf({ key, version }: RowVersion): string {
-  return byteText(pack([key, version]));
 }

@@ -2,17 +2,17 @@
 // A retry may find another first row, in another fragment, so the request id cannot be remembered with the row. It is
 // remembered at the anchor: a key that depends only on the request. The anchor is locked for reading and never written.
 
-import { digestOf, hashOf } from "../fragment/request-digest.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import { type Fields, fieldsOf } from "../kernel/fields.js";
 import type { KeyType, TableDef } from "../table/table.js";
 import { separatorOf } from "../table/tenant.js";
 import type { Target } from "./decode-parts.js";
 import { decodeTransactionStep } from "./decode-write.js";
-import type { IdempotencyKey } from "./phase.js";
 import type { WriteStep } from "./query.js";
 import { decodeScanBody, orderedRangeShape } from "./range-check.js";
 import { readFields, shapes } from "./request.js";
+
+const utf8 = new TextEncoder();
 
 export const updateFirstShape = orderedRangeShape.extend({
   ...shapes.update.pick({ patch: true, ttlMs: true, expiresAt: true, requestId: true, deadlineMs: true }).shape,
@@ -25,7 +25,7 @@ export interface UpdateFirst {
   /** The write, at the position of the anchor. Its condition is the filter. */
   readonly write: WriteStep;
   readonly anchor: WriteStep;
-  readonly once: IdempotencyKey;
+  readonly requestId: string;
   /** The caller chose the request id, so the request may be a retry. */
   readonly mayBeRetry: boolean;
   readonly deadlineMs: number;
@@ -47,14 +47,13 @@ export function decodeUpdateFirst(body: unknown, target: Target, defaults: Updat
   if (!query.ok) return query;
   const requestId = givenId ?? defaults.requestId;
   const { $tenant: tenant = defaults.tenant, ...condition } = fieldsOf(scan.filter);
-  const anchor = anchorOf(target, scan, tenant, hashOf(requestId, 0) >>> 0);
+  const anchor = anchorOf(target, scan, tenant, target.hash.h32(utf8.encode(requestId)));
   if (!anchor.ok) return anchor;
   const action = patch === undefined ? { op: "change", change } : { op: "update", patch };
   const write = decodeTransactionStep({ ...action, key: anchor.value.key, if: condition, ttlMs, expiresAt }, target);
   if (!write.ok) return write;
-  const once = { requestId, digest: digestOf(requestId, [write.value]), writes: 1 };
   const mayBeRetry = givenId !== undefined;
-  return ok({ scan, write: write.value, anchor: anchor.value.step, once, mayBeRetry, deadlineMs });
+  return ok({ scan, write: write.value, anchor: anchor.value.step, requestId, mayBeRetry, deadlineMs });
 }
 
 /** The anchor is near the range, so that it belongs to the same tenant and usually to the same fragment. */

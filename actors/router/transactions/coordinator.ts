@@ -10,7 +10,6 @@
 // - A request fails or is retried only after its attempt is known to be aborted.
 // - Temporary refusals are retried until the deadline, under a new id of the same age.
 
-import { digestOf } from "../../../src/fragment/request-digest.js";
 import { sameBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effect, type Effects, none } from "../../../src/kernel/effect.js";
@@ -18,42 +17,40 @@ import { type Fault, fault } from "../../../src/kernel/fault.js";
 import { rejected } from "../../../src/kernel/rejected.js";
 import { isNullClaim } from "../../../src/legacy/null-claims.js";
 import { requiredClaimChanges } from "../../../src/query/claims.js";
-import { decodeTransaction } from "../../../src/query/decode-transaction.js";
 import { newTransactionId, type TransactionId } from "../../../src/query/phase.js";
 import type { Position } from "../../../src/table/table.js";
 import type { Call, Outcome } from "../call.js";
 import { tableGone } from "../errors.js";
 import type { Located } from "../locations.js";
-import { memoryLimitReached, type PendingRequest } from "../request-tracker.js";
+import type { PendingRequest } from "../request-tracker.js";
 import { mayHaveBeenApplied } from "../retry-decision.js";
 import { type Services, send } from "../services.js";
 import type { StartSubrequest } from "../subrequests.js";
+import { beginTransaction, userTable } from "./begin.js";
 import { type ConflictHandlers, resolveClaimConflict, uniqueViolationOf } from "./claim-conflicts.js";
-import {
-  type ClaimStep,
-  claimsNulls,
-  createMaintenance,
-  planSteps,
-  predictInsertClaims,
-  recordClaimChanges,
-  type StepPlan,
-} from "./claims.js";
+import { type ClaimStep, claimsNulls, planSteps, recordClaimChanges, type StepPlan } from "./claims.js";
 import { type AbortCause, isPermanent } from "./decision.js";
 import { findListClaims } from "./list-claims.js";
-import { olderNode } from "./older-node.js";
-import { withOwnRanges } from "./own-ranges.js";
-import { bytesOf, type Part, participantsOf, partsOf, rowName } from "./parts.js";
+import { type Part, participantsOf, partsOf, rowName } from "./parts.js";
 import { Pauses } from "./pauses.js";
 import { noAnswer, prepare, routeOf, valuesChanged } from "./prepare.js";
 import { RangeChecks } from "./range-checks.js";
 import { RangeTurns } from "./range-turns.js";
 import { recall } from "./recall.js";
-import { type Attempt, type Commit, moveTo, type Request, type TransactionSpec } from "./request.js";
+import {
+  type Attempt,
+  type Commit,
+  commitsInKeyOrder,
+  moveTo,
+  type Request,
+  releaseRanges,
+  type TransactionSpec,
+  tablesOf,
+} from "./request.js";
 import { abortAll, decodeOverdue, finish, type Release, recover, type Verdict } from "./resolve.js";
 import { inBatch, inStep } from "./row-faults.js";
 import { createRowQueues, type LockModes } from "./row-queues.js";
 import { dropped, routingFault } from "./send-phase.js";
-import { whenUpgraded } from "./upgraded.js";
 
 export { transactionsTimer } from "./pauses.js";
 export type { TransactionSpec } from "./request.js";
@@ -80,33 +77,7 @@ export class Transactions {
 
   /** All tables that the body names must be known. */
   begin(pending: PendingRequest, body: unknown, context: Context): Effects {
-    const { services } = this;
-    const { tracker } = services;
-    const old = olderNode(services);
-    if (old !== undefined) return tracker.reject(pending, old);
-    const own = withOwnRanges(services.locations, pending, body);
-    const decoded = own.ok ? decodeTransaction(own.value, (name) => userTable(services, name), services.hash) : own;
-    if (!decoded.ok) return tracker.reject(pending, decoded.fault);
-    const {
-      steps,
-      opIndexes,
-      ranges,
-      reservation: age,
-      deadlineMs,
-      requestId = services.requestId(context),
-    } = decoded.value;
-    tracker.setDeadline(pending, deadlineMs, context);
-    pending.requestId = requestId;
-    const all = steps.map(({ step }) => step);
-    if (!tracker.reserveBytes(pending, 2 * bytesOf(all))) return tracker.reject(pending, memoryLimitReached);
-    const writes = all.filter(({ act }) => act !== "check").length;
-    const once = { requestId, digest: digestOf(requestId, all), writes };
-    const maintenance = createMaintenance();
-    predictInsertClaims(maintenance, steps);
-    const execute = (now: Context) => this.execute({ pending, steps, opIndexes, ranges, age, once, maintenance }, now);
-    const table = ranges[0]?.table;
-    if (table === undefined) return execute(context);
-    return whenUpgraded(services, { pending, table, what: "a transaction that scans and writes" }, execute, context);
+    return beginTransaction(this.services, pending, body, (spec, now) => this.execute(spec, now), context);
   }
 
   /** Runs a transaction whose steps are already decoded. */
@@ -426,27 +397,4 @@ export class Transactions {
   private pause(request: Request, why: Fault, context: Context): Effects {
     return this.pauses.pause(request, why, (later) => this.attempt(request, later), context);
   }
-}
-
-/**
- * Whether rows are committed in key order, which keeps the record of their versions compact. A batch within one
- * fragment keeps its own order, from which a primary of version 0.2 derives the versions for a retry. That is too
- * costly with `returnDoc`, where each run of consecutive rows would store its own documents.
- */
-function commitsInKeyOrder({ receipts }: Request, parts: readonly Part[]): boolean {
-  if (receipts === undefined) return false;
-  return receipts.returnDoc === true || parts.filter(({ table }) => table.def.valuesOf === undefined).length > 1;
-}
-
-function releaseRanges({ ranges }: Attempt, context: Context): Effects {
-  return ranges?.release(context) ?? none;
-}
-
-function tablesOf({ steps, ranges = [] }: Request): readonly Located[] {
-  return [...steps, ...ranges].map(({ table }) => table);
-}
-
-function userTable({ locations }: Services, name: string): Located | undefined {
-  const located = locations.table(name);
-  return located?.def.valuesOf === undefined ? located : undefined;
 }

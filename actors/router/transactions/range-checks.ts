@@ -6,6 +6,7 @@
 //   5. The coordinator proposes the commit. Recovery cannot repeat step 4, so it aborts the attempt if it comes first.
 
 import { limits } from "../../../src/config/limits.js";
+import { RowsDigest } from "../../../src/fragment/rows-digest.js";
 import { sameBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effects, none } from "../../../src/kernel/effect.js";
@@ -13,7 +14,7 @@ import { type Fault, fault } from "../../../src/kernel/fault.js";
 import { invariant } from "../../../src/kernel/invariant.js";
 import type { TableRange } from "../../../src/query/decode-transaction.js";
 import type { TransactionId } from "../../../src/query/phase.js";
-import { type RangeCheck, RowsDigest } from "../../../src/query/range-check.js";
+import type { RangeCheck } from "../../../src/query/range-check.js";
 import { maxHoldMs } from "../../../src/query/reservation-phase.js";
 import type { Position } from "../../../src/table/table.js";
 import type { Located } from "../locations.js";

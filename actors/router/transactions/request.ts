@@ -2,7 +2,7 @@
 
 import type { Bytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
-import type { Effects } from "../../../src/kernel/effect.js";
+import { type Effects, none } from "../../../src/kernel/effect.js";
 import type { Fault } from "../../../src/kernel/fault.js";
 import { invariant } from "../../../src/kernel/invariant.js";
 import type { TableRange, TableStep } from "../../../src/query/decode-transaction.js";
@@ -11,7 +11,7 @@ import type { Position } from "../../../src/table/table.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import type { ClaimStep, IndexMaintenance, StepPlan } from "./claims.js";
-import type { Participants } from "./parts.js";
+import type { Part, Participants } from "./parts.js";
 
 export interface TransactionSpec {
   readonly pending: PendingRequest;
@@ -91,4 +91,22 @@ export function moveTo(attempt: Attempt, next: AttemptState): void {
   const allowed: readonly AttemptState[] = transitions[attempt.state];
   invariant(allowed.includes(next), () => `a transaction that is ${attempt.state} cannot become ${next}`);
   attempt.state = next;
+}
+
+/**
+ * Whether rows are committed in key order, which keeps the record of their versions compact. A batch within one
+ * fragment keeps its own order, from which a primary of version 0.2 derives the versions for a retry. That is too
+ * costly with `returnDoc`, where each run of consecutive rows would store its own documents.
+ */
+export function commitsInKeyOrder({ receipts }: Request, parts: readonly Part[]): boolean {
+  if (receipts === undefined) return false;
+  return receipts.returnDoc === true || parts.filter(({ table }) => table.def.valuesOf === undefined).length > 1;
+}
+
+export function releaseRanges({ ranges }: Attempt, context: Context): Effects {
+  return ranges?.release(context) ?? none;
+}
+
+export function tablesOf({ steps, ranges = [] }: Request): readonly Located[] {
+  return [...steps, ...ranges].map(({ table }) => table);
 }

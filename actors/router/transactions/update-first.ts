@@ -6,11 +6,18 @@
 // The reply is null only after a scan that found no matching row at all.
 
 import { receiptsFor } from "../../../src/fragment/receipts.js";
+import { digestOf } from "../../../src/fragment/request-digest.js";
 import { type Bytes, byteText, emptyBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effects, none } from "../../../src/kernel/effect.js";
 import { type Fault, fault } from "../../../src/kernel/fault.js";
-import { newTransactionId, type Phase, type Receipts, type TransactionId } from "../../../src/query/phase.js";
+import {
+  type IdempotencyKey,
+  newTransactionId,
+  type Phase,
+  type Receipts,
+  type TransactionId,
+} from "../../../src/query/phase.js";
 import type { WriteStep } from "../../../src/query/query.js";
 import { decodeUpdateFirst, type UpdateFirst } from "../../../src/query/update-first.js";
 import type { Position } from "../../../src/table/table.js";
@@ -49,7 +56,7 @@ export function startUpdateFirst(
   const request = decodeUpdateFirst(body, { table: table.def, hash }, defaults);
   if (!request.ok) return tracker.reject(pending, request.fault);
   tracker.setDeadline(pending, request.value.deadlineMs, context);
-  pending.requestId = request.value.once.requestId;
+  pending.requestId = request.value.requestId;
   if (!tracker.reserveBytes(pending, 2 * bytesOf([request.value.write])))
     return tracker.reject(pending, memoryLimitReached);
   const id = newTransactionId(context.wallMs, (bytes) => context.random.hex(bytes));
@@ -119,7 +126,7 @@ class Search {
   private update(chosen: Position, context: Context): Effects {
     const { transactions, pending, table, request } = this;
     const spec: TransactionSpec = {
-      ...{ pending, maintenance: createMaintenance(), once: { ...request.once, chosen }, age: this.id, anchor: 1 },
+      ...{ pending, maintenance: createMaintenance(), once: { ...this.once, chosen }, age: this.id, anchor: 1 },
       steps: [{ ...request.write, position: chosen }, request.anchor].map((step) => ({ table, step })),
       receipts: this.receiptsOf(chosen),
       committed: ({ isRepeat, documents }, later) => {
@@ -136,7 +143,7 @@ class Search {
     const { transactions, pending, table, request } = this;
     return recall(
       transactions.services,
-      { pending, table, once: request.once, position: request.anchor.position },
+      { pending, table, once: this.once, position: request.anchor.position },
       (applied, later) => {
         if (!applied.ok) return this.fail(applied.fault);
         if (applied.value === undefined) return orElse();
@@ -170,9 +177,14 @@ class Search {
     });
   }
 
+  private get once(): IdempotencyKey {
+    const { requestId, write } = this.request;
+    return { requestId, digest: digestOf(requestId, [write]), writes: 1 };
+  }
+
   private receiptsOf(position: Position): Receipts {
-    const { once, write } = this.request;
-    return receiptsFor({ requestId: once.requestId, steps: [{ ...write, position }], returnDoc: true });
+    const { requestId, write } = this.request;
+    return receiptsFor({ requestId, steps: [{ ...write, position }], returnDoc: true });
   }
 
   private ask(

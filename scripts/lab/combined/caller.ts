@@ -1,72 +1,28 @@
 // One application thread: sends one request at a time, records the replies, and checks the errors it gets.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { BatchStep, FaultError, Table, TransactionStep, TransactionTable } from "../../../cluster/client/index.js";
+import type { BatchStep, FaultError } from "../../../cluster/client/index.js";
 import type { Random } from "../../../src/kernel/random.js";
 import type { Session } from "./environment.js";
 import type { Feature } from "./features.js";
 import { type Doc, type Operation, type Read, type Step, stampOf } from "./model.js";
+import {
+  type Action,
+  actionFeatures,
+  type CallerOptions,
+  fullTransactions,
+  isExhausted,
+  librarySteps,
+  type Request,
+  sendStep,
+  tableOf,
+} from "./request.js";
 import { asFault, collect, describeOperation, type Run, readOf, readsOfScan } from "./run.js";
-import { keyText, pick, readOnlyTable, type Tenant, type TestTable, throttledTenant } from "./scenario.js";
-import { libraryStep, type StepSource } from "./steps.js";
+import { keyText, pick, readOnlyTable, type TestTable, throttledTenant } from "./scenario.js";
+import { libraryStep } from "./steps.js";
 import { type Drawing, FirstUpdate, scanAndWrite, writeAndRead } from "./transaction-requests.js";
 
-export type Action =
-  | "get"
-  | "getMany"
-  | "scan"
-  | "write"
-  | "batch"
-  | "transact"
-  | "elect"
-  | "bulk"
-  | "function"
-  | "snapshot"
-  | "scanAndWrite"
-  | "writeAndRead"
-  | "updateFirst";
-
-/** The feature that enables each optional action. */
-export const actionFeatures: Readonly<Partial<Record<Action, Feature>>> = {
-  batch: "batches",
-  transact: "transactions",
-  elect: "transactions",
-  bulk: "bulk",
-  function: "functions",
-  snapshot: "functions",
-  scanAndWrite: "functions",
-  writeAndRead: "functions",
-  updateFirst: "transactions",
-};
-
-const fullTransactions: readonly Action[] = ["scanAndWrite", "writeAndRead", "updateFirst"];
-
-export interface CallerOptions {
-  readonly name: string;
-  readonly kind: "library" | "plain";
-  /** `restricted` may only read one of the tables; `throttled` has a rate quota. */
-  readonly user: "restricted" | "throttled" | undefined;
-  readonly tenant: Tenant;
-  readonly source: StepSource;
-  readonly actions: readonly Action[];
-  /** The caller only moves a flag among the rows of the first table, and scans for the flagged row. */
-  readonly isElection: boolean;
-  /** The tables that the caller can use, if not all. */
-  readonly tables?: readonly TestTable[];
-}
-
-/** The request in progress. */
-interface Request {
-  readonly action: Action;
-  readonly label: string;
-  readonly tables: readonly TestTable[];
-  readonly startMs: number;
-  readonly deadlineMs: number;
-  reads: readonly Read[];
-  steps: readonly Step[];
-  isOver?: true;
-  endTurn?: () => void;
-}
+export { type Action, actionFeatures, type CallerOptions };
 
 /** Errors that depend on the data; the model checks these. */
 const dataErrors = ["CONFLICT", "EXISTS", "NOT_FOUND", "NOT_POSSIBLE", "BAD_REQUEST"];
@@ -439,41 +395,5 @@ export class Caller {
 
   private count(outcome: string): void {
     this.run.outcomes.set(outcome, (this.run.outcomes.get(outcome) ?? 0) + 1);
-  }
-}
-
-/** The function conflicted with other writers until its deadline. */
-function isExhausted({ code, detail }: FaultError): boolean {
-  return code === "CONFLICT" && detail.attempts !== undefined;
-}
-
-function tableOf({ tables }: Request, step: Step): TestTable {
-  const table = tables.find(({ id }) => id === step.table);
-  if (table === undefined) throw new Error(`${step.table} was recreated during a request`);
-  return table;
-}
-
-function librarySteps(request: Request): TransactionStep[] {
-  return request.steps.map((step) => libraryStep(tableOf(request, step), step));
-}
-
-function sendStep(target: Table | TransactionTable, step: TransactionStep, more: object): Promise<unknown> {
-  const positional = ["table", "op", "key", "doc", "patch", "change"];
-  const options = {
-    ...Object.fromEntries(Object.entries(step).filter(([name]) => !positional.includes(name))),
-    ...more,
-  };
-  switch (step.op) {
-    case "put":
-    case "insert":
-      return target[step.op](step.key, step.doc, options);
-    case "update":
-      return target.update(step.key, step.patch, options);
-    case "change":
-      return target.change(step.key, step.change, options);
-    case "delete":
-      return target.delete(step.key, options);
-    case "check":
-      throw new Error("check exists only in a list of steps");
   }
 }
