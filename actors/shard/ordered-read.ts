@@ -9,6 +9,7 @@
 import { limits } from "../../src/config/limits.js";
 import { documentStart, isRowKey, positionOfRowKey, readRow, rowKey } from "../../src/fragment/layout.js";
 import { decodeLockEntry, lockPosition } from "../../src/fragment/lock-entry.js";
+import { projectBytes } from "../../src/fragment/project-row.js";
 import { contains } from "../../src/fragment/range.js";
 import { planOrder } from "../../src/indexes/order-plan.js";
 import { OrderWalk } from "../../src/indexes/order-walk.js";
@@ -18,7 +19,7 @@ import type { StoreWrite } from "../../src/kernel/effect.js";
 import { examineWork } from "../../src/load/work.js";
 import type { ScanOp, ScanResult } from "../../src/query/exec.js";
 import { comparePlaces, hasValue, startOfRows } from "../../src/query/order.js";
-import { createProjection, projectBytes } from "../../src/query/projection.js";
+import { createProjection } from "../../src/query/projection.js";
 import type { Order, Place } from "../../src/query/query.js";
 import { TopRows } from "../../src/query/top-rows.js";
 import type { Position, PositionRange } from "../../src/table/table.js";

@@ -9,6 +9,7 @@ import { limits } from "../../src/config/limits.js";
 import { supports } from "../../src/config/versions.js";
 import { documentStart, positionOfRowKey, readRow, rowKey, rowRange } from "../../src/fragment/layout.js";
 import { isLiveRow } from "../../src/fragment/lock-entry.js";
+import { projectBytes } from "../../src/fragment/project-row.js";
 import { contains, covers } from "../../src/fragment/range.js";
 import { isCompleteReplica } from "../../src/fragment/replica.js";
 import { walk } from "../../src/fragment/store.js";
@@ -25,7 +26,7 @@ import { type OpResult, type ScanOp, scanRowBytes } from "../../src/query/exec.j
 import { FieldExtract, fieldsOf } from "../../src/query/extract.js";
 import { matches } from "../../src/query/filter.js";
 import { termFields, usesKey } from "../../src/query/grouping.js";
-import { createProjection, projectBytes } from "../../src/query/projection.js";
+import { createProjection } from "../../src/query/projection.js";
 import type { FieldPath, ReadLevel } from "../../src/query/query.js";
 import { tenantTest } from "../../src/query/tenant-filter.js";
 import { keyOfPosition } from "../../src/table/key.js";

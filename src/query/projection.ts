@@ -1,9 +1,5 @@
 // Projects documents onto field paths. A path selects its whole subtree, and absent fields stay absent.
 
-import { expiryOf, withExpiry, withoutExpiry } from "../fragment/expiry.js";
-import type { Bytes } from "../kernel/bytes.js";
-import { pack } from "../kernel/msgpack.js";
-import { decodeDocument } from "./document.js";
 import type { Document, FieldPath, Value } from "./query.js";
 import { isFields } from "./value.js";
 
@@ -45,9 +41,4 @@ export function project(projection: Projection, document: Document): Document {
     else if (isFields(value)) picked[name] = project(below, value);
   }
   return picked;
-}
-
-/** Projects a stored document, and keeps its expiry time. */
-export function projectBytes(projection: Projection, document: Bytes): Bytes {
-  return withExpiry(pack(project(projection, decodeDocument(withoutExpiry(document)))), expiryOf(document));
 }
