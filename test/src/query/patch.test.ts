@@ -2,10 +2,11 @@
 
 import assert from "node:assert/strict";
 import fc from "fast-check";
+import { projectBytes } from "../../../src/fragment/project-row.js";
 import { decodeDocument, encodeDocument } from "../../../src/query/document.js";
 import { mergePatch } from "../../../src/query/patch.js";
 import { valueAt } from "../../../src/query/path.js";
-import { createProjection, project, projectBytes } from "../../../src/query/projection.js";
+import { createProjection, project } from "../../../src/query/projection.js";
 import type { Document, FieldPath, Value } from "../../../src/query/query.js";
 import { compareValues, isFields } from "../../../src/query/value.js";
 import { must } from "../../results.js";
