@@ -18,7 +18,7 @@ describe("the imports of a managed server", () => {
     if (raises) unwrap(await raiseFormat(folder));
     await folder.release();
     const { accounts } = JSON.parse(await readFile(join(dataDir, "nats", "0", "nats-server.conf"), "utf8"));
-    return accounts.CORE.imports.length > 0;
+    return accounts.CORE.imports.some(({ stream }: { stream: { account: string } }) => stream.account === "EDGE");
   }
 
   it("are streams in a new cluster", async () => {

@@ -2,9 +2,8 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { limits } from "../../../src/config/limits.js";
 import { faultCodes } from "../../../src/kernel/fault.js";
+import { dataOperationNames } from "../../../src/protocol/data-operations.js";
 import { operationNames } from "../../../src/protocol/operations.js";
-import { queryOps } from "../../../src/query/decode.js";
-import { shapes } from "../../../src/query/request.js";
 
 /** docs/PROTOCOL.md is the contract with other languages: it must say what the code does. */
 describe("the protocol's document", () => {
@@ -44,12 +43,10 @@ describe("the protocol's document", () => {
     }
   });
 
-  it("lists every operation on a table, with the fields that its decoder takes", () => {
+  it("lists every operation on a table, with the fields that its decoder takes", async () => {
     const rows = rowsUnder("Operations on a table");
-    assert.deepEqual(
-      rows.map(([op]) => names(op)[0]),
-      queryOps,
-    );
+    assert.deepEqual(rows.map(([op]) => names(op)[0]).sort(), [...dataOperationNames].sort());
+    const schemas = JSON.parse(await readFile(new URL("../../../../docs/schemas/data.json", import.meta.url), "utf8"));
     for (const [op, body] of rows) {
       const [name = ""] = names(op);
       const [fields = ""] = names(body);
@@ -58,7 +55,7 @@ describe("the protocol's document", () => {
         .replaceAll(/\[[^\]]*\]/g, "")
         .split(",")
         .map((field) => field.replace(/[?:].*/, "").trim());
-      const known = Object.keys(shapes[name as keyof typeof shapes].shape);
+      const known = Object.keys(schemas.$defs[`${name}Request`].properties);
       assert.deepEqual([...top, "deadlineMs"].sort(), known.sort(), name);
     }
   });
