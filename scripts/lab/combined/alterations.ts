@@ -44,7 +44,9 @@ export class Alterations {
   private draw(table: TestTable, random: Random): Settings {
     const { run } = this;
     // Faults assume three replicas: with fewer, they could destroy the last copy.
-    const replicas = pick(random, run.has("faults") ? [3, 4] : [1, 2, 3, 4]);
+    // The first table keeps two, so that there are replicas to compare.
+    const minReplicas = run.has("faults") ? 3 : table === run.tables[0] ? 2 : 1;
+    const replicas = minReplicas + random.below(5 - minReplicas);
     const ttl = run.has("ttl") && random.next() < 0.8 && { ttlMs: pick(random, [null, 1000, 3000, 86_400_000]) };
     // The other tables keep the key that names the workload's tenants.
     const tenancy = table.name === readOnlyTable && { tenantKey: pick(random, [null, "partition"] as const) };
