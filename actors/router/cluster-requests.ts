@@ -7,7 +7,7 @@ import type { AskOutcome, Effects, Ticket } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
 import { type Fields, isFields } from "../../src/kernel/fields.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
-import { subjects } from "../../src/names/subjects.js";
+import { isName, subjects } from "../../src/names/subjects.js";
 import {
   type BodyOf,
   decodeBody,
@@ -38,6 +38,9 @@ export function needsView(op: string): boolean {
   return isOperation(op) && op !== "ping" && op !== "view" && !isAt("supervisor", op);
 }
 
+/** The operations whose field `name` is an existing table. */
+const namesTable: readonly OperationName[] = ["table", "alterTable", "dropTable"];
+
 export function createClusterRequests(services: ClusterServices, tickets: Tickets): ClusterRequests {
   const { tracker, locations, leaders } = services;
   const forwarded = new Map<Ticket, { readonly pending: PendingRequest; readonly nobody: Fault }>();
@@ -48,6 +51,15 @@ export function createClusterRequests(services: ClusterServices, tickets: Ticket
     forwarded.set(ticket, { pending, nobody });
     const ask = { kind: "ask", subject, body, timeoutMs: pending.timeoutMs, ticket } as const;
     return [pending.trace === undefined ? ask : { ...ask, behalf: [{ trace: pending.trace }] }];
+  }
+
+  /** Another router may have created the table a moment ago, so it is reported as unknown only from a current view. */
+  function whenCurrent(pending: PendingRequest, op: OperationName, fields: Fields, context: Context): Effects {
+    const table = namesTable.includes(op) ? fields.name : fields.table;
+    if (!isName(table) || locations.table(table) !== undefined) return carryOut(pending, op, fields, context);
+    return services.barrier.wait(pending, locations.partitionOf(table), (later) =>
+      carryOut(pending, op, fields, later),
+    );
   }
 
   function carryOut(pending: PendingRequest, op: OperationName, fields: Fields, context: Context): Effects {
@@ -93,7 +105,7 @@ export function createClusterRequests(services: ClusterServices, tickets: Ticket
         );
       tracker.setDeadline(pending, deadlineMs, context);
       const granted = { ...fields, deadlineMs };
-      if (services.config.reach === "core") return carryOut(pending, op, granted, context);
+      if (services.config.reach === "core") return whenCurrent(pending, op, granted, context);
       countChange(pending, op);
       return forward(pending, subjects.cluster(op), granted, noRouter);
     },

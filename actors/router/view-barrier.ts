@@ -1,5 +1,5 @@
 // Delays a request until the router's view contains all ledger records that were stored before the wait began.
-// Routers and nodes can both lag, so a permanent error that depends on the cluster version must pass this barrier.
+// Routers and nodes can both lag, so a permanent error that depends on the latest metadata must pass this barrier.
 // A router of the cluster reads the end of the ledger from its stream; a client asks such a router to do so.
 
 import type { Context } from "../../src/kernel/context.js";
@@ -35,7 +35,7 @@ export class ViewBarrier {
   /** Calls `resume` once the view is current, unless the request reaches its deadline first. */
   wait(pending: PendingRequest, partition: number, resume: Waiter["resume"]): Effects {
     const waiter: Waiter = { pending, partition, resume };
-    pending.waitingFor = "the cluster version could not be confirmed yet";
+    pending.waitingFor = "the latest cluster metadata could not be read yet";
     this.waiters.add(waiter);
     return [this.readEnd(waiter), ...(this.waiters.size === 1 ? this.arm() : none)];
   }

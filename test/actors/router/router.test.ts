@@ -416,6 +416,16 @@ describe("router: limits and refusals", () => {
     assert.deepEqual(world.fault(cluster).detail?.operations, operationNames);
   });
 
+  it("describes a table that another router has just created", () => {
+    const world = ready();
+    world.undelivered = 1;
+    const id = world.ask("foreshard.query._cluster.table", { name: "fresh" });
+    assert.ok(!world.answered(id));
+    world.table({ name: "fresh" }, false);
+    world.pass(100);
+    assert.ok("fragments" in world.body(id));
+  });
+
   it("loads the ledger before reporting an unknown table", () => {
     const world = new ScriptedWorld();
     const id = world.ask("foreshard.query.users.get", { key: "a" });

@@ -51,6 +51,8 @@ export class ScriptedWorld implements World {
   readonly router: Router;
   /** Duration of a turn of the event loop, which is the minimum delay of a timer. */
   turnMs = 0;
+  /** Ledger records that are stored, but have not been delivered to the router yet. */
+  undelivered = 0;
   asks: Ask[] = [];
   crash: unknown;
 
@@ -90,7 +92,8 @@ export class ScriptedWorld implements World {
         this.kernel.deliver(routerActorId, { kind: "logRead", ticket: effect.ticket, outcome: { kind: "none" } });
         return;
       case "readStream": {
-        const state = { firstSeq: 1, lastSeq: this.ledgerSeq, messages: this.ledgerSeq, bytes: 0, created: "1" };
+        const lastSeq = this.ledgerSeq + this.undelivered;
+        const state = { firstSeq: 1, lastSeq, messages: lastSeq, bytes: 0, created: "1" };
         this.kernel.deliver(routerActorId, {
           kind: "streamRead",
           ticket: effect.ticket,
