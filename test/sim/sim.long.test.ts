@@ -8,7 +8,8 @@ import { freshSeconds, mustPass, pastFailures, simulations } from "./seeds.js";
 const wildSeeds = 12;
 
 describe("simulation of many seeds", function () {
-  this.timeout(600_000);
+  // The cases of a group run in any order, so one test can wait for all of them.
+  this.timeout(1_800_000);
   const { run, passesAgain, passesFresh, passesCombined, catches } = simulations();
 
   passesAgain(pastFailures());
@@ -61,6 +62,9 @@ describe("simulation of many seeds", function () {
     "rowLostInCommit",
     "digestsAlwaysAgree",
     "mendNeverAsked",
+    "phantomBeforeCommit",
+    "tenantLeak",
+    "tornRestore",
     ...interactions.map(({ name }) => name),
   ]);
 });
