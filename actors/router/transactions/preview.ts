@@ -19,6 +19,7 @@ import type { WriteStep } from "../../../src/query/query.js";
 import { decodeScanBody } from "../../../src/query/range-check.js";
 import { readFields, shapes } from "../../../src/query/request.js";
 import type { Position } from "../../../src/table/table.js";
+import { tableGone } from "../errors.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import { rowOf } from "../rows.js";
@@ -71,11 +72,28 @@ export function startPreview(
   if (!steps.ok) return tracker.reject(pending, steps.fault);
   tracker.setDeadline(pending, deadlineMs, context);
   const preview = { transactions, pending, table, steps: steps.value };
+  if (!preview.steps.some(mayUseDefaultTtl)) return show(preview, key, scan, context);
+  // The cached definition may predate an `alterTable`, and the commit will use the current default TTL.
+  const { barrier, locations } = transactions.services;
+  return barrier.wait(pending, table.partition, (later) => {
+    const current = locations.table(table.def.name);
+    if (current?.def.id !== table.def.id) return tracker.reject(pending, tableGone);
+    return show({ ...preview, table: current }, key, scan, later);
+  });
+}
+
+function mayUseDefaultTtl({ act, expiry }: WriteStep): boolean {
+  return expiry === undefined && act !== "delete" && act !== "check";
+}
+
+function show(preview: Preview, key: unknown, scan: unknown, context: Context): Effects {
+  const { transactions, pending, table } = preview;
+  const { tracker, hash } = transactions.services;
   if (scan !== undefined) {
     const own = ownScan(pending, table, scan);
     return own.ok ? previewPage(preview, own.value, context) : tracker.reject(pending, own.fault);
   }
-  const position = positionAt(target, key);
+  const position = positionAt({ table: table.def, hash }, key);
   if (!position.ok) return tracker.reject(pending, position.fault);
   const reply = ({ rows, read, error }: Written): Effects =>
     tracker.reply(pending, error === undefined ? { read, row: rows[0]?.row ?? null } : { read, error });

@@ -55,6 +55,17 @@ describe("a replaced table", function () {
     assert.ok(groups.some(({ group }) => group?.tenant === "b"));
   });
 
+  it("shows a transaction its own write with a default TTL that another client has just set", async () => {
+    await create("timed", 1);
+    await db.table("timed").get("k");
+    await admin.admin.alterTable({ name: "timed", ttlMs: 3_600_000 });
+    const own = await db.transact(async (tx) => {
+      await tx.table("timed").put("new", {});
+      return tx.table("timed").get("new");
+    });
+    assert.ok(own?.expiresAt instanceof Date);
+  });
+
   it("begins above minVersion, while an unused name has small versions", async () => {
     await admin.admin.createTable({ name: "moved", fragments: 1, minVersion: 2 ** 52 });
     assert.ok((await db.table("moved").put("k", {})).version >= 2 ** 52);
