@@ -8,8 +8,7 @@ import { freshSeconds, mustPass, pastFailures, simulations } from "./seeds.js";
 const wildSeeds = 12;
 
 describe("simulation of many seeds", function () {
-  // The cases of a group run in any order, so one test can wait for all of them.
-  this.timeout(1_800_000);
+  this.timeout(600_000);
   const { run, passesAgain, passesFresh, passesCombined, catches } = simulations();
 
   passesAgain(pastFailures());
