@@ -1,11 +1,14 @@
 // Runs asynchronous code, such as the client library and the backup commands, on the simulator's clock. Timers, clocks
-// and random numbers of this thread are replaced for the duration. File I/O is real and takes no virtual time.
+// and random numbers of this thread are replaced for the duration. File I/O is real, takes no virtual time and
+// completes in the order of the calls.
 
 import crypto from "node:crypto";
+import files from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers/promises";
 import type { Random } from "../../../src/kernel/random.js";
 import { type Alarm, type Clock, epochMs } from "../clock.js";
+import { serialFiles } from "./serial-files.js";
 
 interface Wasm {
   readonly Module: new (bytes: unknown) => object;
@@ -63,7 +66,11 @@ export class VirtualTime {
       override(performance, { now: () => clock.nowMs }),
       override(Date, { now: () => epochMs + Math.floor(clock.nowMs) }),
       override(Math, { random: () => random.next() }),
-      override(crypto, { randomUUID: () => [4, 2, 2, 2, 6].map((bytes) => random.hex(bytes)).join("-") }),
+      override(crypto, {
+        randomUUID: () => [4, 2, 2, 2, 6].map((bytes) => random.hex(bytes)).join("-"),
+        randomBytes: (bytes: number) => Buffer.from(random.hex(bytes), "hex"),
+      }),
+      override(files, serialFiles()),
       // Compilation in the background would end at an arbitrary virtual time.
       override(wasm, {
         instantiate: async (bytes: unknown) => ({ instance: new wasm.Instance(new wasm.Module(bytes)) }),
