@@ -1,6 +1,6 @@
 // Reads a store's LMDB file. No value is returned unless its checksum matches.
 
-import { open, type RootDatabase } from "lmdb";
+import { open, type RootDatabase, type Transaction } from "lmdb";
 import type { StoreEntry } from "../../src/fragment/store.js";
 import { allocate, type Bytes } from "../../src/kernel/bytes.js";
 import type { Fault } from "../../src/kernel/fault.js";
@@ -30,8 +30,19 @@ export function openDisk(dir: string, path: string = dir): Disk {
   return new Disk(db, dir, blocks);
 }
 
+interface Reader {
+  readonly transaction: Transaction;
+}
+
+/** The package's types omit the second parameter. */
+interface FastReads {
+  getBinaryFast(key: Buffer, options?: Reader): Buffer | undefined;
+}
+
 export class Disk {
   onDamage: (why: Fault) => void = () => undefined;
+  private isUnchanging = false;
+  private reader: Reader | undefined;
 
   constructor(
     readonly db: Database,
@@ -39,10 +50,26 @@ export class Disk {
     private readonly blocks: Blocks,
   ) {}
 
+  /**
+   * Lets gets share one read transaction until `releaseReader`, which must precede any write and closing. Otherwise the
+   * library starts one for each request, and wakes the thread again to end it.
+   */
+  keepReader(): void {
+    this.isUnchanging = true;
+  }
+
+  releaseReader(): void {
+    this.isUnchanging = false;
+    this.reader?.transaction.done();
+    this.reader = undefined;
+  }
+
   /** The caller may retain the value. */
   get(key: Bytes): Bytes | undefined {
+    if (this.isUnchanging) this.reader ??= { transaction: this.db.useReadTransaction() };
+    const reads: FastReads = this.db;
     // LMDB only copies the key's bytes, so any byte array works.
-    const found = this.db.getBinaryFast(key as Buffer);
+    const found = reads.getBinaryFast(key as Buffer, this.reader);
     if (found === undefined) return undefined;
     // Place the value after its key, so that one checksum call covers both.
     const entry = allocate(key.length + Math.max(0, found.length - checksumBytes));

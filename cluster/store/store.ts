@@ -208,7 +208,7 @@ function run(opened: Disk, dir: string, { storeId, bootCount }: Identity, startu
     isAwaited = false;
     if (busy || failure !== undefined) return;
     if (isStalled && !closing && freeBytes() < minFreeBytes) return schedule(false);
-    busy = true;
+    occupy();
     writing = drain();
   }
   /** Flushes the batches buffered at the time of the call or, when closing, all batches. */
@@ -234,13 +234,18 @@ function run(opened: Disk, dir: string, { storeId, bootCount }: Identity, startu
     }
     resume();
   }
+  function occupy(): void {
+    busy = true;
+    disk.releaseReader();
+  }
   function resume(): void {
     busy = false;
+    if (!closing && failure === undefined) disk.keepReader();
     if (layers[0]?.empty === false && !closing) schedule(isFull() || isAwaited || snapshots.size > 0);
   }
   async function exclusively(task: () => Promise<void>): Promise<void> {
     while (busy) await writing;
-    busy = true;
+    occupy();
     const done = task().finally(resume);
     writing = done.catch(() => undefined);
     await done;
@@ -298,6 +303,7 @@ function run(opened: Disk, dir: string, { storeId, bootCount }: Identity, startu
   }
 
   adopt(opened);
+  opened.keepReader();
   return {
     store: {
       get: (key) => getIn(disk, layers, key),
@@ -356,6 +362,7 @@ function run(opened: Disk, dir: string, { storeId, bootCount }: Identity, startu
     },
     async close(flush) {
       closing = true;
+      disk.releaseReader();
       for (const release of [...holds]) release();
       failSnapshots(fault("UNAVAILABLE", "the store is being closed"));
       abandoned = !flush;

@@ -63,6 +63,18 @@ function withChecksum(key: Uint8Array, value: Uint8Array): Buffer {
 describe("store on LMDB", () => {
   after(() => Promise.all(folders.map((dir) => rm(dir, { recursive: true, force: true }))));
 
+  it("reads each flushed value although gets share a transaction, and reuses the old pages", async () => {
+    const store = await opened(await folder());
+    for (let round = 0; round < 20; round++) {
+      store.commit([{ key: key(1), value: new Uint8Array(100_000).fill(round) }], []);
+      assert.equal(store.store.get(key(2)), undefined);
+      await flushed(store);
+      assert.equal(store.store.get(key(1))?.[0], round);
+    }
+    assert.ok(store.figures().fileBytes < 1_000_000);
+    await store.close(true);
+  });
+
   it("shows a commit at once, keeps it over a reopen, counts boots and keeps its id", async () => {
     const dir = await folder();
     const first = await opened(dir);
