@@ -212,7 +212,7 @@ function sendHeartbeat(state: ForecasterState, leaving: boolean): Effects {
   const { id, incarnation } = state.config;
   const body: ForecasterAlive = { id, incarnation, leaving };
   const heartbeat: Effect = { kind: "publish", subject: subjects.forecasterAlive, body };
-  return leaving ? [heartbeat] : [heartbeat, wake(aliveTimer, aliveEveryMs)];
+  return leaving ? [heartbeat] : [heartbeat, { kind: "wake", name: aliveTimer, afterMs: aliveEveryMs, periodic: true }];
 }
 
 /** Looks up the end of the load stream in order to follow it. Earlier samples are read by a replay. */

@@ -146,7 +146,7 @@ export function createLease(config: LeaderConfig, tickets: Tickets, watch: Lease
     return { effects: [endTimer(endsMs, context), { kind: "wake", name: "lease", afterMs: renewMs }], news: "won" };
   }
   function renew(held: Extract<Mode, { kind: "holding" }>, context: Context): Effects {
-    const again: Effect = { kind: "wake", name: "lease", afterMs: timing.leaderRenewMs };
+    const again: Effect = { kind: "wake", name: "lease", afterMs: timing.leaderRenewMs, periodic: true };
     if (appender.busy) return [again];
     held.record = { ...held.record, renewals: held.record.renewals + 1 };
     held.sentMs = context.nowMs;

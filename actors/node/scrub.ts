@@ -31,7 +31,7 @@ export function scrubTick(state: NodeState): Effects {
     scrub.sharedDone.clear();
   }
   if (scrub.current !== undefined && scrub.currentTicks >= timeoutTicks) scrub.current = undefined;
-  return [{ kind: "wake", name: scrubTimer, afterMs: tickMs }, ...scrubNext(state)];
+  return [{ kind: "wake", name: scrubTimer, afterMs: tickMs, periodic: true }, ...scrubNext(state)];
 }
 
 /** The next serving fragment that has not been scrubbed in this round. */

@@ -39,7 +39,7 @@ export function verifyTick(state: NodeState): Effects {
   // Only debt carries over, so that a busy node does not spend what it saved while idle.
   round.budgetBytes = Math.min(0, round.budgetBytes) + perTick;
   if (round.currentTicks >= timeoutTicks || !isLed(state, round.current)) round.current = undefined;
-  return [{ kind: "wake", name: verifyTimer, afterMs: tickMs }, ...verifyNext(state, everyMs)];
+  return [{ kind: "wake", name: verifyTimer, afterMs: tickMs, periodic: true }, ...verifyNext(state, everyMs)];
 }
 
 /** A node that is short of CPU compares at a fraction of the configured rate. */

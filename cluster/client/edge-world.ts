@@ -96,7 +96,7 @@ export async function openEdgeWorld(connection: Connection): Promise<EdgeWorld> 
   function scheduled(): void {
     if (due) return;
     due = true;
-    setImmediate(turn);
+    connection.afterReading(turn);
   }
   function begin(): void {
     const router = createRouter({ id: `client-${id}`, partitions: 0, timing: defaultTiming, reach: "edge" }, { hash });

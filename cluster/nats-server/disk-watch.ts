@@ -5,6 +5,7 @@
 // - Every disk that holds a store is watched.
 
 import { statfs } from "node:fs/promises";
+import { repeatAligned } from "../platform/aligned-timer.js";
 import type { Log } from "../platform/log.js";
 import { fetchHealth } from "./monitor.js";
 import type { ServerProcess } from "./server-process.js";
@@ -49,14 +50,13 @@ export function watchDisks(disks: readonly WatchedDisk[], log: Log, readyMs: num
     return back.ok;
   }
 
-  const timer = setInterval(() => {
+  const stop = repeatAligned(everyMs, () => {
     if (isChecking) return;
     isChecking = true;
     // A failed check is ignored until the next interval.
     void Promise.all(disks.map((disk) => check(disk).catch(() => undefined))).finally(() => {
       isChecking = false;
     });
-  }, everyMs);
-  timer.unref();
-  return { stop: () => clearInterval(timer) };
+  });
+  return { stop };
 }

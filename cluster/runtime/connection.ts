@@ -20,7 +20,8 @@ import {
 } from "nats";
 import { type Fault, fault, ok, type Result } from "../../src/kernel/fault.js";
 import { type Boundary, createBoundary } from "../platform/boundary.js";
-import { useFrameReader, usePooledCommands } from "./fast-paths.js";
+import { useDirectSocket } from "./direct-socket.js";
+import { useAlignedPings, useFrameReader } from "./fast-paths.js";
 import { type NatsAddress, tlsOptionsOf } from "./nats-address.js";
 
 export interface OpenConnectionOptions {
@@ -46,6 +47,8 @@ export interface Connection {
   readonly inboxPrefix: string;
   /** Members of one `queue` share the messages. */
   subscribe(subject: string, take: (msg: Msg) => void, queue?: string): Subscription;
+  /** Runs `work` once the messages that have already arrived are delivered, and never synchronously. */
+  afterReading(work: () => void): void;
   isUp(): boolean;
   /** Calls `listener` on every disconnect and reconnect. Returns an unsubscribe function. */
   onChange(listener: (up: boolean) => void): () => void;
@@ -69,7 +72,7 @@ export async function openConnection(options: OpenConnectionOptions): Promise<Re
     const nats = await connect(natsOptionsOf(options, backoff));
     // From now on, keep retrying: the server may reject the user only temporarily.
     Object.assign((nats as { options?: object }).options ?? {}, { ignoreAuthErrorAbort: true });
-    usePooledCommands(nats);
+    useAlignedPings(nats);
     useFrameReader(nats);
     return ok(watch(nats, options, backoff));
   } catch (error) {
@@ -145,11 +148,18 @@ function watch(
   backoff: Backoff,
 ): Connection {
   let up = true;
+  const socket = useDirectSocket(
+    nats,
+    boundary.around("reading from NATS", (error: unknown) => {
+      throw error;
+    }),
+  );
   const changes = new Set<(up: boolean) => void>();
   const errors = new Set<(what: string, denied: Denied | undefined) => void>();
   const turn = (now: boolean): void => {
     if (up === now) return;
     up = now;
+    if (up) socket?.attach();
     for (const listener of [...changes]) listener(now);
   };
   const onStatus = (status: Status): void => {
@@ -174,6 +184,7 @@ function watch(
         },
       });
     },
+    afterReading: socket?.afterReading ?? setImmediate,
     isUp: () => up && !nats.isClosed(),
     onChange: (listener) => subscribe(changes, listener),
     onError: (listener) => subscribe(errors, listener),

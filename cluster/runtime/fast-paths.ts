@@ -1,7 +1,8 @@
-// Replaces the two most expensive steps of the NATS library for one connection. Both use private parts of the library;
+// Replaces two expensive steps of the NATS library for one connection. Both use private parts of the library;
 // if those are missing, nothing changes and the result is false.
 
 import type { NatsConnection } from "nats";
+import { alignedDelayMs } from "../platform/aligned-timer.js";
 import { type Frame, FrameReader } from "./frame-reader.js";
 
 interface Parser {
@@ -20,19 +21,18 @@ interface MessageArgs {
 interface Protocol {
   parser: Parser;
   processMsg(args: MessageArgs, data: Uint8Array): void;
-  sendCommand(command: string | Uint8Array, ...payloads: Uint8Array[]): void;
+  readonly heartbeats: { readonly interval?: number };
 }
 
 /** The state of the library's parser between two lines. */
 const startOfLine = 0;
 
-/** Encodes protocol lines into Node's buffer pool. The library gives each line an ArrayBuffer of its own. */
-export function usePooledCommands(nats: NatsConnection): boolean {
-  const { protocol } = nats as { protocol?: Partial<Protocol> };
-  const send = protocol?.sendCommand?.bind(protocol);
-  if (protocol === undefined || send === undefined) return false;
-  protocol.sendCommand = (command, ...payloads) =>
-    send(typeof command === "string" ? Buffer.from(command) : command, ...payloads);
+/** Makes pings coincide with other periodic work. */
+export function useAlignedPings(nats: NatsConnection): boolean {
+  const heartbeats = (nats as { protocol?: Partial<Protocol> }).protocol?.heartbeats;
+  const periodMs = heartbeats?.interval;
+  if (periodMs === undefined) return false;
+  Object.defineProperty(heartbeats, "interval", { get: () => alignedDelayMs(periodMs) });
   return true;
 }
 

@@ -5,14 +5,13 @@
 // - A request may carry a tag, which its reply repeats.
 // - The reply to an untagged request through a service import is marked, so only older hosts reply there without a tag.
 
-import { headers, Match, type MsgHdrs } from "nats";
-import { encodedOnce } from "./body.js";
+import { Match, type MsgHdrs } from "nats";
 
 export const tagHeader = "Foreshard-Tag";
 export const maxTagLength = 64;
 const noTag = "none";
 const tagPattern = new RegExp(`^[\\x21-\\x7e]{1,${maxTagLength}}$`);
-const onlyNoTag = prependTag(noTag, undefined);
+const firstLine = "NATS/1.0\r\n";
 const withNoTag = new WeakMap<MsgHdrs, MsgHdrs>();
 
 export function isValidTag(tag: string): boolean {
@@ -29,13 +28,26 @@ export function tagIn(given: MsgHdrs | undefined): string {
   return given?.get(tagHeader, Match.IgnoreCase) ?? "";
 }
 
-/** The tag is the first header, so that a host can read it without parsing the others (`sender.ts`). */
-export function prependTag(tag: string, others: MsgHdrs | undefined): MsgHdrs {
-  const all = headers();
-  all.append(tagHeader, tag);
-  for (const [name, values] of others ?? []) for (const value of values) all.append(name, value);
-  return encodedOnce(all);
+/** Headers that can only be published. Building the library's own costs as much as encoding a reply. */
+class EncodedHeaders {
+  constructor(private readonly bytes: Buffer) {}
+
+  encode(): Buffer {
+    return this.bytes;
+  }
+
+  toString(): string {
+    return this.bytes.toString();
+  }
 }
+
+/** The tag, which must be valid, is the first header, so that it can be read without parsing the others. */
+export function prependTag(tag: string, others: MsgHdrs | undefined): MsgHdrs {
+  const rest = others?.toString().slice(firstLine.length) || "\r\n";
+  return new EncodedHeaders(Buffer.from(`${firstLine}${tagHeader}: ${tag}\r\n${rest}`)) as unknown as MsgHdrs;
+}
+
+const onlyNoTag = prependTag(noTag, undefined);
 
 /** The headers of a reply to `subject`, where `tag` is the request's tag or empty. */
 export function tagReply(subject: string, tag: string, others: MsgHdrs | undefined): MsgHdrs | undefined {

@@ -11,6 +11,7 @@
 
 import type { Msg, Subscription } from "nats";
 import type { ActorId, StreamState, WorldMessage } from "../../src/kernel/effect.js";
+import { repeatAligned } from "../platform/aligned-timer.js";
 import type { Connection } from "./connection.js";
 import type { Inbox } from "./inbox.js";
 import { type ApiAnswer, callApi, jsErrors, placeOf } from "./jetstream.js";
@@ -44,7 +45,7 @@ export interface Tails {
 }
 
 const silenceMs = 2600;
-const watchEveryMs = 500;
+const watchEveryMs = 400;
 const checkEveryMs = 8000;
 const callTimeoutMs = 800;
 const firstPauseMs = 100;
@@ -100,7 +101,7 @@ export function createTails(ports: TailPorts): Tails {
   let catching: Tail | undefined;
   let queue: Tail[] = [];
   let made = 0;
-  let watchdog: NodeJS.Timeout | undefined;
+  let stopWatchdog: (() => void) | undefined;
   const nowMs = (): number => performance.now();
 
   const stopWatching = connection.onChange((up) => {
@@ -330,8 +331,8 @@ export function createTails(ports: TailPorts): Tails {
     dismiss(tail);
     tail.phase = "ended";
     if (tails.size === 0) {
-      clearInterval(watchdog);
-      watchdog = undefined;
+      stopWatchdog?.();
+      stopWatchdog = undefined;
     }
   }
 
@@ -357,7 +358,7 @@ export function createTails(ports: TailPorts): Tails {
         toldGone: false,
       };
       tails.set(key, tail);
-      watchdog ??= setInterval(watch, watchEveryMs);
+      stopWatchdog ??= repeatAligned(watchEveryMs, watch);
       make(tail);
     },
     refilter(actor, stream, subjects) {

@@ -10,6 +10,7 @@ import { Kernel, type Outward, type World } from "../../src/kernel/kernel.js";
 import type { Random } from "../../src/kernel/random.js";
 import { rejected } from "../../src/kernel/rejected.js";
 import { isLogStream } from "../../src/names/subjects.js";
+import { alignedDelayMs } from "../platform/aligned-timer.js";
 import type { Log } from "../platform/log.js";
 import type { NodeStore } from "../store/store.js";
 import { BackgroundPacer } from "./background-pacer.js";
@@ -120,7 +121,7 @@ export function createWorld(spec: WorldSpec): HostWorld {
   function scheduled(): void {
     if (due) return;
     due = true;
-    setImmediate(turn);
+    connection.afterReading(turn);
   }
   /** Delivers the result of a NATS, LMDB, timer or worker thread operation to an actor. */
   const answer = connection.boundary.around(
@@ -296,7 +297,8 @@ function performersOf({
         "code" in snapshot ? done({ ok: false, fault: snapshot }) : compute.runOn(snapshot, job, input, done),
       );
     },
-    wake: (actor, { name, afterMs, urgent }) => timers.wake(actor, name, afterMs, urgent),
+    wake: (actor, { name, afterMs, urgent, periodic }) =>
+      timers.wake(actor, name, periodic === true ? alignedDelayMs(afterMs) : afterMs, urgent),
     unwake: (actor, { name }) => timers.unwake(actor, name),
     log: (actor, { level, event, fields }) => spec.log(level, event, { actor, ...fields }),
   };

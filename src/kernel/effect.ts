@@ -176,8 +176,17 @@ export type Effect =
       readonly ticket: Ticket;
       readonly onStore?: boolean;
     }
-  /** Arms (or re-arms) the timer `name`; it fires `woke` once. If `urgent`, that may overtake queued messages. */
-  | { readonly kind: "wake"; readonly name: string; readonly afterMs: number; readonly urgent?: boolean }
+  /**
+   * Arms (or re-arms) the timer `name`; it fires `woke` once. If `urgent`, that may overtake queued messages. A
+   * `periodic` timer may fire up to a quarter of `afterMs` early, to coincide with others.
+   */
+  | {
+      readonly kind: "wake";
+      readonly name: string;
+      readonly afterMs: number;
+      readonly urgent?: boolean;
+      readonly periodic?: boolean;
+    }
   | { readonly kind: "unwake"; readonly name: string }
   | { readonly kind: "spawn"; readonly id: ActorId; readonly actor: Actor }
   /** Stops an actor on this host, along with its timers, subscriptions and held replies. */

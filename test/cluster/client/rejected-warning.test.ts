@@ -15,6 +15,7 @@ describe("the client library's router", () => {
       inboxPrefix: "_INBOX",
       isUp: () => true,
       onChange: () => () => undefined,
+      afterReading: setImmediate,
       onError: () => () => undefined,
       subscribe(_subject: string, listener: typeof deliver): void {
         deliver = listener;

@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { headers, type Msg } from "nats";
-import { useFrameReader, usePooledCommands } from "../../../cluster/runtime/fast-paths.js";
+import { useDirectSocket } from "../../../cluster/runtime/direct-socket.js";
+import { useAlignedPings, useFrameReader } from "../../../cluster/runtime/fast-paths.js";
 import { createSenderReader } from "../../../cluster/runtime/sender.js";
 import { Bench, unwrap } from "../nats-server/support.js";
 
@@ -12,7 +13,8 @@ describe("NATS library fast paths", () => {
 
   it("keep subjects intact, and tell senders apart in any order", async () => {
     const nats = await bench.connection(await bench.engine(), "core");
-    assert.ok(usePooledCommands(nats));
+    assert.ok(useAlignedPings(nats));
+    assert.ok(useDirectSocket(nats, assert.ifError));
     assert.ok(useFrameReader(nats));
     const messages: Msg[] = [];
     nats.subscribe("foreshard.größe.*", { callback: (_error, message) => void messages.push(message) });

@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import fc from "fast-check";
+import { alignedDelayMs } from "../../../cluster/platform/aligned-timer.js";
+
+describe("aligned timers", () => {
+  it("reach a multiple of the period within four periods, none of them much shorter or longer", () => {
+    const aligns = (startMs: number, periodMs: number): void => {
+      let wallMs = startMs;
+      for (let period = 0; period < 4; period++) {
+        const delayMs = alignedDelayMs(periodMs, wallMs);
+        assert.ok(delayMs >= 0.75 * periodMs && delayMs <= periodMs + 2, `${delayMs}`);
+        wallMs += delayMs;
+      }
+      assert.equal(wallMs % periodMs, 0);
+    };
+    fc.assert(fc.property(fc.nat(), fc.constantFrom(200, 400, 1000), aligns), { seed: 1 });
+  });
+
+  it("stay aligned after firing slightly early or late", () => {
+    assert.deepEqual(
+      [799, 800, 830].map((wallMs) => wallMs + alignedDelayMs(400, wallMs)),
+      [1200, 1200, 1200],
+    );
+  });
+});
