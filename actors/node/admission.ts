@@ -20,6 +20,7 @@ import { dispatchPart, onDone } from "./jobs.js";
 import type { AdmissionState, GroupRequest, Job, NodeConfig, NodeState } from "./state.js";
 
 export const admissionTimer = "admission";
+const firstPart = [0];
 const scansPerGroup = 8;
 const minSliceWork = 64;
 /** Smaller slices waste CPU on small log records and system calls, so a slow node uses longer ones. */
@@ -44,6 +45,17 @@ export function admit(state: NodeState, id: number, job: Job, groups: readonly s
   // A request that arrived after the last start shows that the node has yielded since.
   if (job.begunAtMs > admission.startedAtMs + (state.config.admissionSlice?.pauseMs ?? 0) && admission.queue.size === 0)
     admission.sliceWork = 0;
+  if (
+    admission.queue.size === 0 &&
+    admission.timer !== "yield" &&
+    isOneRowOperation(job) &&
+    admission.sliceWork < maxSliceWork(state)
+  ) {
+    const [group = ""] = groups;
+    const work = job.parts[0]?.ops.reduce((sum, op) => sum + estimatedWork(op), 0) ?? 0;
+    start(state, { id, job, group, parts: firstPart, work }, context, effects);
+    return effects;
+  }
   for (const { group, tenant, own } of flowsOf(job, groups)) {
     const parts: number[] = [];
     let work = 0;
@@ -69,6 +81,12 @@ export function admit(state: NodeState, id: number, job: Job, groups: readonly s
     admission.queue.add(flowName(group, isScan), request, tenant);
   }
   return effects.concat(startQueued(state, context));
+}
+
+/** The usual request under light load. It bypasses an empty queue. */
+function isOneRowOperation({ count, parts }: Job): boolean {
+  const op = parts[0]?.ops[0];
+  return count === 1 && (op?.op === "get" || (op?.op === "write" && !resolvesTransaction(op)));
 }
 
 interface Flow {
@@ -106,12 +124,12 @@ export function onAdmissionTimer(state: NodeState, context: Context): Effects {
 
 /** Sheds what has waited too long, and starts requests until the slice is full. */
 export function startQueued(state: NodeState, context: Context): Effects {
-  const { admission, config, jobs, power } = state;
+  const { admission, config, jobs } = state;
   const { queue } = admission;
   if (queue.size === 0 || admission.timer === "yield") return none;
   const { nowMs } = context;
   const objectiveMs = objectiveOf(config);
-  const maxWork = config.admissionSlice?.work ?? sliceWorkOf((power.workPerSecond * objectiveMs) / 1000);
+  const maxWork = maxSliceWork(state);
   const effects = queue.shed(nowMs).flatMap((request) => reject(state, request, nowMs));
   if (admission.scans.length > 0) admission.scans = admission.scans.filter(({ id }) => jobs.has(id));
   const canStart = ({ isScan, group }: GroupRequest): boolean =>
@@ -119,10 +137,7 @@ export function startQueued(state: NodeState, context: Context): Effects {
   while (admission.sliceWork < maxWork) {
     const request = queue.take(nowMs, canStart);
     if (request === undefined) break;
-    admission.sliceWork += request.work;
-    admission.startedAtMs = nowMs;
     if (request.isScan) admission.scans.push({ id: request.id, group: request.group });
-    state.power.delays.admitted(request.job.queuedMs + nowMs - request.sinceMs);
     start(state, request, context, effects);
   }
   if (queue.size === 0) return effects;
@@ -136,12 +151,22 @@ export function startQueued(state: NodeState, context: Context): Effects {
   return effects;
 }
 
-function sliceWorkOf(workPerObjective: number): number {
+function maxSliceWork({ config, power }: NodeState): number {
+  if (config.admissionSlice !== undefined) return config.admissionSlice.work;
+  const workPerObjective = (power.workPerSecond * objectiveOf(config)) / 1000;
   const efficient = Math.min(efficientSliceWork, workPerObjective * ofObjective.maxSlice);
   return Math.max(minSliceWork, workPerObjective * ofObjective.minSlice, efficient);
 }
 
-function start(state: NodeState, { id, job, group, parts }: GroupRequest, context: Context, effects: Effect[]): void {
+function start(
+  state: NodeState,
+  { id, job, group, parts, work }: Pick<GroupRequest, "id" | "job" | "group" | "parts" | "work">,
+  context: Context,
+  effects: Effect[],
+): void {
+  state.admission.sliceWork += work;
+  state.admission.startedAtMs = context.nowMs;
+  state.power.delays.admitted(job.queuedMs + context.nowMs - job.begunAtMs);
   for (const part of parts) {
     const places = waitingIn(job, part);
     if (places.length === 0) continue;
