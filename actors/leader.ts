@@ -23,12 +23,12 @@ import { countingTickets } from "../src/kernel/tickets.js";
 import { createTail } from "../src/ledger/tail.js";
 import { streams, subjects } from "../src/names/subjects.js";
 import { decodeAdminRequest } from "../src/protocol/admin-codec.js";
-import { decodeHeartbeat, decodeHostDied } from "../src/protocol/control.js";
+import { decodeHeartbeat, decodeHostDied, isRenewal } from "../src/protocol/control.js";
 import { salvageHeartbeat } from "../src/protocol/heartbeat-salvage.js";
 import { announceChoice, onNoted } from "./leader/choice-note.js";
 import { writeNextRecord } from "./leader/commit-loop.js";
 import { type LeaderConfig, leaderConfigError } from "./leader/config.js";
-import { answerHeartbeat, rejectOutdated } from "./leader/heartbeat.js";
+import { answerHeartbeat, answerRenewal, rejectOutdated } from "./leader/heartbeat.js";
 import { enter, leave, onEntering, onRepaired } from "./leader/leadership.js";
 import { createLease } from "./leader/lease.js";
 import { LogMover } from "./leader/log-moves.js";
@@ -42,13 +42,13 @@ import { announceScaling } from "./leader/scaling.js";
 import { createSessions } from "./leader/sessions.js";
 import { createSnapshotWriter } from "./leader/snapshots.js";
 import type { LeaderMessage, LeaderState } from "./leader/state.js";
+import { nextTick, tickMs, tickTimer } from "./leader/tick.js";
 import { createTrimmer } from "./leader/trim.js";
 import { isVersionRequest, Upgrade } from "./leader/upgrade.js";
 
 export { type LeaderConfig, leaderConfigError } from "./leader/config.js";
 export type { LeaderMessage } from "./leader/state.js";
 
-const tickMs = 200;
 const maxQueuedCommands = 256;
 /** Maximum delay before a change is in a snapshot, which is the ledger's second copy. */
 const snapshotPauseMs = 10_000;
@@ -106,6 +106,7 @@ function initialState(config: LeaderConfig, hash: Hash): LeaderState {
     balanceAtMs: 0,
     repairAtMs: 0,
     snapshotAtMs: 0,
+    appendedAtMs: 0,
     ring: undefined,
     nonce: "",
     stopped: false,
@@ -164,6 +165,7 @@ function onRequest(state: LeaderState, request: Request, context: Context): Effe
 }
 
 function onHeartbeat(state: LeaderState, { body, from }: Request, context: Context): Effects {
+  if (isRenewal(body)) return [{ kind: "reply", to: from, body: answerRenewal(state, body, context) }];
   const strict = decodeHeartbeat(body);
   const logged = strict.ok ? none : [rejected("heartbeat", strict.fault.message)];
   const heartbeat = strict.ok ? strict : salvageHeartbeat(body);
@@ -222,7 +224,7 @@ function onWorld(state: LeaderState, message: WorldMessage, context: Context): E
   const trim = state.trimmer.on(message, state.tail.view, state.sessions, context);
   if (trim !== undefined) return trim;
   if (state.leadership.kind === "entering") return onEntering(state, state.leadership, message, context) ?? none;
-  if (message.kind === "woke" && message.name === "tick") return onTick(state, context);
+  if (message.kind === "woke" && message.name === tickTimer) return onTick(state, context);
   if (message.kind === "computed") return onTrialResult(state, message, context) ?? none;
   if (message.kind === "appended") return onNoted(state, message) ?? none;
   return none;
@@ -244,6 +246,7 @@ function onAppendDone(state: LeaderState, result: AppendResult, context: Context
   if (result.kind !== "stored") return onNotStored(state, result, context);
   state.flight = undefined;
   state.fenceSeq = result.seq;
+  state.appendedAtMs = context.nowMs;
   tail.fold(result.seq, flight.record);
   const released: Effect = { kind: "settle", ticket: flight.ticket };
   // This member has missed ledger sequences and must read to the end again.
@@ -279,7 +282,7 @@ function takeLeadership(state: LeaderState, { nowMs }: Context): Effects {
   const fields = { partition: state.config.partition, term: state.term };
   return [
     { kind: "unwake", name: "office" },
-    { kind: "wake", name: "tick", afterMs: tickMs },
+    nextTick(state, nowMs),
     { kind: "log", level: "info", event: "leaderElected", fields },
     ...state.upgrade.restart(true),
   ];
@@ -289,7 +292,7 @@ function onTick(state: LeaderState, context: Context): Effects {
   if (state.leadership.kind !== "leading") return none;
   state.dirty = true;
   return [
-    { kind: "wake", name: "tick", afterMs: tickMs },
+    nextTick(state, context.nowMs),
     ...state.trimmer.poll(context),
     ...(snapshotDue(state, context) ? writeSnapshot(state, context) : none),
   ];

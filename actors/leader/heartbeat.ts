@@ -8,9 +8,10 @@ import { replicasOn } from "../../src/ledger/lookup.js";
 import { versionOf } from "../../src/ledger/node-versions.js";
 import { type PeerCapacity, peerCapacityOf } from "../../src/load/capacity-report.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
-import type { Heartbeat, HeartbeatAnswer } from "../../src/protocol/control.js";
+import type { Heartbeat, HeartbeatAnswer, Renewal } from "../../src/protocol/control.js";
 import { isOutdated } from "./members.js";
 import { answerQuotas } from "./quotas.js";
+import type { Session } from "./sessions.js";
 import type { LeaderState } from "./state.js";
 
 const maxQueuedIncidents = 1000;
@@ -30,9 +31,9 @@ export function rejectOutdated(state: LeaderState, heartbeat: Heartbeat, context
 export function answerHeartbeat(state: LeaderState, heartbeat: Heartbeat, context: Context): HeartbeatAnswer {
   const { node, incarnation } = heartbeat;
   noteIncidents(state, heartbeat, context);
-  const timeMs = clusterTime(state, heartbeat, context);
+  const timeMs = clusterTime(state, heartbeat.timeMs, context);
   if (state.sessions.isDead(node, incarnation)) return answer(state, { timeMs, leaseMs: 0 });
-  if (!isRecorded(state, heartbeat)) {
+  if (!isUp(state, heartbeat) || state.tail.view.nodes.get(node)?.storeId !== heartbeat.storeId) {
     state.sessions.arrivals.set(node, { heartbeat, atMs: context.nowMs });
     state.dirty = true;
     return answer(state, { timeMs, leaseMs: 0, wantAll: true });
@@ -40,20 +41,32 @@ export function answerHeartbeat(state: LeaderState, heartbeat: Heartbeat, contex
   const wasLeaving = state.sessions.get(node)?.leaving === true;
   const session = state.sessions.renew(heartbeat, context.nowMs);
   if (heartbeat.statuses.length > 0 || heartbeat.leaving !== wasLeaving) state.dirty = true;
+  return {
+    ...grant(state, session, timeMs),
+    drained: heartbeat.leaving && isDrained(state, node),
+    quotas: answerQuotas(state, heartbeat, context),
+    peers: peersOf(state, heartbeat),
+  };
+}
+
+/** A process without a session in this term gets no lease, and then sends a full heartbeat. */
+export function answerRenewal(state: LeaderState, renewal: Renewal, context: Context): HeartbeatAnswer {
+  const { node, incarnation } = renewal;
+  const timeMs = clusterTime(state, renewal.timeMs, context);
+  const session = state.sessions.get(node);
+  if (session?.incarnation !== incarnation || state.sessions.isDead(node, incarnation) || !isUp(state, renewal))
+    return answer(state, { timeMs, leaseMs: 0, wantAll: true });
+  state.sessions.extend(session, context.nowMs);
+  return grant(state, session, timeMs);
+}
+
+function grant(state: LeaderState, session: Session, timeMs: number): HeartbeatAnswer {
   const checkpoint = [...session.checkpoint];
   const verify = [...session.verify];
   session.checkpoint.clear();
   session.verify.clear();
-  return answer(state, {
-    timeMs,
-    leaseMs: state.config.timing.nodeLeaseMs,
-    wantAll: !session.hasReportStarted,
-    checkpoint,
-    verify,
-    drained: heartbeat.leaving && isDrained(state, node),
-    quotas: answerQuotas(state, heartbeat, context),
-    peers: peersOf(state, heartbeat),
-  });
+  const leaseMs = state.config.timing.nodeLeaseMs;
+  return answer(state, { timeMs, leaseMs, wantAll: !session.hasReportStarted, checkpoint, verify });
 }
 
 function peersOf({ sessions }: LeaderState, { power }: Heartbeat): PeerCapacity | undefined {
@@ -65,8 +78,7 @@ function peersOf({ sessions }: LeaderState, { power }: Heartbeat): PeerCapacity 
 }
 
 /** Cluster time follows the leader's wall clock, but never goes back if an earlier leader's was ahead. */
-function clusterTime({ clock }: LeaderState, heartbeat: Heartbeat, { nowMs, wallMs }: Context): number {
-  const { timeMs } = heartbeat;
+function clusterTime({ clock }: LeaderState, timeMs: number | undefined, { nowMs, wallMs }: Context): number {
   if (timeMs !== undefined && timeMs > clock.at(nowMs, wallMs)) clock.synchronize(timeMs, nowMs);
   clock.synchronize(wallMs, nowMs);
   return clock.at(nowMs, wallMs);
@@ -80,9 +92,6 @@ function answer(
     wantAll?: boolean;
     checkpoint?: FragmentId[];
     verify?: FragmentId[];
-    drained?: boolean;
-    quotas?: HeartbeatAnswer["quotas"];
-    peers?: PeerCapacity | undefined;
   },
 ): HeartbeatAnswer {
   // If a table drop is being appended, the node must read that record before it resumes the table's transactions.
@@ -94,21 +103,14 @@ function answer(
     wantAll: what.wantAll ?? false,
     checkpoint: what.checkpoint ?? [],
     verify: what.verify ?? [],
-    drained: what.drained ?? false,
+    drained: false,
     timeMs: what.timeMs,
-    quotas: what.quotas,
-    peers: what.peers,
   };
 }
 
-function isRecorded({ tail, flight }: LeaderState, { node, incarnation, storeId }: Heartbeat): boolean {
+function isUp({ tail, flight }: LeaderState, { node, incarnation }: Heartbeat | Renewal): boolean {
   const known = tail.view.nodes.get(node);
-  return (
-    known?.state === "up" &&
-    known.incarnation === incarnation &&
-    known.storeId === storeId &&
-    flight?.declaredDown.has(node) !== true
-  );
+  return known?.state === "up" && known.incarnation === incarnation && flight?.declaredDown.has(node) !== true;
 }
 
 function noteIncidents(state: LeaderState, { incidents }: Heartbeat, { wallMs }: Context): void {

@@ -13,6 +13,7 @@ import { encodeLedgerRecord } from "../../src/ledger/record.js";
 import { streams, subjects } from "../../src/names/subjects.js";
 import type { AdminAnswer } from "../../src/protocol/admin.js";
 import type { LeaderState, Leadership } from "./state.js";
+import { tickTimer } from "./tick.js";
 
 /** Sequence numbers to skip after the ledger lost records: far more than any member can be ahead of this one. */
 const leap = 1000;
@@ -171,6 +172,6 @@ export function leave(state: LeaderState, why: Fault): Effects {
   state.commands.length = 0;
   state.flight = undefined;
   state.leadership = { kind: "standby" };
-  effects.push({ kind: "unwake", name: "office" }, { kind: "unwake", name: "tick" });
+  effects.push({ kind: "unwake", name: "office" }, { kind: "unwake", name: tickTimer });
   return effects;
 }

@@ -74,9 +74,13 @@ function isLoss({ sessions }: LeaderState, view: ClusterView, { id, incarnation,
  * A node that may merely be stalled gets more time, because a failover would add its load to equally busy peers. Its
  * last load sample is irrelevant: load can rise or the quota can drop before the next one.
  */
-function isGone({ sessions, config }: LeaderState, { id, incarnation }: NodeView, { nowMs }: Context): boolean {
+export function goneAtMs({ sessions, config }: LeaderState, id: NodeId): number {
   const graceMs = isSmallQuota(sessions.get(id)?.power?.cpuLimit) ? stallLeases * config.timing.nodeLeaseMs : 0;
-  return sessions.isDead(id, incarnation) || nowMs >= sessions.leaseUntilMs(id) + graceMs;
+  return sessions.leaseUntilMs(id) + graceMs;
+}
+
+function isGone(state: LeaderState, { id, incarnation }: NodeView, { nowMs }: Context): boolean {
+  return state.sessions.isDead(id, incarnation) || nowMs >= goneAtMs(state, id);
 }
 
 function isStale({ sessions, config }: LeaderState, { heartbeat, atMs }: Arrival, { nowMs }: Context): boolean {

@@ -48,6 +48,8 @@ export interface Sessions {
   entries(): Iterable<readonly [NodeId, Session]>;
   /** Processes a heartbeat from a node that is recorded as up, and extends its lease. */
   renew(heartbeat: Heartbeat, nowMs: number): Session;
+  /** Extends the lease of a node whose state has not changed. */
+  extend(session: Session, nowMs: number): void;
   /** Gives a process that is being recorded as up time to request its first lease. */
   expect(node: NodeId, nowMs: number): void;
   leaseUntilMs(node: NodeId): number;
@@ -65,6 +67,9 @@ export function createSessions({ nodeLeaseMs, leaseMarginMs }: Timing): Sessions
   const dead = new Set<string>();
   const expectedUntilMs = new Map<NodeId, number>();
   let assumedUntilMs = 0;
+  function extend(session: Session, nowMs: number): void {
+    session.leaseUntilMs = nowMs + nodeLeaseMs + leaseMarginMs;
+  }
   return {
     arrivals,
     begin(nowMs) {
@@ -80,7 +85,7 @@ export function createSessions({ nodeLeaseMs, leaseMarginMs }: Timing): Sessions
       const known = sessions.get(heartbeat.node);
       const session = known?.incarnation === heartbeat.incarnation ? known : newSession(heartbeat, nowMs);
       sessions.set(heartbeat.node, session);
-      session.leaseUntilMs = nowMs + nodeLeaseMs + leaseMarginMs;
+      extend(session, nowMs);
       session.leaving = heartbeat.leaving;
       session.viewSeq = heartbeat.viewSeq;
       session.freeBytes = heartbeat.freeBytes;
@@ -96,6 +101,7 @@ export function createSessions({ nodeLeaseMs, leaseMarginMs }: Timing): Sessions
       for (const status of heartbeat.statuses) session.statuses.set(status.fragment, status);
       return session;
     },
+    extend,
     expect(node, nowMs) {
       expectedUntilMs.set(node, nowMs + nodeLeaseMs + leaseMarginMs);
     },

@@ -103,6 +103,8 @@ export interface LeaderState {
   repairAtMs: number;
   /** When the last snapshot was begun. */
   snapshotAtMs: number;
+  /** When this member last appended a ledger record. */
+  appendedAtMs: number;
   ring: { readonly key: string; readonly ring: Ring } | undefined;
   /** Random per process, so that two processes never write identical records. */
   nonce: string;

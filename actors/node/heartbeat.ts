@@ -16,13 +16,19 @@ import { isFields } from "../../src/kernel/fields.js";
 import { rejected } from "../../src/kernel/rejected.js";
 import { type CpuPressure, mayStall } from "../../src/load/pressure.js";
 import { type FragmentId, partitionOfFragment, subjects } from "../../src/names/subjects.js";
-import { decodeHeartbeatAnswer, type Heartbeat, type HeartbeatAnswer } from "../../src/protocol/control.js";
+import {
+  decodeHeartbeatAnswer,
+  type Heartbeat,
+  type HeartbeatAnswer,
+  type Renewal,
+} from "../../src/protocol/control.js";
 import { salvageHeartbeatAnswer } from "../../src/protocol/heartbeat-salvage.js";
 import { reportIncident } from "../shard/status.js";
 import { mayClaimName } from "./name-owner.js";
 import { discardParked, parkedFragments } from "./parking.js";
 import { resumeTables } from "./pause.js";
 import { reportQuotas } from "./quotas.js";
+import { mayRenew, reportedOf } from "./renewal.js";
 import type { Beat, NodeState, PartitionState } from "./state.js";
 import { takeStatuses } from "./status-report.js";
 
@@ -39,7 +45,7 @@ export function beat(state: NodeState, context: Context): Effects {
   for (const incident of state.wiring.store.takeIncidents?.() ?? [])
     reportIncident(state.shared, { ...incident, what: "replicaRebuilt", node: state.config.id, fragments: [] });
   const afterMs = heartbeatIntervalMs(state.config.timing, state.power.power.pressure);
-  const effects: Effect[] = [{ kind: "wake", name: beatTimer, afterMs, urgent: true }];
+  const effects: Effect[] = [{ kind: "wake", name: beatTimer, afterMs, urgent: true, periodic: true }];
   effects.push(...discardParked(state, context));
   for (let partition = 0; partition < state.partitions.length; partition++)
     effects.push(...beatTo(state, partition, context, beatsUnderWay));
@@ -70,6 +76,19 @@ function beatTo(state: NodeState, partition: number, context: Context, maxInFlig
   const { config, shared } = state;
   shared.wallOffsetMs = context.wallMs - context.nowMs;
   const clock = shared.clocks[partition];
+  const timeMs = clock?.isSet === true ? clock.at(context.nowMs, context.wallMs) : undefined;
+  const reported = reportedOf(state, own, context.nowMs);
+  const sent = {
+    partition,
+    askedAtMs: context.nowMs,
+    fragments: [],
+    incidents: [],
+    quotas: undefined,
+    reported: undefined,
+  };
+  if (underWay(state, partition) === 0 && mayRenew(state, own, reported))
+    return send(state, own, { kind: "renewal", node: config.id, incarnation: config.incarnation, timeMs }, sent);
+  own.reported = undefined;
   const all = own.reportAll;
   own.reportAll = false;
   const report = takeStatuses(shared, partition, all, own.unreported);
@@ -96,21 +115,17 @@ function beatTo(state: NodeState, partition: number, context: Context, maxInFlig
     ...((state.wiring.store.space?.() ?? "ok") === "ok" ? {} : { diskFull: true }),
     power: state.power.power,
     signals: { intervalMs: config.sampleIntervalMs ?? 0, ...state.recentSamples.signals },
-    timeMs: clock?.isSet === true ? clock.at(context.nowMs, context.wallMs) : undefined,
+    timeMs,
     quotas: partition === 0 ? (quotas?.report ?? noQuotas) : undefined,
   };
+  return send(state, own, body, { ...sent, fragments, incidents, quotas, reported });
+}
+
+function send(state: NodeState, own: PartitionState, body: Heartbeat | Renewal, sent: Beat): Effects {
   const ticket = state.tickets.next();
-  state.beats.set(ticket, { partition, askedAtMs: context.nowMs, fragments, incidents, quotas });
-  return [
-    {
-      kind: "ask",
-      subject: addressOf(own, partition),
-      body,
-      timeoutMs: config.timing.heartbeatMs * 2,
-      ticket,
-      urgent: true,
-    },
-  ];
+  state.beats.set(ticket, sent);
+  const timeoutMs = state.config.timing.heartbeatMs * 2;
+  return [{ kind: "ask", subject: addressOf(own, sent.partition), body, timeoutMs, ticket, urgent: true }];
 }
 
 /** Sent when no quotas are defined. Older nodes omit the report instead. */
@@ -152,7 +167,8 @@ export function onBeatAnswer(
   }
   if (answer.value.timeMs !== undefined) clockOf(state, sent.partition).synchronize(answer.value.timeMs, context.nowMs);
   const effects = [...logged, ...take(state, sent, answer.value)];
-  return state.shared.quotas.isUrgent ? [...effects, ...armUrgent(state, context)] : effects;
+  const isUnknownToLeader = sent.reported === undefined && answer.value.leaseMs === 0;
+  return state.shared.quotas.isUrgent || isUnknownToLeader ? [...effects, ...armUrgent(state, context)] : effects;
 }
 
 function clockOf({ shared }: NodeState, partition: number): ClusterClock {
@@ -163,7 +179,10 @@ function clockOf({ shared }: NodeState, partition: number): ClusterClock {
 
 function lost(state: NodeState, sent: Beat): Effects {
   const own = state.partitions[sent.partition];
-  if (own !== undefined) own.answeredBy = undefined;
+  if (own !== undefined) {
+    own.answeredBy = undefined;
+    own.reported = undefined;
+  }
   if (sent.quotas !== undefined) state.shared.quotas.repeat(sent.quotas.report.groups);
   for (const fragment of sent.fragments) if (state.shared.statuses.has(fragment)) state.shared.changed.add(fragment);
   return [];
@@ -176,6 +195,7 @@ function take(state: NodeState, sent: Beat, answer: HeartbeatAnswer): Effects {
   if (answer.leaseMs > 0 && sent.quotas !== undefined)
     state.shared.quotas.hear(answer.quotas, sent.quotas.marks, sent.askedAtMs);
   if (answer.leaseMs > 0) own.granted = { untilMs: sent.askedAtMs + answer.leaseMs, viewSeq: answer.viewSeq };
+  own.reported = answer.leaseMs > 0 ? (sent.reported ?? own.reported) : undefined;
   for (const fragment of sent.fragments) own.unreported.delete(fragment);
   if (answer.wantAll) own.reportAll = true;
   if (answer.peers !== undefined) state.power.notePeers(answer.peers);

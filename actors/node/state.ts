@@ -172,6 +172,14 @@ export interface Beat {
   readonly incidents: readonly SharedState["incidents"][number][];
   /** The quota report, and the meter's state when it was sent. */
   readonly quotas: { readonly report: QuotaReport; readonly marks: Marks } | undefined;
+  /** Undefined for a renewal. */
+  readonly reported: Reported | undefined;
+}
+
+/** A summary of a full heartbeat; see `renewal.ts`. */
+export interface Reported {
+  readonly atMs: number;
+  readonly values: readonly unknown[];
 }
 
 /** A ledger position: the cluster's creation time, which identifies the ledger, and a sequence. */
@@ -185,6 +193,8 @@ export interface PartitionState {
   /** A lease that takes effect once the view has reached `viewSeq`. */
   granted: { readonly untilMs: number; readonly viewSeq: number } | undefined;
   reportAll: boolean;
+  /** The last full heartbeat, once the leader has granted a lease for it. */
+  reported?: Reported | undefined;
   /** Replicas that did not fit into the first heartbeat of a full report, until the leader has them. */
   readonly unreported: Set<FragmentId>;
   /** The leader at the last reply. Cleared by a lost heartbeat, so that the next one goes to all candidates. */

@@ -66,6 +66,8 @@ export const featureVersions = {
   tenantCredentials: 3,
   /** Continuous backups report their progress to the cluster. */
   backupReports: 3,
+  /** Heartbeats that only renew the lease. */
+  renewals: 3,
 } as const;
 export type Feature = keyof typeof featureVersions;
 

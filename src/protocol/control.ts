@@ -5,6 +5,7 @@ import * as z from "zod";
 import { limits } from "../config/limits.js";
 import { healthSignalsSchema } from "../health/signals.js";
 import type { Result } from "../kernel/fault.js";
+import { fieldsOf } from "../kernel/fields.js";
 import type { Immutable } from "../kernel/immutable.js";
 import { bytesSchema, incidentSchema } from "../ledger/event.js";
 import { nodeCapacitySchema, peerCapacitySchema } from "../load/capacity-report.js";
@@ -109,6 +110,16 @@ const heartbeat = z.object({
 });
 export const heartbeatFields = heartbeat.shape;
 export type Heartbeat = Immutable<z.output<typeof heartbeat>>;
+
+/** Stands for the process's previous heartbeat, without its statuses and incidents. */
+export interface Renewal extends Pick<Heartbeat, "node" | "incarnation" | "timeMs"> {
+  readonly kind: "renewal";
+}
+
+export function isRenewal(body: unknown): body is Renewal {
+  const { kind, node, incarnation, timeMs = 0 } = fieldsOf(body);
+  return kind === "renewal" && typeof node === "string" && typeof incarnation === "string" && Number.isFinite(timeMs);
+}
 
 const fragmentIds = z.array(count).max(limits.tables * limits.fragmentsPerTable);
 const heartbeatAnswer = z.object({

@@ -4,7 +4,7 @@
 
 import type { NodeCapacity } from "../../../src/load/capacity.js";
 import { type FragmentId, type NodeId, partitionOfFragment } from "../../../src/names/subjects.js";
-import type { Heartbeat, ReplicaStatus } from "../../../src/protocol/control.js";
+import type { Heartbeat, Renewal, ReplicaStatus } from "../../../src/protocol/control.js";
 
 export interface NodeStatus {
   heardAtMs: number;
@@ -24,7 +24,7 @@ export interface FragmentStatus {
 }
 
 export interface Replicas {
-  take(heartbeat: Heartbeat, nowMs: number): void;
+  take(heartbeat: Heartbeat | Renewal, nowMs: number): void;
   nodes(): ReadonlyMap<NodeId, NodeStatus>;
   /** The capacity that the planner uses, in operations per second; undefined until measured or configured. */
   capacityOf(node: NodeId): number | undefined;
@@ -39,7 +39,7 @@ export function createReplicas(holds: (node: NodeId, fragment: FragmentId) => bo
   const nodes = new Map<NodeId, NodeStatus>();
   const incarnations = new Map<NodeId, string>();
 
-  function nodeOf({ node, incarnation }: Heartbeat, nowMs: number): NodeStatus {
+  function nodeOf({ node, incarnation }: Heartbeat | Renewal, nowMs: number): NodeStatus {
     let known = nodes.get(node);
     if (known === undefined || incarnations.get(node) !== incarnation) {
       known = { heardAtMs: nowMs, freeBytes: undefined, leaving: false, power: undefined, statuses: new Map() };
@@ -57,6 +57,7 @@ export function createReplicas(holds: (node: NodeId, fragment: FragmentId) => bo
     take(heartbeat, nowMs) {
       const node = nodeOf(heartbeat, nowMs);
       node.heardAtMs = nowMs;
+      if (heartbeat.kind === "renewal") return;
       node.leaving = heartbeat.leaving;
       if (heartbeat.power !== undefined) node.power = heartbeat.power;
       node.signals = heartbeat.signals;

@@ -7,7 +7,7 @@ import type { Result } from "../../../src/kernel/fault.js";
 import { unpack } from "../../../src/kernel/msgpack.js";
 import { decodeSample, type Sample } from "../../../src/load/sample.js";
 import { subjects } from "../../../src/names/subjects.js";
-import { decodeHeartbeat, type Heartbeat } from "../../../src/protocol/control.js";
+import { decodeHeartbeat, type Heartbeat, isRenewal, type Renewal } from "../../../src/protocol/control.js";
 import type { ForecastNews } from "../../../src/protocol/forecast.js";
 import { decodeNews } from "../../../src/protocol/forecast-codec.js";
 import type { Connection } from "../../runtime/connection.js";
@@ -15,7 +15,7 @@ import type { Connection } from "../../runtime/connection.js";
 export interface Listener {
   sample(sample: Sample): void;
   news(news: ForecastNews): void;
-  heartbeat(heartbeat: Heartbeat): void;
+  heartbeat(heartbeat: Heartbeat | Renewal): void;
   /** The leader of a partition renewed its lease. */
   lease(partition: number): void;
   /** Receives the ledger event when a move starts, advances or ends. */
@@ -45,7 +45,7 @@ export function openSubscriptions(connection: Connection, listener: Listener): S
     const unpacked = unpack(data);
     return unpacked.ok ? decode(unpacked.value) : unpacked;
   }
-  const beat = (msg: Msg): boolean => give(body(msg, decodeHeartbeat), listener.heartbeat);
+  const beat = (msg: Msg): boolean => give(body(msg, heartbeatIn), listener.heartbeat);
 
   const closers = [
     hear(subjects.loads, ({ data }) => give(decodeSample(data), listener.sample)),
@@ -64,6 +64,10 @@ export function openSubscriptions(connection: Connection, listener: Listener): S
       if (!connection.nats.isClosed()) for (const close of closers) close();
     },
   };
+}
+
+function heartbeatIn(given: unknown): Result<Heartbeat | Renewal> {
+  return isRenewal(given) ? { ok: true, value: given } : decodeHeartbeat(given);
 }
 
 function recordIn(given: unknown): Result<Readonly<Record<string, unknown>>> {

@@ -7,7 +7,7 @@ import { limits } from "../../../src/config/limits.js";
 import { unpack } from "../../../src/kernel/msgpack.js";
 import type { NodeCapacity } from "../../../src/load/capacity-report.js";
 import { subjects } from "../../../src/names/subjects.js";
-import { decodeHeartbeat, type Heartbeat } from "../../../src/protocol/control.js";
+import { decodeHeartbeat, type Heartbeat, isRenewal } from "../../../src/protocol/control.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { connectCore } from "../live/nats-admin.js";
 import { namedProcessesOf, processTreeOf, proportionalBytesOf } from "../live/processes.js";
@@ -105,13 +105,14 @@ export class Testbed {
     const callback = (error: Error | null, message: Msg): void => {
       if (error !== null) throw error;
       const body = unpack(message.data);
+      if (body.ok && isRenewal(body.value)) return this.onHeartbeat(body.value);
       const heartbeat = body.ok ? decodeHeartbeat(body.value) : body;
       if (heartbeat.ok) this.onHeartbeat(heartbeat.value);
     };
     for (const subject of [subjects.heartbeats, subjects.heartbeatsTo]) nats.subscribe(subject, { callback });
   }
 
-  private onHeartbeat({ node, power }: Heartbeat): void {
+  private onHeartbeat({ node, power }: Pick<Heartbeat, "node" | "power">): void {
     const nowMs = performance.now();
     this.maxHeartbeatGapMs = Math.max(this.maxHeartbeatGapMs, nowMs - (this.lastHeartbeatMs.get(node) ?? nowMs));
     this.lastHeartbeatMs.set(node, nowMs);

@@ -3,7 +3,8 @@
 
 import assert from "node:assert/strict";
 import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
-import { streams } from "../../../src/names/subjects.js";
+import { streams, subjects } from "../../../src/names/subjects.js";
+import type { HeartbeatAnswer } from "../../../src/protocol/control.js";
 import { createTable, type ScriptedNode, Sim, timing } from "./world.js";
 
 /** Two candidates and nodes n1…n`nodes`, all up, with one table. */
@@ -63,6 +64,39 @@ describe("leader and nodes", () => {
     sim.until("the second is up", () => second.holdsLease());
     const up = events(sim, "nodeUp").at(-1);
     assert.ok(up?.kind === "nodeUp" && up.incarnation === second.incarnation);
+  });
+
+  it("renews only the lease of a live process that has sent this leader a full heartbeat (I7)", () => {
+    const sim = cluster(3);
+    const renew = (id: string, incarnation = node(sim, id).incarnation): number | undefined => {
+      const answers: HeartbeatAnswer[] = [];
+      const body = { kind: "renewal", node: id, incarnation };
+      sim.request(subjects.heartbeat(0), body, (answer) => answers.push(answer as HeartbeatAnswer));
+      sim.until("an answer", () => answers.length > 0);
+      return answers[0]?.leaseMs;
+    };
+    node(sim, "n1").mute = true;
+    sim.pass(1000);
+    assert.equal(renew("n1", "another"), 0);
+    assert.equal(renew("n1"), timing.nodeLeaseMs);
+    assert.ok(sim.until("n1 is down", () => events(sim, "nodeDown").length > 0) >= timing.nodeLeaseMs);
+    assert.equal(renew("n1"), 0);
+    node(sim, "n2").mute = true;
+    sim.kill(sim.elected().at(-1) ?? "");
+    sim.until("a new leader", () => sim.elected().length === 2);
+    sim.pass(50);
+    assert.equal(renew("n2"), 0);
+  });
+
+  it("declares a node of an idle cluster down as soon as its lease has expired", () => {
+    for (const idleMs of [15_000, 15_250, 15_500]) {
+      const sim = cluster(3);
+      for (const one of sim.nodes.values()) one.power = { qps: 0, capacityQps: 1000, basis: "configured" };
+      sim.pass(idleMs);
+      for (const one of sim.nodes.values()) one.mute = true;
+      sim.until("a node is down", () => events(sim, "nodeDown").length > 0);
+      assert.ok(sim.nowMs - node(sim, "n1").leaseUntilMs <= timing.leaseMarginMs + 10);
+    }
   });
 
   for (const seed of [1, 2, 3]) {

@@ -1,0 +1,27 @@
+// Schedules the leader's periodic work. It runs less often in an idle cluster, and always when a node's lease expires.
+
+import type { Effect } from "../../src/kernel/effect.js";
+import { goneAtMs } from "./members.js";
+import type { LeaderState } from "./state.js";
+
+export const tickTimer = "tick";
+export const tickMs = 200;
+const idleTickMs = 800;
+/** How long after the last ledger record a cluster without load counts as idle. */
+const idleAfterMs = 10_000;
+
+export function nextTick(state: LeaderState, nowMs: number): Effect {
+  const periodMs = isIdle(state, nowMs) ? idleTickMs : tickMs;
+  let afterMs = periodMs;
+  for (const { id, state: liveness } of state.tail.view.nodes.values()) {
+    const leftMs = goneAtMs(state, id) - nowMs;
+    if (liveness === "up" && leftMs > 0) afterMs = Math.min(afterMs, Math.ceil(leftMs));
+  }
+  return { kind: "wake", name: tickTimer, afterMs, periodic: afterMs === periodMs };
+}
+
+function isIdle({ tail, sessions, appendedAtMs }: LeaderState, nowMs: number): boolean {
+  if (nowMs - appendedAtMs < idleAfterMs || tail.view.moves.size > 0) return false;
+  for (const [, { power }] of sessions.entries()) if (power?.qps !== 0) return false;
+  return true;
+}
