@@ -3,7 +3,8 @@
 
 import type { Context } from "../../src/kernel/context.js";
 import { type Fault, fault, type Result } from "../../src/kernel/fault.js";
-import type { FragmentOps, Op } from "../../src/query/exec.js";
+import type { FragmentOps, Op, OpResult } from "../../src/query/exec.js";
+import { tenantAt } from "../../src/table/tenant.js";
 import { malformedCredential, restrictOp, validityFault } from "../../src/tenant/access.js";
 import { credentialOf } from "../../src/tenant/credential.js";
 import { noLease } from "../shard/answer.js";
@@ -55,6 +56,26 @@ function restrictorOf(
   if (nowMs >= (state.shared.leaseUntilMs[0] ?? 0)) return denyAll(noLease());
   const invalid = validityFault(credential, view, wallMs);
   return invalid === undefined ? (op) => restrictOp(credential, table, op) : denyAll(invalid);
+}
+
+const changedMeanwhile = fault("UNAVAILABLE", "the table's tenant key changed during the request; try again");
+
+/** A read that has waited, as a watch does, may hold rows that were written after its credential lost access. */
+export function recheckRead(
+  state: NodeState,
+  part: FragmentOps | undefined,
+  result: OpResult,
+  nowMs: number,
+): OpResult {
+  if (part?.credential === undefined || result.op === "write" || result.op === "fault") return result;
+  const credential = credentialOf(part.credential);
+  const view = state.partitions[0]?.tail.view;
+  const invalid = credential && view && validityFault(credential, view, nowMs + state.shared.wallOffsetMs);
+  if (invalid !== undefined) return { op: "fault", fault: invalid };
+  const table = state.shards.get(part.fragment)?.table;
+  if (result.op !== "changes" || table === undefined) return result;
+  const areOwn = result.changes.every(({ position }) => tenantAt(table, position) === credential?.tenant);
+  return areOwn ? result : { op: "fault", fault: changedMeanwhile };
 }
 
 export function deniedResults(id: number, { parts }: Job, denied: Restricted["denied"]): readonly Done[] {

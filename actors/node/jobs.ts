@@ -14,6 +14,7 @@ import type { FragmentOps, Op, OpResult } from "../../src/query/exec.js";
 import { replicaClosed } from "../shard/answer.js";
 import type { Done, Slot } from "../shard/jobs.js";
 import type { Reader } from "../shard/state.js";
+import { recheckRead } from "./credentials.js";
 import type { Counted, Job, NodeState } from "./state.js";
 
 export function holdFor({ opsOfUsers }: NodeState, { user }: Job, count: number): void {
@@ -105,7 +106,7 @@ export function onDone(state: NodeState, done: readonly Done[], nowMs?: number):
     const job = state.jobs.get(slot.job);
     const results = job?.results[slot.part];
     if (job === undefined || results === undefined || results[slot.index] !== undefined) continue;
-    settle(job, slot, result, nowMs);
+    settle(job, slot, recheckRead(state, job.parts[slot.part], result, nowMs ?? job.begunAtMs), nowMs);
     if (job.missing === 0) effects.push(...finish(state, slot.job, job, nowMs));
   }
   return effects;

@@ -79,6 +79,7 @@ describe("tenant credentials", () => {
           [acme, "shared", requestsOn("shared", "acme/1", "acme")[op]],
           ["tenant~damaged", table, own],
         ];
+        if (op === "transact") attempts.push(...attempts.map(([user, , body]) => [user, "_cluster", body] as const));
         if (dataOperations[op].access === "write") attempts.push([userOf({ role: "reader" }), table, own]);
         for (const [at, [user, name, body]] of attempts.entries())
           assert.equal(codeOf(ask(user, name, op, body)), "FORBIDDEN", `attempt ${at} on ${table}`);
@@ -97,8 +98,9 @@ describe("tenant credentials", () => {
   }
 
   it("reject every operation on the cluster except ping", () => {
-    for (const op of operationNames.filter((name) => name !== "ping"))
-      assert.equal(codeOf(ask(acme, "_cluster", op, {})), "FORBIDDEN", op);
+    for (const op of operationNames)
+      for (const user of op === "ping" ? [expired, revoked] : [acme, expired, revoked])
+        assert.equal(codeOf(ask(user, "_cluster", op, {})), "FORBIDDEN", op);
     assert.equal(codeOf(ask(acme, "_transactions", "settle", {})), "UNKNOWN_OPERATION");
   });
 
@@ -200,6 +202,30 @@ describe("tenant credentials", () => {
     }
     const { get, write } = opsOn("rival/1");
     assert.ok(isDenied(execute(acme, get)) && isDenied(execute(acme, write)));
+  });
+
+  it("give a waiting watch no row that is written after it has lost access", () => {
+    const losses = {
+      revoked: () => cluster.admin("revokeTenantCredentials", { tenant: "acme", id: "revoked" }),
+      altered: () => cluster.admin("alterTable", { name: "altered", tenantKey: "partition" }),
+    };
+    for (const [name, lose] of Object.entries(losses)) {
+      cluster.admin("createTable", { name, key, ...layouts.single });
+      const { id: fragment, primary } = cluster.fragment(name);
+      const op = { op: "changes", afterLsn: -1, afterSeq: 0, waitMs: 9000, limit: 10, filter: undefined } as const;
+      const parts = [{ fragment, epoch: 0, ops: [op], credential: userOf({ id: name }) }];
+      const results: (OpResult | undefined)[] = [];
+      ask("client", name, "put", { key: ["acme/1", "before"], doc: {} });
+      cluster.world.network.ask("u0", subjects.exec(primary), encodeExec({ timeLeftMs: 1e4, parts }), 1e4, (reply) => {
+        if (reply.kind === "answer") results.push(must(decodeExecReply(reply.body)).results[0]?.[0]);
+      });
+      cluster.pass(50);
+      lose();
+      assert.equal(results.length, 0, "the watch is waiting");
+      ask("client", name, "put", { key: ["acme/1", "after"], doc: {} });
+      cluster.until("the watch ends", () => results.length > 0);
+      assert.equal(results[0]?.op, "fault", name);
+    }
   });
 
   it("end when the whole tenant is revoked, unless they are issued afterwards", () => {
