@@ -94,6 +94,8 @@ function bytesOf(files: readonly { readonly bytes: number }[]): number {
 
 /** Advances the start of the retention period, and removes what only earlier times need. */
 export function prune(catalog: Catalog): void {
+  // After a long gap, the only copy of a table may be older than the retention period.
+  if (spansWithoutCopy(catalog).some(({ origin }) => origin === "gap")) return;
   const oldestMs = Math.max(catalog.oldestMs, catalog.coveredMs - catalog.retentionMs);
   catalog.oldestMs = oldestMs;
   catalog.settings = inForceFrom(catalog.settings, oldestMs);

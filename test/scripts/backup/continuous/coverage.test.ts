@@ -52,6 +52,17 @@ describe("the coverage of a continuous backup", () => {
     assert.deepEqual(kept, [[1, 2, 3, 4, 5, 6], [3, 4, 5, 6], [3, 4, 5, 6], [5, 6], []]);
   });
 
+  it("keeps the last copy before a gap until the next one is complete, however old it is", () => {
+    const catalog = catalogOf(100);
+    const resumed = span({ origin: "gap", beganMs: 300 });
+    catalog.spans[1] = resumed;
+    prune(catalog);
+    assert.deepEqual([copiesAt(catalog, 300), coverageOf(catalog).coveredUntilMs], [["1.rows"], 300]);
+    resumed.bases.push(base(3, 990));
+    prune(catalog);
+    assert.deepEqual([...fileNames(catalog)], ["3.rows"]);
+  });
+
   it("copies a table again after half the retention period, unless it has not changed", () => {
     const changed = span({ bases: [base(1, 400)], changes: [file(2)] });
     assert.deepEqual(
