@@ -32,7 +32,7 @@ export class Spans {
     for (const [source, definition] of changed) {
       const { definitions } = open.get(source.source) ?? this.begin(source, passMs);
       if (!isSame(definitions.at(-1)?.definition, definition)) definitions.push({ fromMs: passMs, definition });
-      this.described.set(source, summaryOf(source, passMs));
+      if (isCurrent(definition, source)) this.described.set(source, summaryOf(source, passMs));
     }
     const current = new Set(sources.map(({ source }) => source));
     for (const span of open.values()) if (!current.has(span.source)) this.end(span, passMs);
@@ -58,6 +58,17 @@ export class Spans {
 function summaryOf({ info }: Source, passMs: number): string {
   const hasUnique = info?.indexes?.some(({ unique }) => unique !== null) === true;
   return JSON.stringify([{ ...info, fragments: 0, serving: 0 }, hasUnique && Math.floor(passMs / describeEveryMs)]);
+}
+
+/** The list of tables is up to date, but the router that describes one may lag. */
+function isCurrent(definition: Definition, { info }: Source): boolean {
+  if (info === undefined) return true;
+  // A unique index that was refused is listed, but is not part of the definition.
+  const isDefined = (name: string): boolean => definition.indexes?.some((index) => index.name === name) === true;
+  const listed = info.indexes?.filter(({ name, unique }) => unique === null || isDefined(name)) ?? [];
+  const [expected, found] = [listed, definition.indexes ?? []].map((indexes) => indexes.map(({ name }) => name).join());
+  const settings = ["ttlMs", "tenantKey", "replicas"] as const;
+  return expected === found && settings.every((name) => definition[name] === info[name]);
 }
 
 /** Splits and merges alone do not count, because they would add definitions all the time. */
