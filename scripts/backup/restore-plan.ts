@@ -15,7 +15,7 @@ import { type Manifest, refusal } from "./manifest.js";
 import type { QuotaInputs, Usage } from "./quota-plan.js";
 import { onlyTenant, type SavedTable } from "./saved-table.js";
 import { readQuotas } from "./settings.js";
-import { openSnapshot, type SnapshotOptions } from "./snapshot.js";
+import { openSnapshot, type SnapshotOptions, tenantNotFound } from "./snapshot.js";
 import { QuotaTally, type Survey, surveyTable } from "./survey.js";
 import { type TableOptions, tableOptionsOf } from "./table-options.js";
 
@@ -68,6 +68,8 @@ export async function planRestore(client: Client | undefined, selection: Selecti
     });
     tables.push({ ...target, ...survey });
   }
+  if (selection.tenant !== undefined && tables.every(({ rows }) => rows === 0))
+    throw tenantNotFound(selection.folder, selection.tenant, snapshot.atMs);
   const names = new Map(targets.map(({ entry, options }) => [entry.name, options.name]));
   const isWholeBackup = selection.tables === undefined && selection.tenant === undefined;
   const quotas = { saved, inForce: inForce ?? [], names, existing, usage: ofSaved.usage, isWholeBackup };

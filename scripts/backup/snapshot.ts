@@ -1,5 +1,7 @@
 // Opens an ordinary backup, or a continuous one as of some time, for a restore.
 
+import { FaultError } from "../../cluster/client/index.js";
+import { fault } from "../../src/kernel/fault.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { contentsOf, partsOf } from "./contents.js";
 import { readCatalog } from "./continuous/catalog.js";
@@ -28,6 +30,11 @@ export async function openSnapshot({ folder, atMs, tables }: SnapshotOptions, ha
   if (missing !== undefined)
     throw refusal(`${folder} contains no table ${missing}${when}; it contains ${names.join(", ") || "none"}`);
   return { ...whole, tables: whole.tables.filter(({ entry }) => tables?.includes(entry.name) ?? true) };
+}
+
+export function tenantNotFound(folder: string, tenant: string, atMs: number | undefined): FaultError {
+  const when = atMs === undefined ? "" : ` as of ${timeText(atMs)}; name an earlier time with --at`;
+  return new FaultError(fault("NOT_FOUND", `${folder} has no rows of tenant ${tenant}${when}`));
 }
 
 async function ordinarySnapshot(folder: string, atMs: number | undefined): Promise<Snapshot> {

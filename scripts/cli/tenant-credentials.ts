@@ -2,6 +2,7 @@
 
 import { type Command, Option } from "commander";
 import { listArgument } from "./arguments.js";
+import { UsageError } from "./failure.js";
 import { commandOf } from "./operation-command.js";
 import { write, writeJson } from "./output.js";
 import { acting, type CommonOptions, milliseconds, withClient, withCommon } from "./session.js";
@@ -39,6 +40,9 @@ async function grant(tenant: string, options: GrantOptions): Promise<void> {
 
 async function revoke(tenant: string, options: CommonOptions & { readonly id?: string }): Promise<void> {
   const { id } = options;
+  // Credentials are not stored, so the cluster cannot tell that an id was never issued.
+  if (id !== undefined && !/^[0-9a-f]{16}$/.test(id))
+    throw new UsageError("--id must be the 16 hexadecimal digits that tenant grant printed; omit it to revoke all");
   await withClient(options, ({ admin }) =>
     admin.revokeTenantCredentials(id === undefined ? { tenant } : { tenant, id }),
   );

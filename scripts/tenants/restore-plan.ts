@@ -7,11 +7,10 @@ import { fault } from "../../src/kernel/fault.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { pack } from "../../src/kernel/msgpack.js";
 import { keyId } from "../backup/contents.js";
-import { timeText } from "../backup/continuous/coverage.js";
 import { refusal } from "../backup/manifest.js";
 import { onlyTenant, type SavedTable } from "../backup/saved-table.js";
 import { type CurrentQuota, readIndexes, readQuotas } from "../backup/settings.js";
-import { openSnapshot, type SnapshotOptions } from "../backup/snapshot.js";
+import { openSnapshot, type SnapshotOptions, tenantNotFound } from "../backup/snapshot.js";
 import { QuotaTally } from "../backup/survey.js";
 import { withRetries } from "../rows/retry.js";
 import { type CheckedRow, createRowCheck } from "../rows/row-check.js";
@@ -66,10 +65,8 @@ export async function planTenantRestore(client: Client, selection: TenantSelecti
     await checkUniqueIndexes(planning, difference);
     tables.push(difference);
   }
-  if (tables.every(({ added, replaced, kept, expired }) => added.size + replaced.size + kept + expired === 0)) {
-    const when = atMs === undefined ? "" : ` as of ${timeText(atMs)}; name an earlier time with --at`;
-    throw new FaultError(fault("NOT_FOUND", `${selection.folder} has no rows of tenant ${selection.tenant}${when}`));
-  }
+  if (tables.every(({ added, replaced, kept, expired }) => added.size + replaced.size + kept + expired === 0))
+    throw tenantNotFound(selection.folder, selection.tenant, atMs);
   for (const quota of quotas) checkQuota(planning, quota);
   return { atMs, hash, tables, isCharged: planning.after.usage.size > 0, notes };
 }
