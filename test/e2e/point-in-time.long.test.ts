@@ -37,6 +37,7 @@ describe("point-in-time restore", () => {
   const below = (count: number): number => Math.floor(random.next() * count);
   const history: Transfer[][] = Array.from({ length: workers }, () => []);
   const reshapes = { split: 0, merge: 0 };
+  const expiries = new Map<unknown, Date | undefined>();
   let isRunning = true;
   let commands: Commands | undefined;
   after(() => {
@@ -93,7 +94,10 @@ describe("point-in-time restore", () => {
     const contents: Contents = {};
     for (const [name, copy] of names) {
       const rows: Record<string, number> = {};
-      for await (const { key, doc } of db.table<{ n: number }>(copy).scan()) rows[String(key)] = doc.n;
+      for await (const { key, doc, expiresAt } of db.table<{ n: number }>(copy).scan()) {
+        rows[String(key)] = doc.n;
+        assert.deepEqual(expiresAt, expiries.get(key), `seed ${seed}: the expiry time of ${key}`);
+      }
       contents[name] = rows;
     }
     await Promise.all([...names.values()].map((copy) => db.admin.dropTable(copy)));
@@ -142,6 +146,8 @@ describe("point-in-time restore", () => {
     assert.equal((await stop()).code, 0);
     const last = history.flat().filter(({ ttlMs }) => ttlMs <= 1000);
     await until(() => last.every(({ acknowledgedMs, ttlMs }) => acknowledgedMs + ttlMs + 200 < Date.now()), 5000, 50);
+    for await (const { key, expiresAt } of db.table("sessions").scan()) expiries.set(key, expiresAt);
+    assert.ok(last.length > 0 && expiries.size > 0, "some sessions have expired, and some have not");
     const states = new Set<string>();
     for (let count = 0; count < restores; count++) {
       const atMs = fromMs + below(toMs - fromMs);
