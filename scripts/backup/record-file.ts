@@ -153,7 +153,7 @@ export async function* readRecords(
   if (records !== file.records || hash.digest("hex") !== file.sha256) throw damaged(path, "its SHA-256 does not match");
 }
 
-async function* chunksOf(path: string, maxBytes: number): AsyncGenerator<Buffer> {
+export async function* chunksOf(path: string, maxBytes: number): AsyncGenerator<Buffer> {
   const handle = await open(path, "r");
   try {
     for (let left = maxBytes; left > 0; ) {

@@ -54,6 +54,8 @@ const catalog = z.object({
   oldestMs: time,
   /** The files hold every write before this time; 0 at first. */
   coveredMs: time,
+  /** The `coveredUntilMs` of the last report that the cluster has acknowledged. */
+  reportedMs: time.optional(),
   /** Numbers files and sources. */
   nextNumber: z.number(),
   spans: z.array(span),

@@ -9,7 +9,7 @@ import { FaultError } from "../../../cluster/client/index.js";
 import type { JournalTables } from "../../../cluster/client/journal.js";
 import { lockFolder } from "../../../cluster/supervisor/lock.js";
 import { fault } from "../../../src/kernel/fault.js";
-import { damaged, refusal } from "../manifest.js";
+import { damaged, type FileEntry, refusal } from "../manifest.js";
 import {
   type Catalog,
   catalogName,
@@ -30,6 +30,7 @@ export interface FolderOptions {
 }
 
 export const defaultRetentionMs = 7 * 86_400_000;
+export const useNewFolder = "continue in a new folder";
 const maxNameLength = 256;
 
 /** Returns a function that releases the lock. */
@@ -72,17 +73,21 @@ export async function openCatalog(options: FolderOptions, cluster: JournalTables
   return catalog;
 }
 
-/** Detects missing and truncated files. A restore also verifies their contents. */
-async function checkSizes(folder: string, { spans, settings }: Catalog): Promise<void> {
-  const files = spans.flatMap(({ bases, changes }) => [
-    ...bases.flatMap((base) => base.files.map(({ name, bytes }) => ({ name: join(base.folder ?? "", name), bytes }))),
+/** The files of rows and changes, with their paths in the folder as names. */
+export function recordFiles({ spans }: Catalog): FileEntry[] {
+  return spans.flatMap(({ bases, changes }) => [
+    ...bases.flatMap(({ folder, files }) => files.map((file) => ({ ...file, name: join(folder ?? "", file.name) }))),
     ...changes,
   ]);
-  for (const { name, bytes } of [...files, ...settings.map((file) => ({ ...file, bytes: 1 }))]) {
+}
+
+/** Throws if a file is missing or truncated. */
+export async function checkSizes(folder: string, catalog: Catalog): Promise<void> {
+  for (const { name, bytes } of [...recordFiles(catalog), ...catalog.settings.map((file) => ({ ...file, bytes: 1 }))]) {
     const path = join(folder, name);
     const size = (await stat(path).catch(() => undefined))?.size;
     if (size === undefined || size < bytes)
-      throw damaged(path, size === undefined ? "it is missing" : "it is truncated", "continue in a new folder");
+      throw damaged(path, size === undefined ? "it is missing" : "it is truncated", useNewFolder);
   }
 }
 
@@ -93,6 +98,7 @@ export async function removeFiles(folder: string, names: readonly string[]): Pro
 /** Explains an error of the file system, and returns any other unchanged. */
 export function explainWriteError(error: unknown, folder: string): unknown {
   if (!(error instanceof Error && "syscall" in error && "code" in error)) return error;
+  if (error.code === "ENOENT") return damaged(folder, `a file is missing (${error.message})`, useNewFolder);
   const isFull = ["ENOSPC", "EDQUOT"].includes(String(error.code));
   const why = isFull
     ? `the disk of ${folder} is full: free some space`

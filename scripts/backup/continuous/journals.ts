@@ -7,6 +7,7 @@ import type { JournalTable } from "../../../cluster/client/journal.js";
 import { decodeJournalPage } from "../../../src/fragment/journal.js";
 import type { Catalog, JournalPosition, Span } from "./catalog.js";
 import type { CommitOrder } from "./commit-order.js";
+import { isRolledBack } from "./rollback.js";
 
 export interface Source extends JournalPosition {
   readonly origin: Span["origin"];
@@ -25,6 +26,8 @@ export class Journals {
   readonly sources: Map<number, Source>;
   /** The most records that one fragment contributed to the last pass. */
   busiest = 0;
+  /** Set from the detection of a rollback until a checkpoint has stored the resulting gap. */
+  hasUnsavedRollback = false;
   private readonly records = new Map<number, number>();
 
   constructor(
@@ -55,6 +58,7 @@ export class Journals {
       const errors = await this.readAll(unread(), endsMs, signal);
       listedMs = Date.now();
       await this.list();
+      await this.checkRollback();
       for (const [{ source }, error] of errors) if (this.sources.has(source)) throw error;
     } while (unread().length > 0);
     this.busiest = [...this.records.values()].reduce((most, count) => Math.max(most, count), 0);
@@ -89,7 +93,7 @@ export class Journals {
       if (!this.sources.has(source.source)) break;
       const timeMs = this.receive(source, reply.pages);
       source.cursor = reply.cursor;
-      if (this.order.size > maxPending) this.restartAll();
+      if (this.order.size > maxPending) this.restartAll("the backup was too far behind");
       else if (!reply.more) return timeMs;
       else if (reply.cursor === from)
         throw new FaultError({ code: "UNAVAILABLE", message: `a fragment of ${table} has no working primary` });
@@ -129,6 +133,12 @@ export class Journals {
     for (const info of listed.values()) this.begin({ ...info, info }, origin);
   }
 
+  private async checkRollback(): Promise<void> {
+    if (this.hasUnsavedRollback || !(await isRolledBack(this.client, this.catalog))) return;
+    this.hasUnsavedRollback = true;
+    this.restartAll("the cluster was rolled back, or was told to forget this backup");
+  }
+
   private begin(
     { name, id, valuesOf, info }: Pick<Source, "name" | "id" | "valuesOf" | "info">,
     origin: Span["origin"],
@@ -154,9 +164,9 @@ export class Journals {
     }
   }
 
-  private restartAll(): void {
+  private restartAll(why: string): void {
     this.order.clear();
-    for (const source of [...this.sources.values()]) this.restart(source, "the backup was too far behind");
+    for (const source of [...this.sources.values()]) this.restart(source, why);
   }
 }
 

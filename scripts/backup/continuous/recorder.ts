@@ -78,13 +78,22 @@ export class Recorder {
     catalog.pending = Buffer.from(pack(this.order.save())).toString("base64");
     const before = fileNames(catalog);
     prune(catalog);
-    await writeCatalog(folder, catalog);
+    await this.saveCatalog();
     this.coverage = coverageOf(catalog);
     const kept = fileNames(catalog);
     await removeFiles(
       folder,
       [...before].filter((name) => !kept.has(name)),
     );
+  }
+
+  /** Reports resume only once the gap of a rollback is on disk, because they remove the evidence for it. */
+  private async saveCatalog(): Promise<void> {
+    const { folder, catalog } = this.options;
+    if (!this.journals.hasUnsavedRollback) return writeCatalog(folder, catalog);
+    await writeCatalog(folder, { ...catalog, reportedMs: undefined });
+    catalog.reportedMs = undefined;
+    this.journals.hasUnsavedRollback = false;
   }
 
   private async append(writes: readonly TimedWrite[]): Promise<void> {

@@ -6,6 +6,7 @@ import { type Client, FaultError } from "../../../cluster/client/index.js";
 import { settingsOf } from "../take.js";
 import type { Catalog, Settings } from "./catalog.js";
 import type { Recorder } from "./recorder.js";
+import { isRolledBack } from "./rollback.js";
 
 const reportEveryMs = 10_000;
 /** A new gap or problem is reported after at most this long. */
@@ -15,6 +16,7 @@ const deadlineMs = 3000;
 export class Reporter {
   /** What keeps the journals from being read. */
   problem: string | undefined;
+  private damage: string | undefined;
   private refusal: string | undefined;
 
   constructor(
@@ -24,12 +26,21 @@ export class Reporter {
     private readonly warn: (text: string) => void,
   ) {}
 
+  private get worstProblem(): string | undefined {
+    return this.damage ?? this.problem ?? this.recorder.bases.problem;
+  }
+
+  setDamage(damage: string | undefined): void {
+    if (damage !== undefined && damage !== this.damage) this.warn(damage);
+    this.damage = damage;
+  }
+
   async reportRepeatedly(signal: AbortSignal): Promise<void> {
     let last = { atMs: Number.NEGATIVE_INFINITY, state: "" };
     while (await pause(checkEveryMs, signal)) {
       const { gaps, coveredUntilMs } = this.recorder.coverage;
       const isBehind = coveredUntilMs < this.catalog.coveredMs - reportEveryMs;
-      const state = [gaps.length, isBehind, (this.problem ?? this.recorder.bases.problem) === undefined].join();
+      const state = [gaps.length, isBehind, this.worstProblem === undefined].join();
       if (state === last.state && performance.now() < last.atMs + reportEveryMs) continue;
       if (await this.report()) last = { atMs: performance.now(), state };
     }
@@ -37,16 +48,18 @@ export class Reporter {
 
   /** Returns whether the cluster has stored the report. */
   async report(): Promise<boolean> {
-    const { coverage, bases } = this.recorder;
-    const problem = this.problem ?? bases.problem;
+    const { coverage } = this.recorder;
+    const problem = this.worstProblem;
     if (coverage.coveredUntilMs === 0) return false;
     try {
+      if (await isRolledBack(this.client, this.catalog)) return false;
       await this.client.admin.reportBackup({
         name: this.catalog.name,
         ...coverage,
         ...(problem && { problem }),
         deadlineMs,
       });
+      this.catalog.reportedMs = coverage.coveredUntilMs;
       return true;
     } catch (error) {
       if (!(error instanceof FaultError)) throw error;

@@ -11,9 +11,10 @@ import { type Coverage, spansWithoutCopy } from "./coverage.js";
 import { explainWriteError, type FolderOptions, lockBackup, openCatalog } from "./folder.js";
 import { Recorder } from "./recorder.js";
 import { pause, Reporter } from "./reporter.js";
+import { Scrubber } from "./scrubber.js";
 
 export interface ContinuousOptions extends FolderOptions {
-  /** Limits the copies of tables. Changes are read as fast as they arrive. */
+  /** Limits the copies of tables and the verification of files. Changes are read as fast as they arrive. */
   readonly rateBytes: number;
   /** Ends the backup, once it covers the writes that were acknowledged before. */
   readonly signal: AbortSignal;
@@ -69,6 +70,7 @@ async function record(client: Client, options: ContinuousOptions, cluster: Journ
   const ending = new AbortController();
   const reporting = reporter.reportRepeatedly(ending.signal);
   void reporter.watchSettings(settings, ending.signal);
+  void new Scrubber(folder, options.rateBytes, ending.signal).run((damage) => reporter.setDamage(damage));
   const loop = new Loop(recorder, reporter, options, catalog);
   try {
     await loop.follow();

@@ -207,7 +207,34 @@ describe("continuous backup and tenants", function () {
     await commands.json(...fromOrdinary, "--yes");
     assert.deepEqual(await everything(), original);
     assert.equal((await users.get("acme2/1"))?.version, version);
+    const misspelt = { tables: ["users"], tenant: "acne" };
+    await assert.rejects(restore(db, folder, { users: "one" }, misspelt), /no rows of tenant acne/);
     await restore(db, folder, { users: "one" }, { tables: ["users"], tenant: "acme2", atMs: Date.parse(at) });
     assert.deepEqual((await docsOf("one")).map(({ mail }) => mail).sort(), ["1@acme2", "2@acme2"]);
+  });
+
+  it("does not claim to have revoked something that is no credential id", async () => {
+    await fails(/--id must be/, "tenant", "revoke", "acme", "--id", "acme.json");
+    const { id } = await db.admin.addTenantCredential({ tenant: "acme" });
+    assert.equal((await commands.json("tenant", "revoke", "acme", "--id", id)).revoked, id);
+  });
+
+  it("reports files that were damaged while it was stopped or running", async () => {
+    await create("archive");
+    await db.table("archive").put("k", { text: "never changed again" });
+    const start = (name: string) => commands.backUp(join(root, name), "--tables", "archive");
+    async function copyIn(name: string): Promise<string> {
+      const base = (await readCatalog(join(root, name)))?.spans[0]?.bases[0];
+      assert.ok(base?.folder && base.files[0]);
+      return join(root, name, base.folder, base.files[0].name);
+    }
+    const [stop] = await Promise.all([start("overwritten"), start("removed")]);
+    await rm(await copyIn("removed"));
+    await stop();
+    const path = await copyIn("overwritten");
+    await writeFile(path, (await readFile(path)).fill(33, 20, 21));
+    await start("overwritten");
+    const reports = async () => (await db.cluster.backups()).filter(({ problem }) => problem?.includes("is damaged"));
+    assert.ok(await until(async () => (await reports()).length === 2, 60_000, 200));
   });
 });

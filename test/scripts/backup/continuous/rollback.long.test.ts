@@ -1,0 +1,54 @@
+// A continuous backup whose cluster is replaced by an earlier copy of its data folder.
+
+import assert from "node:assert/strict";
+import { cp } from "node:fs/promises";
+import { join } from "node:path";
+import { until } from "../../../../cluster/nats-server/until.js";
+import { GuardedCluster } from "../../../e2e/guarded-cluster.js";
+import { hangMs } from "../../../hang.js";
+import { restore, rowsOf } from "../support.js";
+import { Commands, moment } from "./support.js";
+
+describe("a continuous backup of a cluster that was rolled back", () => {
+  const bench = new GuardedCluster();
+  let commands: Commands | undefined;
+  after(() => {
+    commands?.close();
+    return bench.close();
+  });
+
+  it("restores the states before and after the rollback, and never a mixture", async function () {
+    this.timeout(180_000);
+    await bench.begin({ nodes: 1, forecasters: 0 });
+    const root = await bench.folder();
+    const [folder, copy] = [join(root, "backup"), join(root, "copy")];
+    await bench.client.admin.createTable({ name: "notes", fragments: 1 });
+    await bench.cluster.stop();
+    await cp(bench.cluster.dataDir, copy, { recursive: true });
+
+    async function backUp() {
+      const startMs = Date.now();
+      commands = new Commands(bench.cluster.natsUrl);
+      const stop = await commands.backUp(folder);
+      const hasReported = async () => (await bench.client.cluster.backups()).some((one) => one.reportedAtMs > startMs);
+      assert.ok(await until(hasReported, hangMs, 100));
+      const state = { rows: await rowsOf(bench.client, "notes"), atMs: await moment() };
+      assert.equal((await stop()).code, 0);
+      return state;
+    }
+
+    await bench.restart();
+    await bench.client.table("notes").put("undone", {});
+    const before = await backUp();
+    await bench.restart({ dataDir: copy });
+    // Both the log and the ledger grow beyond the backup's positions, which therefore look valid.
+    for (let n = 0; n < 10; n++) {
+      await bench.client.table("notes").put(`new${n}`, {});
+      await bench.client.admin.setQuota({ group: "other", perSecond: 100 + n });
+    }
+    for (const [name, { rows, atMs }] of Object.entries({ before, after: await backUp() })) {
+      await restore(bench.client, folder, { notes: name }, { tables: ["notes"], atMs });
+      assert.deepEqual(await rowsOf(bench.client, name), rows, name);
+    }
+  });
+});
