@@ -32,6 +32,7 @@ await db.admin.alterTable({ name: "tickets", ttlMs: 365 * 86_400_000 });
 const history = await mkdtemp(join(tmpdir(), "tickets-"));
 const options = ["backup", "--continuous", "--out", history, "--tables", "members,tickets"];
 const backup = spawn(process.execPath, [program, ...options], { env, stdio: ["ignore", "pipe", "ignore"] });
+process.once("exit", () => backup.kill());
 await once(backup.stdout, "data");
 
 const login = await db.admin.addTenantCredential({ tenant: "acme" });
