@@ -109,7 +109,8 @@ export class Reservations {
       }
       passed.push(other);
     }
-    for (const other of passed) other[ageOf(other.id) === age ? "hasWritten" : "isBroken"] = true;
+    // A caller can give several transactions the same age, so only the owner's exact id leaves a reservation intact.
+    for (const other of passed) other[other.id === writer ? "hasWritten" : "isBroken"] = true;
     return undefined;
   }
 

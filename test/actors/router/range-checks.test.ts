@@ -72,6 +72,14 @@ describe("range conditions and reservations", () => {
     assert.deepEqual([codes.filter((code) => code !== "CONFLICT"), prepared.size], [[undefined], 1]);
   });
 
+  it("commits one of two rivals that send the same reservation", () => {
+    const { reservation } = cluster.ok(table, "reserve", { ranges: [{}] });
+    const check = { table, op: "checkRange", rows: cluster.ok(table, "scan", {}).rows };
+    const replies = ["c", "x"].map((key) => transact({ ops: [check, put(key)], reservation }));
+    assert.deepEqual(replies.map((reply) => faultIn(reply())?.code).sort(), ["CONFLICT", undefined]);
+    assert.deepEqual(written().sort(), [false, true]);
+  });
+
   it("delays matching plain writes between the check and the commit, but no others", () => {
     stallAt("prepare");
     const reply = transact(scanAndWrite({ filter: { open: true } }));
