@@ -28,6 +28,7 @@ export class Attempt {
   private readonly buffered: Write[] = [];
   private readonly gets = new Map<string, Promise<Row<Fields> | null>>();
   private readonly started: Promise<unknown>[] = [];
+  private readonly deferred: (() => Promise<unknown> | undefined)[] = [];
   /** The error from an invalid write. It is thrown at commit, because callers need not await their writes. */
   private invalid: unknown;
   private isClosed = false;
@@ -57,9 +58,13 @@ export class Attempt {
     return () => this.readPages(table, checkOptions(name, options, optionRules.scan), writes);
   }
 
+  /** Completes a read that the function may return without having awaited it. */
+  beforeCommit(read: () => Promise<unknown> | undefined): void {
+    this.deferred.push(read);
+  }
+
   write(table: string, given: BatchStep<object>, terms: StepTerms): void {
-    if (this.isClosed)
-      throw new FaultError(fault("NOT_POSSIBLE", "this transaction has ended; await all work inside its function"));
+    this.checkOpen();
     try {
       const { ifVersion, ...rest } = checkOptions(given.op, terms, optionRules.step);
       // Nobody else can change a row after the function has written it.
@@ -106,6 +111,7 @@ export class Attempt {
 
   /** Commits the writes. Returns a conflict, having written nothing, if anything that was read has changed. */
   async commit(): Promise<Conflict | undefined> {
+    await Promise.allSettled(this.deferred.map((read) => read()));
     // A failed get prevents a commit, even if the function caught its error.
     await Promise.all([...(this.writes ? this.gets.values() : []), ...this.started]);
     this.isClosed = true;
@@ -139,6 +145,19 @@ export class Attempt {
     });
   }
 
+  private checkOpen(): void {
+    if (this.isClosed)
+      throw new FaultError(fault("NOT_POSSIBLE", "this transaction has ended; await all work inside its function"));
+  }
+
+  /** A reply after the commit began would not be validated, and could show the function's writes applied twice. */
+  private async query(table: string, op: "scan" | "preview", body: Fields): Promise<Fields> {
+    this.checkOpen();
+    const reply = await this.call(subjects.query(table, op), { ...body, deadlineMs: this.leftMs() });
+    this.checkOpen();
+    return reply;
+  }
+
   private writesOf(table: string, key: Key): readonly Write[] {
     if (this.buffered.length === 0) return [];
     const row = `${table} ${looseKeyText(key)}`;
@@ -168,6 +187,7 @@ export class Attempt {
     { level: _level, maxStaleMs: _stale, maxRows, ...options }: PageOptions,
     writes: readonly Write[],
   ): AsyncGenerator<Page<Fields>, void, undefined> {
+    this.checkOpen();
     await this.priority?.reserve([{ table, range: rangeOf(options), exclusive: false }]);
     const range = await this.track(this.reads.openRange(table, options));
     for (let { cursor } = options, rowsLeft = maxRows; ; ) {
@@ -183,9 +203,7 @@ export class Attempt {
   private async readPage(range: RangeRead, scan: Fields, writes: readonly Write[]): Promise<Page<Fields>> {
     const { table } = range;
     const reply =
-      writes.length === 0
-        ? await this.call(subjects.query(table, "scan"), { ...scan, deadlineMs: this.leftMs() })
-        : await this.preview(table, writes, { scan });
+      writes.length === 0 ? await this.query(table, "scan", scan) : await this.preview(table, writes, { scan });
     const { rows, cursor, scanned = rows, more = cursor !== null } = reply;
     range.add(snapshot((scanned as RowVersion[]).map(({ key, version }) => ({ key, version }))), more === true);
     if (!this.reads.ranges.includes(range)) this.reads.ranges.push(range);
@@ -198,7 +216,7 @@ export class Attempt {
       "transact",
       writes.map(({ step }) => step),
     );
-    const reply = await this.call(subjects.query(table, "preview"), { ops, ...read, deadlineMs: this.leftMs() });
+    const reply = await this.query(table, "preview", { ops, ...read });
     for (const row of reply.read as readonly RowVersion[]) this.reads.addRow({ table, ...row });
     if (reply.error !== undefined) throw new FaultError(reply.error as Fault);
     return reply;

@@ -43,13 +43,16 @@ export class TransactionTable<Doc extends object = Fields> {
 
   /** Reads a range. The commit checks that no row was added, changed or removed in the part that was read. */
   scan(range: ScanOptions = {}): TransactionScan<Doc> {
-    return new LazyScan(this.attempt.pages("scan", this.name, range) as () => AsyncIterable<Page<Doc>>);
+    const scan = new LazyScan(this.attempt.pages("scan", this.name, range) as () => AsyncIterable<Page<Doc>>);
+    this.attempt.beforeCommit(() => scan.complete());
+    return scan;
   }
 
   /** Reads one page of a range. The commit checks that the page is still the same. */
   async page(options: PageOptions = {}): Promise<Page<Doc>> {
-    const { value } = await this.attempt.pages("page", this.name, options)().next();
-    return value as Page<Doc>;
+    const first = this.attempt.pages("page", this.name, options)().next();
+    this.attempt.beforeCommit(() => first);
+    return (await first).value as Page<Doc>;
   }
 
   /** Inserts or replaces a row. */
@@ -82,11 +85,18 @@ export class TransactionTable<Doc extends object = Fields> {
 class LazyScan<Doc> implements TransactionScan<Doc> {
   readonly [Symbol.toStringTag] = "Promise";
   private all: Promise<readonly Row<Doc>[]> | undefined;
+  private isIterated = false;
 
   constructor(private readonly pages: () => AsyncIterable<Page<Doc>>) {}
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Row<Doc>, void, undefined> {
+    this.isIterated = true;
     for await (const { rows } of this.pages()) yield* rows;
+  }
+
+  /** Reads all rows, as a promise would have, unless the scan was only iterated. */
+  complete(): Promise<unknown> | undefined {
+    return this.isIterated ? this.all : this.rows();
   }
 
   // biome-ignore lint/suspicious/noThenProperty: the scan is meant to be awaited.
