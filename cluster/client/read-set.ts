@@ -92,10 +92,16 @@ export class ReadSet {
       const expected = isListed ? { rows: seen } : { digest: new RowsDigest().add(seen).text };
       return { table, op: checkRangeOp, ...query, ...expected, more: hasMore };
     });
+    const unscanned = this.rows.filter((row) => !this.isScanned(row));
     return [
       ...ranges,
-      ...this.rows.map(({ table, key, version }) => ({ table, op: "check", key, ifVersion: version })),
+      ...unscanned.map(({ table, key, version }) => ({ table, op: "check", key, ifVersion: version })),
     ];
+  }
+
+  /** Whether the condition of a range already requires this version of the row. */
+  private isScanned(row: RowRead): boolean {
+    return this.ranges.some(({ table, rows }) => table === row.table && rows.has(stampOf(row)));
   }
 
   /** Undefined if the reads form a consistent snapshot. A read of a single row always does. */
