@@ -4,15 +4,19 @@
 
 import { fail, ok, type Result } from "../kernel/fault.js";
 import { type Fields, fieldsOf } from "../kernel/fields.js";
+import { pack } from "../kernel/msgpack.js";
 import type { KeyType, TableDef } from "../table/table.js";
 import { separatorOf } from "../table/tenant.js";
 import type { Target } from "./decode-parts.js";
 import { decodeTransactionStep } from "./decode-write.js";
-import type { WriteStep } from "./query.js";
+import { decodeFilter, encodeFilter } from "./filter.js";
+import { pathText, valueAt } from "./path.js";
+import type { Document, FieldPath, WriteStep } from "./query.js";
 import { decodeScanBody, orderedRangeShape } from "./range-check.js";
 import { readFields, shapes } from "./request.js";
 
 const utf8 = new TextEncoder();
+const maxOrderValueBytes = 1024;
 
 export const updateFirstShape = orderedRangeShape.extend({
   ...shapes.update.pick({ patch: true, ttlMs: true, expiresAt: true, requestId: true, deadlineMs: true }).shape,
@@ -22,6 +26,7 @@ export const updateFirstShape = orderedRangeShape.extend({
 export interface UpdateFirst {
   /** The body of the scan for candidates, without a limit. */
   readonly scan: Fields;
+  readonly orderField: FieldPath | undefined;
   /** The write, at the position of the anchor. Its condition is the filter. */
   readonly write: WriteStep;
   readonly anchor: WriteStep;
@@ -53,7 +58,25 @@ export function decodeUpdateFirst(body: unknown, target: Target, defaults: Updat
   const write = decodeTransactionStep({ ...action, key: anchor.value.key, if: condition, ttlMs, expiresAt }, target);
   if (!write.ok) return write;
   const mayBeRetry = givenId !== undefined;
-  return ok({ scan, write: write.value, anchor: anchor.value.step, requestId, mayBeRetry, deadlineMs });
+  const orderField = query.value.order?.field;
+  return ok({ scan, orderField, write: write.value, anchor: anchor.value.step, requestId, mayBeRetry, deadlineMs });
+}
+
+/**
+ * The conditions under which a scanned row still matches and has the same place in the order. Its version serves only
+ * if the value does not fit into a filter, because a row with frequent unrelated writes would never be chosen.
+ */
+export function candidateConditions(
+  { write: { condition }, orderField }: UpdateFirst,
+  { version, doc }: { readonly version: number; readonly doc: Document },
+): Pick<WriteStep, "condition" | "ifVersion"> {
+  const matching = condition === undefined ? {} : { condition };
+  if (orderField === undefined) return matching;
+  const value = valueAt(doc, orderField);
+  const inPlace = { [pathText(orderField)]: value === undefined ? { exists: false } : { eq: value } };
+  const both = decodeFilter({ $and: [inPlace, condition === undefined ? {} : encodeFilter(condition)] });
+  const fits = both.ok && pack(value ?? null).length <= maxOrderValueBytes;
+  return fits ? { condition: both.value } : { ...matching, ifVersion: version };
 }
 
 /** The anchor is near the range, so that it belongs to the same tenant and usually to the same fragment. */

@@ -1,8 +1,8 @@
 // Updates the first matching row of a range that no other transaction is writing, like SKIP LOCKED in SQL.
 //   1. A strong scan finds candidates.
 //   2. Their primaries hand out the first free one, so that concurrent requests choose different rows.
-//   3. A transaction writes that row if it still matches, and remembers the request id at the anchor
-//      (`src/query/update-first.ts`). Only this step matters for correctness.
+//   3. A transaction writes that row if it still matches and has the same order value, and remembers the request id at
+//      the anchor (`src/query/update-first.ts`). Only this step matters for correctness.
 // The reply is null only after a scan that found no matching row at all.
 
 import { receiptsFor } from "../../../src/fragment/receipts.js";
@@ -11,6 +11,8 @@ import { type Bytes, byteText, emptyBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effects, none } from "../../../src/kernel/effect.js";
 import { type Fault, fault } from "../../../src/kernel/fault.js";
+import { pack } from "../../../src/kernel/msgpack.js";
+import { pathText } from "../../../src/query/path.js";
 import {
   type IdempotencyKey,
   newTransactionId,
@@ -19,7 +21,7 @@ import {
   type TransactionId,
 } from "../../../src/query/phase.js";
 import type { WriteStep } from "../../../src/query/query.js";
-import { decodeUpdateFirst, type UpdateFirst } from "../../../src/query/update-first.js";
+import { candidateConditions, decodeUpdateFirst, type UpdateFirst } from "../../../src/query/update-first.js";
 import type { Position } from "../../../src/table/table.js";
 import { credentialOf } from "../../../src/tenant/credential.js";
 import type { Located } from "../locations.js";
@@ -34,12 +36,14 @@ import { readStored } from "./read-rows.js";
 import { recall } from "./recall.js";
 import type { TransactionSpec } from "./request.js";
 import { namedRow } from "./row-faults.js";
-import { keysOnly, type ScannedPage, scanPage } from "./scan-page.js";
+import { keysOnly, type ScannedPage, type ScannedRow, scanPage } from "./scan-page.js";
 import { whenUpgraded } from "./upgraded.js";
 
 /** The first page is small, because a scan examines rows until it is full. Each further page is larger. */
 const firstPageRows = 8;
 const maxPageRows = 256;
+/** Each offered candidate carries the filter, so a large filter allows only a few at a time. */
+const offeredFilterBytes = 32 * 1024;
 
 const notRemembered = fault("INTERNAL", "the result of the update is no longer remembered");
 
@@ -86,7 +90,8 @@ class Search {
 
   private scan(cursor: string | null, limit: number, context: Context): Effects {
     const { pending, table, request } = this;
-    const body = { ...request.scan, cursor, limit, fields: keysOnly };
+    const fields = request.orderField === undefined ? keysOnly : [pathText(request.orderField)];
+    const body = { ...request.scan, cursor, limit, fields };
     return scanPage(this.transactions, { pending, table, body, isOnly: true }, context, (page, later) =>
       page.ok ? this.pick(page.value, 0, later) : this.fail(page.fault),
     );
@@ -95,20 +100,25 @@ class Search {
   /** Offers the candidates from index `first` on, as far as they share a fragment. */
   private pick(page: ScannedPage, first: number, context: Context): Effects {
     const { table, request, id } = this;
-    const rest = page.rows.slice(first).map(({ position }) => position);
-    this.skipped ??= rest[0];
+    const maxOffered = Math.ceil(offeredFilterBytes / pack(request.write.condition ?? null).length);
+    const rest = page.rows.slice(first, first + maxOffered);
+    this.skipped ??= rest[0]?.position;
     if (rest.length === 0)
       return page.cursor === null
         ? this.onExhausted(context)
         : this.scan(page.cursor, Math.min(maxPageRows, 4 * Math.max(page.rows.length, firstPageRows)), context);
-    const fragments = rest.map((position) => this.transactions.services.locations.fragmentAt(table, position)?.id);
+    const fragments = rest.map(({ position }) => this.transactions.services.locations.fragmentAt(table, position)?.id);
     const other = fragments.findIndex((fragment) => fragment !== fragments[0]);
-    const { condition } = request.write;
     const steps = (other < 0 ? rest : rest.slice(0, other)).map(
-      (position): WriteStep => ({ act: "check", position, document: emptyBytes, ...(condition && { condition }) }),
+      ({ position, row }): WriteStep => ({
+        act: "check",
+        position,
+        document: emptyBytes,
+        ...candidateConditions(request, row),
+      }),
     );
     return this.ask(steps, { kind: "pick", id }, context, ([index = -1], _documents, later) => {
-      const chosen = steps[index]?.position;
+      const chosen = rest[index];
       return chosen === undefined ? this.pick(page, first + steps.length, later) : this.update(chosen, later);
     });
   }
@@ -123,11 +133,12 @@ class Search {
     return request.mayBeRetry ? this.repeatReply(replyNone, context) : replyNone();
   }
 
-  private update(chosen: Position, context: Context): Effects {
+  private update({ position: chosen, row }: ScannedRow, context: Context): Effects {
     const { transactions, pending, table, request } = this;
+    const write = { ...request.write, ...candidateConditions(request, row), position: chosen };
     const spec: TransactionSpec = {
       ...{ pending, maintenance: createMaintenance(), once: { ...this.once, chosen }, age: this.id, anchor: 1 },
-      steps: [{ ...request.write, position: chosen }, request.anchor].map((step) => ({ table, step })),
+      steps: [write, request.anchor].map((step) => ({ table, step })),
       receipts: this.receiptsOf(chosen),
       committed: ({ isRepeat, documents }, later) => {
         pending.inDoubt = true;
@@ -218,7 +229,7 @@ class Search {
 /** The empty msgpack map. */
 const noFields = Uint8Array.of(0x80);
 
-/** Whether the row was deleted or no longer matches the filter. A counter's bound also fails with CONFLICT. */
+/** Whether the row was deleted or no longer meets its conditions. A counter's bound also fails with CONFLICT. */
 function isNoMatch({ code, detail }: Fault): boolean {
-  return code === "NOT_FOUND" || (code === "CONFLICT" && detail?.found !== undefined);
+  return code === "NOT_FOUND" || (code === "CONFLICT" && (detail?.found ?? detail?.asked) !== undefined);
 }

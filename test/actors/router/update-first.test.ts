@@ -55,6 +55,26 @@ describe("updateFirst", () => {
     assert.equal(taken().length, 1);
   });
 
+  for (const [kind, rank] of [
+    ["pick", 1],
+    ["prepare", undefined],
+    ["prepare", "a".repeat(2000)],
+  ] as const)
+    it(`passes over a row whose ${typeof rank} order value changes before the ${kind} phase`, () => {
+      createQueue();
+      if (rank !== undefined)
+        cluster.ok(table, "batch", { ops: keys.map((key) => ({ op: "update", key, patch: { rank } })) });
+      cluster.loses = (phase) => phase.kind === kind;
+      const reply = take({ orderBy: { field: "rank" } });
+      cluster.pass(50);
+      assert.ok(cluster.lost > 0, "no message was lost");
+      cluster.ok(table, "update", { key: "a", patch: { rank: "z" } });
+      if (rank === undefined) cluster.ok(table, "update", { key: "b", patch: { rank: "y" } });
+      cluster.ok(table, "update", { key: "b", patch: { unrelated: true } });
+      cluster.loses = () => false;
+      assert.deepEqual([keyIn(reply()), taken()], ["b", ["b"]]);
+    });
+
   for (const kind of ["prepare", "end", "result"])
     it(`takes one row if the router fails at the ${kind} phase and the fragment is then split`, () => {
       const [, right] = createQueue();
