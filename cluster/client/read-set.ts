@@ -33,6 +33,8 @@ export interface Conflict {
 }
 
 type Check = Promise<Conflict | undefined>;
+/** `until`: the cursor after the last row that was read, if the scan has more rows. */
+type PhantomCheck = (until?: string | null) => Check;
 
 /** The part of a scan that the function has received so far. */
 export class RangeRead {
@@ -44,7 +46,7 @@ export class RangeRead {
     readonly table: string,
     /** The options that select and order the rows. */
     readonly query: PageOptions,
-    readonly findPhantom: () => Check,
+    readonly findPhantom: PhantomCheck,
   ) {}
 
   add(rows: readonly RowVersion[], hasMore: boolean): void {
@@ -79,9 +81,8 @@ export class ReadSet {
   /** Call before the first page is read, and add the result to `ranges` afterwards. */
   async openRange(table: string, options: PageOptions): Promise<RangeRead> {
     const { reverse, orderBy, cursor } = options;
-    const range = rangeOf(options);
-    const query = { ...range, ...withoutUndefined({ reverse, orderBy, cursor }) };
-    return new RangeRead(table, query, await this.watch(table, range));
+    const query = { ...rangeOf(options), ...withoutUndefined({ reverse, orderBy, cursor }) };
+    return new RangeRead(table, query, await this.watch(table, query));
   }
 
   /** The operations with which a commit checks the reads. */
@@ -130,12 +131,12 @@ export class ReadSet {
   }
 
   /** Records the current log positions. Returns a function that finds a matching row that was written since. */
-  private async watch(table: string, where: object): Promise<() => Check> {
+  private async watch(table: string, where: object): Promise<PhantomCheck> {
     const ask = (more: Fields): Promise<Fields> =>
       this.call(subjects.query(table, phantomsOp), { ...where, ...more, deadlineMs: this.leftMs() });
     const { marks } = await ask({});
-    return async () => {
-      const { changed, key } = await ask({ since: marks });
+    return async (until) => {
+      const { changed, key } = await ask({ since: marks, ...(until && { until }) });
       return changed === false ? undefined : { table, key: key as Key | undefined };
     };
   }
@@ -147,15 +148,19 @@ export class ReadSet {
 
   private async rereadRange({ table, query, rows, hasMore, findPhantom }: RangeRead): Check {
     const missing = new Map(rows);
-    const maxRows = rows.size + (hasMore ? 0 : 1);
-    const options = { ...query, maxRows, limit: limits.scanLimit, fields: keysOnly, deadlineMs: this.leftMs() };
+    let maxRows = rows.size + (hasMore ? 0 : 1);
+    let { cursor = null } = query;
     let added: Key | undefined;
-    if (maxRows > 0)
-      for await (const row of new Table(this.call, table).scan(options))
-        if (!missing.delete(stampOf(row))) added ??= row.key;
+    while (maxRows > 0) {
+      const options = { cursor, maxRows, limit: limits.scanLimit, fields: keysOnly, deadlineMs: this.leftMs() };
+      const page = await new Table(this.call, table).page({ ...query, ...options });
+      for (const row of page.rows) if (!missing.delete(stampOf(row))) added ??= row.key;
+      cursor = page.cursor;
+      maxRows = cursor === null ? 0 : maxRows - page.rows.length;
+    }
     const [removed] = missing.values();
     const key = removed?.key ?? added;
-    return key === undefined ? findPhantom() : { table, key };
+    return key === undefined ? findPhantom(cursor) : { table, key };
   }
 }
 

@@ -3,6 +3,7 @@
 //
 // Without `since` the answer is {marks}, the current log positions. With `since` it is {changed, key?}: false only
 // if every log was read to its end on the same primary. A split, merge, failover or trimmed log counts as a change.
+// For a scan that was read only in part, `cursor` and `until` exclude the rows before and after that part.
 
 import * as z from "zod";
 import { limits } from "../../../src/config/limits.js";
@@ -11,24 +12,31 @@ import { afterBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effects, none } from "../../../src/kernel/effect.js";
 import { fault, ok, type Result } from "../../../src/kernel/fault.js";
+import { fieldsOf } from "../../../src/kernel/fields.js";
 import { each, filterIn, positionAt, type Target } from "../../../src/query/decode-parts.js";
 import type { OpResult } from "../../../src/query/exec.js";
 import type { Filter } from "../../../src/query/query.js";
 import { decodeRange } from "../../../src/query/range.js";
+import { orderedRangeShape } from "../../../src/query/range-check.js";
 import { type Fields, readFields, shapes } from "../../../src/query/request.js";
 import type { PositionRange } from "../../../src/table/table.js";
 import type { Call, Outcome } from "../call.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import { rejectForFragment, type Services, send } from "../services.js";
+import { ownScan } from "../transactions/own-ranges.js";
 import { namedRow } from "../transactions/row-faults.js";
+import { type CursorWindow, decodeCursorWindow } from "./cursor-window.js";
 
 export const phantomsOp = "phantoms";
 
 const markShape = z.object({ fragment: z.int(), epoch: z.int(), lsn: z.int().min(0), seq: z.int().min(0) });
-export const phantomsShape = shapes.scan
-  .pick({ partition: true, from: true, to: true, prefix: true, filter: true, deadlineMs: true })
-  .extend({ keys: z.array(z.unknown()).optional(), since: z.array(markShape).optional() });
+export const phantomsShape = orderedRangeShape.extend({
+  ...shapes.scan.pick({ cursor: true, deadlineMs: true }).shape,
+  until: shapes.scan.shape.cursor,
+  keys: z.array(z.unknown()).optional(),
+  since: z.array(markShape).optional(),
+});
 
 type Mark = z.output<typeof markShape>;
 type LogPosition = Pick<Mark, "lsn" | "seq">;
@@ -39,6 +47,7 @@ interface Probe {
   readonly pending: PendingRequest;
   readonly table: Located;
   readonly filter: Filter | undefined;
+  readonly isInWindow: CursorWindow;
   /** The ranges of interest, by the id of each fragment that they touch. */
   readonly ranges: ReadonlyMap<number, readonly PositionRange[]>;
 }
@@ -60,6 +69,8 @@ export function startPhantoms(
   if (!filter.ok) return tracker.reject(pending, filter.fault);
   const wanted = rangesOf(request.value, { table: table.def, hash });
   if (!wanted.ok) return tracker.reject(pending, wanted.fault);
+  const window = windowOf(services, pending, table, request.value);
+  if (!window.ok) return tracker.reject(pending, window.fault);
   const ranges = new Map<number, PositionRange[]>();
   for (const range of wanted.value)
     for (const { id } of locations.fragmentsIn(table, range.from, range.to))
@@ -67,8 +78,19 @@ export function startPhantoms(
   const { since, deadlineMs } = request.value;
   if (ranges.size === 0) return tracker.reply(pending, since === undefined ? { marks: [] } : { changed: false });
   tracker.setDeadline(pending, deadlineMs, context);
-  const probe: Probe = { services, pending, table, filter: filter.value, ranges };
+  const probe: Probe = { services, pending, table, filter: filter.value, isInWindow: window.value, ranges };
   return since === undefined ? takeMarks(probe, context) : findChanges(probe, since, context);
+}
+
+function windowOf(
+  { hash }: Services,
+  pending: PendingRequest,
+  table: Located,
+  { keys, until, since: _since, ...scan }: Fields<typeof phantomsShape>,
+): Result<CursorWindow> {
+  if (keys !== undefined) return ok(() => true);
+  const own = ownScan(pending, table, scan);
+  return own.ok ? decodeCursorWindow(fieldsOf(own.value), until ?? undefined, { table: table.def, hash }) : own;
 }
 
 function rangesOf(request: Fields<typeof phantomsShape>, target: Target): Result<readonly PositionRange[]> {
@@ -106,7 +128,10 @@ function findChanges(probe: Probe, since: readonly Mark[], context: Context): Ef
       if (page === undefined || page.lastLsn <= mark.lsn) return answer(true);
       const watched = ranges.get(mark.fragment) ?? [];
       const hit = page.changes.find(
-        ({ position, document }) => document !== undefined && watched.some((range) => contains(range, position)),
+        ({ position, document }) =>
+          document !== undefined &&
+          watched.some((range) => contains(range, position)) &&
+          probe.isInWindow(position, document),
       );
       if (hit === undefined) return readUpTo(endLsn, { ...mark, lsn: page.lastLsn, seq: page.lastSeq }, later);
       return services.tracker.reply(pending, { changed: true, key: namedRow(table.def, hit.position).detail.rowKey });

@@ -145,6 +145,60 @@ describe("full transactions on a real cluster", function () {
     assert.deepEqual(await countWith("m1050x", 100), [100, 100]);
   });
 
+  it("reads a scan that the function returns unawaited before the commit, and refuses later ones", async () => {
+    await db.table("members").put(["late", "a"], { n: 0 });
+    const { rows, page, table } = await db.transact(async (tx) => {
+      const table = tx.table("members");
+      await table.change(["late", "a"], { n: { add: 1 } });
+      return { table, rows: table.scan({ partition: "late" }), page: table.page({ partition: "late" }) };
+    }, patient);
+    assert.deepEqual([(await rows)[0]?.doc, (await page).rows[0]?.doc], [{ n: 1 }, { n: 1 }]);
+    for (const read of [() => table.scan(), () => table.page(), () => table.get(["late", "a"])])
+      await assert.rejects(async () => read(), { code: "NOT_POSSIBLE", message: /has ended/ });
+  });
+
+  it("does not count scanned rows as steps when it reads its updates of them", async () => {
+    await db.table("members").batch(upTo(600).map((at) => ({ op: "put", key: ["many", `m${at}`], doc: { n: 0 } })));
+    const sums: number[] = [];
+    await db.transact(async (tx) => {
+      const table = tx.table<{ n: number }>("members");
+      for await (const { key } of table.scan({ partition: "many" })) await table.change(key, { n: { add: 1 } });
+      sums.push((await table.scan({ partition: "many" })).reduce((sum, { doc }) => sum + doc.n, 0));
+      if (sums.length === 1) await db.table("members").put(["many", "m7"], { n: 5 });
+    }, patient);
+    assert.deepEqual(sums, [600, 605]);
+  });
+
+  for (const order of [{}, { reverse: true }, { orderBy: { field: "n", direction: "desc" } }] as const)
+    it(`repeats a read-only page only for a phantom within it, in the order ${JSON.stringify(order)}`, async () => {
+      const members = db.table("members");
+      await members.batch([1, 2, 4, 6, 8, 9].map((n) => ({ op: "put", key: ["paged", `${n}`], doc: { n } })));
+      const query = { partition: "paged", limit: 2, ...order };
+      const { cursor } = await members.page(query);
+      const runsWith = async (n: number): Promise<number> => {
+        let runs = 0;
+        await db.transact(async (tx) => {
+          await tx.table("members").page({ ...query, cursor });
+          if (++runs > 1) return;
+          const key = ["paged", "orderBy" in order ? "x" : `${n}`];
+          await members.put(key, { n });
+          await members.delete(key);
+        }, patient);
+        return runs;
+      };
+      assert.deepEqual([await runsWith(1.5), await runsWith(5), await runsWith(8.5)], [1, 2, 1]);
+    });
+
+  it("accepts a filter in updateFirst that does not fit into a message once per candidate", async () => {
+    const members = db.table("members");
+    await members.batch(upTo(9).map((at) => ({ op: "put", key: ["wide", `${at}`], doc: {} })));
+    const filter = { text: { ne: "x".repeat(200_000) } };
+    assert.deepEqual((await members.updateFirst({ partition: "wide", filter, patch: {}, ...patient }))?.key, [
+      "wide",
+      "0",
+    ]);
+  });
+
   it("gives a slow function its turn on a row that plain writes keep changing, and loses none of them", async () => {
     const accounts = clientOf(1).table("accounts");
     await accounts.put("hot", { n: 0 });
