@@ -58,6 +58,15 @@ describe("ordered queries", () => {
     assert.deepEqual([plan.indexes, plan.rowsExamined <= 4 * 21], [["by-amount"], true]);
   });
 
+  it("explain with an index that was just created or dropped", async () => {
+    const suggested = async () => (await db.table("orders").explain({ orderBy: { field: "mail" } })).suggestedIndex;
+    assert.deepEqual(await suggested(), { fields: ["mail"] });
+    await db.admin.createIndex({ table: "orders", name: "suggested", fields: ["mail"] });
+    assert.equal(await suggested(), undefined);
+    await db.admin.dropIndex("orders", "suggested");
+    assert.deepEqual(await suggested(), { fields: ["mail"] });
+  });
+
   it("accept the library's cursor in a JSON request", async () => {
     const { cursor } = await db.table("orders").page({ orderBy, limit: 2 });
     const url = new URL(cluster.natsUrl);

@@ -13,6 +13,7 @@ import { encodeScanCursor } from "../../../src/query/cursor.js";
 import { type ScanRow, scanRowBytes } from "../../../src/query/exec.js";
 import type { Position } from "../../../src/table/table.js";
 import type { Outcome } from "../call.js";
+import { withLatestTable } from "../latest-table.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import { rowOf } from "../rows.js";
@@ -53,6 +54,14 @@ interface Scan {
 }
 
 export const startScan: QueryHandler<"scan"> = (services, pending, table, query, context) => {
+  if (query.explain !== true) return readPage(services, pending, table, query, context);
+  // The plan is described from the table's definition, and the cached one may predate a change to its indexes.
+  return withLatestTable(services, pending, table, (latest, later) =>
+    readPage(services, pending, latest, query, later),
+  );
+};
+
+const readPage: QueryHandler<"scan"> = (services, pending, table, query, context) => {
   if (query.read.level !== "strong") return scanAll(services, pending, table, query, context);
   const onFound = (row: Position | undefined, later: Context): Effects => {
     const isInside =

@@ -19,7 +19,7 @@ import type { WriteStep } from "../../../src/query/query.js";
 import { decodeScanBody } from "../../../src/query/range-check.js";
 import { readFields, shapes } from "../../../src/query/request.js";
 import type { Position } from "../../../src/table/table.js";
-import { tableGone } from "../errors.js";
+import { withLatestTable } from "../latest-table.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import { rowOf } from "../rows.js";
@@ -74,12 +74,9 @@ export function startPreview(
   const preview = { transactions, pending, table, steps: steps.value };
   if (!preview.steps.some(mayUseDefaultTtl)) return show(preview, key, scan, context);
   // The cached definition may predate an `alterTable`, and the commit will use the current default TTL.
-  const { barrier, locations } = transactions.services;
-  return barrier.wait(pending, table.partition, (later) => {
-    const current = locations.table(table.def.name);
-    if (current?.def.id !== table.def.id) return tracker.reject(pending, tableGone);
-    return show({ ...preview, table: current }, key, scan, later);
-  });
+  return withLatestTable(transactions.services, pending, table, (latest, later) =>
+    show({ ...preview, table: latest }, key, scan, later),
+  );
 }
 
 function mayUseDefaultTtl({ act, expiry }: WriteStep): boolean {

@@ -1,0 +1,21 @@
+// Refreshes a table's definition for a request whose result the router derives from it.
+
+import type { Context } from "../../src/kernel/context.js";
+import type { Effects } from "../../src/kernel/effect.js";
+import { tableGone } from "./errors.js";
+import type { Located } from "./locations.js";
+import type { PendingRequest } from "./request-tracker.js";
+import type { Services } from "./services.js";
+
+/** Rejects the request if the table has been dropped. */
+export function withLatestTable(
+  { barrier, locations, tracker }: Services,
+  pending: PendingRequest,
+  { def, partition }: Located,
+  then: (table: Located, context: Context) => Effects,
+): Effects {
+  return barrier.wait(pending, partition, (later) => {
+    const latest = locations.table(def.name);
+    return latest?.def.id === def.id ? then(latest, later) : tracker.reject(pending, tableGone);
+  });
+}
