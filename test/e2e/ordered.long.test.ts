@@ -59,7 +59,8 @@ describe("ordered queries", () => {
   });
 
   it("explain with an index that was just created or dropped", async () => {
-    const suggested = async () => (await db.table("orders").explain({ orderBy: { field: "mail" } })).suggestedIndex;
+    const suggested = async () =>
+      (await db.table("orders").explain({ orderBy: { field: "mail" }, deadlineMs: 30_000 })).suggestedIndex;
     assert.deepEqual(await suggested(), { fields: ["mail"] });
     await db.admin.createIndex({ table: "orders", name: "suggested", fields: ["mail"] });
     assert.equal(await suggested(), undefined);

@@ -28,6 +28,11 @@ import { keysOnly, type ScannedRow, type Scanner, scanPage } from "./scan-page.j
 
 /** Each further attempt may hold the ranges for this much longer. */
 const holdStepMs = 1000;
+/**
+ * A scan waits for a failed node for more than half of its timeout. Waiting much longer than a reservation lasts is
+ * useless, and delays the transactions that are queued for the same range.
+ */
+const scanTimeoutMs = 2 * maxHoldMs;
 
 interface Coordinator extends Scanner {
   readonly rangeTurns: RangeTurns;
@@ -84,9 +89,15 @@ export class RangeChecks {
     const wanted = check.count + (check.allowsMore ? 0 : 1);
     const readFrom = (cursor: unknown, seen: number, now: Context): Effects => {
       const body = { ...check.scan, cursor, limit: Math.min(limits.scanLimit, wanted - seen), fields: keysOnly };
-      const scan = { pending: this.request.pending, table, body, isOnly: range === this.ranges[0] };
+      const scan = {
+        pending: this.request.pending,
+        table,
+        body,
+        isOnly: range === this.ranges[0],
+        timeoutMs: scanTimeoutMs,
+      };
       return scanPage(this.coordinator, scan, now, (page, later) => {
-        if (!page.ok) return done(page.fault, later);
+        if (!page.ok) return done(retryableIfLate(table, page.fault), later);
         const { rows, cursor: next } = page.value;
         const isEnd = next === null || seen + rows.length >= wanted;
         const row = changedRow(check, seen, rows, isEnd);
@@ -105,6 +116,11 @@ export class RangeChecks {
     for (const { row } of rows)
       if (row.expiresAt !== undefined) this.untilMs = Math.min(row.expiresAt.getTime(), this.untilMs ?? Infinity);
   }
+}
+
+function retryableIfLate({ def }: Located, why: Fault): Fault {
+  if (why.code !== "DEADLINE_EXCEEDED") return why;
+  return fault("UNAVAILABLE", `a range of table ${def.name} could not be scanned within ${maxHoldMs} ms`);
 }
 
 /** The first row that was added, removed or written. `rows` begin at index `first` of the scan. */

@@ -29,6 +29,8 @@ export interface PageRequest {
   readonly body: Fields;
   /** See `Subrequest`. */
   readonly isOnly: boolean;
+  /** Default: until the request's deadline. */
+  readonly timeoutMs?: number;
 }
 
 export interface ScannedRow {
@@ -44,7 +46,7 @@ export interface ScannedPage {
 /** `then` is not called once the request has finished. */
 export function scanPage(
   { services, startSubrequest }: Scanner,
-  { pending, table: { def }, body, isOnly }: PageRequest,
+  { pending, table: { def }, body, isOnly, timeoutMs = Infinity }: PageRequest,
   context: Context,
   then: Callback<Result<ScannedPage>>,
 ): Effects {
@@ -57,7 +59,7 @@ export function scanPage(
     });
     return rows.ok ? ok({ rows: rows.value, cursor: reply.cursor as string | null }) : rows;
   };
-  const deadlineMs = Math.max(1, Math.floor(pending.deadlineMs - context.nowMs));
+  const deadlineMs = Math.max(1, Math.floor(Math.min(timeoutMs, pending.deadlineMs - context.nowMs)));
   const done = (reply: Fields, later: Context): Effects => (pending.finished ? none : then(pageIn(reply), later));
   const subrequest = { parent: pending, table: def.name, op: "scan", body: { ...body, deadlineMs }, isOnly, done };
   return startSubrequest(subrequest, context);

@@ -80,6 +80,14 @@ describe("range conditions and reservations", () => {
     assert.deepEqual(written().sort(), [false, true]);
   });
 
+  it("starts again long before its deadline if its scans get no reply", () => {
+    const body = scanAndWrite();
+    cluster.scansToLose = 2;
+    const reply = transact(body);
+    cluster.pass(3 * maxHoldMs);
+    assert.deepEqual([written(), reply(), cluster.lost], [[true, true], { committed: true }, 2]);
+  });
+
   it("delays matching plain writes between the check and the commit, but no others", () => {
     stallAt("prepare");
     const reply = transact(scanAndWrite({ filter: { open: true } }));

@@ -20,6 +20,8 @@ export class SimulatedCluster {
   /** Messages with such a phase time out without reaching the node. */
   loses: (phase: Phase, fragment: number) => boolean = () => false;
   lost = 0;
+  /** This many of the next scans are lost too. */
+  scansToLose = 0;
 
   constructor(cast: Cast = realCast(hash)) {
     const shape = {
@@ -37,7 +39,9 @@ export class SimulatedCluster {
         exec.value.parts.some(({ ops, fragment }) =>
           ops.some((op) => op.op === "write" && op.phase !== undefined && this.loses(op.phase, fragment)),
         );
-      if (!isLost) return ask(from, subject, body, timeoutMs, settle);
+      const isScanLost = this.scansToLose > 0 && exec.ok && exec.value.parts[0]?.ops[0]?.op === "scan";
+      if (isScanLost) this.scansToLose--;
+      if (!isLost && !isScanLost) return ask(from, subject, body, timeoutMs, settle);
       this.lost++;
       this.world.clock.after(timeoutMs, () => settle({ kind: "timeout" }));
     };
