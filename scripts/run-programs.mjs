@@ -17,11 +17,13 @@ export const programs = {
     import: lab("bench/import", "speed of imports"),
     moves: lab("bench/moves", "duration of moves and their effect on latency"),
     page: lab("bench/page", "cost of the dashboard on a large cluster"),
+    peers: lab("bench/peers", "comparison with PostgreSQL, etcd, JetStream KV and earlier commits"),
     planner: lab("bench/planner", "planning time on large clusters"),
     policies: lab("bench/policies", "predictive and reactive policies on synthetic loads"),
     recovery: lab("bench/recovery", "recovery time after crashes"),
     start: lab("bench/start", "start-up time and idle resource use"),
     steps: lab("bench/steps", "goodput and latency at given request rates"),
+    tables: lab("bench/tables", "writes the saved results of `peers` into docs/BENCHMARKS.md"),
     young: lab("bench/young", "forecast accuracy with little history"),
   },
   check: {

@@ -1,6 +1,7 @@
 // Common options and runner for benchmarks. The exit code reflects correctness, never speed.
 
 import { Command, InvalidArgumentError } from "commander";
+import { readDuration } from "../../../src/text/duration.js";
 import { type Cleanup, runTrial } from "../live/cleanup.js";
 import { type NodeCpuOptions, nodeCpuOf, withNodeCpuOptions } from "../live/node-cpu.js";
 
@@ -48,6 +49,13 @@ export async function runBench(
 export function wholeNumber(text: string): number {
   if (!isWhole(text, 1)) throw new InvalidArgumentError("Expected a positive integer.");
   return Number(text);
+}
+
+/** Commander parser for a positive duration. Returns milliseconds. */
+export function duration(text: string): number {
+  const ms = readDuration(text);
+  if (!(ms > 0)) throw new InvalidArgumentError("Expected a duration such as 30s, 5m or 1h.");
+  return ms;
 }
 
 function isWhole(text: string, min: number): boolean {

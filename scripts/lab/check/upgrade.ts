@@ -16,7 +16,7 @@ import { printProgress, printResults } from "../live/figures.js";
 import { temporaryFolder } from "../live/trial-cluster.js";
 import { Machine } from "../upgrade/machine.js";
 import { OldApplication } from "../upgrade/old-application.js";
-import { buildPrevious, existingBuild, previousCommit } from "../upgrade/release.js";
+import { buildCommit, existingBuild, previousCommit } from "../upgrade/release.js";
 import { Rollout } from "../upgrade/rollout.js";
 import { scenarios } from "../upgrade/scenarios.js";
 import { NatsServers } from "../upgrade/servers.js";
@@ -87,7 +87,7 @@ async function upgrade(cleanup: Cleanup, previousBuild: string, scenario: Scenar
 await runTrial(async (cleanup) => {
   const build =
     options.from === undefined
-      ? await buildPrevious(join(await temporaryFolder(cleanup), "previous"))
+      ? await buildCommit(previousCommit, join(await temporaryFolder(cleanup), "previous"))
       : existingBuild(options.from);
   const results = [];
   for (const scenario of options.scenarios)

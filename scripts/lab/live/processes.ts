@@ -39,6 +39,14 @@ export async function processTreeOf(root: number): Promise<readonly ProcessInfo[
     .map((line) => ({ ...line, args: argumentsOf(line.pid) }));
 }
 
+type CpuTime = Pick<ProcessInfo, "pid" | "cpuMs">;
+
+/** CPU time used between two listings. Processes that exited in between are not counted. */
+export function cpuMsBetween(before: readonly CpuTime[], after: readonly CpuTime[]): number {
+  const earlier = new Map(before.map(({ pid, cpuMs }) => [pid, cpuMs]));
+  return after.reduce((sum, { pid, cpuMs }) => sum + cpuMs - (earlier.get(pid) ?? 0), 0);
+}
+
 /** The hosts that run in processes of their own, and the servers. */
 export function namedProcessesOf(family: readonly ProcessInfo[]): readonly NamedProcess[] {
   return family.flatMap((line) => {

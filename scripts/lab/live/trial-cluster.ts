@@ -48,6 +48,8 @@ export interface TrialClusterOptions extends NodeCpuOptions {
   readonly defersCpuLimit?: boolean;
   /** Additional arguments for `npm start`. */
   readonly more?: readonly string[];
+  /** The start script of another build. Default: that of this build. */
+  readonly startScript?: string;
   /** Node.js command-line options. */
   readonly nodeOptions?: readonly string[];
 }
@@ -65,7 +67,7 @@ export type ReadyInfo = Readonly<z.infer<typeof readyFacts>>;
 const defaults = { natsServers: 1, isolation: "threads", restart: "always" } as const;
 const startLimitMs = 90_000;
 const stopLimitMs = 40_000;
-const startScript = fileURLToPath(new URL("../../start.js", import.meta.url));
+const ownStartScript = fileURLToPath(new URL("../../start.js", import.meta.url));
 
 export class TrialCluster {
   private child: ChildProcess | undefined;
@@ -160,7 +162,7 @@ export class TrialCluster {
     const readyFile = join(this.folder, "ready.json");
     await rm(readyFile, { force: true });
     const begunMs = performance.now();
-    const { nodeOptions = [] } = this.options;
+    const { nodeOptions = [], startScript = ownStartScript } = this.options;
     const child = spawn(process.execPath, [...nodeOptions, startScript, ...this.commandLine(readyFile)], {
       stdio: ["ignore", "pipe", "pipe"],
       detached: true,

@@ -11,12 +11,16 @@ import { emptySecond, note, type Second } from "./second.js";
 let generator: Generator | undefined;
 let stops = 0;
 
-function open(address: PeerAddress): Promise<Caller> {
+async function open(address: PeerAddress): Promise<Caller> {
   switch (address.kind) {
     case "foreshard":
       return foreshardCaller(address);
     case "redis":
       return redisCaller(address);
+    case "postgres":
+      return (await import("./peers/postgres-standbys.js")).postgresCaller(address);
+    case "etcd":
+      return (await import("./peers/etcd.js")).etcdCaller(address);
     case "jetstream":
       return jetstreamCaller(address);
     case "echo":

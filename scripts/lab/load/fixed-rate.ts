@@ -6,7 +6,7 @@ import type { ReadBack } from "./generator.js";
 import type { Outcome } from "./messages.js";
 import { Callers } from "./processes.js";
 import { between, type Second } from "./second.js";
-import type { Workload } from "./workloads.js";
+import { mixed } from "./workloads.js";
 
 export interface FixedRateOptions {
   readonly table: string;
@@ -24,12 +24,6 @@ export interface Phase {
 
 const rowsEach = 1000;
 const valueBytes = 200;
-const workload: Workload = {
-  name: "mixed",
-  says: "80 % gets, 20 % puts, uniform",
-  mix: { get: 0.8, put: 0.2 },
-  distribution: "uniform",
-};
 
 export class FixedRateLoad {
   private readonly runs: Promise<readonly Outcome[]>[] = [];
@@ -50,7 +44,7 @@ export class FixedRateLoad {
   async during(perSecond: number, work: () => Promise<unknown>): Promise<Phase> {
     const run = {
       kind: "run",
-      workload,
+      workload: mixed,
       callers: 1,
       perSecond,
       rows: rowsEach,

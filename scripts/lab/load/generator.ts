@@ -2,10 +2,11 @@
 // most one write per row in flight, so that the final values can be verified.
 
 import { setTimeout as pause } from "node:timers/promises";
-import { FaultError } from "../../../cluster/client/index.js";
+import type { FaultError } from "../../../cluster/client/index.js";
 import { seededRandom } from "../../../src/kernel/random.js";
 import { closedLoop, forEachOf, openLoop } from "../live/loops.js";
 import { keyDraw, keyOf } from "./keys.js";
+import { pacedLoop } from "./paced-loop.js";
 import { type Caller, NoAnswer } from "./peers/peer.js";
 import { type Operation, scanRows, type Workload, wideRows } from "./workloads.js";
 
@@ -15,6 +16,8 @@ export interface RunOptions {
   readonly callers: number;
   /** Open-loop request rate. If absent, the generator runs a closed loop. */
   readonly perSecond?: number;
+  /** Spaces open-loop requests evenly instead of sending them on a 1 ms timer. For a few thousand per second. */
+  readonly isPaced?: boolean;
   /** Pause of a caller between two operations. */
   readonly thinkMs?: number;
   /** Row count of the table. A generator with exclusive rows uses only those. */
@@ -137,14 +140,15 @@ export class Generator {
         else await (isWrite ? this.write(caller, row) : this.get(caller, row.key));
         end(performance.now() - askedMs > this.deadlineMs ? "late" : "ok");
       } catch (error) {
-        end(endingOf(error), error instanceof FaultError ? `${error.code}: ${error.message}` : String(error));
+        end(endingOf(error), isFault(error) ? `${error.code}: ${error.message}` : String(error));
       }
       if (thinkMs > 0) await pause(thinkMs);
     };
     if (perSecond === undefined) await closedLoop(callers, shouldContinue, one);
     else {
       let asked = 0;
-      await openLoop(perSecond, shouldContinue, (dueMs) => one(asked++, dueMs));
+      const loop = options.isPaced === true ? pacedLoop : openLoop;
+      await loop(perSecond, shouldContinue, (dueMs) => one(asked++, dueMs));
     }
   }
 
@@ -195,9 +199,14 @@ export class Generator {
   }
 }
 
+/** Compares the name, because the library of another build has its own class. */
+function isFault(error: unknown): error is FaultError {
+  return error instanceof Error && error.name === "FaultError";
+}
+
 function endingOf(error: unknown): Ending {
   if (error instanceof NoAnswer) return "silent";
-  if (!(error instanceof FaultError)) return "wrong";
+  if (!isFault(error)) return "wrong";
   if (error.code === "OVERLOADED" || error.code === "UNAVAILABLE") return "refused";
   return error.code === "DEADLINE_EXCEEDED" || error.code === "UNKNOWN_OUTCOME" ? "late" : "wrong";
 }

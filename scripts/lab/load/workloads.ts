@@ -16,9 +16,18 @@ export const scanRows = 100;
 /** Number of rows that one `rows` operation reads. */
 export const wideRows = 1000;
 
+export const gets: Workload = { name: "get", says: "gets, uniform", mix: { get: 1 }, distribution: "uniform" };
+export const puts: Workload = { name: "put", says: "puts, uniform", mix: { put: 1 }, distribution: "uniform" };
+export const mixed: Workload = {
+  name: "mixed",
+  says: "80 % gets, 20 % puts, uniform",
+  mix: { get: 0.8, put: 0.2 },
+  distribution: "uniform",
+};
+
 export const workloads: readonly Workload[] = [
-  { name: "get", says: "gets, uniform", mix: { get: 1 }, distribution: "uniform" },
-  { name: "put", says: "puts, uniform", mix: { put: 1 }, distribution: "uniform" },
+  gets,
+  puts,
   { name: "getz", says: "gets, zipfian", mix: { get: 1 }, distribution: "zipfian" },
   { name: "putz", says: "puts, zipfian", mix: { put: 1 }, distribution: "zipfian" },
   { name: "A", says: "YCSB A: half gets, half puts", mix: { get: 0.5, put: 0.5 }, distribution: "zipfian" },

@@ -1,19 +1,33 @@
 // Benchmark adapter for Foreshard: a complete cluster, accessed through the client library or a router.
 
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import * as z from "zod";
-import { connect, FaultError } from "../../../../cluster/client/index.js";
+import { type Client, connect, FaultError } from "../../../../cluster/client/index.js";
 import { until } from "../../../../cluster/nats-server/until.js";
 import { type FaultCode, faultCodes } from "../../../../src/kernel/fault.js";
 import { type NodeCpuOptions, nodeCpuOf } from "../../live/node-cpu.js";
 import { openQueryClient } from "../../live/query-client.js";
-import { TrialCluster } from "../../live/trial-cluster.js";
+import { TrialCluster, type TrialClusterOptions } from "../../live/trial-cluster.js";
+import { scriptOf } from "../../upgrade/release.js";
 import { keyOf } from "../keys.js";
-import { type Caller, everything, NoAnswer, type Peer, type PeerAddress, type RawAccess } from "./peer.js";
+import {
+  type Caller,
+  everything,
+  NoAnswer,
+  type Peer,
+  type PeerAddress,
+  pointCaller,
+  pointwise,
+  type RawAccess,
+} from "./peer.js";
 
 const table = "rows";
 const readyMs = 60_000;
 
-export interface ForeshardOptions extends NodeCpuOptions {
+export interface ForeshardOptions extends NodeCpuOptions, Pick<TrialClusterOptions, "natsServers" | "isolation"> {
+  /** The folder of another build, which provides both the cluster and the library. */
+  readonly build?: string | undefined;
   readonly nodes: number;
   readonly durability: "always" | "interval";
   readonly fragments: number;
@@ -27,20 +41,24 @@ export interface ForeshardOptions extends NodeCpuOptions {
 
 export function foreshardPeer(name: string, options: ForeshardOptions): Peer {
   const { nodes, durability, fragments, rows, nodeOptions = [], raw } = options;
+  const { natsServers = 1, isolation = "threads", build } = options;
   return {
     name,
     says: `Foreshard, ${nodes} node${nodes === 1 ? "" : "s"}, ${nodes} cop${nodes === 1 ? "y" : "ies"}, durability ${durability}, ${fragments} fragments${raw === true ? ", raw requests through a router" : ""}`,
-    offers: raw === true ? ["get", "put", "insert", "readModifyWrite"] : [...everything, "putTwo"],
+    offers: raw === true ? pointwise : [...everything, "putTwo"],
     missing: () => Promise.resolve(undefined),
     async start(cleanup) {
       const cluster = await TrialCluster.run(cleanup, {
         nodes,
+        natsServers,
+        isolation,
+        ...(build === undefined ? {} : { startScript: scriptOf(build, "start") }),
         restart: "never",
         more: ["--durability", durability],
         nodeOptions,
         ...nodeCpuOf(options),
       });
-      const client = await connect(cluster.ready.natsUrl);
+      const client = await connectWith(build, cluster.ready.natsUrl);
       const step = rows / fragments;
       const splitAt = Array.from(
         { length: fragments - 1 },
@@ -57,6 +75,7 @@ export function foreshardPeer(name: string, options: ForeshardOptions): Peer {
           kind: "foreshard",
           url: cluster.ready.natsUrl,
           table,
+          build,
           ...(raw === true ? { raw: { ...cluster.login, deadlineMs: 15_000 } } : {}),
         },
         family: () => cluster.family(),
@@ -70,8 +89,14 @@ export function foreshardCaller(address: Extract<PeerAddress, { kind: "foreshard
   return address.raw === undefined ? libraryCaller(address) : rawCaller(address.table, address.raw);
 }
 
+async function connectWith(build: string | undefined, url: string): Promise<Client> {
+  if (build === undefined) return connect(url);
+  const library: { connect: typeof connect } = await import(pathToFileURL(join(build, "dist/cluster/index.js")).href);
+  return library.connect(url);
+}
+
 async function libraryCaller(address: Extract<PeerAddress, { kind: "foreshard" }>): Promise<Caller> {
-  const client = await connect(address.url);
+  const client = await connectWith(address.build, address.url);
   const rows = client.table<{ value: string }>(address.table);
   return {
     get: async (key) => (await rows.get(key))?.doc.value,
@@ -118,13 +143,9 @@ async function rawCaller(table: string, { deadlineMs, ...login }: RawAccess): Pr
     if (answer.fault !== undefined) throw new FaultError(answer.fault);
     return answer;
   };
-  const put = (key: string, value: string): Promise<unknown> => ask("put", { key, doc: { value } });
-  return {
+  return pointCaller({
     get: async (key) => (await ask("get", { key })).row?.doc.value,
-    put,
-    insert: put,
-    scan: () => Promise.reject(new Error("this adapter supports only gets and puts")),
-    rows: () => Promise.reject(new Error("this adapter supports only gets and puts")),
+    put: (key, value) => ask("put", { key, doc: { value } }),
     close: () => queryClient.close(),
-  };
+  });
 }

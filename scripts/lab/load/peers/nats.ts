@@ -6,8 +6,7 @@ import { connect, StringCodec } from "nats";
 import { findBinary } from "../../../../cluster/nats-server/binary.js";
 import { until } from "../../../../cluster/nats-server/until.js";
 import type { Cleanup } from "../../live/cleanup.js";
-import type { Operation } from "../workloads.js";
-import type { Caller, Peer, PeerAddress, RunningPeer } from "./peer.js";
+import { type Caller, type Peer, type PeerAddress, pointwise, type RunningPeer } from "./peer.js";
 import { startServers } from "./server.js";
 
 const text = StringCodec();
@@ -16,8 +15,6 @@ const echoSubject = "echo";
 /** Generous, so that slow replies do not count as lost. JetStream itself rejects requests that wait too long. */
 const timeoutMs = 20_000;
 const clusterReadyMs = 30_000;
-
-const pointwise: readonly Operation[] = ["get", "put", "insert", "readModifyWrite"];
 
 async function missing(): Promise<string | undefined> {
   const found = await findBinary(undefined);
@@ -101,7 +98,7 @@ export function echoPeer(name: string): Peer {
 }
 
 export async function jetstreamCaller({ url }: Extract<PeerAddress, { kind: "jetstream" }>): Promise<Caller> {
-  const nats = await connect({ servers: url });
+  const nats = await connect({ servers: url, noAsyncTraces: true });
   const kv = await nats.jetstream({ timeout: timeoutMs }).views.kv(bucket, { bindOnly: true, timeout: timeoutMs });
   return {
     async get(key) {

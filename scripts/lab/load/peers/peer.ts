@@ -8,10 +8,18 @@ import type { Operation } from "../workloads.js";
 
 /** Connection details of a benchmarked system, sent to client processes as JSON. */
 export type PeerAddress =
-  /** `raw`: without the client library, through a router of the cluster. */
-  | { readonly kind: "foreshard"; readonly url: string; readonly table: string; readonly raw?: RawAccess }
+  /** `raw`: without the client library, through a router of the cluster. `build`: whose library to use. */
+  | {
+      readonly kind: "foreshard";
+      readonly url: string;
+      readonly table: string;
+      readonly raw?: RawAccess;
+      readonly build?: string | undefined;
+    }
   /** `replicas`: how many replicas must acknowledge each write. */
   | { readonly kind: "redis"; readonly port: number; readonly replicas?: number }
+  | { readonly kind: "postgres"; readonly port: number; readonly password: string }
+  | { readonly kind: "etcd"; readonly port: number }
   | { readonly kind: "jetstream"; readonly url: string }
   | { readonly kind: "echo"; readonly url: string };
 
@@ -53,4 +61,11 @@ export interface Caller {
   close(): Promise<unknown>;
 }
 
+/** Completes an adapter that has only gets and puts. */
+export function pointCaller(caller: Pick<Caller, "get" | "put" | "close">): Caller {
+  const unsupported = (): Promise<never> => Promise.reject(new Error("this adapter supports only gets and puts"));
+  return { ...caller, insert: caller.put, scan: unsupported, rows: unsupported };
+}
+
+export const pointwise: readonly Operation[] = ["get", "put", "insert", "readModifyWrite"];
 export const everything: readonly Operation[] = ["get", "put", "insert", "scan", "rows", "readModifyWrite"];

@@ -1,73 +1,106 @@
-// Runs the system's PostgreSQL 15 in a temporary folder and queries it with `psql`. PostgreSQL refuses to run as root,
-// so the `postgres` user is used in that case.
+// Runs the system's PostgreSQL in a temporary folder and queries it with `psql`. PostgreSQL refuses to run as root, so
+// the `postgres` user is used in that case. The socket is in a private folder, and TCP connections need a password.
 
 import { execFile, spawn } from "node:child_process";
-import { access, chown, mkdtemp, rm } from "node:fs/promises";
+import { existsSync, readdirSync } from "node:fs";
+import { chown, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { freePorts } from "../../../../cluster/nats-server/ports.js";
 import { until } from "../../../../cluster/nats-server/until.js";
 import type { Cleanup } from "../../live/cleanup.js";
-import { endChild } from "../../live/processes.js";
+import { endChild, hasEnded } from "../../live/processes.js";
 
 const run = promisify(execFile);
-const programs = "/usr/lib/postgresql/15/bin";
+const debianFolder = "/usr/lib/postgresql";
 const readyMs = 30_000;
+export const postgresUser = "bench";
 
 export interface Postgres {
+  readonly pid: number;
+  readonly port: number;
+  /** Arguments that connect a PostgreSQL program to this server. */
+  readonly connection: readonly string[];
   /** Runs statements in one session and returns the unaligned output. */
   ask(sql: string): Promise<string>;
 }
 
+export interface PostgresOptions {
+  /** Server settings of the form `name=value`. */
+  readonly settings?: readonly string[];
+  readonly standbyOf?: Postgres;
+}
+
+/** The program of the newest server that Debian has installed, or else the one on the PATH. */
+export function postgresProgram(name: string): string {
+  const versions = existsSync(debianFolder) ? readdirSync(debianFolder).sort((a, b) => Number(b) - Number(a)) : [];
+  const folders = versions.map((version) => join(debianFolder, version, "bin"));
+  return join(folders.find((folder) => existsSync(join(folder, "postgres"))) ?? "", name);
+}
+
 /** Describes a missing prerequisite, if any. */
 export function postgresMissing(): Promise<string | undefined> {
-  return access(join(programs, "postgres")).then(
+  return run(postgresProgram("postgres"), ["--version"]).then(
     () => undefined,
-    () => "PostgreSQL 15 was not found; install the package postgresql-15",
+    () => "the PostgreSQL server was not found; run `apt-get install postgresql`, or put its programs on the PATH",
   );
 }
 
-export async function startPostgres(cleanup: Cleanup): Promise<Postgres> {
-  const who = process.getuid?.() === 0 ? await idsOf("postgres") : {};
+export async function startPostgres(
+  cleanup: Cleanup,
+  { settings = [], standbyOf }: PostgresOptions = {},
+): Promise<Postgres> {
+  const owner = process.getuid?.() === 0 ? await idsOf("postgres") : undefined;
   const folder = await mkdtemp(join(tmpdir(), "foreshard-postgres-"));
   cleanup.later(() => rm(folder, { recursive: true, force: true, maxRetries: 5 }));
-  if (who.uid !== undefined && who.gid !== undefined) await chown(folder, who.uid, who.gid);
+  if (owner !== undefined) await chown(folder, owner.uid, owner.gid);
   const data = join(folder, "data");
-  await run(join(programs, "initdb"), ["-D", data, "-U", "bench", "--auth=trust", "-E", "UTF8", "--no-locale"], {
-    ...who,
-    cwd: folder,
-  });
+  const [program, args] = creationCommand(standbyOf);
+  await run(postgresProgram(program), ["-D", data, ...args], { ...owner, cwd: folder });
   const [port = 0] = await freePorts(1);
-  const child = spawn(
-    join(programs, "postgres"),
-    ["-D", data, "-p", String(port), "-k", folder, "-c", "listen_addresses=", "-c", "shared_buffers=512MB"],
-    { ...who, cwd: folder, stdio: "ignore" },
-  );
-  cleanup.later(() => endChild(child, "SIGINT"));
-  const ask = async (sql: string): Promise<string> => {
-    const words = ["-X", "-q", "-A", "-t", "-h", folder, "-p", String(port), "-U", "bench", "-d", "postgres"];
-    const { stdout } = await run(join(programs, "psql"), [...words, "-v", "ON_ERROR_STOP=1", "-c", sql], {
-      maxBuffer: 16 * 1024 * 1024,
-    });
-    return stdout;
-  };
+  const flags = ["listen_addresses=", "shared_buffers=512MB", ...settings].flatMap((setting) => ["-c", setting]);
+  const child = spawn(postgresProgram("postgres"), ["-D", data, "-p", String(port), "-k", folder, ...flags], {
+    ...owner,
+    cwd: folder,
+    stdio: ["ignore", "ignore", "pipe"],
+  });
+  cleanup.later(() => endChild(child, "SIGQUIT"));
+  let log = "";
+  child.stderr.on("data", (chunk: Buffer) => {
+    log = `${log}${chunk}`.slice(-2000);
+  });
+  const connection = ["-h", folder, "-p", String(port), "-U", postgresUser];
+  const ask = (sql: string): Promise<string> => psql(connection, sql);
   const isUp = await until(
     () =>
       ask("select 1").then(
         () => true,
-        () => false,
+        () => hasEnded(child),
       ),
     readyMs,
     100,
   );
-  if (!isUp) throw new Error(`PostgreSQL did not answer within ${readyMs / 1000} s`);
-  return { ask };
+  if (!isUp || hasEnded(child) || child.pid === undefined) throw new Error(`PostgreSQL did not start:\n${log}`);
+  return { pid: child.pid, port, connection, ask };
 }
 
-async function idsOf(user: string): Promise<{ readonly uid?: number; readonly gid?: number }> {
-  const [uid, gid] = await Promise.all(
-    ["-u", "-g"].map(async (flag) => Number((await run("id", [flag, user])).stdout)),
-  );
-  return uid === undefined || gid === undefined ? {} : { uid, gid };
+function creationCommand(primary: Postgres | undefined): readonly [program: string, args: readonly string[]] {
+  return primary === undefined
+    ? ["initdb", ["-U", postgresUser, "--auth-local=trust", "--auth-host=scram-sha-256", "-E", "UTF8", "--no-locale"]]
+    : ["pg_basebackup", [...primary.connection, "--write-recovery-conf", "--checkpoint=fast"]];
+}
+
+async function psql(connection: readonly string[], sql: string): Promise<string> {
+  const args = ["-X", "-q", "-A", "-t", ...connection, "-d", "postgres", "-v", "ON_ERROR_STOP=1", "-c", sql];
+  return (await run(postgresProgram("psql"), args, { maxBuffer: 16 * 1024 * 1024 })).stdout;
+}
+
+async function idsOf(user: string): Promise<{ readonly uid: number; readonly gid: number }> {
+  try {
+    const id = async (flag: string): Promise<number> => Number((await run("id", [flag, user])).stdout);
+    return { uid: await id("-u"), gid: await id("-g") };
+  } catch {
+    throw new Error(`PostgreSQL cannot run as root, and there is no user ${user}; create it or run as another user`);
+  }
 }

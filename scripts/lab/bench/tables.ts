@@ -1,0 +1,19 @@
+#!/usr/bin/env node
+// Writes saved benchmark results into the manual.
+
+import { readFile, writeFile } from "node:fs/promises";
+import { Command } from "commander";
+import { pageFile, savedResults, withTables } from "../comparison/page.js";
+import { runTrial } from "../live/cleanup.js";
+import { printProgress } from "../live/figures.js";
+
+new Command("bench tables")
+  .description("Fills the marked sections of docs/BENCHMARKS.md from the JSON files in docs/benchmarks.")
+  .parse();
+
+await runTrial(async () => {
+  const saved = savedResults();
+  await writeFile(pageFile, withTables(await readFile(pageFile, "utf8"), saved));
+  printProgress(saved.size === 0 ? "docs/benchmarks has no results" : `wrote ${[...saved.keys()].join(", ")}`);
+  return true;
+});

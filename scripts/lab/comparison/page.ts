@@ -1,0 +1,40 @@
+// Generates the marked sections of docs/BENCHMARKS.md from the files in docs/benchmarks.
+// Invariant: every section has a file, and every file has a section.
+
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { currentBuild } from "../upgrade/release.js";
+import { reportOf } from "./report.js";
+import { type Results, resultsSchema } from "./results.js";
+
+export const pageFile = join(currentBuild, "docs", "BENCHMARKS.md");
+const resultsFolder = join(currentBuild, "docs", "benchmarks");
+const endMarker = "<!-- end of results -->";
+const startMarker = (file: string): string => `<!-- results: ${file} -->`;
+
+/** Results by file name. */
+export function savedResults(): ReadonlyMap<string, Results> {
+  const files = existsSync(resultsFolder) ? readdirSync(resultsFolder).filter((file) => file.endsWith(".json")) : [];
+  return new Map(files.map((file) => [file, readResults(file)]));
+}
+
+function readResults(file: string): Results {
+  try {
+    return resultsSchema.parse(JSON.parse(readFileSync(join(resultsFolder, file), "utf8")));
+  } catch (cause) {
+    throw new Error(`docs/benchmarks/${file} is not a result of \`bench peers --json\`; write it again`, { cause });
+  }
+}
+
+export function withTables(page: string, saved: ReadonlyMap<string, Results>): string {
+  for (const file of saved.keys())
+    if (!page.includes(startMarker(file)))
+      throw new Error(`the page has no section for ${file}; add the lines ${startMarker(file)} and ${endMarker}`);
+  return page.replace(/<!-- results: (\S+) -->.*?(<!--.*?-->|$)/gs, (_, file: string, nextMarker: string) => {
+    if (nextMarker !== endMarker) throw new Error(`the section for ${file} must end with ${endMarker}`);
+    const results = saved.get(file);
+    if (results === undefined)
+      throw new Error(`${file} is missing; run \`npm run bench -- peers --json docs/benchmarks/${file}\``);
+    return [startMarker(file), reportOf(results), endMarker].join("\n\n");
+  });
+}

@@ -1,0 +1,93 @@
+// Formats the results of a comparison as Markdown, for both the terminal and the manual.
+
+import { median } from "../live/figures.js";
+import { isCompared } from "./names.js";
+import { failedRequests, type Phase, type Results, type Settings, type SystemResult } from "./results.js";
+
+type Figure = readonly [label: string, phase: string, field: keyof Phase];
+type Row = readonly string[];
+
+export function reportOf(results: Results): string {
+  const { systems, settings } = results;
+  const figures = figuresOf(settings);
+  const setups = systems.map(({ name, setup, syncedCopies, reads }) => [name, setup, String(syncedCopies), reads]);
+  const values = figures.map((figure) => [figure[0], ...systems.map((system) => summary(valuesOf(system, figure)))]);
+  const failures = ["failed requests", ...systems.map((system) => String(failedRequests(system)))];
+  return [
+    caption(results),
+    table(["system", "setup", "copies synced before the reply", "reads"], setups),
+    table(["", ...systems.map(({ name }) => name)], [...values, failures]),
+    ...systems.flatMap((system) => ratioTable(system, systems, figures) ?? []),
+  ].join("\n\n");
+}
+
+function caption({ command, version, commit, date, hardware, settings }: Results): string {
+  const { rounds, rows, valueBytes, callers, settleSeconds } = settings;
+  return [
+    `\`${command}\` on Foreshard ${version} (${commit}), ${date}: ${hardware}.`,
+    `${count(rows)} rows of ${count(valueBytes)} bytes. Fixed rates are 80 % gets and 20 % puts;`,
+    `peaks use ${callers} callers in one process. Idle time starts ${settleSeconds} s after the last request.`,
+    rounds === 1 ? "One round." : `Medians and ranges of ${rounds} rounds; ratios are computed within each round.`,
+  ].join(" ");
+}
+
+function figuresOf({ rates }: Settings): readonly Figure[] {
+  return [
+    ["idle: server cores", "idle", "serverCores"],
+    ...rates.flatMap((rate): Figure[] => [
+      [`${count(rate)}/s: server cores`, `mixed ${rate}`, "serverCores"],
+      [`${count(rate)}/s: client cores`, `mixed ${rate}`, "clientCores"],
+      [`${count(rate)}/s: p50 ms`, `mixed ${rate}`, "p50Ms"],
+      [`${count(rate)}/s: p99 ms`, `mixed ${rate}`, "p99Ms"],
+    ]),
+    ["one caller: get, p50 ms", "single get", "p50Ms"],
+    ["one caller: put, p50 ms", "single put", "p50Ms"],
+    ["peak gets/s", "peak get", "perSecond"],
+    ["peak gets: client cores", "peak get", "clientCores"],
+    ["peak puts/s", "peak put", "perSecond"],
+  ];
+}
+
+function valuesOf({ rounds }: SystemResult, [, phase, field]: Figure): number[] {
+  return rounds.map((round) => round[phase]?.[field] ?? Number.NaN);
+}
+
+function ratioTable(
+  system: SystemResult,
+  all: readonly SystemResult[],
+  figures: readonly Figure[],
+): string | undefined {
+  const baselines = all.filter(({ name }) => isCompared(system.name, name));
+  if (baselines.length === 0) return undefined;
+  const ratio = (baseline: SystemResult, figure: Figure): string => {
+    const divisors = valuesOf(baseline, figure);
+    return summary(valuesOf(system, figure).map((value, round) => value / (divisors[round] ?? Number.NaN)));
+  };
+  const names = baselines.map(({ name, syncedCopies }) =>
+    syncedCopies === system.syncedCopies ? name : `${name} (more durable)`,
+  );
+  const rows = figures
+    .filter(([, , field]) => field !== "clientCores")
+    .map((figure) => [figure[0], ...baselines.map((baseline) => ratio(baseline, figure))]);
+  return table([`${system.name} divided by`, ...names], rows);
+}
+
+/** The median and the range, or a dash if any round has no value. */
+function summary(values: readonly number[]): string {
+  const middle = median(values);
+  if (middle === undefined || !values.every(Number.isFinite)) return "-";
+  const decimals = [100, 10, 0.1].filter((bound) => middle < bound).length;
+  const text = (value: number): string => (decimals === 0 ? count(value) : value.toFixed(decimals));
+  if (values.length === 1) return text(middle);
+  return `${text(middle)} (${text(Math.min(...values))}–${text(Math.max(...values))})`;
+}
+
+function count(value: number): string {
+  return Math.round(value).toLocaleString("en-US");
+}
+
+function table(head: Row, rows: readonly Row[]): string {
+  const widths = head.map((_, at) => Math.max(...[head, ...rows].map((row) => row[at]?.length ?? 0)));
+  const line = (row: Row): string => `| ${row.map((cell, at) => cell.padEnd(widths[at] ?? 0)).join(" | ")} |`;
+  return [line(head), `|${widths.map((width) => "-".repeat(width + 2)).join("|")}|`, ...rows.map(line)].join("\n");
+}

@@ -1,0 +1,58 @@
+// The results of `bench peers`, as saved by `--json`.
+
+import * as z from "zod";
+
+const settings = z.object({
+  rounds: z.number(),
+  /** Length of one measurement. */
+  seconds: z.number(),
+  warmSeconds: z.number(),
+  /** Time between the last request and the measurement of idle CPU. */
+  settleSeconds: z.number(),
+  rates: z.array(z.number()),
+  callers: z.number(),
+  rows: z.number(),
+  valueBytes: z.number(),
+  fragments: z.number(),
+  isolation: z.enum(["threads", "processes"]),
+});
+
+const phase = z.object({
+  perSecond: z.number(),
+  p50Ms: z.number(),
+  p99Ms: z.number(),
+  serverCores: z.number(),
+  clientCores: z.number(),
+  failed: z.number(),
+});
+
+/** One round of one system, by phase: `idle`, `mixed RATE`, and `single` or `peak` with `get` or `put`. */
+const round = z.record(z.string(), phase);
+
+const system = z.object({
+  name: z.string(),
+  setup: z.string(),
+  syncedCopies: z.number(),
+  reads: z.string(),
+  rounds: z.array(round),
+});
+
+export const resultsSchema = z.object({
+  command: z.string(),
+  version: z.string(),
+  commit: z.string(),
+  date: z.string(),
+  hardware: z.string(),
+  settings,
+  systems: z.array(system),
+});
+
+export type Settings = z.infer<typeof settings>;
+export type Phase = z.infer<typeof phase>;
+export type Round = z.infer<typeof round>;
+export type SystemResult = z.infer<typeof system>;
+export type Results = z.infer<typeof resultsSchema>;
+
+export function failedRequests({ rounds }: SystemResult): number {
+  return rounds.flatMap((one) => Object.values(one)).reduce((sum, { failed }) => sum + failed, 0);
+}
