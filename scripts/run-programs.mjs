@@ -38,6 +38,7 @@ export const programs = {
     predictive: lab("check/predictive", "static, reactive and predictive scaling on recorded load"),
     rolling: test("rolling", "a rolling restart under load", { FORESHARD_NATS_SERVERS: "3" }),
     scaling: lab("check/scaling", "throughput, traffic and placement as nodes are added"),
+    soak: lab("check/soak", "resource use during an hour of load, scaling and faults"),
     upgrade: lab("check/upgrade", "a rolling upgrade from an earlier release under load"),
   },
 };

@@ -2,12 +2,12 @@
 // Fills a table, drops it, and measures how much of its disk space the nodes and NATS return. Exits with 0 only if 80 %
 // is back within a minute.
 
-import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Command, InvalidArgumentError, Option } from "commander";
 import type { Client } from "../../../cluster/client/index.js";
 import { type Cleanup, runTrial } from "../live/cleanup.js";
+import { allocatedBytes } from "../live/disk-usage.js";
 import { type CheckedLine, printChecked, printProgress, secondsText } from "../live/figures.js";
 import { forEachOf } from "../live/loops.js";
 import { TrialCluster } from "../live/trial-cluster.js";
@@ -88,15 +88,6 @@ async function fill(client: Client): Promise<void> {
 async function usageOf(dataDir: string): Promise<Usage> {
   const [nodes, nats] = [await allocatedBytes(join(dataDir, "nodes")), await allocatedBytes(join(dataDir, "nats"))];
   return { nodes, nats, total: nodes + nats };
-}
-
-/** Files and folders may disappear during the walk. */
-async function allocatedBytes(path: string): Promise<number> {
-  const found = await stat(path).catch(() => undefined);
-  if (found === undefined || !found.isDirectory()) return 512 * (found?.blocks ?? 0);
-  const names = await readdir(path).catch(() => []);
-  const sizes = await Promise.all(names.map((name) => allocatedBytes(join(path, name))));
-  return sizes.reduce((sum, size) => sum + size, 0);
 }
 
 function megabytes(bytes: number): string {

@@ -63,6 +63,21 @@ export function proportionalBytesOf(pid: number): number {
   return 1024 * Number(/^Pss:\s+(\d+)/m.exec(readProcFile(pid, "smaps_rollup") ?? "")?.[1]);
 }
 
+/** Heaps and stacks, resident or swapped. Unlike PSS, this does not depend on other processes. NaN after an exit. */
+export function anonymousBytesOf(pid: number): number {
+  const match = /^RssAnon:\s+(\d+).*^VmSwap:\s+(\d+)/ms.exec(readProcFile(pid, "status") ?? "");
+  return 1024 * (Number(match?.[1]) + Number(match?.[2]));
+}
+
+/** NaN if the process has exited. */
+export function descriptorCountOf(pid: number): number {
+  try {
+    return readdirSync(`/proc/${pid}/fd`).length;
+  } catch {
+    return Number.NaN;
+  }
+}
+
 /** Returns false if `pid` has exited or is not in the process tree of `root`. */
 export async function signal(root: number, pid: number, how: NodeJS.Signals): Promise<boolean> {
   const family = await processTreeOf(root);

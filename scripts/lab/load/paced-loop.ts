@@ -13,7 +13,7 @@ export async function pacedLoop(
   const inFlight = new Set<Promise<unknown>>();
   const ticker = new Worker(new URL("./ticker.js", import.meta.url), { workerData: 1000 / perSecond });
   ticker.on("message", (tickMs: number) => {
-    if (!shouldContinue()) return void ticker.terminate();
+    if (!shouldContinue()) return void ticker.removeAllListeners("message").terminate();
     const lateMs = Number(process.hrtime.bigint()) / 1e6 - tickMs;
     const asking = ask(performance.now() - lateMs);
     inFlight.add(asking);

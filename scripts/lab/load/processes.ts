@@ -30,6 +30,10 @@ export class Callers {
     );
   }
 
+  get pids(): readonly number[] {
+    return this.children.flatMap(({ pid }) => pid ?? []);
+  }
+
   /** Sends each process the command that `order` returns for its index. */
   broadcast(order: (at: number) => GeneratorCommand): Promise<readonly Reply[]> {
     return Promise.all(this.children.map((child, at) => ask(child, ++this.ids, order(at))));

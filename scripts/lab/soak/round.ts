@@ -1,0 +1,76 @@
+// One round of a soak run: the combined workload with all features, under faults, while a node is added and drained.
+// The round checks its own history and then removes its tables, so that neither the checker nor the data grows.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { seededRandom } from "../../../src/kernel/random.js";
+import type { Environment } from "../combined/environment.js";
+import { allFeatures } from "../combined/features.js";
+import { liveEnvironment } from "../combined/live.js";
+import { CombinedWorkload } from "../combined/workload.js";
+import type { CheckResult } from "../consistency/history.js";
+import type { Cleanup } from "../live/cleanup.js";
+import { temporaryFolder } from "../live/trial-cluster.js";
+import { addUp } from "../load/second.js";
+import { mixed } from "../load/workloads.js";
+import { type Fault, injectFaults } from "./faults.js";
+import { reset } from "./reset.js";
+import { awaitScaleIn, scaleOut, startScaleIn } from "./scaling.js";
+import { steady, type Testbed } from "./testbed.js";
+
+export interface RoundResult {
+  readonly verdicts: readonly CheckResult[];
+  readonly faults: readonly Fault[];
+}
+
+/** Time from the last recovery until every valid request must succeed. */
+const recoveryMs = 15_000;
+
+export async function runRound(cleanup: Cleanup, testbed: Testbed, seed: number, loadMs: number): Promise<RoundResult> {
+  const { steadyClient } = testbed;
+  const { rows, perSecond } = steady;
+  const [result, outcomes] = await Promise.all([
+    runCombined(cleanup, testbed, seed, loadMs).finally(() => steadyClient.broadcast(() => ({ kind: "stop" }))),
+    steadyClient.run({ kind: "run", workload: mixed, callers: 1, perSecond, isPaced: true, rows, seed, warmMs: 0 }),
+  ]);
+  const { ok, wrong } = addUp(outcomes.flatMap(({ seconds }) => seconds));
+  const { lost, unread } = await steadyClient.readBack();
+  const violations =
+    lost + unread + wrong === 0 ? [] : [`${lost} rows lost, ${unread} unreadable, ${wrong} unexpected replies`];
+  const verdict = { checker: "steady table", unit: "requests", judged: ok, needed: 1, violations };
+  return { ...result, verdicts: [...result.verdicts, verdict] };
+}
+
+async function runCombined(cleanup: Cleanup, testbed: Testbed, seed: number, loadMs: number): Promise<RoundResult> {
+  const { login, ready } = testbed.cluster;
+  const live = await liveEnvironment(cleanup, { login, ready, folder: await temporaryFolder(cleanup) }, false);
+  const tenants = new Set<string>();
+  const connectTenant: Environment["connectTenant"] = (tenant, ttlMs) => {
+    tenants.add(tenant);
+    return live.connectTenant(tenant, ttlMs);
+  };
+  const workload = await CombinedWorkload.open({ ...live, connectTenant }, seed, allFeatures);
+  workload.start();
+  const faults = await disturb(testbed, seed, loadMs);
+  await workload.finish(recoveryMs);
+  await awaitScaleIn(testbed);
+  await reset(testbed.db, tenants);
+  return { verdicts: workload.report().verdicts, faults };
+}
+
+/** Scales out in the first half of `loadMs` and in during the second, with faults throughout. */
+async function disturb(testbed: Testbed, seed: number, loadMs: number): Promise<readonly Fault[]> {
+  let isScaling = true;
+  const scale = async (): Promise<void> => {
+    try {
+      await Promise.all([scaleOut(testbed), sleep(loadMs / 2)]);
+      await Promise.all([startScaleIn(testbed), sleep(loadMs / 2)]);
+    } finally {
+      isScaling = false;
+    }
+  };
+  const [faults] = await Promise.all([
+    injectFaults(testbed, seededRandom(seed).fork("faults"), () => isScaling),
+    scale(),
+  ]);
+  return faults;
+}

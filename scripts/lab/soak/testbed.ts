@@ -1,0 +1,62 @@
+// The long-lived parts of a soak run: the cluster, and a client with a table of fixed size.
+
+import type { Client } from "../../../cluster/client/index.js";
+import { until } from "../../../cluster/nats-server/until.js";
+import type { Cleanup } from "../live/cleanup.js";
+import { leaderNames } from "../live/locations.js";
+import { type NamedProcess, namedProcessesOf } from "../live/processes.js";
+import { openQueryClient, type QueryClient } from "../live/query-client.js";
+import { TrialCluster } from "../live/trial-cluster.js";
+import { Callers } from "../load/processes.js";
+
+export interface Testbed {
+  readonly cluster: TrialCluster;
+  readonly db: Client;
+  readonly queryClient: QueryClient;
+  readonly steadyClient: Callers;
+  /** One process of each kind, which is never killed, so that restarts cannot hide its leaks. */
+  readonly survivors: readonly NamedProcess[];
+}
+
+export const permanentNodes: readonly string[] = ["n1", "n2", "n3", "n4"];
+/** Large rows and few log streams make the log reach its retention limit within ten minutes. */
+export const steady = { table: "steady", rows: 500, valueBytes: 8000, perSecond: 100 } as const;
+const logGroups = 2;
+const startMs = 60_000;
+
+export async function openTestbed(cleanup: Cleanup): Promise<Testbed> {
+  const cluster = await TrialCluster.run(cleanup, {
+    nodes: `${permanentNodes.length}..${permanentNodes.length + 1}`,
+    natsServers: 3,
+    isolation: "processes",
+    more: ["--routers", "2", "--log-groups", String(logGroups)],
+  });
+  const db = await cluster.client(cleanup);
+  const queryClient = await openQueryClient(cluster.login);
+  cleanup.later(() => queryClient.close());
+  await db.admin.createTable({ name: steady.table, fragments: 8, deadlineMs: startMs });
+  const steadyClient = Callers.start(cleanup, 1);
+  const address = { kind: "foreshard", url: cluster.ready.natsUrl, table: steady.table } as const;
+  await steadyClient.broadcast(() => ({ kind: "connect", address, valueBytes: steady.valueBytes }));
+  await steadyClient.broadcast(() => ({ kind: "load", from: 0, to: steady.rows, isOwn: true }));
+  const survivors = [
+    { name: "supervisor", pid: cluster.pid },
+    ...(await awaitProcesses(cluster, ["nats-0", "n1", "r1", "f1", ...(await leaderNames(queryClient))])),
+    ...steadyClient.pids.map((pid) => ({ name: "client", pid })),
+  ];
+  return { cluster, db, queryClient, steadyClient, survivors };
+}
+
+/** Hosts and NATS servers, without the shells that guard the servers. */
+export async function processesOf(cluster: TrialCluster): Promise<readonly NamedProcess[]> {
+  const family = (await cluster.family()).filter(({ args }) => !args.includes("foreshard-guard"));
+  return namedProcessesOf(family).toSorted((a, b) => a.name.localeCompare(b.name));
+}
+
+async function awaitProcesses(cluster: TrialCluster, names: readonly string[]): Promise<readonly NamedProcess[]> {
+  const running = async (): Promise<NamedProcess[]> =>
+    (await processesOf(cluster)).filter(({ name }) => names.includes(name));
+  if (!(await until(async () => (await running()).length === names.length, startMs, 500)))
+    throw new Error(`not all of ${names.join(", ")} have started`);
+  return running();
+}

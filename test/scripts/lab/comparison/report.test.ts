@@ -1,0 +1,78 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { isCompared, variantOf } from "../../../../scripts/lab/comparison/names.js";
+import { pageFile, savedResults, withTables } from "../../../../scripts/lab/comparison/page.js";
+import { reportOf } from "../../../../scripts/lab/comparison/report.js";
+import type { Results, SystemResult } from "../../../../scripts/lab/comparison/results.js";
+import { cpuMsBetween } from "../../../../scripts/lab/live/processes.js";
+
+function system(name: string, idleCores: readonly number[], syncedCopies = 2): SystemResult {
+  const phase = { perSecond: 0, p50Ms: 0, p99Ms: 0, clientCores: 0, failed: 1 };
+  const rounds = idleCores.map((serverCores) => ({ idle: { ...phase, serverCores } }));
+  return { name, setup: "", reads: "", syncedCopies, rounds };
+}
+
+function resultsOf(...systems: SystemResult[]): Results {
+  const times = { rounds: 3, seconds: 1, warmSeconds: 1, settleSeconds: 1 };
+  const load = { rates: [200], callers: 8, rows: 10, valueBytes: 1000, fragments: 2 };
+  const origin = { command: "bench", version: "1.0.0", commit: "abc123", date: "2026-01-01", hardware: "2 cores" };
+  return { ...origin, settings: { ...times, ...load, isolation: "threads" }, systems };
+}
+
+/** The cells of all table rows with this label. */
+function cellsOf(results: Results, label: string): string[][] {
+  const rows = reportOf(results)
+    .split("\n")
+    .filter((line) => line.startsWith(`| ${label}`));
+  return rows.map((row) => row.split(/ *\| */).slice(2, -1));
+}
+
+describe("comparison with other stores", () => {
+  const results = resultsOf(system("foreshard", [1, 2, 6]), system("foreshard@old", [4, 1, 3]));
+
+  it("reports medians and ranges, and computes ratios within each round", () => {
+    assert.deepEqual(cellsOf(results, "idle"), [["2.00 (1.00–6.00)", "3.00 (1.00–4.00)"], ["2.00 (0.25–2.00)"]]);
+    assert.deepEqual(cellsOf(results, "failed"), [["3", "3"]]);
+  });
+
+  it("marks unequal durability, and gives no ratio to zero", () => {
+    const unequal = resultsOf(system("foreshard-1", [1], 1), system("postgres", [0]));
+    assert.deepEqual(cellsOf(unequal, "foreshard-1 divided by"), [["postgres (more durable)"]]);
+    assert.deepEqual(cellsOf(unequal, "idle"), [["1.00", "0.000"], ["-"]]);
+  });
+
+  it("parses system names, and compares a commit only with the same setup", () => {
+    assert.deepEqual(variantOf("foreshard-1-plain@HEAD~1"), { natsServers: 1, isPlain: true, commit: "HEAD~1" });
+    assert.equal(variantOf("foreshard-2"), undefined);
+    const names = ["foreshard", "foreshard-plain", "foreshard@old", "foreshard-1@old", "etcd"];
+    const baselines = names.map((name) => names.filter((other) => isCompared(name, other)));
+    assert.deepEqual(baselines, [["foreshard@old", "etcd"], ["foreshard", "etcd"], [], [], []]);
+  });
+
+  it("counts the CPU time of new processes, and does not subtract that of exited ones", () => {
+    const used = (pid: number, cpuMs: number) => ({ pid, cpuMs });
+    assert.equal(cpuMsBetween([used(1, 100), used(2, 900)], [used(1, 130), used(3, 20)]), 50);
+  });
+
+  describe("in the manual", () => {
+    const saved = new Map([["a.json", results]]);
+    const pageWith = (text: string): string => `above\n<!-- results: a.json -->${text}<!-- end of results -->\nbelow`;
+
+    it("replaces only the marked section", () => {
+      const expected = pageWith(`\n\n${reportOf(results)}\n\n`);
+      assert.equal(withTables(pageWith("\nedited\n"), saved), expected);
+      assert.equal(withTables(expected, saved), expected);
+    });
+
+    it("rejects a missing file, section or end marker", () => {
+      assert.throws(() => withTables(pageWith(""), new Map()), /a.json is missing/);
+      assert.throws(() => withTables("", saved), /no section for a.json/);
+      assert.throws(() => withTables(`<!-- results: a.json -->${pageWith("")}`, saved), /must end with/);
+    });
+
+    it("agrees with the saved results", () => {
+      const page = readFileSync(pageFile, "utf8");
+      assert.equal(page, withTables(page, savedResults()), "run `npm run bench -- tables`");
+    });
+  });
+});
