@@ -28,7 +28,8 @@ const noise: Readonly<Record<Resource, number | undefined>> = {
   "memory MiB": 8,
   descriptors: 4,
   consumers: 4,
-  streams: 2,
+  // The three journals of a continuous backup, with three replicas each, exist for only a part of each round.
+  streams: 9,
   "disk MiB": 16,
   "history MiB": undefined,
 };

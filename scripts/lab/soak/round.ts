@@ -1,14 +1,18 @@
 // One round of a soak run: the combined workload with all features, under faults, while a node is added and drained.
 // The round checks its own history and then removes its tables, so that neither the checker nor the data grows.
 
+import { mkdtemp, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { seededRandom } from "../../../src/kernel/random.js";
 import type { Environment } from "../combined/environment.js";
 import { allFeatures } from "../combined/features.js";
 import { liveEnvironment } from "../combined/live.js";
 import { CombinedWorkload } from "../combined/workload.js";
-import type { CheckResult } from "../consistency/history.js";
+import { type CheckResult, passed } from "../consistency/history.js";
 import type { Cleanup } from "../live/cleanup.js";
+import { printProgress } from "../live/figures.js";
 import { temporaryFolder } from "../live/trial-cluster.js";
 import { addUp } from "../load/second.js";
 import { mixed } from "../load/workloads.js";
@@ -48,13 +52,24 @@ async function runCombined(cleanup: Cleanup, testbed: Testbed, seed: number, loa
     tenants.add(tenant);
     return live.connectTenant(tenant, ttlMs);
   };
-  const workload = await CombinedWorkload.open({ ...live, connectTenant }, seed, allFeatures);
+  const trace: string[] = [];
+  const log: Environment["log"] = (line) => void trace.push(line());
+  const workload = await CombinedWorkload.open({ ...live, connectTenant, log }, seed, allFeatures);
   workload.start();
   const faults = await disturb(testbed, seed, loadMs);
   await workload.finish(recoveryMs);
   await awaitScaleIn(testbed);
   await reset(testbed.db, tenants);
-  return { verdicts: workload.report().verdicts, faults };
+  const { verdicts } = workload.report();
+  if (!verdicts.every(passed)) await saveTrace(seed, trace);
+  return { verdicts, faults };
+}
+
+/** A failure on real processes may not reproduce, so its requests are kept. */
+async function saveTrace(seed: number, trace: readonly string[]): Promise<void> {
+  const file = join(await mkdtemp(join(tmpdir(), "foreshard-soak-")), `seed-${seed}.log`);
+  await writeFile(file, trace.join("\n"));
+  printProgress(`the requests of the failed round are in ${file}`);
 }
 
 /** Scales out in the first half of `loadMs` and in during the second, with faults throughout. */
