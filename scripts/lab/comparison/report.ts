@@ -69,7 +69,7 @@ function ratioTable(
   const rows = figures
     .filter(([, , field]) => field !== "clientCores")
     .map((figure) => [figure[0], ...baselines.map((baseline) => ratio(baseline, figure))]);
-  return table([`${system.name} divided by`, ...names], rows);
+  return table([`${system.name}, divided by`, ...names], rows);
 }
 
 /** The median and the range, or a dash if any round has no value. */

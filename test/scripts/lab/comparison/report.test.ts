@@ -37,7 +37,7 @@ describe("comparison with other stores", () => {
 
   it("marks unequal durability, and gives no ratio to zero", () => {
     const unequal = resultsOf(system("foreshard-1", [1], 1), system("postgres", [0]));
-    assert.deepEqual(cellsOf(unequal, "foreshard-1 divided by"), [["postgres (more durable)"]]);
+    assert.deepEqual(cellsOf(unequal, "foreshard-1, divided by"), [["postgres (more durable)"]]);
     assert.deepEqual(cellsOf(unequal, "idle"), [["1.00", "0.000"], ["-"]]);
   });
 
