@@ -18,7 +18,7 @@ export interface RampOptions {
   readonly objectiveMs: number;
   /** The factor between two steps near the capacity. */
   readonly resolution: number;
-  /** The number of steps after the first one that meets the objective on the way down. */
+  /** The number of steps around the capacity, once it has been passed in both directions. */
   readonly finalSteps: number;
 }
 
@@ -52,9 +52,12 @@ export async function findCapacity<Step extends Summary>(
   while ((await runStep(rate)) !== "overloaded" || (await runStep(rate)) !== "overloaded") rate *= growth;
   do rate /= resolution;
   while ((await runStep(rate)) !== "met");
-  const sustained = steps.slice(-1);
-  rate *= resolution;
-  for (let step = 0; step < finalSteps; step++) {
+  // Pauses may have driven the rate far below the capacity, so of the climb back only the last step counts.
+  do rate *= resolution;
+  while ((await runStep(rate)) === "met");
+  const sustained = steps.slice(-2, -1);
+  rate /= resolution;
+  for (let step = 1; step < finalSteps; step++) {
     const isMet = (await runStep(rate)) === "met";
     if (isMet) sustained.push(...steps.slice(-1));
     rate = isMet ? rate * resolution : rate / resolution;

@@ -62,7 +62,8 @@ describe("load ramp", () => {
     };
     const { capacity, steps: all } = await findCapacity(measure, options);
     const firstMet = all[7]?.offered ?? Number.NaN;
-    assert.ok(firstMet < 900 && capacity > 1050 && capacity <= 1300, `${capacity} after ${firstMet}`);
+    assert.ok(firstMet < 900, `${firstMet}`);
+    assertNear(capacity, 1300);
   });
 
   it("rejects a rate at which the queue grows", async () => {
