@@ -35,6 +35,7 @@ import { RangeDeletes, rangeDeletesTimer } from "./router/queries/delete-range.j
 import { ForwardedDeletes } from "./router/queries/forwarded-deletes.js";
 import { createRequestHandler, graceTimer, type RequestHandler } from "./router/request-handler.js";
 import { createRequestTracker, type RequestTracker, routerStopping, sweepTimer } from "./router/request-tracker.js";
+import { scanWatchdogTimer } from "./router/scan-watchdog.js";
 import type { Services } from "./router/services.js";
 import { type StartSubrequest, Subrequests } from "./router/subrequests.js";
 import { createTableChanges, type TableChanges } from "./router/table-changes.js";
@@ -196,6 +197,8 @@ const handlers: Handlers<RouterState, RouterMessage> = {
     switch (message.name) {
       case admissionTimer:
         return state.admission.resume(context);
+      case scanWatchdogTimer:
+        return state.dispatcher.checkScans(context);
       case admissionSweepTimer:
         return state.admission.sweep(context);
       case flushTimer:

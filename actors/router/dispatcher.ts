@@ -27,6 +27,7 @@ import type { OverloadDetector } from "./overload/detector.js";
 import { isRateLimit, rejections } from "./overload/rejections.js";
 import type { ShedReports } from "./overload/shed-reports.js";
 import { type RetryDecision, retryAfterMsOf, retryDecisionOf } from "./retry-decision.js";
+import { ScanWatchdog } from "./scan-watchdog.js";
 import { createThrottle } from "./throttle.js";
 
 export interface Dispatcher {
@@ -39,9 +40,10 @@ export interface Dispatcher {
   cancel(call: Call): void;
   answered(ticket: Ticket, outcome: AskOutcome, context: Context): Effects | undefined;
   retry(context: Context): Effects;
+  checkScans(context: Context): Effects;
   /** Advances the calls that wait for a send window. Call after every step. */
   refill(context: Context): Effects;
-  /** Reroutes unsent calls, and immediately retries those whose fragment has changed. */
+  /** Reroutes unsent calls, and immediately retries those whose fragment has changed and scans on failed nodes. */
   viewChanged(context: Context): Effects;
 }
 
@@ -68,6 +70,7 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
   const { queues, locations, source, reports, detectorOf } = ports;
   const paused = new Set<Call>();
   const throttle = createThrottle();
+  const scans = new ScanWatchdog(config, queues, source);
   let retryAtMs = Number.POSITIVE_INFINITY;
 
   /** Chooses the node for a call and enqueues it. */
@@ -101,7 +104,8 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
       const rejection = throttle.refusal(node, flowOf(call), context.nowMs, context.random);
       if (rejection !== undefined) return overloaded(call, rejection, false, context);
     }
-    return queues.add(call, context);
+    const effects = queues.add(call, context);
+    return operation.lane === "slow" && operation.access === "read" ? [...effects, ...scans.arm()] : effects;
   }
 
   function unsupported(operation: Operation, fragment: FragmentView): Fault | undefined {
@@ -300,6 +304,14 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
     }
   }
 
+  function answered(ticket: Ticket, outcome: AskOutcome, context: Context): Effects | undefined {
+    const batch = queues.answered(ticket, outcome, context);
+    if (batch === undefined) return undefined;
+    const effects = onAnswer(batch, outcome, context);
+    const next = queues.sendNext(batch);
+    return next.length === 0 ? effects : [...effects, ...next];
+  }
+
   return {
     submit(operation, context, credential) {
       const call = new Call(operation, limitsOf(operation).ops);
@@ -310,13 +322,8 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
       call.ended = true;
       paused.delete(call);
     },
-    answered(ticket, outcome, context) {
-      const batch = queues.answered(ticket, outcome, context);
-      if (batch === undefined) return undefined;
-      const effects = onAnswer(batch, outcome, context);
-      const next = queues.sendNext(batch);
-      return next.length === 0 ? effects : [...effects, ...next];
-    },
+    answered,
+    checkScans: ({ nowMs }) => scans.check(nowMs),
     refill: (context) => queues.refill(context, (call) => shed(call, rejections.node.fault, context)),
     retry(context) {
       retryAtMs = Number.POSITIVE_INFINITY;
@@ -342,6 +349,7 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
         moved.push(call);
       }
       for (const call of moved) effects.push(...place(call, context));
+      for (const ticket of scans.lost()) effects.push(...(answered(ticket, { kind: "nobody" }, context) ?? none));
       return effects;
     },
   };

@@ -41,6 +41,8 @@ export interface NodeQueues {
    * subject.
    */
   forbidden(batch: SentBatch): boolean;
+  /** The unanswered messages that hold scans or aggregates. */
+  sentScans(): readonly (readonly [Ticket, SentBatch])[];
   /** Removes and returns all unsent calls. */
   takeUnsent(): Call[];
 }
@@ -335,6 +337,7 @@ export function createNodeQueues(config: RouterConfig, ports: NodeQueuePorts): N
       }
       return isWrite;
     },
+    sentScans: () => [...batches.entries()].filter(([, { queue }]) => queue.lane === "slow" && queue.access === "read"),
     takeUnsent() {
       const taken: Call[] = [];
       for (const queue of queues.values()) {

@@ -29,7 +29,7 @@ import { keysOnly, type ScannedRow, type Scanner, scanPage } from "./scan-page.j
 /** Each further attempt may hold the ranges for this much longer. */
 const holdStepMs = 1000;
 /**
- * A scan waits for a failed node for more than half of its timeout. Waiting much longer than a reservation lasts is
+ * A scan waits for a lost reply for more than half of its timeout. Waiting much longer than a reservation lasts is
  * useless, and delays the transactions that are queued for the same range.
  */
 const scanTimeoutMs = 2 * maxHoldMs;
