@@ -13,7 +13,7 @@ describe("simulation of many seeds", function () {
 
   passesAgain(pastFailures());
   passesFresh(5, 10);
-  passesCombined(Array.from({ length: 40 }, (_, at) => 3 + at));
+  passesCombined(Array.from({ length: 41 }, (_, at) => 2 + at));
 
   it("runs the combined workload the same for the same seed, although it awaits and writes files", async () => {
     const [one, two] = await Promise.all([6, 6].map((seed) => run({ seed, seconds: 5, nodes: 5, combined: true })));

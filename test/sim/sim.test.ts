@@ -22,6 +22,6 @@ describe("simulation", function () {
       .slice(0, 1),
   );
   passesFresh(1, 2);
-  passesCombined([1, 2]);
+  passesCombined([1]);
   catches(["rowLostInCommit"]);
 });
