@@ -19,13 +19,20 @@ export function coverageOf(catalog: Catalog): Coverage {
   const { spans, oldestMs, coveredMs } = catalog;
   const lacking = spansWithoutCopy(catalog);
   const coveredUntilMs = Math.min(coveredMs, ...lacking.map(({ beganMs }) => Math.max(beganMs, oldestMs)));
-  const unknown = (origin: Span["origin"]) =>
-    spans
-      .filter((span) => span.origin === origin)
-      .map((span) => ({ fromMs: span.beganMs, toMs: Math.min(firstTimeOf(span), span.end?.atMs ?? coveredMs) }))
-      .filter(({ toMs }) => toMs > oldestMs);
-  const firstMs = Math.max(oldestMs, ...unknown("start").map(({ toMs }) => toMs));
-  return { oldestMs: Math.min(firstMs, coveredUntilMs), coveredUntilMs, gaps: joined(unknown("gap")) };
+  const gaps = spans
+    .filter(({ origin }) => origin === "gap")
+    .map((span) => ({ fromMs: span.beganMs, toMs: Math.min(firstTimeOf(span), span.end?.atMs ?? coveredMs) }))
+    .filter(({ toMs }) => toMs > oldestMs);
+  return { oldestMs: Math.min(firstCopiedMs(catalog), coveredUntilMs), coveredUntilMs, gaps: joined(gaps) };
+}
+
+/** The earliest retained time at which every table has a copy. A drop or a gap can end a span before it has one. */
+function firstCopiedMs({ spans, oldestMs }: Catalog): number {
+  let atMs = oldestMs;
+  for (const span of spans.toSorted((a, b) => a.beganMs - b.beganMs))
+    if (span.origin === "start" || span.beganMs < atMs)
+      atMs = Math.max(atMs, Math.min(firstTimeOf(span), (span.end?.atMs ?? Number.POSITIVE_INFINITY) + 1));
+  return atMs;
 }
 
 /** The tables that cannot be restored as of the latest time, because their copy is not complete. */

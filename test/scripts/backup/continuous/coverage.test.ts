@@ -43,6 +43,21 @@ describe("the coverage of a continuous backup", () => {
     for (const [atMs, why] of Object.entries(refused)) assert.throws(() => copiesAt(catalog, Number(atMs)), why);
   });
 
+  it("begins at a time that can be restored, even if a gap or a drop prevented the first copy", () => {
+    const uncopied = span({ end: { coveredMs: 300, atMs: 300 } });
+    const catalogs = [
+      { ...catalogOf(1000), spans: catalogOf(1000).spans.with(0, uncopied) },
+      { ...catalogOf(1000), spans: [uncopied, span({ table: "u", bases: [base(1, 100)] })] },
+      { ...catalogOf(1000), oldestMs: 350 },
+    ];
+    assert.deepEqual(
+      catalogs.map((catalog) =>
+        [coverageOf(catalog).oldestMs, ...copiesAt(catalog, coverageOf(catalog).oldestMs)].join(),
+      ),
+      ["400,3.rows", "301,1.rows", "400,3.rows"],
+    );
+  });
+
   it("prunes only what the retention period does not need", () => {
     const kept = [700, 699, 401, 400, 189].map((retentionMs) => {
       const catalog = catalogOf(retentionMs);
