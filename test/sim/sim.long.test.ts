@@ -36,6 +36,10 @@ describe("simulation of many seeds", function () {
     mustPass(await run({ seed: 122_600_612, seconds: 6, nodes: 5, combined: true }));
   });
 
+  it("keeps a fragment's own replica count through a split and alterTable", async () => {
+    mustPass(await run({ seed: 122_819_884, seconds: 6, nodes: 5, combined: true }));
+  });
+
   it("detects a flipped bit in a row that is no longer accessed", async () => {
     const seeds = seedsFor(1, 100, { needs: ["flipBit"] }).slice(0, 2);
     for (const report of await Promise.all(seeds.map((seed) => run({ seed, seconds: 4, nodes: 5 })))) {

@@ -79,9 +79,11 @@ export class Alterations {
     // The planner may add replicas for reads, which raises `wanted`.
     const counts = (await cluster.fragments())
       .filter((fragment) => fragment.table === name || fragment.table.startsWith(`${name}--`))
-      .filter(({ replicas, wanted = 0 }) => {
+      .filter(({ table: owner, replicas, wanted = 0 }) => {
         const ready = replicas.filter(({ state }) => state === "ready").length;
-        return ready < Math.min(table.replicas, nodes) || replicas.length > wanted;
+        // A count that was set for one fragment survives `alterTable`, and both halves of a split inherit it.
+        const required = owner === name ? Math.min(table.replicas, wanted) : table.replicas;
+        return ready < Math.min(required, nodes) || replicas.length > wanted;
       })
       .map((fragment) => `fragment ${fragment.id} of ${fragment.table} has ${JSON.stringify(fragment.replicas)}`);
     return expected.replicas === undefined ? settings : [...settings, ...counts];
