@@ -31,6 +31,7 @@ export function findDeadEnd(history: readonly Operation[], rules: Rules): DeadEn
       .flatMap(({ reads }) => reads)
       .flatMap((read) => (read.row === null || read.afterSteps ? [] : `${rowId(read)} ${read.row.doc.stamp}`)),
   );
+  const likelyApplied = new Set(operations.filter((operation) => isLikelyDelete(operation, operations)));
   const visited = new Set<string>();
   const stack: Configuration[] = [{ state: new Map(), started: 0, pending: [] }];
   let tried = 0;
@@ -44,13 +45,27 @@ export function findDeadEnd(history: readonly Operation[], rules: Rules): DeadEn
     if (visited.has(key)) continue;
     visited.add(key);
     if (furthest === undefined || due.endMs > furthest.operation.endMs) furthest = { operation: due, state };
-    for (const operation of pending.filter(writes).reverse())
-      for (const next of successors(state, operation, rules).reverse())
-        stack.push({ state: next, started, pending: pending.filter((other) => other !== operation) });
-    if (due.outcome === "unknown" && !due.steps.some((step) => observed.has(`${rowId(step)} ${stampOf(step)}`)))
-      stack.push({ state, started, pending: pending.slice(1) });
+    const choices = pending.filter(writes).flatMap((operation) => {
+      const others = pending.filter((other) => other !== operation);
+      return successors(state, operation, rules).map((next) => ({ state: next, started, pending: others }));
+    });
+    if (due.outcome === "unknown" && !due.steps.some((step) => observed.has(`${rowId(step)} ${stampOf(step)}`))) {
+      const position = likelyApplied.has(due) ? successors(state, due, rules).length : 0;
+      choices.splice(position, 0, { state, started, pending: pending.slice(1) });
+    }
+    stack.push(...choices.reverse());
   }
   return furthest && { ...furthest, isProven: tried < maxConfigurations };
+}
+
+/**
+ * Whether a delete with an unknown outcome is followed by a read that finds nothing. That only decides which outcome is
+ * tried first; with the wrong one, the search takes time exponential in the rows of a range delete.
+ */
+function isLikelyDelete({ outcome, steps: [step], endMs }: Operation, operations: readonly Operation[]): boolean {
+  if (outcome !== "unknown" || step?.op !== "delete") return false;
+  const later = operations.filter(({ startMs }) => startMs > endMs).flatMap(({ reads }) => reads);
+  return later.find(({ table, key }) => table === step.table && key === step.key)?.row === null;
 }
 
 function writes({ steps, outcome }: Operation): boolean {

@@ -50,6 +50,15 @@ describe("reference model", () => {
     assert.deepEqual(verdicts, [true, true, false]);
   });
 
+  it("finds the order of a wide range delete beside slow transactions", () => {
+    const keys = [..."abcdefghijklmnop"];
+    const putAll = (stamp: number): Step[] => keys.map((key) => put(key, { stamp }));
+    const writes = [during(0, 1, putAll(1)), during(2, 20, putAll(2)), during(2, 21, putAll(3))];
+    const deletes = keys.map((key) => during(3, 4, [{ table, key, op: "delete" }], "unknown"));
+    const reads = keys.map((key, at) => during(5, 6, [saw(key, at === 7 ? { stamp: 1 } : null)]));
+    assert.ok(isLegal([...writes, ...deletes, ...reads]));
+  });
+
   it("accepts an error only if the data explains it", () => {
     const insert = during(2, 3, [put("a", one, { op: "insert" })], "EXISTS");
     assert.ok(isLegal([during(0, 1, [put("a", one)]), insert]));
