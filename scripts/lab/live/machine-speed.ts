@@ -2,6 +2,7 @@
 // another virtual machine uses the same physical core, and the kernel does not report that as stolen time.
 
 import { printProgress } from "./figures.js";
+import { withSteal } from "./steal.js";
 
 /** A result, and the machine's speed when it was measured relative to the speed when its reference was. */
 export interface Comparison<T> {
@@ -15,16 +16,16 @@ const maxAttempts = 3;
 /** Parsing this takes about a millisecond. The parser is native code, so its speed does not depend on JIT warm-up. */
 const sampleText = JSON.stringify(Array.from({ length: 2000 }, (_, at) => ({ at, text: `${at}`.padEnd(40, "x") })));
 
-/** Also returns the mean speed, in arbitrary units, during the last `windowMs` of `work`. */
+/** Also returns the mean speed, in arbitrary units, during the last `windowMs` of `work`, less stolen time. */
 export async function withSpeed<T>(
   work: () => Promise<T>,
   windowMs = Number.POSITIVE_INFINITY,
 ): Promise<{ readonly result: T; readonly speed: number }> {
   const samples: number[] = [];
   const timer = setInterval(() => samples.push(sampleSpeed()), sampleIntervalMs);
-  const result = await work().finally(() => clearInterval(timer));
+  const { result, share } = await withSteal(work).finally(() => clearInterval(timer));
   const recent = [...samples, sampleSpeed()].slice(-Math.ceil(windowMs / sampleIntervalMs));
-  return { result, speed: recent.reduce((sum, speed) => sum + speed, 0) / recent.length };
+  return { result, speed: ((1 - share) * recent.reduce((sum, speed) => sum + speed, 0)) / recent.length };
 }
 
 /**

@@ -3,6 +3,12 @@
 import { readFile } from "node:fs/promises";
 import { printProgress } from "./figures.js";
 
+/** A result, and the share of the CPU time that was stolen while it was measured. */
+interface Measured<T> {
+  readonly result: T;
+  readonly share: number;
+}
+
 const minReportedShare = 0.02;
 const maxAcceptedShare = 0.08;
 const maxAttempts = 4;
@@ -10,26 +16,31 @@ const maxAttempts = 4;
 const columns = 8;
 
 export async function reportingSteal<T>(work: () => Promise<T>): Promise<T> {
-  return (await withSteal(work)).result;
+  return reported(await withSteal(work)).result;
 }
 
 /** Repeats a disturbed measurement, and returns the one with the smallest stolen share, whatever its result. */
 export async function undisturbed<T>(measure: () => Promise<T>): Promise<T> {
-  let best = await withSteal(measure);
+  let best = reported(await withSteal(measure));
   for (let attempt = 1; attempt < maxAttempts && best.share > maxAcceptedShare; attempt++) {
-    const next = await withSteal(measure);
+    const next = reported(await withSteal(measure));
     if (next.share < best.share) best = next;
   }
   return best.result;
 }
 
-async function withSteal<T>(work: () => Promise<T>): Promise<{ readonly result: T; readonly share: number }> {
+export async function withSteal<T>(work: () => Promise<T>): Promise<Measured<T>> {
   const before = await readTicks();
   const result = await work();
   const ticks = (await readTicks()).map((count, at) => count - (before[at] ?? 0));
   const share = (ticks[columns - 1] ?? 0) / ticks.reduce((sum, count) => sum + count, 1);
-  if (share >= minReportedShare) printProgress(`  the hypervisor took ${(100 * share).toFixed(0)} % of the CPU time`);
   return { result, share };
+}
+
+function reported<T>(measured: Measured<T>): Measured<T> {
+  const { share } = measured;
+  if (share >= minReportedShare) printProgress(`  the hypervisor took ${(100 * share).toFixed(0)} % of the CPU time`);
+  return measured;
 }
 
 /** Empty without /proc. */
