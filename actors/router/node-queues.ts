@@ -155,8 +155,10 @@ export function createNodeQueues(config: RouterConfig, ports: NodeQueuePorts): N
   /** A batch that contains an operation of a group that is not overloaded gets no extra delay. */
   function overloadDelayOf(queue: Queue, nowMs: number): number {
     let deadlineMs = Number.POSITIVE_INFINITY;
+    let checkedGroup: string | undefined;
     for (const { operation } of queue.open) {
-      if (!isSenderOverloaded(operation, nowMs)) return 0;
+      if (operation.group !== checkedGroup && !isSenderOverloaded(operation, nowMs)) return 0;
+      checkedGroup = operation.group;
       deadlineMs = Math.min(deadlineMs, operation.deadlineMs);
     }
     return overloadDelayMs(limitsOf(queue), queue.open.length, deadlineMs - nowMs);

@@ -38,8 +38,8 @@ export interface EngineOptions {
   readonly advertise?: readonly string[];
   /** Advertised route address of each server. */
   readonly routeAdvertise?: readonly string[];
-  /** Soft memory limit of each server, unless GOMEMLIMIT is set. */
-  readonly memoryMiB?: number;
+  /** Environment variables of each server. Those of this process take precedence. */
+  readonly environment?: Readonly<Record<string, string>>;
   readonly log: Log;
   /** Called when a server has crashed too often to be restarted. */
   readonly onFailed?: (why: string) => void;
@@ -184,7 +184,7 @@ async function startServers(
   binary: NatsBinary,
 ): Promise<Result<ServerProcess[]>> {
   const failed = (_name: string, why: string): void => options.onFailed?.(why);
-  const servers = specs.map((spec) => new ServerProcess(spec, binary, options.log, failed, options.memoryMiB));
+  const servers = specs.map((spec) => new ServerProcess(spec, binary, options.log, failed, options.environment));
   const outcomes = await Promise.all(
     servers.map((server) => server.start(options.readyMs ?? readyMs, options.onBegun)),
   );

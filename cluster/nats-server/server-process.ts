@@ -39,7 +39,7 @@ export class ServerProcess {
     private readonly binary: NatsBinary,
     private readonly log: Log,
     private readonly gaveUp: (name: string, why: string) => void,
-    private readonly memoryMiB?: number,
+    private readonly environment?: Readonly<Record<string, string>>,
   ) {}
 
   get spec(): ServerSpec {
@@ -125,7 +125,7 @@ export class ServerProcess {
     const child = spawn(this.binary.path, ["-c", this.configFile], {
       stdio: ["ignore", "ignore", "pipe"],
       detached: true,
-      env: { ...(this.memoryMiB === undefined ? {} : { GOMEMLIMIT: `${this.memoryMiB}MiB` }), ...process.env },
+      env: { ...this.environment, ...process.env },
     });
     let failure = "";
     const words: string[] = [];

@@ -10,6 +10,8 @@ export interface HeapLimits {
 export interface MemoryPlan {
   /** Heap limits of each host. Undefined if memory is ample, in which case V8's defaults apply. */
   readonly heap: HeapLimits | undefined;
+  /** The same for routers. Their requests outlive a young generation of the default size, and must then be copied. */
+  readonly routerHeap: HeapLimits;
   /** The size of each request queue and store buffer. */
   readonly bufferBytes: number;
   /** The soft limit of each nats-server, near which it collects garbage more often. */
@@ -50,6 +52,7 @@ export function planMemory(limitMiB: number, { nodes, routers, natsServers }: Pr
   };
   return {
     heap: hostMiB >= ampleMiB ? undefined : heap,
+    routerHeap: hostMiB >= ampleMiB ? { ...heap, youngMiB: 192 } : heap,
     bufferBytes: clamp(hostMiB / 8, 16, ampleMiB / 8) * MiB,
     natsMiB: clamp(limitMiB / 4 / Math.max(1, natsServers), 128, Number.POSITIVE_INFINITY),
   };

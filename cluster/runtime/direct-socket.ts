@@ -17,7 +17,6 @@ interface Transport {
 interface Protocol {
   readonly transport: Transport;
   readonly parser: { parse(bytes: Uint8Array): void };
-  readonly pendingLimit: number;
   outbound: Pick<SendBuffer, "size" | "drain">;
   sendCommand(command: string | Uint8Array, ...payloads: Uint8Array[]): void;
   flushPending(): void;
@@ -32,6 +31,8 @@ export interface DirectSocket {
 
 /** Node reads at most this much at once, so more data usually follows a chunk of this size. TLS records are smaller. */
 const fullChunkBytes = 16 * 1024;
+/** Every write wakes the server, which may then take this thread's core, so a busy host writes about once per turn. */
+const maxUnsentBytes = 512 * 1024;
 const resolved = Promise.resolve();
 
 /** `onError` receives what the parser throws. The connection is then reestablished. */
@@ -51,7 +52,7 @@ export function useDirectSocket(nats: NatsConnection, onError: (error: unknown) 
     if (outbound.size() === 0 && !isReading) void resolved.then(flush);
     outbound.fill(command);
     for (const payload of payloads) outbound.fill(payload);
-    if (outbound.size() >= protocol.pendingLimit) flush();
+    if (outbound.size() >= maxUnsentBytes) flush();
   };
 
   function read(chunk: Buffer): void {
@@ -69,7 +70,8 @@ export function useDirectSocket(nats: NatsConnection, onError: (error: unknown) 
       for (let work = deferred.shift(); work !== undefined; work = deferred.shift()) work();
     } finally {
       isReading = false;
-      flush();
+      if (chunk.length < fullChunkBytes) flush();
+      else setImmediate(flush);
     }
   }
 

@@ -1,11 +1,13 @@
 // Applies the memory and CPU limits to the processes that the start options describe.
 
-import { type MemoryPlan, memoryLimitMiB, planMemory } from "../platform/memory.js";
-import { availableCores, planV8Threads } from "../platform/v8-threads.js";
+import { type HeapLimits, type MemoryPlan, memoryLimitMiB, planMemory } from "../platform/memory.js";
+import { availableCores, planNatsThreads, planV8Threads } from "../platform/threads.js";
 import type { StartOptions } from "./options.js";
 import type { OpenHost } from "./processes/handle.js";
 import { openProcess } from "./processes/process-handle.js";
 import { openThread } from "./processes/thread-handle.js";
+
+const routerId = /r\d+$/;
 
 /** Includes the nodes that autoscaling may add on this machine. */
 function maxLocalNodes(options: StartOptions): number {
@@ -20,12 +22,21 @@ export function memoryPlanOf(options: StartOptions, natsServers = 1): MemoryPlan
   });
 }
 
+/** Limits for each managed NATS server, as environment variables of the Go runtime. */
+export function natsEnvironmentOf(options: StartOptions, natsServers: number): Readonly<Record<string, string>> {
+  return {
+    GOMEMLIMIT: `${memoryPlanOf(options, natsServers).natsMiB}MiB`,
+    GOMAXPROCS: String(planNatsThreads(availableCores(), natsServers, maxLocalNodes(options) + options.routers)),
+  };
+}
+
 /** Settings in NODE_OPTIONS take precedence over the plan. */
 export function openHostOf(options: StartOptions): OpenHost {
   const given = process.env.NODE_OPTIONS ?? "";
-  const heap = /--max[-_](old|semi)[-_]space[-_]size/.test(given) ? undefined : memoryPlanOf(options).heap;
-  if (options.isolation === "threads") return (name, moduleUrl) => openThread(name, moduleUrl, heap);
+  const plan = /--max[-_](old|semi)[-_]space[-_]size/.test(given) ? undefined : memoryPlanOf(options);
+  const heapOf = (name: string): HeapLimits | undefined => (routerId.test(name) ? plan?.routerHeap : plan?.heap);
+  if (options.isolation === "threads") return (name, moduleUrl) => openThread(name, moduleUrl, heapOf(name));
   const hosts = maxLocalNodes(options) + options.routers;
   const v8Threads = /--v8[-_]pool[-_]size/.test(given) ? undefined : planV8Threads(availableCores(), hosts);
-  return (name, moduleUrl) => openProcess(name, moduleUrl, heap, v8Threads);
+  return (name, moduleUrl) => openProcess(name, moduleUrl, heapOf(name), v8Threads);
 }

@@ -8,7 +8,7 @@ import type { UserRegistry } from "../nats-server/users.js";
 import type { Log } from "../platform/log.js";
 import type { DataDir } from "./data-dir.js";
 import type { StartOptions } from "./options.js";
-import { memoryPlanOf } from "./resource-plan.js";
+import { natsEnvironmentOf } from "./resource-plan.js";
 
 export interface ClusterWatcher {
   /** Reports start-up progress. */
@@ -45,7 +45,7 @@ export async function openServers(
     dataDir: path,
     ...(options.port === undefined ? {} : { port: options.port }),
     servers: facts.natsServers,
-    memoryMiB: memoryPlanOf(options, facts.natsServers).natsMiB,
+    environment: natsEnvironmentOf(options, facts.natsServers),
     durability: options.durability,
     ...(options.natsServer === undefined ? {} : { binary: options.natsServer }),
     seats: registry?.seats() ?? [],

@@ -19,19 +19,25 @@ describe("memory sizing", () => {
     assert.equal(memoryLimitMiB([Number.NaN, 2 ** 64 / MiB, 0]), 4096);
   });
 
-  it("keeps the default sizes if memory is ample", () => {
-    assert.deepEqual(planMemory(8192, counts), { heap: undefined, bufferBytes: limits.nodeBytes, natsMiB: 2048 });
+  it("keeps the default sizes if memory is ample, except for routers", () => {
+    const routerHeap = { oldMiB: 4096, youngMiB: 192 };
+    assert.deepEqual(planMemory(8192, counts), {
+      heap: undefined,
+      routerHeap,
+      bufferBytes: limits.nodeBytes,
+      natsMiB: 2048,
+    });
   });
 
   it("divides a small limit among the processes", () => {
     const heap = { oldMiB: 512, youngMiB: 24 };
-    assert.deepEqual(planMemory(1024, counts), { heap, bufferBytes: 16 * MiB, natsMiB: 256 });
+    assert.deepEqual(planMemory(1024, counts), { heap, routerHeap: heap, bufferBytes: 16 * MiB, natsMiB: 256 });
     assert.equal(planMemory(1024, { nodes: 1, routers: 1, natsServers: 0 }).bufferBytes, 48 * MiB);
   });
 
   it("never goes below working sizes", () => {
     const heap = { oldMiB: 256, youngMiB: 12 };
-    assert.deepEqual(planMemory(1, counts), { heap, bufferBytes: 16 * MiB, natsMiB: 128 });
+    assert.deepEqual(planMemory(1, counts), { heap, routerHeap: heap, bufferBytes: 16 * MiB, natsMiB: 128 });
   });
 
   for (const open of [openThread, openProcess])

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { planV8Threads } from "../../../cluster/platform/v8-threads.js";
+import { planNatsThreads, planV8Threads } from "../../../cluster/platform/threads.js";
 import { openProcess } from "../../../cluster/supervisor/processes/process-handle.js";
 
 const reportsOptions = `data:text/javascript,${encodeURIComponent(`
@@ -26,4 +26,14 @@ describe("V8's threads", () => {
       await host.stop(false, 5000);
     }
   }).timeout(60_000);
+});
+
+describe("nats-server's threads", () => {
+  it("share half of the cores with hosts beside them, and all of them otherwise", () => {
+    assert.deepEqual([planNatsThreads(2, 1, 4), planNatsThreads(16, 3, 4), planNatsThreads(16, 1, 0)], [1, 3, 16]);
+  });
+
+  it("are at least one under a small quota", () => {
+    assert.equal(planNatsThreads(0.1, 3, 4), 1);
+  });
 });

@@ -1,0 +1,28 @@
+// Sizes the thread pools of V8 and nats-server from the CPU that they share.
+
+import { availableParallelism } from "node:os";
+import { textOrEmpty } from "./cpu-gauge.js";
+import { cpuQuotaReader } from "./cpu-quota.js";
+
+const nodeDefault = 4;
+
+/** The cores that this process and its children may use together. */
+export function availableCores(): number {
+  return Math.min(availableParallelism(), cpuQuotaReader(textOrEmpty)()?.cores ?? Number.POSITIVE_INFINITY);
+}
+
+/**
+ * Threads for garbage collection and compilation in each of `hosts` processes: the cores of its share that its event
+ * loop leaves free. Under a quota, Node's default starves the event loop, and heartbeats stop during a full collection.
+ */
+export function planV8Threads(cores: number, hosts: number): number {
+  return Math.min(nodeDefault, Math.max(1, Math.floor(cores / Math.max(1, hosts)) - 1));
+}
+
+/**
+ * GOMAXPROCS for each of `servers`, which get half of the cores if there are hosts beside them. Go wakes an idle thread
+ * for nearly every message, and that thread spins on a core that a host could use.
+ */
+export function planNatsThreads(cores: number, servers: number, hosts: number): number {
+  return Math.ceil(cores / (hosts > 0 ? 2 : 1) / Math.max(1, servers));
+}
