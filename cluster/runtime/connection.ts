@@ -20,7 +20,7 @@ import {
 } from "nats";
 import { type Fault, fault, ok, type Result } from "../../src/kernel/fault.js";
 import { type Boundary, createBoundary } from "../platform/boundary.js";
-import { useDirectSocket } from "./direct-socket.js";
+import { type DirectSocket, useDirectSocket } from "./direct-socket.js";
 import { useAlignedPings, useFrameReader } from "./fast-paths.js";
 import { type NatsAddress, tlsOptionsOf } from "./nats-address.js";
 
@@ -49,6 +49,8 @@ export interface Connection {
   subscribe(subject: string, take: (msg: Msg) => void, queue?: string): Subscription;
   /** Runs `work` once the messages that have already arrived are delivered, and never synchronously. */
   afterReading(work: () => void): void;
+  /** Defined while received messages are delivered. */
+  rejections?: DirectSocket["rejections"] | undefined;
   isUp(): boolean;
   /** Calls `listener` on every disconnect and reconnect. Returns an unsubscribe function. */
   onChange(listener: (up: boolean) => void): () => void;
@@ -73,7 +75,6 @@ export async function openConnection(options: OpenConnectionOptions): Promise<Re
     // From now on, keep retrying: the server may reject the user only temporarily.
     Object.assign((nats as { options?: object }).options ?? {}, { ignoreAuthErrorAbort: true });
     useAlignedPings(nats);
-    useFrameReader(nats);
     return ok(watch(nats, options, backoff));
   } catch (error) {
     return { ok: false, fault: refusalOf(error, options.address) };
@@ -154,6 +155,7 @@ function watch(
       throw error;
     }),
   );
+  useFrameReader(nats, socket);
   const changes = new Set<(up: boolean) => void>();
   const errors = new Set<(what: string, denied: Denied | undefined) => void>();
   const turn = (now: boolean): void => {
@@ -185,6 +187,7 @@ function watch(
       });
     },
     afterReading: socket?.afterReading ?? setImmediate,
+    rejections: socket?.rejections,
     isUp: () => up && !nats.isClosed(),
     onChange: (listener) => subscribe(changes, listener),
     onError: (listener) => subscribe(errors, listener),

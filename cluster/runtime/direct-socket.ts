@@ -4,6 +4,7 @@
 
 import type { Socket } from "node:net";
 import type { NatsConnection } from "nats";
+import { RepeatedRejections } from "./repeated-rejections.js";
 import { SendBuffer } from "./send-buffer.js";
 
 interface Transport {
@@ -27,6 +28,8 @@ export interface DirectSocket {
   attach(): void;
   /** Runs `work` once the messages that have already arrived are delivered. */
   afterReading(work: () => void): void;
+  /** Defined while a chunk is parsed. It starts empty for each chunk, so nothing in it outlives a change of user. */
+  rejections(): RepeatedRejections | undefined;
 }
 
 /** Node reads at most this much at once, so more data usually follows a chunk of this size. TLS records are smaller. */
@@ -43,6 +46,7 @@ export function useDirectSocket(nats: NatsConnection, onError: (error: unknown) 
   const outbound = new SendBuffer();
   const flush = (): void => protocol.flushPending();
   const deferred: (() => void)[] = [];
+  const rejections = new RepeatedRejections(outbound);
   let isReading = false;
   let isLastChunk = false;
 
@@ -66,6 +70,7 @@ export function useDirectSocket(nats: NatsConnection, onError: (error: unknown) 
       onError(error);
     }
     isLastChunk = false;
+    rejections.clear();
     try {
       for (let work = deferred.shift(); work !== undefined; work = deferred.shift()) work();
     } finally {
@@ -86,5 +91,9 @@ export function useDirectSocket(nats: NatsConnection, onError: (error: unknown) 
   // The library parses in microtasks, so by the next macrotask it has no chunk left that a later one could overtake.
   const attach = (): void => void setImmediate(takeOver, protocol.transport);
   attach();
-  return { attach, afterReading: (work) => void (isLastChunk ? deferred.push(work) : setImmediate(work)) };
+  return {
+    attach,
+    rejections: () => (isReading ? rejections : undefined),
+    afterReading: (work) => void (isLastChunk ? deferred.push(work) : setImmediate(work)),
+  };
 }

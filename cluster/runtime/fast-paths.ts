@@ -3,6 +3,7 @@
 
 import type { NatsConnection } from "nats";
 import { alignedDelayMs } from "../platform/aligned-timer.js";
+import type { DirectSocket } from "./direct-socket.js";
 import { type Frame, FrameReader } from "./frame-reader.js";
 
 interface Parser {
@@ -37,26 +38,27 @@ export function useAlignedPings(nats: NatsConnection): boolean {
 }
 
 /** Reads messages with `FrameReader`. The library runs a state machine for each byte and allocates for each word. */
-export function useFrameReader(nats: NatsConnection): boolean {
+export function useFrameReader(nats: NatsConnection, socket?: DirectSocket): boolean {
   const { protocol } = nats as { protocol?: Partial<Protocol> };
   const deliver = protocol?.processMsg?.bind(protocol);
   if (protocol?.parser?.state !== startOfLine || deliver === undefined) return false;
-  let parser = readingFrames(protocol.parser, deliver);
+  let parser = readingFrames(protocol.parser, deliver, socket);
   // The library creates a new parser whenever it reconnects.
   Object.defineProperty(protocol, "parser", {
     get: () => parser,
     set(fresh: Parser) {
-      parser = readingFrames(fresh, deliver);
+      parser = readingFrames(fresh, deliver, socket);
     },
   });
   return true;
 }
 
-function readingFrames(lines: Parser, deliver: Protocol["processMsg"]): Parser {
+function readingFrames(lines: Parser, deliver: Protocol["processMsg"], socket: DirectSocket | undefined): Parser {
   let current: Buffer | undefined;
   let memory: ArrayBufferLike;
   let offset = 0;
   function message(frame: Readonly<Frame>): void {
+    if (socket?.rejections()?.reject(frame) === true) return;
     const { bytes, subjectStart, subjectEnd, replyStart, replyEnd, start, end } = frame;
     // Reading `buffer` calls into the engine, so it is done once for each chunk.
     if (bytes !== current) {

@@ -33,7 +33,7 @@ export interface ClientImports {
 const internalSubject = /^(?:foreshard\.|\$)|\s/;
 const validSubject = /^[^\s.]+(?:\.[^\s.]+)*$/;
 /** At three bytes per character, the protocol line stays below the server's limit of 4,096 bytes. */
-const maxInboxLength = 1024;
+export const maxInboxLength = 1024;
 /** Replaces an invalid reply subject. No account imports it, so the server discards the reply. */
 const noInbox = "invalid";
 const accountStart = clientSubjects.requests("").indexOf("*");
@@ -51,6 +51,12 @@ interface Route {
 export function incomingOf(msg: Msg): Incoming {
   const reply = msg.reply ?? "";
   return { msg, subject: msg.subject, reply: internalSubject.test(reply) ? undefined : reply, origin: undefined };
+}
+
+/** What precedes the client's inbox in `reply`. Undefined if the reply subject is built in another way. */
+export function replyPrefixOf({ origin }: Incoming): string | undefined {
+  if (origin === undefined || origin.account === tenantAccount) return undefined;
+  return `${clientSubjects.replyPrefix(origin.account, origin.user)}.`;
 }
 
 export function openClientImports(connection: Connection): ClientImports {

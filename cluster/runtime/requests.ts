@@ -23,10 +23,11 @@ import {
 } from "./body.js";
 import type { Connection } from "./connection.js";
 import type { Answer, Inbox } from "./inbox.js";
-import { type ClientImports, type Incoming, incomingOf, openClientImports } from "./incoming.js";
+import { type ClientImports, type Incoming, incomingOf, openClientImports, replyPrefixOf } from "./incoming.js";
+import type { RejectedKind } from "./repeated-rejections.js";
 import { tagReply } from "./reply-tag.js";
-import { type ReturnAddress, replyTo, returnAddress } from "./return-address.js";
-import { createSenderReader } from "./sender.js";
+import { ReturnAddress, returnAddress } from "./return-address.js";
+import { createSenderReader, headerBytesOf } from "./sender.js";
 import type { Arrivals } from "./tracing/arrivals.js";
 import { headersOnBehalf, traceHeaderBytes } from "./tracing/headers.js";
 
@@ -77,9 +78,14 @@ export interface Requests {
   /** Subscribes to a subject that clients use, for a caller that inspects each request before it calls `take`. */
   subscribePublic(subject: string, take: (incoming: Incoming) => void, queue?: string): readonly Subscription[];
   /** Passes a request to the actor, or rejects it. `onTaken` first receives the handle that the reply will use. */
-  take(endpoint: Endpoint, incoming: Incoming, onTaken?: (from: ReplyTo) => void): void;
+  take(endpoint: Endpoint, incoming: Incoming, onTaken?: (from: ReturnAddress) => void): void;
   /** Sends the reply that `decide` returns, if any, without decoding the body or calling observers. */
   rejectEarly<T extends object>(incoming: Incoming, decide: (user: string) => T | undefined): T | undefined;
+  /**
+   * Like `rejectEarly`, for frozen faults. After a rejection, `decide` is also called for similar requests that arrived
+   * together with this one, and those that it rejects are not delivered.
+   */
+  shed(incoming: Incoming, decide: (user: string) => { readonly fault: Fault } | undefined): boolean;
   /** Registers a read-only observer that is called before each reply is sent. */
   onReply(listener: (to: ReplyTo, body: unknown) => void): void;
   counts(): RequestCounts;
@@ -109,6 +115,7 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     json: new WeakMap<object, EncodedReply>(),
     exactJson: new WeakMap<object, EncodedReply>(),
   };
+  let lastRequest = 0;
   let imports: ClientImports | undefined;
   const endpoints = new Set<() => void>();
   const listeners: ((to: ReplyTo, body: unknown) => void)[] = [];
@@ -167,8 +174,40 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     const body = decide(origin?.user ?? sender.value.user);
     if (body === undefined) return undefined;
     counts.taken++;
-    send({ subject, form: sender.value.form ?? "json", tag: sender.value.tag }, body);
+    send(new ReturnAddress(++lastRequest, subject, sender.value.form ?? "json", sender.value.tag), body);
     return body;
+  }
+
+  function shed(incoming: Incoming, decide: (user: string) => object | undefined): boolean {
+    const repeated = connection.rejections?.();
+    if (repeated?.isAdmitted === true || rejectEarly(incoming, decide) === undefined) return false;
+    if (repeated?.hasRoom !== true) return true;
+    const kind = kindOf(incoming, decide);
+    if (kind !== undefined) repeated.add(kind);
+    return true;
+  }
+
+  function kindOf(incoming: Incoming, decide: (user: string) => object | undefined): RejectedKind | undefined {
+    const { msg, origin } = incoming;
+    const sender = senderOf(msg);
+    if (origin === undefined || !sender.ok || sender.value.tag !== "") return undefined;
+    const [replyPrefix, headers] = [replyPrefixOf(incoming), headerBytesOf(msg)];
+    if (replyPrefix === undefined || headers === undefined) return undefined;
+    return {
+      sid: msg.sid,
+      subject: Buffer.from(msg.subject),
+      headers,
+      replyPrefix,
+      decide() {
+        const body = decide(origin.user);
+        if (body !== undefined) counts.taken++;
+        return body;
+      },
+      encode(body) {
+        const encoded = encodeReply(body, sender.value.form ?? "json");
+        return { bytes: encoded.bytes, headers: Buffer.from(String(encoded.headers)) };
+      },
+    };
   }
 
   function fitting(body: unknown, form: BodyEncoding): Uint8Array {
@@ -197,7 +236,7 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     return [connection.subscribe(subject, (msg) => receive(incomingOf(msg)), queue)];
   }
 
-  function take(endpoint: Endpoint, incoming: Incoming, onTaken?: (from: ReplyTo) => void): void {
+  function take(endpoint: Endpoint, incoming: Incoming, onTaken?: (from: ReturnAddress) => void): void {
     const { actor, maxBytes = limits.requestBytes, oneWay = false } = endpoint;
     const { msg, reply: subject, origin } = incoming;
     if (subject === "" && !oneWay) {
@@ -212,12 +251,12 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     if (!sender.ok) {
       counts.refused++;
       onUndecodable?.(actor, sender.fault);
-      const from = replyTo({ subject, form: formLike(msg.data), tag: "" });
+      const from = new ReturnAddress(++lastRequest, subject, formLike(msg.data), "");
       onTaken?.(from);
       return reply(from, { fault: sender.fault });
     }
     const { form, user, tag } = sender.value;
-    const from = replyTo({ subject, form: form ?? "json", tag });
+    const from = new ReturnAddress(++lastRequest, subject, form ?? "json", tag);
     onTaken?.(from);
     const body = bodyOf(msg, form, maxBytes);
     if (!body.ok) {
@@ -258,6 +297,7 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     subscribePublic,
     take,
     rejectEarly,
+    shed,
     onReply: addReplyListener,
     counts: () => ({ ...counts }),
     close() {

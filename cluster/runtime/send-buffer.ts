@@ -25,6 +25,14 @@ export class SendBuffer {
     }
   }
 
+  /** For a few bytes, a loop is cheaper than creating a view. */
+  fillFrom(bytes: Uint8Array, from: number, to: number): void {
+    this.reserve(to - from);
+    const { block, end } = this;
+    for (let at = 0; at < to - from; at++) block[end + at] = bytes[from + at] as number;
+    this.end += to - from;
+  }
+
   drain(): Buffer {
     const bytes = this.block.subarray(this.start, this.end);
     this.reset();

@@ -22,6 +22,12 @@ const tagPrefix = Buffer.from(`NATS/1.0\r\n${tagHeader}: `);
 const carriageReturn = 0x0d;
 const lineFeed = 0x0a;
 
+/** Private fields of the NATS library. If they are missing, nothing is cached. */
+interface RawMsg {
+  readonly _rdata?: unknown;
+  readonly _msg?: { readonly hdr?: number };
+}
+
 interface Entry {
   readonly headers: Buffer;
   readonly sender: Result<Sender>;
@@ -45,8 +51,7 @@ export function createSenderReader(): (msg: Msg) => Result<Sender> {
   }
 
   return (msg) => {
-    // These fields of the NATS library are private. If they are missing, nothing is cached.
-    const { _rdata: bytes, _msg: frame } = msg as { _rdata?: unknown; _msg?: { hdr?: number } };
+    const { _rdata: bytes, _msg: frame } = msg as RawMsg;
     const length = frame?.hdr ?? 0;
     if (!(bytes instanceof Uint8Array) || length <= 0 || length > Math.min(bytes.length, maxCachedBytes))
       return parseSender(msg);
@@ -58,6 +63,13 @@ export function createSenderReader(): (msg: Msg) => Result<Sender> {
     const sender = lookUp(msg, bytes, end, length);
     return sender.ok ? ok({ user: sender.value.user, form: sender.value.form, tag }) : sender;
   };
+}
+
+/** The encoded headers, which are empty if there are none. Undefined if the library does not keep them. */
+export function headerBytesOf(msg: Msg): Uint8Array | undefined {
+  const { _rdata: bytes, _msg: frame } = msg as RawMsg;
+  if (!(bytes instanceof Uint8Array) || frame?.hdr === undefined) return undefined;
+  return bytes.subarray(0, Math.max(0, frame.hdr));
 }
 
 function startsWithTag(bytes: Uint8Array, length: number): boolean {

@@ -140,7 +140,10 @@ export class Admission implements EarlyShedding {
     const group = this.groupOf(user);
     if (!group.detector.isOverloaded(nowMs)) return undefined;
     const ahead = group.queue.aheadOf(noTenant) + group.inMailbox++;
-    const isFull = group.shortQueue.isFull(ahead, group.detector, this.cause(nowMs) !== "node", nowMs);
+    // A router would decode and queue these requests only to reject them for lack of room.
+    const lacksRoom =
+      ahead >= startsPerTurn() && this.ports.config.reach === "core" && !this.ports.tracker.hasRoom(user);
+    const isFull = lacksRoom || group.shortQueue.isFull(ahead, group.detector, this.cause(nowMs) !== "node", nowMs);
     if (!isFull || group.inMailbox % samplingPeriod === 0) return undefined;
     group.unreported++;
     group.detector.prolong(nowMs);

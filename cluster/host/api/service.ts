@@ -9,10 +9,12 @@
 
 import type { Msg, Subscription } from "nats";
 import { type EarlyShedding, maxQueued } from "../../../actors/router/overload/admission.js";
+import type { Rejection } from "../../../actors/router/overload/rejections.js";
 import { clusterTable, parseSubject } from "../../../actors/router/query-subject.js";
 import { limits } from "../../../src/config/limits.js";
 import type { ActorId, ReplyTo } from "../../../src/kernel/effect.js";
 import { type Fault, fault } from "../../../src/kernel/fault.js";
+import { IdMap } from "../../../src/kernel/id-map.js";
 import { queues, subjects } from "../../../src/names/subjects.js";
 import { bodyText, operations } from "../../../src/protocol/operations.js";
 import { transactOp } from "../../../src/protocol/transaction-scope.js";
@@ -51,7 +53,7 @@ interface Endpoint {
   readonly info: OperationInfo;
   requests: number;
   errors: number;
-  lastError: string;
+  lastError: Fault | undefined;
   busyNanos: number;
 }
 
@@ -82,7 +84,7 @@ export function openService({ connection, inbox, requests, actor, id, version, l
   const all = [...endpoints.values(), unknown];
   const receiver = { subject: subjects.queries, actor };
   // A client may use one reply subject for many requests, so only the handle identifies a request.
-  const inFlight = new Map<ReplyTo, InFlight>();
+  const inFlight = new IdMap<InFlight>();
   const mappedSubjects = new Set<string>();
   const audit = createAudit({ inbox, router: id, log });
   const subscriptions: Subscription[] = [];
@@ -91,10 +93,8 @@ export function openService({ connection, inbox, requests, actor, id, version, l
     const { subject, reply = "", origin } = incoming;
     const endpoint = endpointFor(subject);
     const startedMs = performance.now();
-    if (shedding?.mayShed(subject, startedMs) === true) {
-      const rejection = requests.rejectEarly(incoming, (user) => shedding.shedEarly(user, startedMs));
-      if (rejection !== undefined) return count({ endpoint, startedMs, decided: undefined }, rejection);
-    }
+    const mayShed = shedding?.mayShed(subject, startedMs) === true;
+    if (mayShed && requests.shed(incoming, (user) => countShed(endpoint, shedding.shedEarly(user, startedMs)))) return;
     const mapped = origin === undefined && isMappedSubject(reply) ? reply : undefined;
     if (mapped !== undefined && mappedSubjects.has(mapped)) {
       const rejection = requests.rejectEarly(incoming, () => subjectInUse);
@@ -103,13 +103,13 @@ export function openService({ connection, inbox, requests, actor, id, version, l
     requests.take(receiver, incoming, (from) => {
       const decided = audit.asked(incoming);
       if (decided === undefined && inFlight.size >= maxTracked) return;
-      inFlight.set(from, { endpoint, decided, startedMs, mapped });
+      inFlight.set(from.reply, { endpoint, decided, startedMs, mapped });
       if (mapped !== undefined) mappedSubjects.add(mapped);
     });
   }
 
-  function untrack(from: ReplyTo, { mapped }: InFlight): void {
-    inFlight.delete(from);
+  function untrack(id: number, { mapped }: InFlight): void {
+    inFlight.delete(id);
     if (mapped !== undefined) mappedSubjects.delete(mapped);
   }
 
@@ -120,10 +120,7 @@ export function openService({ connection, inbox, requests, actor, id, version, l
 
   function forget(): void {
     const before = performance.now() - forgetMs;
-    for (const [from, request] of inFlight) {
-      if (request.startedMs > before) break;
-      untrack(from, request);
-    }
+    for (const [id, request] of inFlight.entries()) if (request.startedMs <= before) untrack(id, request);
   }
 
   const identity = { name: serviceName, id, version, metadata: { role: "router" } };
@@ -159,9 +156,9 @@ export function openService({ connection, inbox, requests, actor, id, version, l
 
   return {
     replied(to, body) {
-      const one = inFlight.get(to);
+      const one = inFlight.get(Number(to.reply));
       if (one === undefined) return;
-      untrack(to, one);
+      untrack(Number(to.reply), one);
       count(one, body);
     },
     async close() {
@@ -194,16 +191,26 @@ function endpointTable(): Map<string, Endpoint> {
 }
 
 function endpointOf(name: string, subject: string, info: OperationInfo): Endpoint {
-  return { name, subject, info, requests: 0, errors: 0, lastError: "", busyNanos: 0 };
+  return { name, subject, info, requests: 0, errors: 0, lastError: undefined, busyNanos: 0 };
 }
 
 function count({ endpoint, startedMs, decided }: InFlight, body: unknown): void {
   decided?.(body);
   endpoint.requests++;
   endpoint.busyNanos += Math.round((performance.now() - startedMs) * 1e6);
-  if (!isFault(body)) return;
+  if (isFault(body)) countFault(endpoint, body.fault);
+}
+
+function countShed(endpoint: Endpoint, rejection: Rejection | undefined): Rejection | undefined {
+  if (rejection === undefined) return undefined;
+  endpoint.requests++;
+  countFault(endpoint, rejection.fault);
+  return rejection;
+}
+
+function countFault(endpoint: Endpoint, why: Fault): void {
   endpoint.errors++;
-  endpoint.lastError = `${body.fault.code}: ${body.fault.message}`;
+  endpoint.lastError = why;
 }
 
 function isFault(body: unknown): body is { readonly fault: Fault } {
@@ -217,7 +224,7 @@ function statsOf({ name, subject, requests, errors, lastError, busyNanos }: Endp
     queue_group: queues.routers,
     num_requests: requests,
     num_errors: errors,
-    last_error: lastError,
+    last_error: lastError === undefined ? "" : `${lastError.code}: ${lastError.message}`,
     processing_time: busyNanos,
     average_processing_time: requests === 0 ? 0 : Math.round(busyNanos / requests),
   };

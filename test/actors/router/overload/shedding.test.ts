@@ -119,6 +119,18 @@ describe("overload", () => {
     assert.ok(model.world.onlyAsk.timeoutMs > 1000 && model.world.onlyAsk.timeoutMs <= 2000);
   });
 
+  it("is shed early once a router has no room for the user", () => {
+    const model = new LoadModel("core");
+    const { world } = model;
+    model.rate = 10 * nodeRate;
+    model.run(6, 30);
+    // Watches are not shed, so they can take the remaining room.
+    for (let index = 0; index < limits.routerRequests; index++) world.request("foreshard.query.t.watch", {});
+    world.settle();
+    const shed = Array.from({ length: 300 }, () => world.router.shedding.shedEarly("", world.nowMs()));
+    assert.deepEqual([shed[0], shed.at(-1)?.fault.code], [undefined, "OVERLOADED"]);
+  });
+
   it("of the router itself is shed early and reported as such", () => {
     const model = new LoadModel("core");
     const { world } = model;

@@ -1,0 +1,101 @@
+// Rejects requests that look like one that was just rejected, by copying bytes from the receive buffer to the send
+// buffer. An overloaded router would otherwise spend half of its time on requests that it does not serve.
+// Invariant: the reply is the one that the ordinary path would send. Unusual requests are left to that path.
+
+import type { Frame } from "./frame-reader.js";
+import { maxInboxLength } from "./incoming.js";
+import type { SendBuffer } from "./send-buffer.js";
+
+/** A kind of request: the same subscription, subject and headers, and therefore the same user and encoding. */
+export interface RejectedKind {
+  readonly sid: number;
+  readonly subject: Uint8Array;
+  readonly headers: Uint8Array;
+  /** Precedes the client's inbox in the reply subject. */
+  readonly replyPrefix: string;
+  /** Returns a constant reply, or undefined if this request is to be served. */
+  decide(): object | undefined;
+  encode(reply: object): { readonly headers: Uint8Array; readonly bytes: Uint8Array };
+}
+
+interface Template {
+  readonly kind: RejectedKind;
+  /** The bytes before the inbox, and those after it for each reply. */
+  readonly head: Buffer;
+  readonly tails: Map<object, Buffer>;
+}
+
+const maxKinds = 16;
+const dot = 0x2e;
+const firstVisible = 0x21;
+const lastVisible = 0x7e;
+
+export class RepeatedRejections {
+  /** Whether `decide` has already admitted the current message. */
+  isAdmitted = false;
+  private templates: Template[] = [];
+
+  constructor(private readonly outbound: SendBuffer) {}
+
+  get hasRoom(): boolean {
+    return this.templates.length < maxKinds;
+  }
+
+  add(kind: RejectedKind): void {
+    this.templates.push({ kind, head: Buffer.from(`HPUB ${kind.replyPrefix}`), tails: new Map() });
+  }
+
+  clear(): void {
+    this.isAdmitted = false;
+    if (this.templates.length > 0) this.templates = [];
+  }
+
+  /** Returns true if the message was answered. */
+  reject(frame: Readonly<Frame>): boolean {
+    this.isAdmitted = false;
+    const template = this.templateFor(frame);
+    if (template === undefined || !hasPlainInbox(frame)) return false;
+    const reply = template.kind.decide();
+    this.isAdmitted = reply === undefined;
+    if (reply === undefined) return false;
+    this.outbound.fill(template.head);
+    this.outbound.fillFrom(frame.bytes, frame.replyStart, frame.replyEnd);
+    this.outbound.fill(template.tails.get(reply) ?? addTail(template, reply));
+    return true;
+  }
+
+  private templateFor({ bytes, sid, subjectStart, subjectEnd, start, headerBytes }: Frame): Template | undefined {
+    for (const template of this.templates) {
+      const { kind } = template;
+      if (kind.sid !== sid || !equals(kind.subject, bytes, subjectStart, subjectEnd)) continue;
+      if (equals(kind.headers, bytes, start, start + Math.max(0, headerBytes))) return template;
+    }
+    return undefined;
+  }
+}
+
+function addTail({ kind, tails }: Template, reply: object): Buffer {
+  const { headers, bytes } = kind.encode(reply);
+  const sizes = ` ${headers.length} ${headers.length + bytes.length}\r\n`;
+  const tail = Buffer.concat([Buffer.from(sizes), headers, bytes, Buffer.from("\r\n")]);
+  tails.set(reply, tail);
+  return tail;
+}
+
+/** Compares from the end, where subjects differ. */
+function equals(known: Uint8Array, bytes: Buffer, start: number, end: number): boolean {
+  if (known.length !== end - start) return false;
+  for (let at = known.length - 1; at >= 0; at--) if (known[at] !== bytes[start + at]) return false;
+  return true;
+}
+
+/** Whether the reply subject consists of non-empty tokens of visible ASCII characters. */
+function hasPlainInbox({ bytes, replyStart, replyEnd }: Frame): boolean {
+  let previous = dot;
+  for (let at = replyStart; at < replyEnd; at++) {
+    const byte = bytes[at] as number;
+    if (byte < firstVisible || byte > lastVisible || (byte === dot && previous === dot)) return false;
+    previous = byte;
+  }
+  return previous !== dot && replyEnd - replyStart <= maxInboxLength;
+}
