@@ -85,7 +85,10 @@ export function useDirectSocket(nats: NatsConnection, onError: (error: unknown) 
     if (socket === undefined || transport !== protocol.transport) return;
     socket.removeAllListeners("data").on("data", read);
     // A failed write closes the socket, which the library notices.
-    transport.send = (bytes) => void transport.socket?.write(bytes);
+    transport.send = (bytes) => {
+      transport.socket?.write(bytes);
+      if (transport === protocol.transport && socket.writableLength === 0) outbound.reuse();
+    };
   }
 
   // The library parses in microtasks, so by the next macrotask it has no chunk left that a later one could overtake.

@@ -1,5 +1,5 @@
 // Collects the bytes for a NATS server in large blocks, with the interface of the library's own buffer.
-// Invariant: drained bytes are never overwritten, because the socket may still be sending them.
+// Invariant: drained bytes are not overwritten before `reuse`, because the socket may still be sending them.
 
 const blockBytes = 64 * 1024;
 /** The maximum UTF-8 size of one UTF-16 code unit. */
@@ -35,12 +35,19 @@ export class SendBuffer {
 
   drain(): Buffer {
     const bytes = this.block.subarray(this.start, this.end);
-    this.reset();
+    this.start = this.end;
     return bytes;
   }
 
+  /** Call when the socket has sent all drained bytes. New blocks would trigger full garbage collections. */
+  reuse(): void {
+    if (this.start === this.end) this.start = this.end = 0;
+  }
+
+  /** The library calls this for a new socket. The old one may still refer to the block. */
   reset(): void {
-    this.start = this.end;
+    this.block = Buffer.alloc(0);
+    this.start = this.end = 0;
   }
 
   private reserve(bytes: number): void {

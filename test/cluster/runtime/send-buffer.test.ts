@@ -9,8 +9,11 @@ describe("send buffer", () => {
     const keeps = fc.property(batches, (given) => {
       const buffer = new SendBuffer();
       const drained = given.map((parts) => {
-        buffer.fill("dropped at a reconnect");
-        buffer.reset();
+        if (parts.length % 3 === 0) {
+          buffer.fill("dropped at a reconnect");
+          buffer.reset();
+          buffer.reuse();
+        }
         for (const part of parts) buffer.fill(part);
         return buffer.drain();
       });
@@ -20,5 +23,16 @@ describe("send buffer", () => {
       );
     });
     fc.assert(keeps, { seed: 1, numRuns: 50 });
+  });
+
+  it("reuses its block, but not while it holds unsent bytes", () => {
+    const buffer = new SendBuffer();
+    buffer.fill("one");
+    buffer.reuse();
+    const first = buffer.drain();
+    assert.equal(String(first), "one");
+    buffer.reuse();
+    buffer.fillFrom(Buffer.from("a two b"), 2, 5);
+    assert.deepEqual([String(first), String(buffer.drain())], ["two", "two"]);
   });
 });

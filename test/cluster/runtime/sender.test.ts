@@ -32,4 +32,16 @@ describe("NATS library fast paths", () => {
     );
     assert.equal(senders[0], senders[4], "the result is cached");
   });
+
+  it("keep messages intact while the socket has a backlog", async () => {
+    const nats = await bench.connection(await bench.engine(), "core");
+    assert.ok(useDirectSocket(nats, assert.ifError));
+    await new Promise(setImmediate);
+    const sent = Array.from({ length: 200 }, (_, at) => Buffer.alloc(150_000, at));
+    let intact = 0;
+    nats.subscribe("foreshard.bulk", { callback: (_error, { data }) => void (sent[intact]?.equals(data) && intact++) });
+    for (const bytes of sent) nats.publish("foreshard.bulk", bytes);
+    await nats.flush();
+    assert.equal(intact, sent.length);
+  });
 });
