@@ -120,7 +120,7 @@ export class Admission implements EarlyShedding {
     if (detector.isOverloaded(nowMs)) this.overloadedMs = nowMs;
     group.inMailbox = 0;
     if (group.unreported > 0 && tenant === noTenant) this.reportSample(query, context);
-    if (group.queue.length === 0 && this.budget > 0 && !this.isBlocked() && !this.waitsForSlot(group, tenant))
+    if (group.queue.length === 0 && this.budget > 0 && !this.waitsForRoom(query) && !this.waitsForSlot(group, tenant))
       return this.start(query, context);
     return this.shedForNode(query, context) ?? this.enqueue(query, context);
   }
@@ -140,10 +140,7 @@ export class Admission implements EarlyShedding {
     const group = this.groupOf(user);
     if (!group.detector.isOverloaded(nowMs)) return undefined;
     const ahead = group.queue.aheadOf(noTenant) + group.inMailbox++;
-    // A router would decode and queue these requests only to reject them for lack of room.
-    const lacksRoom =
-      ahead >= startsPerTurn() && this.ports.config.reach === "core" && !this.ports.tracker.hasRoom(user);
-    const isFull = lacksRoom || group.shortQueue.isFull(ahead, group.detector, this.cause(nowMs) !== "node", nowMs);
+    const isFull = group.shortQueue.isFull(ahead, group.detector, this.prefersMinimalQueue(nowMs), nowMs);
     if (!isFull || group.inMailbox % samplingPeriod === 0) return undefined;
     group.unreported++;
     group.detector.prolong(nowMs);
@@ -220,21 +217,34 @@ export class Admission implements EarlyShedding {
     return effects;
   }
 
-  /** A client waits for room in the request tracker, whereas a router rejects the request. */
-  private isBlocked(): boolean {
-    return this.ports.config.reach === "edge" && !this.ports.tracker.hasRoom("");
+  /**
+   * A client waits for room in the request tracker. A router rejects the request instead, except under overload: its
+   * queue must then stay full, or every request would be decoded before it is rejected.
+   */
+  private waitsForRoom({ request, tenant, detector }: Query): boolean {
+    const { config, tracker } = this.ports;
+    if (config.reach === "edge") return !tracker.hasRoom("");
+    return tenant === noTenant && detector.isOverloaded(this.nowMs) && !tracker.hasRoom(request.user);
   }
 
-  /** Like `isBlocked`, for one tenant's share. */
+  /** A client also waits for room in a tenant's share. */
   private waitsForSlot(group: Group, tenant: TenantGroup): boolean {
     return this.ports.config.reach === "edge" && !hasSlot(group, tenant);
   }
 
-  /** Whether the next group has a query that can start. A client has only one group. */
+  /** Gives the turn to a group with a query that can start, if there is one. */
   private canResume(): boolean {
-    const group = this.turns.first;
-    if (group === undefined || this.isBlocked()) return false;
-    return group.queue.first?.tenant === noTenant || this.turnToReadyTenant(group);
+    for (let left = this.turns.length; left > 0; left--) {
+      if (this.isReady(this.turns.first as Group)) return true;
+      if (left > 1) this.turns.push(this.turns.shift() as Group);
+    }
+    return false;
+  }
+
+  private isReady(group: Group): boolean {
+    const { first } = group.queue;
+    if (first === undefined || this.waitsForRoom(first)) return false;
+    return first.tenant === noTenant || this.turnToReadyTenant(group);
   }
 
   private turnToReadyTenant(group: Group): boolean {
@@ -318,7 +328,12 @@ export class Admission implements EarlyShedding {
     if (!detector.isOverloaded(nowMs)) return false;
     const { queue, shortQueue } = group;
     const isFlooding = detector === group.detector && (tenant === noTenant || queue.queuedBy(tenant) >= tenantBurst);
-    return shortQueue.isFull(queue.aheadOf(tenant), detector, isFlooding && this.cause(nowMs) !== "node", nowMs);
+    return shortQueue.isFull(queue.aheadOf(tenant), detector, isFlooding && this.prefersMinimalQueue(nowMs), nowMs);
+  }
+
+  /** Only a client that waits for the nodes gains from a longer queue, which absorbs its application's bursts. */
+  private prefersMinimalQueue(nowMs: number): boolean {
+    return this.ports.config.reach === "core" || this.cause(nowMs) !== "node";
   }
 
   /** Why queries are queued here. */

@@ -1,5 +1,5 @@
 // Bounds a client group's queue while the group is overloaded.
-// A client or router that is itself the bottleneck needs only the work of its next turns. In a longer queue, requests
+// A router, or a client that is itself the bottleneck, needs only its next turns' work. In a longer queue, requests
 // outlive the young generation, and garbage collection takes CPU from serving them. The longer queue is tried again at
 // intervals, because the overload cannot end while callers who would fit in it are rejected.
 
@@ -18,14 +18,14 @@ export class ShortQueue {
   isFull(
     ahead: number,
     { servedPerMs, timeoutMs }: Pick<OverloadDetector, "servedPerMs" | "timeoutMs">,
-    isSenderBusy: boolean,
+    mayBeMinimal: boolean,
     nowMs: number,
   ): boolean {
     if (ahead < this.minLength) return false;
-    if (isSenderBusy && nowMs < this.minimalUntilMs) return true;
+    if (mayBeMinimal && nowMs < this.minimalUntilMs) return true;
     if (ahead < servedPerMs * Math.min(targetWaitMs, timeoutMs / 2)) return false;
     // One request with a short deadline must not shorten the queue for the others.
-    if (isSenderBusy && ahead >= servedPerMs * targetWaitMs) this.minimalUntilMs = nowMs + retryMs;
+    if (mayBeMinimal && ahead >= servedPerMs * targetWaitMs) this.minimalUntilMs = nowMs + retryMs;
     return true;
   }
 }

@@ -119,16 +119,21 @@ describe("overload", () => {
     assert.ok(model.world.onlyAsk.timeoutMs > 1000 && model.world.onlyAsk.timeoutMs <= 2000);
   });
 
-  it("is shed early once a router has no room for the user", () => {
+  it("keeps a user's queries queued while a router has no room for them, and serves other users", () => {
     const model = new LoadModel("core");
     const { world } = model;
     model.rate = 10 * nodeRate;
-    model.run(6, 30);
-    // Watches are not shed, so they can take the remaining room.
-    for (let index = 0; index < limits.routerRequests; index++) world.request("foreshard.query.t.watch", {});
-    world.settle();
-    const shed = Array.from({ length: 300 }, () => world.router.shedding.shedEarly("", world.nowMs()));
-    assert.deepEqual([shed[0], shed.at(-1)?.fault.code], [undefined, "OVERLOADED"]);
+    model.run(6, 0, () => model.put(400, { user: "heavy" }));
+    // Watches are not shed, so they take the user's remaining room.
+    for (let index = 0; index < limits.routerRequests; index++) world.request("foreshard.query.t.watch", {}, "heavy");
+    model.put(limits.routerRequests, { user: "heavy", prefix: "x" });
+    model.isStalled = true;
+    model.run(0.1);
+    assert.equal(world.router.shedding.shedEarly("heavy", world.nowMs())?.fault.code, "OVERLOADED");
+    const before = model.executed.size;
+    model.put(20, { user: "light", prefix: "x" });
+    model.run(0.1);
+    assert.equal(model.executed.size - before, 20);
   });
 
   it("of the router itself is shed early and reported as such", () => {
