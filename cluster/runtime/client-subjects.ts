@@ -8,6 +8,9 @@ export const seatUser = "_";
 /** The account of all tenant credentials. */
 export const tenantAccount = "TENANTS";
 
+/** At three bytes per character, the protocol line stays below the server's limit of 4,096 bytes. */
+export const maxInboxLength = 1024;
+
 export const clientSubjects = {
   /** Precedes the subject of a request. */
   requestPrefix: (account: string, user: string) => `foreshard.client.${account}.${user}`,

@@ -4,7 +4,7 @@
 
 import { type Msg, nuid, type Subscription } from "nats";
 import { tenantSubjects } from "../../src/tenant/credential.js";
-import { clientSubjects, seatUser, tenantAccount } from "./client-subjects.js";
+import { clientSubjects, maxInboxLength, seatUser, tenantAccount } from "./client-subjects.js";
 import type { Connection } from "./connection.js";
 import { openSeatUsers } from "./seat-users.js";
 
@@ -32,8 +32,6 @@ export interface ClientImports {
 
 const internalSubject = /^(?:foreshard\.|\$)|\s/;
 const validSubject = /^[^\s.]+(?:\.[^\s.]+)*$/;
-/** At three bytes per character, the protocol line stays below the server's limit of 4,096 bytes. */
-export const maxInboxLength = 1024;
 /** Replaces an invalid reply subject. No account imports it, so the server discards the reply. */
 const noInbox = "invalid";
 const accountStart = clientSubjects.requests("").indexOf("*");

@@ -2,8 +2,8 @@
 // buffer. An overloaded router would otherwise spend half of its time on requests that it does not serve.
 // Invariant: the reply is the one that the ordinary path would send. Unusual requests are left to that path.
 
+import { maxInboxLength } from "./client-subjects.js";
 import type { Frame } from "./frame-reader.js";
-import { maxInboxLength } from "./incoming.js";
 import type { SendBuffer } from "./send-buffer.js";
 
 /** A kind of request: the same subscription, subject and headers, and therefore the same user and encoding. */
