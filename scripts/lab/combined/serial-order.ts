@@ -19,10 +19,21 @@ interface Configuration {
   readonly pending: readonly Operation[];
 }
 
-const maxConfigurations = 300_000;
-
 /** Undefined if an order exists. */
-export function findDeadEnd(history: readonly Operation[], rules: Rules): DeadEnd | undefined {
+export function findDeadEnd(
+  history: readonly Operation[],
+  rules: Rules,
+  maxConfigurations = 300_000,
+): DeadEnd | undefined {
+  const deadEnd = search(history, rules, maxConfigurations);
+  if (deadEnd === undefined || deadEnd.isProven) return deadEnd;
+  // Rows written while a default TTL changed were first assumed to expire. Reads may suggest otherwise.
+  const reads = history.flatMap((operation) => operation.reads);
+  const lasting = reads.filter(({ row }) => row !== null && row.expiresAtMs === undefined);
+  return search(history, { ...rules, likelyLasting: new Set(lasting.map(rowId)) }, maxConfigurations);
+}
+
+function search(history: readonly Operation[], rules: Rules, maxConfigurations: number): DeadEnd | undefined {
   const operations = history.toSorted((a, b) => a.startMs - b.startMs);
   const keyOf = configurationKeys(operations);
   // A write with an unknown outcome was applied if another operation saw it.

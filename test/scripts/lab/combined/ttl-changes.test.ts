@@ -26,4 +26,16 @@ describe("reference model: a changed default TTL", () => {
     const expected = [[1000], [1000, 5000], [5000], [5000, undefined], [undefined]];
     assert.deepEqual([5, 15, 25, 35, 45].map(acceptedTtls), expected);
   });
+
+  it("may have missed many rows that were updated during a long call", () => {
+    const rows = [..."abcdefghij"].map((key) => ({ ...address, key }));
+    const at = (ms: number): Operation => ({ label: "", startMs: ms, endMs: ms, outcome: "ok", reads: [], steps: [] });
+    const updates = [{ n: 1 }, {}, {}, {}].map((doc, round): Operation => {
+      return { ...at(10 * round), steps: rows.map((row) => ({ ...row, op: "update", upsert: true, doc })) };
+    });
+    const reads = rows.map((row) => ({ ...row, row: { doc: { n: 1 }, expiresAtMs: undefined } }));
+    const ttlChanges = [{ table: "t#0", ttlMs: 5, call: { startMs: 0, endMs: 50 } }];
+    const history = [...updates, { ...at(100), reads }];
+    assert.equal(findDeadEnd(history, { ...rules, defaultTtlMs: new Map(), ttlChanges }, 1000), undefined);
+  });
 });
