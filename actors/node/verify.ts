@@ -20,7 +20,7 @@ const timeoutTicks = 300;
 const minChargeBytes = 64 * 1024;
 
 const busyShare = 0.05;
-/** A node is quiet once it has had CPU to spare for this long. */
+/** A node is quiet once it has not been busy for this long. */
 const quietTicks = 30;
 
 export function createVerifyRound(): VerifyRound {
@@ -34,7 +34,7 @@ export function verifyTick(state: NodeState): Effects {
   round.ticks++;
   round.currentTicks++;
   const { pressure } = state.power.power;
-  if (pressure !== undefined && isShortOfCpu(pressure)) round.quietFromTick = round.ticks + quietTicks;
+  if (pressure !== undefined && isBusy(pressure)) round.quietFromTick = round.ticks + quietTicks;
   const perTick = ((bytesPerSecond * tickMs) / 1000) * shareOf(pressure);
   // Only debt carries over, so that a busy node does not spend what it saved while idle.
   round.budgetBytes = Math.min(0, round.budgetBytes) + perTick;
@@ -42,9 +42,14 @@ export function verifyTick(state: NodeState): Effects {
   return [{ kind: "wake", name: verifyTimer, afterMs: tickMs, periodic: true }, ...verifyNext(state, everyMs)];
 }
 
-/** A node that is short of CPU compares at a fraction of the configured rate. */
+/** If a router or client is the bottleneck, the node has CPU to spare, but may share the machine with it. */
+function isBusy(pressure: Pressure): boolean {
+  return isShortOfCpu(pressure) || pressure.shedQps > 0;
+}
+
+/** A busy node compares at a fraction of the configured rate. */
 function shareOf(pressure: Pressure | undefined): number {
-  if (pressure === undefined || !isShortOfCpu(pressure)) return 1;
+  if (pressure === undefined || !isBusy(pressure)) return 1;
   return pressure.saturatedMs > 0 ? 0 : busyShare * Math.min(1, pressure.cpuAvailable);
 }
 

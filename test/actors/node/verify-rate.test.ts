@@ -5,9 +5,10 @@ import type { NodeState } from "../../../actors/node/state.js";
 import { createVerifyRound, onVerifyDone, verifyTick } from "../../../actors/node/verify.js";
 import { createSharedState } from "../../../actors/shard/shared-state.js";
 
-const idle = { cpuUsed: 0.01, saturatedMs: 0 };
-const busy = { cpuUsed: 0.1, saturatedMs: 0 };
-const saturated = { cpuUsed: 0.1, saturatedMs: 1000 };
+const idle = { cpuUsed: 0.01, saturatedMs: 0, shedQps: 0 };
+const busy = { ...idle, cpuUsed: 0.1 };
+const saturated = { ...busy, saturatedMs: 1000 };
+const shedding = { ...idle, shedQps: 5000 };
 
 /** The number of comparisons started in each phase. All fragments become due after a minute. */
 function comparisons(...phases: readonly (readonly [seconds: number, load: typeof idle])[]): number[] {
@@ -57,6 +58,10 @@ describe("background replica comparisons", () => {
 
   it("wait until a busy node has been idle for a while", () => {
     assert.deepEqual(comparisons([60, idle], [100, busy], [29, idle], [10, idle]), [0, 0, 0, 10]);
+  });
+
+  it("wait while a router sheds the node's requests, although the node has CPU to spare", () => {
+    assert.deepEqual(comparisons([50, idle], [60, shedding], [29, idle], [10, idle]), [0, 0, 0, 10]);
   });
 
   it("run slowly on a node that stays busy for an hour, but not while it is saturated", () => {
