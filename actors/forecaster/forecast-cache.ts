@@ -20,17 +20,22 @@ export interface CachedForecast {
 
 export interface ForecastCache {
   post(news: ForecastNews, nowMs: number): void;
+  /** The fragments that have a forecast. */
+  fragments(): FragmentId[];
   /** Series of these fragments over a horizon, in a fixed order. */
   of(fragments: readonly FragmentId[], horizon: number): CachedForecast[];
   /** Series of one client group, across all fragments. */
   ofGroup(group: string, horizon: number): CachedForecast[];
   forecasters(nowMs: number): readonly ForecasterState[];
-  sweep(nowMs: number, keepMs: number): void;
+  /** Removes forecasts that are older than `keepMs`, and much sooner those of fragments that do not exist. */
+  sweep(nowMs: number, keepMs: number, isGone?: (fragment: FragmentId) => boolean): void;
   size(): number;
 }
 
 /** A forecaster that publishes nothing for this long is no longer listed. */
 const forecasterTtlMs = 180_000;
+/** A new fragment's forecast can arrive before the ledger record that creates the fragment. */
+const goneTtlMs = 60_000;
 
 export function pathsOf(posted: CachedForecast): SeriesPaths {
   if (posted.paths === undefined) {
@@ -81,6 +86,7 @@ export function createForecastCache(maxSeries: number): ForecastCache {
       forecasters.set(forecaster.id, { state: forecaster, atMs: nowMs });
       for (const news of series) put(news, models, nowMs);
     },
+    fragments: () => [...byFragment.keys()],
     of(fragments, horizon) {
       return fragments.flatMap((fragment) =>
         [...(byFragment.get(fragment)?.values() ?? [])]
@@ -95,10 +101,11 @@ export function createForecastCache(maxSeries: number): ForecastCache {
       for (const [id, { atMs }] of forecasters) if (nowMs - atMs > forecasterTtlMs) forecasters.delete(id);
       return [...forecasters.values()].map(({ state }) => state).sort((a, b) => (a.id < b.id ? -1 : 1));
     },
-    sweep(nowMs, keepMs) {
+    sweep(nowMs, keepMs, isGone) {
       for (const [fragment, row] of byFragment) {
+        const ttlMs = isGone?.(fragment) === true ? Math.min(keepMs, goneTtlMs) : keepMs;
         for (const [name, { heardAtMs }] of row) {
-          if (nowMs - heardAtMs <= keepMs) continue;
+          if (nowMs - heardAtMs <= ttlMs) continue;
           row.delete(name);
           size--;
         }

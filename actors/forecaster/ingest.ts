@@ -11,7 +11,7 @@ import { rejected } from "../../src/kernel/rejected.js";
 import { partsOfKey, type SeriesKey, type Slot, seriesKey } from "../../src/load/aggregator.js";
 import { decodeSample } from "../../src/load/sample.js";
 import { surplusTenantSeries } from "../../src/load/tenant-series.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
+import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
 import { rateOf } from "./learn.js";
 import { createReplay, type Replayed } from "./replay.js";
 import type { ForecasterState } from "./state.js";
@@ -149,7 +149,7 @@ export function closeSlots(state: ForecasterState, context: Context): Effects {
 export function forgetOld(state: ForecasterState, { wallMs, nowMs }: Context): void {
   const reachMs = Math.max(...state.horizons.map(({ slotMs, historySlots }) => slotMs * historySlots));
   for (const [key, { atMs }] of state.seen) {
-    if (wallMs - atMs <= reachMs && !isGone(state, key)) continue;
+    if (wallMs - atMs <= reachMs && !isGone(state, partsOfKey(key).fragment)) continue;
     state.seen.delete(key);
     state.entries.delete(key);
   }
@@ -158,12 +158,11 @@ export function forgetOld(state: ForecasterState, { wallMs, nowMs }: Context): v
     state.seen.delete(key);
     state.entries.delete(key);
   }
-  state.forecastCache.sweep(nowMs, slotMs * 6);
+  state.forecastCache.sweep(nowMs, slotMs * 6, (fragment) => isGone(state, fragment));
 }
 
-/** Whether the metadata is loaded and no longer contains the series' fragment. */
-function isGone(state: ForecasterState, key: SeriesKey): boolean {
-  const { fragment } = partsOfKey(key);
+/** Whether the metadata is loaded and no longer contains the fragment. */
+function isGone(state: ForecasterState, fragment: FragmentId): boolean {
   const tail = state.tails[partitionOfFragment(fragment)];
   return tail === undefined || (tail.loaded && tail.view.seq > 0 && !tail.view.fragments.has(fragment));
 }

@@ -15,6 +15,7 @@ import { rejected } from "../../src/kernel/rejected.js";
 import { areNeighbours, isReshaping } from "../../src/ledger/fold.js";
 import type { Move } from "../../src/ledger/move.js";
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
+import { partitionOfFragment } from "../../src/names/subjects.js";
 import { type Advice, advise, cautiousAdvice } from "../../src/plan/advise.js";
 import { capacityUncertainty } from "../../src/plan/capacities.js";
 import type { PendingMove, PlanFragment, PlanNode } from "../../src/plan/load-model.js";
@@ -98,7 +99,9 @@ export function planAhead(state: LeaderState, draft: Draft, context: Context): v
     bytesOf(state, draft.view, fragment),
   );
   planner.nextAtMs = context.nowMs + policy.roundMs;
-  planner.forecastCache.sweep(context.nowMs, keepForecastsMs);
+  const isGone = (id: number): boolean =>
+    partitionOfFragment(id) === draft.view.partition && !draft.view.fragments.has(id);
+  planner.forecastCache.sweep(context.nowMs, keepForecastsMs, isGone);
   updateDemands(planner.demands, draft.view, state.sessions, policy.roundMs);
   const input = inputOf(state, draft.view, context, policy);
   if (typeof input === "string") {

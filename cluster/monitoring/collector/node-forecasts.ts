@@ -15,7 +15,7 @@ import {
   sumQuantiles,
 } from "../../../src/forecast/paths.js";
 import { highIndex, lowIndex, medianIndex, quantileCount, quantileLevels } from "../../../src/forecast/quantiles.js";
-import type { FragmentId, NodeId } from "../../../src/names/subjects.js";
+import { type FragmentId, type NodeId, partitionOfFragment } from "../../../src/names/subjects.js";
 import type { DayNews, ForecasterState, ForecastNews, RecordNews, TotalNews } from "../../../src/protocol/forecast.js";
 
 /** Median and 90 % interval of each step, and quantiles of the peak. */
@@ -77,14 +77,13 @@ const staleSlots = 6;
 
 export function createNodeForecasts(): NodeForecasts {
   const forecastCache = createForecastCache(limits.forecastsKnown);
-  const known = new Map<FragmentId, { table: number; partition: number }>();
   const slotMs: number[] = horizonNames.map(() => 0);
   let day: DayNews | undefined;
   let total: TotalNews | undefined;
   let version = 0;
 
   function all(horizon: number): CachedForecast[] {
-    return forecastCache.of([...known.keys()], horizon);
+    return forecastCache.of(forecastCache.fragments(), horizon);
   }
 
   return {
@@ -93,8 +92,6 @@ export function createNodeForecasts(): NodeForecasts {
       news.slotMs.forEach((ms, at) => {
         slotMs[at] = ms;
       });
-      for (const { fragment, table } of news.series)
-        known.set(fragment, { table, partition: fragment % limits.controlPartitions });
       forecastCache.sweep(nowMs, staleSlots * Math.max(...slotMs));
       day = news.day ?? day;
       total = news.total ?? total;
@@ -139,8 +136,7 @@ export function createNodeForecasts(): NodeForecasts {
       return horizonNames.flatMap((horizon, index) => {
         const tables = new Map<string, RecordNews[]>();
         for (const { news } of all(index)) {
-          const place = known.get(news.fragment);
-          const key = `${place?.partition ?? 0} ${news.table}`;
+          const key = `${partitionOfFragment(news.fragment)} ${news.table}`;
           const records = tables.get(key);
           if (records === undefined) tables.set(key, [news.record]);
           else records.push(news.record);

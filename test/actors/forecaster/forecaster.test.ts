@@ -212,6 +212,15 @@ describe("forecasters", () => {
     }
   });
 
+  it("forget the forecasts of a dropped table within two minutes", () => {
+    const ensemble = new Ensemble().begin("f1");
+    ensemble.live(90, steady);
+    strictEqual(ensemble.member("f1").ask().series.length, 3);
+    ensemble.append({ kind: "tableDropped", table: 1 });
+    ensemble.live(120, () => ({}));
+    deepStrictEqual(ensemble.member("f1").ask().series, []);
+  });
+
   it("replay a long history completely and in order, even if it arrives at once", () => {
     const ensemble = new Ensemble();
     const seconds = 2 * limits.samplesQueued;
