@@ -1,10 +1,20 @@
 // Compares the capacity that a cluster reports with the capacity found by a load ramp.
+// The ramp runs on the same cluster, directly after the estimates have been read. On a shared host, two ramps a few
+// minutes apart can differ by more than the tolerance, so an earlier one only determines the load.
 
 import { printProgress } from "../live/figures.js";
-import { withSpeed } from "../live/machine-speed.js";
+import { atEqualSpeed, withSpeed } from "../live/machine-speed.js";
 import { queriesPerRequest } from "./requests.js";
 import { sum, summarize, summaryText } from "./statistics.js";
-import { type Finding, type MeasuredRamp, percent, type Scenario, type Suite, type Tested } from "./suite.js";
+import {
+  compareSpeeds,
+  type Finding,
+  type MeasuredRamp,
+  percent,
+  type Scenario,
+  type Suite,
+  type Tested,
+} from "./suite.js";
 import { fragments, rowsPerFragment } from "./testbed.js";
 
 const nearSaturation = 0.9;
@@ -13,42 +23,50 @@ const preloadRate = 500;
 /** Near saturation, an estimate reflects about this much of the recent past. */
 const estimateWindowMs = 20_000;
 
-export function checkEstimate(suite: Suite, scenario: Scenario): Promise<readonly Finding[]> {
-  return suite.compareWithRamp(scenario, (ramp) => testEstimate(suite, scenario, ramp));
+export async function checkEstimate(suite: Suite, scenario: Scenario): Promise<readonly Finding[]> {
+  let expected = await suite.approximateCapacity(scenario);
+  const { result } = await atEqualSpeed(async () => {
+    const { ramp, ...tested } = await testEstimate(suite, scenario, expected);
+    expected = ramp.capacity;
+    return compareSpeeds(tested, ramp);
+  });
+  return result;
 }
 
-function testEstimate(suite: Suite, scenario: Scenario, ramp: MeasuredRamp): Promise<Tested> {
-  const rate = nearSaturation * ramp.capacity;
-  const capacity = Math.round(ramp.capacity * queriesPerRequest(scenario.mix, fragments, rowsPerFragment));
-  const inRequests = capacity === ramp.capacity ? "" : ` (${ramp.capacity} requests/s)`;
+/** `expected`: the capacity in the previous ramp, in requests per second. */
+function testEstimate(suite: Suite, scenario: Scenario, expected: number): Promise<Tested & { ramp: MeasuredRamp }> {
+  const rate = nearSaturation * expected;
+  const queries = queriesPerRequest(scenario.mix, fragments, rowsPerFragment);
   return suite.withCluster(scenario, { warmUpRate: rate / 3, preloadRate }, async (testbed, generator) => {
     const estimateAfter = async (offered: number, seconds: number) => {
       const load = summarize(await generator.run(scenario.mix, { rate: offered, seconds: suite.seconds(seconds) }));
       printProgress(`  ${summaryText(load)}`);
       const reported = sum([...testbed.reports.values()].map(({ capacityQps }) => capacityQps));
-      return { capacity, reported, ratio: reported / capacity, load, nodes: Object.fromEntries(testbed.reports) };
+      return { reported, load, nodes: Object.fromEntries(testbed.reports) };
     };
     const light = await estimateAfter(rate / 3, 20);
     const saturated = [...testbed.saturatedNodes].join(", ");
     const { result: heavy, speed } = await withSpeed(() => estimateAfter(rate, 60), estimateWindowMs);
-    const text = ({ reported, ratio }: typeof light): string =>
-      `${reported.toFixed(0)}/s, ${percent(ratio)} of ${capacity}/s${inRequests}`;
+    const ramp = await suite.rampFrom(heavy.load.goodput, generator, scenario.mix);
+    const capacity = Math.round(ramp.capacity * queries);
+    const compare = (estimate: typeof light, isClose: (ratio: number) => boolean) => {
+      const { reported, load } = estimate;
+      const ratio = reported / capacity;
+      const measured =
+        `${reported.toFixed(0)}/s, ${percent(ratio)} of ${capacity}/s, at ${percent(load.offered / ramp.capacity)} load; ` +
+        `${percent(reported / (expected * queries))} of the earlier ramp`;
+      return { measured, passed: isClose(ratio), figures: { ...estimate, capacity, ratio, expected, ramp } };
+    };
+    const atLightLoad = compare(light, (ratio) => ratio >= 0.5 && ratio <= 2 && saturated === "");
+    if (saturated !== "") atLightLoad.measured += `; invalid because ${saturated} learned from saturation`;
     const findings: Finding[] = [
-      {
-        kind: "requirement",
-        criterion: "estimate within a factor of 2 at a third of the load",
-        measured: text(light) + (saturated === "" ? "" : `; invalid because ${saturated} learned from saturation`),
-        passed: light.ratio >= 0.5 && light.ratio <= 2 && saturated === "",
-        figures: light,
-      },
+      { kind: "requirement", criterion: "estimate within a factor of 2 at a third of the load", ...atLightLoad },
       {
         kind: "requirement",
         criterion: "estimate within 25 % near saturation",
-        measured: text(heavy),
-        passed: Math.abs(heavy.ratio - 1) <= 0.25,
-        figures: heavy,
+        ...compare(heavy, (ratio) => Math.abs(ratio - 1) <= 0.25),
       },
     ];
-    return { findings, speed };
+    return { findings, speed, ramp };
   });
 }

@@ -29,41 +29,61 @@ const minMidStepMs = 2000;
 const growth = Math.SQRT2;
 
 /**
- * Raises the rate until the cluster is overloaded twice in a row; a single pause can exceed the objective at any rate,
- * so the tail latency alone does not end the ascent. The rate then goes down after each step that misses the objective
- * and up after each step that meets it. The capacity is the geometric mean of the rates that met it in this phase, so
- * no single step decides the result.
+ * Raises the rate until the cluster is overloaded twice in a row, and then refines the result. A single pause can exceed
+ * the objective at any rate, so the tail latency alone does not end the ascent.
  */
 export async function findCapacity<Step extends Summary>(
   measure: (rate: number) => Promise<Step>,
   options: RampOptions,
 ): Promise<Ramp<Step>> {
-  const { startRate, objectiveMs, resolution, finalSteps } = options;
   const steps: Step[] = [];
-  const runStep = async (rate: number): Promise<"met" | "slowTail" | "overloaded"> => {
-    if (rate < minRate)
-      throw new Error(`p99 exceeds ${objectiveMs} ms even at ${Math.round(rate)} requests/s; raise --node-cpu`);
-    const step = await measure(Math.round(rate));
-    steps.push(step);
-    if (step.errorShare > maxErrorShare || step.p50Ms > objectiveMs || isQueueGrowing(step, rate)) return "overloaded";
-    return step.overallP99Ms <= objectiveMs ? "met" : "slowTail";
-  };
-  let rate = startRate;
-  while ((await runStep(rate)) !== "overloaded" || (await runStep(rate)) !== "overloaded") rate *= growth;
-  do rate /= resolution;
-  while ((await runStep(rate)) !== "met");
+  const isOverloaded = async (rate: number) => (await runStep(measure, rate, options, steps)) === "overloaded";
+  let rate = options.startRate;
+  while (!(await isOverloaded(rate)) || !(await isOverloaded(rate))) rate *= growth;
+  return refineCapacity(measure, { ...options, startRate: rate / options.resolution }, steps);
+}
+
+/**
+ * Finds a capacity near `startRate`. The rate goes down after each step that misses the objective and up after each step
+ * that meets it. The capacity is the geometric mean of the rates that met it, so no single step decides the result.
+ */
+export async function refineCapacity<Step extends Summary>(
+  measure: (rate: number) => Promise<Step>,
+  options: RampOptions,
+  earlier: readonly Step[] = [],
+): Promise<Ramp<Step>> {
+  const { resolution, finalSteps } = options;
+  const steps = [...earlier];
+  const meets = async (rate: number) => (await runStep(measure, rate, options, steps)) === "met";
+  let rate = options.startRate;
+  while (!(await meets(rate))) rate /= resolution;
   // Pauses may have driven the rate far below the capacity, so of the climb back only the last step counts.
   do rate *= resolution;
-  while ((await runStep(rate)) === "met");
+  while (await meets(rate));
   const sustained = steps.slice(-2, -1);
   rate /= resolution;
   for (let step = 1; step < finalSteps; step++) {
-    const isMet = (await runStep(rate)) === "met";
+    const isMet = await meets(rate);
     if (isMet) sustained.push(...steps.slice(-1));
     rate = isMet ? rate * resolution : rate / resolution;
   }
   const capacity = Math.round(Math.exp(sum(sustained.map(({ offered }) => Math.log(offered))) / sustained.length));
   return { capacity, peak: Math.max(...steps.map(({ goodput }) => goodput)), steps, sustained };
+}
+
+/** Measures one rate and appends the result to `steps`. */
+async function runStep<Step extends Summary>(
+  measure: (rate: number) => Promise<Step>,
+  rate: number,
+  { objectiveMs }: RampOptions,
+  steps: Step[],
+): Promise<"met" | "slowTail" | "overloaded"> {
+  if (rate < minRate)
+    throw new Error(`p99 exceeds ${objectiveMs} ms even at ${Math.round(rate)} requests/s; raise --node-cpu`);
+  const step = await measure(Math.round(rate));
+  steps.push(step);
+  if (step.errorShare > maxErrorShare || step.p50Ms > objectiveMs || isQueueGrowing(step, rate)) return "overloaded";
+  return step.overallP99Ms <= objectiveMs ? "met" : "slowTail";
 }
 
 /**

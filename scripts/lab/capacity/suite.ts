@@ -3,10 +3,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Cleanup, withCleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
-import { atEqualSpeed, withSpeed } from "../live/machine-speed.js";
+import { atEqualSpeed, type Comparison, withSpeed } from "../live/machine-speed.js";
 import { reportingSteal } from "../live/steal.js";
 import type { OpenLoopGenerator } from "./generator.js";
-import { findCapacity, type Ramp } from "./ramp.js";
+import { findCapacity, type Ramp, type RampOptions, refineCapacity } from "./ramp.js";
 import type { Mix, Path } from "./requests.js";
 import { type Summary, sum, summarize, summaryText } from "./statistics.js";
 import { Testbed, type TestbedOptions } from "./testbed.js";
@@ -49,6 +49,7 @@ export interface Tested {
 const startRates: Readonly<Record<Mix, number>> = { read: 6000, write: 1500, mixed: 4000, scan: 750 };
 /** Throughput rises for about this long, until V8 has compiled the hot code of every process. */
 const warmUpSeconds = 40;
+const approximateSteps = 3;
 
 export function scenarioText({ cores, mix, via }: Scenario): string {
   return `${cores === undefined ? "no limit" : `${cores} core`}, ${mix}, ${via}`;
@@ -100,6 +101,16 @@ export class Suite {
     return ramp;
   }
 
+  /** A shorter ramp on a separate cluster, for choosing a load rather than judging a result. */
+  async approximateCapacity(scenario: Scenario): Promise<number> {
+    return (await this.measureRamp(scenario, approximateSteps)).capacity;
+  }
+
+  /** Finds the capacity of a cluster that is already running at about that load. */
+  rampFrom(startRate: number, generator: OpenLoopGenerator, mix: Mix): Promise<MeasuredRamp> {
+    return refineCapacity((rate) => this.measureStep(generator, mix, rate), this.rampOptions(startRate));
+  }
+
   /** Runs a test that is judged against the scenario's ramp. Both are repeated if the machine's speed differed. */
   async compareWithRamp(
     scenario: Scenario,
@@ -108,33 +119,44 @@ export class Suite {
     const { result } = await atEqualSpeed(async (isRepeat) => {
       if (isRepeat) this.ramps.delete(scenarioText(scenario));
       const ramp = await this.ramp(scenario);
-      const { findings, speed } = await test(ramp);
-      const speedRatio = (speed * ramp.sustained.length) / sum(ramp.sustained.map((step) => step.speed));
-      const missed = findings.filter(({ kind, passed }) => kind === "requirement" && !passed);
-      const notes = missed.map(({ criterion, measured }) => `; missed "${criterion}": ${measured}`);
-      printProgress(`  the machine ran at ${percent(speedRatio)} of its speed during the ramp${notes.join("")}`);
-      return { result: findings, speedRatio };
+      return compareSpeeds(await test(ramp), ramp);
     });
     return result;
   }
 
-  private measureRamp(scenario: Scenario): Promise<MeasuredRamp> {
-    const { short, latencyObjective: objectiveMs } = this.options;
+  private measureRamp(scenario: Scenario, finalSteps?: number): Promise<MeasuredRamp> {
     const startRate = startRates[scenario.mix] * (scenario.cores === undefined ? 2 : 1);
-    return this.withCluster(scenario, {}, (_, generator) => {
-      const measure = async (rate: number): Promise<RampStep> => {
-        const { result, speed } = await withSpeed(() => generator.run(scenario.mix, { rate, seconds: short ? 3 : 5 }));
-        // The first second is a transient.
-        const step = { ...summarize(result.slice(1)), speed };
-        printProgress(`  ramp: ${summaryText(step)}`);
-        // Let followers catch up after an overload.
-        if (step.overallP99Ms > objectiveMs) await sleep(1000);
-        return step;
-      };
-      const search = short ? { resolution: 1.2, finalSteps: 2 } : { resolution: 1.1, finalSteps: 7 };
-      return findCapacity(measure, { startRate, objectiveMs, ...search });
-    });
+    return this.withCluster(scenario, {}, (_, generator) =>
+      findCapacity((rate) => this.measureStep(generator, scenario.mix, rate), this.rampOptions(startRate, finalSteps)),
+    );
   }
+
+  private rampOptions(startRate: number, finalSteps = 7): RampOptions {
+    const search = this.options.short ? { resolution: 1.2, finalSteps: 2 } : { resolution: 1.1, finalSteps };
+    return { startRate, objectiveMs: this.options.latencyObjective, ...search };
+  }
+
+  private async measureStep(generator: OpenLoopGenerator, mix: Mix, rate: number): Promise<RampStep> {
+    const { result, speed } = await withSpeed(() => generator.run(mix, { rate, seconds: this.options.short ? 3 : 5 }));
+    // The first second is a transient.
+    const step = { ...summarize(result.slice(1)), speed };
+    printProgress(`  ramp: ${summaryText(step)}`);
+    // Let followers catch up after an overload.
+    if (step.overallP99Ms > this.options.latencyObjective) await sleep(1000);
+    return step;
+  }
+}
+
+/** Prints the outcome of one attempt, including those that will not count. */
+export function compareSpeeds(
+  { findings, speed }: Tested,
+  { sustained }: MeasuredRamp,
+): Comparison<readonly Finding[]> {
+  const speedRatio = (speed * sustained.length) / sum(sustained.map((step) => step.speed));
+  const missed = findings.filter(({ kind, passed }) => kind === "requirement" && !passed);
+  const notes = missed.map(({ criterion, measured }) => `; missed "${criterion}": ${measured}`);
+  printProgress(`  the machine ran at ${percent(speedRatio)} of its speed during the ramp${notes.join("")}`);
+  return { result: findings, speedRatio };
 }
 
 /** Calls `observe` twice a second until `work` has finished, and returns the result of `work`. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { recoveryFinding } from "../../../../scripts/lab/capacity/overload.js";
-import { findCapacity } from "../../../../scripts/lab/capacity/ramp.js";
+import { findCapacity, refineCapacity } from "../../../../scripts/lab/capacity/ramp.js";
 import { Recorder, type Summary, summarize } from "../../../../scripts/lab/capacity/statistics.js";
 
 /** One second of load on a server that rejects everything above its capacity. */
@@ -45,6 +45,14 @@ describe("load ramp", () => {
       const { capacity, peak } = await findCapacity(async (rate) => stepAt(rate, actual), options);
       assertNear(capacity, actual);
       assert.equal(peak, actual);
+    }
+  });
+
+  it("refines a capacity from a rate on either side of it", async () => {
+    for (const actual of [600, 1000, 1700]) {
+      const { capacity, steps } = await refineCapacity(async (rate) => stepAt(rate, actual), options);
+      assertNear(capacity, actual);
+      assert.ok(steps.every(({ offered }) => offered <= Math.max(1000, actual) * 1.12));
     }
   });
 
