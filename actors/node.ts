@@ -93,12 +93,13 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
     parking: createParking(wiring.store),
     sampling:
       intervalMs > 0
-        ? createSampling({ id, incarnation, intervalMs }, tickets, wiring.gauges, power, (cells, spanMs) => {
+        ? createSampling({ id, incarnation, intervalMs }, tickets, wiring.gauges, power, (cells, spanMs, interval) => {
             noteMixes(state, cells);
             reportDemand(state, cells, spanMs);
             state.shedDemand.closeInterval(spanMs);
             const { senders } = state.shedDemand;
-            state.recentSamples.add({ pressure: power.power.pressure, hotKey: hotKeyOf(state, cells), senders });
+            const { pressure } = power.power;
+            state.recentSamples.add({ interval, pressure, hotKey: hotKeyOf(state, cells), senders });
           })
         : undefined,
     mixes: new Map(),

@@ -32,6 +32,7 @@ import { evaluateMoves } from "./planner/evaluation.js";
 import { beginActions, plannerName } from "./planner/execute.js";
 import { buildLoadForecast, stepsAt } from "./planner/load-forecast.js";
 import { withPeakTenants } from "./planner/peak-tenants.js";
+import { awaitsSamples } from "./planner/sample-intervals.js";
 import { type Workload, workloadOf } from "./planner/workload.js";
 import { effectivePolicy, onLoadHistory } from "./policy-trial.js";
 import type { LeaderState, PlannerMemory, Round } from "./state.js";
@@ -93,7 +94,7 @@ export function balancesByCount({ planner }: LeaderState, view: ClusterView, wal
 export function planAhead(state: LeaderState, draft: Draft, context: Context): void {
   const { planner } = state;
   planner.cpuLimits.update(state.sessions, context.nowMs, planner.last?.policy.roundMs ?? 0);
-  if (context.nowMs < planner.nextAtMs) return;
+  if (context.nowMs < planner.nextAtMs || awaitsSamples(state, context.nowMs)) return;
   const basePolicy = effectivePolicy(draft.view);
   const policy = withMeasuredMoveTimes(basePolicy, draft.view.pastMoves, (fragment) =>
     bytesOf(state, draft.view, fragment),

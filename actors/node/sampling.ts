@@ -50,7 +50,7 @@ export function createSampling(
   tickets: Tickets,
   gauges: Gauges = silentGauges,
   power?: CapacityMeter,
-  onInterval: (cells: readonly CountedCell[], spanMs: number) => void = () => undefined,
+  onInterval: (cells: readonly CountedCell[], spanMs: number, interval: number) => void = () => undefined,
 ): Sampling {
   const counter = createCounter();
   const tenants = new LargestTenants();
@@ -108,7 +108,7 @@ export function createSampling(
       readMs: readMsOf(cells),
     });
     followerWork = 0;
-    onInterval(cells, spanMs);
+    onInterval(cells, spanMs, interval);
     const pages = pagesOf(cells);
     const tallied = tallies.take();
     const { id, incarnation, intervalMs } = config;

@@ -4,7 +4,7 @@
 import type { Pressure } from "../load/pressure.js";
 import type { HealthSignals } from "./signals.js";
 
-export interface HealthSample extends Pick<HealthSignals, "hotKey" | "senders"> {
+export interface HealthSample extends Pick<HealthSignals, "hotKey" | "senders" | "interval"> {
   readonly pressure: Pressure | undefined;
 }
 
@@ -20,6 +20,7 @@ export class RecentSamples {
     const saturated = this.latestRecurring(({ pressure }) => (pressure?.saturatedMs ?? 0) > 0);
     const shedding = this.latestRecurring(({ pressure }) => pressure?.saturatedMs === 0 && pressure.shedQps > 0);
     this.signals = {
+      interval: sample.interval,
       saturation: saturated?.pressure,
       unexplainedShedQps: shedding?.pressure?.shedQps,
       hotKey: (saturated ?? sample).hotKey,

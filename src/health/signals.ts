@@ -31,6 +31,8 @@ export type SaturatedSender = Readonly<z.output<typeof saturatedSenderSchema>>;
 export const healthSignalsSchema = z.object({
   /** The node's sample interval, over which saturation is measured. */
   intervalMs: amount,
+  /** The number of the last completed interval, counted on the node's wall clock. */
+  interval: amount.optional(),
   /** The latest saturated sample, while saturation recurs (`recent-samples.ts`). */
   saturation: pressureSchema.optional(),
   /** Queries per second shed while none of the node's resources was exhausted, if that recurs. */

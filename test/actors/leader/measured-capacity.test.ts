@@ -10,6 +10,8 @@ const workPerCore = 1000;
 interface Load {
   /** Work per second of each of the 15 fragments. */
   readonly work: number;
+  /** A different load that n1 reports. */
+  readonly first?: Load;
   readonly cores?: readonly number[];
   readonly noise?: readonly number[];
   readonly uncertainty?: number;
@@ -25,10 +27,11 @@ function cluster(nodes = 3, policy: object = {}) {
   assert.ok("done" in sim.admin({ kind: "setPolicy", change: policy, by: "ada" }));
   const primaries = (node: string) =>
     [...sim.view().fragments.values()].filter(({ primary }) => primary === node).length;
-  function run(seconds: number, { work, cores = [], noise = [], uncertainty = 1.25, bottleneck }: Load): PlanInfo {
-    const demand = { qps: work / 10, work, spreadShare: 0, followerShare: 0, groups: [] };
+  function run(seconds: number, given: Load): PlanInfo {
     const idle = { objectiveMs: 1000, latencyMs: 0, queueMs: 0, shedQps: 0, cpuUsed: 1, cpuAvailable: 1, appendMs: 0 };
     [...sim.nodes.values()].forEach((node, at) => {
+      const { work, cores = [], noise = [], uncertainty = 1.25, bottleneck } = (at === 0 && given.first) || given;
+      const demand = { qps: work / 10, work, spreadShare: 0, followerShare: 0, groups: [] };
       const perCore = workPerCore * (noise[at] ?? 1);
       const [load, capacityWork] = [primaries(node.id) * work, perCore * (cores[at] ?? 1)];
       node.power = {
@@ -43,7 +46,11 @@ function cluster(nodes = 3, policy: object = {}) {
     assert.ok("done" in answer);
     return answer.plan as unknown as PlanInfo;
   }
-  return { sim, run, primaries };
+  function reportIntervals(...intervals: readonly number[]): void {
+    for (const [at, node] of [...sim.nodes.values()].entries())
+      node.signals = { intervalMs: 10_000, interval: intervals[at] };
+  }
+  return { sim, run, primaries, reportIntervals };
 }
 
 const scaling = { leastNodes: 3, mostNodes: 6 };
@@ -63,6 +70,27 @@ describe("planning and scaling by measured capacity", () => {
       run(12, { work: 40, cores: [0.25, 0.25, 0.25] });
       assert.deepEqual(sim.view().pastMoves, [], `reported after ${seconds} s`);
     }
+  });
+
+  it("moves nothing if the load on all nodes rises, whenever the first one reports it", () => {
+    const overload = { work: 260, bottleneck: "cpu" } as const;
+    for (let seconds = 10; seconds < 20; seconds++) {
+      const { sim, run, reportIntervals } = cluster();
+      reportIntervals(1, 1, 1);
+      run(seconds, { work: 30 });
+      reportIntervals(2, 1, 1);
+      run(1, { work: 30, first: overload });
+      reportIntervals(2, 2, 2);
+      run(12, overload);
+      assert.deepEqual(sim.view().pastMoves, [], `reported after ${seconds} s`);
+    }
+  });
+
+  it("relieves a node although the clocks of the nodes differ by more than a sample interval", () => {
+    const { run, primaries, reportIntervals } = cluster();
+    reportIntervals(7, 1, 1);
+    run(14, { work: 40, cores: [0.5] });
+    assert.deepEqual(["n1", "n2", "n3"].map(primaries), [3, 6, 6]);
   });
 
   it("relieves a node whose limit keeps changing", () => {
