@@ -4,6 +4,7 @@ import { nodeLost } from "../../../actors/router/cluster-ops.js";
 import { defaultTiming, limits } from "../../../src/config/limits.js";
 import { mebibytes, printProgress } from "../live/figures.js";
 import { withSpeed } from "../live/machine-speed.js";
+import { totalOf } from "../live/memory.js";
 import { notSent, type SecondStats, type Summary, summarize, summaryText } from "./statistics.js";
 import {
   type Finding,
@@ -25,6 +26,9 @@ const steadySeconds = 3;
 const maxMemoryGrowth = 1.1;
 const memorySampleSeconds = 2;
 
+/** Bytes by name of the process. */
+type Memory = ReadonlyMap<string, number>;
+
 export function checkOverload(suite: Suite, scenario: Scenario): Promise<readonly Finding[]> {
   return suite.compareWithRamp(scenario, (ramp) => testOverload(suite, scenario, ramp));
 }
@@ -38,13 +42,14 @@ function testOverload(suite: Suite, scenario: Scenario, { capacity, peak }: Meas
       { rate: 2 * capacity, seconds: duration },
       { rate: capacity / 2, seconds: maxRecoverySeconds + steadySeconds },
     );
-    const bytesByThird: number[] = [];
+    const peaks: Memory[] = [];
     let nextSample = 0;
     const sampleMemory = async (elapsed: number): Promise<void> => {
       const third = Math.floor((3 * elapsed) / duration);
       if (third >= 3 || elapsed < nextSample) return;
       nextSample = elapsed + memorySampleSeconds;
-      bytesByThird[third] = Math.max(bytesByThird[third] ?? 0, await testbed.memoryBytes());
+      const bytes = await testbed.memoryBytes();
+      if (!(totalOf(bytes) <= totalOf(peaks[third] ?? new Map()))) peaks[third] = bytes;
     };
     const { result: seconds, speed } = await withSpeed(() => observing(load, sampleMemory));
     const twofold = summarize(seconds.slice(0, duration));
@@ -58,7 +63,7 @@ function testOverload(suite: Suite, scenario: Scenario, { capacity, peak }: Meas
       goodputFinding("requirement", "twice", twofold, peak, 0.7),
       leases,
       deadlineFinding(summarize(seconds)),
-      memoryFinding(bytesByThird),
+      memoryFinding(peaks),
       recoveryFinding(seconds.slice(duration), summarize(baseline.slice(2)).p99Ms, suite.options.latencyObjective),
       goodputFinding("target", "five times", fivefold, peak, 0.9),
     ];
@@ -99,8 +104,12 @@ function deadlineFinding({ maxMs }: Summary): Finding {
   };
 }
 
-function memoryFinding(bytesByThird: readonly number[]): Finding {
+/** `peaks`: the sample with the largest total in each third of the overload. */
+function memoryFinding(peaks: readonly Memory[]): Finding {
+  const bytesByThird = peaks.map(totalOf);
   const [, middle = Number.NaN, last = Number.NaN] = bytesByThird;
+  for (const name of peaks[0]?.keys() ?? [])
+    printProgress(`  memory of ${name}: ${peaks.map((peak) => mebibytes(peak.get(name) ?? 0)).join(", ")}`);
   return {
     kind: "requirement",
     criterion: "memory of cluster and client is bounded",

@@ -10,13 +10,12 @@ import { subjects } from "../../../src/names/subjects.js";
 import { decodeHeartbeat, type Heartbeat, isRenewal } from "../../../src/protocol/control.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { connectCore } from "../live/nats-admin.js";
-import { namedProcessesOf, processTreeOf, proportionalBytesOf } from "../live/processes.js";
+import { namedProcessesOf, type ProcessInfo, processTreeOf, proportionalBytesOf } from "../live/processes.js";
 import { TrialCluster, type TrialClusterOptions } from "../live/trial-cluster.js";
 import { keyOf } from "../load/keys.js";
 import { OpenLoopGenerator } from "./generator.js";
 import type { GeneratorOptions } from "./messages.js";
 import { document, tableName } from "./requests.js";
-import { sum } from "./statistics.js";
 
 export interface TestbedOptions extends TrialClusterOptions {
   /** Rows per second at which the table is loaded. Default: as fast as one caller can. */
@@ -70,9 +69,7 @@ export class Testbed {
   /** CPU time and memory of the cluster's processes and the generators, by name. */
   async usage(): Promise<ReadonlyMap<string, Usage>> {
     const processes = await processTreeOf(process.pid);
-    const names = new Map(namedProcessesOf(processes).map(({ pid, name }) => [pid, name]));
-    names.set(this.cluster.pid, "supervisor");
-    for (const { pid } of this.generators) names.set(pid, "client");
+    const names = this.namesOf(processes);
     const usage = new Map<string, Usage>();
     for (const { pid, cpuMs, rssBytes } of processes) {
       const name = names.get(pid);
@@ -83,10 +80,16 @@ export class Testbed {
     return usage;
   }
 
-  /** Memory of the cluster's processes and the generators. */
-  async memoryBytes(): Promise<number> {
-    const processes = [...(await this.cluster.family()), ...this.generators];
-    return sum(processes.map(({ pid }) => proportionalBytesOf(pid)));
+  /** Memory of the cluster's processes and the generators, by name. */
+  async memoryBytes(): Promise<ReadonlyMap<string, number>> {
+    const family = await this.cluster.family();
+    const names = this.namesOf(family);
+    const bytes = new Map<string, number>();
+    for (const { pid } of [...family, ...this.generators]) {
+      const name = names.get(pid) ?? "other";
+      bytes.set(name, (bytes.get(name) ?? 0) + proportionalBytesOf(pid));
+    }
+    return bytes;
   }
 
   /** Incidents and moves, either of which can explain an unusual result. */
@@ -97,6 +100,13 @@ export class Testbed {
       ...incidents.map(({ node, what, note }) => `incident: ${node} ${what} ${note}`),
       ...moves.map(({ fragment, from, to, why = "" }) => `move: fragment ${fragment} from ${from} to ${to} ${why}`),
     ];
+  }
+
+  private namesOf(processes: readonly ProcessInfo[]): ReadonlyMap<number, string> {
+    const names = new Map(namedProcessesOf(processes).map(({ pid, name }) => [pid, name]));
+    names.set(this.cluster.pid, "supervisor");
+    for (const { pid } of this.generators) names.set(pid, "client");
+    return names;
   }
 
   private async watchHeartbeats(): Promise<void> {
