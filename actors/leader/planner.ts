@@ -33,6 +33,7 @@ import { beginActions, plannerName } from "./planner/execute.js";
 import { buildLoadForecast, stepsAt } from "./planner/load-forecast.js";
 import { withPeakTenants } from "./planner/peak-tenants.js";
 import { awaitsSamples } from "./planner/sample-intervals.js";
+import { SmallImbalances } from "./planner/small-imbalances.js";
 import { type Workload, workloadOf } from "./planner/workload.js";
 import { effectivePolicy, onLoadHistory } from "./policy-trial.js";
 import type { LeaderState, PlannerMemory, Round } from "./state.js";
@@ -46,6 +47,7 @@ const idleUtilization = 0.05;
 export function createPlannerMemory({ sampleIntervalMs = 0, timing }: LeaderState["config"]): PlannerMemory {
   return {
     cpuLimits: new CpuLimitWatch(sampleIntervalMs + timing.nodeLeaseMs),
+    imbalances: new SmallImbalances(),
     speeds: new RelativeSpeeds(),
     forecastCache: createForecastCache(limits.forecastsKnown),
     slotMs: [],
@@ -114,7 +116,7 @@ export function planAhead(state: LeaderState, draft: Draft, context: Context): v
   const isEarly = input.loadForecast.series === 0 && !input.input.nodes.some(({ isSaturated }) => isSaturated);
   const proposed = isEarly ? planBalance(input.input, policy) : planRound(input.input, policy);
   const plan = planner.cpuLimits.isSettled(context.nowMs)
-    ? withPeakTenants(state, draft.view, proposed)
+    ? withPeakTenants(state, draft.view, planner.imbalances.holdBack(proposed, input.input, policy, context.nowMs))
     : { ...proposed, actions: [] };
   planner.last = { ...input, plan, policy };
   evaluateMoves(state, draft, planner.last, context);

@@ -32,6 +32,7 @@ import type { LogMover } from "./log-moves.js";
 import type { CpuLimitWatch } from "./planner/cpu-limits.js";
 import type { Demands } from "./planner/demands.js";
 import type { LoadForecast } from "./planner/load-forecast.js";
+import type { SmallImbalances } from "./planner/small-imbalances.js";
 import type { Sessions } from "./sessions.js";
 import type { SnapshotWriter } from "./snapshots.js";
 import type { Trimmer } from "./trim.js";
@@ -150,6 +151,7 @@ export interface PlannerMemory {
   readonly mixes: Map<number, Mix>;
   readonly demands: Demands;
   readonly cpuLimits: CpuLimitWatch;
+  readonly imbalances: SmallImbalances;
   readonly speeds: RelativeSpeeds<NodeId>;
   /** Why there is no plan, for display. */
   silence: string;

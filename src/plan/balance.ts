@@ -6,7 +6,7 @@
 // - Handovers come first, because they copy no data.
 
 import type { PlanBuilder } from "./builder.js";
-import { bytesOf, capacityOf, changesBy, mayTakeLoad } from "./load-model.js";
+import { bytesOf, capacityOf, changesBy, type LoadModel, mayTakeLoad } from "./load-model.js";
 import { handOversOf, type Option } from "./options.js";
 import { busiestFragments, meanUtilization, transferLoad, worsensForecast } from "./reactive.js";
 import { emptiestFirst, findMove, isReversal, utilization } from "./transfer-order.js";
@@ -27,9 +27,8 @@ export function balanceByCapacity(builder: PlanBuilder): void {
   if (model.input.isMeasured !== true || policy.mode === "static") return;
   const { hotExcess, calmExcess, floorShare } = policy.reactive;
   const open = model.nodes.flatMap((_, node) => (mayTakeLoad(model, node) ? [node] : []));
-  const capacities = open.map((node) => capacityOf(model, node));
   const mean = meanUtilization(model);
-  const small = policy.consolidation.act ? 0 : smallShare * Math.max(...capacities);
+  const small = policy.consolidation.act ? 0 : smallCapacity(model);
   const threshold = Math.max(floorFactor * floorShare, (1 + hotExcess) * mean);
   const sources = new Set(
     open.filter(
@@ -44,6 +43,13 @@ export function balanceByCapacity(builder: PlanBuilder): void {
     if (option === undefined) sources.delete(from);
     else transferLoad(builder, option, mean);
   }
+}
+
+/** The capacity below which a node counts as small. */
+export function smallCapacity(model: LoadModel): number {
+  return (
+    smallShare * Math.max(...model.nodes.map((_, node) => (mayTakeLoad(model, node) ? capacityOf(model, node) : 0)))
+  );
 }
 
 function choose(builder: PlanBuilder, from: number, open: readonly number[], mean: number): Option | undefined {

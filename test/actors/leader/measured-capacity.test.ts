@@ -86,6 +86,21 @@ describe("planning and scaling by measured capacity", () => {
     }
   });
 
+  it("corrects a small imbalance only after a minute, and a large one at once", () => {
+    const slightly = { work: 150, first: { work: 200, bottleneck: "cpu" } } as const;
+    const { sim, run, primaries } = cluster();
+    for (let period = 0; period < 3; period++) {
+      assert.match(run(40, slightly).rejected?.[0]?.why ?? "", /n1 is only slightly busier/);
+      run(20, { work: 150 });
+    }
+    assert.deepEqual(sim.view().pastMoves, []);
+    run(75, slightly);
+    assert.ok(primaries("n1") < 5);
+    const other = cluster();
+    other.run(12, { ...slightly, work: 100 });
+    assert.ok(other.primaries("n1") < 5);
+  });
+
   it("relieves a node although the clocks of the nodes differ by more than a sample interval", () => {
     const { run, primaries, reportIntervals } = cluster();
     reportIntervals(7, 1, 1);
