@@ -81,16 +81,20 @@ async function runStep<Step extends Summary>(
   if (rate < minRate)
     throw new Error(`p99 exceeds ${objectiveMs} ms even at ${Math.round(rate)} requests/s; raise --node-cpu`);
   const step = await measure(Math.round(rate));
+  // Only a step at a lower rate shows the latency without a backlog.
+  const lighter = steps.filter(({ offered }) => offered < step.offered);
+  const baseMs = lighter.length === 0 ? 0 : Math.min(...lighter.map(({ p50Ms }) => p50Ms));
   steps.push(step);
-  if (step.errorShare > maxErrorShare || step.p50Ms > objectiveMs || isQueueGrowing(step, rate)) return "overloaded";
+  if (step.errorShare > maxErrorShare || step.p50Ms > objectiveMs || isQueueGrowing(step, rate, baseMs))
+    return "overloaded";
   return step.overallP99Ms <= objectiveMs ? "met" : "slowTail";
 }
 
 /**
  * In a short step, a growing queue shows in the goodput before its delay exceeds the objective. So does a pause at the
- * end of the step, but that leaves the median latency unchanged.
+ * end of the step, but that leaves the median latency near `baseMs`, which it has without a backlog.
  */
-function isQueueGrowing({ goodput, p50Ms }: Summary, rate: number): boolean {
+function isQueueGrowing({ goodput, p50Ms }: Summary, rate: number, baseMs: number): boolean {
   const deficit = 1 - goodput / rate;
-  return deficit > 0.04 && p50Ms > deficit * minMidStepMs;
+  return deficit > 0.04 && p50Ms - baseMs > deficit * minMidStepMs;
 }

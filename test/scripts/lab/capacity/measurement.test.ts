@@ -87,6 +87,14 @@ describe("load ramp", () => {
     assertNear((await findCapacity(measure, options)).capacity, 2000);
   });
 
+  it("accepts such a step also if every request is slow", async () => {
+    const measure = async (rate: number) => {
+      const step = stepAt(rate, 2000, 200);
+      return rate < 1200 ? step : { ...step, goodput: 0.93 * step.goodput };
+    };
+    assertNear((await findCapacity(measure, { ...options, objectiveMs: 1000 })).capacity, 2000);
+  });
+
   it("fails if no rate meets the objective", () =>
     assert.rejects(
       findCapacity(async (rate) => stepAt(rate, rate, 200), options),
