@@ -52,6 +52,9 @@ export function createKeyLoad(seed: number, past?: Past): KeyLoad {
   const heavy = new Map<string, Counter>((past?.counters ?? []).map((counter) => [counter.name, counter]));
   /** The same counters as an array, which is much faster to scan for the minimum, as each new key requires. */
   let counters: Counter[] = [...heavy.values()];
+  /** No count is below `minCount`, and none before `minFrom` equals it. At `heavyKeys`, the minimum is unknown. */
+  let minCount = 0;
+  let minFrom = heavyKeys;
   let state = (seed ^ 0x9e3779b9) >>> 0;
   let skip = 1;
   let sampled = 0;
@@ -87,13 +90,22 @@ export function createKeyLoad(seed: number, past?: Past): KeyLoad {
     }
     if (counters.length < heavyKeys) {
       add({ name, key, count: 1, over: 0 }, counters.length);
+      minFrom = heavyKeys;
       return;
     }
-    let at = 0;
-    for (let i = 1; i < counters.length; i++) if (countAt(i) < countAt(at)) at = i;
-    const fewest = countAt(at);
+    const at = indexOfMin();
     heavy.delete((counters[at] as Counter).name);
-    add({ name, key, count: fewest + 1, over: fewest }, at);
+    add({ name, key, count: minCount + 1, over: minCount }, at);
+  }
+
+  /** While all counters are in use, counts only rise, so the search continues where the last one ended. */
+  function indexOfMin(): number {
+    while (minFrom < counters.length && countAt(minFrom) > minCount) minFrom++;
+    if (minFrom < counters.length) return minFrom;
+    minFrom = 0;
+    for (let at = 1; at < counters.length; at++) if (countAt(at) < countAt(minFrom)) minFrom = at;
+    minCount = countAt(minFrom);
+    return minFrom;
   }
 
   function countAt(at: number): number {
@@ -107,6 +119,7 @@ export function createKeyLoad(seed: number, past?: Past): KeyLoad {
 
   function fade(): void {
     weight /= 2;
+    minFrom = heavyKeys;
     for (const counter of counters) {
       counter.count /= 2;
       counter.over /= 2;
