@@ -6,7 +6,7 @@ import { availableParallelism, cpus, hostname } from "node:os";
 import { performance } from "node:perf_hooks";
 import { isMainThread } from "node:worker_threads";
 import type { CpuPool, CpuUse } from "../../src/load/resources.js";
-import { type CpuQuota, cpuQuotaReader, type ReadText } from "./cpu-quota.js";
+import { type CpuQuota, cpuLimitReader, cpuQuotaReader, type ReadText } from "./cpu-quota.js";
 
 export interface CpuGauge {
   /** Identifies the machine; the same for all processes and containers on one kernel. */
@@ -43,6 +43,7 @@ export function textOrEmpty(path: string): string {
 
 export function openCpuGauge(read: ReadText = textOrEmpty): CpuGauge {
   const readQuota = cpuQuotaReader(read);
+  const readLimit = cpuLimitReader(read);
   function reading(): Reading {
     const { user, system } = process.cpuUsage();
     const [runNs = 0, waitNs = 0] = read("/proc/thread-self/schedstat").split(" ").map(Number);
@@ -58,7 +59,7 @@ export function openCpuGauge(read: ReadText = textOrEmpty): CpuGauge {
   let previous = reading();
   return {
     machine: read("/proc/sys/kernel/random/boot_id").trim() || hostname(),
-    limit: () => readQuota()?.cores,
+    limit: () => readLimit()?.cores,
     take() {
       const before = previous;
       previous = reading();

@@ -15,8 +15,26 @@ export interface CpuQuota {
   readonly exhaustedMs: number;
 }
 
-/** Returns a function that finds the tightest quota of the process's group and its ancestors. */
+interface Limit extends Pick<CpuQuota, "group" | "cores"> {
+  readonly periodUs: number;
+  readonly version: 1 | 2;
+}
+
+/** Returns a function that finds the tightest quota of the process's group and its ancestors, and its use. */
 export function cpuQuotaReader(read: ReadText): () => CpuQuota | undefined {
+  const readLimit = cpuLimitReader(read);
+  return () => {
+    const limit = readLimit();
+    if (limit === undefined) return undefined;
+    const { group, cores, periodUs, version } = limit;
+    const stat = read(`${group}/cpu.stat`);
+    const usedMs = version === 2 ? field(stat, "usage_usec") / 1000 : Number(read(`${group}/cpuacct.usage`)) / 1e6;
+    return { group, cores, usedMs, exhaustedMs: (field(stat, "nr_throttled") * periodUs) / 1000 };
+  };
+}
+
+/** Like `cpuQuotaReader`, but cheaper, because it does not read the use. */
+export function cpuLimitReader(read: ReadText): () => Limit | undefined {
   const mounts = read("/proc/self/mountinfo").split("\n");
   const v1 = mounts.find((line) => / - cgroup \S+ \S*\bcpu\b/.test(line));
   const [, , , root, mount] = (v1 ?? mounts.find((line) => line.includes(" - cgroup2 ")) ?? "").split(" ");
@@ -24,32 +42,27 @@ export function cpuQuotaReader(read: ReadText): () => CpuQuota | undefined {
   return () => {
     // Without /proc, fall back to the standard mount point, where a container sees its own cgroup.
     if (root === undefined || mount === undefined)
-      return quotaV2(read, "/sys/fs/cgroup") ?? quotaV1(read, "/sys/fs/cgroup/cpu");
+      return limitV2(read, "/sys/fs/cgroup") ?? limitV1(read, "/sys/fs/cgroup/cpu");
     const path = posix.relative(root, membership.exec(read("/proc/self/cgroup"))?.[1] ?? root);
     const names = path === "" || path.startsWith("..") ? [] : path.split("/");
-    let tightest: CpuQuota | undefined;
+    let tightest: Limit | undefined;
     for (let depth = names.length; depth >= 0; depth--) {
-      const quota = (v1 === undefined ? quotaV2 : quotaV1)(read, posix.join(mount, ...names.slice(0, depth)));
-      if (quota !== undefined && (tightest === undefined || quota.cores < tightest.cores)) tightest = quota;
+      const limit = (v1 === undefined ? limitV2 : limitV1)(read, posix.join(mount, ...names.slice(0, depth)));
+      if (limit !== undefined && (tightest === undefined || limit.cores < tightest.cores)) tightest = limit;
     }
     return tightest;
   };
 }
 
-function quotaV2(read: ReadText, group: string): CpuQuota | undefined {
+function limitV2(read: ReadText, group: string): Limit | undefined {
   const [quotaUs = 0, periodUs = 0] = read(`${group}/cpu.max`).split(" ").map(Number);
-  if (!(quotaUs > 0 && periodUs > 0)) return undefined;
-  const stat = read(`${group}/cpu.stat`);
-  const exhaustedMs = (field(stat, "nr_throttled") * periodUs) / 1000;
-  return { group, cores: quotaUs / periodUs, usedMs: field(stat, "usage_usec") / 1000, exhaustedMs };
+  return quotaUs > 0 && periodUs > 0 ? { group, cores: quotaUs / periodUs, periodUs, version: 2 } : undefined;
 }
 
-function quotaV1(read: ReadText, group: string): CpuQuota | undefined {
+function limitV1(read: ReadText, group: string): Limit | undefined {
   const quotaUs = Number(read(`${group}/cpu.cfs_quota_us`));
   const periodUs = quotaUs > 0 ? Number(read(`${group}/cpu.cfs_period_us`)) : 0;
-  if (!(periodUs > 0)) return undefined;
-  const exhaustedMs = (field(read(`${group}/cpu.stat`), "nr_throttled") * periodUs) / 1000;
-  return { group, cores: quotaUs / periodUs, usedMs: Number(read(`${group}/cpuacct.usage`)) / 1e6, exhaustedMs };
+  return periodUs > 0 ? { group, cores: quotaUs / periodUs, periodUs, version: 1 } : undefined;
 }
 
 function field(text: string, name: string): number {

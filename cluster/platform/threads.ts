@@ -2,13 +2,13 @@
 
 import { availableParallelism } from "node:os";
 import { textOrEmpty } from "./cpu-gauge.js";
-import { cpuQuotaReader } from "./cpu-quota.js";
+import { cpuLimitReader } from "./cpu-quota.js";
 
 const nodeDefault = 4;
 
 /** The cores that this process and its children may use together. */
 export function availableCores(): number {
-  return Math.min(availableParallelism(), cpuQuotaReader(textOrEmpty)()?.cores ?? Number.POSITIVE_INFINITY);
+  return Math.min(availableParallelism(), cpuLimitReader(textOrEmpty)()?.cores ?? Number.POSITIVE_INFINITY);
 }
 
 /**

@@ -11,7 +11,7 @@ import { MessageChannel } from "node:worker_threads";
 import type { Piscina } from "piscina";
 import { type Fault, fault, isFaultCode } from "../../../src/kernel/fault.js";
 import { textOrEmpty } from "../../platform/cpu-gauge.js";
-import { cpuQuotaReader } from "../../platform/cpu-quota.js";
+import { cpuLimitReader } from "../../platform/cpu-quota.js";
 import type { Snapshot } from "../../store/store.js";
 import type { Task } from "./compute.js";
 import { buffersIn } from "./transfer.js";
@@ -46,7 +46,7 @@ const maxWaitMs = 2000;
 
 export function createCompute(
   bounds: ComputeLimits = computeLimits,
-  quotaCores: () => number | undefined = () => cpuQuotaReader(textOrEmpty)()?.cores,
+  quotaCores: () => number | undefined = () => cpuLimitReader(textOrEmpty)()?.cores,
 ): Compute {
   /** Resolves when the most recent job has ended. */
   let last: Promise<unknown> | undefined;
