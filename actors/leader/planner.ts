@@ -114,10 +114,10 @@ export function planAhead(state: LeaderState, draft: Draft, context: Context): v
   }
   // Until a full interval of load has been observed, only rebalance, unless a node is saturated.
   const isEarly = input.loadForecast.series === 0 && !input.input.nodes.some(({ isSaturated }) => isSaturated);
-  const proposed = isEarly ? planBalance(input.input, policy) : planRound(input.input, policy);
+  const planWith = isEarly ? planBalance : planRound;
   const plan = planner.cpuLimits.isSettled(context.nowMs)
-    ? withPeakTenants(state, draft.view, planner.imbalances.holdBack(proposed, input.input, policy, context.nowMs))
-    : { ...proposed, actions: [] };
+    ? withPeakTenants(state, draft.view, planner.imbalances.plan(planWith, input.input, policy, context.nowMs))
+    : { ...planWith(input.input, policy), actions: [] };
   planner.last = { ...input, plan, policy };
   evaluateMoves(state, draft, planner.last, context);
   if (policy.mode === "reactive" || policy.mode === "predictive") beginActions(state, draft, plan, context);

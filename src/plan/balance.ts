@@ -33,6 +33,7 @@ export function balanceByCapacity(builder: PlanBuilder): void {
   const sources = new Set(
     open.filter(
       (node) =>
+        model.nodes[node]?.defersRelief !== true &&
         (model.nodes[node]?.isSaturated === true || capacityOf(model, node) < small) &&
         utilization(model, node) > threshold,
     ),

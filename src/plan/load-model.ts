@@ -18,6 +18,8 @@ export interface PlanNode {
   readonly isOpen: boolean;
   /** The node has been observed to run out of its own CPU. */
   readonly isSaturated?: boolean;
+  /** Its current load causes no transfers in this round. Forecast load still does. */
+  readonly defersRelief?: boolean;
   /** Whether the planner last moved load to or from the node, if that was recent and capacities are estimates. */
   readonly lastTransfer?: "in" | "out" | undefined;
 }

@@ -55,7 +55,8 @@ export function react(builder: PlanBuilder, { usesForecast, isUrgent = false, in
     .filter((node) => !insures || mayExceed(model, node, burstSafeShare))
     .sort((a, b) => utilization(model, b) - utilization(model, a) || a - b);
   if (mean > overloadShare && hotNodes.length > 0) reportAllOverloaded(builder, mean);
-  for (const node of hotNodes) relieve(builder, node, { mean, target, open, usesForecast, isUrgent, insures });
+  for (const node of hotNodes.filter((at) => model.nodes[at]?.defersRelief !== true))
+    relieve(builder, node, { mean, target, open, usesForecast, isUrgent, insures });
 }
 
 function reportAllOverloaded(builder: PlanBuilder, mean: number): void {

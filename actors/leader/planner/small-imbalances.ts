@@ -5,8 +5,8 @@ import type { Policy } from "../../../src/config/policy.js";
 import type { NodeId } from "../../../src/names/subjects.js";
 import type { Action, Rejected } from "../../../src/plan/action.js";
 import { smallCapacity } from "../../../src/plan/balance.js";
-import { capacityOf } from "../../../src/plan/load-model.js";
-import { loadModelOf, type Plan, type PlanInput } from "../../../src/plan/plan.js";
+import { capacityOf, type LoadModel } from "../../../src/plan/load-model.js";
+import { loadModelOf, type Plan, type PlanInput, type planRound } from "../../../src/plan/plan.js";
 import { meanUtilization } from "../../../src/plan/reactive.js";
 import { utilization } from "../../../src/plan/transfer-order.js";
 
@@ -14,28 +14,44 @@ import { utilization } from "../../../src/plan/transfer-order.js";
 const largeRatio = 1.3;
 /** Twice the period over which demand is averaged. */
 const confirmMs = 60_000;
+/** A round may wait a few seconds for load samples. A longer delay means that rounds were skipped. */
+const maxRoundDelayMs = 10_000;
 
 type Transfer = Extract<Action, { kind: "handOver" | "moveReplica" }>;
 
 export class SmallImbalances {
   /** Since when every round has proposed to relieve the node. */
   private sinceMs = new Map<NodeId, number>();
+  private lastRoundMs = Number.NEGATIVE_INFINITY;
 
-  /** Call once per round. Returns the plan with the transfers that must wait among the rejected ones. */
-  holdBack(plan: Plan, input: PlanInput, policy: Policy, nowMs: number): Plan {
-    const transfers = input.isMeasured === true ? plan.actions.filter(relievesCurrentLoad) : [];
+  /** Call once per round. Returns a plan without the transfers that must wait, which it lists as rejected. */
+  plan(planner: typeof planRound, input: PlanInput, policy: Policy, nowMs: number): Plan {
+    // The imbalance may have ended while nothing was planned.
+    if (nowMs - this.lastRoundMs > policy.roundMs + maxRoundDelayMs) this.sinceMs.clear();
+    this.lastRoundMs = nowMs;
+    const proposed = planner(input, policy);
+    const transfers = input.isMeasured === true ? proposed.actions.filter(relievesCurrentLoad) : [];
     this.sinceMs = new Map(transfers.map(({ from }) => [from, this.sinceMs.get(from) ?? nowMs]));
-    if (transfers.length === 0) return plan;
-    const model = loadModelOf(input, policy);
+    if (transfers.length === 0) return proposed;
+    const waiting = this.waitingNodes(loadModelOf(input, policy), nowMs);
+    const held = transfers.filter(({ from }) => waiting.has(from));
+    if (held.length === 0) return proposed;
+    // Plan again, because the other actions and the risks assume that the held transfers take place.
+    const nodes = input.nodes.map((node) => ({ ...node, defersRelief: waiting.has(node.id) }));
+    const plan = planner({ ...input, nodes }, policy);
+    return { ...plan, rejected: [...held.map(rejectionOf), ...plan.rejected] };
+  }
+
+  private waitingNodes(model: LoadModel, nowMs: number): ReadonlySet<NodeId> {
     const maxUtilization = largeRatio * meanUtilization(model);
     const minCapacity = smallCapacity(model);
-    const held = transfers.filter(({ from }) => {
-      const node = model.nodeAt.get(from);
-      if (node === undefined || nowMs - (this.sinceMs.get(from) ?? nowMs) >= confirmMs) return false;
-      return utilization(model, node) < maxUtilization && capacityOf(model, node) >= minCapacity;
-    });
-    const actions = plan.actions.filter((action) => !held.some((transfer) => transfer === action));
-    return { ...plan, actions, rejected: [...held.map(rejectionOf), ...plan.rejected] };
+    const waiting = model.nodes.filter(
+      ({ id }, node) =>
+        nowMs - (this.sinceMs.get(id) ?? nowMs) < confirmMs &&
+        utilization(model, node) < maxUtilization &&
+        capacityOf(model, node) >= minCapacity,
+    );
+    return new Set(waiting.map(({ id }) => id));
   }
 }
 

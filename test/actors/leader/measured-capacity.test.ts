@@ -101,6 +101,17 @@ describe("planning and scaling by measured capacity", () => {
     assert.ok(other.primaries("n1") < 5);
   });
 
+  it("does not count the time without planning towards the minute", () => {
+    const slightly = { work: 150, first: { work: 200, bottleneck: "cpu" } } as const;
+    const { sim, run } = cluster();
+    run(30, slightly);
+    // Nothing is planned while there is no load.
+    for (const node of sim.nodes.values()) node.power = undefined;
+    sim.pass(40_000);
+    run(30, slightly);
+    assert.deepEqual(sim.view().pastMoves, []);
+  });
+
   it("relieves a node although the clocks of the nodes differ by more than a sample interval", () => {
     const { run, primaries, reportIntervals } = cluster();
     reportIntervals(7, 1, 1);

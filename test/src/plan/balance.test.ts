@@ -11,6 +11,7 @@ function actionsFor(
   loads: Readonly<Record<string, readonly number[]>>,
   saturated: readonly string[],
   lastTransfers: Readonly<Record<string, "in" | "out">> = {},
+  defersRelief = false,
 ): string[] {
   const cases = Object.entries(loads)
     .flatMap(([node, own]) => own.map((load) => ({ places: [node], load: () => load, isForecast: false })))
@@ -19,6 +20,7 @@ function actionsFor(
     ...node,
     isSaturated: saturated.includes(node.id),
     lastTransfer: lastTransfers[node.id],
+    defersRelief,
   }));
   const grid = gridOf(2, 60_000);
   const input = {
@@ -35,6 +37,10 @@ function actionsFor(
 describe("plan: measured capacity", () => {
   it("copies small fragments from a saturated node to an empty one", () => {
     assert.deepEqual(actionsFor({ n1: Array(100).fill(1.5) }, ["n1"]), ["moveReplica", "moveReplica"]);
+  });
+
+  it("moves nothing from a node whose relief is deferred", () => {
+    assert.deepEqual(actionsFor({ n1: Array(10).fill(15) }, ["n1"], {}, true), []);
   });
 
   const gib = 2 ** 30;
