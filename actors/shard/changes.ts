@@ -243,6 +243,7 @@ function finish(state: ShardState, watcher: Watcher): Effects {
   const page = journal?.encode(
     merged?.right ?? replica.fragment,
     recordTimeMs(state, stepAtMs, stepAtMs + wiring.shared.wallOffsetMs),
+    merged === undefined && afterLsn === replica.lsn ? replica : undefined,
   );
   const child = merged === undefined ? replica.cut?.child : undefined;
   return [

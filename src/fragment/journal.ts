@@ -32,6 +32,8 @@ const entry = z.object({
   /** A fragment whose log this record continues. */
   absorbed: z.number().optional(),
 });
+/** The LSN and hash of a record. */
+const link = z.tuple([z.number(), bytes]);
 const page = z.object({
   fragment: z.number(),
   /** The node's time. If the page ends the log, it includes every record that was acknowledged by then. */
@@ -39,6 +41,8 @@ const page = z.object({
   /** Set if the page begins with the first record of a new table's fragment. */
   createdMs: z.number().nullable(),
   entries: z.array(entry),
+  /** The record that precedes the page, and the last one that it covers. Null if the node does not know them. */
+  chain: z.object({ after: link, last: link }).nullable(),
 });
 
 export type JournalEntry = z.output<typeof entry>;
@@ -52,6 +56,7 @@ export class JournalBuffer {
   private readonly entries: JournalEntry[] = [];
   private createdMs: number | null = null;
   private bytes = 0;
+  private chain: JournalPage["chain"] = null;
 
   constructor(
     private readonly table: KeyedTable,
@@ -70,11 +75,18 @@ export class JournalBuffer {
     if (lsnBefore(record) === 0) this.createdMs = record.timeMs ?? null;
     if (next !== undefined) this.entries.push(next);
     this.bytes += size;
+    this.chain = {
+      after: this.chain?.after ?? [lsnBefore(record), record.previousHash],
+      last: [record.lsn, record.hash],
+    };
     return true;
   }
 
-  encode(fragment: FragmentId, timeMs: number): Bytes {
-    return pack({ fragment, timeMs, createdMs: this.createdMs, entries: this.entries } satisfies JournalPage);
+  /** `end`: the last record of the log, if the reader has reached it. */
+  encode(fragment: FragmentId, timeMs: number, end: Pick<FragmentRecord, "lsn" | "hash"> | undefined): Bytes {
+    const { createdMs, entries } = this;
+    const chain = this.chain ?? (end === undefined ? null : { after: [end.lsn, end.hash], last: [end.lsn, end.hash] });
+    return pack({ fragment, timeMs, createdMs, entries, chain } satisfies JournalPage);
   }
 }
 

@@ -41,6 +41,8 @@ const position = z.object({
   valuesOf: z.string().optional(),
   source: z.number(),
   cursor: z.string(),
+  /** By fragment, the LSN and hash of the last record before the cursor. */
+  heads: z.record(z.string(), z.tuple([z.number(), z.string()])).default({}),
 });
 const catalog = z.object({
   format: z.literal(catalogFormat),

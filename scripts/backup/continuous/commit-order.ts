@@ -94,7 +94,7 @@ export class CommitOrder {
   }
 
   /** Pages of one source must be added in the order in which they were read. */
-  add(source: number, { fragment, timeMs: readMs, entries }: JournalPage): void {
+  add(source: number, { fragment, timeMs: readMs, entries }: Omit<JournalPage, "chain">): void {
     for (const { timeMs: writtenMs, events, commits = [], ...lineage } of entries) {
       const givenMs = writtenMs ?? (events.length > 0 ? readMs : 0);
       const timeMs = Math.max(this.lastPassMs, Math.min(givenMs, readMs + maxLeadMs));

@@ -4,10 +4,10 @@
 
 import { type Client, FaultError } from "../../../cluster/client/index.js";
 import type { JournalTable } from "../../../cluster/client/journal.js";
-import { decodeJournalPage } from "../../../src/fragment/journal.js";
+import { decodeJournalPage, type JournalPage } from "../../../src/fragment/journal.js";
 import type { Catalog, JournalPosition, Span } from "./catalog.js";
 import type { CommitOrder } from "./commit-order.js";
-import { isRolledBack } from "./rollback.js";
+import { advanceHeads, isRolledBack } from "./rollback.js";
 
 export interface Source extends JournalPosition {
   readonly origin: Span["origin"];
@@ -91,7 +91,14 @@ export class Journals {
       const { name: table, id, cursor: from } = source;
       const reply = await this.client.admin.journal({ table, id, detail, from, deadlineMs });
       if (!this.sources.has(source.source)) break;
-      const timeMs = this.receive(source, reply.pages);
+      const pages = reply.pages.map(pageOf);
+      const heads = advanceHeads(source, pages);
+      if (heads === undefined) {
+        this.restartAll("the cluster was rolled back");
+        break;
+      }
+      const timeMs = this.receive(source, pages);
+      source.heads = heads;
       source.cursor = reply.cursor;
       if (this.order.size > maxPending) this.restartAll("the backup was too far behind");
       else if (!reply.more) return timeMs;
@@ -102,12 +109,7 @@ export class Journals {
   }
 
   /** Returns the earliest time at which one of the pages was read. */
-  private receive(source: Source, encoded: readonly Uint8Array[]): number {
-    const pages = encoded.map((bytes) => {
-      const page = decodeJournalPage(bytes);
-      if (!page.ok) throw new FaultError(page.fault);
-      return page.value;
-    });
+  private receive(source: Source, pages: readonly JournalPage[]): number {
     for (const page of pages) {
       const { fragment, entries, createdMs } = page;
       this.order.add(source.source, page);
@@ -145,7 +147,7 @@ export class Journals {
   ) {
     const source = this.catalog.nextNumber++;
     const cursor = origin === "created" ? "start" : "now";
-    this.sources.set(source, { name, id, valuesOf, source, cursor, origin, ...(info && { info }) });
+    this.sources.set(source, { name, id, valuesOf, source, cursor, heads: {}, origin, ...(info && { info }) });
   }
 
   private end({ source }: Source): void {
@@ -168,6 +170,12 @@ export class Journals {
     this.order.clear();
     for (const source of [...this.sources.values()]) this.restart(source, why);
   }
+}
+
+function pageOf(encoded: Uint8Array): JournalPage {
+  const page = decodeJournalPage(encoded);
+  if (!page.ok) throw new FaultError(page.fault);
+  return page.value;
 }
 
 export function otherCluster(): FaultError {

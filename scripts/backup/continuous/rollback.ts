@@ -1,8 +1,12 @@
 // Detects that the cluster was replaced by an earlier copy of itself. Such a cluster reuses log positions for other
-// writes, so it would accept the backup's cursors. It has, however, also lost the backup's latest report.
+// writes, so it would accept the backup's cursors. Its records have other hashes, however, and unless the copy is only
+// seconds old, it has also lost the backup's latest report.
 
 import type { Client } from "../../../cluster/client/index.js";
-import type { Catalog } from "./catalog.js";
+import type { JournalPage } from "../../../src/fragment/journal.js";
+import type { Catalog, JournalPosition } from "./catalog.js";
+
+type Heads = JournalPosition["heads"];
 
 /** Also true after `backup --forget`, which cannot be told from a rollback to before the first report. */
 export async function isRolledBack(client: Client, { name, reportedMs }: Catalog): Promise<boolean> {
@@ -10,4 +14,22 @@ export async function isRolledBack(client: Client, { name, reportedMs }: Catalog
   const report = (await client.cluster.backups()).find((backup) => backup.name === name);
   // A delayed report can replace a newer one, but it then has a late time of arrival.
   return report === undefined || Math.max(report.coveredUntilMs, report.reportedAtMs) < reportedMs;
+}
+
+/** Returns the heads after `pages`, or undefined if a page does not continue the records that were read before it. */
+export function advanceHeads({ heads }: JournalPosition, pages: readonly JournalPage[]): Heads | undefined {
+  const next = { ...heads };
+  for (const { fragment, chain, entries } of pages) {
+    if (chain === null) continue;
+    const { after, last } = chain;
+    const head = next[fragment];
+    if (head?.[0] === after[0] && head[1] !== hexOf(after[1])) return undefined;
+    next[fragment] = [last[0], hexOf(last[1])];
+    for (const { absorbed } of entries) if (absorbed !== undefined) delete next[absorbed];
+  }
+  return next;
+}
+
+function hexOf(hash: Uint8Array): string {
+  return Buffer.from(hash).toString("hex");
 }

@@ -1,5 +1,6 @@
 // One run of the combined workload in the simulator, with limits small enough to be reached often.
 
+import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -172,6 +173,7 @@ function environment(world: World, sessions: Sessions, profile: Profile, folder:
   const { client } = sessions.library();
   const { trace } = world.options;
   const nothing = async (): Promise<void> => undefined;
+  const backupWarnings: string[] = [];
   return {
     // Simulated clocks drift by up to 0.5 %, and faults delay the messages that carry the cluster's time.
     get skewMs() {
@@ -196,12 +198,15 @@ function environment(world: World, sessions: Sessions, profile: Profile, folder:
     backUpContinuously(name) {
       const stop = new AbortController();
       const options = { folder: join(folder, name), tables: undefined, retentionMs: 3_600_000, rateBytes: 64 * 1024 };
-      const running = runContinuousBackup(client, { ...options, signal: stop.signal });
+      const onWarning = (text: string): void => void backupWarnings.push(text);
+      const running = runContinuousBackup(client, { ...options, signal: stop.signal, onWarning });
       running.catch(nothing);
       return {
         async stop() {
           stop.abort();
           await running;
+          // No fault of the simulator rolls back a cluster.
+          assert.doesNotMatch(backupWarnings.join("\n"), /rolled back/);
         },
       };
     },

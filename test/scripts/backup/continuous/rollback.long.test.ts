@@ -4,21 +4,28 @@ import assert from "node:assert/strict";
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { until } from "../../../../cluster/nats-server/until.js";
+import { readCatalog, writeCatalog } from "../../../../scripts/backup/continuous/catalog.js";
 import { GuardedCluster } from "../../../e2e/guarded-cluster.js";
 import { hangMs } from "../../../hang.js";
 import { restore, rowsOf } from "../support.js";
 import { Commands, moment } from "./support.js";
 
 describe("a continuous backup of a cluster that was rolled back", () => {
-  const bench = new GuardedCluster();
+  let bench: GuardedCluster;
   let commands: Commands | undefined;
-  after(() => {
+  beforeEach(() => {
+    bench = new GuardedCluster();
+  });
+  afterEach(() => {
     commands?.close();
     return bench.close();
   });
 
-  it("restores the states before and after the rollback, and never a mixture", async function () {
-    this.timeout(180_000);
+  it("restores the states before and after the rollback, and never a mixture", () => rollBack({ hasReported: true }));
+
+  it("does so although it has not reported since the copy was taken", () => rollBack({ hasReported: false }));
+
+  async function rollBack({ hasReported }: { readonly hasReported: boolean }): Promise<void> {
     await bench.begin({ nodes: 1, forecasters: 0 });
     const root = await bench.folder();
     const [folder, copy] = [join(root, "backup"), join(root, "copy")];
@@ -30,8 +37,8 @@ describe("a continuous backup of a cluster that was rolled back", () => {
       const startMs = Date.now();
       commands = new Commands(bench.cluster.natsUrl);
       const stop = await commands.backUp(folder);
-      const hasReported = async () => (await bench.client.cluster.backups()).some((one) => one.reportedAtMs > startMs);
-      assert.ok(await until(hasReported, hangMs, 100));
+      const isListed = async () => (await bench.client.cluster.backups()).some((one) => one.reportedAtMs > startMs);
+      assert.ok(await until(isListed, hangMs, 100));
       const state = { rows: await rowsOf(bench.client, "notes"), atMs: await moment() };
       assert.equal((await stop()).code, 0);
       return state;
@@ -40,6 +47,9 @@ describe("a continuous backup of a cluster that was rolled back", () => {
     await bench.restart();
     await bench.client.table("notes").put("undone", {});
     const before = await backUp();
+    const catalog = await readCatalog(folder);
+    assert.ok(catalog !== undefined);
+    if (!hasReported) await writeCatalog(folder, { ...catalog, reportedMs: undefined });
     await bench.restart({ dataDir: copy });
     // Both the log and the ledger grow beyond the backup's positions, which therefore look valid.
     for (let n = 0; n < 10; n++) {
@@ -50,5 +60,5 @@ describe("a continuous backup of a cluster that was rolled back", () => {
       await restore(bench.client, folder, { notes: name }, { tables: ["notes"], atMs });
       assert.deepEqual(await rowsOf(bench.client, name), rows, name);
     }
-  });
+  }
 });

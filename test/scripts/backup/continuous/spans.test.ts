@@ -18,7 +18,7 @@ describe("the table definitions of a continuous backup", () => {
         createClient(call, async () => undefined),
         catalog,
       );
-      const sources = [{ name: "t", id: 1, source: 1, cursor: "now", origin: "start", info }] as const;
+      const sources = [{ name: "t", id: 1, source: 1, cursor: "now", heads: {}, origin: "start", info }] as const;
       await spans.update(sources, 1);
       table = info;
       await spans.update(sources, 2);
