@@ -77,9 +77,11 @@ export class Compactor {
     this.checksToSkip = firstBackoffChecks;
   }
 
-  flushed(layer: Layer): void {
+  /** Returns whether the layer is still needed, for the copy that a compaction is making. */
+  flushed(layer: Layer): boolean {
     this.rewrittenBytes = Math.max(this.rewrittenBytes, layer.bytes + layer.writes.size * pageBytes);
     this.copy?.flushed(layer);
+    return this.copy !== undefined;
   }
 
   takeIncidents(): readonly StoreIncident[] {

@@ -1,8 +1,8 @@
 // A hash table for one batch of buffered writes (a `Layer`), keyed by bytes and without an object per entry. Writes
 // live through many garbage collections; as objects they would cost more to keep than to write to disk.
-// - A chunk stores each entry as key, value and space for the checksum. A returned value is never overwritten.
-// - A value that was never returned is replaced in place if the new one fits, as is usual for replica metadata and for
-//   hot rows on a follower.
+// - A chunk stores each entry as key, value and space for the checksum.
+// - A value is replaced in place if the new one fits, as is usual for replica metadata and hot rows. Views are therefore
+//   valid only until the next change.
 // - The memory of a sealed row becomes a chunk itself, which is only read.
 
 import { randomInt } from "node:crypto";
@@ -16,6 +16,8 @@ const [hashAt, chunkAt, offsetAt, keyLengthAt, valueLengthAt, roomAt, width] = [
 const deleted = -1;
 const noRoom = -2;
 const firstEntries = 64;
+/** A reset replaces a hash table of which less than this was used. */
+const minUsedShare = 1 / 64;
 const minChunkBytes = 8 * 1024;
 const maxChunkBytes = 256 * 1024;
 /** Secret, so that clients cannot choose colliding keys. */
@@ -30,6 +32,12 @@ export function hashOfKey(key: Bytes): number {
   return hash;
 }
 
+interface Chunk {
+  readonly memory: ArrayBufferLike;
+  readonly all: Bytes;
+  readonly isSealed: boolean;
+}
+
 export class EntryTable {
   /** Entries are numbered from 0 in order of first insertion. */
   size = 0;
@@ -38,7 +46,9 @@ export class EntryTable {
   /** Open-addressing hash slots, at most half full. Each holds an entry number plus 1, or 0 if it is empty. */
   private slots = new Int32Array(2 * firstEntries);
   private numbers = new Int32Array(width * firstEntries);
-  private readonly chunks: { readonly memory: ArrayBufferLike; readonly all: Bytes; readonly isSealed: boolean }[] = [];
+  private readonly chunks: Chunk[] = [];
+  /** Chunks from before the last `reset`. The last one is used first. */
+  private spare: Chunk[] = [];
   /** The chunk that takes new entries, and how much of it is used. */
   private current = -1;
   private used = 0;
@@ -71,6 +81,23 @@ export class EntryTable {
     numbers[line + valueLengthAt] = value.length;
     numbers[line + roomAt] = noRoom;
     this.bytes += key.length + value.length + checksumBytes;
+  }
+
+  /**
+   * Removes all entries, and keeps about as much memory as they used. A batch outlives the young generation, so only a
+   * full garbage collection would free its buffers, and V8 starts one after every 64 MB of them.
+   */
+  reset(): void {
+    const reusable = this.chunks.splice(0).filter(({ all, isSealed }) => !isSealed && all.length <= maxChunkBytes);
+    const unused = this.spare.slice(Math.max(0, this.spare.length - reusable.length));
+    this.spare = [...unused, ...reusable.reverse()];
+    if (this.size < minUsedShare * this.slots.length) {
+      this.slots = new Int32Array(2 * firstEntries);
+      this.numbers = new Int32Array(width * firstEntries);
+    } else this.slots.fill(0);
+    this.size = 0;
+    this.bytes = 0;
+    this.current = -1;
   }
 
   /** Whether the entry's checksum has been written already. */
@@ -134,12 +161,11 @@ export class EntryTable {
     return this.numbers[entry * width + field] as number;
   }
 
-  private chunkOf(entry: number): (typeof this.chunks)[number] {
-    return this.chunks[this.number(entry, chunkAt)] as (typeof this.chunks)[number];
+  private chunkOf(entry: number): Chunk {
+    return this.chunks[this.number(entry, chunkAt)] as Chunk;
   }
 
   private view(entry: number, from: number, length: number): Bytes {
-    this.numbers[entry * width + roomAt] = noRoom;
     return new Uint8Array(this.chunkOf(entry).memory, this.number(entry, offsetAt) + from, length);
   }
 
@@ -162,12 +188,16 @@ export class EntryTable {
   private chunkFor(size: number): Bytes {
     const last = this.current < 0 ? undefined : this.chunks[this.current]?.all;
     if (last !== undefined && this.used + size <= last.length) return last;
-    const usual = Math.min(maxChunkBytes, Math.max(minChunkBytes, this.bytes));
-    const memory = Buffer.allocUnsafeSlow(Math.max(size, usual)).buffer;
-    const all = new Uint8Array(memory);
-    this.current = this.chunks.push({ memory, all, isSealed: false }) - 1;
+    const chunk = size <= (this.spare.at(-1)?.all.length ?? -1) ? (this.spare.pop() as Chunk) : this.newChunk(size);
+    this.current = this.chunks.push(chunk) - 1;
     this.used = 0;
-    return all;
+    return chunk.all;
+  }
+
+  private newChunk(minBytes: number): Chunk {
+    const usual = Math.min(maxChunkBytes, Math.max(minChunkBytes, this.bytes));
+    const memory = Buffer.allocUnsafeSlow(Math.max(minBytes, usual)).buffer;
+    return { memory, all: new Uint8Array(memory), isSealed: false };
   }
 
   private grow(): void {

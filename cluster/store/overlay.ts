@@ -7,7 +7,7 @@
 import { RowWrite } from "../../src/fragment/row-write.js";
 import { SealedWrite } from "../../src/fragment/sealed-write.js";
 import type { StoreEntry } from "../../src/fragment/store.js";
-import { byteText } from "../../src/kernel/bytes.js";
+import { allocate, byteText } from "../../src/kernel/bytes.js";
 import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
 import { EntryTable, hashOfKey } from "./entry-table.js";
 
@@ -35,13 +35,21 @@ interface Stretch {
 }
 
 export class Layer {
-  readonly writes = new EntryTable();
   readonly clears: KeyRange[] = [];
   /**
    * Cache of sorted keys, with the number of entries at the time of sorting. It is built on demand, separately for each
    * first key byte; `undefined` serves ranges that span several first bytes.
    */
   private readonly orders = new Map<number | undefined, { sorted: readonly string[]; entries: number }>();
+
+  /** `writes`: an empty table. */
+  constructor(readonly writes = new EntryTable()) {}
+
+  /** Returns an empty layer that reuses the memory of this one, which must not be used again. */
+  recycle(): Layer {
+    this.writes.reset();
+    return new Layer(this.writes);
+  }
 
   get bytes(): number {
     return this.writes.bytes + (this.writes.size + this.clears.length) * entryOverheadBytes;
@@ -59,10 +67,15 @@ export class Layer {
     }
   }
 
+  /** The value is a copy, which the caller may keep. */
   get(key: Uint8Array, hash: number): LayerLookup {
     const entry = this.writes.find(key, hash);
-    if (entry >= 0) return { value: this.writes.value(entry) };
-    return this.clears.length > 0 && this.hides(byteText(key)) ? gone : undefined;
+    if (entry < 0) return this.clears.length > 0 && this.hides(byteText(key)) ? gone : undefined;
+    const view = this.writes.value(entry);
+    if (view === undefined) return gone;
+    const value = allocate(view.length);
+    value.set(view);
+    return { value };
   }
 
   /** Whether a range deletion in this layer covers the key. */

@@ -145,6 +145,8 @@ function run(opened: Disk, dir: string, { storeId, bootCount }: Identity, startu
   let disk = opened;
   /** Batches of buffered commits, oldest first. The last takes new commits; the first is flushed during `writing`. */
   const layers: Layer[] = [new Layer()];
+  /** An empty batch with the memory of the last one that was flushed. */
+  let spare: Layer | undefined;
   const waiting = new Map<Layer, ((fault?: Fault) => void)[]>();
   const listeners: ((fault: Fault) => void)[] = [];
   /** Snapshot requests, by the batch whose flush they wait for. Such a batch takes no more commits. */
@@ -183,7 +185,11 @@ function run(opened: Disk, dir: string, { storeId, bootCount }: Identity, startu
     const last = layers[layers.length - 1];
     const open = last !== undefined && !snapshots.has(last);
     if (open && last.writes.size < layerEntries && last.bytes < layerBytes) return last;
-    const layer = new Layer();
+    return addLayer();
+  }
+  function addLayer(): Layer {
+    const layer = spare ?? new Layer();
+    spare = undefined;
     layers.push(layer);
     return layer;
   }
@@ -218,12 +224,13 @@ function run(opened: Disk, dir: string, { storeId, bootCount }: Identity, startu
       for (let layer = layers[0]; layer !== undefined && !layer.empty; layer = layers[0]) {
         // Wait only with a batch to write: new snapshots then queue behind it, so the wait ends.
         await unheld();
-        if (layers.length === 1) layers.push(new Layer());
+        if (layers.length === 1) addLayer();
         await writeLayer(disk.db, layer);
-        compactor.flushed(layer);
+        const isRetained = compactor.flushed(layer);
         isStalled = false;
         disk.db.resetReadTxn();
         layers.shift();
+        if (!isRetained) spare = layer.recycle();
         settle(layer, undefined);
         openSnapshots(layer);
         if (abandoned || (layer === last && !closing)) break;

@@ -8,13 +8,25 @@ import { RowWrite } from "../../../src/fragment/row-write.js";
 import type { Bytes } from "../../../src/kernel/bytes.js";
 
 describe("a layer of buffered commits", () => {
-  it("reuses the memory of a value that nobody has read", () => {
+  it("reuses the memory of a replaced value", () => {
     const layer = new Layer();
     const key = Uint8Array.of(16, 1);
     layer.add([new RowWrite(key, 1, new Uint8Array(100))], []);
     const { bytes } = layer;
     layer.add([new RowWrite(key, 2, new Uint8Array(100))], []);
     assert.equal(layer.bytes, bytes);
+  });
+
+  it("allocates no buffers for a second batch of the same size", () => {
+    const rows = Array.from({ length: 200 }, (_, id) => new RowWrite(Uint8Array.of(16, id), 1, new Uint8Array(3000)));
+    const buffersOf = (layer: Layer) => {
+      layer.add(rows, []);
+      return new Set(rows.map((_, entry) => layer.writes.key(entry).buffer));
+    };
+    const first = new Layer();
+    const before = buffersOf(first);
+    const added = [...buffersOf(first.recycle())].filter((buffer) => !before.has(buffer));
+    assert.equal(added.length, 0);
   });
 
   it("keeps reads off the part of the disk that it clears", () => {
@@ -30,11 +42,11 @@ describe("a layer of buffered commits", () => {
   });
 
   it("returns the latest value and never changes one that it has returned", () => {
-    const action = fc.constantFrom("row", "value", "delete", "read");
+    const action = fc.constantFrom("row", "value", "delete", "read", "read", "recycle");
     const steps = fc.array(fc.tuple(action, fc.nat(2), fc.uint8Array({ maxLength: 10 })), { minLength: 50 });
     fc.assert(
       fc.property(steps, (list) => {
-        const layer = new Layer();
+        let layer = new Layer();
         const model = new Map<number, Bytes | undefined>();
         const actual: (Bytes | undefined)[] = [];
         const expected: (Bytes | undefined)[] = [];
@@ -43,6 +55,9 @@ describe("a layer of buffered commits", () => {
           if (act === "read") {
             actual.push(lookUp([layer], key)?.value);
             expected.push(model.get(id));
+          } else if (act === "recycle") {
+            layer = layer.recycle();
+            model.clear();
           } else {
             const value = { row: rowValue(version, bytes), value: bytes, delete: undefined }[act];
             layer.add([act === "row" ? new RowWrite(key, version, bytes) : { key, value }], []);
