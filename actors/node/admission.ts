@@ -166,7 +166,7 @@ function start(
 ): void {
   state.admission.sliceWork += work;
   state.admission.startedAtMs = context.nowMs;
-  state.power.delays.admitted(job.queuedMs + context.nowMs - job.begunAtMs);
+  state.power.delays.admitted(context.nowMs - job.waitingSinceMs);
   for (const part of parts) {
     const places = waitingIn(job, part);
     if (places.length === 0) continue;

@@ -45,8 +45,7 @@ export function onExec(state: NodeState, request: Request, access: Access | unde
     ];
   const restricted = restrictBatch(state, decoded.value.parts, context);
   const divided = divideByTenant(state, restricted?.parts ?? decoded.value.parts);
-  const parts = divided?.parts ?? restricted?.parts;
-  const exec = parts === undefined ? decoded.value : { ...decoded.value, parts };
+  const exec = withAllFields(decoded.value, divided?.parts ?? restricted?.parts ?? decoded.value.parts);
   const user = access === undefined || request.user === "" ? undefined : request.user;
   const caller = access === undefined ? undefined : groupOf(request.user, state.config.clientGroups ?? {});
   if (exec.shed !== undefined) noteShed(state, exec, access, caller);
@@ -66,6 +65,15 @@ export function onExec(state: NodeState, request: Request, access: Access | unde
   }
   const denied = denyOutdated(state, exec.parts, restricted?.denied);
   return begin(state, request, exec, divided, { group: caller, user, denied }, context);
+}
+
+/**
+ * Senders add fields when a node falls behind. If that changed the shape of the request, V8 would recompile all code
+ * that handles it, just when the node has no CPU to spare.
+ */
+function withAllFields(given: ExecRequest, parts: readonly FragmentOps[]): ExecRequest {
+  const { timeLeftMs, groups, seenMs, queuedMs, shed, router } = given;
+  return { timeLeftMs, parts, groups, seenMs, queuedMs, shed, router };
 }
 
 /** Checks that the batch stays within the table and access type of its subject. */
@@ -212,20 +220,29 @@ function begin(
   context: Context,
 ): Effects {
   const id = state.nextJob++;
-  const groups = exec.parts.map((part) => groupIn(exec, part, caller.group));
+  const groups: string[] = [];
+  const results: Job["results"] = [];
+  const cells: (Counted | undefined)[] = [];
+  // Not `map`: its arrays differ in kind once it is optimized, which would deoptimize every function that reads them.
+  for (const part of exec.parts) {
+    const group = groupIn(exec, part, caller.group);
+    cells.push(cellOf(state, part, group, divided?.tenants[groups.length]));
+    groups.push(group);
+    results.push(new Array<OpResult | undefined>(part.ops.length).fill(undefined));
+  }
   const count = countOf(exec);
   const bytes = exec.parts.reduce((sum, part) => sum + part.ops.reduce((size, op) => size + opRequestBytes(op), 0), 0);
   const begunAtMs = request.arrivedAtMs ?? context.nowMs;
   const job: Job = {
     from: request.from,
-    results: exec.parts.map((part) => part.ops.map((): OpResult | undefined => undefined)),
+    results,
     parts: exec.parts,
     divided,
     deadlineAtMs: begunAtMs + Math.min(Math.max(0, exec.timeLeftMs), limits.deadlineMs),
     seenMs: exec.seenMs ?? 0,
-    cells: exec.parts.map((part, at) => cellOf(state, part, groups[at] ?? unnamedGroup, divided?.tenants[at])),
+    cells,
     begunAtMs,
-    queuedMs: exec.queuedMs ?? 0,
+    waitingSinceMs: begunAtMs - (exec.queuedMs ?? 0),
     missing: count,
     count,
     bytes,

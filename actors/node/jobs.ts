@@ -131,8 +131,7 @@ export function finish(state: NodeState, id: number, job: Job, nowMs?: number): 
   state.opsUnderWay -= job.count;
   holdFor(state, job, -job.count);
   state.bytesUnderWay -= job.bytes;
-  if (nowMs !== undefined && isRowRequest(job))
-    state.power.delays.replied(job.queuedMs + nowMs - job.begunAtMs, job.count);
+  if (nowMs !== undefined && isRowRequest(job)) state.power.delays.replied(nowMs - job.waitingSinceMs, job.count);
   const results =
     job.divided?.places.map((places) => places.map(({ part, index }) => job.results[part]?.[index] ?? internal())) ??
     job.results.map((part) => part.map((result) => result ?? internal()));

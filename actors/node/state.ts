@@ -155,8 +155,8 @@ export interface Job {
   /** The load counters of each part; undefined if the part is not counted. */
   readonly cells: readonly (Counted | undefined)[];
   readonly begunAtMs: number;
-  /** How long the sender held the operations back because this node was busy. */
-  readonly queuedMs: number;
+  /** Before `begunAtMs` if the sender held the operations back because this node was busy. */
+  readonly waitingSinceMs: number;
   missing: number;
   readonly count: number;
   readonly bytes: number;

@@ -86,7 +86,7 @@ export interface ExecRequest extends ExecOptions {
   readonly timeLeftMs: number;
   readonly parts: readonly FragmentOps[];
   /** Client group names. Nodes accept them only from routers, and ignore them from clients. */
-  readonly groups?: readonly string[];
+  readonly groups?: readonly string[] | undefined;
 }
 
 export interface ScanRow {
