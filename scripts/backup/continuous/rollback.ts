@@ -4,6 +4,7 @@
 
 import type { Client } from "../../../cluster/client/index.js";
 import type { JournalPage } from "../../../src/fragment/journal.js";
+import { toHex } from "../../../src/kernel/bytes.js";
 import type { Catalog, JournalPosition } from "./catalog.js";
 
 type Heads = JournalPosition["heads"];
@@ -23,13 +24,9 @@ export function advanceHeads({ heads }: JournalPosition, pages: readonly Journal
     if (chain === null) continue;
     const { after, last } = chain;
     const head = next[fragment];
-    if (head?.[0] === after[0] && head[1] !== hexOf(after[1])) return undefined;
-    next[fragment] = [last[0], hexOf(last[1])];
+    if (head?.[0] === after[0] && head[1] !== toHex(after[1])) return undefined;
+    next[fragment] = [last[0], toHex(last[1])];
     for (const { absorbed } of entries) if (absorbed !== undefined) delete next[absorbed];
   }
   return next;
-}
-
-function hexOf(hash: Uint8Array): string {
-  return Buffer.from(hash).toString("hex");
 }
