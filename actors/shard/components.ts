@@ -44,6 +44,9 @@ export interface Appends {
   logFull: boolean;
   /** Maximum record size, reduced below `limits.recordBytes` if NATS rejects a record as too large. */
   recordBytes: number;
+  /** The timestamp of the last record that this shard built, and the host time at which it did. */
+  builtStampMs: number;
+  builtAtMs: number;
   wantCheckpoint: boolean;
   /** The primary opened on an empty subject and has not held a lease since; see `log-move.ts`. */
   awaitsLease: boolean;
@@ -223,6 +226,8 @@ export function createComponents(bounds: CopyBounds): Components {
       anchor: undefined,
       logFull: false,
       recordBytes: limits.recordBytes,
+      builtStampMs: Number.NaN,
+      builtAtMs: 0,
       wantCheckpoint: false,
       awaitsLease: false,
       throttle: new WriteThrottle(),

@@ -12,8 +12,12 @@ import { recordTimeMs } from "./time.js";
  * The next record's timestamp: the previous one plus elapsed monotonic time. Request ids expire by this time, so it
  * must not jump with the wall clock, which only a fragment's first record uses.
  */
-export function nextStampMs({ replica, replication }: ShardState, { nowMs, wallMs }: Context): number {
-  return replica.lsn === 0 ? wallMs : replica.stampMs + Math.max(0, nowMs - replication.stampedAtMs);
+export function nextStampMs({ replica, replication, appends }: ShardState, { nowMs, wallMs }: Context): number {
+  // If this primary built the previous record, the time that its append took counts too.
+  const sinceMs = appends.builtStampMs === replica.stampMs ? appends.builtAtMs : replication.stampedAtMs;
+  appends.builtStampMs = replica.lsn === 0 ? wallMs : replica.stampMs + Math.max(0, nowMs - sinceMs);
+  appends.builtAtMs = nowMs;
+  return appends.builtStampMs;
 }
 
 /** The next record's time for point-in-time restore, once the cluster version allows it. */

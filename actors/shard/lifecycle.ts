@@ -67,6 +67,8 @@ const componentRules: { readonly [Name in Composite]: Record<keyof Components[Na
     logFull: keep,
     anchor: whenServingEnds(releaseAnchor),
     recordBytes: keep,
+    builtStampMs: keep,
+    builtAtMs: keep,
     wantCheckpoint: keep,
     awaitsLease: keep,
     // A split or merge does not reduce the followers' backlog, so throttling continues.

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import { limits } from "../../../src/config/limits.js";
 import { versionOf } from "../../../src/fragment/record.js";
-import { get, put, servingAlone, write } from "./replica-world.js";
+import { fragment, get, put, servingAlone, write } from "./replica-world.js";
 
 describe("shard: writes", () => {
   it("batches writes that arrive during an append, and replies once they are stored", () => {
@@ -35,6 +36,19 @@ describe("shard: writes", () => {
       ["EXISTS", "CONFLICT", "NOT_FOUND"],
     );
     assert.equal(log.records.length, 2);
+  });
+
+  it("expires request ids after two minutes, even if an append is always in progress", () => {
+    const { n1 } = servingAlone();
+    const stepMs = 500;
+    const kept = limits.requestWindowMs / stepMs + 1;
+    for (let n = 0; n < kept + 20; n++) {
+      n1.appendOutcomes.push("held");
+      n1.exec(put("a", n));
+      n1.pass(stepMs);
+      n1.release();
+    }
+    assert.equal(n1.remembered(fragment).length, kept);
   });
 
   it("rejects queued and new writes while the log is full, and retries the record in flight", () => {
