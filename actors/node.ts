@@ -19,6 +19,7 @@ import { type FragmentId, subjects } from "../src/names/subjects.js";
 import { decodePeerRequest, type PeerAnswer } from "../src/protocol/peer.js";
 import { admissionTimer, createAdmissionState, objectiveOf, onAdmissionTimer, startQueued } from "./node/admission.js";
 import { answerForClosed, closeReplica, reopenTimerPrefix } from "./node/closed-replicas.js";
+import { hasCopiedSince } from "./node/copying.js";
 import { createDemandReporter } from "./node/demand.js";
 import { type Access, onExec } from "./node/exec.js";
 import { createGate, gateTimer, openGate } from "./node/gate.js";
@@ -244,7 +245,9 @@ function onWoke(state: NodeState, message: Extract<NodeMessage, { kind: "woke" }
 
 function onSampleTimer(state: NodeState, context: Context): Effects {
   if (state.sampling === undefined) return [];
-  const effects = state.sampling.tick(context);
+  const effects = state.sampling.tick(context, (sinceMs) =>
+    state.partitions.some(({ tail }) => hasCopiedSince(tail.view, state.config.id, sinceMs)),
+  );
   state.shared.cpuUse = state.sampling.cpuUse();
   return [...effects, ...storeCapacity(state)];
 }

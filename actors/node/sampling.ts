@@ -32,8 +32,8 @@ export interface Sampling {
   start(context: Context): Effects;
   /** The thread's CPU use in the last completed interval, as a fraction of a core. */
   cpuUse(): number;
-  /** Closes the interval if it has ended. */
-  tick(context: Context): Effects;
+  /** Closes the interval if it has ended. `hasCopiedSince` takes a wall-clock time. */
+  tick(context: Context, hasCopiedSince?: (sinceMs: number) => boolean): Effects;
   /** Returns undefined if the reply does not belong to a load sample. */
   answered(ticket: Ticket, outcome: AskOutcome): Effects | undefined;
 }
@@ -85,7 +85,7 @@ export function createSampling(
     const leftMs = config.intervalMs - (wallMs % config.intervalMs);
     return { kind: "wake", name: sampleTimer, afterMs: Math.max(1, Math.ceil(leftMs)) };
   }
-  function close(context: Context): Effects {
+  function close(context: Context, isCopying: boolean): Effects {
     const reading = gauges.read();
     const load = between(before ?? reading, reading, refusedOps, lost);
     before = reading;
@@ -106,6 +106,7 @@ export function createSampling(
       followerWork,
       unservedWork: sumOf(({ unservedWork }) => unservedWork),
       readMs: readMsOf(cells),
+      isCopying,
     });
     followerWork = 0;
     onInterval(cells, spanMs, interval);
@@ -146,11 +147,11 @@ export function createSampling(
       return [arm(context)];
     },
     cpuUse: () => cpuUse,
-    tick(context) {
+    tick(context, hasCopiedSince) {
       const now = Math.floor(context.wallMs / config.intervalMs);
       if (now === interval) return [arm(context)];
       const again = waiting.splice(0).map(send);
-      const closed = close(context);
+      const closed = close(context, hasCopiedSince?.(interval * config.intervalMs) === true);
       begin(context);
       return [...again, ...closed, arm(context)];
     },

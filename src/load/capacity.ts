@@ -65,7 +65,7 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
   let share = 1;
 
   function closeWindow(gauge: ResourceGauge): void {
-    const { spanMs, work, served, unserved } = window;
+    const { spanMs, work, served, unserved, isCopying } = window;
     window = emptyWindow();
     const perSecond = 1000 / spanMs;
     const use = gauge.take();
@@ -93,6 +93,7 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
         previousLatency: Math.max(pressure?.latencyMs ?? 0, pressure?.queueMs ?? 0) / objectiveMs,
         cpu,
         coresAvailable: available.cores,
+        isCopying,
         saturatedMs: bottleneck === "limit" ? 0 : saturatedMs,
       });
     pressure = {
@@ -158,6 +159,7 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
       window.work += work;
       window.served += served;
       window.unserved += unserved;
+      window.isCopying ||= interval.isCopying === true;
       if (resources !== undefined && window.spanMs >= minWindowMs) closeWindow(resources);
       // Reads that wait for CPU say nothing about the disk.
       const isBusy = pressure !== undefined && pressure.cpuUsed > pressure.cpuAvailable / 2;
@@ -168,6 +170,6 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
   };
 }
 
-function emptyWindow(): Record<"spanMs" | "work" | "served" | "unserved", number> {
-  return { spanMs: 0, work: 0, served: 0, unserved: 0 };
+function emptyWindow(): Record<"spanMs" | "work" | "served" | "unserved", number> & { isCopying: boolean } {
+  return { spanMs: 0, work: 0, served: 0, unserved: 0, isCopying: false };
 }

@@ -21,6 +21,8 @@ export interface WorkDone {
   readonly unservedWork?: number;
   /** Mean time of a single read; undefined where there were too few. */
   readonly readMs?: number | undefined;
+  /** Part of the CPU time went to copying replicas. */
+  readonly isCopying?: boolean;
 }
 
 export interface OpCosts {

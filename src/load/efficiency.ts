@@ -6,6 +6,7 @@
 // - The estimate is never below a load that the node has served within the objective. Only a similar load or a missed
 //   objective revises that proof, so a quiet night does not undo what a busy day has shown.
 // - Intervals weigh by their load.
+// - Copies take CPU only for a while. Learning from those intervals would make each resize call for another one.
 
 import type { CpuUse } from "./resources.js";
 
@@ -40,6 +41,7 @@ export interface Observation {
   readonly coresAvailable: number;
   /** How long the node has been saturated, including this interval. */
   readonly saturatedMs: number;
+  readonly isCopying?: boolean;
 }
 
 /** The cost of a turn of the event loop in work: a wake-up, its system calls and cold caches. */
@@ -52,6 +54,8 @@ const sustainedShare = 0.9;
 const minSaturatedMs = 3000;
 /** If the event loop gets less of the node's CPU than this, the rest is assumed to go to compilation. */
 const usualThreadShare = 0.8;
+/** The weight of an interval with copies. It is not zero, because they may go on for hours. */
+const copyingWeight = 0.05;
 const maxEvidenceMs = 10_000;
 const minLoad = 0.01;
 /** From this fraction of the proven load on, an interval can revise it. */
@@ -105,7 +109,7 @@ export function observe(before: Estimate, seen: Observation): Estimate {
   const load = Math.min(1, work / (reference * coresAvailable));
   if (load < Math.max(minLoad, before.peakLoad / 5)) return before;
   const demonstrated = seen.saturatedMs === 0 && seen.latency <= 1 ? work / Math.max(coresAvailable, cpu.own) : 0;
-  const weightMs = spanMs * load ** 2;
+  const weightMs = spanMs * load ** 2 * (seen.isCopying === true ? copyingWeight : 1);
   const compilation = Math.max(1, (usualThreadShare * cpu.own) / cpu.thread);
   const blend = (old: number, now: number): number => old + ((now - old) * weightMs) / (before.evidenceMs + weightMs);
   const blended = blend(before.workPerCore, workPerCore);

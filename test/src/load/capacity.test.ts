@@ -10,6 +10,7 @@ const peakPerCore = 100_000;
 class BatchingNode {
   cores = 0.2;
   appendMs = 1;
+  isCopying = false;
   maxMessages = Number.POSITIVE_INFINITY;
   private served = 0;
   readonly meter;
@@ -24,7 +25,14 @@ class BatchingNode {
     this.served = Math.min(offered, maxServed);
     const unserved = offered - this.served;
     for (let second = 0; second < seconds; second++)
-      this.meter.note({ spanMs: 1000, cpuMs: 1, counts: [this.served], unserved, unservedWork: unserved });
+      this.meter.note({
+        spanMs: 1000,
+        cpuMs: 1,
+        counts: [this.served],
+        unserved,
+        unservedWork: unserved,
+        isCopying: this.isCopying,
+      });
     return nodeCapacitySchema.parse(this.meter.power);
   }
 
@@ -59,6 +67,14 @@ describe("measured capacity", () => {
     assertWithin(report, 20_000, 1.25);
     assert.deepEqual([report.source, report.pressure?.bottleneck, report.qps], ["saturation", "cpu", 100_000]);
     assert.ok((report.uncertainty ?? 9) < 1.3);
+  });
+
+  it("keeps its estimate through a slowdown by copies, unless they go on", () => {
+    const node = new BatchingNode();
+    const { capacityQps } = node.run(60, 40_000);
+    node.isCopying = true;
+    assertWithin(node.run(30, 12_000, 10_000), capacityQps, 1.1);
+    assertWithin(node.run(3600, 12_000, 10_000), 10_000, 1.25);
   });
 
   it("survives a quiet night and follows a change of the CPU limit at once", () => {

@@ -1,0 +1,17 @@
+// Tells from the ledger whether a node has spent CPU on copying or comparing replicas.
+
+import { replicasOn } from "../../src/ledger/lookup.js";
+import type { Move } from "../../src/ledger/move.js";
+import type { ClusterView } from "../../src/ledger/view.js";
+import type { NodeId } from "../../src/names/subjects.js";
+
+/** Whether one of the node's fragments is being copied, or a move from or to the node ended after `sinceMs`. */
+export function hasCopiedSince(view: ClusterView, node: NodeId, sinceMs: number): boolean {
+  const copiesHere = ({ strategy, from, to }: Pick<Move, "strategy" | "from" | "to">): boolean =>
+    strategy !== "leader-only" && (from === node || to === node);
+  return (
+    view.pastMoves.some((move) => move.endedMs > sinceMs && copiesHere(move)) ||
+    [...view.moves.values()].some(copiesHere) ||
+    replicasOn(view, node).some(({ replicas }) => replicas.some(({ state }) => state === "joining"))
+  );
+}
