@@ -5,8 +5,8 @@
 // - No scale-in without a trusted forecast, or on one that is a guess.
 // - Never fewer nodes than the current load needs. If load outgrows both the cluster and the forecast's interval, the
 //   peak is unknown, so the count jumps straight to the highest recent requirement.
-// - Headroom is the forecast's upper quantile, which the forecaster derives from its own errors. A scale-in must hold
-//   at a higher quantile than a scale-out, so that the count does not flap.
+// - Headroom covers the forecast's upper quantile, which the forecaster derives from its own errors, and the uncertainty
+//   of the capacity. A scale-in must hold at a higher quantile than a scale-out, so that the count does not flap.
 // - The result is within the configured bounds.
 
 import { valueAt } from "../forecast/paths.js";
@@ -34,7 +34,7 @@ export interface ScalingInput {
   readonly nodeLoad: number;
   /** `nodeLoad` as a share of the node's capacity. The rest absorbs imbalance and errors. Default: 1. */
   readonly fullShare?: number;
-  /** The factor by which the capacity may be overestimated. Scale-in assumes that it is. Default: 1. */
+  /** The factor by which the capacity may be overestimated. Default: 1. */
   readonly uncertainty?: number;
   /** Accepted probability, per step, that load exceeds total capacity. */
   readonly risk: number;
@@ -88,6 +88,8 @@ const surpriseLevel = 0.9;
 const missLevel = 0.99;
 /** Multiplier on the accepted risk for adding nodes, because growth detection corrects a shortfall quickly. */
 const riskFactor = 2;
+/** The part of the capacity's uncertainty that a scale-out allows for, matching `riskFactor`. Scale-in allows for all. */
+const scaleOutDoubt = 0.75;
 /** Errors may use this part of the capacity above `nodeLoad`. Imbalance between nodes takes the rest. */
 const errorReserve = 0.5;
 /** Bounds of the fixed cost of a resize, in horizons. */
@@ -199,9 +201,13 @@ function needWithHeadroom(steps: readonly Step[], nodes: readonly number[], plan
 function stepsOf(needs: ScalingInput, { endsMs, quantiles }: Outlook, now: number): Step[] {
   const { fullShare = 1, uncertainty = 1, risk } = needs;
   const loadAt = (step: number, level: number): number => valueAt(quantiles, step * quantileCount, level);
-  const coveredAt = (step: number, level: number): number =>
-    Math.max(loadAt(step, 0.5), loadAt(step, level) * fullShare ** errorReserve);
-  const needAt = (step: number, level: number): number => nodesFor(needs, coveredAt(step, level));
+  const coveredAt = (step: number, level: number, doubt: number): number => {
+    const [median, upper] = [loadAt(step, 0.5), loadAt(step, level)];
+    // The errors of the forecast and of the capacity estimate are independent.
+    const worst = median + Math.hypot(upper - median, doubt * (uncertainty - 1) * median);
+    return Math.max(median, upper * fullShare ** errorReserve, worst * fullShare);
+  };
+  const needAt = (step: number, level: number): number => nodesFor(needs, coveredAt(step, level, scaleOutDoubt));
   const sureLevel = Math.max(farLevel, 1 - riskFactor * risk);
   const scaleInLevel = Math.max(farLevel, 1 - risk);
   const highest = endsMs.reduce((most, _, step) => Math.max(most, needAt(step, 1 - needs.risk)), now);
@@ -211,10 +217,8 @@ function stepsOf(needs: ScalingInput, { endsMs, quantiles }: Outlook, now: numbe
     const level = beginMs <= sureMs ? sureLevel : farLevel;
     const need = needAt(step, level);
     const firmLevel = beginMs <= sureMs ? scaleInLevel : level;
-    const median = loadAt(step, 0.5);
-    // The errors of the forecast and of the capacity estimate are independent.
-    const worstLoad = median + Math.hypot(loadAt(step, firmLevel) - median, (uncertainty - 1) * median);
-    const firmLoad = Math.max(coveredAt(step, firmLevel), minScaleInHeadroom * median, worstLoad * fullShare);
+    const drainLoad = minScaleInHeadroom * loadAt(step, 0.5) * Math.max(1, uncertainty * fullShare);
+    const firmLoad = Math.max(coveredAt(step, firmLevel, 1), drainLoad);
     return {
       beginMs,
       endMs,

@@ -79,7 +79,14 @@ describe("target node count", () => {
   it("removes fewer nodes if both the capacity and the forecast are uncertain", () => {
     const wantedAt = (uncertainty: number, spread: number): number =>
       wantedNodes({ ...needs, present: 11, outlook: uncertain(450, spread), uncertainty, fullShare: 0.85 }).wanted;
-    assert.deepEqual([wantedAt(2, 0), wantedAt(1, 0.7), wantedAt(2, 0.7)], [8, 8, 9]);
+    assert.deepEqual([wantedAt(1.8, 0), wantedAt(1, 0.7), wantedAt(1.8, 0.7)], [8, 8, 9]);
+  });
+
+  it("adds nodes earlier if the capacity is uncertain, and keeps them when the load falls a little", () => {
+    const wantedAt = (load: number, present: number, uncertainty: number): number =>
+      wantedNodes({ ...needs, load, outlook: uncertain(load, 0), present, uncertainty, fullShare: 0.85 }).wanted;
+    assert.deepEqual([wantedAt(450, 5, 1), wantedAt(450, 5, 1.6)], [5, 6]);
+    assert.deepEqual([wantedAt(360, 6, 1.6), wantedAt(330, 6, 1.6)], [6, 5]);
   });
 
   it("adds only the missing nodes for a load within the forecast's interval", () => {
