@@ -6,13 +6,13 @@ import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
 import { drainTransfers } from "../../src/placement/drain.js";
 import { balancePrimaries } from "../../src/placement/handovers.js";
 import type { LoadOf } from "../../src/placement/layout.js";
-import { countOn, countsOf } from "../../src/placement/load.js";
+import { countOn, countsOf, leadsTooMany } from "../../src/placement/load.js";
 import { choosePrimary } from "../../src/placement/promote.js";
 import { rebalance } from "../../src/placement/rebalance.js";
 import { swapPrimaries } from "../../src/placement/swaps.js";
 import { placesAfter } from "../../src/plan/load-model.js";
 import type { Ring } from "../../src/ring/ring.js";
-import { perCluster, perNode } from "../leader/moves/rebalance.js";
+import { perCluster, perNode } from "../leader/moves/pace.js";
 import type { CountMove, SimulatedCluster, StartedAction } from "./simulated-cluster.js";
 
 export interface JoinedNode {
@@ -43,11 +43,12 @@ export function startCountMoves(
     return moves.length >= perCluster || moves.filter(({ from, to }) => from === node || to === node).length >= perNode;
   };
 
-  // Like the leader, hand over a draining node's primaries before its replicas are copied.
+  // Like the leader, hand over a draining node's primaries in step with its replicas.
   const isOpen = (node: string): boolean => open.some(({ id }) => id === node);
   for (const fragment of view.fragments.values()) {
     const { id, primary: from } = fragment;
     if (isOpen(from) || !isMovable(fragment)) continue;
+    if (!leadsTooMany(countOn(counts, from), fragment.replicas.length)) continue;
     const to = choosePrimary(view, fragment, counts, { able: isOpen, lsnOf: () => 0 });
     if (to === undefined || !isOpen(to)) continue;
     countOn(counts, from).primaries--;
@@ -67,12 +68,13 @@ export function startCountMoves(
   });
   for (const { fragment, from, to } of transfers)
     if (!isBusy(from) && !isBusy(to)) start({ fragment: fragment.id, from, to, copies: true, cause: "join" });
-  if (cluster.moves().some(({ copies }) => copies)) return started;
+  // A node that is being filled gets primaries with its replicas, and the rest afterwards.
+  if (cluster.moves().some(({ copies }) => copies) && nodes.some(({ isFilling }) => isFilling)) return started;
 
   const movable = (fragment: FragmentView, to: string): boolean => isMovable(fragment) && isOpen(to);
-  const limit = view.fragments.size;
-  let shifts = balancePrimaries(view, countsOf(view), limit, movable, { mayGain: isOpen, loadOf });
-  if (shifts.length === 0 && cluster.moves().length === 0) shifts = swapPrimaries(view, limit, movable, loadOf);
+  const [limit, moved] = [view.fragments.size, started.length === 0 ? view : viewOf(cluster, nodes)];
+  let shifts = balancePrimaries(moved, countsOf(moved), limit, movable, { mayGain: isOpen, loadOf });
+  if (shifts.length === 0 && cluster.moves().length === 0) shifts = swapPrimaries(moved, limit, movable, loadOf);
   for (const { fragment, to } of shifts)
     start({ fragment: fragment.id, from: fragment.primary, to, copies: false, cause: "join" });
   return started;

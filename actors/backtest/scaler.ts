@@ -22,6 +22,9 @@ export interface ScalingOptions {
   readonly peaks?: RecordedForecasts | undefined;
   /** Target utilization of the reactive policy. */
   readonly target: number;
+  /** The capacity of a node by its own estimate, and the factor by which that is uncertain. Default: the true one. */
+  readonly estimatedQps?: number;
+  readonly uncertainty?: number;
 }
 
 export interface WindowLoad {
@@ -38,9 +41,10 @@ type Rule = (nowMs: number, load: number) => number;
 export function createScaler(
   fleet: Fleet,
   cluster: SimulatedCluster,
-  options: Options,
+  given: Options,
 ): (nowMs: number, measured: WindowLoad) => void {
-  const { policy, capacityQps, slotMs, most } = options;
+  const options = { ...given, capacityQps: given.estimatedQps ?? given.capacityQps };
+  const { policy, capacityQps, slotMs, most, uncertainty = 1 } = options;
   const rule = policy.mode === "reactive" ? byUtilization(fleet, options) : byForecast(fleet, cluster, options);
   let [dueMs, saturatedMs] = [0, Number.NEGATIVE_INFINITY];
   return (nowMs, { load, isSaturated }) => {
@@ -50,7 +54,8 @@ export function createScaler(
     if (nowMs < dueMs && needed <= present) return;
     dueMs = nowMs + slotMs / evaluationsPerSlot;
     const floor = isSaturated && !fleet.isGrowing ? Math.min(needed, 2 * present) : 0;
-    const kept = nowMs - saturatedMs < slotMs ? present : 0;
+    const safe = Math.min(present, Math.ceil((load * uncertainty) / capacityQps - 1e-9));
+    const kept = nowMs - saturatedMs < slotMs ? present : safe;
     fleet.resize(Math.min(most, Math.max(rule(nowMs, load), floor, kept)), nowMs);
   };
 }
@@ -67,12 +72,12 @@ function byUtilization(fleet: Fleet, { capacityQps, target, least, most, slotMs 
 }
 
 function byForecast(fleet: Fleet, cluster: SimulatedCluster, options: Options): Rule {
-  const { policy, capacityQps, startMs, least, most, slotMs } = options;
+  const { policy, capacityQps, startMs, least, most, slotMs, uncertainty = 1 } = options;
   let memory = noMemory(0);
   return (nowMs, load) => {
     const copies = cluster.fragments.reduce((sum, { places }) => sum + places.length, 0);
     const answer = wantedNodes({
-      ...{ nowMs, load, startMs, least, most, memory },
+      ...{ nowMs, load, startMs, least, most, memory, uncertainty },
       ...measuredFillTime(cluster.finished(), copies, cluster.storedBytes(), fleet.target + 1, policy),
       outlook: outlookAt(options, nowMs),
       nodeLoad: capacityQps * policy.fullShare,

@@ -15,7 +15,7 @@ import { rejected } from "../../src/kernel/rejected.js";
 import { areNeighbours, isReshaping } from "../../src/ledger/fold.js";
 import type { Move } from "../../src/ledger/move.js";
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
+import { type NodeId, partitionOfFragment } from "../../src/names/subjects.js";
 import { type Advice, advise, cautiousAdvice } from "../../src/plan/advise.js";
 import { capacityUncertainty } from "../../src/plan/capacities.js";
 import type { PendingMove, PlanFragment, PlanNode } from "../../src/plan/load-model.js";
@@ -25,6 +25,7 @@ import { decodeNews } from "../../src/protocol/forecast-codec.js";
 import { createForecastCache } from "../forecaster/forecast-cache.js";
 import { capacityOf, capacityReports, isFull } from "./capacity.js";
 import type { Draft } from "./draft.js";
+import { isResizing } from "./moves/settling.js";
 import { withMeasuredMoveTimes } from "./planner/copy-times.js";
 import { CpuLimitWatch } from "./planner/cpu-limits.js";
 import { updateDemands } from "./planner/demands.js";
@@ -115,8 +116,11 @@ export function planAhead(state: LeaderState, draft: Draft, context: Context): v
   // Until a full interval of load has been observed, only rebalance, unless a node is saturated.
   const isEarly = input.loadForecast.series === 0 && !input.input.nodes.some(({ isSaturated }) => isSaturated);
   const planWith = isEarly ? planBalance : planRound;
+  const hasJustJoined = (node: NodeId): boolean =>
+    context.nowMs - (state.sessions.get(node)?.sinceMs ?? Number.NEGATIVE_INFINITY) < settledMs;
+  const round = { nowMs: context.nowMs, isResizing: isResizing(draft.view, hasJustJoined) };
   const plan = planner.cpuLimits.isSettled(context.nowMs)
-    ? withPeakTenants(state, draft.view, planner.imbalances.plan(planWith, input.input, policy, context.nowMs))
+    ? withPeakTenants(state, draft.view, planner.imbalances.plan(planWith, input.input, policy, round))
     : { ...planWith(input.input, policy), actions: [] };
   planner.last = { ...input, plan, policy };
   evaluateMoves(state, draft, planner.last, context);

@@ -9,14 +9,16 @@ import { replicasOn } from "../../src/ledger/lookup.js";
 import type { FragmentView } from "../../src/ledger/view.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import { balancePrimaries } from "../../src/placement/handovers.js";
-import { type Counts, countOn, countsOf } from "../../src/placement/load.js";
+import { type Counts, countOn, countsOf, leadsTooMany } from "../../src/placement/load.js";
 import { choosePrimary, type Suitability } from "../../src/placement/promote.js";
 import { swapPrimaries } from "../../src/placement/swaps.js";
 import type { Draft } from "./draft.js";
 import type { Returns } from "./members.js";
+import { isOverCapacity } from "./moves/pace.js";
 import { fillingNodes, isSettling } from "./moves/settling.js";
 import { balancesByCount, policyOf } from "./planner.js";
 import { furthestEpoch, loadsOf } from "./replicas.js";
+import { scalerName } from "./scaling/absent-nodes.js";
 import type { LeaderState } from "./state.js";
 
 /** Maximum changes per record. Restarts are exempt, because this record may let their node get a lease. */
@@ -50,6 +52,7 @@ export function movePrimaries(state: LeaderState, draft: Draft, returns: Returns
   for (const fragment of draft.view.fragments.values()) {
     const cause = causeToMove(state, draft, returns, fragment);
     if (cause === undefined || (left <= 0 && cause !== "restarted" && cause !== "storeReplaced")) continue;
+    if (cause === "draining" && !isHandoverDue(draft, fragment, counts)) continue;
     const primary = successor(state, draft, fragment, counts, cause, returns);
     if (primary === undefined) continue;
     countOn(counts, fragment.primary).primaries--;
@@ -63,6 +66,11 @@ export function movePrimaries(state: LeaderState, draft: Draft, returns: Returns
   for (const [cause, changes] of causes) draft.emit({ kind: "primariesChanged", changes, cause });
   refill(state, draft, returns);
   return left <= 0;
+}
+
+/** A scale-in is not urgent. Its primaries leave in step with the replicas, while the node still serves requests. */
+function isHandoverDue({ view }: Draft, { primary, replicas }: FragmentView, counts: Counts): boolean {
+  return view.nodes.get(primary)?.drainedBy !== scalerName || leadsTooMany(countOn(counts, primary), replicas.length);
 }
 
 function causeToMove(
@@ -171,18 +179,26 @@ export function balance(state: LeaderState, draft: Draft, { nowMs, wallMs }: Con
     const session = state.sessions.get(node);
     return session !== undefined && !session.diskFull && nowMs - session.sinceMs >= settledMs;
   };
+  // Copies take much of a new node's CPU, so it gets primaries only in step with its replicas, unless they are urgent.
+  const counts = countsOf(draft.view);
+  const receiving = new Set([...draft.view.moves.values()].flatMap(({ cause, to }) => (cause === "join" ? to : [])));
+  const mayLead = ({ primary, replicas }: FragmentView, to: NodeId): boolean =>
+    !receiving.has(to) ||
+    isOverCapacity(state.sessions.get(primary)?.power) ||
+    !leadsTooMany(countOn(counts, to), replicas.length);
   const movable = (fragment: FragmentView, to: NodeId): boolean =>
     fragment.activatedEpoch === fragment.epoch &&
     !draft.view.moving.has(fragment.id) &&
     !isReshaping(draft.view, fragment.id) &&
     settled(to) &&
+    mayLead(fragment, to) &&
     able(to, fragment) &&
     draft.view.nodes.get(to)?.draining === false &&
     state.sessions.status(to, fragment.id)?.state === "following";
   const [limit, loadOf] = [Math.max(4, Math.ceil(draft.view.fragments.size / 64)), loadsOf(state)];
   const mayGain = (node: NodeId): boolean =>
     (isForAll || filling.has(node)) && settled(node) && draft.view.nodes.get(node)?.draining === false;
-  let shifts = balancePrimaries(draft.view, countsOf(draft.view), limit, movable, { mayGain, loadOf });
+  let shifts = balancePrimaries(draft.view, counts, limit, movable, { mayGain, loadOf });
   if (shifts.length === 0 && hasResized) shifts = swapPrimaries(draft.view, limit, movable, loadOf);
   if (shifts.length === 0) return;
   const changes = shifts.map(({ fragment, to }) => ({ fragment: fragment.id, epoch: fragment.epoch + 1, primary: to }));

@@ -169,6 +169,10 @@ export interface ScalingMemory {
   price: MeanPrice | undefined;
   /** When the cluster was last saturated, or rejected queries for no known reason. */
   saturatedAtMs: number;
+  /** Since when the cluster has been saturated without a break. */
+  saturatedSinceMs: number | undefined;
+  /** When a drain was last running without rejected queries, so that it could explain a saturation. */
+  slowedAtMs: number;
   /** When this leader took over from another, whose record of saturation is lost. */
   readonly inheritedAtMs: number;
   /** When nodes were last starting or being filled. */

@@ -19,7 +19,7 @@ export interface SaturationEvidence {
   readonly isAtLimit: boolean;
 }
 
-const maxShedShare = 0.01;
+export const maxShedShare = 0.01;
 /** With less load, slow requests have another cause, such as start-up or a copy. */
 const minLoad = 0.05;
 /** At a moderate load, delays are attributed to compilation if other threads take much of the CPU. */

@@ -23,7 +23,7 @@ export interface DrainRules {
 const maxWaiting = 32;
 
 /**
- * Yields the transfers of each node, those with the most work per byte first, and updates `counts`. The caller starts
+ * Yields the transfers of each node, followers and then those with the most work per byte first, and updates `counts`. The caller starts
  * each transfer before it requests the next one.
  */
 export function* drainTransfers(
@@ -42,7 +42,10 @@ export function* drainTransfers(
   for (const from of sources.sort()) {
     const fragments = replicasOn(view, from).filter((fragment) => !started.has(fragment.id) && isMovable(fragment));
     let waiting = 0;
-    for (const fragment of fragments.sort((a, b) => workPerByte(loadOf(b)) - workPerByte(loadOf(a)))) {
+    // A primary that is handed over first goes to the best node for the role, not to the best one for the replica.
+    const leads = ({ primary }: FragmentView): number => Number(primary === from);
+    fragments.sort((a, b) => leads(a) - leads(b) || workPerByte(loadOf(b)) - workPerByte(loadOf(a)));
+    for (const fragment of fragments) {
       const placement = layout.fragments.get(fragment.id);
       if (placement === undefined || isBusy(from) || waiting >= maxWaiting) break;
       const others = placement.nodes.filter((node) => view.nodes.get(node)?.draining === false);

@@ -33,6 +33,11 @@ function land(view: ClusterView, counts: Counts, { fragment, from, to, role, str
   countOn(counts, to).primaries++;
 }
 
+/** Whether the node leads more than its part of the fragments that it holds, if each has `replicas`. */
+export function leadsTooMany({ replicas: held, primaries }: NodeCount, replicas: number): boolean {
+  return primaries * replicas > held;
+}
+
 /** Returns the node's mutable counts, creating them if needed. */
 export function countOn(counts: Counts, node: NodeId): NodeCount {
   const known = counts.get(node);

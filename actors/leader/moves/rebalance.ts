@@ -1,6 +1,5 @@
 // Starts moves by replica count: off draining nodes, and onto nodes that hold less than their share.
-// - Concurrency is limited by `perNode` and `perCluster`. Operators' moves count towards the limits but may exceed
-//   them.
+// - Concurrency is limited (`pace.ts`). Operators' moves count towards the limits but may exceed them.
 // - No balancing moves start while lost replicas are being rebuilt.
 
 import type { Context } from "../../../src/kernel/context.js";
@@ -17,12 +16,10 @@ import { policyOf } from "../planner.js";
 import { loadsOf, ringOf } from "../replicas.js";
 import type { LeaderState } from "../state.js";
 import { startOf } from "./commands.js";
+import { concurrentMovesOf, perCluster } from "./pace.js";
 import { fillingNodes, isSettling, rememberDrained } from "./settling.js";
 
 const planPauseMs = 250;
-/** Maximum concurrent moves in the cluster and on each node. */
-export const perCluster = 16;
-export const perNode = 4;
 /** Minimum uptime before a node receives balancing moves, which excludes flapping nodes. */
 export const settledMs = 3000;
 /** How many balancing moves are planned ahead. The most useful of them start first. */
@@ -32,7 +29,7 @@ export function planMoves(state: LeaderState, draft: Draft, context: Context): v
   if (context.nowMs < state.moves.planAtMs) return;
   state.moves.planAtMs = context.nowMs + planPauseMs;
   rememberDrained(state.moves, draft.view);
-  const budget = createBudget(draft.view, state.config.partitions);
+  const budget = createBudget(state, draft.view);
   const counts = countsOf(draft.view);
   emptyNodes(state, draft, context, budget, counts);
   fillNodes(state, draft, context, budget, counts);
@@ -44,8 +41,9 @@ interface Budget {
   spend(from: NodeId, to: NodeId): void;
 }
 
-function createBudget(view: ClusterView, partitions: number): Budget {
-  const maxPerNode = Math.max(1, Math.floor(perNode / partitions));
+function createBudget({ sessions, config: { partitions } }: LeaderState, view: ClusterView): Budget {
+  const maxOn = (node: NodeId): number =>
+    Math.max(1, Math.floor(concurrentMovesOf(sessions.get(node)?.power) / partitions));
   const busy = new Map<NodeId, number>();
   let left = Math.max(1, Math.floor(perCluster / partitions));
   const spend = (from: NodeId, to: NodeId): void => {
@@ -53,7 +51,7 @@ function createBudget(view: ClusterView, partitions: number): Budget {
     for (const node of [from, to]) busy.set(node, (busy.get(node) ?? 0) + 1);
   };
   for (const { from, to } of view.moves.values()) spend(from, to);
-  return { left: () => left, has: (node) => (busy.get(node) ?? 0) < maxPerNode, spend };
+  return { left: () => left, has: (node) => (busy.get(node) ?? 0) < maxOn(node), spend };
 }
 
 function emptyNodes(state: LeaderState, draft: Draft, context: Context, budget: Budget, counts: Counts): void {

@@ -29,6 +29,13 @@ export function fillingNodes(view: ClusterView, wallMs: number, what: "replicas"
   return filling;
 }
 
+/** Whether a node is being filled or drained, or has just joined and is about to be filled. */
+export function isResizing({ moves, nodes, held }: ClusterView, hasJustJoined: (node: NodeId) => boolean): boolean {
+  return (
+    [...moves.values()].some(isByCount) || [...nodes.keys()].some((id) => !held.get(id)?.size && hasJustJoined(id))
+  );
+}
+
 /** Whether all nodes are to be evened out. Other moves prevent that for `respectMs`. */
 export function isSettling({ rebuiltMs }: MovesMemory, view: ClusterView, wallMs: number, respectMs: number): boolean {
   const hasChanged = wallMs - rebuiltMs < settlingMs || movesSince(view, wallMs - settlingMs).some(isByCount);

@@ -24,8 +24,9 @@ import { capacityReports } from "../capacity.js";
 import { accuracyProblem } from "../planner/load-forecast.js";
 import type { LeaderState, ScalingMemory } from "../state.js";
 import { measuredFillTime } from "./fill-time.js";
-import { isSaturated, newNodeCapacity, recordLoad, totalLoad, unitOf, withoutExcess } from "./load.js";
+import { isSaturated, isShedding, newNodeCapacity, recordLoad, totalLoad, unitOf, withoutExcess } from "./load.js";
 import { nodesUnderSaturation } from "./saturation.js";
+import { warmingNodes } from "./warm-up.js";
 
 export function createScalingMemory(): ScalingMemory {
   return {
@@ -36,6 +37,8 @@ export function createScalingMemory(): ScalingMemory {
     loads: [],
     price: undefined,
     saturatedAtMs: Number.NEGATIVE_INFINITY,
+    saturatedSinceMs: undefined,
+    slowedAtMs: Number.NEGATIVE_INFINITY,
     inheritedAtMs: Number.NEGATIVE_INFINITY,
     growingAtMs: Number.NEGATIVE_INFINITY,
     answer: undefined,
@@ -76,15 +79,21 @@ export function decide(state: LeaderState, view: ClusterView, facts: Facts, cont
   const { policy, scaling, nodes, before } = facts;
   const byNode = capacityReports(state, view);
   const reports = [...byNode.values()];
-  const staying = activeNodes(nodes).flatMap(({ id }) => byNode.get(id) ?? []);
-  const nodeLoad = newNodeCapacity(state, staying, unitOf(reports)) * policy.fullShare;
+  const reporting = activeNodes(nodes).flatMap(({ id }) => (byNode.has(id) ? id : []));
+  const warming = warmingNodes(state, reporting, context.nowMs);
+  const warm = reporting.flatMap((id) => (warming.has(id) ? [] : (byNode.get(id) ?? [])));
+  const nodeLoad = newNodeCapacity(state, warm, unitOf(reports)) * policy.fullShare;
   const slotMs = slotOf(state, scaling);
   const inputs: Inputs = { ...facts, ...boundsOf(view, scaling), state, view, context, reports, nodeLoad, slotMs };
   if (nodeLoad === 0) return { nodes: bounded(inputs, before.nodes), why: "no node has reported its capacity" };
-  if (before.awaitedMs > 0 || [...view.moves.values()].some(({ cause }) => cause === "join"))
-    memory.growingAtMs = context.nowMs;
   const { verdict } = clusterHealth(view, state.sessions);
+  const causes = new Set([...view.moves.values()].map(({ cause }) => cause));
+  const isWarmingUp = verdict.affected.length > 0 && verdict.affected.every((id) => warming.has(id));
+  if (before.awaitedMs > 0 || causes.has("join") || isWarmingUp) memory.growingAtMs = context.nowMs;
   if (isTroubled(verdict)) memory.saturatedAtMs = context.nowMs;
+  // A drain's own copies can delay requests. Cancelling it for that would only cause more copies.
+  if (causes.has("drain") && !reports.some(isShedding)) memory.slowedAtMs = context.nowMs;
+  memory.saturatedSinceMs = verdict.state === "saturated" ? (memory.saturatedSinceMs ?? context.nowMs) : undefined;
   const answer = verdict.state === "saturated" ? underSaturation(inputs, verdict) : byLoad(inputs);
   if (answer === undefined) return before;
   const acts = policy.mode === "reactive" || policy.mode === "predictive";
@@ -117,12 +126,17 @@ function underSaturation(inputs: Inputs, verdict: HealthVerdict): ScalingDecisio
   const { scaling: memory, sessions } = state;
   const intervalMs = Math.max(0, ...[...sessions.entries()].map(([, { signals }]) => signals?.intervalMs ?? 0));
   const machines = new Set(reports.flatMap(({ machine }) => machine ?? []));
+  const saturatedMs = Math.max(
+    context.nowMs - (memory.saturatedSinceMs ?? context.nowMs),
+    ...reports.map(({ pressure }) => pressure?.saturatedMs ?? 0),
+  );
   const { nodes, why } = nodesUnderSaturation({
     verdict,
     present: before.nodes,
     joined: activeNodes(inputs.nodes).length,
     needed: nodesFor(inputs, totalLoad(reports, unitOf(reports))),
     isSettled: context.nowMs - memory.growingAtMs > policy.roundMs + settleSamples * intervalMs,
+    saturatedMs: Math.min(saturatedMs, context.nowMs - memory.slowedAtMs),
     hasOwnMachines: machines.size > 1 && machines.size === reports.length,
   });
   // The load and its forecast may call for more nodes than the saturation does.

@@ -1,9 +1,11 @@
-// Estimates the time to fill or drain a node, from recent joins and drains, or else from other moves or the policy's copy rate.
+// Estimates the time to fill or drain a node, from recent joins and drains, or else from other moves or the policy's prices.
 
 import type { Policy } from "../../../src/config/policy.js";
 import type { PastMove } from "../../../src/ledger/move.js";
 import type { NodeId } from "../../../src/names/subjects.js";
-import { perCluster, perNode, settledMs } from "../moves/rebalance.js";
+import { priceOf } from "../../../src/plan/price.js";
+import { perCluster, perNode } from "../moves/pace.js";
+import { settledMs } from "../moves/rebalance.js";
 
 export interface FillTime {
   /** Time to fill or drain one node. */
@@ -13,18 +15,14 @@ export interface FillTime {
 
 export type TimedMove = Pick<PastMove, "cause" | "from" | "to" | "strategy" | "outcome" | "startedMs" | "endedMs">;
 
+type MoveTimes = Pick<TimedMove, "from" | "to" | "startedMs" | "endedMs"> & { readonly cause: string };
+
 const minSamples = 3;
 const maxSamples = 31;
 /** A longer pause between two moves of a node separates two joins or drains. */
 const maxPauseMs = 2000;
 
-/** `bytes` is the total size of all replicas. */
-export function assumedFillTime(bytes: number, nodes: number, { prices }: Policy): FillTime {
-  const moveMs = (1000 * bytes) / Math.max(1, nodes) / (prices.copyBytesPerSecond * perNode);
-  return { moveMs, movedAtOnce: perCluster / perNode };
-}
-
-/** `copies` is the total number of replicas. */
+/** `copies` and `bytes` are the number and the total size of all replicas. */
 export function measuredFillTime(
   past: readonly TimedMove[],
   copies: number,
@@ -32,16 +30,18 @@ export function measuredFillTime(
   nodes: number,
   policy: Policy,
 ): FillTime {
-  const assumed = assumedFillTime(bytes, nodes, policy);
   const copied = past.filter(({ outcome, strategy }) => outcome === "done" && strategy !== "leader-only");
   const byCount = copied.filter(({ cause }) => cause === "join" || cause === "drain");
-  const perReplicaMs = elapsedPerMove(byCount.slice(-maxSamples)) ?? expectedPerMove(copied.slice(-maxSamples));
-  const copyingMs = perReplicaMs === undefined ? assumed.moveMs : perReplicaMs * Math.ceil(copies / Math.max(1, nodes));
-  return { ...assumed, moveMs: settledMs + copyingMs };
+  const perReplicaMs =
+    elapsedPerMove(byCount.slice(-maxSamples)) ??
+    expectedPerMove(copied.slice(-maxSamples)) ??
+    priceOf("log-shipping", bytes / Math.max(1, copies), policy).lastsMs / perNode;
+  const moveMs = settledMs + perReplicaMs * Math.ceil(copies / Math.max(1, nodes));
+  return { moveMs, movedAtOnce: perCluster / perNode };
 }
 
 /** The time that nodes spent being filled or drained, per move. It includes pauses and the actual concurrency. */
-function elapsedPerMove(moves: readonly TimedMove[]): number | undefined {
+export function elapsedPerMove(moves: readonly MoveTimes[]): number | undefined {
   // Fewer moves do not show how many run at once.
   if (moves.length < perNode) return undefined;
   const busyUntilMs = new Map<NodeId, number>();

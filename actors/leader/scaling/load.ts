@@ -4,6 +4,7 @@
 import { limits } from "../../../src/config/limits.js";
 import type { NodeCapacity } from "../../../src/load/capacity-report.js";
 import { updatePrice } from "../../../src/load/demand.js";
+import { maxShedShare } from "../../../src/load/saturation.js";
 import { loadModelOf } from "../../../src/plan/plan.js";
 import type { LeaderState, ScalingMemory } from "../state.js";
 
@@ -25,6 +26,10 @@ export function totalLoad(reports: readonly NodeCapacity[], unit: LoadUnit): num
 
 export function isSaturated({ pressure }: NodeCapacity): boolean {
   return (pressure?.saturatedMs ?? 0) > 0;
+}
+
+export function isShedding({ pressure, qps }: NodeCapacity): boolean {
+  return (pressure?.shedQps ?? 0) > maxShedShare * qps;
 }
 
 /**

@@ -1,7 +1,7 @@
 // Sets the node count of a saturated cluster from its health assessment. It needs no forecast and no history.
 // - Nodes are never removed, and are added only if the assessment says that they would help.
 // - Saturation proves that capacity is short, whatever the estimate says. But the nodes added last get time to take
-//   over load before that justifies another one.
+//   over load before that justifies another one, and if the demand seems to fit, the saturation must have lasted.
 
 import type { HealthVerdict } from "../../../src/health/report.js";
 
@@ -14,18 +14,24 @@ export interface SaturationFacts {
   readonly needed: number;
   /** Whether the samples already show the effect of the last scale-out. */
   readonly isSettled: boolean;
+  /** How long the cluster has been saturated without a break. */
+  readonly saturatedMs: number;
   /** Whether each node has a machine of its own, so that a new one presumably will too. */
   readonly hasOwnMachines: boolean;
 }
 
 /** Rejected demand includes retries by applications, so one step at most doubles the cluster. */
 const maxGrowth = 2;
+/** A shorter saturation may be due to a garbage collection or a handover. One default sample interval. */
+const lastingMs = 10_000;
 
 /** Returns the target node count, which may exceed the policy's maximum. */
 export function nodesUnderSaturation(facts: SaturationFacts): { readonly nodes: number; readonly why: string } {
-  const { verdict, present, joined, needed, isSettled, hasOwnMachines } = facts;
+  const { verdict, present, joined, needed, isSettled, saturatedMs, hasOwnMachines } = facts;
   const helps = verdict.addNodes === "yes" || (verdict.bottleneck === "machine" && hasOwnMachines);
   if (!helps) return { nodes: present, why: `${verdict.summary}. ${verdict.remedy}` };
   if (!isSettled) return { nodes: present, why: `${verdict.summary}; waiting for the new nodes to take over load` };
+  if (needed <= present && saturatedMs < lastingMs)
+    return { nodes: present, why: `${verdict.summary}; waiting to see whether that lasts` };
   return { nodes: Math.max(present + 1, Math.min(needed, maxGrowth * joined)), why: verdict.summary };
 }

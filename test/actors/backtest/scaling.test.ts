@@ -118,12 +118,13 @@ describe("backtest: nodes", () => {
     assert.ok(warm > 0 && warm < 0.15 * share, `${warm / share} of a full copy`);
   });
 
-  it("hands over a draining node's primaries before it copies anything, as the leader does", () => {
+  it("hands over a draining node's primaries in step with its replicas, as the leader does", () => {
     const { fleet, moves } = start();
     fleet.resize(shape.nodes - 1, 0);
-    assert.deepEqual(
-      moves.map(({ kind }) => kind),
-      new Array(fragments / shape.nodes).fill("handOver"),
-    );
+    assert.deepEqual([...new Set(moves.map(({ kind }) => kind))], ["moveReplica"]);
+    fleet.advance(hourMs);
+    const handovers = moves.filter(({ kind, cause }) => kind === "handOver" && cause === "drain");
+    assert.equal(handovers.length, fragments / shape.nodes);
+    assert.ok(new Set(handovers.map(({ atMs }) => atMs)).size > 1);
   });
 });

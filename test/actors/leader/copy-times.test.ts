@@ -71,6 +71,10 @@ describe("fill time estimate", () => {
     assert.equal(copyingMs([...joined(4), ...joined(4, 3_600_000)]), 21_000);
   });
 
+  it("assumes the policy's minimum duration of a copy until there have been moves", () => {
+    assert.equal(copyingMs([]), 2 * defaultPolicy().prices.copyAtLeastMs);
+  });
+
   it("assumes full concurrency if only separate moves were seen", () => {
     assert.equal(copyingMs([moved(1, 10), moved(2, 10), moved(3, 10)]), 20_000);
   });

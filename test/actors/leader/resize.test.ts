@@ -1,0 +1,119 @@
+// Tests that a join or drain yields to requests, and that its own cost does not cause further resizes.
+
+import assert from "node:assert/strict";
+import { concurrentMovesOf } from "../../../actors/leader/moves/pace.js";
+import { hasCopiedSince } from "../../../actors/node/copying.js";
+import { cluster } from "./measured-cluster.js";
+import type { Sim } from "./world.js";
+
+const scaling = { leastNodes: 3, mostNodes: 6, horizonMs: 12_000 };
+const heldBy = (sim: Sim, node: string): number => sim.view().held.get(node)?.size ?? 0;
+
+/** Keeps all moves from finishing. */
+function withholdDigests(sim: Sim): void {
+  for (const node of sim.nodes.values()) node.compare = () => undefined;
+}
+
+describe("the pace of a resize", () => {
+  function movesToNewNode(work: number, latencyMs: number): number {
+    const { sim, run } = cluster(3, { mode: "static" });
+    sim.startNode("n4");
+    withholdDigests(sim);
+    run(6, { work, pressureOf: () => ({ latencyMs }) });
+    return [...sim.view().moves.values()].filter(({ to }) => to === "n4").length;
+  }
+
+  it("falls as the latency approaches the objective", () => {
+    assert.deepEqual(
+      [10, 250, 600, 5000].map((latencyMs) => movesToNewNode(40, latencyMs)),
+      [4, 2, 1, 1],
+    );
+  });
+
+  it("is not limited for a node that has more demand than capacity, or reports no latency", () => {
+    const idle = { saturatedMs: 0, queueMs: 0, shedQps: 0, cpuUsed: 1, cpuAvailable: 1, appendMs: 0 };
+    const pressure = { ...idle, objectiveMs: 1000, latencyMs: 3000 };
+    const report = { qps: 120, capacityQps: 100, basis: "learned", pressure } as const;
+    assert.deepEqual([report, { ...report, qps: 80 }, undefined].map(concurrentMovesOf), [4, 1, 4]);
+  });
+
+  it("gives a new node its primaries in step with its replicas, without help from the planner", () => {
+    const { sim, run, primaries } = cluster();
+    const load = { work: 120, pressureOf: () => ({ latencyMs: 600 }) };
+    run(12, load);
+    sim.startNode("n4");
+    for (let step = 0; step < 600; step++) {
+      run(0.05, load);
+      if (sim.view().moves.size > 0) assert.ok(primaries("n4") <= heldBy(sim, "n4") / 3 + 2, `step ${step}`);
+    }
+    assert.ok(heldBy(sim, "n4") >= 11 && primaries("n4") >= 3);
+    assert.deepEqual([...new Set(sim.view().pastMoves.map(({ cause }) => cause))], ["join"]);
+  });
+
+  it("lets a node serve until a scale-in has taken its replicas, unlike a drain by an operator", () => {
+    const { sim, run, primaries } = cluster(4, { mode: "reactive", scaling });
+    const load = { work: 20, pressureOf: () => ({ latencyMs: 600 }) };
+    const draining = (): string | undefined => [...sim.view().nodes.values()].find((node) => node.draining)?.id;
+    for (let step = 0; step < 400 && draining() === undefined; step++) run(0.05, load);
+    const node = draining() ?? assert.fail("no node is drained");
+    run(0.3, load);
+    assert.ok(primaries(node) >= 2, `${primaries(node)} primaries`);
+    run(30, load);
+    assert.equal(heldBy(sim, node), 0);
+
+    const manual = cluster(4);
+    assert.ok("done" in manual.sim.admin({ kind: "drainNode", node: "n4", draining: true, by: "ada" }));
+    manual.run(0.3, load);
+    assert.equal(manual.primaries("n4"), 0);
+  });
+
+  it("is known to the nodes that copy, until a sample interval has passed", () => {
+    const { sim, run } = cluster(3, { mode: "static" });
+    assert.equal(hasCopiedSince(sim.view(), "n1", 0), false);
+    sim.startNode("n4");
+    sim.until("a move", () => sim.view().moves.size > 0);
+    assert.equal(hasCopiedSince(sim.view(), "n4", Number.POSITIVE_INFINITY), true);
+    run(20, { work: 10 });
+    const endedMs = sim.view().pastMoves.at(-1)?.endedMs ?? 0;
+    assert.deepEqual(
+      [endedMs - 1, endedMs].map((sinceMs) => hasCopiedSince(sim.view(), "n4", sinceMs)),
+      [true, false],
+    );
+  });
+});
+
+describe("saturation although the demand seems to fit", () => {
+  const saturated = (shedQps: number) =>
+    ({ work: 20, bottleneck: "cpu", pressureOf: () => ({ saturatedMs: 2000, shedQps }) }) as const;
+
+  it("adds a node only if it lasts", () => {
+    const { run } = cluster(3, { scaling });
+    for (let turn = 0; turn < 3; turn++) {
+      run(10, { work: 20 });
+      assert.match(run(7, saturated(0)).scaling?.text ?? "", /is 3 nodes.*whether that lasts/);
+    }
+    assert.equal(run(6, saturated(0)).scaling?.nodes, 4);
+  });
+
+  it("cancels a drain only if queries are rejected", () => {
+    const { sim, run } = cluster(4, { mode: "reactive", scaling });
+    withholdDigests(sim);
+    assert.equal(run(8, { work: 20 }).scaling?.nodes, 3);
+    assert.equal(run(15, saturated(0)).scaling?.nodes, 3);
+    assert.equal(run(12, saturated(5)).scaling?.nodes, 4);
+  });
+
+  it("is not blamed on the cluster's size while a new node compiles its code", () => {
+    const { sim, run } = cluster(3, { mode: "reactive", scaling: { ...scaling, leastNodes: 4 } });
+    const small = { cpuAvailable: 0.1, cpuUsed: 0.1 };
+    run(110, { work: 150, pressureOf: () => small });
+    sim.startNode("n4");
+    const cold = {
+      ...{ work: 180, noise: [1, 1, 1, 0.2] },
+      pressureOf: (node: number) =>
+        node === 3 ? { ...small, bottleneck: "cpu" as const, saturatedMs: 60_000 } : small,
+    };
+    for (let second = 0; second < 80; second++) assert.equal(run(1, cold).scaling?.nodes, 4, `after ${second} s`);
+    assert.ok((run(40, cold).scaling?.nodes ?? 0) > 4, "a node that stays slow counts as it is");
+  });
+});
