@@ -3,6 +3,7 @@
 import { type Demand, totalLoad } from "../../actors/backtest/demand.js";
 import { oracleForecasts, type RecordedForecasts } from "../../actors/backtest/recorded-forecasts.js";
 import { type BacktestOptions, loadPerQuery, type RunShape, runBacktest } from "../../actors/backtest/run.js";
+import type { ScalingOptions } from "../../actors/backtest/scaler.js";
 import type { Outcome } from "../../actors/backtest/score.js";
 import type { Policy } from "../../src/config/policy.js";
 import { reactiveTarget, startsPerSlot } from "../../src/scaling/settings.js";
@@ -17,6 +18,7 @@ export type Strategy =
 export interface StrategyOptions extends Omit<BacktestOptions, "name" | "scaling" | "maxViolations"> {
   /** Forecasts of `peaksOf`. */
   readonly peaks: RecordedForecasts;
+  readonly scaling?: Partial<ScalingOptions>;
 }
 
 /** Step length of the scaling forecast, which predicts the peak load of each step. */
@@ -43,7 +45,7 @@ export function runStrategy(options: StrategyOptions, strategy: Strategy): Outco
   const truth = peaksOf(demand, shape, policy);
   const bounds = { least: minNodes(shape), most: 2 * shape.nodes };
   const times = { slotMs: truth.intervalMs, startMs: peakSlotMs / startsPerSlot };
-  const scaling = { ...bounds, ...times, target: reactiveTarget, peaks };
+  const scaling = { ...bounds, ...times, target: reactiveTarget, peaks, ...options.scaling };
   const run = (changes: Partial<BacktestOptions>): Outcome =>
     runBacktest({ ...options, name: strategy.kind, policy, scaling, ...changes });
   switch (strategy.kind) {

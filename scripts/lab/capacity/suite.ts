@@ -106,6 +106,11 @@ export class Suite {
     return (await this.measureRamp(scenario, approximateSteps)).capacity;
   }
 
+  /** Finds the capacity of a cluster that handles `startRate` easily. */
+  findCapacity(startRate: number, generator: OpenLoopGenerator, mix: Mix, finalSteps?: number): Promise<MeasuredRamp> {
+    return findCapacity((rate) => this.measureStep(generator, mix, rate), this.rampOptions(startRate, finalSteps));
+  }
+
   /** Finds the capacity of a cluster that is already running at about that load. */
   rampFrom(startRate: number, generator: OpenLoopGenerator, mix: Mix): Promise<MeasuredRamp> {
     return refineCapacity((rate) => this.measureStep(generator, mix, rate), this.rampOptions(startRate));
@@ -127,7 +132,7 @@ export class Suite {
   private measureRamp(scenario: Scenario, finalSteps?: number): Promise<MeasuredRamp> {
     const startRate = startRates[scenario.mix] * (scenario.cores === undefined ? 2 : 1);
     return this.withCluster(scenario, {}, (_, generator) =>
-      findCapacity((rate) => this.measureStep(generator, scenario.mix, rate), this.rampOptions(startRate, finalSteps)),
+      this.findCapacity(startRate, generator, scenario.mix, finalSteps),
     );
   }
 

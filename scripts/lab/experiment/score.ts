@@ -6,6 +6,25 @@ import type { CheckedLine } from "../live/figures.js";
 export const policies = ["static", "reactive", "predictive"] as const;
 export type Policy = (typeof policies)[number];
 
+/** What the backtest needs to know about a real cluster. */
+export interface Calibration {
+  /** A node's own estimate of its capacity before the run, in requests per second, and its uncertainty. */
+  readonly estimatedQps: number;
+  readonly uncertainty: number;
+  /** From the start of a node's process until it receives data. */
+  readonly startMs: number | undefined;
+  /** The duration of a copy, if as many ran at once as are allowed. */
+  readonly copyMs: number | undefined;
+}
+
+/** The backtest's result for the measured part of a run. */
+export interface Prediction {
+  readonly trace: string;
+  readonly policy: Policy;
+  readonly nodeHours: number;
+  readonly violatedShare: number;
+}
+
 /** The measured part of a run. */
 export interface Observed {
   readonly seconds: readonly SecondStats[];
@@ -14,6 +33,7 @@ export interface Observed {
   /** The size of the replicas that moved. A returning node receives less. */
   readonly movedBytes: number;
   readonly lost: number;
+  readonly calibration: Calibration;
 }
 
 export interface Score extends Omit<Observed, "seconds"> {
@@ -31,14 +51,14 @@ export interface Score extends Omit<Observed, "seconds"> {
 
 export function scoreOf(
   run: Pick<Score, "trace" | "policy">,
-  { seconds, nodes, movedBytes, lost }: Observed,
+  { seconds, nodes, movedBytes, lost, calibration }: Observed,
   { latencyObjective, speed }: { readonly latencyObjective: number; readonly speed: number },
 ): Score {
   const { OVERLOADED: rejected = 0, MISSING_ROW: missing = 0, ...others } = summarize(seconds).errors;
   const isViolated = (second: SecondStats): boolean =>
     second.offered > 0 && summarize([second]).overallP99Ms > latencyObjective;
   return {
-    ...{ ...run, nodes, movedBytes, rejected },
+    ...{ ...run, nodes, movedBytes, rejected, calibration },
     lost: lost + missing,
     offered: seconds.map(({ offered }) => offered),
     violations: seconds.flatMap((second, at) => (isViolated(second) ? at : [])),
@@ -66,6 +86,50 @@ export function verdicts(scores: readonly Score[]): CheckedLine[] {
       compare(`predictive uses fewer node-hours than static on ${trace}`, "static", hours, (a, b) => a < b, trace),
     ),
     ["no acknowledged write is lost", String(lost), lost === 0],
+  ];
+}
+
+const maxHoursError = 0.15;
+
+/** Compares the backtest with the mean of the runs. A tie in the backtest contradicts no order. */
+export function backtestVerdicts(scores: readonly Score[], predictions: readonly Prediction[]): CheckedLine[] {
+  const pairs = predictions.map((predicted) => {
+    const runs = scores.filter(({ trace, policy }) => trace === predicted.trace && policy === predicted.policy);
+    const mean = (of: (score: Score) => number): number => sum(runs.map(of)) / runs.length;
+    const violatedShare = mean(({ violations, nodes }) => violations.length / nodes.length);
+    return { predicted, live: { ...predicted, nodeHours: mean(({ nodeHours }) => nodeHours), violatedShare } };
+  });
+  const ranking = (what: string, field: "nodeHours" | "violatedShare"): CheckedLine => {
+    const totals = [...new Set(predictions.map(({ policy }) => policy))].map((policy) => {
+      const own = pairs.filter(({ live }) => live.policy === policy);
+      return {
+        policy,
+        live: sum(own.map(({ live }) => live[field])),
+        predicted: sum(own.map(({ predicted }) => predicted[field])),
+      };
+    });
+    const order = (side: "live" | "predicted"): string =>
+      totals
+        .toSorted((a, b) => a[side] - b[side])
+        .map((one, at, all) => `${at === 0 ? "" : one[side] === all[at - 1]?.[side] ? " = " : " < "}${one.policy}`)
+        .join("");
+    const agrees = totals.every((a) => totals.every((b) => (a.live - b.live) * (a.predicted - b.predicted) >= 0));
+    return [
+      `the backtest ranks the policies by ${what} as the runs do`,
+      `${order("predicted")}; live: ${order("live")}`,
+      agrees,
+    ];
+  };
+  return [
+    ...pairs.map(
+      ({ predicted: { trace, policy, nodeHours }, live }): CheckedLine => [
+        `the backtest predicts the node-hours of ${policy} on ${trace} within 15 %`,
+        `${nodeHours.toFixed(0)} against ${live.nodeHours.toFixed(0)}`,
+        Math.abs(nodeHours / live.nodeHours - 1) <= maxHoursError,
+      ],
+    ),
+    ranking("node-hours", "nodeHours"),
+    ranking("violations", "violatedShare"),
   ];
 }
 

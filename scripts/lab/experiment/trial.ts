@@ -4,7 +4,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cluster/nats-server/until.js";
 import { groupOf } from "../../../src/load/group.js";
 import { streams } from "../../../src/names/subjects.js";
+import { capacityUncertainty } from "../../../src/plan/capacities.js";
+import type { OpenLoopGenerator } from "../capacity/generator.js";
 import { document, tableName } from "../capacity/requests.js";
+import { sum } from "../capacity/statistics.js";
 import { observing } from "../capacity/suite.js";
 import { fragments, rows, Testbed } from "../capacity/testbed.js";
 import type { Cleanup } from "../live/cleanup.js";
@@ -14,7 +17,8 @@ import { backfill } from "../replay/backfill.js";
 import { policyAt, sampleMsAt, scalingHorizon } from "../replay/options.js";
 import { samplesUntilReported, slotSamples } from "../replay/trial.js";
 import { MarkerRows } from "./marker-rows.js";
-import type { Observed, Policy } from "./score.js";
+import { ResizeLog } from "./resizes.js";
+import type { Calibration, Observed, Policy } from "./score.js";
 import type { Periods, Workload } from "./workload.js";
 
 export interface TrialOptions extends Periods {
@@ -24,15 +28,47 @@ export interface TrialOptions extends Periods {
   readonly latencyObjective: number;
   /** Rows in addition to those that the load uses. */
   readonly rows: number;
+  /** The peak load as a fraction of the static cluster's capacity. */
+  readonly fill: number;
+  /** Requests per second. */
+  readonly nodeCapacity: number;
+  /** Leaves V8's optimizing compiler on. */
+  readonly optimize?: true;
 }
 
 export const minNodes = 3;
 /** Scaling policies may exceed the static cluster by this many nodes. */
-const extraNodes = 2;
+export const extraNodes = 1;
 /** Without quotas, until V8 has compiled the hot code. */
 const compilation = { rate: 8000, seconds: 30 };
+const baselineCompilation = { rate: 2000, seconds: 3 };
+/** At the peak load per node. A cluster with weeks of history has had busy hours to measure its capacity in. */
+const busySeconds = 20;
 const markersPerPoll = 8;
 const electionTimeoutMs = 30_000;
+
+/** Starts a cluster of `nodes`, and applies the quotas once it has its data and its code is compiled. */
+export async function startLimited(
+  cleanup: Cleanup,
+  nodes: number | string,
+  options: Omit<TrialOptions, "nodeCapacity">,
+): Promise<{ testbed: Testbed; markers: MarkerRows; generator: OpenLoopGenerator }> {
+  const { nodeCpu, latencyObjective, speed, optimize } = options;
+  const sampleMs = sampleMsAt(speed);
+  const testbed = await Testbed.start(cleanup, {
+    ...{ nodes, nodeCpu: [nodeCpu], isWeighted: true },
+    ...(optimize ? {} : { preloadedModule: new URL("./no-optimizer.js", import.meta.url) }),
+    more: ["--sample-interval", `${sampleMs}ms`, "--latency-objective", `${latencyObjective}ms`],
+  });
+  const scaling = typeof nodes === "number" ? {} : { scaling: { horizonMs: scalingHorizon(sampleMs) } };
+  await testbed.client.admin.setPolicy({ ...policyAt(sampleMs), ...scaling, mode: "static" });
+  const markers = new MarkerRows(testbed.client);
+  await markers.preload(options.rows);
+  const generator = await testbed.generator();
+  await generator.run("mixed", optimize ? compilation : baselineCompilation);
+  await testbed.cluster.limitNodes();
+  return { testbed, markers, generator };
+}
 
 export async function runPolicy(
   cleanup: Cleanup,
@@ -40,22 +76,14 @@ export async function runPolicy(
   workload: Workload,
   options: TrialOptions,
 ): Promise<Observed> {
-  const { nodeCpu, latencyObjective, speed, pastDays } = options;
+  const { speed, pastDays, fill, nodeCapacity } = options;
   const sampleMs = sampleMsAt(speed);
-  const testbed = await Testbed.start(cleanup, {
-    nodes: policy === "static" ? options.nodes : `${minNodes}..${options.nodes + extraNodes}`,
-    nodeCpu: [nodeCpu],
-    isWeighted: true,
-    more: ["--sample-interval", `${sampleMs}ms`, "--latency-objective", `${latencyObjective}ms`],
-  });
+  const first = policy === "static" ? options.nodes : minNodes;
+  const range = policy === "static" ? first : `${first}..${options.nodes + extraNodes}`;
+  const { testbed, markers, generator } = await startLimited(cleanup, range, options);
   const { cluster, client } = testbed;
-  const scaling = policy === "static" ? {} : { scaling: { horizonMs: scalingHorizon(sampleMs) } };
-  await client.admin.setPolicy({ ...policyAt(sampleMs), ...scaling, mode: "static" });
-  const markers = new MarkerRows(client);
-  await markers.preload(options.rows);
-  const generator = await testbed.generator();
-  await generator.run("mixed", compilation);
-  await cluster.limitNodes();
+  await generator.run("mixed", { rate: Math.round(first * nodeCapacity * fill), seconds: busySeconds });
+  const estimate = meanEstimate(testbed);
 
   await sleep(samplesUntilReported * sampleMs);
   await replaceLeader(testbed);
@@ -72,19 +100,11 @@ export async function runPolicy(
   await cluster.signal("f1", "SIGKILL");
   await client.admin.setPolicy({ mode: policy });
 
-  const nodes: number[] = [];
-  const copies = new Set<number>();
+  const log = new ResizeLog(testbed, beginsAtMs);
   const writes: Promise<void>[] = [];
   const seconds = await reportingSteal(() =>
     observing(load, async () => {
-      if (nodes.length > (Date.now() - beginsAtMs) / 1000) return;
-      const running = (await cluster.parts()).filter(({ name }) => /^n\d+$/.test(name)).length;
-      while (nodes.length <= (Date.now() - beginsAtMs) / 1000) nodes.push(running);
-      writes.push(...Array.from({ length: markersPerPoll }, () => markers.add()));
-      // A poll that fails under overload is made up for by the next, because finished moves remain listed.
-      for (const move of await client.cluster.moves(true).catch(() => []))
-        if (move.strategy !== "leader-only" && move.startedMs >= beginsAtMs + 1000 * workload.warmSeconds)
-          copies.add(move.move);
+      if (await log.poll()) writes.push(...Array.from({ length: markersPerPoll }, () => markers.add()));
     }),
   );
   await Promise.all(writes);
@@ -92,9 +112,18 @@ export async function runPolicy(
   const replicaBytes = ((rows + options.rows) * document.text.length) / fragments;
   return {
     seconds: seconds.slice(workload.warmSeconds),
-    nodes: workload.steps.map((_, second) => nodes[second] ?? nodes.at(-1) ?? 0).slice(workload.warmSeconds),
-    movedBytes: copies.size * replicaBytes,
+    nodes: workload.steps.map((_, second) => log.nodes[second] ?? log.nodes.at(-1) ?? 0).slice(workload.warmSeconds),
+    movedBytes: log.copiesSince(beginsAtMs + 1000 * workload.warmSeconds) * replicaBytes,
     lost: await markers.countLost(),
+    calibration: { ...estimate, ...log.times() },
+  };
+}
+
+function meanEstimate({ reports }: Testbed): Pick<Calibration, "estimatedQps" | "uncertainty"> {
+  const all = [...reports.values()];
+  return {
+    estimatedQps: sum(all.map(({ capacityQps }) => capacityQps)) / all.length,
+    uncertainty: capacityUncertainty(all),
   };
 }
 

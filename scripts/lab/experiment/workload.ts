@@ -14,6 +14,7 @@ export interface Periods {
 
 export interface Workload {
   readonly name: string;
+  readonly series: Recorded;
   readonly demand: Demand;
   /** The time in the trace at which the requests begin. */
   readonly fromMs: number;
@@ -49,5 +50,5 @@ export function workloadOf(series: Recorded, periods: Periods, peakQps: number):
     const atMs = fromMs + (second + 0.5) * 1000 * speed;
     return { rate: Math.round(demand.streams.reduce((sum, one) => sum + demand.rate(one, atMs), 0)), seconds: 1 };
   });
-  return { name, demand, fromMs, steps, warmSeconds: secondsOf(warmHours) };
+  return { name, series, demand, fromMs, steps, warmSeconds: secondsOf(warmHours) };
 }

@@ -52,6 +52,8 @@ export interface TrialClusterOptions extends NodeCpuOptions {
   readonly startScript?: string;
   /** Node.js command-line options. */
   readonly nodeOptions?: readonly string[];
+  /** A module that every process of the cluster imports first. */
+  readonly preloadedModule?: URL;
 }
 
 const readyFacts = z.object({
@@ -162,10 +164,14 @@ export class TrialCluster {
     const readyFile = join(this.folder, "ready.json");
     await rm(readyFile, { force: true });
     const begunMs = performance.now();
-    const { nodeOptions = [], startScript = ownStartScript } = this.options;
+    const { nodeOptions = [], startScript = ownStartScript, preloadedModule } = this.options;
+    const inherited = preloadedModule && {
+      NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ""} --import=${preloadedModule}`,
+    };
     const child = spawn(process.execPath, [...nodeOptions, startScript, ...this.commandLine(readyFile)], {
       stdio: ["ignore", "pipe", "pipe"],
       detached: true,
+      env: { ...process.env, ...inherited },
     });
     const log = createWriteStream(this.logFile, { flags: "a" });
     child.stdout.pipe(log, { end: false });

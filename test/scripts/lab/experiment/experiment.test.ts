@@ -2,10 +2,29 @@
 
 import assert from "node:assert/strict";
 import { Recorder } from "../../../../scripts/lab/capacity/statistics.js";
-import { type Policy, type Score, scoreOf, verdicts } from "../../../../scripts/lab/experiment/score.js";
+import {
+  backtestVerdicts,
+  type Policy,
+  type Score,
+  scoreOf,
+  verdicts,
+} from "../../../../scripts/lab/experiment/score.js";
 import { workloadOf } from "../../../../scripts/lab/experiment/workload.js";
 
 const hourMs = 3_600_000;
+const calibration = { estimatedQps: 1000, uncertainty: 1, startMs: undefined, copyMs: undefined };
+const run = (trace: string, policy: Policy, violations: number, nodeHours: number): Score => ({
+  ...{ trace, policy, nodeHours, violations: new Array<number>(violations).fill(0) },
+  ...{
+    nodes: new Array<number>(100).fill(3),
+    calibration,
+    offered: [],
+    movedBytes: 0,
+    rejected: 0,
+    failed: 0,
+    lost: 0,
+  },
+});
 
 describe("scaling experiment", () => {
   const values = Float64Array.from({ length: 5 * 24 }, (_, hour) => 10 + Math.abs(((hour + 20) % 24) - 12));
@@ -28,16 +47,12 @@ describe("scaling experiment", () => {
     recorder.record(1000, 2500, undefined);
     recorder.record(2000, 2001, "OVERLOADED");
     recorder.record(3000, 3001, "MISSING_ROW");
-    const observed = { seconds: recorder.seconds, nodes: [3, 3, 4, 5, 5], movedBytes: 0, lost: 2 };
+    const observed = { seconds: recorder.seconds, nodes: [3, 3, 4, 5, 5], movedBytes: 0, lost: 2, calibration };
     const score = scoreOf({ trace: "a", policy: "static" }, observed, { latencyObjective: 1000, speed: 360 });
     assert.deepEqual([score.violations, score.rejected, score.lost, score.nodeHours], [[1, 2, 3], 1, 3, 2]);
   });
 
   it("compares with reactive scaling over all runs, and with the static cluster on each trace", () => {
-    const run = (trace: string, policy: Policy, violations: number, nodeHours: number): Score => ({
-      ...{ trace, policy, nodeHours, violations: new Array<number>(violations).fill(0) },
-      ...{ nodes: [], offered: [], movedBytes: 0, rejected: 0, failed: 0, lost: 0 },
-    });
     const scores = [
       ...[run("a", "static", 0, 144), run("a", "reactive", 30, 110), run("a", "predictive", 2, 100)],
       ...[run("b", "static", 0, 144), run("b", "reactive", 4, 130), run("b", "predictive", 15, 144)],
@@ -47,5 +62,17 @@ describe("scaling experiment", () => {
       ["17 against 34 true", "244 against 240 false", "100 against 144 true", "144 against 144 false", "0 true"],
     );
     assert.equal(verdicts([run("a", "predictive", 0, 1)]).length, 1);
+  });
+
+  it("compares the backtest with the mean of the runs, and accepts its ties", () => {
+    const scores = [run("a", "static", 1, 144), run("a", "predictive", 5, 90), run("a", "predictive", 9, 110)];
+    const outcomes = (nodeHours: number, violatedShare: number): boolean[] =>
+      backtestVerdicts(scores, [
+        { trace: "a", policy: "static", nodeHours: 144, violatedShare },
+        { trace: "a", policy: "predictive", nodeHours, violatedShare: 0 },
+      ]).map(([, , isMet]) => isMet);
+    assert.deepEqual(outcomes(114, 0), [true, true, true, true]);
+    assert.deepEqual(outcomes(84, 0.1), [true, false, true, false]);
+    assert.deepEqual(outcomes(150, 0), [true, false, false, true]);
   });
 });

@@ -1,0 +1,56 @@
+// Records the node processes and the moves of a running cluster.
+
+import { perNode } from "../../../actors/leader/moves/pace.js";
+import { elapsedPerMove } from "../../../actors/leader/scaling/fill-time.js";
+import type { MoveInfo } from "../../../cluster/client/index.js";
+import { sum } from "../capacity/statistics.js";
+import type { Testbed } from "../capacity/testbed.js";
+import type { Calibration } from "./score.js";
+
+export class ResizeLog {
+  /** Node processes in each second. */
+  readonly nodes: number[] = [];
+  private readonly copies = new Map<number, MoveInfo>();
+  private readonly starts: { readonly node: string; readonly atMs: number }[] = [];
+  private running: readonly string[] | undefined;
+
+  constructor(
+    private readonly testbed: Testbed,
+    private readonly beginsAtMs: number,
+  ) {}
+
+  /** Returns false if the current second has been recorded already. */
+  async poll(): Promise<boolean> {
+    const { cluster, client } = this.testbed;
+    const isDue = (): boolean => this.nodes.length <= (Date.now() - this.beginsAtMs) / 1000;
+    if (!isDue()) return false;
+    const running = (await cluster.parts()).flatMap(({ name }) => (/^n\d+$/.test(name) ? name : []));
+    for (const node of running)
+      if (this.running?.includes(node) === false) this.starts.push({ node, atMs: Date.now() });
+    this.running = running;
+    while (isDue()) this.nodes.push(running.length);
+    // A poll that fails under overload is made up for by the next, because finished moves remain listed.
+    for (const move of await client.cluster.moves(true).catch(() => []))
+      if (move.strategy !== "leader-only") this.copies.set(move.move, move);
+    return true;
+  }
+
+  copiesSince(sinceMs: number): number {
+    return [...this.copies.values()].filter(({ startedMs }) => startedMs >= sinceMs).length;
+  }
+
+  times(): Pick<Calibration, "startMs" | "copyMs"> {
+    const moves = [...this.copies.values()].flatMap(({ cause, endedMs, ...move }) =>
+      (cause === "join" || cause === "drain") && endedMs !== undefined ? { ...move, cause, endedMs } : [],
+    );
+    const waits = this.starts.flatMap(({ node, atMs }) => {
+      const first = moves.find(({ to, startedMs }) => to === node && startedMs > atMs);
+      return first === undefined ? [] : first.startedMs - atMs;
+    });
+    const perMoveMs = elapsedPerMove(moves);
+    return {
+      startMs: waits.length === 0 ? undefined : sum(waits) / waits.length,
+      copyMs: perMoveMs === undefined ? undefined : perMoveMs * perNode,
+    };
+  }
+}
