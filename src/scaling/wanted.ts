@@ -217,7 +217,8 @@ function stepsOf(needs: ScalingInput, { endsMs, quantiles }: Outlook, now: numbe
     const level = beginMs <= sureMs ? sureLevel : farLevel;
     const need = needAt(step, level);
     const firmLevel = beginMs <= sureMs ? scaleInLevel : level;
-    const drainLoad = minScaleInHeadroom * loadAt(step, 0.5) * Math.max(1, uncertainty * fullShare);
+    const expected = step === 0 ? Math.max(needs.load, loadAt(step, 0.5)) : loadAt(step, 0.5);
+    const drainLoad = minScaleInHeadroom * expected * Math.max(1, uncertainty * fullShare);
     const firmLoad = Math.max(coveredAt(step, firmLevel, 1), drainLoad);
     return {
       beginMs,

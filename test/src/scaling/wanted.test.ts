@@ -89,6 +89,11 @@ describe("target node count", () => {
     assert.deepEqual([wantedAt(360, 6, 1.6), wantedAt(330, 6, 1.6)], [6, 5]);
   });
 
+  it("leaves room for a drain at the current load, even if less was forecast", () => {
+    const wantedAt = (load: number): number => wantedNodes({ ...needs, load, outlook: uncertain(330, 0.1) }).wanted;
+    assert.deepEqual([wantedAt(330), wantedAt(380)], [4, 5]);
+  });
+
   it("adds only the missing nodes for a load within the forecast's interval", () => {
     const { memory } = wantedNodes({ ...needs, load: 1150, present: 12, nowMs: needs.nowMs - 72 * hourMs });
     assert.equal(wantedNodes({ ...needs, load: 320, present: 3, outlook: uncertain(250, 0.15), memory }).wanted, 4);
