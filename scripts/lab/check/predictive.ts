@@ -102,7 +102,11 @@ async function check(cleanup: Cleanup): Promise<boolean> {
     const measured = scores.slice(-runs * options.policies.length).map(({ calibration }) => calibration);
     predictions.push(...(await predict(workload, options.policies, measured, trial)));
   }
-  if (!options.json) printTable(heads, scores.map(cellsOf));
+  if (!options.json)
+    printTable(
+      heads,
+      scores.map((score) => cellsOf(score, scores)),
+    );
   const lines = [...verdicts(scores), ...backtestVerdicts(scores, predictions)];
   return printChecked(options.json === true, lines, { options, nodeCapacity, scores, predictions, verdicts: lines });
 }

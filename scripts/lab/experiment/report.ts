@@ -2,16 +2,29 @@
 
 import { chart, standalone } from "../../plot/chart.js";
 import { policyColours } from "../../plot/page.js";
+import { percent } from "../capacity/suite.js";
 import { mebibytes } from "../live/figures.js";
 import type { Score } from "./score.js";
 
-export const heads = ["trace", "policy", "violations", "rejected", "failed", "node-hours", "nodes", "moved"];
+export const heads = [
+  "trace",
+  "policy",
+  "violations",
+  "rejected",
+  "failed",
+  "node-hours",
+  "nodes",
+  "moved",
+  "CPU speed",
+];
 
-export function cellsOf(score: Score): (string | number)[] {
+/** The speed of the CPU is relative to the fastest of all runs. */
+export function cellsOf(score: Score, all: readonly Score[]): (string | number)[] {
   const { trace, policy, violations, rejected, failed, nodeHours, nodes, movedBytes } = score;
   const range = [...new Set([Math.min(...nodes), Math.max(...nodes)])].join(" to ");
   const violated = `${violations.length} of ${nodes.length}`;
-  return [trace, policy, violated, rejected, failed, nodeHours.toFixed(0), range, mebibytes(movedBytes)];
+  const speed = percent(score.machineSpeed / Math.max(...all.map(({ machineSpeed }) => machineSpeed)));
+  return [trace, policy, violated, rejected, failed, nodeHours.toFixed(0), range, mebibytes(movedBytes), speed];
 }
 
 /** Plots one run of each policy on the same trace, with the load in units of one node's capacity. */

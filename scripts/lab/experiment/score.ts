@@ -34,6 +34,8 @@ export interface Observed {
   readonly movedBytes: number;
   readonly lost: number;
   readonly calibration: Calibration;
+  /** The machine's mean speed, in arbitrary units. */
+  readonly machineSpeed: number;
 }
 
 export interface Score extends Omit<Observed, "seconds"> {
@@ -51,14 +53,14 @@ export interface Score extends Omit<Observed, "seconds"> {
 
 export function scoreOf(
   run: Pick<Score, "trace" | "policy">,
-  { seconds, nodes, movedBytes, lost, calibration }: Observed,
+  { seconds, nodes, movedBytes, lost, calibration, machineSpeed }: Observed,
   { latencyObjective, speed }: { readonly latencyObjective: number; readonly speed: number },
 ): Score {
   const { OVERLOADED: rejected = 0, MISSING_ROW: missing = 0, ...others } = summarize(seconds).errors;
   const isViolated = (second: SecondStats): boolean =>
     second.offered > 0 && summarize([second]).overallP99Ms > latencyObjective;
   return {
-    ...{ ...run, nodes, movedBytes, rejected, calibration },
+    ...{ ...run, nodes, movedBytes, rejected, calibration, machineSpeed },
     lost: lost + missing,
     offered: seconds.map(({ offered }) => offered),
     violations: seconds.flatMap((second, at) => (isViolated(second) ? at : [])),

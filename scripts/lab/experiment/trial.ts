@@ -11,6 +11,7 @@ import { sum } from "../capacity/statistics.js";
 import { observing } from "../capacity/suite.js";
 import { fragments, rows, Testbed } from "../capacity/testbed.js";
 import type { Cleanup } from "../live/cleanup.js";
+import { withSpeed } from "../live/machine-speed.js";
 import { withStreams } from "../live/nats-admin.js";
 import { reportingSteal } from "../live/steal.js";
 import { backfill } from "../replay/backfill.js";
@@ -102,11 +103,10 @@ export async function runPolicy(
 
   const log = new ResizeLog(testbed, beginsAtMs);
   const writes: Promise<void>[] = [];
-  const seconds = await reportingSteal(() =>
-    observing(load, async () => {
-      if (await log.poll()) writes.push(...Array.from({ length: markersPerPoll }, () => markers.add()));
-    }),
-  );
+  const poll = async (): Promise<void> => {
+    if (await log.poll()) writes.push(...Array.from({ length: markersPerPoll }, () => markers.add()));
+  };
+  const { result: seconds, speed: machineSpeed } = await withSpeed(() => reportingSteal(() => observing(load, poll)));
   await Promise.all(writes);
   await cluster.limitNodes([1]);
   const replicaBytes = ((rows + options.rows) * document.text.length) / fragments;
@@ -115,6 +115,7 @@ export async function runPolicy(
     nodes: workload.steps.map((_, second) => log.nodes[second] ?? log.nodes.at(-1) ?? 0).slice(workload.warmSeconds),
     movedBytes: log.copiesSince(beginsAtMs + 1000 * workload.warmSeconds) * replicaBytes,
     lost: await markers.countLost(),
+    machineSpeed,
     calibration: { ...estimate, ...log.times() },
   };
 }

@@ -18,6 +18,7 @@ const run = (trace: string, policy: Policy, violations: number, nodeHours: numbe
   ...{
     nodes: new Array<number>(100).fill(3),
     calibration,
+    machineSpeed: 1,
     offered: [],
     movedBytes: 0,
     rejected: 0,
@@ -47,7 +48,14 @@ describe("scaling experiment", () => {
     recorder.record(1000, 2500, undefined);
     recorder.record(2000, 2001, "OVERLOADED");
     recorder.record(3000, 3001, "MISSING_ROW");
-    const observed = { seconds: recorder.seconds, nodes: [3, 3, 4, 5, 5], movedBytes: 0, lost: 2, calibration };
+    const observed = {
+      seconds: recorder.seconds,
+      nodes: [3, 3, 4, 5, 5],
+      movedBytes: 0,
+      lost: 2,
+      calibration,
+      machineSpeed: 1,
+    };
     const score = scoreOf({ trace: "a", policy: "static" }, observed, { latencyObjective: 1000, speed: 360 });
     assert.deepEqual([score.violations, score.rejected, score.lost, score.nodeHours], [[1, 2, 3], 1, 3, 2]);
   });
