@@ -24,11 +24,19 @@ export interface JoinedNode {
 /** The leader plans further ahead, which is too slow for weeks of resizes. */
 const plannedMoves = 2 * perCluster;
 
-/** `ring` has the nodes that are not draining. */
+export interface CountMoveOptions {
+  /** The nodes that are not draining. */
+  readonly ring: Ring;
+  /** The load that was measured last. */
+  readonly loadOf: LoadOf;
+  /** How many moves the node may take part in at that load. Default: the maximum. */
+  readonly maxMovesOn?: ((node: string) => number) | undefined;
+}
+
 export function startCountMoves(
   cluster: SimulatedCluster,
   nodes: readonly JoinedNode[],
-  { ring, loadOf }: { readonly ring: Ring; readonly loadOf: LoadOf },
+  { ring, loadOf, maxMovesOn = () => perNode }: CountMoveOptions,
   nowMs: number,
 ): StartedAction[] {
   const view = viewOf(cluster, nodes);
@@ -40,7 +48,10 @@ export function startCountMoves(
   const isMovable = ({ id }: FragmentView): boolean => !cluster.moves().some(({ fragment }) => fragment === id);
   const isBusy = (node: string): boolean => {
     const moves = cluster.moves();
-    return moves.length >= perCluster || moves.filter(({ from, to }) => from === node || to === node).length >= perNode;
+    return (
+      moves.length >= perCluster ||
+      moves.filter(({ from, to }) => from === node || to === node).length >= maxMovesOn(node)
+    );
   };
 
   // Like the leader, hand over a draining node's primaries in step with its replicas.

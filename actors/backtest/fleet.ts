@@ -3,21 +3,18 @@
 // - The node that stopped last returns first, since its parked data is the most recent.
 
 import type { Hash } from "../../src/kernel/hash.js";
-import type { LoadOf } from "../../src/placement/layout.js";
 import { createRing, type Ring } from "../../src/ring/ring.js";
 import type { ScaledNode } from "../../src/scaling/nodes.js";
 import { figuresOf, nextScalingStep, type ScalingOrder } from "../../src/scaling/order.js";
-import { type JoinedNode, startCountMoves } from "./count-moves.js";
+import { type CountMoveOptions, type JoinedNode, startCountMoves } from "./count-moves.js";
 import type { SimulatedCluster, StartedAction } from "./simulated-cluster.js";
 
-export interface FleetOptions {
+export interface FleetOptions extends Omit<CountMoveOptions, "ring"> {
   /** Time from requesting a node until it accepts data. */
   readonly startMs: number;
   /** Moves start only at multiples of this. */
   readonly tickMs: number;
   readonly hash: Hash;
-  /** The load that was measured last. */
-  readonly loadOf: LoadOf;
   readonly onMove: (move: StartedAction) => void;
 }
 
@@ -97,8 +94,9 @@ export class Fleet {
     this.stopped.push(...this.starting.splice(missing).map(({ id }) => id), ...release);
     for (const id of this.stopped.splice(Math.max(0, this.stopped.length - missing + this.starting.length)).reverse())
       this.starting.push({ id, readyMs: nowMs + this.options.startMs });
-    const { loadOf, onMove } = this.options;
-    for (const move of startCountMoves(this.cluster, this.joined, { ring: this.ring(), loadOf }, nowMs)) onMove(move);
+    const { loadOf, maxMovesOn, onMove } = this.options;
+    for (const move of startCountMoves(this.cluster, this.joined, { ring: this.ring(), loadOf, maxMovesOn }, nowMs))
+      onMove(move);
     if (this.cluster.moves().length > 0) return;
     for (const node of this.joined) node.isFilling = false;
     this.isResizing = this.starting.length > 0 || this.joined.some(({ isDraining }) => isDraining);

@@ -7,6 +7,7 @@ import type { Policy } from "../../src/config/policy.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { type FragmentLoad, noLoad } from "../../src/placement/skew.js";
 import { planRound } from "../../src/plan/plan.js";
+import { concurrentMovesAt } from "../leader/moves/pace.js";
 import { stepsAt } from "../leader/planner/load-forecast.js";
 import type { Demand } from "./demand.js";
 import { Fleet } from "./fleet.js";
@@ -15,7 +16,7 @@ import { mixLoads, mixOf, rateOf } from "./mix.js";
 import { simulateQueue } from "./queue.js";
 import type { RecordedForecasts } from "./recorded-forecasts.js";
 import { createScaler, type ScalingOptions, type WindowLoad } from "./scaler.js";
-import { createScore, type Outcome } from "./score.js";
+import { createScore, type Outcome, violationMs, type WindowState } from "./score.js";
 import { type ClusterShape, createSimulatedCluster, nodeNames, type SimulatedCluster } from "./simulated-cluster.js";
 
 export interface RunShape extends ClusterShape {
@@ -55,6 +56,7 @@ export function runBacktest(life: BacktestOptions): Outcome {
   const laneRates = new Float64Array(demand.lanes.length);
   const nodeRatesOf = createNodeRates(simulated, demand, names, followerShare, shape.spreadShare);
   const backlog = new Float64Array(names.length);
+  let passed: WindowState["nodes"] = [];
   const totalMs = demand.slots * demand.intervalMs;
   const score = createScore(name, shape, Math.ceil(totalMs / shape.windowMs));
   const seconds = shape.windowMs / 1000;
@@ -63,6 +65,7 @@ export function runBacktest(life: BacktestOptions): Outcome {
     tickMs: shape.windowMs / ticksPerWindow,
     hash,
     loadOf,
+    maxMovesOn,
     onMove: score.begun,
   });
   const scaler = scaling && createScaler(fleet, simulated, { ...scaling, policy, capacityQps: shape.capacityQps });
@@ -74,10 +77,15 @@ export function runBacktest(life: BacktestOptions): Outcome {
     return { bytes: fragment.bytes, work, followerWork: work * followerShare };
   }
 
+  function maxMovesOn(node: string): number {
+    const { rate = 0, p99Ms = 0 } = passed[names.indexOf(node)] ?? {};
+    return concurrentMovesAt(rate / shape.capacityQps, p99Ms / violationMs, policy.prices.copyShare);
+  }
+
   function measure(nowMs: number): WindowLoad {
     for (const lane of laneRates.keys()) laneRates[lane] = demand.laneAt(lane, nowMs + shape.windowMs / 2);
     const nodeRates = nodeRatesOf(laneRates);
-    const passed = names.map((node, at) => {
+    passed = names.map((node, at) => {
       const rate = nodeRates[at] ?? 0;
       const one = simulateQueue(backlog[at] ?? 0, rate, shape.capacityQps, 1 - simulated.copying(node), seconds);
       backlog[at] = one.backlog;

@@ -14,7 +14,6 @@ import { choosePrimary, type Suitability } from "../../src/placement/promote.js"
 import { swapPrimaries } from "../../src/placement/swaps.js";
 import type { Draft } from "./draft.js";
 import type { Returns } from "./members.js";
-import { isOverCapacity } from "./moves/pace.js";
 import { fillingNodes, isSettling } from "./moves/settling.js";
 import { balancesByCount, policyOf } from "./planner.js";
 import { furthestEpoch, loadsOf } from "./replicas.js";
@@ -179,26 +178,18 @@ export function balance(state: LeaderState, draft: Draft, { nowMs, wallMs }: Con
     const session = state.sessions.get(node);
     return session !== undefined && !session.diskFull && nowMs - session.sinceMs >= settledMs;
   };
-  // Copies take much of a new node's CPU, so it gets primaries only in step with its replicas, unless they are urgent.
-  const counts = countsOf(draft.view);
-  const receiving = new Set([...draft.view.moves.values()].flatMap(({ cause, to }) => (cause === "join" ? to : [])));
-  const mayLead = ({ primary, replicas }: FragmentView, to: NodeId): boolean =>
-    !receiving.has(to) ||
-    isOverCapacity(state.sessions.get(primary)?.power) ||
-    !leadsTooMany(countOn(counts, to), replicas.length);
   const movable = (fragment: FragmentView, to: NodeId): boolean =>
     fragment.activatedEpoch === fragment.epoch &&
     !draft.view.moving.has(fragment.id) &&
     !isReshaping(draft.view, fragment.id) &&
     settled(to) &&
-    mayLead(fragment, to) &&
     able(to, fragment) &&
     draft.view.nodes.get(to)?.draining === false &&
     state.sessions.status(to, fragment.id)?.state === "following";
   const [limit, loadOf] = [Math.max(4, Math.ceil(draft.view.fragments.size / 64)), loadsOf(state)];
   const mayGain = (node: NodeId): boolean =>
     (isForAll || filling.has(node)) && settled(node) && draft.view.nodes.get(node)?.draining === false;
-  let shifts = balancePrimaries(draft.view, counts, limit, movable, { mayGain, loadOf });
+  let shifts = balancePrimaries(draft.view, countsOf(draft.view), limit, movable, { mayGain, loadOf });
   if (shifts.length === 0 && hasResized) shifts = swapPrimaries(draft.view, limit, movable, loadOf);
   if (shifts.length === 0) return;
   const changes = shifts.map(({ fragment, to }) => ({ fragment: fragment.id, epoch: fragment.epoch + 1, primary: to }));

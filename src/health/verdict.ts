@@ -2,7 +2,7 @@
 // - The scaler and all tools use this function on the same heartbeats, so they agree.
 // - Only observed saturation counts. A capacity estimate alone never causes a warning.
 
-import type { NodeCapacity } from "../load/capacity-report.js";
+import { type NodeCapacity, utilizationOf } from "../load/capacity-report.js";
 import type { Bottleneck, HealthReport, HealthVerdict, NodeHealth } from "./report.js";
 import { type HealthSignals, minHotKeyShare } from "./signals.js";
 import { adviceFor, healthySummary, imbalanceAdvice, nodeEvidence, senderEvidence, summaryOf } from "./texts.js";
@@ -167,10 +167,6 @@ function othersHaveRoom(assessed: readonly Assessed[]): boolean {
     return capacity * Math.max(0, targetUtilization / uncertainty - utilization);
   });
   return spare > 0;
-}
-
-function utilizationOf({ work, capacityWork, qps, capacityQps }: NodeCapacity): number {
-  return work !== undefined && capacityWork !== undefined ? work / capacityWork : qps / capacityQps;
 }
 
 function nodeHealth(node: NodeSignals, bottleneck: Bottleneck | null): NodeHealth {

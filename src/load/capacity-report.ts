@@ -36,6 +36,11 @@ export const nodeCapacitySchema = z.object({
 
 export type NodeCapacity = Readonly<z.output<typeof nodeCapacitySchema>>;
 
+/** Demand divided by capacity. */
+export function utilizationOf({ work, capacityWork, qps, capacityQps }: NodeCapacity): number {
+  return work !== undefined && capacityWork !== undefined ? work / capacityWork : qps / capacityQps;
+}
+
 /** Information about the other nodes, sent by the leader. */
 export const peerCapacitySchema = z.object({
   /** Median capacity per core of the nodes that have measured it, if there are any. */

@@ -2,7 +2,7 @@
 // - A node can always take part in one, so a resize ends however slow the nodes are.
 // - A node with more demand than capacity is not limited: only the moves can relieve it.
 
-import type { NodeCapacity } from "../../../src/load/capacity-report.js";
+import { type NodeCapacity, utilizationOf } from "../../../src/load/capacity-report.js";
 
 /** Maximum concurrent moves in the cluster and on each node. */
 export const perCluster = 16;
@@ -11,13 +11,20 @@ export const perNode = 4;
 /** Up to this fraction of the latency objective, a node runs all moves. Twice the latency halves them. */
 const relaxedLatency = 0.125;
 
-export function isOverCapacity(report: NodeCapacity | undefined): boolean {
-  return report !== undefined && report.qps >= report.capacityQps;
+/** Copies may fill a node up to this fraction of its capacity. */
+const maxUtilization = 0.9;
+
+/** `latency` is the p99 as a fraction of the objective. `copyShare` is the fraction of the capacity that a copy takes. */
+export function concurrentMovesAt(utilization: number, latency: number, copyShare: number): number {
+  if (utilization >= 1) return perNode;
+  const byLatency = Math.round((perNode * relaxedLatency) / latency);
+  const byCapacity = copyShare === 0 ? perNode : Math.floor((maxUtilization - utilization) / copyShare);
+  return Math.max(1, Math.min(perNode, byLatency, byCapacity));
 }
 
-export function concurrentMovesOf(report: NodeCapacity | undefined): number {
-  if (report?.pressure === undefined || isOverCapacity(report)) return perNode;
-  const { latencyMs, queueMs, objectiveMs } = report.pressure;
-  const allowed = (perNode * relaxedLatency * objectiveMs) / Math.max(1, latencyMs, queueMs);
-  return Math.min(perNode, Math.max(1, Math.round(allowed)));
+export function concurrentMovesOf(report: NodeCapacity | undefined, copyShare: number): number {
+  if (report?.pressure === undefined) return perNode;
+  const { pressure } = report;
+  const latency = Math.max(pressure.latencyMs, pressure.queueMs) / Math.max(1, pressure.objectiveMs);
+  return concurrentMovesAt(utilizationOf(report), latency, copyShare);
 }

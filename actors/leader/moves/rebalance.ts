@@ -42,8 +42,9 @@ interface Budget {
 }
 
 function createBudget({ sessions, config: { partitions } }: LeaderState, view: ClusterView): Budget {
+  const { copyShare } = policyOf(view).prices;
   const maxOn = (node: NodeId): number =>
-    Math.max(1, Math.floor(concurrentMovesOf(sessions.get(node)?.power) / partitions));
+    Math.max(1, Math.floor(concurrentMovesOf(sessions.get(node)?.power, copyShare) / partitions));
   const busy = new Map<NodeId, number>();
   let left = Math.max(1, Math.floor(perCluster / partitions));
   const spend = (from: NodeId, to: NodeId): void => {

@@ -1,7 +1,7 @@
 // Tests that a join or drain yields to requests, and that its own cost does not cause further resizes.
 
 import assert from "node:assert/strict";
-import { concurrentMovesOf } from "../../../actors/leader/moves/pace.js";
+import { concurrentMovesAt, concurrentMovesOf } from "../../../actors/leader/moves/pace.js";
 import { hasCopiedSince } from "../../../actors/node/copying.js";
 import { cluster } from "./measured-cluster.js";
 import type { Sim } from "./world.js";
@@ -34,27 +34,36 @@ describe("the pace of a resize", () => {
     const idle = { saturatedMs: 0, queueMs: 0, shedQps: 0, cpuUsed: 1, cpuAvailable: 1, appendMs: 0 };
     const pressure = { ...idle, objectiveMs: 1000, latencyMs: 3000 };
     const report = { qps: 120, capacityQps: 100, basis: "learned", pressure } as const;
-    assert.deepEqual([report, { ...report, qps: 80 }, undefined].map(concurrentMovesOf), [4, 1, 4]);
+    assert.deepEqual(
+      [report, { ...report, qps: 50 }, undefined].map((one) => concurrentMovesOf(one, 0.05)),
+      [4, 1, 4],
+    );
   });
 
-  it("gives a new node its primaries in step with its replicas, without help from the planner", () => {
-    const { sim, run, primaries } = cluster();
-    const load = { work: 120, pressureOf: () => ({ latencyMs: 600 }) };
-    run(12, load);
-    sim.startNode("n4");
-    for (let step = 0; step < 600; step++) {
-      run(0.05, load);
-      if (sim.view().moves.size > 0) assert.ok(primaries("n4") <= heldBy(sim, "n4") / 3 + 2, `step ${step}`);
-    }
-    assert.ok(heldBy(sim, "n4") >= 11 && primaries("n4") >= 3);
-    assert.deepEqual([...new Set(sim.view().pastMoves.map(({ cause }) => cause))], ["join"]);
+  it("fits the copies into the spare capacity", () => {
+    assert.deepEqual(
+      [0, 0.69, 0.79, 0.95].map((utilization) => concurrentMovesAt(utilization, 0, 0.05)),
+      [4, 4, 2, 1],
+    );
+    assert.equal(concurrentMovesAt(0.9, 0, 0), 4);
+  });
+
+  it("leaves the imbalance during a join to the join, unless a node is full", () => {
+    const isPlanned = (work: number): boolean => {
+      const { sim, run } = cluster(3, { roundMs: 500 });
+      run(6, { work });
+      sim.startNode("n4");
+      run(6, { work, first: { work, bottleneck: "cpu" } });
+      return sim.view().pastMoves.some(({ cause }) => cause === "plan");
+    };
+    assert.deepEqual([150, 190].map(isPlanned), [false, true]);
   });
 
   it("lets a node serve until a scale-in has taken its replicas, unlike a drain by an operator", () => {
     const { sim, run, primaries } = cluster(4, { mode: "reactive", scaling });
     const load = { work: 20, pressureOf: () => ({ latencyMs: 600 }) };
     const draining = (): string | undefined => [...sim.view().nodes.values()].find((node) => node.draining)?.id;
-    for (let step = 0; step < 400 && draining() === undefined; step++) run(0.05, load);
+    for (let step = 0; step < 80 && draining() === undefined; step++) run(0.25, load);
     const node = draining() ?? assert.fail("no node is drained");
     run(0.3, load);
     assert.ok(primaries(node) >= 2, `${primaries(node)} primaries`);
@@ -113,7 +122,7 @@ describe("saturation although the demand seems to fit", () => {
       pressureOf: (node: number) =>
         node === 3 ? { ...small, bottleneck: "cpu" as const, saturatedMs: 60_000 } : small,
     };
-    for (let second = 0; second < 80; second++) assert.equal(run(1, cold).scaling?.nodes, 4, `after ${second} s`);
+    for (let second = 0; second < 80; second += 10) assert.equal(run(10, cold).scaling?.nodes, 4, `after ${second} s`);
     assert.ok((run(40, cold).scaling?.nodes ?? 0) > 4, "a node that stays slow counts as it is");
   });
 });
