@@ -26,7 +26,7 @@ import type { LeaderState, ScalingMemory } from "../state.js";
 import { measuredFillTime } from "./fill-time.js";
 import { isSaturated, isShedding, newNodeCapacity, recordLoad, totalLoad, unitOf, withoutExcess } from "./load.js";
 import { nodesUnderSaturation } from "./saturation.js";
-import { warmingNodes } from "./warm-up.js";
+import { warmingNodes, whenWarm } from "./warm-up.js";
 
 export function createScalingMemory(): ScalingMemory {
   return {
@@ -79,10 +79,16 @@ export function decide(state: LeaderState, view: ClusterView, facts: Facts, cont
   const { policy, scaling, nodes, before } = facts;
   const byNode = capacityReports(state, view);
   const reports = [...byNode.values()];
-  const reporting = activeNodes(nodes).flatMap(({ id }) => (byNode.has(id) ? id : []));
-  const warming = warmingNodes(state, reporting, context.nowMs);
-  const warm = reporting.flatMap((id) => (warming.has(id) ? [] : (byNode.get(id) ?? [])));
-  const nodeLoad = newNodeCapacity(state, warm, unitOf(reports)) * policy.fullShare;
+  const active = new Set(activeNodes(nodes).map(({ id }) => id));
+  const staying = [...byNode].filter(([id]) => active.has(id));
+  const warming = warmingNodes(
+    state,
+    staying.map(([id]) => id),
+    context.nowMs,
+  );
+  const warm = staying.flatMap(([id, report]) => (warming.has(id) ? [] : report));
+  const expected = staying.map(([id, report]) => (warming.has(id) ? whenWarm(report, warm) : report));
+  const nodeLoad = newNodeCapacity(state, expected, unitOf(reports)) * policy.fullShare;
   const slotMs = slotOf(state, scaling);
   const inputs: Inputs = { ...facts, ...boundsOf(view, scaling), state, view, context, reports, nodeLoad, slotMs };
   if (nodeLoad === 0) return { nodes: bounded(inputs, before.nodes), why: "no node has reported its capacity" };

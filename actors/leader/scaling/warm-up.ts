@@ -1,6 +1,7 @@
 // Finds nodes that are still compiling their code. Under a small CPU quota that takes a minute or more, during which a
 // node has a fraction of its capacity. Scaling must not take that for the capacity of every node.
 
+import type { NodeCapacity } from "../../../src/load/capacity-report.js";
 import type { NodeId } from "../../../src/names/subjects.js";
 import type { LeaderState } from "../state.js";
 
@@ -15,4 +16,13 @@ export function warmingNodes({ sessions }: LeaderState, nodes: readonly NodeId[]
     return session !== undefined && cores !== undefined && (nowMs - session.sinceMs) * cores < warmUpCpuMs;
   });
   return new Set(warming.length < nodes.length ? warming : []);
+}
+
+/** The capacity that a warming node is expected to reach: its own cores at the mean speed of the `warm` nodes. */
+export function whenWarm(report: NodeCapacity, warm: readonly NodeCapacity[]): NodeCapacity {
+  const speeds = warm.flatMap(({ workPerCore }) => workPerCore ?? []);
+  const { capacityWork, workPerCore } = report;
+  if (capacityWork === undefined || workPerCore === undefined || speeds.length === 0) return report;
+  const meanSpeed = speeds.reduce((sum, speed) => sum + speed, 0) / speeds.length;
+  return { ...report, capacityWork: (capacityWork * meanSpeed) / workPerCore };
 }

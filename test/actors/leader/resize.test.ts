@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { concurrentMovesAt, concurrentMovesOf } from "../../../actors/leader/moves/pace.js";
+import { whenWarm } from "../../../actors/leader/scaling/warm-up.js";
 import { hasCopiedSince } from "../../../actors/node/copying.js";
 import { cluster } from "./measured-cluster.js";
 import type { Sim } from "./world.js";
@@ -124,5 +125,13 @@ describe("saturation although the demand seems to fit", () => {
     };
     for (let second = 0; second < 80; second += 10) assert.equal(run(10, cold).scaling?.nodes, 4, `after ${second} s`);
     assert.ok((run(40, cold).scaling?.nodes ?? 0) > 4, "a node that stays slow counts as it is");
+  });
+});
+
+describe("a node that is still compiling its code", () => {
+  it("is expected to reach the speed of the others, but not their size", () => {
+    const node = (cores: number, workPerCore: number) =>
+      ({ qps: 0, capacityQps: 1, basis: "learned", workPerCore, capacityWork: cores * workPerCore }) as const;
+    assert.equal(whenWarm(node(0.25, 200), [node(1, 900), node(1, 1100)]).capacityWork, 250);
   });
 });
