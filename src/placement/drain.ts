@@ -23,8 +23,8 @@ export interface DrainRules {
 const maxWaiting = 32;
 
 /**
- * Yields the transfers of each node, followers and then those with the most work per byte first, and updates `counts`. The caller starts
- * each transfer before it requests the next one.
+ * Yields the transfers of each node, followers and then those with the most work per byte first, and updates
+ * `counts`. The caller starts each transfer before it requests the next one.
  */
 export function* drainTransfers(
   view: ClusterView,

@@ -5,6 +5,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
+import { limits } from "../../../src/config/limits.js";
 import { readTraces } from "../../cli/trace-file.js";
 import { Suite } from "../capacity/suite.js";
 import { predict } from "../experiment/prediction.js";
@@ -49,15 +50,16 @@ const options = new Command("check predictive")
   .option("--runs <count>", "runs of each policy on each trace", integerFrom(1), 2)
   .option("--nodes <count>", "size of the static cluster", integerFrom(minNodes), 6)
   .option("--fill <share>", "peak load as a fraction of the static cluster's capacity", positiveNumber, 0.75)
-  .option("--node-cpu <cores>", "CPU quota of each node", positiveNumber, 0.15)
-  .option("--optimize", "leave V8's optimizing compiler on in the nodes")
+  .option("--node-cpu <cores>", "CPU quota of each node", positiveNumber, 0.1)
+  .option("--no-optimize", "turn off V8's optimizing compiler in the nodes")
+  .option("--extra-nodes <count>", "nodes by which scaling may exceed the static cluster", integerFrom(0), 2)
   .option("--node-capacity <requests>", "requests/s of a node, to scale the load (default: a ramp)", positiveNumber)
   .option("--rows <count>", "further rows of 1,000 bytes, which the load does not use", integerFrom(0), 20_000)
   .option("--speed <times>", "how many times faster than recorded", positiveNumber, 150)
   .option("--past-days <count>", "days of the trace that the forecaster gets as history", integerFrom(1), 16)
   .option("--warm-hours <count>", "hours of the trace before the measurement", integerFrom(0), 3)
   .option("--hours <count>", "hours of the trace to measure", positiveNumber, 24)
-  .option("--latency-objective <ms>", "max p99 of a second", positiveNumber, 2000)
+  .option("--latency-objective <ms>", "max p99 of a second", positiveNumber, limits.defaultLatencyObjectiveMs)
   .option("--images <folder>", "write a plot of each trace and run to this folder")
   .option("--json", "print the results as JSON")
   .parse()

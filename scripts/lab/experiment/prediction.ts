@@ -11,7 +11,7 @@ import { peaksOf, runStrategy, type Strategy } from "../../backtest/scaling-run.
 import { sum } from "../capacity/statistics.js";
 import { fragments } from "../capacity/testbed.js";
 import type { Calibration, Policy, Prediction } from "./score.js";
-import { extraNodes, minNodes, type TrialOptions } from "./trial.js";
+import { minNodes, type TrialOptions } from "./trial.js";
 import type { Workload } from "./workload.js";
 
 const hourMs = 3_600_000;
@@ -22,7 +22,7 @@ export async function predict(
   { name, series, fromMs, steps, warmSeconds }: Workload,
   policies: readonly Policy[],
   measured: readonly Calibration[],
-  { nodes, nodeCapacity, speed, pastDays, warmHours, hours }: TrialOptions,
+  { nodes, extraNodes, nodeCapacity, speed, pastDays, warmHours, hours }: TrialOptions,
 ): Promise<Prediction[]> {
   const { intervalMs } = series;
   const [beginMs, endMs] = [fromMs - pastDays * 24 * hourMs, fromMs + (warmHours + hours) * hourMs];

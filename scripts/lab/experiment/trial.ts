@@ -34,12 +34,12 @@ export interface TrialOptions extends Periods {
   /** Requests per second. */
   readonly nodeCapacity: number;
   /** Leaves V8's optimizing compiler on. */
-  readonly optimize?: true;
+  readonly optimize: boolean;
+  /** Scaling policies may exceed the static cluster by this many nodes. */
+  readonly extraNodes: number;
 }
 
 export const minNodes = 3;
-/** Scaling policies may exceed the static cluster by this many nodes. */
-export const extraNodes = 1;
 /** Without quotas, until V8 has compiled the hot code. */
 const compilation = { rate: 8000, seconds: 30 };
 const baselineCompilation = { rate: 2000, seconds: 3 };
@@ -80,7 +80,7 @@ export async function runPolicy(
   const { speed, pastDays, fill, nodeCapacity } = options;
   const sampleMs = sampleMsAt(speed);
   const first = policy === "static" ? options.nodes : minNodes;
-  const range = policy === "static" ? first : `${first}..${options.nodes + extraNodes}`;
+  const range = policy === "static" ? first : `${first}..${options.nodes + options.extraNodes}`;
   const { testbed, markers, generator } = await startLimited(cleanup, range, options);
   const { cluster, client } = testbed;
   await generator.run("mixed", { rate: Math.round(first * nodeCapacity * fill), seconds: busySeconds });

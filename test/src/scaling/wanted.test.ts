@@ -79,6 +79,7 @@ describe("target node count", () => {
   it("removes fewer nodes if both the capacity and the forecast are uncertain", () => {
     const wantedAt = (uncertainty: number, spread: number): number =>
       wantedNodes({ ...needs, present: 11, outlook: uncertain(450, spread), uncertainty, fullShare: 0.85 }).wanted;
+    assert.deepEqual([wantedAt(2, 0), wantedAt(1, 0.7), wantedAt(2, 0.7)], [9, 8, 9]);
     assert.deepEqual([wantedAt(1.8, 0), wantedAt(1, 0.7), wantedAt(1.8, 0.7)], [8, 8, 9]);
   });
 
