@@ -160,6 +160,9 @@ describe("balancing of NATS servers", () => {
       const writing = await startWriting(db);
       const [{ stream, source }] = await Promise.all([firstMove(nats), group.add(4)]);
       const lost = victim === "source" ? source : "s4";
+      // The source may be relaying or handling the request. If it died with it, there would be no move to interrupt.
+      const isAccepted = async (): Promise<boolean> => JSON.stringify(await placementOf(nats, stream)).includes('"s4"');
+      if (victim === "source") assert.ok(await until(isAccepted, hangMs, 1));
       group.kill(lost);
       const isReported = async (): Promise<boolean> =>
         (await db.cluster.incidents().catch(() => [])).some(

@@ -3,8 +3,10 @@
 
 import assert from "node:assert/strict";
 import type { Client, Key, Table, Transaction, TransactionTable } from "../../../cluster/client/index.js";
+import { until } from "../../../cluster/nats-server/until.js";
 import { collect } from "../../../scripts/lab/combined/run.js";
 import type { DataOperationName } from "../../../src/protocol/data-operations.js";
+import { hangMs } from "../../hang.js";
 
 /** The user may write `orders` and `stock` if it is a writer, and only read `prices`. */
 export interface Scene {
@@ -37,7 +39,11 @@ function inTransaction(work: (orders: TransactionTable, scene: Scene) => Promise
 export const libraryCalls: Readonly<Record<string, LibraryCall>> = {
   "Table.get": {
     requests: ["get"],
-    run: async ({ orders, key }) => same((await orders.get(key("a"), { fields: ["n"], level: "any" }))?.key, key("a")),
+    async run({ orders, key }) {
+      same((await orders.get(key("a"), { fields: ["n"] }))?.key, key("a"));
+      // At this level, a follower may answer before it has the row.
+      assert.ok(await until(async () => (await orders.get(key("a"), { level: "any" }))?.doc.n === 1, hangMs));
+    },
   },
   "Table.getMany": {
     requests: ["getMany"],
