@@ -11,6 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import type { Log } from "../platform/log.js";
 import { RestartBudget, restartRules } from "../platform/restart-budget.js";
+import { withTimerSlack } from "../platform/timer-slack.js";
 import type { NatsBinary } from "./binary.js";
 import { configText, type ServerSpec } from "./config.js";
 import { writePrivate } from "./credentials.js";
@@ -21,6 +22,11 @@ import { until } from "./until.js";
 
 const stopMs = 8_000;
 const reloadMs = 5_000;
+/**
+ * Go's monitor thread wakes every 20 µs whenever the server has work, which causes most of its context switches. The
+ * slack spaces these out. The thread also reassigns work during a slow fsync, which may now wait for twice this long.
+ */
+const timerSlackMs = 2;
 
 interface Run {
   readonly child: ChildProcess;
@@ -122,11 +128,13 @@ export class ServerProcess {
 
   private begin(): Result<Run> {
     // Use a separate process group, so that Ctrl-C reaches the supervisor without stopping the server first.
-    const child = spawn(this.binary.path, ["-c", this.configFile], {
-      stdio: ["ignore", "ignore", "pipe"],
-      detached: true,
-      env: { ...this.environment, ...process.env },
-    });
+    const child = withTimerSlack(timerSlackMs, () =>
+      spawn(this.binary.path, ["-c", this.configFile], {
+        stdio: ["ignore", "ignore", "pipe"],
+        detached: true,
+        env: { ...this.environment, ...process.env },
+      }),
+    );
     let failure = "";
     const words: string[] = [];
     child.stderr?.setEncoding("utf8").on("data", (text: string) => {
