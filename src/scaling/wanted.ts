@@ -3,8 +3,7 @@
 // removed when the saving exceeds the cost of removing and re-adding them. If the horizon is too short to show that,
 // past idle time also counts (ski rental: at most twice the cost of the offline optimum).
 // - No scale-in without a trusted forecast, or on one that is a guess.
-// - Never fewer nodes than the current load needs. If load outgrows both the cluster and the forecast's interval, the
-//   peak is unknown, so the count jumps straight to the highest recent requirement.
+// - Never fewer nodes than the current load needs, or than `surprise.ts` requires.
 // - Headroom covers the forecast's upper quantile, which the forecaster derives from its own errors, and the uncertainty
 //   of the capacity. A scale-in must hold at a higher quantile than a scale-out, so that the count does not flap.
 // - The result is within the configured bounds.
@@ -13,6 +12,7 @@ import { valueAt } from "../forecast/paths.js";
 import { quantileCount } from "../forecast/quantiles.js";
 import { formatDuration } from "../text/duration.js";
 import { cheapestSchedule } from "./schedule.js";
+import { noSurprises, type Reaction, react, type Surprises } from "./surprise.js";
 
 /** Forecast of the cluster's total load. */
 export interface Outlook {
@@ -53,15 +53,11 @@ export interface ScalingInput {
 }
 
 /** State that the caller passes back on the next call. */
-export interface ScalingMemory {
+export interface ScalingMemory extends Surprises {
   /** When each node count was last needed, indexed by count. */
   readonly neededMs: readonly number[];
   /** When the node count last changed. */
   readonly changedMs: number;
-  /** When an unforeseen load last needed more nodes than there were, or was about to. */
-  readonly missedMs: number;
-  /** Recent load samples, newest last. */
-  readonly seen: readonly { readonly atMs: number; readonly load: number }[];
 }
 
 export interface ScalingDecision {
@@ -73,19 +69,11 @@ export interface ScalingDecision {
 }
 
 export function noMemory(nowMs: number): ScalingMemory {
-  return { neededMs: [], changedMs: nowMs, missedMs: Number.NEGATIVE_INFINITY, seen: [] };
+  return { neededMs: [], changedMs: nowMs, ...noSurprises };
 }
 
 /** How long past peaks are remembered, in horizons: a week by default, to outlast quiet weekends. */
 const rememberedHorizons = 28;
-/** How long forecasts are distrusted after a miss, in horizons: by default the hour that they need to adapt. */
-const distrustHorizons = 1 / 6;
-/** Interval between the samples used to detect growth, in horizons: five minutes by default. */
-const sampleHorizons = 1 / 72;
-/** Growth is extrapolated only above this forecast quantile; below it, changes are expected fluctuation. */
-const surpriseLevel = 0.9;
-/** Load above this forecast quantile shows that the forecast is wrong. */
-const missLevel = 0.99;
 /** Multiplier on the accepted risk for adding nodes, because growth detection corrects a shortfall quickly. */
 const riskFactor = 2;
 /** The part of the capacity's uncertainty that a scale-out allows for, matching `riskFactor`. Scale-in allows for all. */
@@ -107,22 +95,17 @@ export function wantedNodes(needs: ScalingInput): ScalingDecision {
   const neededMs = Array.from({ length: Math.max(memory.neededMs.length, now + 1) }, (_, nodes) =>
     nodes <= now ? nowMs : (memory.neededMs[nodes] ?? memory.changedMs),
   );
-  const isWithinForecast = outlook !== undefined && needs.load <= valueAt(outlook.quantiles, 0, surpriseLevel);
-  const soon = nodesFor(needs, needs.load + (isWithinForecast ? 0 : growthOf(needs)));
-  const isForeseen = outlook !== undefined && needs.load <= valueAt(outlook.quantiles, 0, missLevel);
-  const missedMs = soon > present && !isForeseen ? nowMs : memory.missedMs;
+  const remembered = neededMs.findLastIndex((atMs) => nowMs - atMs < rememberedHorizons * horizonMs);
+  const { coming, required, surprises } = reactTo(needs, outlook, remembered);
   const answer = (wanted: number, why: string, next?: ScalingDecision["next"]): ScalingDecision => ({
     wanted,
     next,
     why,
-    memory: { neededMs, missedMs, seen: seenWith(needs), changedMs: wanted === present ? memory.changedMs : nowMs },
+    memory: { neededMs, ...surprises, changedMs: wanted === present ? memory.changedMs : nowMs },
   });
   if (present < least) return answer(Math.max(least, now), `${counted(least)} the minimum, and the load needs ${now}`);
   if (present > most) return answer(most, `${counted(most)} the maximum`);
-  const missedRecently = nowMs - missedMs < distrustHorizons * horizonMs;
-  const remembered = neededMs.findLastIndex((atMs) => nowMs - atMs < rememberedHorizons * horizonMs);
-  const required = missedRecently ? Math.max(soon, Math.min(most, remembered)) : Math.max(now, Math.min(soon, most));
-  const surprise = `the load is about to need ${soon} nodes, more than forecast; it recently needed ${remembered}`;
+  const surprise = `the load is about to need ${coming} nodes, more than forecast; it recently needed ${remembered}`;
   if (outlook === undefined)
     return required > present
       ? answer(required, surprise)
@@ -152,7 +135,7 @@ export function wantedNodes(needs: ScalingInput): ScalingDecision {
     );
   if (orderMs > 0)
     return answer(present, `${counted(present)} enough for now`, { nodes: wanted, atMs: nowMs + orderMs });
-  if (wanted > present && soon > present) return answer(wanted, surprise);
+  if (wanted > present && coming > present) return answer(wanted, surprise);
   const why =
     wanted < present
       ? `${counted(wanted)} enough for now, and removing ${present - wanted} saves more than it costs`
@@ -160,17 +143,14 @@ export function wantedNodes(needs: ScalingInput): ScalingDecision {
   return answer(wanted, why);
 }
 
-/** Expected growth over two sample intervals (ten minutes by default). A single rise is treated as noise. */
-function growthOf({ nowMs, load, horizonMs, memory }: ScalingInput): number {
-  const earlier = memory.seen.filter(({ atMs }) => nowMs - atMs >= sampleHorizons * horizonMs);
-  const [first, middle] = earlier.slice(-2);
-  if (first === undefined || middle === undefined) return 0;
-  return 2 * Math.max(0, Math.min(load - middle.load, middle.load - first.load));
-}
-
-function seenWith({ nowMs, load, horizonMs, memory: { seen } }: ScalingInput): ScalingMemory["seen"] {
-  const isNew = nowMs - (seen.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) >= sampleHorizons * horizonMs;
-  return isNew ? [...seen.slice(-2), { atMs: nowMs, load }] : seen;
+function reactTo(needs: ScalingInput, outlook: Outlook | undefined, remembered: number): Reaction {
+  return react({
+    ...needs,
+    forecast: outlook?.quantiles,
+    leadMs: leadMs(needs, 1),
+    remembered: Math.min(needs.most, remembered),
+    nodesFor: (load) => nodesFor(needs, load),
+  });
 }
 
 /** A forecast with out-of-range values is treated as missing. */

@@ -145,6 +145,43 @@ describe("target node count", () => {
     assert.equal(wantedAfter([150, 240, 330]), 4, "forecast growth triggers no extra scale-out");
   });
 
+  describe("on a ramp that the forecast did not expect", () => {
+    /** After a quiet weekend, the median is low and the highest quantile is too wide to show a miss. */
+    const row = [100, 120, 140, 150, 160, 200, 300, 5000];
+    const outlook = { ...sure(new Array<number>(12).fill(0)), quantiles: new Array<number[]>(12).fill(row).flat() };
+    const noisyRamp = [120, 160, 150, 200, 240, 230, 280];
+
+    /** The node count after each load, at intervals of five minutes. Three days ago, the load was `earlierPeak`. */
+    function course(loads: readonly number[], earlierPeak: number): number[] {
+      const longAgoMs = needs.nowMs - 300 * hourMs;
+      const earlier = { ...needs, load: earlierPeak, nowMs: needs.nowMs - 72 * hourMs, memory: noMemory(longAgoMs) };
+      let answer = { ...wantedNodes(earlier), wanted: 3 };
+      return loads.map((load, at) => {
+        const [nowMs, { wanted: present, memory }] = [needs.nowMs + at * 5 * minuteMs, answer];
+        answer = wantedNodes({ ...needs, least: 3, moveMs: 28 * minuteMs, nowMs, load, outlook, present, memory });
+        return answer.wanted;
+      });
+    }
+
+    it("adds the nodes that it needs by the time they are filled", () => {
+      assert.deepEqual(course(noisyRamp, 800), [3, 3, 3, 3, 4, 4, 5]);
+    });
+
+    it("adds no more than the load has recently needed", () => {
+      assert.equal(course(noisyRamp, 400).at(-1), 4);
+    });
+
+    it("keeps them for an hour, although the ramp pauses", () => {
+      const later = course([...noisyRamp, ...new Array<number>(24).fill(150)], 800).slice(noisyRamp.length);
+      assert.deepEqual(new Set(later.slice(0, 11)), new Set([5]));
+      assert.equal(later.at(-1), 3);
+    });
+
+    it("ignores a single step", () => {
+      assert.deepEqual(new Set(course([150, 150, 150, 150, 150, 280, 280, 280], 800)), new Set([3]));
+    });
+  });
+
   it("never falls without a forecast, or below the load or the minimum", () => {
     const load = fc.double({ min: 0, max: 5000, noNaN: true });
     const needed = fc.record({
