@@ -11,6 +11,7 @@ export const programs = {
   bench: {
     ycsb: { ...lab("bench/ycsb", "throughput and latency, compared with other stores (default)"), isDefault: true },
     aggregate: lab("bench/aggregate", "speed of aggregates"),
+    backtests: lab("bench/backtests", "backtests of several traces, in one table"),
     changes: lab("bench/changes", "delay and overhead of change publication"),
     forecast: lab("bench/forecast", "forecast accuracy on recorded traces"),
     forecaster: lab("bench/forecaster", "CPU and memory use of the forecaster"),
@@ -23,7 +24,7 @@ export const programs = {
     recovery: lab("bench/recovery", "recovery time after crashes"),
     start: lab("bench/start", "start-up time and idle resource use"),
     steps: lab("bench/steps", "goodput and latency at given request rates"),
-    tables: lab("bench/tables", "writes the saved results of `peers` into docs/BENCHMARKS.md"),
+    tables: lab("bench/tables", "writes the saved results of `peers` and `backtests` into docs/BENCHMARKS.md"),
     young: lab("bench/young", "forecast accuracy with little history"),
   },
   check: {

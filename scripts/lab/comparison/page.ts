@@ -4,8 +4,11 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { currentBuild } from "../upgrade/release.js";
+import { type Backtests, backtestReportOf, backtestsSchema } from "./backtests.js";
 import { reportOf } from "./report.js";
 import { type Results, resultsSchema } from "./results.js";
+
+type Saved = Results | Backtests;
 
 export const pageFile = join(currentBuild, "docs", "BENCHMARKS.md");
 const resultsFolder = join(currentBuild, "docs", "benchmarks");
@@ -13,20 +16,23 @@ const endMarker = "<!-- end of results -->";
 const startMarker = (file: string): string => `<!-- results: ${file} -->`;
 
 /** Results by file name. */
-export function savedResults(): ReadonlyMap<string, Results> {
+export function savedResults(): ReadonlyMap<string, Saved> {
   const files = existsSync(resultsFolder) ? readdirSync(resultsFolder).filter((file) => file.endsWith(".json")) : [];
   return new Map(files.map((file) => [file, readResults(file)]));
 }
 
-function readResults(file: string): Results {
+function readResults(file: string): Saved {
   try {
-    return resultsSchema.parse(JSON.parse(readFileSync(join(resultsFolder, file), "utf8")));
+    return resultsSchema.or(backtestsSchema).parse(JSON.parse(readFileSync(join(resultsFolder, file), "utf8")));
   } catch (cause) {
-    throw new Error(`docs/benchmarks/${file} is not a result of \`bench peers --json\`; write it again`, { cause });
+    throw new Error(
+      `docs/benchmarks/${file} is not a result of \`bench peers\` or \`bench backtests\`; write it again`,
+      { cause },
+    );
   }
 }
 
-export function withTables(page: string, saved: ReadonlyMap<string, Results>): string {
+export function withTables(page: string, saved: ReadonlyMap<string, Saved>): string {
   for (const file of saved.keys())
     if (!page.includes(startMarker(file)))
       throw new Error(`the page has no section for ${file}; add the lines ${startMarker(file)} and ${endMarker}`);
@@ -34,7 +40,8 @@ export function withTables(page: string, saved: ReadonlyMap<string, Results>): s
     if (nextMarker !== endMarker) throw new Error(`the section for ${file} must end with ${endMarker}`);
     const results = saved.get(file);
     if (results === undefined)
-      throw new Error(`${file} is missing; run \`npm run bench -- peers --json docs/benchmarks/${file}\``);
-    return [startMarker(file), reportOf(results), endMarker].join("\n\n");
+      throw new Error(`${file} is missing; run its benchmark with \`--json docs/benchmarks/${file}\``);
+    const report = "traces" in results ? backtestReportOf(results) : reportOf(results);
+    return [startMarker(file), report, endMarker].join("\n\n");
   });
 }

@@ -5,9 +5,9 @@ import { availableParallelism, cpus, release, totalmem, type } from "node:os";
 import { join } from "node:path";
 import { findBinary } from "../../../cluster/nats-server/binary.js";
 import { currentBuild, run } from "../upgrade/release.js";
-import type { Results } from "./results.js";
+import type { Origin } from "./markdown.js";
 
-export async function provenance(): Promise<Pick<Results, "version" | "commit" | "date" | "hardware">> {
+export async function provenance(): Promise<Omit<Origin, "command">> {
   const { version }: { version: string } = JSON.parse(await readFile(join(currentBuild, "package.json"), "utf8"));
   const hardware = [
     `${availableParallelism()} cores (${cpus()[0]?.model.trim()})`,

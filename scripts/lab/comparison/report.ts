@@ -1,11 +1,11 @@
 // Formats the results of a comparison as Markdown, for both the terminal and the manual.
 
 import { median } from "../live/figures.js";
+import { count, originText, table } from "./markdown.js";
 import { isCompared } from "./names.js";
 import { failedRequests, type Phase, type Results, type Settings, type SystemResult } from "./results.js";
 
 type Figure = readonly [label: string, phase: string, field: keyof Phase];
-type Row = readonly string[];
 
 export function reportOf(results: Results): string {
   const { systems, settings } = results;
@@ -21,10 +21,10 @@ export function reportOf(results: Results): string {
   ].join("\n\n");
 }
 
-function caption({ command, version, commit, date, hardware, settings }: Results): string {
-  const { rounds, rows, valueBytes, callers, settleSeconds } = settings;
+function caption(results: Results): string {
+  const { rounds, rows, valueBytes, callers, settleSeconds } = results.settings;
   return [
-    `\`${command}\` on Foreshard ${version} (${commit}), ${date}: ${hardware}.`,
+    originText(results),
     `${count(rows)} rows of ${count(valueBytes)} bytes. Fixed rates are 80 % gets and 20 % puts;`,
     `peaks use ${callers} callers in one process. Idle time starts ${settleSeconds} s after the last request.`,
     rounds === 1 ? "One round." : `Medians and ranges of ${rounds} rounds; ratios are computed within each round.`,
@@ -80,14 +80,4 @@ function summary(values: readonly number[]): string {
   const text = (value: number): string => (decimals === 0 ? count(value) : value.toFixed(decimals));
   if (values.length === 1) return text(middle);
   return `${text(middle)} (${text(Math.min(...values))}–${text(Math.max(...values))})`;
-}
-
-function count(value: number): string {
-  return Math.round(value).toLocaleString("en-US");
-}
-
-function table(head: Row, rows: readonly Row[]): string {
-  const widths = head.map((_, at) => Math.max(...[head, ...rows].map((row) => row[at]?.length ?? 0)));
-  const line = (row: Row): string => `| ${row.map((cell, at) => cell.padEnd(widths[at] ?? 0)).join(" | ")} |`;
-  return [line(head), `|${widths.map((width) => "-".repeat(width + 2)).join("|")}|`, ...rows.map(line)].join("\n");
 }

@@ -1,6 +1,7 @@
 // The results of `bench peers`, as saved by `--json`.
 
 import * as z from "zod";
+import { originSchema } from "./markdown.js";
 
 const settings = z.object({
   rounds: z.number(),
@@ -37,15 +38,7 @@ const system = z.object({
   rounds: z.array(round),
 });
 
-export const resultsSchema = z.object({
-  command: z.string(),
-  version: z.string(),
-  commit: z.string(),
-  date: z.string(),
-  hardware: z.string(),
-  settings,
-  systems: z.array(system),
-});
+export const resultsSchema = originSchema.extend({ settings, systems: z.array(system) });
 
 export type Settings = z.infer<typeof settings>;
 export type Phase = z.infer<typeof phase>;

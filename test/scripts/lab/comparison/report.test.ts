@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import { backtestReportOf, isWithinMargin } from "../../../../scripts/lab/comparison/backtests.js";
 import { isCompared, variantOf } from "../../../../scripts/lab/comparison/names.js";
 import { pageFile, savedResults, withTables } from "../../../../scripts/lab/comparison/page.js";
 import { reportOf } from "../../../../scripts/lab/comparison/report.js";
@@ -74,5 +75,34 @@ describe("comparison with other stores", () => {
       const page = readFileSync(pageFile, "utf8");
       assert.equal(page, withTables(page, savedResults()), "run `npm run bench -- tables`");
     });
+  });
+});
+
+describe("report of several backtests", () => {
+  const origin = { command: "c", version: "1", commit: "abc", date: "d", hardware: "h" };
+  const traceWith = (reactive: number, predictive: number) => ({
+    trace: "shop",
+    policies: [
+      { policy: "reactive", violations: reactive, bytes: 2 ** 40 },
+      { policy: "predictive", violations: predictive, bytes: 2 ** 31 },
+    ],
+  });
+  const lastRow = (report: string) => (report.split("\n").at(-1) ?? "").split(/ *\| */).slice(1, -1);
+
+  it("marks a trace on which prediction is worse than the margin allows", () => {
+    assert.deepEqual([traceWith(20, 23), traceWith(20, 24)].map(isWithinMargin), [true, false]);
+    const report = backtestReportOf({ ...origin, traces: [traceWith(20, 24)] });
+    assert.deepEqual(lastRow(report), ["`shop`", "20", "24", "1,024; 2", "**worse than reactive**"]);
+  });
+
+  it("compares predictive scaling with reactive scaling at equal node-hours", () => {
+    const scaling = [
+      { name: "reactive at 70 %", violations: 33, nodeHours: 110 },
+      { name: "reactive at 57 %", violations: 2, nodeHours: 129 },
+      { name: "predictive", violations: 1, nodeHours: 130 },
+      { name: "lower bound", violations: 0, nodeHours: 100 },
+    ];
+    const report = backtestReportOf({ ...origin, traces: [{ ...traceWith(0, 0), scaling }] });
+    assert.deepEqual(lastRow(report), ["`shop`", "-", "2 (1.29)", "1 (1.30)", "-"]);
   });
 });
