@@ -126,6 +126,7 @@ export interface TotalMemory {
         readonly slotMs: number;
         readonly origin: number;
         readonly special: SpecialDays | undefined;
+        readonly peak: number;
       }
     | undefined;
   said: TotalNews | undefined;

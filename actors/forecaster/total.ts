@@ -15,6 +15,7 @@ import { nodesIn, type Past } from "../../src/load/past.js";
 import { subjects } from "../../src/names/subjects.js";
 import type { ForecastNews } from "../../src/protocol/forecast.js";
 import { encodeNews } from "../../src/protocol/forecast-codec.js";
+import { rememberedHorizons } from "../../src/scaling/settings.js";
 import { type RebuildInput, readOutput } from "./fits.js";
 import { specialDaysOf } from "./special-days.js";
 import type { ForecasterState, TotalMemory } from "./state.js";
@@ -88,7 +89,8 @@ export function publishTotal(state: ForecasterState, context: Context): Effects 
   const ticket = tickets.next();
   const special = specialDaysOf(state, slotMs);
   const values = special?.takeAll(peaks.first, peaks.values) ?? peaks.values;
-  total.running = { ticket, slotMs, origin, special };
+  const peak = Math.max(0, ...peaks.values.slice(-rememberedHorizons * horizonSteps).filter(Number.isFinite));
+  total.running = { ticket, slotMs, origin, special, peak };
   const shape = {
     intervalMs: slotMs,
     horizonSteps,
@@ -155,6 +157,7 @@ export function onTotalFitted(
     origin,
     steps: Float32Array.from(steps),
     record: news,
+    peak: running.peak,
     ...(guess && { guess }),
   };
   return publish(state, context, { total: total.said });

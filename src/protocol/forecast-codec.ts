@@ -19,6 +19,7 @@ export function encodeNews({ total, day, curves, ...news }: ForecastNews): unkno
     ...(total === undefined ? {} : { total: totalWire(total) }),
     // Earlier versions reject a longer list for the total.
     ...(total?.guess === undefined ? {} : { totalGuess: total.guess }),
+    ...(total?.peak === undefined ? {} : { totalPeak: total.peak }),
     ...(day === undefined
       ? {}
       : { day: dayNews.cells({ ...day, loads: bytesOf(day.loads), nodes: bytesOf(day.nodes) }) }),
@@ -139,12 +140,14 @@ const newsSchema = z
     series: z.array(seriesNews.schema).max(1024),
     total: totalNews.schema.optional(),
     totalGuess: word.optional(),
+    totalPeak: z.number().min(0).optional(),
     day: dayNews.schema.optional(),
     curves: curvesSchema.optional(),
   })
-  .transform(({ totalGuess: guess, ...news }) =>
-    guess === undefined || news.total === undefined ? news : { ...news, total: { ...news.total, guess } },
-  );
+  .transform(({ totalGuess: guess, totalPeak: peak, ...news }) => {
+    const added = { ...(guess === undefined ? {} : { guess }), ...(peak === undefined ? {} : { peak }) };
+    return news.total === undefined ? news : { ...news, total: { ...news.total, ...added } };
+  });
 const aliveSchema = z.object({ id: name, incarnation: word, leaving: z.boolean() });
 const querySchema = z.object({
   table: name,

@@ -41,6 +41,8 @@ export interface TotalNews {
   readonly record: RecordNews;
   /** Why the forecast justifies no scale-in: `specialDay` or `gap`. Ignored by earlier versions. */
   readonly guess?: string | undefined;
+  /** The highest load of the last `rememberedHorizons`, in queries per second. Ignored by earlier versions. */
+  readonly peak?: number | undefined;
 }
 
 /** Total load and node count over the last day. */

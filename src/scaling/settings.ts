@@ -7,3 +7,5 @@ export const reactiveTarget = 0.7;
 export const evaluationsPerSlot = 6;
 /** Until it is measured, start-up time is a slot divided by this: two minutes by default. */
 export const startsPerSlot = 15;
+/** How long past peaks are remembered, in horizons: a week by default, to outlast quiet weekends. */
+export const rememberedHorizons = 28;

@@ -12,6 +12,7 @@ import { valueAt } from "../forecast/paths.js";
 import { quantileCount } from "../forecast/quantiles.js";
 import { formatDuration } from "../text/duration.js";
 import { cheapestSchedule } from "./schedule.js";
+import { rememberedHorizons } from "./settings.js";
 import { noSurprises, type Reaction, react, type Surprises } from "./surprise.js";
 
 /** Forecast of the cluster's total load. */
@@ -30,6 +31,8 @@ export interface ScalingInput {
   readonly load: number;
   /** Undefined if there is no trusted forecast. */
   readonly outlook: Outlook | undefined;
+  /** The highest recent load according to the forecaster. It stands in for what an earlier leader had seen. */
+  readonly recentPeak?: number;
   /** Load at which one node is full. */
   readonly nodeLoad: number;
   /** `nodeLoad` as a share of the node's capacity. The rest absorbs imbalance and errors. Default: 1. */
@@ -54,6 +57,8 @@ export interface ScalingInput {
 
 /** State that the caller passes back on the next call. */
 export interface ScalingMemory extends Surprises {
+  /** When this memory began. */
+  readonly sinceMs: number;
   /** When each node count was last needed, indexed by count. */
   readonly neededMs: readonly number[];
   /** When the node count last changed. */
@@ -69,11 +74,9 @@ export interface ScalingDecision {
 }
 
 export function noMemory(nowMs: number): ScalingMemory {
-  return { neededMs: [], changedMs: nowMs, ...noSurprises };
+  return { sinceMs: nowMs, neededMs: [], changedMs: nowMs, ...noSurprises };
 }
 
-/** How long past peaks are remembered, in horizons: a week by default, to outlast quiet weekends. */
-const rememberedHorizons = 28;
 /** Multiplier on the accepted risk for adding nodes, because growth detection corrects a shortfall quickly. */
 const riskFactor = 2;
 /** The part of the capacity's uncertainty that a scale-out allows for, matching `riskFactor`. Scale-in allows for all. */
@@ -95,13 +98,15 @@ export function wantedNodes(needs: ScalingInput): ScalingDecision {
   const neededMs = Array.from({ length: Math.max(memory.neededMs.length, now + 1) }, (_, nodes) =>
     nodes <= now ? nowMs : (memory.neededMs[nodes] ?? memory.changedMs),
   );
-  const remembered = neededMs.findLastIndex((atMs) => nowMs - atMs < rememberedHorizons * horizonMs);
+  const isRemembered = (atMs: number): boolean => nowMs - atMs < rememberedHorizons * horizonMs;
+  const inherited = isRemembered(memory.sinceMs) ? nodesFor(needs, needs.recentPeak ?? 0) : 0;
+  const remembered = Math.max(inherited, neededMs.findLastIndex(isRemembered));
   const { coming, required, surprises } = reactTo(needs, outlook, remembered);
   const answer = (wanted: number, why: string, next?: ScalingDecision["next"]): ScalingDecision => ({
     wanted,
     next,
     why,
-    memory: { neededMs, ...surprises, changedMs: wanted === present ? memory.changedMs : nowMs },
+    memory: { ...memory, neededMs, ...surprises, changedMs: wanted === present ? memory.changedMs : nowMs },
   });
   if (present < least) return answer(Math.max(least, now), `${counted(least)} the minimum, and the load needs ${now}`);
   if (present > most) return answer(most, `${counted(most)} the maximum`);

@@ -202,6 +202,7 @@ function byForecast(inputs: Inputs, load: number): ScalingDecision {
     nowMs: wallMs,
     load,
     outlook: doubt === undefined ? outlookOf(memory.total, wallMs, price) : undefined,
+    recentPeak: (memory.total?.peak ?? 0) * price,
     nodeLoad,
     uncertainty: capacityUncertainty(reports),
     risk: policy.risk,

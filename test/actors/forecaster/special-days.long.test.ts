@@ -42,6 +42,11 @@ describe("a forecaster with a calendar", function () {
     }
   });
 
+  it("reports the working week's peak on a Sunday, also after a restart", () => {
+    const office = new Office().runUntil(6, 19.5).restart().runUntil(6, 20);
+    assertNear(office.total?.peak ?? 0, 1000, 0.1);
+  });
+
   it("marks the total as a guess after a long gap, but not after a short one", () => {
     for (const [hours, guess] of [
       [9, "gap"],

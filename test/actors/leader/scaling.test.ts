@@ -37,7 +37,12 @@ function cluster(nodes: number, copies = 2, nameOf = (at: number): string => `n$
     const up = [...sim.nodes.values()].filter(({ alive }) => alive);
     for (const one of up) one.power = { qps: load / up.length, capacityQps, basis: "configured" };
   };
-  const say = (load: number | ((step: number) => number), ageSlots = 0, record: RecordNews = goodRecord): void => {
+  const say = (
+    load: number | ((step: number) => number),
+    ageSlots = 0,
+    record: RecordNews = goodRecord,
+    peak?: number,
+  ): void => {
     const total = {
       slotMs,
       origin: Math.floor((1_700_000_000_000 + sim.nowMs) / slotMs) - 1 - ageSlots,
@@ -45,6 +50,7 @@ function cluster(nodes: number, copies = 2, nameOf = (at: number): string => `n$
         typeof load === "number" ? load : load(Math.floor(at / quantileCount)),
       ),
       record,
+      peak,
     };
     const news = { forecaster, slotMs: [1000, 5000], models: [], series: [], total };
     sim.request(subjects.forecasts, encodeNews(news), () => undefined);
@@ -148,6 +154,18 @@ describe("the leader's autoscaling", () => {
     ask(430);
     sim.pass(5 * slotMs);
     assert.ok(told().nodes > 4, told().text);
+  });
+
+  it("answers an unforeseen load with last week's peak, which only the forecaster has seen", () => {
+    const { sim, ask, say, told, live, follow } = cluster(2);
+    assert.ok("done" in follow(2, 8));
+    live(2, 100);
+    say(100, 0, goodRecord, 500);
+    sim.pass(slotMs / 2);
+    assert.equal(told().nodes, 2);
+    ask(180);
+    sim.pass(slotMs);
+    assert.equal(told().nodes, 6);
   });
 
   it("keeps the previous leader's target", () => {
