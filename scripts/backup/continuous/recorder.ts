@@ -121,7 +121,7 @@ export class Recorder {
 }
 
 /** The catalog's checksum and format vouch for the shape. */
-function pendingIn({ pending }: Catalog): PendingWrites | undefined {
+export function pendingIn({ pending }: Catalog): PendingWrites | undefined {
   if (pending === null) return undefined;
   const content = unpack(Buffer.from(pending, "base64"));
   if (!content.ok) throw damaged(catalogName, "its pending writes cannot be read");

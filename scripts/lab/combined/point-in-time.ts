@@ -4,7 +4,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Row } from "../../../cluster/client/index.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
 import { type Catalog, readCatalog } from "../../backup/continuous/catalog.js";
-import { coverageOf } from "../../backup/continuous/coverage.js";
+import { coverageOf, spansWithoutCopy } from "../../backup/continuous/coverage.js";
+import { pendingIn } from "../../backup/continuous/recorder.js";
 import { readRecords } from "../../backup/record-file.js";
 import { openSnapshot } from "../../backup/snapshot.js";
 import { checkAtomicity } from "./backups.js";
@@ -95,10 +96,25 @@ export class PointInTime {
         const catalog = await readCatalog(run.env.backupFolder(name));
         if (catalog !== undefined && coverageOf(catalog).coveredUntilMs >= goalMs) return catalog;
       }
-      throw new Error("the continuous backup did not catch up");
+      throw new Error(`the continuous backup did not catch up: ${await this.describeLag(goalMs)}`);
     } finally {
       await backup.stop(false);
     }
+  }
+
+  private async describeLag(goalMs: number): Promise<string> {
+    const { run } = this;
+    const catalog = await readCatalog(run.env.backupFolder(name));
+    if (catalog === undefined) return "it has no catalog";
+    const pending = pendingIn(catalog);
+    return JSON.stringify({
+      behindMs: goalMs - catalog.coveredMs,
+      lastPassBehindMs: goalMs - (pending?.passMs ?? 0),
+      withoutCopy: spansWithoutCopy(catalog).map(({ table }) => table),
+      lockedSources: pending?.locks.map(([, { source }]) => source),
+      sources: catalog.positions.map(({ source, name }) => `${source} ${name}`),
+      reports: await run.db.cluster.backups().catch(String),
+    });
   }
 
   /** The times directly after recorded changes, at which a transaction is most likely to be cut. */

@@ -1,7 +1,7 @@
 // Checks strict serializability: searches for an order of all operations that respects real time and that the reference
 // model accepts. This is the search of Wing and Gong, with Lowe's cache of visited configurations.
 
-import { type Operation, type Row, type Rules, rowId, type State, stampOf, successors } from "./model.js";
+import { type Operation, type Read, type Row, type Rules, rowId, type State, stampOf, successors } from "./model.js";
 
 /** The furthest point that any order reached. */
 export interface DeadEnd {
@@ -25,15 +25,36 @@ export function findDeadEnd(
   rules: Rules,
   maxConfigurations = 300_000,
 ): DeadEnd | undefined {
-  const deadEnd = search(history, rules, maxConfigurations);
-  if (deadEnd === undefined || deadEnd.isProven) return deadEnd;
-  // Rows written while a default TTL changed were first assumed to expire. Reads may suggest otherwise.
+  // Rows written while a default TTL changed are first assumed to expire. Reads may suggest otherwise.
   const reads = history.flatMap((operation) => operation.reads);
   const lasting = reads.filter(({ row }) => row !== null && row.expiresAtMs === undefined);
-  return search(history, { ...rules, likelyLasting: new Set(lasting.map(rowId)) }, maxConfigurations);
+  const informed = { ...rules, likelyLasting: new Set(lasting.map(rowId)) };
+  const guesses = [
+    [rules, isGone],
+    [informed, isGone],
+    [informed, isGoneOrNew],
+  ] as const;
+  let deadEnd: DeadEnd | undefined;
+  for (const [guessedRules, showsDelete] of guesses) {
+    deadEnd = search(history, guessedRules, showsDelete, maxConfigurations);
+    if (deadEnd === undefined || deadEnd.isProven) break;
+  }
+  return deadEnd;
 }
 
-function search(history: readonly Operation[], rules: Rules, maxConfigurations: number): DeadEnd | undefined {
+/** Judges from a row's last earlier sighting, and the first later read of it, whether it was deleted in between. */
+type ShowsDelete = (before: Read | undefined, after: Read) => boolean;
+
+const isGone: ShowsDelete = (_, after) => after.row === null;
+/** An upsert hides a delete, except that it keeps the expiry time only of a row that exists. */
+const isGoneOrNew: ShowsDelete = (before, { row }) => row === null || row.expiresAtMs !== before?.row?.expiresAtMs;
+
+function search(
+  history: readonly Operation[],
+  rules: Rules,
+  showsDelete: ShowsDelete,
+  maxConfigurations: number,
+): DeadEnd | undefined {
   const operations = history.toSorted((a, b) => a.startMs - b.startMs);
   const keyOf = configurationKeys(operations);
   // A write with an unknown outcome was applied if another operation saw it.
@@ -42,7 +63,7 @@ function search(history: readonly Operation[], rules: Rules, maxConfigurations: 
       .flatMap(({ reads }) => reads)
       .flatMap((read) => (read.row === null || read.afterSteps ? [] : `${rowId(read)} ${read.row.doc.stamp}`)),
   );
-  const likelyApplied = new Set(operations.filter((operation) => isLikelyDelete(operation, operations)));
+  const likelyApplied = new Set(operations.filter((operation) => isLikelyDelete(operation, operations, showsDelete)));
   const visited = new Set<string>();
   const stack: Configuration[] = [{ state: new Map(), started: 0, pending: [] }];
   let tried = 0;
@@ -70,13 +91,20 @@ function search(history: readonly Operation[], rules: Rules, maxConfigurations: 
 }
 
 /**
- * Whether a delete with an unknown outcome is followed by a read that finds nothing. That only decides which outcome is
+ * Whether a delete with an unknown outcome seems to have been applied. That only decides which outcome is
  * tried first; with the wrong one, the search takes time exponential in the rows of a range delete.
  */
-function isLikelyDelete({ outcome, steps: [step], endMs }: Operation, operations: readonly Operation[]): boolean {
+function isLikelyDelete(
+  { outcome, steps: [step], startMs, endMs }: Operation,
+  operations: readonly Operation[],
+  showsDelete: ShowsDelete,
+): boolean {
   if (outcome !== "unknown" || step?.op !== "delete") return false;
-  const later = operations.filter(({ startMs }) => startMs > endMs).flatMap(({ reads }) => reads);
-  return later.find(({ table, key }) => table === step.table && key === step.key)?.row === null;
+  const readsOf = (some: readonly Operation[]): Read[] =>
+    some.flatMap(({ reads }) => reads).filter(({ table, key }) => table === step.table && key === step.key);
+  const before = readsOf(operations.filter((other) => other.endMs < startMs)).findLast(({ row }) => row !== null);
+  const [after] = readsOf(operations.filter((other) => other.startMs > endMs));
+  return after !== undefined && showsDelete(before, after);
 }
 
 function writes({ steps, outcome }: Operation): boolean {

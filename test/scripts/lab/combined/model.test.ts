@@ -59,6 +59,26 @@ describe("reference model", () => {
     assert.ok(isLegal([...writes, ...deletes, ...reads]));
   });
 
+  it("finds a range delete with an unknown outcome that only the expiry of later upserts reveals", () => {
+    const keys = [..."abcdefghijklmnop"];
+    const upserts = keys.map((key): Step => ({ table, key, op: "update", upsert: true, doc: { stamp: 2 } }));
+    const sawAll = (stamp: number, expiresAtMs?: number): Read[] => keys.map((key) => saw(key, { stamp }, expiresAtMs));
+    const history = [
+      during(
+        0,
+        1,
+        keys.map((key) => put(key, { stamp: 1 }, { expiresAtMs: null })),
+      ),
+      during(2, 3, sawAll(1)),
+      ...keys.map((key) => during(4, 5, [{ table, key, op: "delete" }], "unknown")),
+      during(6, 7, upserts),
+      during(8, 9, sawAll(2, 106)),
+    ];
+    const rules = { skewMs: 0, defaultTtlMs: new Map([[table, 100]]), unique: [], quotas: [] };
+    assert.equal(findDeadEnd(history, rules, 200), undefined);
+    assert.ok(findDeadEnd([...history, during(10, 11, sawAll(2))], rules, 200));
+  });
+
   it("accepts an error only if the data explains it", () => {
     const insert = during(2, 3, [put("a", one, { op: "insert" })], "EXISTS");
     assert.ok(isLegal([during(0, 1, [put("a", one)]), insert]));
