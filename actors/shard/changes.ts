@@ -70,7 +70,7 @@ export function takeWatcher(
     ended: op.ended ?? [],
     // The journal includes splits, which may follow the last change.
     merged: isJournal && merged !== undefined ? { ...merged, changedLsn: merged.rightLsn } : merged,
-    journal: op.journal && new JournalBuffer(state.config.table, op.journal),
+    journal: op.journal && new JournalBuffer(state.config.table, op.journal, op.pageBytes),
     untilMs: context.nowMs + Math.min(op.waitMs, limits.watchWaitMs),
     sinceMs: context.nowMs,
     afterLsn: fromNow ? replica.lsn : op.afterLsn,
@@ -211,8 +211,8 @@ export function onWatcherRead(state: ShardState, ticket: Ticket, outcome: ReadOu
     return stopBefore(state, watcher, record.value);
   // A long run of records without a match must be answered before the router times out, or its progress is lost.
   const budgetMs = hasFound(watcher) ? readingMs : state.config.timing.askTimeoutMs / 2;
-  if (state.stepAtMs - watcher.sinceMs > budgetMs || watcher.found.length >= watcher.limit)
-    return finish(state, watcher);
+  const isFull = watcher.journal?.isFull ?? watcher.found.length >= watcher.limit;
+  if (isFull || state.stepAtMs - watcher.sinceMs > budgetMs) return finish(state, watcher);
   return serveOne(state, watcher, new Map());
 }
 

@@ -48,7 +48,7 @@ const page = z.object({
 export type JournalEntry = z.output<typeof entry>;
 export type JournalPage = z.output<typeof page>;
 
-const pageBytes = 64 * 1024;
+const maxPageBytes = 64 * 1024;
 const eventBytes = 24;
 
 /** Collects one page. */
@@ -61,7 +61,12 @@ export class JournalBuffer {
   constructor(
     private readonly table: KeyedTable,
     private readonly detail: JournalDetail,
+    private readonly wantedBytes = maxPageBytes,
   ) {}
+
+  get isFull(): boolean {
+    return !this.isEmpty && this.bytes >= this.wantedBytes;
+  }
 
   get isEmpty(): boolean {
     return this.entries.length === 0;
@@ -71,7 +76,7 @@ export class JournalBuffer {
   add(record: FragmentRecord): boolean {
     const next = entryOf(record, this.table, this.detail);
     const size = next?.events.reduce((sum, event) => sum + sizeOf(event), eventBytes) ?? 0;
-    if (!this.isEmpty && this.bytes + size > pageBytes) return false;
+    if (this.isFull || (!this.isEmpty && this.bytes + size > maxPageBytes)) return false;
     if (lsnBefore(record) === 0) this.createdMs = record.timeMs ?? null;
     if (next !== undefined) this.entries.push(next);
     this.bytes += size;

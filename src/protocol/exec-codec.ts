@@ -139,7 +139,7 @@ const opEncoders: Encoders<Op> = {
     filterOut(op.filter),
     ...((op.ended ?? op.merged ?? op.journal) === undefined ? [] : [op.ended ?? []]),
     ...((op.merged ?? op.journal) === undefined ? [] : [op.merged ?? null]),
-    ...(op.journal === undefined ? [] : [op.journal]),
+    ...(op.journal === undefined ? [] : [op.journal, op.pageBytes ?? null]),
   ],
 };
 
@@ -231,7 +231,7 @@ function readGroupNames(given: unknown): readonly string[] | undefined {
 }
 
 /** Maximum number of elements of an operation, by operation code. */
-const longestOps: readonly number[] = [3, 6, 10, 7, 9];
+const longestOps: readonly number[] = [3, 6, 10, 7, 10];
 const longestStep = 5;
 
 function readOp(given: unknown): Op | undefined {
@@ -311,7 +311,8 @@ function readAggregate([, from, to, filter, groupBy, aggregates, level]: Wire): 
   return read.ok ? { op: "aggregate", ...range, groupBy: groups, aggregates: read.value, ...rest } : undefined;
 }
 
-function readChanges([, afterLsn, afterSeq, waitMs, limit, given, ended, merged, journal]: Wire): Op | undefined {
+function readChanges(wire: Wire): Op | undefined {
+  const [, afterLsn, afterSeq, waitMs, limit, given, ended, merged, journal, pageBytes] = wire;
   const filter = readFilter(given);
   if (filter === undefined || !isWithin(afterLsn, -1, Number.MAX_SAFE_INTEGER) || !isCount(afterSeq)) return undefined;
   if (!isAmount(waitMs) || waitMs > limits.watchWaitMs || !isWithin(limit, 1, limits.watchChanges)) return undefined;
@@ -321,7 +322,8 @@ function readChanges([, afterLsn, afterSeq, waitMs, limit, given, ended, merged,
   if (merged === undefined) return { ...op, ended };
   if (journal !== undefined) {
     if ((journal !== "rows" && journal !== "locks") || (merged !== null && !isCount(merged))) return undefined;
-    return { ...op, ended, journal, ...(merged !== null && { merged }) };
+    if (pageBytes != null && !isCount(pageBytes)) return undefined;
+    return { ...op, ended, journal, ...(merged !== null && { merged }), ...(pageBytes != null && { pageBytes }) };
   }
   return isCount(merged) ? { ...op, ended, merged } : undefined;
 }

@@ -63,6 +63,8 @@ export type Op =
       readonly merged?: FragmentId;
       /** Return a page of the journal (`src/fragment/journal.ts`) instead of changes. */
       readonly journal?: "rows" | "locks";
+      /** Ends the page of the journal once it has this size. */
+      readonly pageBytes?: number;
     };
 
 export type ScanOp = Extract<Op, { op: "scan" }>;

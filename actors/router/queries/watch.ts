@@ -4,6 +4,7 @@
 // - A cursor is interpreted only with a cluster view at least as new as the one that produced it.
 // - Each log is first read without waiting. If none has changes, a blocking read is sent to each fragment. The first
 //   change answers the poll and abandons the other reads, so their timeouts start short and grow.
+// - Logs that are read together share the room in the answer, because what does not fit must be read again.
 // - An answer without `more` has read every log to its end.
 
 import { limits } from "../../../src/config/limits.js";
@@ -30,6 +31,11 @@ import { type QueryHandler, type QueryOf, rejectForFragment, type Services, send
 const minWaitMs = 5;
 const firstWaitMs = 100;
 const maxWaitMs = 1000;
+const maxAnswerBytes = limits.replyBytes / 2;
+/** The part of the free bytes that is shared out. A page may exceed its share by one record. */
+const sharedPart = 0.75;
+/** How often a poll that has changes reads on, to give the unused shares to busy logs. */
+const maxRefills = 3;
 
 /** With `journal`, the poll returns pages of the journal instead of changes. */
 type Poll = Pick<QueryOf<"watch">, "after" | "fingerprint" | "waitMs" | "limit" | "filter" | "unmatched"> & {
@@ -45,7 +51,9 @@ interface Watch {
   readonly changes: Change[];
   readonly pages: Bytes[];
   bytes: number;
-  /** A page was left for the next poll. */
+  /** `bytes` without the pages of logs that had nothing new. */
+  newBytes: number;
+  /** A page or some changes were left for the next poll. */
   isFull: boolean;
   /** Logs with a read in flight, and those among them whose read does not wait. */
   readonly reading: Set<FragmentId>;
@@ -54,9 +62,19 @@ interface Watch {
   readonly caughtUp: Set<FragmentId>;
   /** Logs whose last read made no progress, with the number of merges that it was allowed to pass. */
   readonly stalled: Map<FragmentId, number>;
+  /** Logs whose last read had only a share of the room, and found changes but not the end. */
+  readonly cutShort: Set<FragmentId>;
+  refills: number;
   readonly waitUntilMs: number;
   /** Until then, a poll that has found nothing keeps reading logs that are not at their ends. */
   readonly readUntilMs: number;
+}
+
+/** What one read may return. */
+interface Share {
+  readonly limit: number;
+  readonly pageBytes: number;
+  readonly isWhole: boolean;
 }
 
 export const startWatch: QueryHandler<"watch"> = startPoll;
@@ -83,11 +101,14 @@ export function startPoll(
     changes: [],
     pages: [],
     bytes: 0,
+    newBytes: 0,
     isFull: false,
     reading: new Set(),
     immediate: new Set(),
     caughtUp: new Set(),
     stalled: new Map(),
+    cutShort: new Set(),
+    refills: 0,
     waitUntilMs: context.nowMs + query.waitMs,
     readUntilMs: context.nowMs + Math.max(query.waitMs, askTimeoutMs),
   };
@@ -106,9 +127,13 @@ function advance(watch: Watch, lastWaitMs: number, context: Context): Effects {
   watch.marks = marks;
   const more = logs.some((log) => hasMore(watch, log));
   const isOver = context.nowMs >= (more ? watch.readUntilMs : watch.waitUntilMs);
-  if (watch.changes.length > 0 || watch.isFull || isOver) return answer(watch, more);
+  if (watch.isFull || isOver || lacksRoom(watch)) return answer(watch, more);
 
   const idle = logs.filter(({ mark, isBlocked }) => !isBlocked && !watch.reading.has(mark.fragment));
+  if (watch.changes.length > 0) {
+    const busy = idle.filter(({ mark }) => watch.cutShort.has(mark.fragment));
+    return busy.length > 0 && watch.refills++ < maxRefills ? readAll(watch, busy, 0, context) : answer(watch, more);
+  }
   const unread = idle.filter((log) => hasMore(watch, log));
   const ready = unread.filter(({ mark, ended }) => watch.stalled.get(mark.fragment) !== ended.length);
   if (ready.length > 0) return readAll(watch, ready, 0, context);
@@ -117,6 +142,11 @@ function advance(watch: Watch, lastWaitMs: number, context: Context): Effects {
   if (waitMs > minWaitMs) return readAll(watch, idle, waitMs, context);
   if (unread.length > 0) return readAll(watch, unread, firstWaitMs, context);
   return watch.reading.size === 0 ? answer(watch, more) : none;
+}
+
+/** Further reads would mostly be discarded. */
+function lacksRoom({ newBytes, changes, query }: Watch): boolean {
+  return newBytes >= maxAnswerBytes / 2 || changes.length >= query.limit;
 }
 
 /** The journal includes splits, which may follow the last change of a merged fragment. */
@@ -134,10 +164,17 @@ function readAll(watch: Watch, logs: readonly WatchedLog[], waitMs: number, cont
     watch.reading.add(mark.fragment);
     if (waitMs === 0) watch.immediate.add(mark.fragment);
   }
-  return logs.flatMap((log) => read(watch, log, waitMs, context));
+  // Of the reads that wait, the first to find anything answers the poll.
+  const readers = waitMs === 0 ? logs.length : 1;
+  const share = {
+    limit: Math.max(1, Math.floor((watch.query.limit - watch.changes.length) / readers)),
+    pageBytes: Math.ceil((sharedPart * (maxAnswerBytes - watch.newBytes)) / readers),
+    isWhole: readers === 1,
+  };
+  return logs.flatMap((log) => read(watch, log, waitMs, share, context));
 }
 
-function read(watch: Watch, log: WatchedLog, waitMs: number, context: Context): Effects {
+function read(watch: Watch, log: WatchedLog, waitMs: number, share: Share, context: Context): Effects {
   const { services, pending, table, query } = watch;
   const { mark, successor, ended } = log;
   const find = () => services.locations.fragment(table, successor);
@@ -159,22 +196,30 @@ function read(watch: Watch, log: WatchedLog, waitMs: number, context: Context): 
         afterLsn: mark.lsn,
         afterSeq: mark.seq,
         waitMs,
-        limit: query.limit,
+        limit: share.limit,
         filter: query.unmatched === true ? tenantPart(query.filter) : query.filter,
         ...(ended.length === 0 ? {} : { ended }),
         ...(successor === mark.fragment ? {} : { merged: mark.fragment }),
-        ...(query.journal === undefined ? {} : { journal: query.journal }),
+        ...(query.journal === undefined ? {} : { journal: query.journal, pageBytes: share.pageBytes }),
       }),
-      done: (outcome, at) => onRead(watch, log, waitMs, outcome, at),
+      done: (outcome, at) => onRead(watch, log, waitMs, share, outcome, at),
     },
     context,
   );
 }
 
-function onRead(watch: Watch, log: WatchedLog, waitMs: number, outcome: Outcome, context: Context): Effects {
+function onRead(
+  watch: Watch,
+  log: WatchedLog,
+  waitMs: number,
+  share: Share,
+  outcome: Outcome,
+  context: Context,
+): Effects {
   const { services, pending, table } = watch;
   watch.reading.delete(log.mark.fragment);
   watch.immediate.delete(log.mark.fragment);
+  watch.cutShort.delete(log.mark.fragment);
   if ("fault" in outcome) {
     if (outcome.fault.code === "UNDECODABLE" && log.successor !== log.mark.fragment)
       return services.tracker.reject(pending, nodeTooOld);
@@ -183,6 +228,8 @@ function onRead(watch: Watch, log: WatchedLog, waitMs: number, outcome: Outcome,
   } else if (outcome.result.op === "changes") {
     const refusal = collect(watch, log, outcome.result);
     if (refusal !== undefined) return services.tracker.reject(pending, refusal);
+    const { more, changes } = outcome.result;
+    if (more === true && changes.length > 0 && !share.isWhole) watch.cutShort.add(log.mark.fragment);
   }
   return advance(watch, waitMs, context);
 }
@@ -199,8 +246,7 @@ function collect(
   watch.caughtUp.delete(fragment);
   const bytes =
     page?.length ?? changes.reduce((sum, { position, document }) => sum + position.length + (document?.length ?? 0), 0);
-  const isOver =
-    watch.bytes + bytes > limits.replyBytes / 2 || watch.changes.length + changes.length > watch.query.limit;
+  const isOver = watch.bytes + bytes > maxAnswerBytes || watch.changes.length + changes.length > watch.query.limit;
   if (page !== undefined && watch.pages.length > 0 && isOver && mark.lsn !== fromNow && lastLsn !== mark.lsn) {
     watch.isFull = true;
     return undefined;
@@ -209,10 +255,12 @@ function collect(
   if (first !== undefined && watch.changes.length > 0 && isOver) {
     // These changes are left for the next poll, which must not start after them.
     if (mark.lsn === fromNow) watch.marks.set(fragment, markAt(fragment, first.lsn - 1));
+    watch.isFull = true;
     return undefined;
   }
   if (!watch.services.tracker.reserveBytes(watch.pending, bytes)) return noRoom;
   watch.bytes += bytes;
+  if (lastLsn !== mark.lsn) watch.newBytes += bytes;
   watch.changes.push(...changes);
   if (page !== undefined) watch.pages.push(page);
   watch.marks.set(fragment, { fragment, lsn: lastLsn, seq: lastSeq });

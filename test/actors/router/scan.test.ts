@@ -212,6 +212,36 @@ describe("router: watches", () => {
     assert.deepEqual(marks.sort(), [7, 8]);
   });
 
+  /** Polls 20 fragments, whose logs hold `backlogs` changes. Returns how many were read and how many were returned. */
+  function pollBacklogs(backlogs: readonly number[], limit: number): { read: number; returned: number } {
+    const world = new ScriptedWorld().begin();
+    world.table({ name: "line", partitioning: "range", key, splitAt: Array.from({ length: 19 }, (_, at) => at) });
+    const start = world.ask("foreshard.query.line.watch", { waitMs: 0 });
+    let logs = 0;
+    world.serveAll(() => ({ op: "changes", changes: [], lastLsn: 10_000 * logs++, lastSeq: 1 }));
+    const id = world.ask("foreshard.query.line.watch", { cursor: world.body(start).cursor, waitMs: 0, limit });
+    let read = 0;
+    const serve: Parameters<typeof world.serveAll>[0] = (op) => {
+      assert.ok(op.op === "changes");
+      const left = (backlogs[Math.floor(op.afterLsn / 10_000)] ?? 0) - (op.afterLsn % 10_000);
+      const changes = Array.from({ length: Math.min(left, op.limit) }, (_, at) => change(op.afterLsn + at + 1));
+      read += changes.length;
+      const more = changes.length < left ? { more: true as const } : {};
+      return { op: "changes", changes, lastLsn: op.afterLsn + changes.length, lastSeq: 1, ...more };
+    };
+    for (let round = 0; round < 4; round++) world.serveAll(serve);
+    return { read, returned: (world.body(id).changes as unknown[]).length };
+  }
+
+  it("reads no more from a backlog in all fragments than fits into the reply", () => {
+    assert.deepEqual(pollBacklogs(new Array<number>(20).fill(5000), 200), { read: 200, returned: 200 });
+  });
+
+  it("gives the room of idle fragments to busy ones", () => {
+    assert.deepEqual(pollBacklogs([5000], 200), { read: 200, returned: 200 });
+    assert.deepEqual(pollBacklogs([100, 60, 15, 15], 200), { read: 190, returned: 190 });
+  });
+
   it("rejects a cursor from a newer view, which could repeat the changes of merged fragments", () => {
     const newer = watching();
     newer.table({ name: "more" });

@@ -81,6 +81,20 @@ const op = fc.oneof(
     },
     plain,
   ),
+  fc.record(
+    {
+      op: fc.constant("changes" as const),
+      afterLsn: count,
+      afterSeq: count,
+      waitMs: fc.constant(0),
+      limit,
+      filter,
+      ended: fc.array(count, { maxLength: 2 }),
+      journal: fc.constantFrom("rows" as const, "locks" as const),
+      pageBytes: count,
+    },
+    plain,
+  ),
 );
 const timeLeftMs = fc.double({ min: 0, max: limits.deadlineMs, noNaN: true }).map((time) => time + 0);
 const part = { fragment: count, epoch: count, ops: fc.array(op, { maxLength: 4 }) };

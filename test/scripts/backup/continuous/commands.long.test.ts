@@ -8,8 +8,10 @@ import { until } from "../../../../cluster/nats-server/until.js";
 import { loadHash } from "../../../../cluster/platform/hash.js";
 import { readCatalog, writeCatalog } from "../../../../scripts/backup/continuous/catalog.js";
 import { contentsAt } from "../../../../scripts/backup/continuous/point.js";
+import { decodeJournalPage } from "../../../../src/fragment/journal.js";
 import { encodeWatchCursor, fingerprintOf, watchPlaceOf } from "../../../../src/query/cursor.js";
 import { GuardedCluster } from "../../../e2e/guarded-cluster.js";
+import { must } from "../../../results.js";
 import { backUp, restore, rowsOf } from "../support.js";
 import { Commands, moment } from "./support.js";
 
@@ -44,6 +46,26 @@ describe("continuous backup and tenants", function () {
     assert.notEqual(code, 0);
     assert.match(errors, why);
   }
+
+  it("reads a backlog from all fragments in each poll of the journal", async () => {
+    await create("wide", { fragments: 32 });
+    const { id = 0 } = (await db.admin.journalTables()).tables.find(({ name }) => name === "wide") ?? {};
+    const poll = (from: string) => db.admin.journal({ table: "wide", id, detail: "rows", from });
+    const { cursor } = await poll("now");
+    const text = "x".repeat(2000);
+    for (let row = 0; row < 1000; row++) await db.table("wide").put(`k${row}`, { text });
+    const pagesOf = ({ pages }: { readonly pages: readonly Uint8Array[] }) =>
+      pages.map((page) => must(decodeJournalPage(page))).filter(({ entries }) => entries.length > 0);
+    let reply = await poll(cursor);
+    const pages = pagesOf(reply);
+    assert.equal(new Set(pages.map(({ fragment }) => fragment)).size, 32);
+    while (reply.more) {
+      reply = await poll(reply.cursor);
+      pages.push(...pagesOf(reply));
+    }
+    assert.equal(pages.flatMap(({ entries }) => entries.flatMap(({ events }) => events)).length, 1000);
+    await db.admin.dropTable("wide");
+  });
 
   it("follows tables that are created, altered, dropped and recreated, also while it is stopped", async () => {
     const folder = join(root, "tables");
