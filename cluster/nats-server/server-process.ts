@@ -23,8 +23,8 @@ import { until } from "./until.js";
 const stopMs = 8_000;
 const reloadMs = 5_000;
 /**
- * Go's monitor thread wakes every 20 µs whenever the server has work, which causes most of its context switches. The
- * slack spaces these out. The thread also reassigns work during a slow fsync, which may now wait for twice this long.
+ * Go's monitor thread polls whenever the server has work, and the slack spaces out its wake-ups. That thread also
+ * reassigns work during a slow fsync, so a larger slack would delay other messages for longer.
  */
 const timerSlackMs = 2;
 
