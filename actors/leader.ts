@@ -293,7 +293,7 @@ function onTick(state: LeaderState, context: Context): Effects {
   state.dirty = true;
   return [
     nextTick(state, context.nowMs),
-    ...state.trimmer.poll(context),
+    ...state.trimmer.poll(state.tail.view, context),
     ...(snapshotDue(state, context) ? writeSnapshot(state, context) : none),
   ];
 }

@@ -1,6 +1,7 @@
 // The leader's configuration and its validation.
 
 import { limits, type Timing, timingError } from "../../src/config/limits.js";
+import type { ClusterView } from "../../src/ledger/view.js";
 import type { MemberId } from "../../src/names/subjects.js";
 
 export interface LogMovePace {
@@ -17,6 +18,8 @@ export interface LeaderConfig {
   readonly partition: number;
   readonly partitions: number;
   readonly logGroups: number;
+  /** How many log streams exist from the start; absent: all. The leader creates the others as nodes are added. */
+  readonly initialLogGroups?: number | undefined;
   readonly timing: Timing;
   /** Ledger records between two snapshots. */
   readonly snapshotEvery: number;
@@ -44,7 +47,13 @@ export function leaderConfigError(config: LeaderConfig): string | undefined {
   return timingError(config.timing);
 }
 
-/** The log streams that this control partition assigns fragments to and trims. */
+/** The log streams that belong to this control partition. */
 export function ownGroups({ partition, partitions, logGroups }: LeaderConfig): number[] {
   return Array.from({ length: logGroups }, (_, group) => group).filter((group) => group % partitions === partition);
+}
+
+/** The partition's log streams that have been created. Fragments are assigned only to these. */
+export function createdGroups(config: LeaderConfig, { logStreams }: ClusterView): number[] {
+  const { initialLogGroups = config.logGroups } = config;
+  return ownGroups(config).filter((group) => group < initialLogGroups || logStreams.has(group));
 }

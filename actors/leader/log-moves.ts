@@ -9,7 +9,7 @@ import type { ClusterView } from "../../src/ledger/view.js";
 import { maxSegment, segmentOf } from "../../src/names/log-segments.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import { homeStreams } from "../../src/placement/log-streams.js";
-import { type LeaderConfig, type LogMovePace, ownGroups } from "./config.js";
+import { createdGroups, type LeaderConfig, type LogMovePace } from "./config.js";
 import type { Draft } from "./draft.js";
 import { primaryStatus } from "./primary-status.js";
 import type { Sessions } from "./sessions.js";
@@ -50,7 +50,7 @@ export class LogMover {
   }
 
   private observe(view: ClusterView, sessions: Sessions, nowMs: number): void {
-    const homes = homeStreams(ownGroups(this.config), view.fragments.values());
+    const homes = homeStreams(createdGroups(this.config, view), view.fragments.values());
     const misplaced = new Map<FragmentId, Misplaced>();
     for (const { id, primary, group } of view.fragments.values()) {
       const home = homes.get(primary) ?? group;

@@ -14,7 +14,7 @@ import { placedIn, placeFragments } from "../../src/placement/place.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import { hashRange, splitRange } from "../../src/table/key.js";
 import type { PositionRange, TableDef } from "../../src/table/table.js";
-import { ownGroups } from "./config.js";
+import { createdGroups } from "./config.js";
 import type { Draft } from "./draft.js";
 import { ringOf } from "./replicas.js";
 import type { LeaderState } from "./state.js";
@@ -50,7 +50,7 @@ export function makeTable(
   };
   const ranges = rangesOf(state, table, request);
   if (!ranges.ok) return ranges;
-  const groups = ownGroups(state.config);
+  const groups = createdGroups(state.config, draft.view);
   const { partition } = state.config;
   const first = draft.view.nextFragment;
   const ids = ranges.value.map((_, at) => (first + at) * limits.controlPartitions + partition);

@@ -17,23 +17,20 @@ import type { ClusterView, FragmentView, ReplicaView } from "../../src/ledger/vi
 import { groupOfSegment, segmentOf, segmentStart } from "../../src/names/log-segments.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import { streams } from "../../src/names/subjects.js";
-import { type LeaderConfig, ownGroups } from "./config.js";
+import type { LeaderConfig } from "./config.js";
 import { LogRetention } from "./log-retention.js";
 import type { Sessions } from "./sessions.js";
+import { StreamPolls } from "./stream-polls.js";
 import { createUnusedStreams } from "./unused-streams.js";
 
 export interface Trimmer {
   /** The last observed creation time of each log stream. */
   readonly sightings: ReadonlyMap<number, string>;
   /** Polls the next log stream if it is due. */
-  poll(context: Context): Effects;
+  poll(view: ClusterView, context: Context): Effects;
   on(message: WorldMessage, view: ClusterView, sessions: Sessions, context: Context): Effects | undefined;
 }
 
-const pollIntervalMs = 250;
-/** Polling interval of a stream, multiplied by the number of streams. Most are unused and are polled less often. */
-const usedPauseMs = 300;
-const unusedPauseMs = 900;
 const defaultTailKept = 1000;
 /** A stream is trimmed to this share of its limit, so that it is not trimmed at every poll. */
 const keptShare = 0.75;
@@ -44,33 +41,28 @@ const lastReplicaLagFactor = 16;
 const checkpointsAtOnce = 64;
 
 export function createTrimmer(config: LeaderConfig, tickets: Tickets): Trimmer {
-  const groups = ownGroups(config);
   const sightings = new Map<number, string>();
+  const polls = new StreamPolls(config);
   let asked: { readonly ticket: Ticket; readonly group: number } | undefined;
-  const due = new Map<number, number>();
-  const dueAtMs = (group: number): number => due.get(group) ?? Number.NEGATIVE_INFINITY;
-  let nextAtMs = 0;
-  const retention = new LogRetention(groups.length);
+  const retention = new LogRetention(polls.groups.length);
   const unused = createUnusedStreams(tickets);
   return {
     sightings,
-    poll({ nowMs }) {
-      if (nowMs < nextAtMs) return none;
-      const group = groups.reduce((first, other) => (dueAtMs(other) < dueAtMs(first) ? other : first));
-      if (nowMs < dueAtMs(group)) return none;
-      nextAtMs = nowMs + pollIntervalMs;
-      due.set(group, nowMs);
+    poll(view, { nowMs }) {
+      const next = polls.next(view, nowMs);
+      if (next === undefined) return none;
+      const { group, create } = next;
       asked = { ticket: tickets.next(), group };
-      return [{ kind: "readStream", stream: streams.log(group), ticket: asked.ticket }];
+      return [{ kind: "readStream", stream: streams.log(group), create, ticket: asked.ticket }];
     },
     on(message, view, sessions, context) {
       if (message.kind !== "streamRead" || message.ticket !== asked?.ticket) return unused.on(message, view);
       const { group } = asked;
       asked = undefined;
+      polls.answered(group, message.outcome, view, context.nowMs);
       if (message.outcome.kind !== "state") return none;
       const stream = message.outcome.state;
       sightings.set(group, stream.created);
-      due.set(group, context.nowMs + groups.length * (stream.lastSeq === 0 ? unusedPauseMs : usedPauseMs));
       retention.observe(group, stream, view);
       const look = { group, stream, view, sessions, wallMs: context.wallMs };
       const trimmed = trim(config, look, retention.sharesOf(group, view));

@@ -126,6 +126,7 @@ async function composeControl(spec: HostSpec, { hash }: RolePorts): Promise<Comp
         partition,
         partitions,
         logGroups,
+        initialLogGroups: spec.initialLogGroups,
         timing,
         snapshotEvery,
         logRetainBytes,

@@ -30,6 +30,8 @@ export interface HostSpec {
   readonly dataDir: string;
   readonly partitions: number;
   readonly logGroups: number;
+  /** How many log streams the supervisor has created; absent: all, as in releases 0.1 and 0.2. */
+  readonly initialLogGroups?: number;
   /** Replica count for recreated streams. */
   readonly streamReplicas: number;
   /** Default replica count of new tables; 0 means one per node, up to 3. */

@@ -17,6 +17,8 @@ import { type ApiError, callApiLater, jsErrors, nsPerMs } from "./jetstream.js";
 export interface StreamsOptions {
   readonly partitions: number;
   readonly logGroups: number;
+  /** How many log streams `ensureStreams` creates; absent: all. */
+  readonly initialLogGroups?: number | undefined;
   /** Replica count of new streams; existing streams are unchanged. */
   readonly replicas: number;
   /** Size limit of each log stream; by default only the server's limit applies. */
@@ -71,6 +73,11 @@ export function wantedStreams(options: StreamsOptions): readonly StreamSpec[] {
     { name: streams.audit, subjects: [subjects.audit], maxPerSubject: -1, maxBytes: -1, keptMessages: auditKept },
     ...groups.map((group) => logStream(group, options.maxLogBytes)),
   ];
+}
+
+/** The streams without which a cluster does not start. Leaders create the other log streams. */
+export function initialStreams(options: StreamsOptions): readonly StreamSpec[] {
+  return wantedStreams({ ...options, logGroups: options.initialLogGroups ?? options.logGroups });
 }
 
 /** Not among `wantedStreams`, because a cluster runs without it if its account allows no further stream. */
@@ -162,11 +169,14 @@ function leaseStream(options: StreamsOptions): StreamSpec {
   };
 }
 
-/** Creates missing streams and checks existing ones. Safe to call concurrently. */
+/** Creates the missing initial streams and checks all existing ones. Safe to call concurrently. */
 export async function ensureStreams(inbox: Inbox, options: StreamsOptions): Promise<Result<readonly string[]>> {
   const made: string[] = [];
+  const initial = new Set(initialStreams(options).map(({ name }) => name));
   const results = await Promise.all(
     wantedStreams(options).map(async (spec) => {
+      const info = initial.has(spec.name) ? undefined : await streamInfo(inbox, spec.name);
+      if (info !== undefined && (!info.ok || info.value === undefined)) return info;
       const result = await ensureStream(inbox, spec, options.replicas);
       if (result.ok && result.value === "made") made.push(spec.name);
       return result;

@@ -261,8 +261,12 @@ function performersOf({
       if (background) pacer.run(read);
       else read();
     },
-    readStream: (actor, { stream, ticket }) =>
-      streams.readStream(stream, (outcome) => answer(actor, { kind: "streamRead", ticket, outcome })),
+    readStream(actor, { stream, create = false, ticket }) {
+      const read = (): void =>
+        streams.readStream(stream, (outcome) => answer(actor, { kind: "streamRead", ticket, outcome }));
+      if (create) void addStream(inbox, stream, spec).then(read);
+      else read();
+    },
     surveyVersions: (actor, { stream, ticket }) =>
       void surveyVersions(inbox, stream, spec.times.readTimeoutMs).then((survey) =>
         answer(actor, { kind: "versionsSurveyed", ticket, survey }),
@@ -312,4 +316,12 @@ async function restore(inbox: Inbox, stream: string, { streams, log }: WorldSpec
   if (!result.ok) log("error", "streamNotRestored", { stream, why: result.fault.message });
   else if (result.value === "made") log("warn", "streamRestored", { stream });
   return result.ok;
+}
+
+/** Creates a log stream before its first use. */
+async function addStream(inbox: Inbox, stream: string, { streams, log }: WorldSpec): Promise<void> {
+  const spec = restorableStream(stream, streams);
+  const result = spec && (await ensureStream(inbox, spec, streams.replicas));
+  if (result?.ok === false) log("warn", "streamNotAdded", { stream, why: result.fault.message });
+  else if (result?.value === "made") log("info", "streamAdded", { stream });
 }

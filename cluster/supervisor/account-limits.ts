@@ -6,7 +6,7 @@ import { streams } from "../../src/names/subjects.js";
 import { type Account, readAccount } from "../nats-server/account.js";
 import type { Inbox } from "../runtime/inbox.js";
 import { numberOf } from "../runtime/jetstream.js";
-import { loadBytes, type StreamsOptions, streamInfo, wantedStreams } from "../runtime/streams.js";
+import { initialStreams, loadBytes, type StreamsOptions, streamInfo } from "../runtime/streams.js";
 import type { StartOptions } from "./options.js";
 import { logRetainBytes } from "./plans.js";
 
@@ -29,7 +29,7 @@ export async function checkAccount(
 ): Promise<Result<string[]>> {
   const account = await readAccount(inbox, layout.replicas);
   if (account === undefined) return ok(["the limits of the NATS account are not checked: JetStream did not answer"]);
-  const names = wantedStreams(layout).map(({ name }) => name);
+  const names = initialStreams(layout).map(({ name }) => name);
   const infos = await Promise.all(names.map((name) => streamInfo(inbox, name)));
   const ledger = infos[names.indexOf(streams.ledger(0))];
   const needs: Needs = {

@@ -6,6 +6,7 @@ import { defaultTiming } from "../../src/config/limits.js";
 import { protocolVersion } from "../../src/config/versions.js";
 import { defaultCopyBounds } from "../../src/fragment/copy-rate.js";
 import type { HostSpec, Role } from "../host/spec.js";
+import { severalServers } from "../nats-server/access.js";
 import type { NatsAddress } from "../runtime/nats-address.js";
 import type { DataDir } from "./data-dir.js";
 import type { StartOptions } from "./options.js";
@@ -75,6 +76,11 @@ export function isLate({ isolation }: StartOptions, partitions: number, role: Ro
   return role === "forecaster" || (role === "control" && index > 0 && partitions === 1);
 }
 
+/** One log stream for each node and control partition. A machine with fewer nodes is usually one of three. */
+export function initialLogGroups({ nodes }: StartOptions, { controlPartitions, logGroups }: DataDir["facts"]): number {
+  return Math.min(logGroups, controlPartitions * Math.max(severalServers, nodes));
+}
+
 export function idOf({ machine }: StartOptions, role: Role, index: number): string {
   return `${machine === undefined ? "" : `${machine}-`}${initials[role]}${index + 1}`;
 }
@@ -106,6 +112,7 @@ function specOf(options: StartOptions, { dataDir, inner, copies, version }: Host
     dataDir: folderOf(dataDir.path, named.role, named.id),
     partitions: dataDir.facts.controlPartitions,
     logGroups: dataDir.facts.logGroups,
+    initialLogGroups: initialLogGroups(options, dataDir.facts),
     streamReplicas: copies,
     tableReplicas: options.replicas,
     sampleIntervalMs: options.sampleInterval,

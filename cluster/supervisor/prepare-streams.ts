@@ -18,6 +18,7 @@ import { checkAccount } from "./account-limits.js";
 import { checkOwner } from "./cluster-identity.js";
 import type { DataDir } from "./data-dir.js";
 import type { StartOptions } from "./options.js";
+import { initialLogGroups } from "./plans.js";
 
 export interface StreamSetup {
   readonly inbox: Inbox;
@@ -40,6 +41,7 @@ export async function prepareStreams(setup: StreamSetup): Promise<Result<StreamC
   const layout = {
     partitions,
     logGroups,
+    initialLogGroups: initialLogGroups(options, dataDir.facts),
     clusterId,
     replicas: access.copies,
     loadHistoryDays: options.loadHistoryDays,

@@ -117,8 +117,8 @@ export type Effect =
       readonly background?: boolean;
       readonly ticket: Ticket;
     }
-  /** Requests a stream's state, which arrives as a `streamRead` message. */
-  | { readonly kind: "readStream"; readonly stream: string; readonly ticket: Ticket }
+  /** Requests a stream's state, which arrives as a `streamRead` message. `create` first creates a missing log stream. */
+  | { readonly kind: "readStream"; readonly stream: string; readonly create?: boolean; readonly ticket: Ticket }
   /** Requests the protocol versions of a stream's readers, which arrive as a `versionsSurveyed` message. */
   | { readonly kind: "surveyVersions"; readonly stream: string; readonly ticket: Ticket }
   /** Drop everything below `belowSeq` from the head of the stream. Best effort; no answer. */

@@ -6,7 +6,7 @@ import { until } from "../../cluster/nats-server/until.js";
 import { contentsOf, partsOf } from "../../scripts/backup/contents.js";
 import { readChain } from "../../scripts/backup/manifest.js";
 import { takeBackup } from "../../scripts/backup/take.js";
-import { streams, subjects } from "../../src/names/subjects.js";
+import { isLogStream, streams, subjects } from "../../src/names/subjects.js";
 import { hangMs } from "../hang.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 
@@ -55,5 +55,27 @@ describe("a log that moves to another stream, live", () => {
     for await (const block of contentsOf(partsOf(chain, "t"))) keys.push(...block.map(({ key }) => key));
     assert.deepEqual(new Set(keys), new Set(Array.from({ length: written }, (_, n) => n)));
     assert.deepEqual(await client.cluster.incidents(), []);
+  });
+});
+
+describe("log streams of added nodes, live", () => {
+  const guarded = new GuardedCluster();
+  after(() => guarded.close());
+
+  it("are created by the leader, and hold the logs of new tables", async () => {
+    await guarded.begin({ nodes: "3..4", logGroups: 16, sampleInterval: "1s" });
+    const manager = await (await guarded.insider()).jetstreamManager();
+    const logs = async (): Promise<string[]> => (await manager.streams.names().next()).filter(isLogStream).sort();
+    assert.deepEqual(await logs(), [0, 1, 2].map(streams.log));
+    await guarded.client.admin.setPolicy({ scaling: { minNodes: 4, maxNodes: 4 } });
+    let tables = 0;
+    const isUsed = async (): Promise<boolean> => {
+      if (!(await logs()).includes(streams.log(3))) return false;
+      await guarded.client.admin.createTable({ name: `t${tables++}`, fragments: 8, deadlineMs });
+      return (await manager.streams.info(streams.log(3))).state.messages > 0;
+    };
+    assert.ok(await until(isUsed, hangMs, 1000));
+    assert.deepEqual(await logs(), [0, 1, 2, 3].map(streams.log));
+    assert.deepEqual(await guarded.client.cluster.incidents(), []);
   });
 });

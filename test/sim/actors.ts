@@ -51,12 +51,16 @@ export function realCast(hash: Hash): Cast {
       ),
     router: (id, { partitions, timing, routerRequests }) =>
       createRouter({ id, partitions, timing, reach: "core", maxRequests: routerRequests }, { hash }),
-    leader: (role, { partitions, logGroups, timing, snapshotEvery, logRetainBytes, logTailKept, holdVersion }) =>
+    leader: (
+      role,
+      { partitions, logGroups, initialLogGroups, timing, snapshotEvery, logRetainBytes, logTailKept, holdVersion },
+    ) =>
       createLeader(
         {
           ...role,
           partitions,
           logGroups,
+          initialLogGroups,
           timing,
           snapshotEvery,
           logRetainBytes,

@@ -15,6 +15,8 @@ export interface Shape {
   readonly control: number;
   readonly partitions: number;
   readonly logGroups: number;
+  /** Log streams that exist from the start. Default: all. */
+  readonly initialLogGroups?: number;
   readonly timing: Timing;
   /** Small, so that a copy takes many chunks and is often interrupted. */
   readonly copyBounds: CopyBounds;

@@ -150,6 +150,7 @@ export class Host implements World {
         );
       }
       case "readStream":
+        if (effect.create === true) log.add(this.name, effect.stream);
         return log.readStream(this.name, effect.stream, readTimeoutMs, (outcome) =>
           answer({ kind: "streamRead", ticket: effect.ticket, outcome }),
         );

@@ -200,6 +200,13 @@ export class LogServer {
     });
   }
 
+  /** Creates the stream unless it exists. */
+  add(host: string, name: string): void {
+    this.travel(host, name, 0, (state) => {
+      if (state !== "down" && !this.streams.has(name)) this.create(name);
+    });
+  }
+
   trim(host: string, name: string, belowSeq: number): void {
     this.travel(host, name, 0, (state) => {
       const stream = this.streams.get(name);

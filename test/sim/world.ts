@@ -78,7 +78,8 @@ export class World {
     this.log = new LogServer(this.clock, this.network, this.random.fork("log"));
     this.compute = new ComputePool(this.clock, this.random.fork("compute"), options.cast.jobs, options.cast.storeJobs);
     const { shape } = options;
-    for (let group = 0; group < shape.logGroups; group++) this.log.create(streams.log(group));
+    const { initialLogGroups = shape.logGroups } = shape;
+    for (let group = 0; group < initialLogGroups; group++) this.log.create(streams.log(group));
     for (let partition = 0; partition < shape.partitions; partition++) {
       this.log.create(streams.ledger(partition));
       this.log.create(streams.snapshot(partition), snapshotsKept);

@@ -24,7 +24,7 @@ function trimDuringMove(durableSeq: number): Effects | undefined {
   };
   const sessions = { status: () => ({ state: "serving", durableSeq }) } as unknown as Sessions;
   const trimmer = createTrimmer({ ...config, logRetainBytes: 1000 }, countingTickets());
-  const [read] = trimmer.poll(context);
+  const [read] = trimmer.poll(view, context);
   assert.ok(read?.kind === "readStream");
   const state = { firstSeq: 1, lastSeq: 10_000, messages: 10_000, bytes: 1e6, created: "a" };
   return trimmer.on(

@@ -40,6 +40,8 @@ export const timing: Timing = {
   appendTimeoutMs: 2000,
 };
 
+const logGroups = 16;
+
 interface Stream {
   records: { readonly seq: number; readonly subject: string; readonly bytes: Uint8Array }[];
   lastSeq: number;
@@ -64,7 +66,16 @@ interface Event {
 export class Streams {
   readonly all = new Map<string, Stream>();
   readonly trims: { readonly stream: string; readonly belowSeq: number }[] = [];
+  /** Streams that are reported as gone until they are created. */
+  readonly absent = new Set<string>();
+  readonly creations: string[] = [];
+  canCreate = true;
   onAppend: (stream: string) => void = () => undefined;
+
+  create(name: string): void {
+    this.creations.push(name);
+    if (this.canCreate) this.absent.delete(name);
+  }
 
   at(name: string): Stream {
     const known = this.all.get(name);
@@ -101,6 +112,7 @@ export class Streams {
   }
 
   state(name: string): StreamOutcome {
+    if (this.absent.has(name)) return { kind: "gone" };
     const { records, lastSeq, created, bytes } = this.at(name);
     const firstSeq = records[0]?.seq ?? lastSeq + 1;
     return { kind: "state", state: { firstSeq, lastSeq, messages: records.length, bytes, created } };
@@ -182,10 +194,12 @@ class Host implements World {
       }
       case "readLog": {
         const { log, at, seq, ticket } = effect;
+        sim.reads.push(log.stream);
         if (this.cut) return this.later({ kind: "logRead", ticket, outcome: { kind: "unknown" } }, timing.askTimeoutMs);
         return this.later({ kind: "logRead", ticket, outcome: store.read(log.stream, log.subject, at, seq) });
       }
       case "readStream":
+        if (effect.create === true) store.create(effect.stream);
         return this.later({ kind: "streamRead", ticket: effect.ticket, outcome: store.state(effect.stream) });
       case "surveyVersions":
         return this.later({ kind: "versionsSurveyed", ticket: effect.ticket, survey: sim.survey });
@@ -248,6 +262,7 @@ export interface SimOptions {
   readonly logRetainBytes?: number;
   readonly snapshotEvery?: number;
   readonly holdVersion?: boolean;
+  readonly initialLogGroups?: number;
 }
 
 export class Sim {
@@ -257,6 +272,7 @@ export class Sim {
   appendMs = 1;
   /** Streams of all appends sent so far. */
   readonly appends: string[] = [];
+  readonly reads: string[] = [];
   readonly streams = new Streams();
   /** Messages that leaders have published. */
   readonly published: { readonly subject: string; readonly body: unknown }[] = [];
@@ -271,6 +287,8 @@ export class Sim {
   private starts = 0;
 
   constructor(readonly options: SimOptions = {}) {
+    for (let group = options.initialLogGroups ?? logGroups; group < logGroups; group++)
+      this.streams.absent.add(streams.log(group));
     this.streams.onAppend = (stream) => {
       for (const host of this.hosts.values()) this.after(1, () => host.pump(stream));
     };
@@ -316,7 +334,8 @@ export class Sim {
       incarnation,
       partition,
       partitions,
-      logGroups: 16,
+      logGroups,
+      initialLogGroups: this.options.initialLogGroups,
       timing,
       snapshotEvery,
       logRetainBytes,

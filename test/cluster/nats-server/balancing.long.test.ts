@@ -9,7 +9,7 @@ import { until } from "../../../cluster/nats-server/until.js";
 import type { RunningCluster } from "../../../cluster/supervisor/running.js";
 import { forEachOf } from "../../../scripts/lab/live/loops.js";
 import { fieldsOf } from "../../../src/kernel/fields.js";
-import { streams } from "../../../src/names/subjects.js";
+import { streams, subjects } from "../../../src/names/subjects.js";
 import { hangMs } from "../../hang.js";
 import { startSmall } from "./external-server.js";
 import { ServerGroup } from "./server-group.js";
@@ -98,6 +98,16 @@ describe("balancing of NATS servers", () => {
     return nats;
   }
 
+  /** Also creates the log streams that a larger cluster would have, so that there are enough to balance. */
+  async function startOn(group: ServerGroup): Promise<Client> {
+    const db = await clientOf(unwrap(await startSmall(bench, { ...options, nats: group.url, streamCopies: 3 })));
+    const manager = await (await operatorOf(group)).jetstreamManager();
+    const { config } = await manager.streams.info(streams.log(0));
+    for (const [at, name] of logs.entries())
+      await manager.streams.add({ ...config, name, subjects: [subjects.logs(at)] });
+    return db;
+  }
+
   it("returns stream leaders to a restarted managed server, and shows its load", async () => {
     const cluster = unwrap(await startSmall(bench, { ...options, natsServers: 3, port: 0, page: "127.0.0.1:0" }));
     const db = await clientOf(cluster);
@@ -120,7 +130,7 @@ describe("balancing of NATS servers", () => {
 
   it(canMove ? "moves streams to an added server" : "explains why an added server gets no streams", async () => {
     const group = await ServerGroup.start(bench);
-    const db = await clientOf(unwrap(await startSmall(bench, { ...options, nats: group.url, streamCopies: 3 })));
+    const db = await startOn(group);
     const writing = await startWriting(db);
     await group.add(4);
     if (canMove) {
@@ -155,7 +165,7 @@ describe("balancing of NATS servers", () => {
   for (const victim of canMove ? ["destination", "source"] : [])
     it(`reports the loss of a move's ${victim}, and loses nothing`, async () => {
       const group = await ServerGroup.start(bench);
-      const db = await clientOf(unwrap(await startSmall(bench, { ...options, nats: group.url, streamCopies: 3 })));
+      const db = await startOn(group);
       const nats = await operatorOf(group);
       const writing = await startWriting(db);
       const [{ stream, source }] = await Promise.all([firstMove(nats), group.add(4)]);
@@ -183,7 +193,7 @@ describe("balancing of NATS servers", () => {
 
   it("balances leaders among the remaining servers after one is lost", async () => {
     const group = await ServerGroup.start(bench);
-    const db = await clientOf(unwrap(await startSmall(bench, { ...options, nats: group.url, streamCopies: 3 })));
+    const db = await startOn(group);
     const nats = await operatorOf(group);
     group.kill("s3");
     await gatherLeaders(nats);
@@ -206,7 +216,7 @@ describe("balancing of NATS servers", () => {
       { user: "operator", password: "secret" },
     ];
     const group = await ServerGroup.start(bench, { accounts: { APP: { jetstream: "enabled", users } } });
-    const db = await clientOf(unwrap(await startSmall(bench, { ...options, nats: group.url, streamCopies: 3 })));
+    const db = await startOn(group);
     await gatherLeaders(await operatorOf(group, "operator"));
     const writing = await startWriting(db);
     await loadWhen(db, ({ balancing }) => balancing.includes("may publish to $JS.API.STREAM.LEADER.STEPDOWN.*"));

@@ -29,6 +29,16 @@ describe("streams and log", () => {
   });
   after(() => bench.close());
 
+  it("creates only the initial log streams, but checks the others too if they exist", async () => {
+    const { inbox } = await bench.streams(await bench.engine());
+    const layout = { ...options, logGroups: 5, initialLogGroups: 3 };
+    assert.deepEqual(unwrap(await ensureStreams(inbox, layout)), [streams.log(2)]);
+    const spec = wantedStreams(layout).find(({ name }) => name === streams.log(4)) ?? assert.fail();
+    unwrap(await ensureStream(inbox, { ...spec, maxPerSubject: 1 }, 1));
+    const again = await ensureStreams(inbox, layout);
+    assert.match(again.ok ? "" : again.fault.message, /FORESHARD_LOG_4 exists with max_msgs_per_subject = 1/);
+  });
+
   it("creates streams idempotently, also concurrently", async () => {
     const more = { ...options, partitions: 2, logGroups: 4 };
     const all = await Promise.all([1, 2, 3].map(() => ensureStreams(world.inbox, more)));

@@ -58,8 +58,12 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
   const drawn = options.features ?? mutant?.features ?? featuresOf(seed);
   const features = drawn.filter((feature) => feature !== "faults" || options.calm !== true);
   const profile = narrowed(profileFor(seed, features), options.only);
+  const base = shapeOf(options, random.fork("shape").next(), profile);
   const shape = {
-    ...shapeOf(options, random.fork("shape").next(), profile),
+    ...base,
+    ...(mutant === undefined && random.fork("streams").next() < 0.4
+      ? { logGroups: 2 * base.partitions, initialLogGroups: base.partitions }
+      : {}),
     ...(readsLog(features) ? { logRetainBytes: 64 * 1024 * 1024 } : {}),
     routerRequests: pick(random.fork("queues"), [16, 60]),
     holdVersion: mutant === undefined && random.fork("version").next() < 0.3,

@@ -1,0 +1,64 @@
+// Decides which log stream the leader polls next, and when it creates one. Even an empty replicated stream costs its
+// servers CPU time, so a partition has no more streams than nodes. Until a stream exists, nodes share the others.
+
+import type { StreamOutcome } from "../../src/kernel/effect.js";
+import type { ClusterView } from "../../src/ledger/view.js";
+import { createdGroups, type LeaderConfig, ownGroups } from "./config.js";
+
+export interface StreamPoll {
+  readonly group: number;
+  readonly create: boolean;
+}
+
+const pollIntervalMs = 250;
+/** Polling interval of a stream, multiplied by the number of log groups. */
+const usedPauseMs = 300;
+const emptyPauseMs = 900;
+/** Streams that this leader has not created are still polled, because an older release creates all of them. */
+const absentPauseMs = 60_000;
+const firstRetryMs = 5000;
+const maxRetryMs = 300_000;
+
+export class StreamPolls {
+  readonly groups: readonly number[];
+  private readonly dueAtMs = new Map<number, number>();
+  private nextAtMs = 0;
+  private attempt: { readonly group: number; readonly atMs: number; readonly retryMs: number } | undefined;
+
+  constructor(private readonly config: LeaderConfig) {
+    this.groups = ownGroups(config);
+  }
+
+  next(view: ClusterView, nowMs: number): StreamPoll | undefined {
+    if (nowMs < this.nextAtMs) return undefined;
+    const poll = this.nextCreation(view, nowMs) ?? this.nextRead(nowMs);
+    if (poll === undefined) return undefined;
+    this.nextAtMs = nowMs + pollIntervalMs;
+    this.dueAtMs.set(poll.group, nowMs);
+    return poll;
+  }
+
+  answered(group: number, outcome: StreamOutcome, view: ClusterView, nowMs: number): void {
+    if (outcome.kind === "state") {
+      const pauseMs = outcome.state.lastSeq === 0 ? emptyPauseMs : usedPauseMs;
+      this.dueAtMs.set(group, nowMs + this.groups.length * pauseMs);
+    } else if (outcome.kind === "gone" && !createdGroups(this.config, view).includes(group))
+      this.dueAtMs.set(group, nowMs + absentPauseMs);
+  }
+
+  private nextCreation(view: ClusterView, nowMs: number): StreamPoll | undefined {
+    const created = createdGroups(this.config, view);
+    if (created.length >= view.nodes.size) return undefined;
+    const group = this.groups.find((own) => !created.includes(own));
+    const failed = this.attempt?.group === group ? this.attempt : undefined;
+    if (group === undefined || (failed !== undefined && nowMs - failed.atMs < failed.retryMs)) return undefined;
+    this.attempt = { group, atMs: nowMs, retryMs: failed ? Math.min(maxRetryMs, 2 * failed.retryMs) : firstRetryMs };
+    return { group, create: true };
+  }
+
+  private nextRead(nowMs: number): StreamPoll | undefined {
+    const due = (group: number): number => this.dueAtMs.get(group) ?? Number.NEGATIVE_INFINITY;
+    const group = this.groups.reduce((first, other) => (due(other) < due(first) ? other : first));
+    return nowMs < due(group) ? undefined : { group, create: false };
+  }
+}
