@@ -2,12 +2,13 @@
 // - A claim is a compare-and-set on the last record seen, so only one candidate wins.
 // - The holder acts for `actingShare` of the lease, counted from before it sent the renewal. A candidate waits the full
 //   lease from when it saw the renewal. Each uses its own monotonic clock, so they never act at once.
+// - A candidate follows the lease stream, and polls it only while no renewals are delivered.
 // - The wait is skipped only if the holder released the lease, is known to have exited, or is this process.
 
 import type { Timing } from "../../src/config/limits.js";
 import { createAppender } from "../../src/kernel/appender.js";
 import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects, LogSubject, ReadOutcome, WorldMessage } from "../../src/kernel/effect.js";
+import type { Effect, Effects, LogRecord, LogSubject, ReadOutcome, WorldMessage } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import { rejected } from "../../src/kernel/rejected.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
@@ -71,6 +72,7 @@ export function createLease(config: LeaderConfig, tickets: Tickets, watch: Lease
   let pollTicket = 0;
   let nonce = "";
   let term = 0;
+  let isFollowing = false;
 
   function poll(afterMs = timing.leaderRenewMs): Effects {
     pollTicket = tickets.next();
@@ -79,20 +81,38 @@ export function createLease(config: LeaderConfig, tickets: Tickets, watch: Lease
       { kind: "wake", name: "lease", afterMs },
     ];
   }
-  function onPolled(outcome: ReadOutcome, context: Context): LeaseStep {
-    if (outcome.kind === "gone" || outcome.kind === "unknown") return { effects: none };
-    const seq = outcome.kind === "record" ? outcome.record.seq : 0;
+  function onPolled(outcome: ReadOutcome, context: Context): Effects {
+    if (outcome.kind === "gone" || outcome.kind === "unknown") return none;
+    return onSeen(outcome.kind === "record" ? outcome.record : undefined, timing.leaderRenewMs, context);
+  }
+  /** The next poll is due only if the next renewal is not delivered. */
+  function onDelivered(subject: string, stored: LogRecord, context: Context): Effects {
+    const isNew = mode.kind === "watching" && subject === log.subject && seen !== undefined && stored.seq > seen.seq;
+    return isNew ? onSeen(stored, 2 * timing.leaderRenewMs, context) : none;
+  }
+  function onSeen(stored: LogRecord | undefined, pollAfterMs: number, context: Context): Effects {
+    const seq = stored?.seq ?? 0;
     if (seen === undefined || seen.seq !== seq) {
-      const decoded = outcome.kind === "record" ? decodeLeaseRecord(outcome.record.bytes) : undefined;
+      const decoded = stored && decodeLeaseRecord(stored.bytes);
       const record = decoded?.ok === true ? decoded.value : undefined;
       seen = { seq, record, sinceMs: context.nowMs, staggerMs: staggerOf(config, context) };
       if (decoded?.ok === false)
-        return { effects: [rejected("lease record", decoded.fault.message), ...onPolled(outcome, context).effects] };
+        return [rejected("lease record", decoded.fault.message), ...onSeen(stored, pollAfterMs, context)];
     }
-    if (!watch.ready()) return { effects: none };
+    if (!watch.ready()) return none;
     const leftMs = dueMs(seen) - context.nowMs;
-    if (leftMs <= 0) return { effects: claim(seen, context) };
-    return { effects: [{ kind: "wake", name: "lease", afterMs: Math.min(timing.leaderRenewMs, leftMs) }] };
+    if (leftMs <= 0) return claim(seen, context);
+    return [{ kind: "wake", name: "lease", afterMs: Math.min(pollAfterMs, leftMs) }, ...follow(seq)];
+  }
+  function follow(seenSeq: number): Effects {
+    if (isFollowing || seenSeq === 0) return none;
+    isFollowing = true;
+    return [{ kind: "follow", stream: log.stream, fromSeq: seenSeq + 1, subjects: [log.subject] }];
+  }
+  function unfollow(): Effects {
+    if (!isFollowing) return none;
+    isFollowing = false;
+    return [{ kind: "unfollow", stream: log.stream }];
   }
   function dueMs({ record, sinceMs, staggerMs }: Seen): number {
     if (record === undefined) return sinceMs + staggerMs + (watch.isLedgerEmpty() ? 0 : timing.leaderLeaseMs);
@@ -143,7 +163,8 @@ export function createLease(config: LeaderConfig, tickets: Tickets, watch: Lease
     term = record.term;
     mode = { kind: "holding", record, seq, sentMs, endsMs };
     const renewMs = Math.max(0, sentMs + timing.leaderRenewMs - context.nowMs);
-    return { effects: [endTimer(endsMs, context), { kind: "wake", name: "lease", afterMs: renewMs }], news: "won" };
+    const renewal: Effect = { kind: "wake", name: "lease", afterMs: renewMs };
+    return { effects: [endTimer(endsMs, context), renewal, ...unfollow()], news: "won" };
   }
   function renew(held: Extract<Mode, { kind: "holding" }>, context: Context): Effects {
     const again: Effect = { kind: "wake", name: "lease", afterMs: timing.leaderRenewMs, periodic: true };
@@ -197,7 +218,9 @@ export function createLease(config: LeaderConfig, tickets: Tickets, watch: Lease
     },
     on(message, context) {
       if (message.kind === "logRead" && message.ticket === pollTicket)
-        return mode.kind === "watching" ? onPolled(message.outcome, context) : { effects: none };
+        return { effects: mode.kind === "watching" ? onPolled(message.outcome, context) : none };
+      if (message.kind === "followed" && message.stream === log.stream)
+        return { effects: onDelivered(message.subject, message.record, context) };
       if (message.kind === "woke" && message.name === "lease") return onLeaseTimer(context);
       if (message.kind === "woke" && message.name === "lease/end") return onEndTimer(context);
       const progress = appender.on(message);

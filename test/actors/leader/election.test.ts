@@ -61,6 +61,29 @@ describe("leader election", () => {
     });
   }
 
+  it("polls the lease only while its renewals are not delivered", () => {
+    const sim = new Sim();
+    const hosts = [sim.startMember("c1"), sim.startMember("c2")];
+    sim.until("a leader", () => sim.elected().length === 1);
+    sim.pass(2000);
+    const pollsWithin = (ms: number): number => {
+      sim.reads.length = 0;
+      sim.pass(ms);
+      return sim.reads.filter((stream) => stream === streams.lease).length;
+    };
+    assert.deepEqual(
+      hosts.filter(({ follows }) => follows.has(streams.lease)).map(({ member }) => member === sim.elected()[0]),
+      [false],
+    );
+    assert.equal(pollsWithin(10_000), 0);
+    for (const { follows } of hosts) follows.delete(streams.lease);
+    assert.ok(pollsWithin(10_000) >= 10_000 / timing.leaderRenewMs - 3);
+    assert.equal(sim.elected().length, 1);
+    sim.kill(sim.elected()[0] ?? "");
+    const tookMs = sim.until("a second leader", () => sim.elected().length === 2);
+    assert.ok(tookMs <= timing.leaderLeaseMs + 1.5 * timing.leaderRenewMs, `took ${tookMs} ms`);
+  });
+
   it("takes over at once when the leader's exit was seen, and only of that process", () => {
     const sim = new Sim();
     const hosts = [sim.startMember("c1"), sim.startMember("c2")];
