@@ -1,4 +1,4 @@
-// Schedules the leader's periodic work. It runs less often in an idle cluster, and always when a node's lease expires.
+// Schedules the leader's periodic work. It runs less often while nothing changes, and always when a node's lease expires.
 
 import type { Effect } from "../../src/kernel/effect.js";
 import { goneAtMs } from "./members.js";
@@ -6,12 +6,14 @@ import type { LeaderState } from "./state.js";
 
 export const tickTimer = "tick";
 export const tickMs = 200;
+const settledTickMs = 400;
 const idleTickMs = 800;
-/** How long after the last ledger record a cluster without load counts as idle. */
+/** How long after the last ledger record a cluster counts as settled, and one without load as idle. */
+const settledAfterMs = 2000;
 const idleAfterMs = 10_000;
 
 export function nextTick(state: LeaderState, nowMs: number): Effect {
-  const periodMs = isIdle(state, nowMs) ? idleTickMs : tickMs;
+  const periodMs = periodOf(state, nowMs);
   let afterMs = periodMs;
   for (const { id, state: liveness } of state.tail.view.nodes.values()) {
     const leftMs = goneAtMs(state, id) - nowMs;
@@ -20,8 +22,9 @@ export function nextTick(state: LeaderState, nowMs: number): Effect {
   return { kind: "wake", name: tickTimer, afterMs, periodic: afterMs === periodMs };
 }
 
-function isIdle({ tail, sessions, appendedAtMs }: LeaderState, nowMs: number): boolean {
-  if (nowMs - appendedAtMs < idleAfterMs || tail.view.moves.size > 0) return false;
-  for (const [, { power }] of sessions.entries()) if (power?.qps !== 0) return false;
-  return true;
+function periodOf({ tail, sessions, appendedAtMs }: LeaderState, nowMs: number): number {
+  if (nowMs - appendedAtMs < settledAfterMs || tail.view.moves.size > 0) return tickMs;
+  if (nowMs - appendedAtMs < idleAfterMs) return settledTickMs;
+  for (const [, { power }] of sessions.entries()) if (power?.qps !== 0) return settledTickMs;
+  return idleTickMs;
 }

@@ -11,6 +11,11 @@ export function alignedDelayMs(periodMs: number, wallMs: number = Date.now()): n
   return Math.max(minShare * periodMs, periodMs + earlyMs - ((wallMs + earlyMs) % periodMs));
 }
 
+/** The delay until the first multiple of `periodMs` that is more than `minMs` away. */
+export function alignedAfterMs(minMs: number, periodMs: number, wallMs: number = Date.now()): number {
+  return minMs + periodMs - ((wallMs + minMs) % periodMs);
+}
+
 /** Like `setInterval`, but does not keep the process alive. Returns a function that cancels the timer. */
 export function repeatAligned(periodMs: number, work: () => void): () => void {
   let timer: NodeJS.Timeout;

@@ -1,14 +1,12 @@
 // Measures a node's CPU, memory, disk I/O and event loop delay.
 // - A reading takes microseconds and never throws; unavailable values are 0.
 // - CPU time is that of the calling thread, from /proc. Disk and memory cover the whole process.
-// - Event loop monitoring wakes the thread constantly, so it starts only with the first reading.
+// - Event loop monitoring wakes the thread, so it starts only with the first reading.
 
 import { readFileSync } from "node:fs";
-import { type IntervalHistogram, monitorEventLoopDelay } from "node:perf_hooks";
 import type { GaugeReading, Gauges } from "../../src/load/gauges.js";
+import { type LoopDelay, monitorLoopDelay } from "../platform/loop-delay.js";
 
-/** Sampling interval for event loop delay. It is long because each sample wakes an idle host. */
-const resolutionMs = 50;
 const nsPerMs = 1e6;
 
 export interface OpenGauges extends Gauges {
@@ -16,34 +14,24 @@ export interface OpenGauges extends Gauges {
 }
 
 export function openGauges(): OpenGauges {
-  let delay: IntervalHistogram | undefined;
-  function watched(): IntervalHistogram {
-    if (delay !== undefined) return delay;
-    delay = monitorEventLoopDelay({ resolution: resolutionMs });
-    delay.enable();
-    return delay;
-  }
+  let delay: LoopDelay | undefined;
   return {
     read(): GaugeReading {
-      const delay = watched();
+      delay ??= monitorLoopDelay();
+      const { p99Ms, maxMs } = delay.take();
       const memory = process.memoryUsage();
       const cpu = process.cpuUsage();
-      const io = ioOf(textOf("/proc/self/io"));
-      // The histogram's values include the sampling interval, so subtract it.
-      const late = (ns: number): number => (Number.isFinite(ns) ? Math.max(0, ns / nsPerMs - resolutionMs) : 0);
-      const reading = {
+      return {
         threadCpuMs: runMsOf(textOf("/proc/thread-self/schedstat")),
         processCpuMs: (cpu.user + cpu.system) / 1000,
         residentBytes: memory.rss,
         heapBytes: memory.heapUsed,
-        ...io,
-        loopDelayMs: late(delay.percentile(99)),
-        loopDelayMaxMs: late(delay.max),
+        ...ioOf(textOf("/proc/self/io")),
+        loopDelayMs: p99Ms,
+        loopDelayMaxMs: maxMs,
       };
-      delay.reset();
-      return reading;
     },
-    close: () => void delay?.disable(),
+    close: () => delay?.close(),
   };
 }
 

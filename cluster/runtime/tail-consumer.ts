@@ -1,8 +1,9 @@
 // The JetStream consumer behind a tail: an unacknowledged push consumer with flow control and heartbeats.
 
 import type { Msg } from "nats";
+import type { StreamState } from "../../src/kernel/effect.js";
 import { fieldsOf } from "../../src/kernel/fields.js";
-import { type ApiAnswer, nsPerMs, stringOf } from "./jetstream.js";
+import { type ApiAnswer, jsErrors, nsPerMs, stringOf } from "./jetstream.js";
 
 const heartbeatMs = 1000;
 const inactiveMs = 30_000;
@@ -42,4 +43,14 @@ export function isStatus(msg: Msg): boolean {
 /** Whether a read returned a record stored at another time. A delivery's timestamp is rounded differently. */
 export function isOtherRecord(read: ApiAnswer, timeMs: number): boolean {
   return read.kind === "ok" && Math.abs(Date.parse(stringOf(fieldsOf(read.body.message).time)) - timeMs) > 1;
+}
+
+export function isGone(answer: ApiAnswer): boolean {
+  return answer.kind === "error" && answer.error.errCode === jsErrors.streamNotFound;
+}
+
+/** Estimated size of the stream from `nextSeq` on. */
+export function backlogBytes(nextSeq: number, state: StreamState): number {
+  const records = state.lastSeq - Math.max(nextSeq, state.firstSeq) + 1;
+  return (Math.max(0, records) * state.bytes) / Math.max(1, state.messages);
 }

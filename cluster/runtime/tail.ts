@@ -11,12 +11,12 @@
 
 import type { Msg, Subscription } from "nats";
 import type { ActorId, StreamState, WorldMessage } from "../../src/kernel/effect.js";
-import { repeatAligned } from "../platform/aligned-timer.js";
+import { alignedAfterMs } from "../platform/aligned-timer.js";
 import type { Connection } from "./connection.js";
 import type { Inbox } from "./inbox.js";
-import { type ApiAnswer, callApi, jsErrors, placeOf } from "./jetstream.js";
+import { callApi, placeOf } from "./jetstream.js";
 import { streamOutcome } from "./log.js";
-import { consumerConfig, isOtherRecord, isStatus } from "./tail-consumer.js";
+import { backlogBytes, consumerConfig, isGone, isOtherRecord, isStatus } from "./tail-consumer.js";
 
 export interface TailPorts {
   readonly connection: Connection;
@@ -45,7 +45,8 @@ export interface Tails {
 }
 
 const silenceMs = 2600;
-const watchEveryMs = 400;
+/** The watchdog fires at multiples of this, together with heartbeats. */
+const watchGridMs = 400;
 const checkEveryMs = 8000;
 const callTimeoutMs = 800;
 const firstPauseMs = 100;
@@ -101,7 +102,7 @@ export function createTails(ports: TailPorts): Tails {
   let catching: Tail | undefined;
   let queue: Tail[] = [];
   let made = 0;
-  let stopWatchdog: (() => void) | undefined;
+  let watchdog: NodeJS.Timeout | undefined;
   const nowMs = (): number => performance.now();
 
   const stopWatching = connection.onChange((up) => {
@@ -119,7 +120,7 @@ export function createTails(ports: TailPorts): Tails {
     tail.pause = undefined;
     const attempt = ++tail.attempt;
     checkStream(tail, attempt, (state) => {
-      if (backlogBytes(tail, state) > largeBacklogBytes) takeTurn(tail);
+      if (backlogBytes(tail.nextSeq, state) > largeBacklogBytes) takeTurn(tail);
       else create(tail);
     });
   }
@@ -309,16 +310,21 @@ export function createTails(ports: TailPorts): Tails {
     connection.nats.publish(subject);
   }
 
-  // Checks all stream readers for stalls, using a single timer.
+  // Checks all stream readers for stalls, using a single timer that fires when the next one could have stalled.
   function watch(): void {
     const now = nowMs();
-    if (!connection.isUp()) return;
-    for (const tail of tails.values()) {
+    let oldestMs = now;
+    for (const tail of connection.isUp() ? tails.values() : []) {
       const { consumer } = tail;
       if (tail.phase !== "running" || consumer === undefined) continue;
-      if (now - consumer.heardAtMs > silenceMs) restart(tail, true);
-      else if (now - tail.checkedAtMs > checkEveryMs) checkStream(tail, tail.attempt, () => undefined);
+      if (now - consumer.heardAtMs > silenceMs) {
+        restart(tail, true);
+        continue;
+      }
+      oldestMs = Math.min(oldestMs, consumer.heardAtMs);
+      if (now - tail.checkedAtMs > checkEveryMs) checkStream(tail, tail.attempt, () => undefined);
     }
+    watchdog = setTimeout(watch, alignedAfterMs(oldestMs + silenceMs - now, watchGridMs)).unref();
   }
 
   function end(key: string): void {
@@ -331,8 +337,8 @@ export function createTails(ports: TailPorts): Tails {
     dismiss(tail);
     tail.phase = "ended";
     if (tails.size === 0) {
-      stopWatchdog?.();
-      stopWatchdog = undefined;
+      clearTimeout(watchdog);
+      watchdog = undefined;
     }
   }
 
@@ -358,7 +364,7 @@ export function createTails(ports: TailPorts): Tails {
         toldGone: false,
       };
       tails.set(key, tail);
-      stopWatchdog ??= repeatAligned(watchEveryMs, watch);
+      if (watchdog === undefined) watch();
       make(tail);
     },
     refilter(actor, stream, subjects) {
@@ -379,16 +385,6 @@ export function createTails(ports: TailPorts): Tails {
       for (const key of [...tails.keys()]) end(key);
     },
   };
-}
-
-/** Estimated size of the undelivered part of the stream. */
-function backlogBytes(tail: Tail, state: StreamState): number {
-  const records = state.lastSeq - Math.max(tail.nextSeq, state.firstSeq) + 1;
-  return (Math.max(0, records) * state.bytes) / Math.max(1, state.messages);
-}
-
-function isGone(answer: ApiAnswer): boolean {
-  return answer.kind === "error" && answer.error.errCode === jsErrors.streamNotFound;
 }
 
 function keyOf(actor: ActorId, stream: string): string {

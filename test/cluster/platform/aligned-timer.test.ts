@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { alignedDelayMs } from "../../../cluster/platform/aligned-timer.js";
+import { alignedAfterMs, alignedDelayMs } from "../../../cluster/platform/aligned-timer.js";
 
 describe("aligned timers", () => {
   it("reach a multiple of the period within four periods, none of them much shorter or longer", () => {
@@ -14,6 +14,14 @@ describe("aligned timers", () => {
       assert.equal(wallMs % periodMs, 0);
     };
     fc.assert(fc.property(fc.nat(), fc.constantFrom(200, 400, 1000), aligns), { seed: 1 });
+  });
+
+  it("fire at the first multiple of the period after a deadline", () => {
+    const follows = (minMs: number, wallMs: number): void => {
+      const delayMs = alignedAfterMs(minMs, 400, wallMs);
+      assert.ok(delayMs > minMs && delayMs <= minMs + 400 && (wallMs + delayMs) % 400 === 0, `${delayMs}`);
+    };
+    fc.assert(fc.property(fc.nat(3000), fc.nat(), follows), { seed: 1 });
   });
 
   it("stay aligned after firing slightly early or late", () => {
