@@ -2,6 +2,7 @@
 // several promises, which costs as much as a small request. This uses private parts of the library; if those are
 // missing, nothing changes and the result is undefined.
 
+import { writeSync } from "node:fs";
 import type { Socket } from "node:net";
 import type { NatsConnection } from "nats";
 import { RepeatedRejections } from "./repeated-rejections.js";
@@ -59,13 +60,15 @@ export function useDirectSocket(nats: NatsConnection, onError: (error: unknown) 
     if (outbound.size() >= maxUnsentBytes) flush();
   };
 
-  function read(chunk: Buffer): void {
+  /** Returns false if the chunk is malformed. */
+  function read(chunk: Buffer): boolean {
+    let isValid = true;
     isReading = true;
     isLastChunk = chunk.length < fullChunkBytes;
     try {
       protocol.parser.parse(chunk);
     } catch (error) {
-      protocol.transport.socket?.off("data", read);
+      isValid = false;
       protocol.transport.disconnect();
       onError(error);
     }
@@ -78,15 +81,22 @@ export function useDirectSocket(nats: NatsConnection, onError: (error: unknown) 
       if (chunk.length < fullChunkBytes) flush();
       else setImmediate(flush);
     }
+    return isValid;
   }
 
   function takeOver(transport: Transport): void {
     const { socket } = transport;
     if (socket === undefined || transport !== protocol.transport) return;
-    socket.removeAllListeners("data").on("data", read);
-    // A failed write closes the socket, which the library notices.
+    const push = socket.push.bind(socket);
+    let isBroken = false;
+    // Chunks bypass the stream, which would schedule a tick for each. It still reports the end.
+    socket.push = (chunk: Buffer | null) => {
+      if (chunk === null) return push(chunk);
+      if (!isBroken) isBroken = !read(chunk);
+      return true;
+    };
     transport.send = (bytes) => {
-      transport.socket?.write(bytes);
+      if (transport.socket !== undefined) write(transport.socket, bytes);
       if (transport === protocol.transport && socket.writableLength === 0) outbound.reuse();
     };
   }
@@ -99,4 +109,17 @@ export function useDirectSocket(nats: NatsConnection, onError: (error: unknown) 
     rejections: () => (isReading ? rejections : undefined),
     afterReading: (work) => void (isLastChunk ? deferred.push(work) : setImmediate(work)),
   };
+}
+
+/** Writes to the descriptor while nothing is queued. The stream takes what is left, and closes the socket on an error. */
+function write(socket: Socket, bytes: Uint8Array): void {
+  const { encrypted, _handle: handle } = socket as { encrypted?: boolean; _handle?: { readonly fd?: number } | null };
+  const fd = encrypted !== true && socket.writable && socket.writableLength === 0 ? (handle?.fd ?? -1) : -1;
+  let written = 0;
+  try {
+    if (fd >= 0) written = writeSync(fd, bytes);
+  } catch {
+    // The socket's buffer is full, or the connection has failed.
+  }
+  if (written < bytes.length) socket.write(written === 0 ? bytes : bytes.subarray(written));
 }
