@@ -39,9 +39,11 @@ export interface EngineAccess {
   stop(): Promise<void>;
 }
 
+/** All hosts prefer the server that clients are given, so that their messages pass through one server instead of two. */
 export function accessToEngine(engine: Engine): EngineAccess {
   const addressOf = (who: keyof Engine["credentials"]): NatsAddress => ({
     servers: engine.coreServers,
+    isNearestFirst: true,
     ...(engine.tls === undefined ? {} : { tls: engine.tls }),
     ...engine.credentials[who],
   });
