@@ -5,6 +5,7 @@ import { relaxHeapLimit } from "../../platform/heap.js";
 import { serveHost } from "./inside.js";
 
 const orphanMs = 5_000;
+const controlId = /(?:^|-)c\d+$/;
 
 const stop = serveHost({
   post: (message) => {
@@ -25,4 +26,5 @@ process.once("disconnect", shutDown);
 process.once("SIGTERM", shutDown);
 // Ctrl-C reaches the whole process group, but the supervisor decides the shutdown order.
 process.on("SIGINT", () => undefined);
-relaxHeapLimit();
+// A control host allocates so little that its garbage would pile up for a quarter of an hour.
+if (!controlId.test(process.argv[2] ?? "")) relaxHeapLimit();
