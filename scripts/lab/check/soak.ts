@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Command, Option } from "commander";
 import { formatDuration } from "../../../src/text/duration.js";
 import { duration, wholeNumber } from "../bench/options.js";
+import { provenance } from "../comparison/provenance.js";
 import { describe, passed } from "../consistency/history.js";
 import { type Cleanup, runTrial, withCleanup } from "../live/cleanup.js";
 import { printProgress, printTable } from "../live/figures.js";
@@ -20,7 +21,7 @@ const sampleIntervalMs = 5000;
 /** In a shorter run, heaps and logs are still filling during the second third. */
 const minJudgedMs = 30 * 60_000;
 
-const options = new Command("check soak")
+const command = new Command("check soak")
   .description("Checks that memory, file descriptors, consumers and disk level off under load, scaling and faults.")
   .addOption(
     new Option("--duration <time>", "length of the run; growth is judged from 30m")
@@ -29,14 +30,24 @@ const options = new Command("check soak")
   )
   .addOption(new Option("--round <time>", "load and faults in each round").argParser(duration).default(90_000, "90s"))
   .option("--seed <number>", "random seed of the first round", wholeNumber, 1)
-  .option("--json <file>", "save all samples, after each round")
-  .parse()
-  .opts<{ duration: number; round: number; seed: number; json?: string }>();
+  .option("--json <file>", "save the results so far after each round, with the commit and the hardware")
+  .option("--samples <file>", "save all samples as JSON after each round")
+  .parse();
+const options = command.opts<{ duration: number; round: number; seed: number; json?: string; samples?: string }>();
+const origin = { command: commandLine(), ...(await provenance()) };
 const isJudged = options.duration >= minJudgedMs;
+
+/** The command that repeats this run, without the output files. */
+function commandLine(): string {
+  const values = { duration: `${options.duration / 1000}s`, round: `${options.round / 1000}s`, seed: options.seed };
+  const given = Object.entries(values).filter(([name]) => command.getOptionValueSource(name) === "cli");
+  return ["npm run check -- soak", ...given.map(([name, value]) => `--${name} ${value}`)].join(" ");
+}
 
 class Soak {
   private readonly samples: Sample[] = [];
   private readonly failures: string[] = [];
+  private readonly totals = { rounds: 0, checks: 0, faults: 0 };
   private readonly startMs = performance.now();
   private isAborted = false;
 
@@ -77,6 +88,9 @@ class Soak {
       ];
       survivors = survivors.filter(({ pid }) => alive.has(pid));
       const checks = verdicts.reduce((sum, { judged }) => sum + judged, 0);
+      this.totals.rounds++;
+      this.totals.checks += checks;
+      this.totals.faults += faults.length;
       const injected = faults.map(({ kind, name }) => `${kind} ${name}`).join(", ");
       printProgress(`${formatDuration(this.elapsedMs)}: seed ${seed}, ${checks} checks; ${injected}`);
       for (const failure of failures) printProgress(`  ${failure}`);
@@ -108,9 +122,11 @@ class Soak {
   }
 
   private async save(): Promise<void> {
-    if (options.json === undefined) return;
-    const { failures, samples } = this;
-    await writeFile(options.json, JSON.stringify({ failures, trends: trendsOf(samples, options.duration), samples }));
+    const { totals, failures, samples } = this;
+    const trends = trendsOf(samples, options.duration);
+    const results = { ...origin, durationMs: options.duration, totals, failures, trends };
+    if (options.json !== undefined) await writeFile(options.json, `${JSON.stringify(results, null, 2)}\n`);
+    if (options.samples !== undefined) await writeFile(options.samples, JSON.stringify(samples));
   }
 }
 

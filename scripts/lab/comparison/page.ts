@@ -7,8 +7,9 @@ import { currentBuild } from "../upgrade/release.js";
 import { type Backtests, backtestReportOf, backtestsSchema } from "./backtests.js";
 import { reportOf } from "./report.js";
 import { type Results, resultsSchema } from "./results.js";
+import { type SoakResults, soakReportOf, soakSchema } from "./soak.js";
 
-type Saved = Results | Backtests;
+type Saved = Results | Backtests | SoakResults;
 
 export const pageFile = join(currentBuild, "docs", "BENCHMARKS.md");
 const resultsFolder = join(currentBuild, "docs", "benchmarks");
@@ -23,10 +24,13 @@ export function savedResults(): ReadonlyMap<string, Saved> {
 
 function readResults(file: string): Saved {
   try {
-    return resultsSchema.or(backtestsSchema).parse(JSON.parse(readFileSync(join(resultsFolder, file), "utf8")));
+    return resultsSchema
+      .or(backtestsSchema)
+      .or(soakSchema)
+      .parse(JSON.parse(readFileSync(join(resultsFolder, file), "utf8")));
   } catch (cause) {
     throw new Error(
-      `docs/benchmarks/${file} is not a result of \`bench peers\` or \`bench backtests\`; write it again`,
+      `docs/benchmarks/${file} is not a result of \`bench peers\`, \`bench backtests\` or \`check soak\`; write it again`,
       { cause },
     );
   }
@@ -41,7 +45,11 @@ export function withTables(page: string, saved: ReadonlyMap<string, Saved>): str
     const results = saved.get(file);
     if (results === undefined)
       throw new Error(`${file} is missing; run its benchmark with \`--json docs/benchmarks/${file}\``);
-    const report = "traces" in results ? backtestReportOf(results) : reportOf(results);
-    return [startMarker(file), report, endMarker].join("\n\n");
+    return [startMarker(file), textOf(results), endMarker].join("\n\n");
   });
+}
+
+function textOf(results: Saved): string {
+  if ("traces" in results) return backtestReportOf(results);
+  return "trends" in results ? soakReportOf(results) : reportOf(results);
 }
