@@ -247,10 +247,7 @@ function collect(
   const bytes =
     page?.length ?? changes.reduce((sum, { position, document }) => sum + position.length + (document?.length ?? 0), 0);
   const isOver = watch.bytes + bytes > maxAnswerBytes || watch.changes.length + changes.length > watch.query.limit;
-  if (page !== undefined && watch.pages.length > 0 && isOver && mark.lsn !== fromNow && lastLsn !== mark.lsn) {
-    watch.isFull = true;
-    return undefined;
-  }
+  if (page !== undefined && isOver && mark.lsn !== fromNow && !makeRoom(watch, lastLsn !== mark.lsn)) return undefined;
   const [first] = changes;
   if (first !== undefined && watch.changes.length > 0 && isOver) {
     // These changes are left for the next poll, which must not start after them.
@@ -268,6 +265,20 @@ function collect(
   if (lastLsn === mark.lsn) watch.stalled.set(fragment, ended.length);
   else watch.stalled.delete(fragment);
   return undefined;
+}
+
+/**
+ * Decides whether a page that exceeds the answer's size is included anyway. One record may be that large, so the first
+ * page that advances the cursor replaces those that do not. Their logs are read again by the next poll.
+ */
+function makeRoom(watch: Watch, advances: boolean): boolean {
+  if (!advances) return !watch.isFull;
+  watch.isFull = true;
+  if (watch.newBytes > 0) return false;
+  watch.pages.length = 0;
+  watch.bytes = 0;
+  watch.caughtUp.clear();
+  return true;
 }
 
 function answer(watch: Watch, more: boolean): Effects {
