@@ -97,8 +97,7 @@ async function singleCrashes(fixture: Fixture, tries: number): Promise<readonly 
 }
 
 async function permanentNodeLoss(fixture: Fixture): Promise<readonly Measured[]> {
-  const beganMs = performance.now();
-  await kill(fixture, "n2");
+  const beganMs = await kill(fixture, "n2");
   const answered = await fixture.prober.recovery(beganMs, recoveryLimitMs);
   printRecovery("permanent node loss", answered);
   const rebuiltMs = await untilRebuilt(fixture, beganMs);
@@ -124,13 +123,12 @@ async function measure(
   what: string,
   mark: string,
   tries: number,
-  injectFault: (at: number) => Promise<void>,
+  injectFault: (at: number) => Promise<number>,
 ): Promise<Measured> {
   const timesMs: (number | undefined)[] = [];
   for (let at = 0; at < tries; at++) {
     await sleep(restMs);
-    const beganMs = performance.now();
-    await injectFault(at);
+    const beganMs = await injectFault(at);
     const found = await fixture.prober.recovery(beganMs, recoveryLimitMs);
     printRecovery(what, found);
     timesMs.push(found.recoveredMs);
@@ -160,14 +158,19 @@ async function measurePlanned(fixture: Fixture, tries: number): Promise<readonly
   ];
 }
 
-async function kill(fixture: Fixture, name: string): Promise<void> {
+/** Returns the time of the fault. Finding the victim, which can take seconds, is not part of the recovery. */
+async function kill(fixture: Fixture, name: string): Promise<number> {
+  const beganMs = performance.now();
   if (!(await fixture.cluster.signal(name, "SIGKILL"))) throw new Error(`cannot kill ${name}: it is not running`);
+  return beganMs;
 }
 
-async function killAndRestart({ cluster }: Fixture): Promise<void> {
+async function killAndRestart({ cluster }: Fixture): Promise<number> {
+  const beganMs = performance.now();
   const killed = await cluster.killAll();
   await cluster.start();
   printProgress(`killed ${killed} processes at once; ready again in ${secondsText(cluster.readyMs)}`);
+  return beganMs;
 }
 
 async function untilRebuilt({ queryClient }: Fixture, sinceMs: number): Promise<number | undefined> {
