@@ -1,5 +1,5 @@
 // Decides which log stream the leader polls next, and when it creates one. Even an empty replicated stream costs its
-// servers CPU time, so a partition has no more streams than nodes. Until a stream exists, nodes share the others.
+// servers CPU time, so one is added only if there are more nodes than streams. Until then, nodes share the others.
 
 import type { StreamOutcome } from "../../src/kernel/effect.js";
 import type { ClusterView } from "../../src/ledger/view.js";

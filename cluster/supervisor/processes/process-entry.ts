@@ -26,5 +26,5 @@ process.once("disconnect", shutDown);
 process.once("SIGTERM", shutDown);
 // Ctrl-C reaches the whole process group, but the supervisor decides the shutdown order.
 process.on("SIGINT", () => undefined);
-// A control host allocates so little that its garbage would pile up for a quarter of an hour.
+// A control host moves no data, so a larger heap would only hold more garbage.
 if (!controlId.test(process.argv[2] ?? "")) relaxHeapLimit();
