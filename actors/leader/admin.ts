@@ -150,6 +150,8 @@ const evaluators: Evaluators = {
     const isScaling = Object.hasOwn(Object(change), "scaling");
     const problem = isScaling ? scalingMistake(state.config, draft.view, policy.value) : undefined;
     if (problem !== undefined) return fail("BAD_POLICY", problem);
+    if (policy.value.scaling?.targetShare !== undefined && !supports(draft.view, "targetShare"))
+      return fail("NOT_POSSIBLE", "scaling.targetShare needs cluster version 3; see: foreshard upgrade status");
     if (state.planner.nextAtMs > nowMs) state.planner.nextAtMs = nowMs;
     state.scaling.recomputeAtMs = 0;
     const { isFree = draft.view.policy === undefined, chosen } = draft.view.policy ?? {};

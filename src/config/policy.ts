@@ -84,6 +84,8 @@ const scaling = lazily(() =>
     horizonMs: z.number().min(1000).max(dayMs).default(21_600_000),
     /** Comma-separated names of nodes that are never drained. */
     keep: z.string().max(4096).default(""),
+    /** The utilisation that the reactive policy aims for. Optional because version 0.2 lacks it. */
+    targetShare: share(0.05, 1).optional(),
   }),
 );
 

@@ -68,6 +68,8 @@ export const featureVersions = {
   backupReports: 3,
   /** Heartbeats that only renew the lease. */
   renewals: 3,
+  /** The setting `scaling.targetShare`. Release 0.2 would discard a stored policy that has it. */
+  targetShare: 3,
 } as const;
 export type Feature = keyof typeof featureVersions;
 

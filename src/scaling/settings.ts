@@ -1,7 +1,7 @@
 // Settings of the autoscaler that the leader and the backtest share. Times are relative to a slot of the forecast of
 // the total load, which is half an hour by default.
 
-/** Target utilization of the reactive policy, a common setting of the Kubernetes autoscaler. */
+/** Default target utilization of the reactive policy, a common setting of the Kubernetes autoscaler. */
 export const reactiveTarget = 0.7;
 /** Evaluations per slot. The current load is averaged over the time between two of them. */
 export const evaluationsPerSlot = 6;

@@ -3,6 +3,7 @@
 // - The values depend only on the seed, not on the clients' load. Their purpose is to stress the planner.
 // - At the end, forecasts stop and the policy becomes `static`.
 
+import { supports } from "../../src/config/versions.js";
 import { horizonNames, horizonSteps } from "../../src/forecast/horizons.js";
 import { quantileCount, quantileLevels } from "../../src/forecast/quantiles.js";
 import { pathCount } from "../../src/forecast/ranks.js";
@@ -105,8 +106,13 @@ export class FakeForecaster {
       },
       prices: { copyBytesPerSecond: 4096, copyAtLeastMs: 500, handOverMs: 200 },
       consolidation: { act: this.empties && random.next() < 0.7 },
-      ...(this.scales ? { scaling: { leastNodes: 3, mostNodes: 8, horizonMs: horizonSteps * slotMs } } : {}),
+      ...(this.scales ? { scaling: this.scaling() } : {}),
     };
+  }
+
+  private scaling(): object {
+    const hasTarget = this.isThrifty && supports(this.views()[0], "targetShare");
+    return { leastNodes: 3, mostNodes: 8, horizonMs: horizonSteps * slotMs, ...(hasTarget && { targetShare: 0.9 }) };
   }
 
   /** Retries until every leader has the policy, or a later call replaces it. */

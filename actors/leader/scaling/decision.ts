@@ -141,7 +141,8 @@ function underSaturation(inputs: Inputs, verdict: HealthVerdict): ScalingDecisio
     present: before.nodes,
     joined: activeNodes(inputs.nodes).length,
     needed: nodesFor(inputs, totalLoad(reports, unitOf(reports))),
-    isSettled: context.nowMs - memory.growingAtMs > policy.roundMs + settleSamples * intervalMs,
+    sinceGrowthMs: context.nowMs - memory.growingAtMs,
+    reportMs: policy.roundMs + settleSamples * intervalMs,
     saturatedMs: Math.min(saturatedMs, context.nowMs - memory.slowedAtMs),
     hasOwnMachines: machines.size > 1 && machines.size === reports.length,
   });
@@ -219,19 +220,14 @@ function byForecast(inputs: Inputs, load: number): ScalingDecision {
 }
 
 function byUtilization(inputs: Inputs, load: number): ScalingDecision {
-  const { state, context, policy, nodes, before, nodeLoad, slotMs, least, most } = inputs;
+  const { state, context, policy, scaling, nodes, before, nodeLoad, slotMs, least, most } = inputs;
   const use = (load * policy.fullShare) / nodeLoad;
-  const shape = {
-    ...defaultTargetOptions,
-    target: reactiveTarget,
-    stabilisationMs: slotMs / evaluationsPerSlot,
-    least,
-    most,
-  };
+  const target = scaling.targetShare ?? reactiveTarget;
+  const shape = { ...defaultTargetOptions, target, stabilisationMs: slotMs / evaluationsPerSlot, least, most };
   const ready = Math.max(1, Math.min(before.nodes, activeNodes(nodes).length));
   const { wanted, asked } = targetNodes(shape, use, ready, before.nodes, context.wallMs, state.scaling.asked);
   state.scaling.asked = asked;
-  const why = `utilisation is ${Math.round((100 * use) / ready)} %; the target is ${100 * reactiveTarget} %`;
+  const why = `utilisation is ${Math.round((100 * use) / ready)} %; the target is ${Math.round(100 * target)} %`;
   return answerOf(inputs, wanted, why);
 }
 

@@ -12,8 +12,9 @@ export interface SaturationFacts {
   readonly joined: number;
   /** Nodes that the current demand needs according to the capacity estimate. */
   readonly needed: number;
-  /** Whether the samples already show the effect of the last scale-out. */
-  readonly isSettled: boolean;
+  /** The time since the last scale-out was complete, and how long the samples take to show its effect. */
+  readonly sinceGrowthMs: number;
+  readonly reportMs: number;
   /** How long the cluster has been saturated without a break. */
   readonly saturatedMs: number;
   /** Whether each node has a machine of its own, so that a new one presumably will too. */
@@ -24,13 +25,16 @@ export interface SaturationFacts {
 const maxGrowth = 2;
 /** A shorter saturation may be due to a garbage collection or a handover. One default sample interval. */
 const lastingMs = 10_000;
+/** The backlog that clients have built up during a scale-out keeps the nodes saturated for some seconds after it. */
+const backlogMs = 10_000;
 
 /** Returns the target node count, which may exceed the policy's maximum. */
 export function nodesUnderSaturation(facts: SaturationFacts): { readonly nodes: number; readonly why: string } {
-  const { verdict, present, joined, needed, isSettled, saturatedMs, hasOwnMachines } = facts;
+  const { verdict, present, joined, needed, sinceGrowthMs, reportMs, saturatedMs, hasOwnMachines } = facts;
   const helps = verdict.addNodes === "yes" || (verdict.bottleneck === "machine" && hasOwnMachines);
   if (!helps) return { nodes: present, why: `${verdict.summary}. ${verdict.remedy}` };
-  if (!isSettled) return { nodes: present, why: `${verdict.summary}; waiting for the new nodes to take over load` };
+  if (sinceGrowthMs <= Math.max(reportMs, backlogMs))
+    return { nodes: present, why: `${verdict.summary}; waiting for the new nodes to take over load` };
   if (needed <= present && saturatedMs < lastingMs)
     return { nodes: present, why: `${verdict.summary}; waiting to see whether that lasts` };
   return { nodes: Math.max(present + 1, Math.min(needed, maxGrowth * joined)), why: verdict.summary };

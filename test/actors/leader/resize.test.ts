@@ -5,7 +5,7 @@ import { concurrentMovesAt, concurrentMovesOf } from "../../../actors/leader/mov
 import { whenWarm } from "../../../actors/leader/scaling/warm-up.js";
 import { hasCopiedSince } from "../../../actors/node/copying.js";
 import { cluster } from "./measured-cluster.js";
-import type { Sim } from "./world.js";
+import { Sim } from "./world.js";
 
 const scaling = { leastNodes: 3, mostNodes: 6, horizonMs: 12_000 };
 const heldBy = (sim: Sim, node: string): number => sim.view().held.get(node)?.size ?? 0;
@@ -105,6 +105,15 @@ describe("saturation although the demand seems to fit", () => {
     assert.equal(run(6, saturated(0)).scaling?.nodes, 4);
   });
 
+  it("waits for the backlog of a scale-out to clear, however short the samples are", () => {
+    const { sim, run } = cluster(3, { roundMs: 500, scaling });
+    assert.equal(run(25, saturated(5)).scaling?.nodes, 4);
+    sim.startNode("n4");
+    while (heldBy(sim, "n4") < 11 || sim.view().moves.size > 0) run(0.5, saturated(5));
+    assert.match(run(6, saturated(5)).scaling?.text ?? "", /is 4 nodes.*waiting for the new nodes/);
+    assert.equal(run(6, saturated(5)).scaling?.nodes, 5);
+  });
+
   it("cancels a drain only if queries are rejected", () => {
     const { sim, run } = cluster(4, { mode: "reactive", scaling });
     withholdDigests(sim);
@@ -125,6 +134,23 @@ describe("saturation although the demand seems to fit", () => {
     };
     for (let second = 0; second < 80; second += 10) assert.equal(run(10, cold).scaling?.nodes, 4, `after ${second} s`);
     assert.ok((run(40, cold).scaling?.nodes ?? 0) > 4, "a node that stays slow counts as it is");
+  });
+});
+
+describe("the target of reactive scaling", () => {
+  it("is 70 % unless the policy sets another", () => {
+    const nodesAt = (given: object) =>
+      cluster(3, { mode: "reactive", scaling: { ...scaling, ...given } }).run(12, { work: 140 }).scaling?.nodes;
+    assert.deepEqual([nodesAt({}), nodesAt({ targetShare: 0.45 })], [3, 5]);
+  });
+
+  it("cannot be set while release 0.2 may have to read the policy", () => {
+    const sim = new Sim({ holdVersion: true });
+    sim.startMember("c1");
+    sim.startNode("n1");
+    sim.until("a node", () => sim.view().nodes.size === 1);
+    const answer = sim.admin({ kind: "setPolicy", change: { scaling: { ...scaling, targetShare: 0.5 } }, by: "ada" });
+    assert.match(JSON.stringify(answer), /NOT_POSSIBLE.*needs cluster version 3/);
   });
 });
 

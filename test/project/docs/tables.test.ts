@@ -10,6 +10,7 @@ import { policyLines } from "../../../scripts/cli/policy-fields.js";
 import { program } from "../../../scripts/cli/program.js";
 import { defaultPolicy, fixedNodes, policySchema, splitThresholds } from "../../../src/config/policy.js";
 import { currentPolicyName } from "../../../src/config/renamed-fields.js";
+import { reactiveTarget } from "../../../src/scaling/settings.js";
 import { codeIn, pageText, root, rowsUnder } from "./pages.js";
 
 const full = await program();
@@ -51,6 +52,7 @@ describe("reference table", () => {
       ["splitShare", split],
       ["joinShare", joined / split],
       ...policyLines(fixedNodes(), "scaling."),
+      ["scaling.targetShare", reactiveTarget],
     ]);
     const known = new Map([...optional, ...policyLines(defaultPolicy())]);
     const groups = new Set([...known.keys()].map((name) => name.split(".")[0]));
