@@ -27,6 +27,8 @@ export interface ClusterShape {
   readonly writeShare?: number;
   /** Fraction of the rows that are rewritten in a day. Default: `defaultChangedShare`. */
   readonly changedShare?: number;
+  /** Fraction of a node's capacity that a copy takes at either end. Default: what the policy assumes. */
+  readonly copyShare?: number;
 }
 
 export const defaultChangedShare = 0.05;
@@ -123,6 +125,7 @@ export function createSimulatedCluster(
 ): SimulatedCluster {
   const fragments = settled(demand, shape, hash);
   const byId = new Map(fragments.map((one) => [one.id, one]));
+  const { copyShare = prices.copyShare } = shape;
   let moves: Underway[] = [];
   let finished: readonly TimedMove[] = [];
   let [hasty, born, version] = [0, fragments.length, 0];
@@ -266,7 +269,7 @@ export function createSimulatedCluster(
     copying: (node) =>
       Math.min(
         maxCopyShare,
-        moves.filter(({ copies, from, to }) => copies && (from === node || to === node)).length * prices.copyShare,
+        moves.filter(({ copies, from, to }) => copies && (from === node || to === node)).length * copyShare,
       ),
     hasty: () => hasty,
   };

@@ -6,10 +6,13 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { limits } from "../../../src/config/limits.js";
+import { reactiveTarget } from "../../../src/scaling/settings.js";
 import { readTraces } from "../../cli/trace-file.js";
 import { Suite } from "../capacity/suite.js";
+import { provenance } from "../comparison/provenance.js";
 import { predict } from "../experiment/prediction.js";
-import { cellsOf, heads, plotOf } from "../experiment/report.js";
+import { heads, plotOf, rowsOf } from "../experiment/report.js";
+import { loadRuns, type SavedRuns, saveRuns } from "../experiment/saved-runs.js";
 import {
   backtestVerdicts,
   type Policy,
@@ -33,6 +36,7 @@ interface Options extends Omit<TrialOptions, "nodeCapacity"> {
   readonly runs: number;
   readonly nodeCapacity?: number;
   readonly images?: string;
+  readonly results?: string;
   readonly json?: true;
 }
 
@@ -43,7 +47,7 @@ const integerFrom = (min: number) => (text: string) => {
   return Number(text);
 };
 
-const options = new Command("check predictive")
+const command = new Command("check predictive")
   .description("Compares static, reactive and predictive scaling on real nodes. Needs an otherwise idle machine.")
   .requiredOption("--trace <files...>", "load traces; the first series of each is replayed separately")
   .addOption(new Option("--policies <names...>", "policies to run").choices(policies).default(policies, "all"))
@@ -53,6 +57,7 @@ const options = new Command("check predictive")
   .option("--node-cpu <cores>", "CPU quota of each node", positiveNumber, 0.1)
   .option("--no-optimize", "turn off V8's optimizing compiler in the nodes")
   .option("--extra-nodes <count>", "nodes by which scaling may exceed the static cluster", integerFrom(0), 2)
+  .option("--reactive-target <share>", "utilization that the reactive policy aims for", positiveNumber, reactiveTarget)
   .option("--node-capacity <requests>", "requests/s of a node, to scale the load (default: a ramp)", positiveNumber)
   .option("--rows <count>", "further rows of 1,000 bytes, which the load does not use", integerFrom(0), 20_000)
   .option("--speed <times>", "how many times faster than recorded", positiveNumber, 150)
@@ -61,9 +66,10 @@ const options = new Command("check predictive")
   .option("--hours <count>", "hours of the trace to measure", positiveNumber, 24)
   .option("--latency-objective <ms>", "max p99 of a second", positiveNumber, limits.defaultLatencyObjectiveMs)
   .option("--images <folder>", "write a plot of each trace and run to this folder")
+  .option("--results <file>", "save each run to this JSON file, and skip the runs that it already has")
   .option("--json", "print the results as JSON")
-  .parse()
-  .opts<Options>();
+  .parse();
+const options = command.opts<Options>();
 
 async function readSeries(path: string): Promise<Recorded> {
   const [first] = await readTraces([path], {});
@@ -80,37 +86,59 @@ async function measureNodeCapacity(cleanup: Cleanup): Promise<number> {
   return Math.round(capacity / minNodes);
 }
 
+/** Each run of all traces precedes the next, so that an interrupted check has compared them all. */
 async function check(cleanup: Cleanup): Promise<boolean> {
-  const traces = await Promise.all(options.trace.map(readSeries));
-  const { images, nodes, fill, runs, hours } = options;
+  const { trace, policies: chosen, runs, images, json, results: file, nodeCapacity: given, ...conditions } = options;
+  const traces = await Promise.all(trace.map(readSeries));
   if (images !== undefined) await mkdir(images, { recursive: true });
-  const nodeCapacity = options.nodeCapacity ?? (await withCleanup(cleanup, measureNodeCapacity));
-  const trial = { ...options, nodeCapacity };
-  const scores: Score[] = [];
-  const predictions: Prediction[] = [];
-  for (const series of traces) {
-    const workload = workloadOf(series, options, nodes * nodeCapacity * fill);
-    for (let run = 1; run <= runs; run++) {
-      for (const policy of options.policies) {
-        printProgress(`${series.name}, run ${run}, ${policy}: ${workload.steps.length} s`);
+  const origin = { command: commandLine(conditions), ...(await provenance()) };
+  const earlier = file === undefined ? undefined : await loadRuns(file, conditions, given);
+  const nodeCapacity = earlier?.nodeCapacity ?? given ?? (await withCleanup(cleanup, measureNodeCapacity));
+  const trial = { ...conditions, nodeCapacity };
+  const workloads = traces.map((series) => workloadOf(series, trial, trial.nodes * nodeCapacity * trial.fill));
+  const scores = earlier?.scores ?? [];
+  const save = async (predictions: readonly Prediction[]): Promise<void> => {
+    if (file !== undefined) await saveRuns(file, { ...origin, conditions, nodeCapacity, scores, predictions });
+  };
+  await save([]);
+
+  for (let run = 1; run <= runs; run++)
+    for (const workload of workloads) {
+      const { name, steps } = workload;
+      const finished = (): Score[] => scores.filter((one) => one.trace === name && one.run === run);
+      for (const policy of chosen.filter((one) => !finished().some((score) => score.policy === one))) {
+        printProgress(`${name}, run ${run}, ${policy}: ${steps.length} s`);
         const observed = await withCleanup(cleanup, (own) => runPolicy(own, policy, workload, trial));
-        const score = scoreOf({ trace: series.name, policy }, observed, options);
+        const score = scoreOf({ trace: name, policy }, observed, trial);
         printProgress(`  ${score.violations.length} violations, ${score.nodeHours.toFixed(0)} node-hours`);
-        scores.push(score);
+        scores.push({ ...score, run, commit: origin.commit });
+        await save([]);
       }
-      const plot = plotOf(scores.slice(-options.policies.length), nodeCapacity, hours);
-      if (images !== undefined) await writeFile(join(images, `${series.name}-${run}.svg`), plot);
+      const plot = plotOf(finished(), workload, nodeCapacity, trial.hours);
+      if (images !== undefined) await writeFile(join(images, `${name}-${run}.svg`), plot);
     }
-    const measured = scores.slice(-runs * options.policies.length).map(({ calibration }) => calibration);
-    predictions.push(...(await predict(workload, options.policies, measured, trial)));
+
+  const predictions: Prediction[] = [];
+  for (const workload of workloads) {
+    const own = scores.filter((one) => one.trace === workload.name);
+    const ran = policies.filter((policy) => own.some((one) => one.policy === policy));
+    const measured = own.map(({ calibration }) => calibration);
+    predictions.push(...(await predict(workload, ran, measured, trial)));
   }
-  if (!options.json)
-    printTable(
-      heads,
-      scores.map((score) => cellsOf(score, scores)),
-    );
+  await save(predictions);
+  if (!json) printTable(heads, rowsOf(scores, predictions));
   const lines = [...verdicts(scores), ...backtestVerdicts(scores, predictions)];
-  return printChecked(options.json === true, lines, { options, nodeCapacity, scores, predictions, verdicts: lines });
+  return printChecked(json === true, lines, { options, nodeCapacity, scores, predictions, verdicts: lines });
+}
+
+/** The command that repeats the runs, without the options that select them or name output files. */
+function commandLine(conditions: SavedRuns["conditions"]): string {
+  const given = command.options.flatMap((option) => {
+    const name = option.attributeName();
+    if (!(name in conditions) || command.getOptionValueSource(name) !== "cli") return [];
+    return option.negate ? `${option.long}` : `${option.long} ${conditions[name]}`;
+  });
+  return ["npm run check -- predictive", ...given, "--trace TRACE..."].join(" ");
 }
 
 await runTrial(check);

@@ -6,7 +6,6 @@ import { forecastSteps, recordForecasts } from "../../../actors/backtest/recorde
 import { loadPerQuery, type RunShape } from "../../../actors/backtest/run.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
 import { defaultPolicy, type Policy as PlannerPolicy } from "../../../src/config/policy.js";
-import { reactiveTarget } from "../../../src/scaling/settings.js";
 import { peaksOf, runStrategy, type Strategy } from "../../backtest/scaling-run.js";
 import { sum } from "../capacity/statistics.js";
 import { fragments } from "../capacity/testbed.js";
@@ -22,7 +21,7 @@ export async function predict(
   { name, series, fromMs, steps, warmSeconds }: Workload,
   policies: readonly Policy[],
   measured: readonly Calibration[],
-  { nodes, extraNodes, nodeCapacity, speed, pastDays, warmHours, hours }: TrialOptions,
+  { nodes, extraNodes, nodeCapacity, speed, pastDays, warmHours, hours, reactiveTarget }: TrialOptions,
 ): Promise<Prediction[]> {
   const { intervalMs } = series;
   const [beginMs, endMs] = [fromMs - pastDays * 24 * hourMs, fromMs + (warmHours + hours) * hourMs];

@@ -3,8 +3,10 @@
 import { chart, standalone } from "../../plot/chart.js";
 import { policyColours } from "../../plot/page.js";
 import { percent } from "../capacity/suite.js";
+import { count } from "../comparison/markdown.js";
 import { mebibytes } from "../live/figures.js";
-import type { Score } from "./score.js";
+import { type Prediction, policies, type Score } from "./score.js";
+import type { Workload } from "./workload.js";
 
 export const heads = [
   "trace",
@@ -13,26 +15,36 @@ export const heads = [
   "rejected",
   "failed",
   "node-hours",
+  "in the backtest",
   "nodes",
   "moved",
   "CPU speed",
 ];
 
-/** The speed of the CPU is relative to the fastest of all runs. */
-export function cellsOf(score: Score, all: readonly Score[]): (string | number)[] {
-  const { trace, policy, violations, rejected, failed, nodeHours, nodes, movedBytes } = score;
-  const range = [...new Set([Math.min(...nodes), Math.max(...nodes)])].join(" to ");
-  const violated = `${violations.length} of ${nodes.length}`;
-  const speed = percent(score.machineSpeed / Math.max(...all.map(({ machineSpeed }) => machineSpeed)));
-  return [trace, policy, violated, rejected, failed, nodeHours.toFixed(0), range, mebibytes(movedBytes), speed];
+/** One row for each run, by trace and policy. The speed of the CPU is relative to the fastest of all runs. */
+export function rowsOf(scores: readonly Score[], predictions: readonly Prediction[]): string[][] {
+  const traces = scores.map(({ trace }) => trace);
+  const rank = ({ trace, policy }: Score): number => traces.indexOf(trace) * policies.length + policies.indexOf(policy);
+  const maxSpeed = Math.max(...scores.map(({ machineSpeed }) => machineSpeed));
+  return scores
+    .toSorted((a, b) => rank(a) - rank(b))
+    .map(({ trace, policy, violations, rejected, failed, nodeHours, nodes, movedBytes, machineSpeed }) => {
+      const predicted = predictions.find((one) => one.trace === trace && one.policy === policy);
+      return [
+        ...[trace, policy, `${violations.length} of ${nodes.length}`, count(rejected), count(failed), count(nodeHours)],
+        predicted === undefined ? "-" : count(predicted.nodeHours),
+        [...new Set([Math.min(...nodes), Math.max(...nodes)])].join(" to "),
+        ...[mebibytes(movedBytes), percent(machineSpeed / maxSpeed)],
+      ];
+    });
 }
 
 /** Plots one run of each policy on the same trace, with the load in units of one node's capacity. */
-export function plotOf(scores: readonly Score[], nodeCapacity: number, hours: number): string {
+export function plotOf(scores: readonly Score[], workload: Workload, nodeCapacity: number, hours: number): string {
   const colourOf = ({ policy }: Score): string => policyColours[policy] ?? "#444444";
-  const load = (scores[0]?.offered ?? []).map((rate) => rate / nodeCapacity);
+  const load = workload.steps.slice(workload.warmSeconds).map(({ rate }) => rate / nodeCapacity);
   const svg = chart({
-    title: `${scores[0]?.trace}; ticks are violations`,
+    title: `${workload.name}; ticks are violations`,
     unit: "nodes",
     lines: [
       { name: "load", colour: "#222222", values: load },

@@ -12,9 +12,9 @@ export interface Calibration {
   readonly estimatedQps: number;
   readonly uncertainty: number;
   /** From the start of a node's process until it receives data. */
-  readonly startMs: number | undefined;
+  readonly startMs?: number | undefined;
   /** The duration of a copy, if as many ran at once as are allowed. */
-  readonly copyMs: number | undefined;
+  readonly copyMs?: number | undefined;
 }
 
 /** The backtest's result for the measured part of a run. */
@@ -41,8 +41,6 @@ export interface Observed {
 export interface Score extends Omit<Observed, "seconds"> {
   readonly trace: string;
   readonly policy: Policy;
-  /** Requests in each second. */
-  readonly offered: readonly number[];
   /** The seconds in which the p99 exceeded the objective. Failed requests count as infinitely slow. */
   readonly violations: readonly number[];
   readonly rejected: number;
@@ -62,7 +60,6 @@ export function scoreOf(
   return {
     ...{ ...run, nodes, movedBytes, rejected, calibration, machineSpeed },
     lost: lost + missing,
-    offered: seconds.map(({ offered }) => offered),
     violations: seconds.flatMap((second, at) => (isViolated(second) ? at : [])),
     failed: sum(Object.values(others)),
     nodeHours: (sum(nodes) * speed) / 3600,

@@ -37,6 +37,8 @@ export interface TrialOptions extends Periods {
   readonly optimize: boolean;
   /** Scaling policies may exceed the static cluster by this many nodes. */
   readonly extraNodes: number;
+  /** The utilization that the reactive policy aims for. */
+  readonly reactiveTarget: number;
 }
 
 export const minNodes = 3;
@@ -54,14 +56,14 @@ export async function startLimited(
   nodes: number | string,
   options: Omit<TrialOptions, "nodeCapacity">,
 ): Promise<{ testbed: Testbed; markers: MarkerRows; generator: OpenLoopGenerator }> {
-  const { nodeCpu, latencyObjective, speed, optimize } = options;
+  const { nodeCpu, latencyObjective, speed, optimize, reactiveTarget: targetShare } = options;
   const sampleMs = sampleMsAt(speed);
   const testbed = await Testbed.start(cleanup, {
     ...{ nodes, nodeCpu: [nodeCpu], isWeighted: true },
     ...(optimize ? {} : { preloadedModule: new URL("./no-optimizer.js", import.meta.url) }),
     more: ["--sample-interval", `${sampleMs}ms`, "--latency-objective", `${latencyObjective}ms`],
   });
-  const scaling = typeof nodes === "number" ? {} : { scaling: { horizonMs: scalingHorizon(sampleMs) } };
+  const scaling = typeof nodes === "number" ? {} : { scaling: { horizonMs: scalingHorizon(sampleMs), targetShare } };
   await testbed.client.admin.setPolicy({ ...policyAt(sampleMs), ...scaling, mode: "static" });
   const markers = new MarkerRows(testbed.client);
   await markers.preload(options.rows);

@@ -19,7 +19,6 @@ const run = (trace: string, policy: Policy, violations: number, nodeHours: numbe
     nodes: new Array<number>(100).fill(3),
     calibration,
     machineSpeed: 1,
-    offered: [],
     movedBytes: 0,
     rejected: 0,
     failed: 0,
