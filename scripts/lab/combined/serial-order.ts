@@ -67,7 +67,9 @@ function search(
   const visited = new Set<string>();
   const stack: Configuration[] = [{ state: new Map(), started: 0, pending: [] }];
   let tried = 0;
+  const findOutdated = outdatedReads(operations);
   let furthest: Omit<DeadEnd, "isProven"> | undefined;
+  let furthestMs = Number.NEGATIVE_INFINITY;
   for (let top = stack.pop(); top !== undefined && ++tried < maxConfigurations; top = stack.pop()) {
     const configuration = advance(top, operations, rules);
     const { state, started, pending } = configuration;
@@ -76,7 +78,10 @@ function search(
     const key = keyOf(configuration);
     if (visited.has(key)) continue;
     visited.add(key);
-    if (furthest === undefined || due.endMs > furthest.operation.endMs) furthest = { operation: due, state };
+    const outdated = findOutdated(configuration);
+    if (due.endMs > furthestMs || (due.endMs === furthestMs && outdated !== undefined))
+      [furthest, furthestMs] = [{ operation: outdated ?? due, state }, due.endMs];
+    if (outdated !== undefined) continue;
     const choices = pending.filter(writes).flatMap((operation) => {
       const others = pending.filter((other) => other !== operation);
       return successors(state, operation, rules).map((next) => ({ state: next, started, pending: others }));
@@ -88,6 +93,28 @@ function search(
     stack.push(...choices.reverse());
   }
   return furthest && { ...furthest, isProven: tried < maxConfigurations };
+}
+
+/**
+ * Returns a function that finds a pending operation which has read a version that is gone for good. Otherwise a slow
+ * read would reveal a wrong order only when it ends, after all orders of the writes in between have been tried.
+ */
+function outdatedReads(operations: readonly Operation[]): (configuration: Configuration) => Operation | undefined {
+  const writers = new Map<string, number[]>();
+  for (const [at, { steps }] of operations.entries())
+    for (const step of steps) {
+      const version = `${rowId(step)} ${stampOf(step)}`;
+      writers.set(version, [...(writers.get(version) ?? []), at]);
+    }
+  return ({ state, started, pending }) => {
+    const isAhead = (at: number): boolean => at >= started || pending.includes(operations[at] as Operation);
+    const isOutdated = (read: Read): boolean => {
+      const stamp = read.row?.doc.stamp;
+      if (stamp === undefined || read.afterSteps || state.get(rowId(read))?.doc.stamp === stamp) return false;
+      return writers.get(`${rowId(read)} ${stamp}`)?.some(isAhead) !== true;
+    };
+    return pending.find(({ outcome, reads }) => outcome !== "unknown" && reads.some(isOutdated));
+  };
 }
 
 /**

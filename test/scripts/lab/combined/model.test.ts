@@ -79,6 +79,23 @@ describe("reference model", () => {
     assert.ok(findDeadEnd([...history, during(10, 11, sawAll(2))], rules, 200));
   });
 
+  it("finds an order that only a slow read reveals, without trying all orders of the writes meanwhile", () => {
+    const upsert = (endMs: number, doc: Doc) => during(0, endMs, [put("a", doc, { op: "update", upsert: true })]);
+    const later = Array.from({ length: 120 }, (_, at) => {
+      const startMs = 10 * (1 + Math.floor(at / 6));
+      return during(startMs, startMs + 5, [put("a", { stamp: at })]);
+    });
+    const writes = [upsert(4, { stamp: "x", x: 1 }), upsert(5, { stamp: "y", y: 1 }), ...later];
+    const rules = { skewMs: 0, defaultTtlMs: new Map(), unique: [], quotas: [] };
+    assert.equal(
+      findDeadEnd([...writes, during(1, 999, [saw("a", { stamp: "x", x: 1, y: 1 })])], rules, 500),
+      undefined,
+    );
+    const wrong = during(1, 999, [saw("a", { stamp: "x", y: 1 })]);
+    const { operation, isProven } = findDeadEnd([...writes, wrong], rules, 500) ?? {};
+    assert.deepEqual([operation, isProven], [wrong, true]);
+  });
+
   it("accepts an error only if the data explains it", () => {
     const insert = during(2, 3, [put("a", one, { op: "insert" })], "EXISTS");
     assert.ok(isLegal([during(0, 1, [put("a", one)]), insert]));
