@@ -79,7 +79,7 @@ export function runBacktest(life: BacktestOptions): Outcome {
 
   function maxMovesOn(node: string): number {
     const { rate = 0, p99Ms = 0 } = passed[names.indexOf(node)] ?? {};
-    return concurrentMovesAt(rate / shape.capacityQps, p99Ms / violationMs, policy.prices.copyShare);
+    return concurrentMovesAt(rate / shape.capacityQps, p99Ms / violationMs, shape.copyShare ?? policy.prices.copyShare);
   }
 
   function measure(nowMs: number): WindowLoad {

@@ -27,7 +27,7 @@ export interface ClusterShape {
   readonly writeShare?: number;
   /** Fraction of the rows that are rewritten in a day. Default: `defaultChangedShare`. */
   readonly changedShare?: number;
-  /** Fraction of a node's capacity that a copy takes at either end. Default: what the policy assumes. */
+  /** Fraction of a node's capacity that a copy takes at either end. Default: the policy's. */
   readonly copyShare?: number;
 }
 

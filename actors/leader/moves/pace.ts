@@ -22,9 +22,17 @@ export function concurrentMovesAt(utilization: number, latency: number, copyShar
   return Math.max(1, Math.min(perNode, byLatency, byCapacity));
 }
 
+/** A copy slows down when the event loop lags, which bounds its share of a small node. */
+const maxScaledShare = 0.3;
+
+/** A copy needs the same CPU time on any node, so its share grows as the quota shrinks below one core. */
+export function copyShareAt(copyShare: number, cpuLimit = 1): number {
+  return Math.max(copyShare, Math.min(maxScaledShare, copyShare / cpuLimit));
+}
+
 export function concurrentMovesOf(report: NodeCapacity | undefined, copyShare: number): number {
   if (report?.pressure === undefined) return perNode;
   const { pressure } = report;
   const latency = Math.max(pressure.latencyMs, pressure.queueMs) / Math.max(1, pressure.objectiveMs);
-  return concurrentMovesAt(utilizationOf(report), latency, copyShare);
+  return concurrentMovesAt(utilizationOf(report), latency, copyShareAt(copyShare, report.cpuLimit));
 }

@@ -4,6 +4,7 @@
 import { createDemand } from "../../../actors/backtest/demand.js";
 import { forecastSteps, recordForecasts } from "../../../actors/backtest/recorded-forecasts.js";
 import { loadPerQuery, type RunShape } from "../../../actors/backtest/run.js";
+import { copyShareAt } from "../../../actors/leader/moves/pace.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
 import { defaultPolicy, type Policy as PlannerPolicy } from "../../../src/config/policy.js";
 import { peaksOf, runStrategy, type Strategy } from "../../backtest/scaling-run.js";
@@ -21,7 +22,7 @@ export async function predict(
   { name, series, fromMs, steps, warmSeconds }: Workload,
   policies: readonly Policy[],
   measured: readonly Calibration[],
-  { nodes, extraNodes, nodeCapacity, speed, pastDays, warmHours, hours, reactiveTarget }: TrialOptions,
+  { nodes, nodeCpu, extraNodes, nodeCapacity, speed, pastDays, warmHours, hours, reactiveTarget }: TrialOptions,
 ): Promise<Prediction[]> {
   const { intervalMs } = series;
   const [beginMs, endMs] = [fromMs - pastDays * 24 * hourMs, fromMs + (warmHours + hours) * hourMs];
@@ -38,7 +39,8 @@ export async function predict(
   };
   const placement = { nodes, replicas: minNodes, spreadShare: 0, writeShare };
   const price = loadPerQuery(placement, policy);
-  const shape: RunShape = { ...placement, windowMs, fragmentBytes: 1, capacityQps: price * nodeCapacity };
+  const copyShare = copyShareAt(policy.prices.copyShare, nodeCpu);
+  const shape: RunShape = { ...placement, copyShare, windowMs, fragmentBytes: 1, capacityQps: price * nodeCapacity };
   const demandOptions = { intervalMs, fragmentsPerSeries: fragments, groupsPerSeries: 1, lagMs: 0, homeShare: 1 };
   const firstWindow = Math.round(((pastDays * 24 + warmHours) * hourMs) / windowMs);
   const windows = Math.round((hours * hourMs) / windowMs);

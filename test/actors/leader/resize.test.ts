@@ -16,6 +16,17 @@ function withholdDigests(sim: Sim): void {
 }
 
 describe("the pace of a resize", () => {
+  it("is lower under a small CPU quota, before any request has been delayed", () => {
+    const pressure = { objectiveMs: 1000, latencyMs: 0, queueMs: 0, shedQps: 0, saturatedMs: 0, appendMs: 0 };
+    const movesAt = (qps: number, cpuLimit: number) => {
+      const cpu = { cpuUsed: cpuLimit, cpuAvailable: cpuLimit };
+      const report = { qps, capacityQps: 100, basis: "learned", cpuLimit, pressure: { ...pressure, ...cpu } } as const;
+      return concurrentMovesOf(report, 0.05);
+    };
+    assert.deepEqual([movesAt(20, 4), movesAt(20, 0.5), movesAt(20, 0.15), movesAt(50, 0.15)], [4, 4, 2, 1]);
+    assert.deepEqual([movesAt(0, 0.01), movesAt(120, 0.15)], [3, 4]);
+  });
+
   function movesToNewNode(work: number, latencyMs: number): number {
     const { sim, run } = cluster(3, { mode: "static" });
     sim.startNode("n4");
