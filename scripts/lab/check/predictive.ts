@@ -10,9 +10,10 @@ import { reactiveTarget } from "../../../src/scaling/settings.js";
 import { readTraces } from "../../cli/trace-file.js";
 import { Suite } from "../capacity/suite.js";
 import { provenance } from "../comparison/provenance.js";
+import { loadRuns, saveRuns } from "../comparison/saved-runs.js";
+import { heads, rowsOf, type SavedRuns } from "../comparison/scaling.js";
+import { plotOf } from "../experiment/plot.js";
 import { predict } from "../experiment/prediction.js";
-import { heads, plotOf, rowsOf } from "../experiment/report.js";
-import { loadRuns, type SavedRuns, saveRuns } from "../experiment/saved-runs.js";
 import {
   backtestVerdicts,
   type Policy,
@@ -91,7 +92,10 @@ async function check(cleanup: Cleanup): Promise<boolean> {
   const { trace, policies: chosen, runs, images, json, results: file, nodeCapacity: given, ...conditions } = options;
   const traces = await Promise.all(trace.map(readSeries));
   if (images !== undefined) await mkdir(images, { recursive: true });
-  const origin = { command: commandLine(conditions), ...(await provenance()) };
+  const origin = {
+    command: commandLine({ ...conditions, ...(given && { nodeCapacity: given }) }),
+    ...(await provenance()),
+  };
   const earlier = file === undefined ? undefined : await loadRuns(file, conditions, given);
   const nodeCapacity = earlier?.nodeCapacity ?? given ?? (await withCleanup(cleanup, measureNodeCapacity));
   const trial = { ...conditions, nodeCapacity };
@@ -126,7 +130,7 @@ async function check(cleanup: Cleanup): Promise<boolean> {
     predictions.push(...(await predict(workload, ran, measured, trial)));
   }
   await save(predictions);
-  if (!json) printTable(heads, rowsOf(scores, predictions));
+  if (!json) printTable(heads, rowsOf({ scores, predictions, nodeCapacity }));
   const lines = [...verdicts(scores), ...backtestVerdicts(scores, predictions)];
   return printChecked(json === true, lines, { options, nodeCapacity, scores, predictions, verdicts: lines });
 }

@@ -7,9 +7,10 @@ import { currentBuild } from "../upgrade/release.js";
 import { type Backtests, backtestReportOf, backtestsSchema } from "./backtests.js";
 import { reportOf } from "./report.js";
 import { type Results, resultsSchema } from "./results.js";
+import { type SavedRuns, savedRunsSchema, scalingReportOf } from "./scaling.js";
 import { type SoakResults, soakReportOf, soakSchema } from "./soak.js";
 
-type Saved = Results | Backtests | SoakResults;
+type Saved = Results | Backtests | SoakResults | SavedRuns;
 
 export const pageFile = join(currentBuild, "docs", "BENCHMARKS.md");
 const resultsFolder = join(currentBuild, "docs", "benchmarks");
@@ -27,12 +28,12 @@ function readResults(file: string): Saved {
     return resultsSchema
       .or(backtestsSchema)
       .or(soakSchema)
+      .or(savedRunsSchema)
       .parse(JSON.parse(readFileSync(join(resultsFolder, file), "utf8")));
   } catch (cause) {
-    throw new Error(
-      `docs/benchmarks/${file} is not a result of \`bench peers\`, \`bench backtests\` or \`check soak\`; write it again`,
-      { cause },
-    );
+    throw new Error(`docs/benchmarks/${file} is not the saved result of a benchmark or check; write it again`, {
+      cause,
+    });
   }
 }
 
@@ -51,5 +52,6 @@ export function withTables(page: string, saved: ReadonlyMap<string, Saved>): str
 
 function textOf(results: Saved): string {
   if ("traces" in results) return backtestReportOf(results);
+  if ("scores" in results) return scalingReportOf(results);
   return "trends" in results ? soakReportOf(results) : reportOf(results);
 }

@@ -66,13 +66,16 @@ export function scoreOf(
   };
 }
 
-/** Policies are compared only if both ran. */
+/** Two policies are compared on as many runs of each trace as both have. */
 export function verdicts(scores: readonly Score[]): CheckedLine[] {
-  const total = (policy: Policy, of: (score: Score) => number, trace?: string): number =>
-    sum(scores.filter((one) => one.policy === policy && (trace ?? one.trace) === one.trace).map(of));
-  const compare = (what: string, other: Policy, of: (score: Score) => number, isMet: Test, trace?: string) => {
-    if (![other, "predictive"].every((policy) => scores.some((one) => one.policy === policy))) return [];
-    const [own, others] = [total("predictive", of, trace), total(other, of, trace)];
+  const traces = [...new Set(scores.map(({ trace }) => trace))];
+  const runsOf = (policy: Policy, trace: string): Score[] =>
+    scores.filter((one) => one.policy === policy && one.trace === trace);
+  const compare = (what: string, other: Policy, of: (score: Score) => number, isMet: Test, on = traces) => {
+    const matched = (policy: Policy, rival: Policy): number[] =>
+      on.flatMap((trace) => runsOf(policy, trace).slice(0, runsOf(rival, trace).length)).map(of);
+    if (matched("predictive", other).length === 0) return [];
+    const [own, others] = [sum(matched("predictive", other)), sum(matched(other, "predictive"))];
     return [[what, `${own.toFixed(0)} against ${others.toFixed(0)}`, isMet(own, others)] as const];
   };
   const hours = ({ nodeHours }: Score): number => nodeHours;
@@ -81,8 +84,8 @@ export function verdicts(scores: readonly Score[]): CheckedLine[] {
   return [
     ...compare("predictive has at most half the violations of reactive", "reactive", violations, (a, b) => a <= b / 2),
     ...compare("predictive uses no more node-hours than reactive", "reactive", hours, (a, b) => a <= b),
-    ...[...new Set(scores.map(({ trace }) => trace))].flatMap((trace) =>
-      compare(`predictive uses fewer node-hours than static on ${trace}`, "static", hours, (a, b) => a < b, trace),
+    ...traces.flatMap((trace) =>
+      compare(`predictive uses fewer node-hours than static on ${trace}`, "static", hours, (a, b) => a < b, [trace]),
     ),
     ["no acknowledged write is lost", String(lost), lost === 0],
   ];
@@ -98,8 +101,11 @@ export function backtestVerdicts(scores: readonly Score[], predictions: readonly
     const violatedShare = mean(({ violations, nodes }) => violations.length / nodes.length);
     return { predicted, live: { ...predicted, nodeHours: mean(({ nodeHours }) => nodeHours), violatedShare } };
   });
+  const traceCount = new Set(predictions.map(({ trace }) => trace)).size;
+  // Totals are comparable only for policies that ran on every trace.
+  const ranked = policies.filter((policy) => predictions.filter((one) => one.policy === policy).length === traceCount);
   const ranking = (what: string, field: "nodeHours" | "violatedShare"): CheckedLine => {
-    const totals = [...new Set(predictions.map(({ policy }) => policy))].map((policy) => {
+    const totals = ranked.map((policy) => {
       const own = pairs.filter(({ live }) => live.policy === policy);
       return {
         policy,

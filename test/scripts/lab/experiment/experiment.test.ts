@@ -71,6 +71,19 @@ describe("scaling experiment", () => {
     assert.equal(verdicts([run("a", "predictive", 0, 1)]).length, 1);
   });
 
+  it("leaves out runs that the other policy has yet to make", () => {
+    const scores = [
+      ...[run("a", "predictive", 2, 100), run("a", "reactive", 30, 110), run("a", "static", 0, 144)],
+      ...[run("b", "predictive", 9, 90), run("a", "predictive", 7, 120)],
+    ];
+    assert.deepEqual(
+      verdicts(scores).map(([, measured]) => measured),
+      ["2 against 30", "100 against 110", "100 against 144", "0"],
+    );
+    const predictions = scores.slice(0, 4).map((score) => ({ ...score, violatedShare: 0 }));
+    assert.equal(backtestVerdicts(scores, predictions).at(-2)?.[1], "predictive; live: predictive");
+  });
+
   it("compares the backtest with the mean of the runs, and accepts its ties", () => {
     const scores = [run("a", "static", 1, 144), run("a", "predictive", 5, 90), run("a", "predictive", 9, 110)];
     const outcomes = (nodeHours: number, violatedShare: number): boolean[] =>

@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { loadRuns, type SavedRuns, saveRuns } from "../../../../scripts/lab/experiment/saved-runs.js";
+import { loadRuns, saveRuns } from "../../../../scripts/lab/comparison/saved-runs.js";
+import type { SavedRuns } from "../../../../scripts/lab/comparison/scaling.js";
 
 const conditions = { nodes: 6, optimize: true };
 const saved: SavedRuns = {

@@ -3,41 +3,7 @@
 
 import { existsSync } from "node:fs";
 import { readFile, rename, writeFile } from "node:fs/promises";
-import * as z from "zod";
-import { originSchema } from "../comparison/markdown.js";
-import { policies } from "./score.js";
-
-const subject = { trace: z.string(), policy: z.enum(policies) };
-
-const score = z.object({
-  ...subject,
-  run: z.int(),
-  commit: z.string(),
-  nodes: z.array(z.int()).readonly(),
-  violations: z.array(z.int()).readonly(),
-  rejected: z.number(),
-  failed: z.number(),
-  lost: z.number(),
-  nodeHours: z.number(),
-  movedBytes: z.number(),
-  machineSpeed: z.number(),
-  calibration: z.object({
-    estimatedQps: z.number(),
-    uncertainty: z.number(),
-    startMs: z.number().optional(),
-    copyMs: z.number().optional(),
-  }),
-});
-
-export const savedRunsSchema = originSchema.extend({
-  conditions: z.record(z.string(), z.number().or(z.boolean())),
-  nodeCapacity: z.number(),
-  scores: z.array(score),
-  /** Empty until all runs have finished. */
-  predictions: z.array(z.object({ ...subject, nodeHours: z.number(), violatedShare: z.number() })).readonly(),
-});
-
-export type SavedRuns = z.infer<typeof savedRunsSchema>;
+import { type SavedRuns, savedRunsSchema } from "./scaling.js";
 
 /** Undefined if there is no such file. `nodeCapacity` is undefined if the saved one is to be used. */
 export async function loadRuns(
