@@ -1,7 +1,5 @@
 // Records the node processes and the moves of a running cluster.
 
-import { perNode } from "../../../actors/leader/moves/pace.js";
-import { elapsedPerMove } from "../../../actors/leader/scaling/fill-time.js";
 import type { MoveInfo } from "../../../cluster/client/index.js";
 import { sum } from "../capacity/statistics.js";
 import type { Testbed } from "../capacity/testbed.js";
@@ -41,16 +39,16 @@ export class ResizeLog {
 
   times(): Pick<Calibration, "startMs" | "copyMs"> {
     const moves = [...this.copies.values()].flatMap(({ cause, endedMs, ...move }) =>
-      (cause === "join" || cause === "drain") && endedMs !== undefined ? { ...move, cause, endedMs } : [],
+      (cause === "join" || cause === "drain") && endedMs !== undefined ? { ...move, endedMs } : [],
     );
     const waits = this.starts.flatMap(({ node, atMs }) => {
       const first = moves.find(({ to, startedMs }) => to === node && startedMs > atMs);
       return first === undefined ? [] : first.startedMs - atMs;
     });
-    const perMoveMs = elapsedPerMove(moves);
-    return {
-      startMs: waits.length === 0 ? undefined : sum(waits) / waits.length,
-      copyMs: perMoveMs === undefined ? undefined : perMoveMs * perNode,
-    };
+    return { startMs: meanOf(waits), copyMs: meanOf(moves.map(({ startedMs, endedMs }) => endedMs - startedMs)) };
   }
+}
+
+function meanOf(values: readonly number[]): number | undefined {
+  return values.length === 0 ? undefined : sum(values) / values.length;
 }

@@ -13,7 +13,7 @@ export interface Calibration {
   readonly uncertainty: number;
   /** From the start of a node's process until it receives data. */
   readonly startMs?: number | undefined;
-  /** The duration of a copy, if as many ran at once as are allowed. */
+  /** The mean duration of a copy. */
   readonly copyMs?: number | undefined;
 }
 
