@@ -73,7 +73,7 @@ export function scalingReportOf(runs: SavedRuns): string {
   const commit = [...new Set(scores.map((score) => score.commit))].join(", ");
   const lines = [...verdicts(scores), ...backtestVerdicts(scores, predictions).filter(([, , isMet]) => !isMet)];
   return [
-    `${originText({ ...runs, commit })} A node served ${count(nodeCapacity)} requests/s.`,
+    `${originText({ ...runs, commit })} The load is scaled to a capacity of ${count(nodeCapacity)} requests/s per node.`,
     table(heads, rowsOf(runs)),
     lines.map(([what, measured, isMet]) => `- ${isMet ? "Met" : "**Not met**"}: ${what} (${measured}).`).join("\n"),
   ].join("\n\n");
