@@ -159,8 +159,8 @@ describe("published changes", () => {
     // A lost message is published again by a replay or, if the checkpoint has already passed it, by a new scan.
     const seen = new Set<string>();
     let twice = 0;
-    /** Reads and acknowledges messages until the given row has arrived and no scan is in progress. */
-    const readUntil = async (key: string, n: number): Promise<void> => {
+    /** Reads until all these rows have arrived and no scan is in progress. Fragments are published in any order. */
+    const readUntil = async (keys: readonly string[]): Promise<void> => {
       const reader = await nats.jetstream({ domain: "changes" }).consumers.get("CHANGES_orders", "follower");
       let isScanning = false;
       for await (const message of await reader.consume()) {
@@ -173,23 +173,22 @@ describe("published changes", () => {
           seen.add(`${told.key} ${told.version}`);
         }
         await message.ackAck();
-        if (!isScanning && held.get(key)?.doc?.n === n) return;
+        if (!isScanning && keys.every((key) => held.has(key))) return;
       }
     };
     const manager = await nats.jetstreamManager({ domain: "changes", checkAPI: false });
     await manager.consumers.add("CHANGES_orders", { durable_name: "follower", ack_policy: AckPolicy.Explicit });
-    for (let n = 0; n < 30; n++) await orders.put(`lost ${n}`, { n }, patient);
-    await readUntil("lost 29", 29);
+    const keysOf = (name: string, length: number): string[] => Array.from({ length }, (_, n) => `${name} ${n}`);
+    const [lost, added] = [keysOf("lost", 30), keysOf("new", 6)];
+    for (const [n, key] of lost.entries()) await orders.put(key, { n }, patient);
+    await readUntil(lost);
     await nats.close();
     await db.close();
     await cluster.stop();
     await loseEnd(join(folder, "nats", "0", "jetstream", "jetstream", "CHANGES", "streams", "CHANGES_orders", "msgs"));
     await start();
-    await Promise.all(
-      Array.from({ length: 5 }, (_, n) => db.table<{ n: number }>("orders").put(`new ${n}`, { n }, patient)),
-    );
-    await db.table<{ n: number }>("orders").put("last", { n: 99 }, patient);
-    await readUntil("last", 99);
+    await Promise.all(added.map((key, n) => db.table<{ n: number }>("orders").put(key, { n }, patient)));
+    await readUntil([...lost, ...added]);
     const rows = await db.table<{ n: number }>("orders").page();
     const now = [...held.values()].flatMap(({ key, doc }) => (doc === null ? [] : `${key} ${doc?.n}`));
     assert.deepEqual(now.sort(), rows.rows.map(({ key, doc }) => `${String(key)} ${doc.n}`).sort());
