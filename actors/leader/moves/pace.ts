@@ -22,7 +22,7 @@ export function concurrentMovesAt(utilization: number, latency: number, copyShar
   return Math.max(1, Math.min(perNode, byLatency, byCapacity));
 }
 
-/** A copy slows down when the event loop lags, which bounds its share of a small node. */
+/** Lets an empty node receive several copies at once, however small its quota. */
 const maxScaledShare = 0.3;
 
 /** A copy needs the same CPU time on any node, so its share grows as the quota shrinks below one core. */

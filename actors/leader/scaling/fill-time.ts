@@ -15,8 +15,6 @@ export interface FillTime {
 
 export type TimedMove = Pick<PastMove, "cause" | "from" | "to" | "strategy" | "outcome" | "startedMs" | "endedMs">;
 
-type MoveTimes = Pick<TimedMove, "from" | "to" | "startedMs" | "endedMs"> & { readonly cause: string };
-
 const minSamples = 3;
 const maxSamples = 31;
 /** A longer pause between two moves of a node separates two joins or drains. */
@@ -41,7 +39,7 @@ export function measuredFillTime(
 }
 
 /** The time that nodes spent being filled or drained, per move. It includes pauses and the actual concurrency. */
-export function elapsedPerMove(moves: readonly MoveTimes[]): number | undefined {
+function elapsedPerMove(moves: readonly TimedMove[]): number | undefined {
   // Fewer moves do not show how many run at once.
   if (moves.length < perNode) return undefined;
   const busyUntilMs = new Map<NodeId, number>();
