@@ -185,16 +185,21 @@ interface ReachedServer {
   readonly hasJetStream: boolean;
 }
 
-/** Retries `inspect`, because newly started servers have no JetStream leader for a few seconds. */
+/**
+ * Retries `inspect`, because newly started servers have no JetStream leader for a few seconds. Other failures must
+ * occur twice: while a server reloads its configuration, it may drop or reject a login, or not route to JetStream.
+ */
 async function inspectWithRetry(
   address: NatsAddress,
   { isCancelled }: ExternalServerOptions,
 ): Promise<Result<ReachedServer>> {
   let found: Result<ReachedServer> = fail("UNAVAILABLE", "no connection was attempted");
+  let failures = 0;
   await until(
     async () => {
       found = await inspect(address);
-      return found.ok || found.fault.code !== "UNAVAILABLE" || isCancelled?.() === true;
+      if (found.ok || found.fault.code === "CONFIG" || isCancelled?.() === true) return true;
+      return found.fault.code !== "UNAVAILABLE" && ++failures === 2;
     },
     electionMs,
     500,

@@ -1,5 +1,6 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert";
 import { writeFile } from "node:fs/promises";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { accessToExternal } from "../../../cluster/nats-server/access.js";
 import type { Engine } from "../../../cluster/nats-server/nats-server.js";
@@ -52,6 +53,44 @@ describe("external NATS servers", () => {
       match(refused.message, words);
     }
   });
+
+  /** The URL of a relay to the real server. `first` handles the first connection instead. */
+  async function relayAfter(first: (socket: Socket) => void): Promise<string> {
+    let connections = 0;
+    const relay = createServer((near) => {
+      near.on("error", () => near.destroy());
+      if (connections++ === 0) return first(near);
+      const far = connect(Number(new URL(server).port), "127.0.0.1").on("error", () => near.destroy());
+      near.pipe(far).pipe(near);
+    });
+    await new Promise<void>((resolve) => relay.listen(0, "127.0.0.1", resolve));
+    bench.last(async () => relay.close());
+    return `nats://127.0.0.1:${(relay.address() as AddressInfo).port}`;
+  }
+
+  const info = `INFO ${JSON.stringify({ version: "2.15.1", proto: 1, headers: true, max_payload: 2 ** 20 })}\r\n`;
+  const duringReload: Record<string, (socket: Socket) => void> = {
+    "a dropped connection": (socket) => socket.end(info),
+    "a rejected login": (socket) =>
+      socket.once("data", () => socket.end("-ERR 'Authorization Violation'\r\n")).write(info),
+    "no responders for JetStream": (socket) => {
+      let sid = "";
+      socket.write(info);
+      socket.on("data", (data) => {
+        const text = data.toString();
+        if (text.includes("PING")) socket.write("PONG\r\n");
+        sid = /SUB \S+ (\d+)/.exec(text)?.[1] ?? sid;
+        const replyTo = /PUB \$JS\.API\.INFO (\S+)/.exec(text)?.[1];
+        if (replyTo !== undefined) socket.write(`HMSG ${replyTo} ${sid} 16 16\r\nNATS/1.0 503\r\n\r\n\r\n`);
+      });
+    },
+  };
+  for (const [symptom, first] of Object.entries(duringReload))
+    it(`are joined although a configuration reload causes ${symptom}`, async () => {
+      const creds = await file(JSON.stringify(engine.credentials.core));
+      const access = unwrap(await accessToExternal({ url: await relayAfter(first), creds, copies: 1 }));
+      strictEqual(access.source, "external");
+    });
 
   it("can be addressed in all common notations", () => {
     const read = (text: string) => unwrap(addressOfUrl(text));

@@ -126,10 +126,10 @@ describe("NATS connection", () => {
     await writeFile(creds, JSON.stringify(engine.credentials.core));
     const ask = () => accessToExternal({ url: engine.coreServers.join(","), creds });
     let refused = await ask();
-    // The server reloads its configuration asynchronously, and rejects a login that is in progress at that moment.
+    // The server reloads its configuration asynchronously.
     await until(async () => {
       refused = await ask();
-      return !refused.ok && refused.fault.code !== "FORBIDDEN";
+      return !refused.ok;
     }, hangMs);
     const { code, message } = faultOf(refused);
     assert.equal(code, "CONFIG");
