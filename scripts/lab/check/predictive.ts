@@ -8,6 +8,7 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import { limits } from "../../../src/config/limits.js";
 import { reactiveTarget } from "../../../src/scaling/settings.js";
 import { readTraces } from "../../cli/trace-file.js";
+import { sum } from "../capacity/statistics.js";
 import { Suite } from "../capacity/suite.js";
 import { provenance } from "../comparison/provenance.js";
 import { loadRuns, saveRuns } from "../comparison/saved-runs.js";
@@ -24,7 +25,7 @@ import {
   verdicts,
 } from "../experiment/score.js";
 import { minNodes, runPolicy, startLimited, type TrialOptions } from "../experiment/trial.js";
-import { checkLength, workloadOf } from "../experiment/workload.js";
+import { checkLength, type Workload, workloadOf } from "../experiment/workload.js";
 import { type Cleanup, runTrial, withCleanup } from "../live/cleanup.js";
 import { printChecked, printProgress, printTable } from "../live/figures.js";
 import { positiveNumber } from "../live/node-cpu.js";
@@ -63,7 +64,7 @@ const command = new Command("check predictive")
   .option("--rows <count>", "further rows of 1,000 bytes, which the load does not use", integerFrom(0), 20_000)
   .option("--speed <times>", "how many times faster than recorded", positiveNumber, 150)
   .option("--past-days <count>", "days of the trace that the forecaster gets as history", integerFrom(1), 16)
-  .option("--warm-hours <count>", "hours of the trace before the measurement", integerFrom(0), 3)
+  .option("--warm-hours <count>", "hours of the trace before the measurement", integerFrom(0), 1)
   .option("--hours <count>", "hours of the trace to measure", positiveNumber, 24)
   .option("--latency-objective <ms>", "max p99 of a second", positiveNumber, limits.defaultLatencyObjectiveMs)
   .option("--images <folder>", "write a plot of each trace and run to this folder")
@@ -87,33 +88,33 @@ async function measureNodeCapacity(cleanup: Cleanup): Promise<number> {
   return Math.round(capacity / minNodes);
 }
 
-/** Each run of all traces precedes the next, so that an interrupted check has compared them all. */
+/**
+ * Each run of all traces precedes the next, so that an interrupted check has compared them all. The capacity is measured
+ * again for each trace and run, because the speed of a shared machine changes over hours.
+ */
 async function check(cleanup: Cleanup): Promise<boolean> {
-  const { trace, policies: chosen, runs, images, json, results: file, nodeCapacity: given, ...conditions } = options;
+  const { trace, policies: chosen, runs, images, json, results: file, ...conditions } = options;
   const traces = await Promise.all(trace.map(readSeries));
   if (images !== undefined) await mkdir(images, { recursive: true });
-  const origin = {
-    command: commandLine({ ...conditions, ...(given && { nodeCapacity: given }) }),
-    ...(await provenance()),
-  };
-  const earlier = file === undefined ? undefined : await loadRuns(file, conditions, given);
-  const nodeCapacity = earlier?.nodeCapacity ?? given ?? (await withCleanup(cleanup, measureNodeCapacity));
-  const trial = { ...conditions, nodeCapacity };
-  const workloads = traces.map((series) => workloadOf(series, trial, trial.nodes * nodeCapacity * trial.fill));
-  const scores = earlier?.scores ?? [];
+  const origin = { command: commandLine(conditions), ...(await provenance()) };
+  const scores = (file === undefined ? undefined : await loadRuns(file, conditions))?.scores ?? [];
   const save = async (predictions: readonly Prediction[]): Promise<void> => {
-    if (file !== undefined) await saveRuns(file, { ...origin, conditions, nodeCapacity, scores, predictions });
+    if (file !== undefined) await saveRuns(file, { ...origin, conditions, scores, predictions });
   };
   await save([]);
 
   for (let run = 1; run <= runs; run++)
-    for (const workload of workloads) {
-      const { name, steps } = workload;
+    for (const series of traces) {
+      const { name } = series;
       const finished = (): Score[] => scores.filter((one) => one.trace === name && one.run === run);
+      const nodeCapacity =
+        finished()[0]?.nodeCapacity ?? options.nodeCapacity ?? (await withCleanup(cleanup, measureNodeCapacity));
+      const trial = { ...conditions, nodeCapacity };
+      const workload = scaledWorkload(series, trial);
       for (const policy of chosen.filter((one) => !finished().some((score) => score.policy === one))) {
-        printProgress(`${name}, run ${run}, ${policy}: ${steps.length} s`);
+        printProgress(`${name}, run ${run}, ${policy}: ${workload.steps.length} s`);
         const observed = await withCleanup(cleanup, (own) => runPolicy(own, policy, workload, trial));
-        const score = scoreOf({ trace: name, policy }, observed, trial);
+        const score = scoreOf({ trace: name, policy, nodeCapacity }, observed, trial);
         printProgress(`  ${score.violations.length} violations, ${score.nodeHours.toFixed(0)} node-hours`);
         scores.push({ ...score, run, commit: origin.commit });
         await save([]);
@@ -123,16 +124,27 @@ async function check(cleanup: Cleanup): Promise<boolean> {
     }
 
   const predictions: Prediction[] = [];
-  for (const workload of workloads) {
-    const own = scores.filter((one) => one.trace === workload.name);
-    const ran = policies.filter((policy) => own.some((one) => one.policy === policy));
-    const measured = own.map(({ calibration }) => calibration);
-    predictions.push(...(await predict(workload, ran, measured, trial)));
-  }
+  for (const series of traces) predictions.push(...(await backtest(series, scores)));
   await save(predictions);
-  if (!json) printTable(heads, rowsOf({ scores, predictions, nodeCapacity }));
+  if (!json) printTable(heads, rowsOf({ scores, predictions }));
   const lines = [...verdicts(scores), ...backtestVerdicts(scores, predictions)];
-  return printChecked(json === true, lines, { options, nodeCapacity, scores, predictions, verdicts: lines });
+  return printChecked(json === true, lines, { options, scores, predictions, verdicts: lines });
+}
+
+function scaledWorkload(series: Recorded, trial: TrialOptions): Workload {
+  return workloadOf(series, trial, trial.nodes * trial.nodeCapacity * trial.fill);
+}
+
+/** Backtests the policies that ran on the series, with their calibrations scaled to the runs' mean capacity. */
+function backtest(series: Recorded, scores: readonly Score[]): Promise<Prediction[]> {
+  const own = scores.filter((one) => one.trace === series.name);
+  const trial = { ...options, nodeCapacity: sum(own.map(({ nodeCapacity }) => nodeCapacity)) / own.length };
+  const ran = policies.filter((policy) => own.some((one) => one.policy === policy));
+  const measured = own.map(({ calibration, nodeCapacity }) => ({
+    ...calibration,
+    estimatedQps: (calibration.estimatedQps * trial.nodeCapacity) / nodeCapacity,
+  }));
+  return predict(scaledWorkload(series, trial), ran, measured, trial);
 }
 
 /** The command that repeats the runs, without the options that select them or name output files. */

@@ -1,6 +1,7 @@
-// Records the node processes and the moves of a running cluster.
+// Records the node processes, their capacity estimates and the moves of a running cluster.
 
 import type { MoveInfo } from "../../../cluster/client/index.js";
+import { capacityUncertainty } from "../../../src/plan/capacities.js";
 import { sum } from "../capacity/statistics.js";
 import type { Testbed } from "../capacity/testbed.js";
 import type { Calibration } from "./score.js";
@@ -10,6 +11,7 @@ export class ResizeLog {
   readonly nodes: number[] = [];
   private readonly copies = new Map<number, MoveInfo>();
   private readonly starts: { readonly node: string; readonly atMs: number }[] = [];
+  private readonly estimates: { readonly qps: number; readonly uncertainty: number }[] = [];
   private running: readonly string[] | undefined;
 
   constructor(
@@ -27,6 +29,9 @@ export class ResizeLog {
       if (this.running?.includes(node) === false) this.starts.push({ node, atMs: Date.now() });
     this.running = running;
     while (isDue()) this.nodes.push(running.length);
+    const reports = running.flatMap((node) => this.testbed.reports.get(node) ?? []);
+    const qps = meanOf(reports.map(({ capacityQps }) => capacityQps));
+    if (qps !== undefined) this.estimates.push({ qps, uncertainty: capacityUncertainty(reports) });
     // A poll that fails under overload is made up for by the next, because finished moves remain listed.
     for (const move of await client.cluster.moves(true).catch(() => []))
       if (move.strategy !== "leader-only") this.copies.set(move.move, move);
@@ -37,7 +42,7 @@ export class ResizeLog {
     return [...this.copies.values()].filter(({ startedMs }) => startedMs >= sinceMs).length;
   }
 
-  times(): Pick<Calibration, "startMs" | "copyMs"> {
+  calibration(): Calibration {
     const moves = [...this.copies.values()].flatMap(({ cause, endedMs, ...move }) =>
       (cause === "join" || cause === "drain") && endedMs !== undefined ? { ...move, endedMs } : [],
     );
@@ -45,7 +50,12 @@ export class ResizeLog {
       const first = moves.find(({ to, startedMs }) => to === node && startedMs > atMs);
       return first === undefined ? [] : first.startedMs - atMs;
     });
-    return { startMs: meanOf(waits), copyMs: meanOf(moves.map(({ startedMs, endedMs }) => endedMs - startedMs)) };
+    return {
+      estimatedQps: meanOf(this.estimates.map(({ qps }) => qps)) ?? 0,
+      uncertainty: meanOf(this.estimates.map(({ uncertainty }) => uncertainty)) ?? 1,
+      startMs: meanOf(waits),
+      copyMs: meanOf(moves.map(({ startedMs, endedMs }) => endedMs - startedMs)),
+    };
   }
 }
 

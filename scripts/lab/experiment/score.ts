@@ -8,7 +8,7 @@ export type Policy = (typeof policies)[number];
 
 /** What the backtest needs to know about a real cluster. */
 export interface Calibration {
-  /** A node's own estimate of its capacity before the run, in requests per second, and its uncertainty. */
+  /** A node's own estimate of its capacity in requests per second, and its uncertainty, averaged over the run. */
   readonly estimatedQps: number;
   readonly uncertainty: number;
   /** From the start of a node's process until it receives data. */
@@ -41,6 +41,8 @@ export interface Observed {
 export interface Score extends Omit<Observed, "seconds"> {
   readonly trace: string;
   readonly policy: Policy;
+  /** The requests per second of one node, to which the load was scaled. */
+  readonly nodeCapacity: number;
   /** The seconds in which the p99 exceeded the objective. Failed requests count as infinitely slow. */
   readonly violations: readonly number[];
   readonly rejected: number;
@@ -50,7 +52,7 @@ export interface Score extends Omit<Observed, "seconds"> {
 }
 
 export function scoreOf(
-  run: Pick<Score, "trace" | "policy">,
+  run: Pick<Score, "trace" | "policy" | "nodeCapacity">,
   { seconds, nodes, movedBytes, lost, calibration, machineSpeed }: Observed,
   { latencyObjective, speed }: { readonly latencyObjective: number; readonly speed: number },
 ): Score {

@@ -4,10 +4,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cluster/nats-server/until.js";
 import { groupOf } from "../../../src/load/group.js";
 import { streams } from "../../../src/names/subjects.js";
-import { capacityUncertainty } from "../../../src/plan/capacities.js";
 import type { OpenLoopGenerator } from "../capacity/generator.js";
 import { document, tableName } from "../capacity/requests.js";
-import { sum } from "../capacity/statistics.js";
 import { observing } from "../capacity/suite.js";
 import { fragments, rows, Testbed } from "../capacity/testbed.js";
 import type { Cleanup } from "../live/cleanup.js";
@@ -19,7 +17,7 @@ import { policyAt, sampleMsAt, scalingHorizon } from "../replay/options.js";
 import { samplesUntilReported, slotSamples } from "../replay/trial.js";
 import { MarkerRows } from "./marker-rows.js";
 import { ResizeLog } from "./resizes.js";
-import type { Calibration, Observed, Policy } from "./score.js";
+import type { Observed, Policy } from "./score.js";
 import type { Periods, Workload } from "./workload.js";
 
 export interface TrialOptions extends Periods {
@@ -42,6 +40,8 @@ export interface TrialOptions extends Periods {
 }
 
 export const minNodes = 3;
+/** Every run starts with the static cluster. Scaling policies may then remove all nodes but these. */
+const lowerBound = { leastNodes: minNodes, keep: "n1,n2,n3" };
 /** Without quotas, until V8 has compiled the hot code. */
 const compilation = { rate: 8000, seconds: 30 };
 const baselineCompilation = { rate: 2000, seconds: 3 };
@@ -79,14 +79,12 @@ export async function runPolicy(
   workload: Workload,
   options: TrialOptions,
 ): Promise<Observed> {
-  const { speed, pastDays, fill, nodeCapacity } = options;
+  const { speed, pastDays, fill, nodeCapacity, nodes } = options;
   const sampleMs = sampleMsAt(speed);
-  const first = policy === "static" ? options.nodes : minNodes;
-  const range = policy === "static" ? first : `${first}..${options.nodes + options.extraNodes}`;
+  const range = policy === "static" ? nodes : `${nodes}..${nodes + options.extraNodes}`;
   const { testbed, markers, generator } = await startLimited(cleanup, range, options);
   const { cluster, client } = testbed;
-  await generator.run("mixed", { rate: Math.round(first * nodeCapacity * fill), seconds: busySeconds });
-  const estimate = meanEstimate(testbed);
+  await generator.run("mixed", { rate: Math.round(nodes * nodeCapacity * fill), seconds: busySeconds });
 
   await sleep(samplesUntilReported * sampleMs);
   await replaceLeader(testbed);
@@ -101,7 +99,7 @@ export async function runPolicy(
   await backfill({ ...workload, ...history, cluster, fragments: ids, group: groupOf(cluster.login.user, {}) });
   // The forecaster reads the history when it starts.
   await cluster.signal("f1", "SIGKILL");
-  await client.admin.setPolicy({ mode: policy });
+  await client.admin.setPolicy({ mode: policy, ...(policy === "static" ? {} : { scaling: lowerBound }) });
 
   const log = new ResizeLog(testbed, beginsAtMs);
   const writes: Promise<void>[] = [];
@@ -118,15 +116,7 @@ export async function runPolicy(
     movedBytes: log.copiesSince(beginsAtMs + 1000 * workload.warmSeconds) * replicaBytes,
     lost: await markers.countLost(),
     machineSpeed,
-    calibration: { ...estimate, ...log.times() },
-  };
-}
-
-function meanEstimate({ reports }: Testbed): Pick<Calibration, "estimatedQps" | "uncertainty"> {
-  const all = [...reports.values()];
-  return {
-    estimatedQps: sum(all.map(({ capacityQps }) => capacityQps)) / all.length,
-    uncertainty: capacityUncertainty(all),
+    calibration: log.calibration(),
   };
 }
 

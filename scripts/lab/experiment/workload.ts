@@ -35,14 +35,14 @@ export function checkLength({ name, intervalMs, values }: Recorded, { pastDays, 
     );
 }
 
-/** The load starts at the lowest point of the day after the history, where the smallest cluster can serve it. */
+/** The load starts at the peak of the day after the history, when every policy needs about the static cluster. */
 export function workloadOf(series: Recorded, periods: Periods, peakQps: number): Workload {
   checkLength(series, periods);
   const { speed, pastDays, warmHours, hours } = periods;
   const { name, intervalMs, values } = series;
   const firstSlot = Math.ceil((pastDays * dayMs) / intervalMs);
   const firstDay = values.subarray(firstSlot, firstSlot + Math.floor(dayMs / intervalMs));
-  const fromMs = (firstSlot + Math.max(0, firstDay.indexOf(Math.min(...firstDay)))) * intervalMs;
+  const fromMs = (firstSlot + Math.max(0, firstDay.indexOf(Math.max(...firstDay)))) * intervalMs;
   const range = { fromMs: fromMs - pastDays * dayMs, toMs: fromMs + (warmHours + hours) * hourMs };
   const demand = createDemand([series], { ...range, fragmentsPerSeries: fragments, regions: 1, lagMs: 0, peakQps });
   const secondsOf = (traceHours: number): number => Math.ceil((traceHours * 3600) / speed);

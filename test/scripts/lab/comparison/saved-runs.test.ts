@@ -10,10 +10,18 @@ import type { SavedRuns } from "../../../../scripts/lab/comparison/scaling.js";
 const conditions = { nodes: 6, optimize: true };
 const saved: SavedRuns = {
   ...{ command: "check", version: "0.3.0", commit: "abc", date: "2026-01-01", hardware: "2 cores" },
-  ...{ conditions, nodeCapacity: 1000, predictions: [] },
+  ...{ conditions, predictions: [] },
   scores: [
     {
-      ...{ trace: "shop", policy: "reactive", run: 1, commit: "abc", nodes: [3, 4], violations: [1] },
+      ...{
+        trace: "shop",
+        policy: "reactive",
+        run: 1,
+        commit: "abc",
+        nodeCapacity: 1000,
+        nodes: [3, 4],
+        violations: [1],
+      },
       ...{ rejected: 5, failed: 0, lost: 0, nodeHours: 7, movedBytes: 0, machineSpeed: 1 },
       calibration: { estimatedQps: 900, uncertainty: 1.3 },
     },
@@ -29,22 +37,25 @@ describe("saved runs of the scaling experiment", () => {
   afterEach(() => rmSync(folder, { recursive: true }));
 
   it("are continued with the capacity that they were measured with", async () => {
-    assert.equal(await loadRuns(file, conditions, undefined), undefined);
+    assert.equal(await loadRuns(file, conditions), undefined);
     await saveRuns(file, saved);
-    assert.deepEqual(await loadRuns(file, conditions, undefined), saved);
-    assert.deepEqual(await loadRuns(file, conditions, 1000), saved);
+    assert.deepEqual(await loadRuns(file, conditions), saved);
   });
 
   it("are not mixed with runs under other conditions", async () => {
     await saveRuns(file, saved);
-    await assert.rejects(loadRuns(file, { ...conditions, optimize: false }, undefined), /had optimize true, not false/);
-    await assert.rejects(loadRuns(file, conditions, 1200), /had nodeCapacity 1000, not 1200; use the same options/);
+    await assert.rejects(loadRuns(file, { ...conditions, optimize: false }), /had optimize true, not false/);
+    await assert.rejects(
+      loadRuns(file, { ...conditions, nodeCapacity: 1200 }),
+      /had nodeCapacity unset, not 1200; use the/,
+    );
+    await assert.rejects(loadRuns(file, { optimize: true }), /had nodes 6, not unset/);
   });
 
   it("never replace a file with other contents", async () => {
     for (const text of ["time,requests\n", "{}"]) {
       writeFileSync(file, text);
-      await assert.rejects(loadRuns(file, conditions, undefined), /does not contain runs of this check/);
+      await assert.rejects(loadRuns(file, conditions), /does not contain runs of this check/);
     }
   });
 });

@@ -18,6 +18,7 @@ const run = (trace: string, policy: Policy, violations: number, nodeHours: numbe
   ...{
     nodes: new Array<number>(100).fill(3),
     calibration,
+    nodeCapacity: 1000,
     machineSpeed: 1,
     movedBytes: 0,
     rejected: 0,
@@ -31,9 +32,9 @@ describe("scaling experiment", () => {
   const series = { name: "load", intervalMs: hourMs, values };
   const periods = { speed: 360, pastDays: 2, warmHours: 1, hours: 24 };
 
-  it("starts at the lowest load after the history, and reaches the requested peak", () => {
+  it("starts at the highest load after the history, and reaches the requested peak", () => {
     const { fromMs, steps, warmSeconds } = workloadOf(series, periods, 2150);
-    assert.deepEqual([fromMs / hourMs, warmSeconds, steps.length], [2 * 24 + 16, 10, 250]);
+    assert.deepEqual([fromMs / hourMs, warmSeconds, steps.length], [2 * 24 + 4, 10, 250]);
     assert.ok(Math.abs(Math.max(...steps.map(({ rate }) => rate)) - 2150) < 50);
   });
 
@@ -55,7 +56,10 @@ describe("scaling experiment", () => {
       calibration,
       machineSpeed: 1,
     };
-    const score = scoreOf({ trace: "a", policy: "static" }, observed, { latencyObjective: 1000, speed: 360 });
+    const score = scoreOf({ trace: "a", policy: "static", nodeCapacity: 1000 }, observed, {
+      latencyObjective: 1000,
+      speed: 360,
+    });
     assert.deepEqual([score.violations, score.rejected, score.lost, score.nodeHours], [[1, 2, 3], 1, 3, 2]);
   });
 
