@@ -68,7 +68,8 @@ export function runBacktest(life: BacktestOptions): Outcome {
     maxMovesOn,
     onMove: score.begun,
   });
-  const scaler = scaling && createScaler(fleet, simulated, { ...scaling, policy, capacityQps: shape.capacityQps });
+  const { capacityQps, copyShare = policy.prices.copyShare } = shape;
+  const scaler = scaling && createScaler(fleet, simulated, { ...scaling, policy, capacityQps, copyShare });
 
   function loadOf({ id }: { readonly id: number }): FragmentLoad {
     const fragment = simulated.fragment(id);
@@ -79,7 +80,7 @@ export function runBacktest(life: BacktestOptions): Outcome {
 
   function maxMovesOn(node: string): number {
     const { rate = 0, p99Ms = 0 } = passed[names.indexOf(node)] ?? {};
-    return concurrentMovesAt(rate / shape.capacityQps, p99Ms / violationMs, shape.copyShare ?? policy.prices.copyShare);
+    return concurrentMovesAt(rate / capacityQps, p99Ms / violationMs, copyShare);
   }
 
   function measure(nowMs: number): WindowLoad {

@@ -34,7 +34,7 @@ export interface WindowLoad {
   readonly isSaturated: boolean;
 }
 
-type Options = ScalingOptions & { readonly policy: Policy; readonly capacityQps: number };
+type Options = ScalingOptions & { readonly policy: Policy; readonly capacityQps: number; readonly copyShare: number };
 type Rule = (nowMs: number, load: number) => number;
 
 /** Returns a function to call at the end of each window. */
@@ -72,12 +72,12 @@ function byUtilization(fleet: Fleet, { capacityQps, target, least, most, slotMs 
 }
 
 function byForecast(fleet: Fleet, cluster: SimulatedCluster, options: Options): Rule {
-  const { policy, capacityQps, startMs, least, most, slotMs, uncertainty = 1 } = options;
+  const { policy, capacityQps, copyShare, startMs, least, most, slotMs, uncertainty = 1 } = options;
   let memory = noMemory(0);
   return (nowMs, load) => {
     const copies = cluster.fragments.reduce((sum, { places }) => sum + places.length, 0);
     const answer = wantedNodes({
-      ...{ nowMs, load, startMs, least, most, memory, uncertainty },
+      ...{ nowMs, load, startMs, least, most, memory, uncertainty, copyShare },
       ...measuredFillTime(cluster.finished(), copies, cluster.storedBytes(), fleet.target + 1, policy),
       outlook: outlookAt(options, nowMs),
       nodeLoad: capacityQps * policy.fullShare,

@@ -6,6 +6,8 @@
 export interface Span {
   readonly ms: number;
   readonly need: number;
+  /** The further cost of a resize that takes effect when this span begins. */
+  readonly extraCost?: (from: number, to: number) => number;
 }
 
 export interface Schedule {
@@ -31,14 +33,14 @@ export function cheapestSchedule(
   let later = new Float64Array(width);
   const choices: Uint16Array[] = [];
   for (let at = spans.length - 1; at >= 0; at--) {
-    const { ms, need } = spans[at] ?? { ms: 0, need: 0 };
+    const { ms, need, extraCost } = spans[at] ?? { ms: 0, need: 0 };
     const costs = new Float64Array(maxNodes + 1);
     const chosen = new Uint16Array(maxNodes + 1);
     for (let from = at === 0 ? present : 0; from <= (at === 0 ? present : maxNodes); from++) {
       let minCost = Number.POSITIVE_INFINITY;
       for (let to = Math.min(need, maxNodes); to <= maxNodes; to++) {
         const paid = at === 0 && to !== from ? first(from, to) : (changes[from * width + to] ?? 0);
-        const cost = to * ms + (later[to] ?? 0) + paid;
+        const cost = to * ms + (later[to] ?? 0) + paid + (to === from ? 0 : (extraCost?.(from, to) ?? 0));
         if (cost < minCost || (cost === minCost && to === from)) {
           minCost = cost;
           chosen[from] = to;

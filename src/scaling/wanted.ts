@@ -6,6 +6,7 @@
 // - Never fewer nodes than the current load needs, or than `surprise.ts` requires.
 // - Headroom covers the forecast's upper quantile, which the forecaster derives from its own errors, and the uncertainty
 //   of the capacity. A scale-in must hold at a higher quantile than a scale-out, so that the count does not flap.
+// - Copies take capacity, so resizes are moved to times at which the nodes can spare it.
 // - The result is within the configured bounds.
 
 import { valueAt } from "../forecast/paths.js";
@@ -48,6 +49,8 @@ export interface ScalingInput {
   /** Time to fill or drain one node; `movedAtOnce` nodes do so in parallel. */
   readonly moveMs: number;
   readonly movedAtOnce: number;
+  /** The share of a node's capacity that copies take meanwhile. Default: 0. */
+  readonly copyShare?: number;
   readonly least: number;
   readonly most: number;
   /** Current node count, including requested nodes and excluding leaving ones. */
@@ -117,7 +120,11 @@ export function wantedNodes(needs: ScalingInput): ScalingDecision {
       : answer(present, "no reliable forecast; keeping the node count");
   const steps = stepsOf(outlook.guess === undefined ? needs : { ...needs, least: present }, outlook, required);
   const { nodes } = cheapestSchedule(
-    steps.map(({ beginMs, endMs, need }) => ({ ms: endMs - beginMs, need })),
+    steps.map(({ beginMs, endMs, need }) => ({
+      ms: endMs - beginMs,
+      need,
+      extraCost: overloadCost(needs, steps, beginMs),
+    })),
     present,
     most,
     (from, to) => changeCost(needs, from, to),
@@ -169,6 +176,8 @@ interface Step {
   readonly need: number;
   /** Nodes needed including scale-in headroom. */
   readonly firmNeed: number;
+  /** Nodes, not rounded, that would serve the load and the copies of a resize. */
+  readonly copyingNeed: number;
 }
 
 /** Nodes needed, including headroom, for as long as the schedule stays at the given count. */
@@ -184,7 +193,7 @@ function needWithHeadroom(steps: readonly Step[], nodes: readonly number[], plan
  * determine whether a resize pays off.
  */
 function stepsOf(needs: ScalingInput, { endsMs, quantiles }: Outlook, now: number): Step[] {
-  const { fullShare = 1, uncertainty = 1, risk } = needs;
+  const { fullShare = 1, uncertainty = 1, copyShare = 0, risk } = needs;
   const loadAt = (step: number, level: number): number => valueAt(quantiles, step * quantileCount, level);
   const coveredAt = (step: number, level: number, doubt: number): number => {
     const [median, upper] = [loadAt(step, 0.5), loadAt(step, level)];
@@ -210,6 +219,8 @@ function stepsOf(needs: ScalingInput, { endsMs, quantiles }: Outlook, now: numbe
       endMs,
       need: step === 0 ? Math.max(now, need) : need,
       firmNeed: nodesFor(needs, firmLoad),
+      copyingNeed:
+        (expected * (1 + scaleOutDoubt * (uncertainty - 1)) * fullShare) / ((1 - copyShare) * needs.nodeLoad),
     };
   });
 }
@@ -237,6 +248,22 @@ function changeCost(needs: ScalingInput, from: number, to: number): number {
 /** The fixed cost of a resize, as running time of the whole cluster, which the moves slow down while they run. */
 function changeMsOf({ moveMs, horizonMs }: ScalingInput): number {
   return Math.min(maxChangeHorizons * horizonMs, Math.max(minChangeHorizons * horizonMs, moveMs));
+}
+
+/**
+ * The cost of a resize at `atMs` whose copies overload the nodes: the fixed cost again for each missing node. Nodes are
+ * filled before that time, as far as that is still possible, and drained after it.
+ */
+function overloadCost(needs: ScalingInput, steps: readonly Step[], atMs: number): (from: number, to: number) => number {
+  const needFrom = (fromMs: number): number =>
+    steps.reduce(
+      (max, { beginMs, endMs, copyingNeed }) =>
+        endMs > fromMs && beginMs < fromMs + needs.moveMs ? Math.max(max, copyingNeed) : max,
+      0,
+    );
+  const [filling, draining] = [needFrom(Math.max(needs.startMs, atMs - needs.moveMs)), needFrom(atMs)];
+  const fixedMs = changeMsOf(needs);
+  return (from, to) => fixedMs * Math.max(from, to) * Math.max(0, to > from ? filling - from : draining - to);
 }
 
 /** Node time wasted on surplus nodes since the last resize, capped at the fixed cost of a resize. */

@@ -21,6 +21,7 @@ import { evaluationsPerSlot, reactiveTarget, startsPerSlot } from "../../../src/
 import { defaultTargetOptions, targetNodes } from "../../../src/scaling/target.js";
 import { noMemory, type Outlook, type ScalingDecision, wantedNodes } from "../../../src/scaling/wanted.js";
 import { capacityReports } from "../capacity.js";
+import { copyShareAt } from "../moves/pace.js";
 import { accuracyProblem } from "../planner/load-forecast.js";
 import type { LeaderState, ScalingMemory } from "../state.js";
 import { measuredFillTime } from "./fill-time.js";
@@ -210,6 +211,7 @@ function byForecast(inputs: Inputs, load: number): ScalingDecision {
     horizonMs: horizonSteps * slotMs,
     startMs: startMsOf(state, scaling, before),
     ...measuredFillTime(view.pastMoves, copies, bytes, before.nodes + 1, policy),
+    copyShare: Math.max(...reports.map(({ cpuLimit }) => copyShareAt(policy.prices.copyShare, cpuLimit))),
     least,
     most,
     present: before.nodes,

@@ -56,6 +56,28 @@ describe("target node count", () => {
     assert.equal(wantedNodes({ ...needs, outlook: sure(loads.slice(4)) }).wanted, 9);
   });
 
+  it("rises while the nodes can still spare the capacity for copies", () => {
+    const ramp = { ...needs, load: 250, outlook: sure([250, 250, 480, 490, 600, 600, 600, 600, 600, 600, 600, 600]) };
+    const filledAfter = (copyShare: number): number => {
+      const { next } = wantedNodes({ ...ramp, least: 5, moveMs: 30 * minuteMs, copyShare });
+      assert.equal(next?.nodes, 6);
+      return (next.atMs - needs.nowMs) / minuteMs + 32;
+    };
+    assert.deepEqual([filledAfter(0), filledAfter(0.3)], [120, 60]);
+  });
+
+  it("falls only once the remaining nodes can spare the capacity for copies", () => {
+    const evening = { ...needs, load: 360, least: 4, outlook: sure([360, ...new Array<number>(11).fill(200)]) };
+    assert.equal(wantedNodes(evening).wanted, 4);
+    const { wanted, next } = wantedNodes({ ...evening, copyShare: 0.3 });
+    assert.deepEqual([wanted, next], [5, { nodes: 4, atMs: needs.nowMs + 30 * minuteMs }]);
+  });
+
+  it("rises for the current load even if the copies will overload the nodes", () => {
+    const outlook = sure(new Array<number>(12).fill(700));
+    assert.equal(wantedNodes({ ...needs, load: 700, outlook, copyShare: 0.9 }).wanted, 7);
+  });
+
   it("falls for a long trough but not a short one", () => {
     const lull = [200, 200, 450, 450, 450, 450, 450, 450, 450, 450, 450, 450];
     assert.equal(wantedNodes({ ...needs, load: 200, outlook: sure(lull) }).wanted, 5);
@@ -212,10 +234,9 @@ describe("target node count", () => {
 
 describe("the cheapest schedule", () => {
   it("matches an exhaustive search", () => {
-    const spans = fc.array(fc.record({ ms: fc.integer({ min: 1, max: 9 }), need: fc.integer({ min: 0, max: 3 }) }), {
-      minLength: 1,
-      maxLength: 5,
-    });
+    const extraCost = fc.nat(9).map((price) => (from: number, to: number) => (to > from ? price : 2 * price));
+    const one = fc.record({ ms: fc.integer({ min: 1, max: 9 }), need: fc.integer({ min: 0, max: 3 }), extraCost });
+    const spans = fc.array(one, { minLength: 1, maxLength: 5 });
     fc.assert(
       fc.property(spans, fc.integer({ min: 0, max: 3 }), fc.integer({ min: 0, max: 9 }), (course, present, price) => {
         const change = (from: number, to: number): number => price + 2 * Math.abs(to - from);
@@ -224,7 +245,10 @@ describe("the cheapest schedule", () => {
           if (span === undefined) return 0;
           let least = Number.POSITIVE_INFINITY;
           for (let to = span.need; to <= 3; to++)
-            least = Math.min(least, to * span.ms + (to === from ? 0 : change(from, to)) + tried(at + 1, to));
+            least = Math.min(
+              least,
+              to * span.ms + (to === from ? 0 : change(from, to) + span.extraCost(from, to)) + tried(at + 1, to),
+            );
           return least;
         };
         const { nodes, cost } = cheapestSchedule(course, present, 3, change);
