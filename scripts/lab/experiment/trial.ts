@@ -97,8 +97,9 @@ export async function runPolicy(
   const load = generator.run("mixed", ...workload.steps);
   const history = { beginsAtMs, slotMs, speed, lengthMs: (pastDays * 86_400_000) / speed, seed: 1 };
   await backfill({ ...workload, ...history, cluster, fragments: ids, group: groupOf(cluster.login.user, {}) });
-  // The forecaster reads the history when it starts.
+  // The forecaster reads the history when it starts. That saturates a small machine, which must not cause a scale-out.
   await cluster.signal("f1", "SIGKILL");
+  await sleep(Math.max(0, beginsAtMs + 1000 * workload.warmSeconds - Date.now()));
   await client.admin.setPolicy({ mode: policy, ...(policy === "static" ? {} : { scaling: lowerBound }) });
 
   const log = new ResizeLog(testbed, beginsAtMs);
