@@ -41,7 +41,7 @@ export interface TrialOptions extends Periods {
 
 export const minNodes = 3;
 /** Every run starts with the static cluster. Scaling policies may then remove all nodes but these. */
-const lowerBound = { leastNodes: minNodes, keep: "n1,n2,n3" };
+const lowerBound = { minNodes, keep: "n1,n2,n3" };
 /** Without quotas, until V8 has compiled the hot code. */
 const compilation = { rate: 8000, seconds: 30 };
 const baselineCompilation = { rate: 2000, seconds: 3 };
