@@ -17,6 +17,7 @@ import { plotOf } from "../experiment/plot.js";
 import { predict } from "../experiment/prediction.js";
 import {
   backtestVerdicts,
+  calibrationsOf,
   type Policy,
   type Prediction,
   policies,
@@ -135,16 +136,12 @@ function scaledWorkload(series: Recorded, trial: TrialOptions): Workload {
   return workloadOf(series, trial, trial.nodes * trial.nodeCapacity * trial.fill);
 }
 
-/** Backtests the policies that ran on the series, with their calibrations scaled to the runs' mean capacity. */
+/** Backtests the policies that ran on the series, at the runs' mean capacity. */
 function backtest(series: Recorded, scores: readonly Score[]): Promise<Prediction[]> {
   const own = scores.filter((one) => one.trace === series.name);
   const trial = { ...options, nodeCapacity: sum(own.map(({ nodeCapacity }) => nodeCapacity)) / own.length };
   const ran = policies.filter((policy) => own.some((one) => one.policy === policy));
-  const measured = own.map(({ calibration, nodeCapacity }) => ({
-    ...calibration,
-    estimatedQps: (calibration.estimatedQps * trial.nodeCapacity) / nodeCapacity,
-  }));
-  return predict(scaledWorkload(series, trial), ran, measured, trial);
+  return predict(scaledWorkload(series, trial), ran, calibrationsOf(own, trial.nodeCapacity), trial);
 }
 
 /** The command that repeats the runs, without the options that select them or name output files. */

@@ -93,6 +93,19 @@ export function verdicts(scores: readonly Score[]): CheckedLine[] {
   ];
 }
 
+/**
+ * The calibrations of the runs that scaled, converted to nodes of `capacity`. A static cluster does not act on its
+ * capacity estimate, which is higher than that of a cluster that copies data.
+ */
+export function calibrationsOf(scores: readonly Score[], capacity: number): Calibration[] {
+  return scores
+    .filter(({ policy }) => policy !== "static")
+    .map(({ calibration, nodeCapacity }) => ({
+      ...calibration,
+      estimatedQps: (calibration.estimatedQps * capacity) / nodeCapacity,
+    }));
+}
+
 const maxHoursError = 0.15;
 
 /** Compares the backtest with the mean of the runs. A tie in the backtest contradicts no order. */

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { Recorder } from "../../../../scripts/lab/capacity/statistics.js";
 import {
   backtestVerdicts,
+  calibrationsOf,
   type Policy,
   type Score,
   scoreOf,
@@ -31,6 +32,15 @@ describe("scaling experiment", () => {
   const values = Float64Array.from({ length: 5 * 24 }, (_, hour) => 10 + Math.abs(((hour + 20) % 24) - 12));
   const series = { name: "load", intervalMs: hourMs, values };
   const periods = { speed: 360, pastDays: 2, warmHours: 1, hours: 24 };
+
+  it("calibrates the backtest from the runs that scaled, at one capacity", () => {
+    const scores = [run("a", "static", 0, 1), run("a", "reactive", 0, 1)];
+    const calibrations = calibrationsOf([...scores, { ...run("a", "predictive", 0, 1), nodeCapacity: 500 }], 750);
+    assert.deepEqual(
+      calibrations.map(({ estimatedQps }) => estimatedQps),
+      [750, 1500],
+    );
+  });
 
   it("starts at the highest load after the history, and reaches the requested peak", () => {
     const { fromMs, steps, warmSeconds } = workloadOf(series, periods, 2150);
