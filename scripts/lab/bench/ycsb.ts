@@ -57,9 +57,9 @@ interface Line {
   readonly failed: number;
 }
 
-/** The systems with which each Foreshard configuration is compared. */
+/** Each Foreshard configuration logs to one NATS server, so its peers also write one copy before they reply. */
 const ratios: readonly { readonly ours: string; readonly peers: readonly string[] }[] = [
-  { ours: "foreshard-3-interval", peers: ["redis-2-replicas", "kv-3-copies", "redis-everysec", "kv-interval", "echo"] },
+  { ours: "foreshard-3-interval", peers: ["redis-everysec", "kv-interval", "echo"] },
   { ours: "foreshard-3-always", peers: ["redis-always", "kv-always", "echo"] },
   { ours: "foreshard-1-interval", peers: ["redis-everysec", "kv-interval", "echo"] },
   { ours: "router-3-interval", peers: ["echo"] },
