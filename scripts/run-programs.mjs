@@ -21,10 +21,11 @@ export const programs = {
     peers: lab("bench/peers", "comparison with PostgreSQL, etcd, JetStream KV and earlier commits"),
     planner: lab("bench/planner", "planning time on large clusters"),
     policies: lab("bench/policies", "predictive and reactive policies on synthetic loads"),
+    record: lab("bench/record", "runs a benchmark or check, and saves its tables"),
     recovery: lab("bench/recovery", "recovery time after crashes"),
     start: lab("bench/start", "start-up time and idle resource use"),
     steps: lab("bench/steps", "goodput and latency at given request rates"),
-    tables: lab("bench/tables", "writes the saved results of `peers` and `backtests` into docs/BENCHMARKS.md"),
+    tables: lab("bench/tables", "writes the saved results into docs/BENCHMARKS.md"),
     young: lab("bench/young", "forecast accuracy with little history"),
   },
   check: {

@@ -1,12 +1,15 @@
 #!/usr/bin/env node
 // Benchmarks forecast accuracy and cost on recorded traces, against reference results measured in the same way.
 
+import { writeFile } from "node:fs/promises";
 import { performance } from "node:perf_hooks";
 import { fitSeries } from "../../../src/forecast/rebuild.js";
 import { createSeries, forecast, isRefitDue, observe } from "../../../src/forecast/series.js";
 import { report } from "../../cli/failure.js";
 import { timesOf } from "../../cli/forecast-trace.js";
 import { writeJson, writeTable } from "../../cli/output.js";
+import { type Accuracy, type Forecasts, ratiosOf } from "../comparison/forecasts.js";
+import { provenance } from "../comparison/provenance.js";
 import { median } from "../live/figures.js";
 import {
   type EvaluationSeries,
@@ -16,19 +19,21 @@ import {
   type TraceOptions,
   tracesCommand,
 } from "./evaluation-series.js";
-import { geometricMean, meanScore, type Score, Tally } from "./forecast-score.js";
+import { meanScore, type Score, Tally } from "./forecast-score.js";
 
 const horizonSteps = 12;
+const commandLine = "npm run bench -- forecast --traces DIR --origins DIR --config FILE --reference FILE";
 
-interface Measured extends Score {
-  readonly trace: string;
-  readonly updateMs: number;
-  readonly refitMs: number;
-  /** Pinball loss of each reference model. */
-  readonly references: ReadonlyMap<string, number>;
+interface Options extends TraceOptions {
+  readonly save?: string;
 }
 
-async function bench(choice: TraceOptions): Promise<void> {
+interface Measured extends Accuracy {
+  readonly updateMs: number;
+  readonly refitMs: number;
+}
+
+async function bench(choice: Options): Promise<void> {
   const references = await readReferences(choice.reference);
   const measured: Measured[] = [];
   for (const [name, [period = 1]] of await readPeriods(choice)) {
@@ -36,8 +41,11 @@ async function bench(choice: TraceOptions): Promise<void> {
     measured.push(one);
     if (choice.json !== true) process.stderr.write(`${name}: pinball ${one.pinball.toFixed(4)}\n`);
   }
-  if (choice.json === true)
-    await writeJson(measured.map((one) => ({ ...one, references: Object.fromEntries(one.references) })));
+  if (choice.save !== undefined) {
+    const results: Forecasts = { command: commandLine, ...(await provenance()), accuracy: measured };
+    await writeFile(choice.save, `${JSON.stringify(results)}\n`);
+  }
+  if (choice.json === true) await writeJson(measured);
   else await print(measured, choice.reference);
 }
 
@@ -49,7 +57,8 @@ function measure(
   const updateMs: number[] = [];
   const refitMs: number[] = [];
   const scores = series.map((one) => run(one, updateMs, refitMs));
-  return { trace, ...meanScore(scores), updateMs: median(updateMs) ?? 0, refitMs: median(refitMs) ?? 0, references };
+  const times = { updateMs: median(updateMs) ?? 0, refitMs: median(refitMs) ?? 0 };
+  return { trace, ...meanScore(scores), ...times, references: Object.fromEntries(references) };
 }
 
 /** Like `replay`, but times every update, and a full refit of a throwaway copy at each origin. */
@@ -81,14 +90,15 @@ function run(
 }
 
 async function print(measured: readonly Measured[], reference: string | undefined): Promise<void> {
-  const models = [...new Set(measured.flatMap(({ references }) => [...references.keys()]))];
+  const ratios = ratiosOf(measured);
+  const models = ratios.map(({ model }) => model);
   const figure = (value: number | undefined, digits = 3): string => (value === undefined ? "-" : value.toFixed(digits));
   await writeTable(
     ["trace", "Foreshard", ...models, "90 %", "95 %", "99 %", "max 95 %", "update ms", "refit ms"],
     measured.map((one) => [
       one.trace,
       figure(one.pinball, 4),
-      ...models.map((model) => figure(one.references.get(model), 4)),
+      ...models.map((model) => figure(one.references[model], 4)),
       figure(one.cover90),
       figure(one.cover95),
       figure(one.cover99),
@@ -102,20 +112,16 @@ async function print(measured: readonly Measured[], reference: string | undefine
     `mean coverage: 90 % ${figure(mean.cover90)}, 95 % ${figure(mean.cover95)}, 99 % ${figure(mean.cover99)}, maximum 95 % ${figure(mean.maxCover95)}\n`,
   );
   if (reference === undefined) process.stdout.write("no --reference file was given: nothing to compare with\n");
-  for (const model of models) {
-    const ratios = measured.flatMap(({ pinball, references }) => {
-      const theirs = references.get(model);
-      return theirs === undefined ? [] : [pinball / theirs];
-    });
-    process.stdout.write(
-      `Foreshard / ${model}: ${figure(geometricMean(ratios))} (geometric mean over ${ratios.length} traces)\n`,
-    );
-  }
+  for (const { model, ratio, traces } of ratios)
+    process.stdout.write(`Foreshard / ${model}: ${figure(ratio)} (geometric mean over ${traces} traces)\n`);
 }
 
-const command = tracesCommand("bench forecast", "pinball loss, coverage and cost over recorded traces").parse();
+const options = tracesCommand("bench forecast", "pinball loss, coverage and cost over recorded traces")
+  .option("--save <file>", "also save the results as JSON, with the commit and the hardware")
+  .parse()
+  .opts<Options>();
 try {
-  await bench(command.opts<TraceOptions>());
+  await bench(options);
 } catch (error) {
-  process.exitCode = report(error, command.opts<TraceOptions>().json === true);
+  process.exitCode = report(error, options.json === true);
 }

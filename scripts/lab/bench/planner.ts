@@ -7,6 +7,7 @@ import { seededRandom } from "../../../src/kernel/random.js";
 import type { PlanFragment, PlanNode } from "../../../src/plan/load-model.js";
 import type { Loads } from "../../../src/plan/loads.js";
 import { createPlanner, type PlanInput } from "../../../src/plan/plan.js";
+import { mebibytes, printTable } from "../live/figures.js";
 
 interface Size {
   readonly nodes: number;
@@ -86,7 +87,7 @@ function inputOf({ nodes, fragments }: Size): PlanInput & { readonly loads: Retu
   };
 }
 
-function measure(size: Size): boolean {
+function measure(size: Size): { readonly row: readonly (string | number)[]; readonly meetsTarget: boolean } {
   const input = inputOf(size);
   const began = performance.now();
   const cpu = process.cpuUsage();
@@ -110,11 +111,32 @@ function measure(size: Size): boolean {
   const againMs = again[2] ?? 0;
   const meetsTarget =
     planMs <= size.planMs && rss < maxMemory && (size.againMs === undefined || againMs <= size.againMs);
-  process.stdout.write(
-    `${size.nodes} nodes, ${size.fragments} fragments: plan ${planMs.toFixed(0)} ms (snapshot ${(pictured - began).toFixed(0)}, decisions ${(planned - pictured).toFixed(0)}; CPU ${cpuMs.toFixed(0)} ms; target ${size.planMs}), replan after one change ${againMs.toFixed(0)} ms (CPU ${againCpuMs.toFixed(0)} ms${size.againMs === undefined ? "" : `; target ${size.againMs}`}), memory ${(rss / 2 ** 20).toFixed(0)} MiB (target ${maxMemory / 2 ** 20}), ${plan.actions.length} actions, ${plan.risks.length} nodes examined: ${meetsTarget ? "pass" : "FAIL"}\n`,
-  );
-  return meetsTarget;
+  const ms = (value: number | undefined): string => value?.toFixed(0) ?? "-";
+  const row = [
+    size.nodes,
+    size.fragments,
+    [planMs, pictured - began, cpuMs, size.planMs].map(ms).join(", "),
+    [againMs, againCpuMs, size.againMs].map(ms).join(", "),
+    mebibytes(rss),
+    plan.actions.length,
+    plan.risks.length,
+    meetsTarget ? "pass" : "FAIL",
+  ];
+  return { row, meetsTarget };
 }
 
-const kept = sizes.map(measure);
-process.exitCode = kept.every(Boolean) ? 0 : 1;
+const results = sizes.map(measure);
+printTable(
+  [
+    "nodes",
+    "fragments",
+    "plan, ms: total, snapshot, CPU, target",
+    "replan after one change, ms: total, CPU, target",
+    `memory (target ${mebibytes(maxMemory)})`,
+    "actions",
+    "nodes examined",
+    "",
+  ],
+  results.map(({ row }) => row),
+);
+process.exitCode = results.every(({ meetsTarget }) => meetsTarget) ? 0 : 1;

@@ -5,12 +5,14 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { currentBuild } from "../upgrade/release.js";
 import { type Backtests, backtestReportOf, backtestsSchema } from "./backtests.js";
+import { type Forecasts, forecastReportOf, forecastsSchema } from "./forecasts.js";
+import { type Recorded, recordedReportOf, recordedSchema } from "./recorded.js";
 import { reportOf } from "./report.js";
 import { type Results, resultsSchema } from "./results.js";
 import { type SavedRuns, savedRunsSchema, scalingReportOf } from "./scaling.js";
 import { type SoakResults, soakReportOf, soakSchema } from "./soak.js";
 
-type Saved = Results | Backtests | SoakResults | SavedRuns;
+type Saved = Results | Backtests | SoakResults | SavedRuns | Forecasts | Recorded;
 
 export const pageFile = join(currentBuild, "docs", "BENCHMARKS.md");
 const resultsFolder = join(currentBuild, "docs", "benchmarks");
@@ -29,6 +31,8 @@ function readResults(file: string): Saved {
       .or(backtestsSchema)
       .or(soakSchema)
       .or(savedRunsSchema)
+      .or(forecastsSchema)
+      .or(recordedSchema)
       .parse(JSON.parse(readFileSync(join(resultsFolder, file), "utf8")));
   } catch (cause) {
     throw new Error(`docs/benchmarks/${file} is not the saved result of a benchmark or check; write it again`, {
@@ -45,13 +49,15 @@ export function withTables(page: string, saved: ReadonlyMap<string, Saved>): str
     if (nextMarker !== endMarker) throw new Error(`the section for ${file} must end with ${endMarker}`);
     const results = saved.get(file);
     if (results === undefined)
-      throw new Error(`${file} is missing; run its benchmark with \`--json docs/benchmarks/${file}\``);
+      throw new Error(`${file} is missing; run its benchmark and save the result as docs/benchmarks/${file}`);
     return [startMarker(file), textOf(results), endMarker].join("\n\n");
   });
 }
 
 function textOf(results: Saved): string {
   if ("traces" in results) return backtestReportOf(results);
+  if ("tables" in results) return recordedReportOf(results);
+  if ("accuracy" in results) return forecastReportOf(results);
   if ("scores" in results) return scalingReportOf(results);
   return "trends" in results ? soakReportOf(results) : reportOf(results);
 }

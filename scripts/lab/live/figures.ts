@@ -1,5 +1,6 @@
 // Summary statistics and table or JSON output for measurements.
 
+import { appendFileSync } from "node:fs";
 import { loadavg } from "node:os";
 import Table from "cli-table3";
 
@@ -37,10 +38,16 @@ export function loadAverage(): number {
   return loadavg()[0] ?? Number.NaN;
 }
 
+/** Set by `bench record` to a file that receives each printed table as a line of JSON. */
+export const tablesFileVariable = "LAB_TABLES_FILE";
+
 export function printTable(head: readonly string[], rows: readonly (readonly (string | number)[])[]): void {
   const table = new Table({ head: [...head], style: { head: [], border: [] }, wordWrap: true });
-  for (const row of rows) table.push(row.map(String));
+  const cells = rows.map((row) => row.map(String));
+  table.push(...cells);
   process.stdout.write(`${table.toString()}\n`);
+  const file = process.env[tablesFileVariable];
+  if (file !== undefined) appendFileSync(file, `${JSON.stringify({ head, rows: cells })}\n`);
 }
 
 /** Prints `rows` as a table, or `facts` as JSON. */

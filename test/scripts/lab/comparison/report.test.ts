@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { backtestReportOf, isWithinMargin } from "../../../../scripts/lab/comparison/backtests.js";
+import { forecastReportOf } from "../../../../scripts/lab/comparison/forecasts.js";
 import { isCompared, variantOf } from "../../../../scripts/lab/comparison/names.js";
 import { pageFile, savedResults, withTables } from "../../../../scripts/lab/comparison/page.js";
+import { recordedReportOf } from "../../../../scripts/lab/comparison/recorded.js";
 import { reportOf } from "../../../../scripts/lab/comparison/report.js";
 import type { Results, SystemResult } from "../../../../scripts/lab/comparison/results.js";
 import { cpuMsBetween } from "../../../../scripts/lab/live/processes.js";
@@ -104,5 +106,35 @@ describe("report of several backtests", () => {
     ];
     const report = backtestReportOf({ ...origin, traces: [{ ...traceWith(0, 0), scaling }] });
     assert.deepEqual(lastRow(report), ["`shop`", "-", "2 (1.29)", "1 (1.30)", "-"]);
+  });
+});
+
+describe("report of forecast accuracy", () => {
+  it("compares each reference only on the traces that it has, the closest first", () => {
+    const coverage = { cover95: 0.95, cover99: 0.99, maxCover95: 0.9 };
+    const accuracy = [
+      { trace: "a", pinball: 1, cover90: 0.8, ...coverage, references: { naive: 8, rare: 0.5 } },
+      { trace: "b", pinball: 3, cover90: 0.9, ...coverage, references: { naive: 6 } },
+    ];
+    const report = forecastReportOf({ ...resultsOf(), accuracy });
+    const rows = report.split("\n").filter((line) => line.startsWith("| `"));
+    assert.deepEqual(
+      rows.map((row) => row.split(/ *\| */).slice(1, -1)),
+      [
+        ["`rare`", "2.00", "1"],
+        ["`naive`", "0.25", "2"],
+      ],
+    );
+    assert.match(report, /90 % interval covered 85\.0 %/);
+  });
+});
+
+describe("report of a recorded command", () => {
+  it("marks a failed run, and keeps each cell in its column", () => {
+    const recorded = { ...resultsOf(), args: [], tables: [{ head: ["what"], rows: [["a|b\nc"]] }] };
+    assert.match(recordedReportOf({ ...recorded, passed: false }), /\*\*It failed\.\*\*/);
+    const report = recordedReportOf({ ...recorded, passed: true });
+    assert.doesNotMatch(report, /failed/);
+    assert.equal(report.split("\n").at(-1), "| a\\|b c |");
   });
 });
