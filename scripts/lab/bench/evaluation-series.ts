@@ -8,7 +8,7 @@ import * as z from "zod";
 import { intervalOf, slotOf } from "../../../src/forecast/replay.js";
 import { readOrigins } from "../../cli/origins-file.js";
 import { readTrace } from "../../cli/trace-file.js";
-import { typicalError } from "./forecast-score.js";
+import { typicalError } from "../comparison/forecast-score.js";
 
 export interface TraceOptions {
   readonly traces: string;

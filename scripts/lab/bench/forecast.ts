@@ -8,6 +8,7 @@ import { createSeries, forecast, isRefitDue, observe } from "../../../src/foreca
 import { report } from "../../cli/failure.js";
 import { timesOf } from "../../cli/forecast-trace.js";
 import { writeJson, writeTable } from "../../cli/output.js";
+import { meanScore, type Score, Tally } from "../comparison/forecast-score.js";
 import { type Accuracy, type Forecasts, ratiosOf } from "../comparison/forecasts.js";
 import { provenance } from "../comparison/provenance.js";
 import { median } from "../live/figures.js";
@@ -19,7 +20,6 @@ import {
   type TraceOptions,
   tracesCommand,
 } from "./evaluation-series.js";
-import { meanScore, type Score, Tally } from "./forecast-score.js";
 
 const horizonSteps = 12;
 const commandLine = "npm run bench -- forecast --traces DIR --origins DIR --config FILE --reference FILE";

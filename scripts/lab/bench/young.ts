@@ -8,6 +8,7 @@ import { fitSeries } from "../../../src/forecast/rebuild.js";
 import { createSeries, forecast, isRefitDue, observe, type PooledPrior } from "../../../src/forecast/series.js";
 import { report } from "../../cli/failure.js";
 import { writeJson, writeTable } from "../../cli/output.js";
+import { geometricMean, meanScore, type Score, Tally } from "../comparison/forecast-score.js";
 import {
   type EvaluationSeries,
   readEvaluationSeries,
@@ -15,7 +16,6 @@ import {
   type TraceOptions,
   tracesCommand,
 } from "./evaluation-series.js";
-import { geometricMean, meanScore, type Score, Tally } from "./forecast-score.js";
 
 const horizonSteps = 12;
 /** Upper bounds of the age buckets, in sampling intervals. */

@@ -1,7 +1,7 @@
 // The results of `bench forecast`, as saved by `--save`, and their table.
 
 import * as z from "zod";
-import { geometricMean, meanScore } from "../bench/forecast-score.js";
+import { geometricMean, meanScore } from "./forecast-score.js";
 import { originSchema, originText, table } from "./markdown.js";
 
 const accuracy = z.object({
