@@ -54,11 +54,10 @@ async function check(cleanup: Cleanup): Promise<boolean> {
     ["plan", plan.why, plan.indexes.includes("by-amount")],
     ["rows examined per fragment", rangeText(examined), Math.max(...examined) <= maxExamined],
     ["index entries per fragment", rangeText(entries), Math.max(...entries) <= maxExamined],
-    ["median latency: top 20, get", `${topMs.toFixed(2)} ms, ${getMs.toFixed(2)} ms`, true],
   ];
   const ratio = topMs / getMs;
   printProgress(
-    `the top 20 take ${ratio.toFixed(1)} times as long as a get ` +
+    `median latency: get ${getMs.toFixed(2)} ms, top 20 ${topMs.toFixed(2)} ms, ${ratio.toFixed(1)} times as long ` +
       `(target: ${targetRatio}, ${ratio <= targetRatio ? "met" : "MISSED"}; load average ${loadAverage().toFixed(1)})`,
   );
   return printChecked(options.json === true, lines, { rows: options.rows, plan, getMs, topMs, ratio });
