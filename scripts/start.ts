@@ -3,7 +3,7 @@
 // The `foreshard-start` executable.
 
 import { run } from "../cluster/platform/entry-file.js";
-import { relaxHeapLimit } from "../cluster/platform/heap.js";
+import { tuneV8 } from "../cluster/platform/v8-options.js";
 
-relaxHeapLimit();
+tuneV8();
 await run("scripts/cli/start-cluster.js");

@@ -65,7 +65,7 @@ function scheduleWrite(script: Script, cache: string, known: number): void {
   const keep = (): void => {
     clearTimeout(timer);
     process.off("exit", keep);
-    // V8's flags have changed (`heap.ts`), so the next start would reject the cache.
+    // V8's flags have changed (`v8-options.ts`), so the next start would reject the cache.
     if (cachedDataVersionTag() !== tag) return;
     const size = Math.ceil(getHeapCodeStatistics().bytecode_and_metadata_size / 1024);
     const hasGrown = size > known * growth && size > (readCache(cache)?.size ?? 0) * growth;

@@ -1,7 +1,7 @@
 // Entry point of a child process that runs one host.
 // - The process does not outlive its parent: when the channel closes, it stops the host and exits within `orphanMs`.
 
-import { relaxHeapLimit } from "../../platform/heap.js";
+import { tuneV8 } from "../../platform/v8-options.js";
 import { serveHost } from "./inside.js";
 
 const orphanMs = 5_000;
@@ -27,4 +27,4 @@ process.once("SIGTERM", shutDown);
 // Ctrl-C reaches the whole process group, but the supervisor decides the shutdown order.
 process.on("SIGINT", () => undefined);
 // A control host moves no data, so a larger heap would only hold more garbage.
-if (!controlId.test(process.argv[2] ?? "")) relaxHeapLimit();
+if (!controlId.test(process.argv[2] ?? "")) tuneV8();

@@ -1,0 +1,61 @@
+// Adjusts V8 in Foreshard's own processes, not in embedding applications.
+
+import { setFlagsFromString } from "node:v8";
+import { repeatAligned } from "./aligned-timer.js";
+import { memoryLimitMiB } from "./memory.js";
+
+export interface V8Conditions {
+  readonly v8Version: string;
+  readonly memoryMiB: number;
+  /** The process's recent CPU use. */
+  readonly cores: number;
+}
+
+/**
+ * V8 counts message buffers towards the heap limit, so by default a node's small heap is collected several times a
+ * second under load. This lets it grow to four times its live size, the largest factor that V8 chooses by itself.
+ */
+const heapGrowth = "--heap-growing-percent=300";
+/** With less memory, frequent collections are preferable to heaps that are mostly garbage. */
+const minMemoryMiB = 2048;
+/** When a thread becomes idle, the first full collection frees nearly everything. V8 would run up to three. */
+const oneIdleCollection = "--memory-reducer-single-gc";
+/** A request passes through hundreds of small functions, which would be compiled again for each of their callers. */
+const lessInlining = ["--max-inlined-bytecode-size=60", "--max-inlined-bytecode-size-cumulative=120"];
+/**
+ * Node 20 has no mid-tier compiler, and at a moderate rate those functions take a minute to be optimized. An idle
+ * process keeps V8's default, because compiling its periodic work would cost more than running it.
+ */
+const bytecodeBeforeOptimizing = { busy: 8000, idle: 66 * 1024 };
+const busyCores = 0.08;
+/** Changing an option invalidates all code caches, including Node's own, so wait until the threads have started. */
+const afterStartMs = 4000;
+/** Coincides with heartbeats. */
+const reviewEveryMs = 1600;
+
+/** V8 prints an error for an unknown option, and the names change between its versions. */
+export function v8OptionsFor({ v8Version, memoryMiB, cores }: V8Conditions): readonly string[] {
+  const budget = `--interrupt-budget=${bytecodeBeforeOptimizing[cores >= busyCores ? "busy" : "idle"]}`;
+  return [
+    ...(memoryMiB >= minMemoryMiB ? [heapGrowth] : []),
+    ...(v8Version.startsWith("11.") ? [oneIdleCollection, ...lessInlining, budget] : []),
+  ];
+}
+
+export function tuneV8(): void {
+  const fixed = { v8Version: process.versions.v8, memoryMiB: memoryLimitMiB() };
+  let applied: readonly string[] = [];
+  let last = { cpuMs: 0, atMs: 0 };
+  function review(): void {
+    const { user, system } = process.cpuUsage();
+    const now = { cpuMs: (user + system) / 1000, atMs: performance.now() };
+    const options = v8OptionsFor({ ...fixed, cores: (now.cpuMs - last.cpuMs) / (now.atMs - last.atMs) });
+    for (const option of options) if (!applied.includes(option)) setFlagsFromString(option);
+    applied = options;
+    last = now;
+  }
+  setTimeout(() => {
+    review();
+    repeatAligned(reviewEveryMs, review);
+  }, afterStartMs).unref();
+}
