@@ -72,7 +72,9 @@ function initialState(config: ForecasterConfig, hash: Hash): ForecasterState {
     horizons,
     refitEveryMs: samplesPerFit * config.sampleIntervalMs,
     tickets,
-    tails: Array.from({ length: config.partitions }, (_, partition) => createTail({ partition, tickets })),
+    tails: Array.from({ length: config.partitions }, (_, partition) =>
+      createTail({ partition, tickets, isRelaxed: true }),
+    ),
     members: createMembers(config.id, hash),
     aggregators: createAggregators(horizons, config.sampleIntervalMs),
     latestWallMs: 0,
@@ -229,7 +231,7 @@ function onStream(
   if (message.ticket !== state.streamTicket) return onTail(state, message, context);
   const { outcome } = message;
   if (outcome.kind !== "state") return [wake(streamTimer, streamRetryMs)];
-  return [{ kind: "follow", stream: streams.load, fromSeq: outcome.state.lastSeq + 1 }];
+  return [{ kind: "follow", stream: streams.load, fromSeq: outcome.state.lastSeq + 1, isRelaxed: true }];
 }
 
 function onTail(state: ForecasterState, message: WorldMessage, context: Context): Effects {

@@ -42,7 +42,7 @@ import { announceScaling } from "./leader/scaling.js";
 import { createSessions } from "./leader/sessions.js";
 import { createSnapshotWriter } from "./leader/snapshots.js";
 import type { LeaderMessage, LeaderState } from "./leader/state.js";
-import { nextTick, tickMs, tickTimer } from "./leader/tick.js";
+import { isClusterIdle, isTickDue, nextTick, tickMs, tickTimer } from "./leader/tick.js";
 import { createTrimmer } from "./leader/trim.js";
 import { isVersionRequest, Upgrade } from "./leader/upgrade.js";
 
@@ -70,10 +70,10 @@ export function createLeader(config: LeaderConfig, { hash }: { readonly hash: Ha
 function initialState(config: LeaderConfig, hash: Hash): LeaderState {
   const { partition, timing } = config;
   const tickets = countingTickets();
-  const tail = createTail({ partition, tickets });
+  const tail = createTail({ partition, tickets, isRelaxed: true });
   const sessions = createSessions(timing);
   const ledger = { stream: streams.ledger(partition), subject: subjects.ledger(partition) };
-  return {
+  const state: LeaderState = {
     config,
     hash,
     tickets,
@@ -85,6 +85,7 @@ function initialState(config: LeaderConfig, hash: Hash): LeaderState {
       isLedgerEmpty: () => tail.view.seq === 0,
       term: () => tail.view.term,
       dead: sessions.isDead,
+      isIdle: (nowMs) => isClusterIdle(state, nowMs),
     }),
     appender: createAppender(ledger, tickets, "ledger/append"),
     snapshots: createSnapshotWriter(partition, tickets),
@@ -107,10 +108,12 @@ function initialState(config: LeaderConfig, hash: Hash): LeaderState {
     repairAtMs: 0,
     snapshotAtMs: 0,
     appendedAtMs: 0,
+    tickedAtMs: 0,
     ring: undefined,
     nonce: "",
     stopped: false,
   };
+  return state;
 }
 
 function step(state: LeaderState, message: LeaderMessage, context: Context): Effects {
@@ -290,6 +293,8 @@ function takeLeadership(state: LeaderState, { nowMs }: Context): Effects {
 
 function onTick(state: LeaderState, context: Context): Effects {
   if (state.leadership.kind !== "leading") return none;
+  if (!isTickDue(state, context.nowMs)) return [nextTick(state, context.nowMs)];
+  state.tickedAtMs = context.nowMs;
   state.dirty = true;
   return [
     nextTick(state, context.nowMs),

@@ -17,13 +17,24 @@ import { createRate } from "../src/load/rate.js";
 import { SharedReader } from "../src/log/shared-reader.js";
 import { type FragmentId, subjects } from "../src/names/subjects.js";
 import { decodePeerRequest, type PeerAnswer } from "../src/protocol/peer.js";
+import { accessOf } from "./node/access.js";
 import { admissionTimer, createAdmissionState, objectiveOf, onAdmissionTimer, startQueued } from "./node/admission.js";
 import { answerForClosed, closeReplica, reopenTimerPrefix } from "./node/closed-replicas.js";
 import { hasCopiedSince } from "./node/copying.js";
 import { createDemandReporter } from "./node/demand.js";
-import { type Access, onExec } from "./node/exec.js";
+import { onExec } from "./node/exec.js";
+import { expedite } from "./node/expedite.js";
 import { createGate, gateTimer, openGate } from "./node/gate.js";
-import { armUrgent, beat, beatTimer, onBeatAnswer, takeLease, urgentBeat, urgentTimer } from "./node/heartbeat.js";
+import {
+  armUrgent,
+  beat,
+  beatTimer,
+  noteActivity,
+  onBeatAnswer,
+  takeLease,
+  urgentBeat,
+  urgentTimer,
+} from "./node/heartbeat.js";
 import { answerHot } from "./node/hot.js";
 import { hotKeyOf } from "./node/hot-key.js";
 import { onDone } from "./node/jobs.js";
@@ -66,7 +77,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
     shared: createSharedState(),
     tickets,
     partitions: Array.from({ length: config.partitions }, (_, partition) => ({
-      tail: createTail({ partition, tickets }),
+      tail: createTail({ partition, tickets, isRelaxed: true }),
       granted: undefined,
       reportAll: true,
       unreported: new Set(),
@@ -83,11 +94,15 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
     opsUnderWay: 0,
     pauses: new Map(),
     opsOfUsers: new Map(),
+    accessBySubject: new Map(),
     rate: config.userPerSecond === undefined ? undefined : createRate(config.userPerSecond),
     bytesUnderWay: 0,
     beats: new Map(),
     urgentArmed: false,
     beatAtMs: Number.NEGATIVE_INFINITY,
+    expeditedAtMs: Number.NEGATIVE_INFINITY,
+    activeAtMs: Number.NEGATIVE_INFINITY,
+    wasIdle: false,
     positions: noPositions(),
     scrub: createScrubRound(),
     verifying: createVerifyRound(),
@@ -118,6 +133,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
 
 const handlers: Handlers<NodeState, NodeMessage> = {
   start: (state, _message, context) => [
+    ...noteActivity(state, context, []),
     ...state.partitions.flatMap(({ tail }) => tail.start()),
     ...beat(state, context),
     ...scrubTick(state),
@@ -125,13 +141,14 @@ const handlers: Handlers<NodeState, NodeMessage> = {
     ...(state.sampling?.start(context) ?? []),
   ],
   stop: (state, message, context) => onStop(state, message, context),
-  request: (state, message, context) => onRequest(state, message, context),
+  request: (state, message, context) => noteActivity(state, context, onRequest(state, message, context)),
   execDone: (state, { done }, context) => onDone(state, done, context.nowMs).concat(startQueued(state, context)),
   statusUrgent: (state, _message, context) => armUrgent(state, context),
   reshaped: (state, { fragment, gone }) => onReshaped(state, fragment, gone),
   scrubDone: (state, { fragment }) => onScrubDone(state, fragment),
   verifyDone: (state, { fragment }) => onVerifyDone(state, fragment),
-  followed: (state, message, context) => onTail(state, message, context) ?? onDelivery(state, message, context),
+  followed: (state, message, context) =>
+    noteActivity(state, context, onTail(state, message, context) ?? onDelivery(state, message, context)),
   followNews: (state, message, context) => onTail(state, message, context) ?? onNews(state, message),
   flushShared: (state, { subject }) => state.sharedWriters.get(subject)?.flush() ?? [],
   findShared: (state, { query }) => state.sharedReader.find(query),
@@ -172,7 +189,7 @@ function onTail(
     if (!step.advanced) return step.effects;
     takeLease(state, partition);
     const urgent = step.events.some(({ kind }) => awaited.has(kind)) ? armUrgent(state, context) : [];
-    return [...step.effects, ...reconcile(state, partition), ...urgent];
+    return [...step.effects, ...reconcile(state, partition), ...urgent, ...expedite(state, context.nowMs)];
   }
   return undefined;
 }
@@ -180,24 +197,11 @@ function onTail(
 function onRequest(state: NodeState, request: Request, context: Context): Effects {
   if (isNameInUse(state)) return [];
   const { id } = state.config;
-  if (request.subject === subjects.exec(id)) return onExec(state, request, undefined, context);
+  const access = accessOf(state, request.subject);
+  if (access !== undefined || request.subject === subjects.exec(id)) return onExec(state, request, access, context);
   if (request.subject === subjects.peer(id)) return onPeer(state, request, context);
-  const access = accessOf(request.subject);
-  if (access !== undefined) return onExec(state, request, access, context);
-  return [
-    {
-      kind: "reply",
-      to: request.from,
-      body: { fault: fault("UNKNOWN_OPERATION", `node ${id} does not answer at this subject`) },
-    },
-  ];
-}
-
-/** Parses a direct client's subject, `foreshard.query.<table>.<read|write|check>.<node>`. */
-function accessOf(subject: string): Access | undefined {
-  const [, , table, access] = subject.split(".");
-  if (table === undefined || (access !== "read" && access !== "write" && access !== "check")) return undefined;
-  return { table, kind: access };
+  const why = fault("UNKNOWN_OPERATION", `node ${id} does not answer at this subject`);
+  return [{ kind: "reply", to: request.from, body: { fault: why } }];
 }
 
 function onPeer(state: NodeState, request: Request, context: Context): Effects {
@@ -215,8 +219,11 @@ function onPeer(state: NodeState, request: Request, context: Context): Effects {
     slot.promisedEpoch = Math.max(slot.promisedEpoch, decoded.value.epoch);
   if (slot?.isClosed === true)
     return [{ kind: "reply", to: request.from, body: answerForClosed(state, slot, decoded.value) }];
-  if (slot !== undefined)
-    return [{ kind: "tell", to: slot.actor, message: { kind: "peer", request: decoded.value, from: request.from } }];
+  if (slot !== undefined) {
+    const isPoll = decoded.value.kind === "position" && decoded.value.epoch === 0;
+    const message = { kind: "peer", request: decoded.value, from: request.from };
+    return [{ kind: "tell", to: slot.actor, message }, ...(isPoll ? [] : expedite(state, context.nowMs))];
+  }
   const why = fault("UNKNOWN_FRAGMENT", `fragment ${decoded.value.fragment} is not on ${state.config.id}`);
   return [{ kind: "reply", to: request.from, body: { fault: why } satisfies PeerAnswer }];
 }

@@ -57,6 +57,7 @@ export function answerRenewal(state: LeaderState, renewal: Renewal, context: Con
   if (session?.incarnation !== incarnation || state.sessions.isDead(node, incarnation) || !isUp(state, renewal))
     return answer(state, { timeMs, leaseMs: 0, wantAll: true });
   state.sessions.extend(session, context.nowMs);
+  session.isIdle = renewal.isIdle === true;
   return grant(state, session, timeMs);
 }
 

@@ -82,7 +82,8 @@ function onEndKnown(state: LeaderState, leadership: Entering, lastSeq: number, c
   if (lastSeq < tail.view.seq) return repair(state, leadership, context);
   // The view is behind. If a gap persists, its records are lost.
   if (tail.gapBefore === 0) leadership.sinceMs = context.nowMs;
-  if (tail.gapBefore === 0 || context.nowMs - leadership.sinceMs < gapTimeoutMs) return retrySoon;
+  if (tail.gapBefore === 0 || context.nowMs - leadership.sinceMs < gapTimeoutMs)
+    return [...tail.expect(lastSeq, context.nowMs), ...retrySoon];
   const from = tail.view.seq + 1;
   const to = tail.gapBefore - 1;
   noteLoss(state, context, `records ${from} to ${to} of the cluster's ledger cannot be read and were skipped`);

@@ -1,7 +1,8 @@
 // Watches, acquires, renews and releases the leader lease of one control partition.
 // - A claim is a compare-and-set on the last record seen, so only one candidate wins.
-// - The holder acts for `actingShare` of the lease, counted from before it sent the renewal. A candidate waits the full
-//   lease from when it saw the renewal. Each uses its own monotonic clock, so they never act at once.
+// - The holder acts for the lease less a margin for clock drift, counted from before it sent the renewal. A candidate
+//   waits the full lease from when it saw the renewal. Each uses its own monotonic clock, so they never act at once.
+// - A renewal is a replicated, synced write, so the leader of an idle cluster skips every other one.
 // - A candidate follows the lease stream, and polls it only while no renewals are delivered.
 // - The wait is skipped only if the holder released the lease, is known to have exited, or is this process.
 
@@ -30,6 +31,7 @@ export interface LeaseWatch {
   readonly term: () => number;
   /** Whether this process is known to have exited. */
   readonly dead: (member: string, incarnation: string) => boolean;
+  readonly isIdle: (nowMs: number) => boolean;
 }
 
 export interface Lease {
@@ -45,9 +47,6 @@ export interface Lease {
   /** `release` has completed. */
   readonly isLeft: boolean;
 }
-
-/** The share of the lease that its holder uses. The rest allows for clock drift and delayed steps. */
-export const actingShare = 0.7;
 
 interface Seen {
   readonly seq: number;
@@ -88,7 +87,7 @@ export function createLease(config: LeaderConfig, tickets: Tickets, watch: Lease
   /** The next poll is due only if the next renewal is not delivered. */
   function onDelivered(subject: string, stored: LogRecord, context: Context): Effects {
     const isNew = mode.kind === "watching" && subject === log.subject && seen !== undefined && stored.seq > seen.seq;
-    return isNew ? onSeen(stored, 2 * timing.leaderRenewMs, context) : none;
+    return isNew ? onSeen(stored, 2.5 * timing.leaderRenewMs, context) : none;
   }
   function onSeen(stored: LogRecord | undefined, pollAfterMs: number, context: Context): Effects {
     const seq = stored?.seq ?? 0;
@@ -167,7 +166,8 @@ export function createLease(config: LeaderConfig, tickets: Tickets, watch: Lease
     return { effects: [endTimer(endsMs, context), renewal, ...unfollow()], news: "won" };
   }
   function renew(held: Extract<Mode, { kind: "holding" }>, context: Context): Effects {
-    const again: Effect = { kind: "wake", name: "lease", afterMs: timing.leaderRenewMs, periodic: true };
+    const afterMs = timing.leaderRenewMs * (!appender.busy && watch.isIdle(context.nowMs) ? 2 : 1);
+    const again: Effect = { kind: "wake", name: "lease", afterMs, periodic: true };
     if (appender.busy) return [again];
     held.record = { ...held.record, renewals: held.record.renewals + 1 };
     held.sentMs = context.nowMs;
@@ -237,8 +237,8 @@ export function createLease(config: LeaderConfig, tickets: Tickets, watch: Lease
   };
 }
 
-function endOf(sentMs: number, { leaderLeaseMs }: Timing): number {
-  return sentMs + leaderLeaseMs * actingShare;
+function endOf(sentMs: number, { leaderLeaseMs, leaseMarginMs }: Timing): number {
+  return sentMs + leaderLeaseMs - leaseMarginMs;
 }
 
 function endTimer(endsMs: number, { nowMs }: Context): Effect {

@@ -19,6 +19,7 @@ export interface Session {
   /** The first heartbeat of a full report has arrived. */
   hasReportStarted: boolean;
   leaving: boolean;
+  isIdle: boolean;
   /** Fragments for which the next heartbeat reply requests a checkpoint. */
   readonly checkpoint: Set<FragmentId>;
   /** Fragments for which the next heartbeat reply requests a replica comparison. */
@@ -87,6 +88,7 @@ export function createSessions({ nodeLeaseMs, leaseMarginMs }: Timing): Sessions
       sessions.set(heartbeat.node, session);
       extend(session, nowMs);
       session.leaving = heartbeat.leaving;
+      session.isIdle = heartbeat.isIdle === true;
       session.viewSeq = heartbeat.viewSeq;
       session.freeBytes = heartbeat.freeBytes;
       session.diskFull = heartbeat.diskFull === true;
@@ -129,6 +131,7 @@ function newSession({ incarnation, protocolVersion }: Heartbeat, nowMs: number):
     hasFullReport: false,
     hasReportStarted: false,
     leaving: false,
+    isIdle: false,
     checkpoint: new Set(),
     verify: new Set(),
     viewSeq: 0,

@@ -106,6 +106,8 @@ export interface LeaderState {
   snapshotAtMs: number;
   /** When this member last appended a ledger record. */
   appendedAtMs: number;
+  /** When the periodic work last ran. */
+  tickedAtMs: number;
   ring: { readonly key: string; readonly ring: Ring } | undefined;
   /** Random per process, so that two processes never write identical records. */
   nonce: string;

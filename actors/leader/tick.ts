@@ -8,9 +8,10 @@ export const tickTimer = "tick";
 export const tickMs = 200;
 const settledTickMs = 400;
 const idleTickMs = 800;
-/** How long after the last ledger record a cluster counts as settled, and one without load as idle. */
+/** In an idle cluster, the other ticks only check the leases. */
+const idleWorkEveryMs = 2000;
+/** How long after the last ledger record a cluster counts as settled. */
 const settledAfterMs = 2000;
-const idleAfterMs = 10_000;
 
 export function nextTick(state: LeaderState, nowMs: number): Effect {
   const periodMs = periodOf(state, nowMs);
@@ -22,9 +23,25 @@ export function nextTick(state: LeaderState, nowMs: number): Effect {
   return { kind: "wake", name: tickTimer, afterMs, periodic: afterMs === periodMs };
 }
 
-function periodOf({ tail, sessions, appendedAtMs }: LeaderState, nowMs: number): number {
-  if (nowMs - appendedAtMs < settledAfterMs || tail.view.moves.size > 0) return tickMs;
-  if (nowMs - appendedAtMs < idleAfterMs) return settledTickMs;
-  for (const [, { power }] of sessions.entries()) if (power?.qps !== 0) return settledTickMs;
-  return idleTickMs;
+export function isTickDue(state: LeaderState, nowMs: number): boolean {
+  const everyMs = Math.min(idleWorkEveryMs, state.config.sampleIntervalMs ?? 0);
+  if (nowMs - state.tickedAtMs >= everyMs || !isClusterIdle(state, nowMs)) return true;
+  for (const { id, state: liveness } of state.tail.view.nodes.values())
+    if (liveness !== "up" || goneAtMs(state, id) <= nowMs) return true;
+  return false;
+}
+
+/** Whether nothing is changing, and every node reports that it has nothing to do. */
+export function isClusterIdle(state: LeaderState, nowMs: number): boolean {
+  for (const [, { isIdle }] of state.sessions.entries()) if (!isIdle) return false;
+  return state.leadership.kind === "leading" && isSettled(state, nowMs);
+}
+
+function isSettled({ tail, appendedAtMs }: LeaderState, nowMs: number): boolean {
+  return nowMs - appendedAtMs >= settledAfterMs && tail.view.moves.size === 0;
+}
+
+function periodOf(state: LeaderState, nowMs: number): number {
+  if (!isSettled(state, nowMs)) return tickMs;
+  return isClusterIdle(state, nowMs) ? idleTickMs : settledTickMs;
 }

@@ -15,7 +15,7 @@ import { groupOf, otherGroup, unnamedGroup } from "../../src/load/group.js";
 import { opRequestBytes } from "../../src/load/kinds.js";
 import { isTenantGroup, noTenant } from "../../src/load/tenant-group.js";
 import { estimatedWork } from "../../src/load/work.js";
-import { type DirectAccess, partitionOfFragment } from "../../src/names/subjects.js";
+import { partitionOfFragment } from "../../src/names/subjects.js";
 import { decodeExec } from "../../src/protocol/exec-codec.js";
 import type { ExecRequest, FragmentOps, Op, OpResult } from "../../src/query/exec.js";
 import { isRangePhase } from "../../src/query/phase.js";
@@ -23,18 +23,12 @@ import { admit, isQueued } from "./admission.js";
 import { deniedResults, type Restricted, restrictBatch } from "./credentials.js";
 import { finish, holdFor, onDone } from "./jobs.js";
 import { refuseBeyondQuota } from "./quotas.js";
-import type { Counted, Job, NodeState, TenantParts } from "./state.js";
+import type { Access, Counted, Job, NodeState, TenantParts } from "./state.js";
 import { denyOutdated } from "./tenant-keys.js";
 import { divideByTenant, profilesOf, tenantCell } from "./tenants.js";
 
 const fullRetryMs = 50;
 const partsPerOperation = 64;
-
-/** A direct client's permissions, derived from the subject that it was allowed to publish on. */
-export interface Access {
-  readonly table: string;
-  readonly kind: DirectAccess;
-}
 
 export function onExec(state: NodeState, request: Request, access: Access | undefined, context: Context): Effects {
   const decoded = decodeExec(request.body);

@@ -24,11 +24,12 @@ import {
 } from "../../src/protocol/control.js";
 import { salvageHeartbeatAnswer } from "../../src/protocol/heartbeat-salvage.js";
 import { reportIncident } from "../shard/status.js";
+import { isIdle, isWorking, maySkipHeartbeat } from "./idleness.js";
 import { mayClaimName } from "./name-owner.js";
 import { discardParked, parkedFragments } from "./parking.js";
 import { resumeTables } from "./pause.js";
 import { reportQuotas } from "./quotas.js";
-import { mayRenew, reportedOf } from "./renewal.js";
+import { isFullHeartbeatDue, mayRenew, reportedOf } from "./renewal.js";
 import type { Beat, NodeState, PartitionState } from "./state.js";
 import { takeStatuses } from "./status-report.js";
 
@@ -40,12 +41,14 @@ const urgentEveryMs = 20;
 
 export function beat(state: NodeState, context: Context): Effects {
   state.beatAtMs = context.nowMs;
-  state.power.readCpuLimit();
+  const idle = isIdle(state, context.nowMs);
+  if (!idle || state.partitions.some((own) => isFullHeartbeatDue(state, own, context.nowMs)))
+    state.power.readCpuLimit();
   state.shared.cpuLimit = state.power.power.cpuLimit;
+  state.wasIdle = idle;
   for (const incident of state.wiring.store.takeIncidents?.() ?? [])
     reportIncident(state.shared, { ...incident, what: "replicaRebuilt", node: state.config.id, fragments: [] });
-  const afterMs = heartbeatIntervalMs(state.config.timing, state.power.power.pressure);
-  const effects: Effect[] = [{ kind: "wake", name: beatTimer, afterMs, urgent: true, periodic: true }];
+  const effects = [nextBeat(heartbeatIntervalMs(state.config.timing, state.power.power.pressure))];
   effects.push(...discardParked(state, context));
   for (let partition = 0; partition < state.partitions.length; partition++)
     effects.push(...beatTo(state, partition, context, beatsUnderWay));
@@ -55,6 +58,18 @@ export function beat(state: NodeState, context: Context): Effects {
 /** A node that may stall renews its lease more often. */
 export function heartbeatIntervalMs({ heartbeatMs }: Timing, cpu: CpuPressure | undefined): number {
   return mayStall(cpu) ? heartbeatMs / 2 : heartbeatMs;
+}
+
+/** Returns `effects`, with an early heartbeat if the node was idle: its lease may be half over. */
+export function noteActivity(state: NodeState, context: Context, effects: Effects): Effects {
+  state.activeAtMs = context.nowMs;
+  if (!state.wasIdle) return effects;
+  state.wasIdle = false;
+  return [...effects, ...armUrgent(state, context), nextBeat(state.config.timing.heartbeatMs)];
+}
+
+function nextBeat(afterMs: number): Effect {
+  return { kind: "wake", name: beatTimer, afterMs, urgent: true, periodic: true };
 }
 
 /** Schedules an early heartbeat. */
@@ -87,12 +102,18 @@ function beatTo(state: NodeState, partition: number, context: Context, maxInFlig
     reported: undefined,
   };
   if (underWay(state, partition) === 0 && mayRenew(state, own, reported))
-    return send(state, own, { kind: "renewal", node: config.id, incarnation: config.incarnation, timeMs }, sent);
+    return send(
+      state,
+      own,
+      { kind: "renewal", node: config.id, incarnation: config.incarnation, timeMs, isIdle: state.wasIdle },
+      sent,
+    );
   own.reported = undefined;
   const all = own.reportAll;
   own.reportAll = false;
   const report = takeStatuses(shared, partition, all, own.unreported);
   const fragments = report.statuses.map(({ fragment }) => fragment);
+  if (report.statuses.some(isWorking)) state.activeAtMs = context.nowMs;
   const incidents = shared.incidents
     .filter(({ fragments: [first] }) => first === undefined || partitionOfFragment(first) === partition)
     .slice(0, incidentsPerBeat);
@@ -110,6 +131,7 @@ function beatTo(state: NodeState, partition: number, context: Context, maxInFlig
     ...report,
     incidents,
     leaving: state.leaving,
+    isIdle: state.wasIdle,
     parked: parkedFragments(state, own.tail.view),
     freeBytes: state.wiring.store.freeBytes?.(),
     ...((state.wiring.store.space?.() ?? "ok") === "ok" ? {} : { diskFull: true }),
@@ -167,6 +189,8 @@ export function onBeatAnswer(
   }
   if (answer.value.timeMs !== undefined) clockOf(state, sent.partition).synchronize(answer.value.timeMs, context.nowMs);
   const effects = [...logged, ...take(state, sent, answer.value)];
+  effects.push(...(state.partitions[sent.partition]?.tail.expect(answer.value.viewSeq, context.nowMs) ?? []));
+  if (maySkipHeartbeat(state, sent, context.nowMs)) effects.push(nextBeat(2 * state.config.timing.heartbeatMs));
   const isUnknownToLeader = sent.reported === undefined && answer.value.leaseMs === 0;
   return state.shared.quotas.isUrgent || isUnknownToLeader ? [...effects, ...armUrgent(state, context)] : effects;
 }

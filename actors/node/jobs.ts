@@ -15,6 +15,7 @@ import { replicaClosed } from "../shard/answer.js";
 import type { Done, Slot } from "../shard/jobs.js";
 import type { Reader } from "../shard/state.js";
 import { recheckRead } from "./credentials.js";
+import { expedite } from "./expedite.js";
 import type { Counted, Job, NodeState } from "./state.js";
 
 export function holdFor({ opsOfUsers }: NodeState, { user }: Job, count: number): void {
@@ -26,6 +27,19 @@ export function holdFor({ opsOfUsers }: NodeState, { user }: Job, count: number)
 
 /** Hands these operations of a part to its shard, except those that can be answered at once. */
 export function dispatchPart(
+  state: NodeState,
+  id: number,
+  job: Job,
+  part: number,
+  places: readonly number[],
+  nowMs: number,
+): Effects {
+  const effects = startPart(state, id, job, part, places, nowMs);
+  const isPrimary = state.shards.get(job.parts[part]?.fragment ?? -1)?.assignment.primary === state.config.id;
+  return isPrimary ? effects : [...effects, ...expedite(state, nowMs)];
+}
+
+function startPart(
   state: NodeState,
   id: number,
   job: Job,

@@ -6,7 +6,7 @@ import { partitionOfFragment } from "../../src/names/subjects.js";
 import type { NodeState, PartitionState, Reported } from "./state.js";
 
 /** Refreshes free disk space, the capacity of peers, and monitors that have just started. */
-const fullEveryMs = 2000;
+const fullEveryMs = { active: 2000, idle: 5000 };
 
 /** The values whose change requires a full heartbeat. They are compared by identity. */
 export function reportedOf(state: NodeState, own: PartitionState, nowMs: number): Reported {
@@ -16,9 +16,14 @@ export function reportedOf(state: NodeState, own: PartitionState, nowMs: number)
   return { atMs: nowMs, values: [...values, wiring.store.space?.()] };
 }
 
-export function mayRenew({ shared, leaving }: NodeState, own: PartitionState, now: Reported): boolean {
+export function isFullHeartbeatDue({ wasIdle }: NodeState, { reported }: PartitionState, nowMs: number): boolean {
+  return reported === undefined || nowMs - reported.atMs >= fullEveryMs[wasIdle ? "idle" : "active"];
+}
+
+export function mayRenew(state: NodeState, own: PartitionState, now: Reported): boolean {
+  const { shared, leaving } = state;
   const { reported, tail } = own;
-  if (reported === undefined || now.atMs - reported.atMs >= fullEveryMs || !supports(tail.view, "renewals"))
+  if (reported === undefined || isFullHeartbeatDue(state, own, now.atMs) || !supports(tail.view, "renewals"))
     return false;
   if (leaving || own.reportAll || own.unreported.size > 0 || shared.incidents.length > 0 || shared.quotas.isActive)
     return false;

@@ -9,10 +9,10 @@ import { type FragmentId, streams } from "../../src/names/subjects.js";
 import type { NodeState, ScrubRound, SharedScrub } from "./state.js";
 
 export const scrubTimer = "scrub";
-const tickMs = 2000;
-const roundTicks = 450;
+const tickMs = 1600;
+const roundTicks = (15 * 60_000) / tickMs;
 /** Timeout for scrubbing one fragment. */
-const timeoutTicks = 30;
+const timeoutTicks = 60_000 / tickMs;
 
 export function createScrubRound(): ScrubRound {
   return {

@@ -24,7 +24,7 @@ import type { TenantGroup } from "../../src/load/tenant-group.js";
 import type { SharedReader } from "../../src/log/shared-reader.js";
 import type { SharedWriter, Sharing } from "../../src/log/shared-writer.js";
 import type { LogLocation } from "../../src/names/log-segments.js";
-import type { FragmentId, MemberId, NodeId } from "../../src/names/subjects.js";
+import type { DirectAccess, FragmentId, MemberId, NodeId } from "../../src/names/subjects.js";
 import type { QuotaReport } from "../../src/protocol/quota-shares.js";
 import type { FragmentOps, Op, OpResult } from "../../src/query/exec.js";
 import type { Marks } from "../../src/quota/meter.js";
@@ -248,6 +248,12 @@ export interface VerifyRound {
   quietFromTick: number;
 }
 
+/** A direct client's permissions. */
+export interface Access {
+  readonly table: string;
+  readonly kind: DirectAccess;
+}
+
 export interface NodeState {
   readonly config: NodeConfig;
   readonly wiring: NodeWiring;
@@ -265,12 +271,18 @@ export interface NodeState {
   readonly pauses: Pauses;
   /** Outstanding operations of direct clients, by user. */
   readonly opsOfUsers: Map<string, number>;
+  readonly accessBySubject: Map<string, Access>;
   readonly rate: Rate | undefined;
   bytesUnderWay: number;
   readonly beats: Map<Ticket, Beat>;
   /** An early heartbeat is scheduled. */
   urgentArmed: boolean;
   beatAtMs: number;
+  expeditedAtMs: number;
+  /** The time of the last request, log record or ledger record. */
+  activeAtMs: number;
+  /** The last heartbeat reported the node as idle. */
+  wasIdle: boolean;
   readonly positions: Positions;
   readonly scrub: ScrubRound;
   readonly verifying: VerifyRound;

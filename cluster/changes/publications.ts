@@ -45,6 +45,8 @@ interface Opened extends ChangesAccount {
 }
 
 const renewEveryMs = 3000;
+/** While nothing is published, the list only reveals another machine's new publications. */
+const discoverEveryMs = 12_000;
 const MiB = 1024 * 1024;
 
 export function createPublications({ access, creds, boundary, log }: PublicationPorts): Publications {
@@ -53,6 +55,7 @@ export function createPublications({ access, creds, boundary, log }: Publication
   const closing = new AbortController();
   let opening: Promise<Result<Opened>> | undefined;
   let reading: Promise<Client> | undefined;
+  let isUnused = false;
 
   async function open(): Promise<Result<Opened>> {
     const connection = await openConnection({
@@ -92,6 +95,7 @@ export function createPublications({ access, creds, boundary, log }: Publication
   }
 
   function acquire(account: Opened, table: string, info: StreamInfo): Promise<void> {
+    isUnused = false;
     const onError = (why: string): void => log("warn", "changesNotPublished", { table, why });
     return account.leases.acquire(info, async () => {
       if (hasOwnAccount)
@@ -103,6 +107,7 @@ export function createPublications({ access, creds, boundary, log }: Publication
 
   async function renew(account: Opened): Promise<Result<object>> {
     const streams = await account.leases.retain(() => listChangeStreams(account));
+    isUnused = streams.size === 0;
     await Promise.all([...streams].map(([table, info]) => acquire(account, table, info)));
     return ok({});
   }
@@ -187,7 +192,8 @@ export function createPublications({ access, creds, boundary, log }: Publication
         const renewed = await withAccount(renew);
         if (!renewed.ok && wasOk && !signal.aborted) log("warn", "changesNotPublished", { why: renewed.fault.message });
         wasOk = renewed.ok;
-        await sleep(renewEveryMs, undefined, { signal }).catch(() => undefined);
+        for (let waitedMs = 0; waitedMs < (isUnused ? discoverEveryMs : renewEveryMs); waitedMs += renewEveryMs)
+          await sleep(renewEveryMs, undefined, { signal }).catch(() => undefined);
       }
     },
     async close() {

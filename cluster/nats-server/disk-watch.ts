@@ -14,7 +14,8 @@ const MiB = 1024 * 1024;
 /** Below this much free space writes may fail any moment. */
 const shortBytes = 64 * MiB;
 const roomBytes = 2 * shortBytes;
-const everyMs = 1_000;
+/** Coincides with heartbeats. */
+const everyMs = 800;
 
 /** A disk, identified by a folder on it, and the servers that store data there. */
 export interface WatchedDisk {

@@ -94,6 +94,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
       ...reading,
       // Any node that finds a log stream missing recreates it.
       ...making,
+      "$JS.API.CONSUMER.MSG.NEXT.*.*",
       "foreshard.log.*.*",
       "foreshard.load.*",
       "foreshard.control.*.heartbeat",

@@ -11,8 +11,8 @@ export interface LoopDelay {
 }
 
 const busyPeriodMs = 50;
-/** Coincides with the heartbeats. */
-const idlePeriodMs = 400;
+/** Coincides with an idle node's heartbeats. */
+const idlePeriodMs = 800;
 /** The share of an idle period for which the loop must have been active to count as busy. */
 const busyShare = 0.02;
 const usPerMs = 1000;

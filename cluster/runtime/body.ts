@@ -30,12 +30,6 @@ export function headersIn(msg: Msg): Result<MsgHdrs | undefined> {
   }
 }
 
-/** Caches the encoded headers, because the NATS library calls `encode` for every message. */
-export function encodedOnce(named: MsgHdrs): MsgHdrs {
-  const bytes = Buffer.from(named.toString());
-  return Object.assign(named, { encode: () => bytes });
-}
-
 /** The encoding named in the headers: msgpack by default, undefined if unsupported. */
 export function bodyEncodingOf(headers: MsgHdrs | undefined): BodyEncoding | undefined {
   const named = headers?.get(contentType, Match.IgnoreCase).split(";")[0]?.trim().toLowerCase() ?? "";

@@ -21,8 +21,10 @@ import {
 import { type Fault, fault, ok, type Result } from "../../src/kernel/fault.js";
 import { type Boundary, createBoundary } from "../platform/boundary.js";
 import { type DirectSocket, useDirectSocket } from "./direct-socket.js";
-import { useAlignedPings, useFrameReader } from "./fast-paths.js";
+import { postponePing, useAlignedPings, useFrameReader } from "./fast-paths.js";
+import { type HeaderLines, headerBlockOf, headerOptionsOf } from "./header-lines.js";
 import { type NatsAddress, tlsOptionsOf } from "./nats-address.js";
+import { Receivers } from "./receivers.js";
 
 export interface OpenConnectionOptions {
   readonly address: NatsAddress;
@@ -47,10 +49,14 @@ export interface Connection {
   readonly inboxPrefix: string;
   /** Members of one `queue` share the messages. */
   subscribe(subject: string, take: (msg: Msg) => void, queue?: string): Subscription;
+  /** A faster `nats.publish`, which throws in the same cases. `reply` may be empty. */
+  publish(subject: string, payload: Uint8Array, reply: string, headers: HeaderLines): void;
   /** Runs `work` once the messages that have already arrived are delivered, and never synchronously. */
   afterReading(work: () => void): void;
   /** Defined while received messages are delivered. */
   rejections?: DirectSocket["rejections"] | undefined;
+  /** Reports that a request was answered, which proves as much as a ping. */
+  noteReply(): void;
   isUp(): boolean;
   /** Calls `listener` on every disconnect and reconnect. Returns an unsubscribe function. */
   onChange(listener: (up: boolean) => void): () => void;
@@ -155,7 +161,8 @@ function watch(
       throw error;
     }),
   );
-  useFrameReader(nats, socket);
+  const receivers = new Receivers(nats);
+  useFrameReader(nats, (frame) => socket?.rejections()?.reject(frame) === true || receivers.deliver(frame));
   const changes = new Set<(up: boolean) => void>();
   const errors = new Set<(what: string, denied: Denied | undefined) => void>();
   const turn = (now: boolean): void => {
@@ -179,15 +186,29 @@ function watch(
     inboxPrefix: address.inboxPrefix,
     subscribe(subject, take, queue) {
       const heard = boundary.around(`a message on ${subject.split(".", 2).join(".")}`, take);
-      return nats.subscribe(subject, {
+      const subscription = nats.subscribe(subject, {
         ...(queue === undefined ? {} : { queue }),
         callback: (error, msg) => {
           if (error === null) heard(msg);
         },
       });
+      receivers.add(subscription, heard);
+      return subscription;
+    },
+    publish(subject, payload, reply, headers) {
+      const block = headerBlockOf(headers);
+      const size = block.length + payload.length;
+      if (socket === undefined || !up || subject === "" || size > (nats.info?.max_payload ?? 0))
+        return nats.publish(subject, payload, { reply, ...headerOptionsOf(headers) });
+      const route = reply === "" ? subject : `${subject} ${reply}`;
+      socket.send(
+        block === "" ? `PUB ${route} ${size}\r\n` : `HPUB ${route} ${block.length} ${size}\r\n${block}`,
+        payload,
+      );
     },
     afterReading: socket?.afterReading ?? setImmediate,
     rejections: socket?.rejections,
+    noteReply: () => postponePing(nats),
     isUp: () => up && !nats.isClosed(),
     onChange: (listener) => subscribe(changes, listener),
     onError: (listener) => subscribe(errors, listener),

@@ -27,6 +27,8 @@ interface Protocol {
 export interface DirectSocket {
   /** Takes over the new socket after a reconnect. */
   attach(): void;
+  /** Queues a protocol line with its headers, and the payload. */
+  send(head: string, payload: Uint8Array): void;
   /** Runs `work` once the messages that have already arrived are delivered. */
   afterReading(work: () => void): void;
   /** Defined while a chunk is parsed. It starts empty for each chunk, so nothing in it outlives a change of user. */
@@ -106,6 +108,11 @@ export function useDirectSocket(nats: NatsConnection, onError: (error: unknown) 
   attach();
   return {
     attach,
+    send(head, payload) {
+      if (outbound.size() === 0 && !isReading) void resolved.then(flush);
+      outbound.fillMessage(head, payload);
+      if (outbound.size() >= maxUnsentBytes) flush();
+    },
     rejections: () => (isReading ? rejections : undefined),
     afterReading: (work) => void (isLastChunk ? deferred.push(work) : setImmediate(work)),
   };

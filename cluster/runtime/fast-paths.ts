@@ -1,9 +1,8 @@
-// Replaces two expensive steps of the NATS library for one connection. Both use private parts of the library;
+// Replaces expensive steps of the NATS library for one connection. They use private parts of the library;
 // if those are missing, nothing changes and the result is false.
 
 import type { NatsConnection } from "nats";
 import { alignedDelayMs } from "../platform/aligned-timer.js";
-import type { DirectSocket } from "./direct-socket.js";
 import { type Frame, FrameReader } from "./frame-reader.js";
 
 interface Parser {
@@ -22,8 +21,11 @@ interface MessageArgs {
 interface Protocol {
   parser: Parser;
   processMsg(args: MessageArgs, data: Uint8Array): void;
-  readonly heartbeats: { readonly interval?: number };
+  readonly heartbeats: { readonly interval?: number; readonly timer?: NodeJS.Timeout };
 }
+
+/** Returns false to leave the message to the library. */
+type Take = (frame: Readonly<Frame>) => boolean;
 
 /** The state of the library's parser between two lines. */
 const startOfLine = 0;
@@ -37,43 +39,34 @@ export function useAlignedPings(nats: NatsConnection): boolean {
   return true;
 }
 
+/** Restarts the wait for the next ping, if that is possible. */
+export function postponePing(nats: NatsConnection): void {
+  (nats as { protocol?: Partial<Protocol> }).protocol?.heartbeats?.timer?.refresh();
+}
+
 /** Reads messages with `FrameReader`. The library runs a state machine for each byte and allocates for each word. */
-export function useFrameReader(nats: NatsConnection, socket?: DirectSocket): boolean {
+export function useFrameReader(nats: NatsConnection, take: Take): boolean {
   const { protocol } = nats as { protocol?: Partial<Protocol> };
   const deliver = protocol?.processMsg?.bind(protocol);
   if (protocol?.parser?.state !== startOfLine || deliver === undefined) return false;
-  let parser = readingFrames(protocol.parser, deliver, socket);
+  let parser = readingFrames(protocol.parser, deliver, take);
   // The library creates a new parser whenever it reconnects.
   Object.defineProperty(protocol, "parser", {
     get: () => parser,
     set(fresh: Parser) {
-      parser = readingFrames(fresh, deliver, socket);
+      parser = readingFrames(fresh, deliver, take);
     },
   });
   return true;
 }
 
-function readingFrames(lines: Parser, deliver: Protocol["processMsg"], socket: DirectSocket | undefined): Parser {
-  let current: Buffer | undefined;
-  let memory: ArrayBufferLike;
-  let offset = 0;
+function readingFrames(lines: Parser, deliver: Protocol["processMsg"], take: Take): Parser {
   function message(frame: Readonly<Frame>): void {
-    if (socket?.rejections()?.reject(frame) === true) return;
-    const { bytes, subjectStart, subjectEnd, replyStart, replyEnd, start, end } = frame;
-    // Reading `buffer` calls into the engine, so it is done once for each chunk.
-    if (bytes !== current) {
-      current = bytes;
-      memory = bytes.buffer;
-      offset = bytes.byteOffset;
-    }
-    const subject = new Uint8Array(memory, offset + subjectStart, subjectEnd - subjectStart);
-    const reply =
-      replyEnd > replyStart ? new Uint8Array(memory, offset + replyStart, replyEnd - replyStart) : undefined;
-    const size = end - start;
-    deliver(
-      { subject, reply, sid: frame.sid, hdr: frame.headerBytes, size },
-      Buffer.from(memory, offset + start, size),
-    );
+    if (take(frame)) return;
+    const { bytes, subjectStart, subjectEnd, replyStart, replyEnd, sid, headerBytes: hdr, start, end } = frame;
+    const subject = bytes.subarray(subjectStart, subjectEnd);
+    const reply = replyEnd > replyStart ? bytes.subarray(replyStart, replyEnd) : undefined;
+    deliver({ subject, reply, sid, hdr, size: end - start }, bytes.subarray(start, end));
   }
   const reader = new FrameReader({ message, line: (bytes) => lines.parse(bytes) });
   return {

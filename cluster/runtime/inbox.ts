@@ -4,12 +4,13 @@
 // - Queries are tagged, and a reply with another request's tag is never returned (`reply-tag.ts`).
 // - The number of pending requests is bounded; excess requests are `unsent`.
 
-import { createInbox, ErrorCode, type Msg, type MsgHdrs, NatsError, nuid } from "nats";
+import { createInbox, ErrorCode, type Msg, NatsError, nuid } from "nats";
 import { IdMap } from "../../src/kernel/id-map.js";
 import { subjects } from "../../src/names/subjects.js";
 import { headersIn } from "./body.js";
 import type { Connection } from "./connection.js";
-import { prependTag, tagIn } from "./reply-tag.js";
+import type { HeaderLines } from "./header-lines.js";
+import { hasOnlyTag, prependTag, tagIn } from "./reply-tag.js";
 
 export type Answer =
   | { readonly kind: "message"; readonly msg: Msg }
@@ -22,7 +23,7 @@ export type Answer =
 
 export interface AskOptions {
   readonly timeoutMs: number;
-  readonly headers?: MsgHdrs;
+  readonly headers?: HeaderLines;
 }
 
 export interface Inbox {
@@ -62,6 +63,7 @@ export function openInbox(connection: Connection, { isInternal = false } = {}): 
 
   const subscription = connection.subscribe(`${base}*`, (msg) => {
     const token = Number.parseInt(msg.subject.slice(base.length), radix);
+    if (isInternal) connection.noteReply();
     settle(token, answerOf(msg, waiting.get(token)?.tag));
   });
   const stopWatching = connection.onChange((up) => {
@@ -69,7 +71,7 @@ export function openInbox(connection: Connection, { isInternal = false } = {}): 
   });
 
   return {
-    ask(subject, payload, { timeoutMs, headers }, done) {
+    ask(subject, payload, { timeoutMs, headers = "" }, done) {
       if (!connection.isUp()) return refuse(done, "the connection to NATS is down");
       if (waiting.size >= maxPending) return refuse(done, "too many requests are in flight");
       const token = count++;
@@ -78,8 +80,7 @@ export function openInbox(connection: Connection, { isInternal = false } = {}): 
       const tag = !isInternal && subject.startsWith(queryPrefix) ? tagPrefix + id : undefined;
       waiting.set(token, { done, timer, tag });
       try {
-        const all = tag === undefined ? headers : prependTag(tag, headers);
-        nats.publish(subject, payload, { reply: base + id, ...(all === undefined ? {} : { headers: all }) });
+        connection.publish(subject, payload, base + id, tag === undefined ? headers : prependTag(tag, headers));
       } catch (error) {
         clearTimeout(timer);
         waiting.delete(token);
@@ -97,6 +98,7 @@ export function openInbox(connection: Connection, { isInternal = false } = {}): 
 }
 
 function answerOf(msg: Msg, tag: string | undefined): Answer {
+  if (tag !== undefined && hasOnlyTag(msg, tag)) return { kind: "message", msg };
   const named = tag !== undefined || msg.data.length === 0 ? headersIn(msg) : undefined;
   const given = named?.ok === true ? named.value : undefined;
   if (msg.data.length === 0 && given?.code === 503) return { kind: "nobody" };

@@ -110,7 +110,7 @@ export function stringOf(value: unknown): string {
 export const nsPerMs = 1_000_000;
 
 /** Metadata of a delivered message, parsed from its reply subject. */
-interface Place {
+export interface Place {
   readonly streamSeq: number;
   readonly consumerSeq: number;
   readonly timeMs: number;

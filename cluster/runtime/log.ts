@@ -1,13 +1,13 @@
 // Appends to and reads from JetStream streams, and classifies the replies.
-// - Each append carries the subject's expected last sequence in fresh headers; only the server decides on it.
+// - Each append carries the subject's expected last sequence; only the server decides on it.
 // - `notStored` is reported only if the server rejected the append or it was never sent. Any doubt yields `unknown`.
 // - Reads go to the stream leader (no direct get). A deposed leader may still reply, so a read proves presence, never
 //   absence.
 
-import { headers } from "nats";
 import type { AppendOutcome, LogRecord, LogSubject, ReadOutcome, StreamOutcome } from "../../src/kernel/effect.js";
 import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
 import { streams } from "../../src/names/subjects.js";
+import { headerLine } from "./header-lines.js";
 import type { Answer, Inbox } from "./inbox.js";
 import { type ApiAnswer, type ApiError, apiAnswer, callApi, jsErrors, numberOf, stringOf } from "./jetstream.js";
 import { createLeasePublisher } from "./lease-fence.js";
@@ -37,6 +37,8 @@ export interface LogTimeouts {
 }
 
 const fenceHeader = "Nats-Expected-Last-Subject-Sequence";
+/** Matching the usual acknowledgement is cheaper than parsing it. */
+const plainAck = /^\{"stream":"\w+", ?"seq":([1-9]\d*)\}$/;
 
 export function createLogStreams(inbox: Inbox, times: LogTimeouts): LogStreams {
   /** Callers waiting for an existence check, by stream. Concurrent checks share one request. */
@@ -48,10 +50,8 @@ export function createLogStreams(inbox: Inbox, times: LogTimeouts): LogStreams {
     isRollup: boolean,
     done: (answer: Answer) => void,
   ): void {
-    const fence = headers();
-    fence.set(fenceHeader, String(expectedSeq));
-    if (isRollup) fence.set("Nats-Rollup", "sub");
-    inbox.ask(log.subject, bytes, { timeoutMs: times.appendTimeoutMs, headers: fence }, done);
+    const headers = headerLine(fenceHeader, expectedSeq) + (isRollup ? headerLine("Nats-Rollup", "sub") : "");
+    inbox.ask(log.subject, bytes, { timeoutMs: times.appendTimeoutMs, headers }, done);
   }
   function readStream(stream: string, done: (outcome: StreamOutcome) => void): void {
     callApi(inbox, `STREAM.INFO.${stream}`, undefined, times.readTimeoutMs, (answer) => done(streamOutcome(answer)));
@@ -98,6 +98,8 @@ export function createLogStreams(inbox: Inbox, times: LogTimeouts): LogStreams {
 /** Classifies the reply to a fenced publish. */
 export function appendOutcome(answer: Answer): AppendOutcome {
   if (answer.kind === "unsent") return { kind: answer.isTooLarge === true ? "tooLarge" : "notStored", why: answer.why };
+  const acknowledged = answer.kind === "message" ? plainAck.exec(answer.msg.string()) : null;
+  if (acknowledged !== null) return { kind: "stored", seq: Number(acknowledged[1]) };
   const reply = apiAnswer(answer);
   switch (reply.kind) {
     case "ok": {

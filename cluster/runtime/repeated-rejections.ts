@@ -4,6 +4,7 @@
 
 import { maxInboxLength } from "./client-subjects.js";
 import type { Frame } from "./frame-reader.js";
+import { equalsRange } from "./received-message.js";
 import type { SendBuffer } from "./send-buffer.js";
 
 /** A kind of request: the same subscription, subject and headers, and therefore the same user and encoding. */
@@ -67,8 +68,8 @@ export class RepeatedRejections {
   private templateFor({ bytes, sid, subjectStart, subjectEnd, start, headerBytes }: Frame): Template | undefined {
     for (const template of this.templates) {
       const { kind } = template;
-      if (kind.sid !== sid || !equals(kind.subject, bytes, subjectStart, subjectEnd)) continue;
-      if (equals(kind.headers, bytes, start, start + Math.max(0, headerBytes))) return template;
+      if (kind.sid !== sid || !equalsRange(kind.subject, bytes, subjectStart, subjectEnd)) continue;
+      if (equalsRange(kind.headers, bytes, start, start + Math.max(0, headerBytes))) return template;
     }
     return undefined;
   }
@@ -80,13 +81,6 @@ function addTail({ kind, tails }: Template, reply: object): Buffer {
   const tail = Buffer.concat([Buffer.from(sizes), headers, bytes, Buffer.from("\r\n")]);
   tails.set(reply, tail);
   return tail;
-}
-
-/** Compares from the end, where subjects differ. */
-function equals(known: Uint8Array, bytes: Buffer, start: number, end: number): boolean {
-  if (known.length !== end - start) return false;
-  for (let at = known.length - 1; at >= 0; at--) if (known[at] !== bytes[start + at]) return false;
-  return true;
 }
 
 /** Whether the reply subject consists of non-empty tokens of visible ASCII characters. */

@@ -5,14 +5,16 @@
 // - A request may carry a tag, which its reply repeats.
 // - The reply to an untagged request through a service import is marked, so only older hosts reply there without a tag.
 
-import { Match, type MsgHdrs } from "nats";
+import { Match, type Msg, type MsgHdrs } from "nats";
+import { type HeaderLines, headerLine, statusLine } from "./header-lines.js";
+import { equalsRange, ReceivedMessage } from "./received-message.js";
 
 export const tagHeader = "Foreshard-Tag";
 export const maxTagLength = 64;
 const noTag = "none";
 const tagPattern = new RegExp(`^[\\x21-\\x7e]{1,${maxTagLength}}$`);
-const firstLine = "NATS/1.0\r\n";
-const withNoTag = new WeakMap<MsgHdrs, MsgHdrs>();
+const beforeTag = Buffer.from(`${statusLine}${tagHeader}: `);
+export const leadingTagOffset = beforeTag.length;
 
 export function isValidTag(tag: string): boolean {
   return tagPattern.test(tag);
@@ -28,36 +30,34 @@ export function tagIn(given: MsgHdrs | undefined): string {
   return given?.get(tagHeader, Match.IgnoreCase) ?? "";
 }
 
-/** Headers that can only be published. Building the library's own costs as much as encoding a reply. */
-class EncodedHeaders {
-  constructor(private readonly bytes: Buffer) {}
-
-  encode(): Buffer {
-    return this.bytes;
-  }
-
-  toString(): string {
-    return this.bytes.toString();
-  }
-}
-
 /** The tag, which must be valid, is the first header, so that it can be read without parsing the others. */
-export function prependTag(tag: string, others: MsgHdrs | undefined): MsgHdrs {
-  const rest = others?.toString().slice(firstLine.length) || "\r\n";
-  return new EncodedHeaders(Buffer.from(`${firstLine}${tagHeader}: ${tag}\r\n${rest}`)) as unknown as MsgHdrs;
+export function prependTag(tag: string, others: HeaderLines): HeaderLines {
+  return headerLine(tagHeader, tag) + others;
 }
-
-const onlyNoTag = prependTag(noTag, undefined);
 
 /** The headers of a reply to `subject`, where `tag` is the request's tag or empty. */
-export function tagReply(subject: string, tag: string, others: MsgHdrs | undefined): MsgHdrs | undefined {
+export function tagReply(subject: string, tag: string, others: HeaderLines): HeaderLines {
   if (tag !== "") return prependTag(tag, others);
-  if (!isMappedSubject(subject)) return others;
-  if (others === undefined) return onlyNoTag;
-  let all = withNoTag.get(others);
-  if (all === undefined) {
-    all = prependTag(noTag, others);
-    withNoTag.set(others, all);
-  }
-  return all;
+  return isMappedSubject(subject) ? prependTag(noTag, others) : others;
+}
+
+/** The position of the line break after a valid tag in the first header; -1 if there is no such tag. */
+export function leadingTagEnd({ chunk, headersStart, headersEnd }: ReceivedMessage): number {
+  const start = headersStart + leadingTagOffset;
+  if (start >= headersEnd || !equalsRange(beforeTag, chunk, headersStart, start)) return -1;
+  let end = start;
+  while (end < headersEnd && (chunk[end] as number) > 0x20 && (chunk[end] as number) < 0x7f) end++;
+  const isLine = end + 1 < headersEnd && chunk[end] === 0x0d && chunk[end + 1] === 0x0a;
+  return isLine && end > start && end - start <= maxTagLength ? end : -1;
+}
+
+/** Whether the message has no header but a tag, and so no status or content type. */
+export function hasOnlyTag(msg: Msg, tag?: string): boolean {
+  if (!(msg instanceof ReceivedMessage)) return false;
+  const start = msg.headersStart + leadingTagOffset;
+  const end = leadingTagEnd(msg);
+  if (end < 0 || end + "\r\n\r\n".length !== msg.headersEnd) return false;
+  if (tag === undefined) return true;
+  for (let at = 0; at < tag.length; at++) if (msg.chunk[start + at] !== tag.charCodeAt(at)) return false;
+  return end - start === tag.length;
 }

@@ -4,7 +4,7 @@
 // - An endpoint decodes the body but does not interpret it. An undecodable body gets a fault and reaches no actor.
 // - A message that is too large or cannot be encoded becomes a fault; it must not crash the replying actor.
 
-import { headers, Match, type Msg, type MsgHdrs, type Subscription } from "nats";
+import { Match, type Msg, type Subscription } from "nats";
 import { limits } from "../../src/config/limits.js";
 import type { ActorId, AskOutcome, OnBehalf, ReplyTo, Request } from "../../src/kernel/effect.js";
 import { type Fault, fault, isFaultCode, retryOf } from "../../src/kernel/fault.js";
@@ -15,17 +15,17 @@ import {
   decodeBody,
   encodeAnswer,
   encodeBody,
-  encodedOnce,
   exactJsonType,
   formLike,
   headersIn,
   jsonType,
 } from "./body.js";
 import type { Connection } from "./connection.js";
+import { type HeaderLines, headerBlockOf, headerLine } from "./header-lines.js";
 import type { Answer, Inbox } from "./inbox.js";
 import { type ClientImports, type Incoming, incomingOf, openClientImports, replyPrefixOf } from "./incoming.js";
 import type { RejectedKind } from "./repeated-rejections.js";
-import { tagReply } from "./reply-tag.js";
+import { hasOnlyTag, tagReply } from "./reply-tag.js";
 import { ReturnAddress, returnAddress } from "./return-address.js";
 import { createSenderReader, headerBytesOf } from "./sender.js";
 import type { Arrivals } from "./tracing/arrivals.js";
@@ -94,15 +94,15 @@ export interface Requests {
 
 interface EncodedReply {
   readonly bytes: Uint8Array;
-  readonly headers: MsgHdrs | undefined;
+  readonly headers: HeaderLines;
 }
 
 /** Room for headers within the server's limit of one message. */
 const headerRoomBytes = 1024;
 const successHeaders = {
-  msgpack: undefined,
-  json: encodedOnce(typed("json")),
-  exactJson: encodedOnce(typed("exactJson")),
+  msgpack: "",
+  json: headerLine(contentType, jsonType),
+  exactJson: headerLine(contentType, exactJsonType),
 };
 
 export function createRequests({ connection, inbox, request, onUndecodable, arrivals }: RequestsPorts): Requests {
@@ -122,6 +122,9 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
   const addReplyListener = (listener: (to: ReplyTo, body: unknown) => void): void =>
     void listeners.push(connection.boundary.around("a reply observer", listener));
   if (arrivals !== undefined) addReplyListener(arrivals.answered);
+  const reportEncodingError = connection.boundary.around("encoding a reply", (error: unknown) => {
+    throw error;
+  });
   const maxPayloadBytes = (): number => (nats.info?.max_payload ?? 1024 * 1024) - headerRoomBytes;
 
   function ask(
@@ -153,8 +156,7 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
 
   function send({ subject, form, tag }: ReturnAddress, body: unknown): void {
     const encoded = encodeReply(body, form);
-    const tagged = tagReply(subject, tag, encoded.headers);
-    nats.publish(subject, encoded.bytes, tagged === undefined ? {} : { headers: tagged });
+    connection.publish(subject, encoded.bytes, "", tagReply(subject, tag, encoded.headers));
   }
 
   function encodeReply(body: unknown, form: BodyEncoding): EncodedReply {
@@ -205,7 +207,7 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
       },
       encode(body) {
         const encoded = encodeReply(body, sender.value.form ?? "json");
-        return { bytes: encoded.bytes, headers: Buffer.from(String(encoded.headers)) };
+        return { bytes: encoded.bytes, headers: Buffer.from(headerBlockOf(encoded.headers)) };
       },
     };
   }
@@ -220,11 +222,12 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
 
   /** An unencodable value is a bug. It becomes an INTERNAL fault instead of crashing the replying actor. */
   function written(body: unknown, form: BodyEncoding): Uint8Array {
-    let bytes: Uint8Array | undefined;
-    connection.boundary.around("encoding a reply", () => {
-      bytes = encodeAnswer(body, form);
-    })();
-    return bytes ?? encodeBody({ fault: fault("INTERNAL", `the reply cannot be encoded as ${form}`) }, form);
+    try {
+      return encodeAnswer(body, form);
+    } catch (error) {
+      reportEncodingError(error);
+      return encodeBody({ fault: fault("INTERNAL", `the reply cannot be encoded as ${form}`) }, form);
+    }
   }
 
   function subscribePublic(subject: string, receive: (incoming: Incoming) => void, queue?: string): Subscription[] {
@@ -281,7 +284,7 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
   return {
     ask,
     publish(subject, body) {
-      if (connection.isUp()) nats.publish(subject, encodeBody(body, "msgpack"));
+      if (connection.isUp()) connection.publish(subject, encodeBody(body, "msgpack"), "", "");
     },
     reply,
     openEndpoint(endpoint) {
@@ -311,19 +314,12 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
 const statusOf = { no: 400, yes: 503, ask: 504 } as const;
 
 /** Sets Content-Type for JSON, and the NATS micro service error headers for a fault. */
-function headersOf(body: unknown, form: BodyEncoding): MsgHdrs | undefined {
+function headersOf(body: unknown, form: BodyEncoding): HeaderLines {
   const refused = typeof body === "object" && body !== null && "fault" in body ? faultIn(body.fault) : undefined;
   if (refused === undefined) return successHeaders[form];
-  const named = typed(form);
-  named.set("Nats-Service-Error-Code", String(isFaultCode(refused.code) ? statusOf[retryOf(refused.code)] : 500));
-  named.set("Nats-Service-Error", `${refused.code}: ${refused.message}`.replace(/[^\x20-\x7e]/g, "?"));
-  return encodedOnce(named);
-}
-
-function typed(form: BodyEncoding): MsgHdrs {
-  const named = headers();
-  if (form !== "msgpack") named.set(contentType, form === "json" ? jsonType : exactJsonType);
-  return named;
+  const status = isFaultCode(refused.code) ? statusOf[retryOf(refused.code)] : 500;
+  const text = `${refused.code}: ${refused.message}`.replace(/[^\x20-\x7e]/g, "?").trim();
+  return successHeaders[form] + headerLine("Nats-Service-Error-Code", status) + headerLine("Nats-Service-Error", text);
 }
 
 function faultIn(value: unknown): { readonly code: string; readonly message: string } | undefined {
@@ -334,11 +330,8 @@ function faultIn(value: unknown): { readonly code: string; readonly message: str
 function askOutcome(answer: Answer): AskOutcome {
   switch (answer.kind) {
     case "message": {
-      // JetStream replies in JSON without a Content-Type header.
       const { data } = answer.msg;
-      const named = headersIn(answer.msg);
-      const form = named.ok && named.value !== undefined ? bodyEncodingOf(named.value) : formLike(data);
-      const body = decodeBody(data, form ?? "msgpack");
+      const body = decodeBody(data, replyEncodingOf(answer.msg));
       return { kind: "answer", body: body.ok ? body.value : undefined };
     }
     case "nobody":
@@ -348,6 +341,13 @@ function askOutcome(answer: Answer): AskOutcome {
     case "cut":
       return { kind: "timeout" };
   }
+}
+
+function replyEncodingOf(msg: Msg): BodyEncoding {
+  if (hasOnlyTag(msg)) return "msgpack";
+  const named = headersIn(msg);
+  // JetStream replies in JSON without a Content-Type header.
+  return named.ok && named.value !== undefined ? (bodyEncodingOf(named.value) ?? "msgpack") : formLike(msg.data);
 }
 
 function bodyOf(msg: Msg, form: BodyEncoding | undefined, maxBytes: number) {

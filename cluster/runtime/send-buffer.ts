@@ -4,6 +4,8 @@
 const blockBytes = 64 * 1024;
 /** The maximum UTF-8 size of one UTF-16 code unit. */
 const bytesPerUnit = 3;
+const carriageReturn = 0x0d;
+const lineFeed = 0x0a;
 
 export class SendBuffer {
   private block = Buffer.alloc(0);
@@ -23,6 +25,17 @@ export class SendBuffer {
       this.block.set(part, this.end);
       this.end += part.length;
     }
+  }
+
+  /** Appends `head`, `payload` and a line break. */
+  fillMessage(head: string, payload: Uint8Array): void {
+    this.reserve(head.length * bytesPerUnit + payload.length + 2);
+    const { block } = this;
+    const payloadAt = this.end + block.write(head, this.end);
+    block.set(payload, payloadAt);
+    this.end = payloadAt + payload.length;
+    block[this.end++] = carriageReturn;
+    block[this.end++] = lineFeed;
   }
 
   /** For a few bytes, a loop is cheaper than creating a view. */

@@ -6,7 +6,8 @@ import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { fieldsOf } from "../../src/kernel/fields.js";
 import { isTenantUser } from "../../src/names/users.js";
 import { type BodyEncoding, bodyEncodingOf, headersIn } from "./body.js";
-import { isValidTag, maxTagLength, tagHeader, tagIn } from "./reply-tag.js";
+import { equalsRange, ReceivedMessage } from "./received-message.js";
+import { isValidTag, leadingTagEnd, leadingTagOffset, maxTagLength, tagHeader, tagIn } from "./reply-tag.js";
 
 export interface Sender {
   readonly user: string;
@@ -18,15 +19,7 @@ export interface Sender {
 
 const maxCacheEntries = 1024;
 const maxCachedBytes = 1024;
-const tagPrefix = Buffer.from(`NATS/1.0\r\n${tagHeader}: `);
-const carriageReturn = 0x0d;
-const lineFeed = 0x0a;
-
-/** Private fields of the NATS library. If they are missing, nothing is cached. */
-interface RawMsg {
-  readonly _rdata?: unknown;
-  readonly _msg?: { readonly hdr?: number };
-}
+const anonymous = ok<Sender>({ user: "", form: "msgpack", tag: "" });
 
 interface Entry {
   readonly headers: Buffer;
@@ -38,48 +31,36 @@ export function createSenderReader(): (msg: Msg) => Result<Sender> {
   /** Messages of one connection arrive in runs, and a comparison is much cheaper than building a key. */
   let last: Entry | undefined;
 
-  function lookUp(msg: Msg, bytes: Uint8Array, start: number, end: number): Result<Sender> {
-    if (last?.headers.compare(bytes, start, end) === 0) return last.sender;
-    const key = latin1(bytes, start, end);
+  function lookUp(msg: ReceivedMessage, start: number): Result<Sender> {
+    const { chunk, headersEnd } = msg;
+    if (last !== undefined && equalsRange(last.headers, chunk, start, headersEnd)) return last.sender;
+    const key = chunk.toString("latin1", start, headersEnd);
     last = cache.get(key);
     if (last === undefined) {
       if (cache.size >= maxCacheEntries) cache.clear();
-      last = { headers: Buffer.alloc(end - start, key, "latin1"), sender: parseSender(msg) };
+      last = { headers: Buffer.alloc(key.length, key, "latin1"), sender: parseSender(msg) };
       cache.set(key, last);
     }
     return last.sender;
   }
 
   return (msg) => {
-    const { _rdata: bytes, _msg: frame } = msg as RawMsg;
-    const length = frame?.hdr ?? 0;
-    if (!(bytes instanceof Uint8Array) || length <= 0 || length > Math.min(bytes.length, maxCachedBytes))
-      return parseSender(msg);
-    if (!startsWithTag(bytes, length)) return lookUp(msg, bytes, 0, length);
+    if (!(msg instanceof ReceivedMessage)) return parseSender(msg);
+    const { chunk, headersStart, headersEnd } = msg;
+    if (headersEnd === headersStart) return anonymous;
+    if (headersEnd - headersStart > maxCachedBytes) return parseSender(msg);
+    const tagEnd = leadingTagEnd(msg);
+    if (tagEnd < 0) return lookUp(msg, headersStart);
     // Every tag is different, so it is left out of the key.
-    const end = bytes.indexOf(carriageReturn, tagPrefix.length);
-    const tag = end < 0 || end >= length ? "" : latin1(bytes, tagPrefix.length, end);
-    if (!isValidTag(tag) || bytes[end + 1] !== lineFeed) return parseSender(msg);
-    const sender = lookUp(msg, bytes, end, length);
+    const sender = lookUp(msg, tagEnd);
+    const tag = chunk.toString(undefined, headersStart + leadingTagOffset, tagEnd);
     return sender.ok ? ok({ user: sender.value.user, form: sender.value.form, tag }) : sender;
   };
 }
 
-/** The encoded headers, which are empty if there are none. Undefined if the library does not keep them. */
+/** The encoded headers, which are empty if there are none. Undefined for a message of the library's own. */
 export function headerBytesOf(msg: Msg): Uint8Array | undefined {
-  const { _rdata: bytes, _msg: frame } = msg as RawMsg;
-  if (!(bytes instanceof Uint8Array) || frame?.hdr === undefined) return undefined;
-  return bytes.subarray(0, Math.max(0, frame.hdr));
-}
-
-function startsWithTag(bytes: Uint8Array, length: number): boolean {
-  if (length <= tagPrefix.length) return false;
-  for (let at = tagPrefix.length - 1; at >= 0; at--) if (bytes[at] !== tagPrefix[at]) return false;
-  return true;
-}
-
-function latin1(bytes: Uint8Array, start: number, end: number): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString("latin1");
+  return msg instanceof ReceivedMessage ? msg.chunk.subarray(msg.headersStart, msg.headersEnd) : undefined;
 }
 
 function parseSender(msg: Msg): Result<Sender> {

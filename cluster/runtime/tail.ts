@@ -3,20 +3,23 @@
 // - A consumer is trusted only after a check of its stream. If the stream was recreated, or ends before the last
 //   delivered record, the actor is notified (`followNews`) and the tail restarts at the first record.
 // - After silence, a gap, or a heartbeat ahead of the deliveries, the consumer is replaced. Names are never reused.
-// - Only one tail at a time reads a large backlog. Otherwise the consumers' combined windows would exceed the server's
-//   buffer for the connection (max_pending), and the server would disconnect it.
+// - Fragment logs are pulled, unless the NATS server does not allow it. Other streams are pushed.
 // - Every call has a short timeout and every backoff is bounded, so nothing blocks on a dead server.
 // - A new consumer starts at the last delivered record. If a different record now has that sequence, the stream was
 //   truncated, which is reported as a regression. The filter may exclude that record, so it is also read directly.
 
-import type { Msg, Subscription } from "nats";
+import type { Msg } from "nats";
 import type { ActorId, StreamState, WorldMessage } from "../../src/kernel/effect.js";
+import { expeditedForMs } from "../../src/log/pull-pace.js";
+import { isLogStream } from "../../src/names/subjects.js";
 import { alignedAfterMs } from "../platform/aligned-timer.js";
+import { BacklogTurns, caughtUpRecords, hasLargeBacklog } from "./backlog-turns.js";
 import type { Connection } from "./connection.js";
 import type { Inbox } from "./inbox.js";
-import { callApi, placeOf } from "./jetstream.js";
+import { callApi, type Place, placeOf } from "./jetstream.js";
 import { streamOutcome } from "./log.js";
-import { backlogBytes, consumerConfig, isGone, isOtherRecord, isStatus } from "./tail-consumer.js";
+import { pullPrefix } from "./pull-loop.js";
+import { isGone, isOtherRecord, minSilenceMs, TailConsumer } from "./tail-consumer.js";
 
 export interface TailPorts {
   readonly connection: Connection;
@@ -25,7 +28,7 @@ export interface TailPorts {
   readonly hostName: string;
   readonly consumerMetadata?: Readonly<Record<string, string>> | undefined;
   deliver(actor: ActorId, message: WorldMessage): void;
-  /** True while the host is overloaded; flow control replies are then delayed. */
+  /** True while the host is overloaded; pulls and flow control replies are then delayed. */
   pressed(stream: string): boolean;
   /** Recreates a lost stream; false if that is not allowed or has failed. */
   restore(stream: string): Promise<boolean>;
@@ -34,9 +37,11 @@ export interface TailPorts {
 }
 
 export interface Tails {
-  follow(actor: ActorId, stream: string, fromSeq: number, subjects?: readonly string[]): void;
+  follow(actor: ActorId, stream: string, fromSeq: number, subjects?: readonly string[], isRelaxed?: boolean): void;
   refilter(actor: ActorId, stream: string, subjects: readonly string[] | undefined): void;
   unfollow(actor: ActorId, stream: string): void;
+  /** Delivers log records without batching for a while. */
+  expedite(): void;
   forget(actor: ActorId): void;
   count(): number;
   /** Total number of consumers created, including the initial ones. */
@@ -44,21 +49,13 @@ export interface Tails {
   close(): void;
 }
 
-const silenceMs = 2600;
 /** The watchdog fires at multiples of this, together with heartbeats. */
 const watchGridMs = 400;
-const checkEveryMs = 8000;
+const heartbeatsPerCheck = 8;
 const callTimeoutMs = 800;
 const firstPauseMs = 100;
 const maxPauseMs = 1000;
 const restoreEveryMs = 1000;
-const pressedPauseMs = 20;
-/**
- * Only one reader at a time may catch up on a backlog larger than this. The next may start once fewer than
- * `caughtUpRecords` records are pending.
- */
-const largeBacklogBytes = 1024 * 1024;
-const caughtUpRecords = 16;
 
 type News = Extract<WorldMessage, { kind: "followNews" }>["news"];
 
@@ -66,6 +63,7 @@ interface Tail {
   readonly actor: ActorId;
   readonly stream: string;
   subjects: readonly string[] | undefined;
+  readonly isRelaxed: boolean;
   /** Stream sequence of the next record wanted. */
   nextSeq: number;
   /** Server timestamp of the last delivered record; undefined if there is none. */
@@ -74,7 +72,7 @@ interface Tail {
   replaced: boolean;
   /** When the stream was created, once known. */
   created: string;
-  consumer: Consumer | undefined;
+  consumer: TailConsumer | undefined;
   phase: "making" | "queued" | "running" | "pausing" | "ended";
   /** Numbers the attempts to create a consumer, so that stale replies can be ignored. */
   attempt: number;
@@ -85,22 +83,12 @@ interface Tail {
   toldGone: boolean;
 }
 
-/** Records that arrive before the stream has been checked are buffered in `early`. */
-interface Consumer {
-  readonly name: string;
-  readonly subscription: Subscription;
-  trusted: boolean;
-  early: Msg[];
-  delivered: number;
-  heardAtMs: number;
-}
-
 export function createTails(ports: TailPorts): Tails {
   const { connection, inbox } = ports;
   const tails = new Map<string, Tail>();
-  /** The stream reader that is catching up on a large backlog; others wait in `queue`. */
-  let catching: Tail | undefined;
-  let queue: Tail[] = [];
+  const turns = new BacklogTurns(make);
+  let mayPull = true;
+  let expeditedUntilMs = 0;
   let made = 0;
   let watchdog: NodeJS.Timeout | undefined;
   const nowMs = (): number => performance.now();
@@ -108,6 +96,15 @@ export function createTails(ports: TailPorts): Tails {
   const stopWatching = connection.onChange((up) => {
     if (up) for (const tail of tails.values()) restart(tail, true);
   });
+
+  const stopListening = connection.onError((_what, denied) => {
+    if (denied?.subject.startsWith(pullPrefix) === true) stopPulling();
+  });
+
+  function stopPulling(): void {
+    mayPull = false;
+    for (const tail of tails.values()) if (tail.consumer?.spec.isPulled === true) restart(tail, true);
+  }
 
   function notify(tail: Tail, news: News, state: { lastSeq: number; created: string }): void {
     ports.deliver(tail.actor, { kind: "followNews", stream: tail.stream, news, ...state });
@@ -120,23 +117,9 @@ export function createTails(ports: TailPorts): Tails {
     tail.pause = undefined;
     const attempt = ++tail.attempt;
     checkStream(tail, attempt, (state) => {
-      if (backlogBytes(tail.nextSeq, state) > largeBacklogBytes) takeTurn(tail);
-      else create(tail);
+      if (!hasLargeBacklog(tail.nextSeq, state) || turns.take(tail)) create(tail);
+      else tail.phase = "queued";
     });
-  }
-
-  function takeTurn(tail: Tail): void {
-    if (catching === undefined) catching = tail;
-    if (catching === tail) return create(tail);
-    tail.phase = "queued";
-    queue.push(tail);
-  }
-
-  function endTurn(tail: Tail): void {
-    if (tail.phase === "queued") queue = queue.filter((other) => other !== tail);
-    if (catching !== tail) return;
-    catching = queue.shift();
-    if (catching !== undefined) make(catching);
   }
 
   function create(tail: Tail): void {
@@ -144,32 +127,31 @@ export function createTails(ports: TailPorts): Tails {
     const { attempt } = tail;
     tail.consumer = consumer;
     made++;
-    // Fetch the last delivered record again to detect truncation.
-    const fromSeq = tail.lastTimeMs === undefined ? tail.nextSeq : tail.nextSeq - 1;
-    const config = consumerConfig({
-      name: consumer.name,
-      deliverSubject: consumer.subscription.getSubject(),
-      fromSeq,
-      subjects: tail.subjects,
-      metadata: ports.consumerMetadata,
-    });
-    const call = `CONSUMER.CREATE.${tail.stream}.${consumer.name}`;
-    callApi(inbox, call, { stream_name: tail.stream, config, action: "create" }, callTimeoutMs, (answer) => {
-      if (tail.attempt !== attempt) return;
-      if (answer.kind !== "ok") return isGone(answer) ? onGone(tail) : restart(tail, false);
-      checkStream(tail, attempt, (state) =>
-        checkLastRecord(tail, consumer, state, () => {
-          trust(tail, consumer);
-          const isAtEnd = state.lastSeq === tail.nextSeq - 1;
-          if (isAtEnd || answer.body.num_pending === 0) endTurn(tail);
-          if (isAtEnd) notify(tail, "idle", state);
-        }),
-      );
-    });
+    const call = `CONSUMER.CREATE.${tail.stream}.${consumer.spec.name}`;
+    callApi(
+      inbox,
+      call,
+      { stream_name: tail.stream, config: consumer.config, action: "create" },
+      callTimeoutMs,
+      (answer) => {
+        if (tail.attempt !== attempt) return;
+        if (answer.kind !== "ok") return isGone(answer) ? onGone(tail) : restart(tail, false);
+        checkStream(tail, attempt, (state) =>
+          checkLastRecord(tail, consumer, state, () => {
+            tail.phase = "running";
+            tail.tries = 0;
+            consumer.trust();
+            const isAtEnd = state.lastSeq === tail.nextSeq - 1;
+            if (isAtEnd || answer.body.num_pending === 0) turns.end(tail);
+            if (isAtEnd) notify(tail, "idle", state);
+          }),
+        );
+      },
+    );
   }
 
   /** Calls `then` unless a record that the consumer does not deliver has replaced the last delivered one. */
-  function checkLastRecord(tail: Tail, { early: [first] }: Consumer, state: StreamState, then: () => void): void {
+  function checkLastRecord(tail: Tail, { early: [first] }: TailConsumer, state: StreamState, then: () => void): void {
     const { attempt, lastTimeMs } = tail;
     const seq = tail.nextSeq - 1;
     if (lastTimeMs === undefined || seq < state.firstSeq || placeOf(first?.reply ?? "")?.streamSeq === seq)
@@ -202,16 +184,6 @@ export function createTails(ports: TailPorts): Tails {
     });
   }
 
-  function trust(tail: Tail, consumer: Consumer): void {
-    consumer.trusted = true;
-    consumer.heardAtMs = nowMs();
-    tail.phase = "running";
-    tail.tries = 0;
-    const { early } = consumer;
-    consumer.early = [];
-    for (const msg of early) if (tail.consumer === consumer) onMessage(tail, consumer, msg);
-  }
-
   function startOver(tail: Tail, news: News, state: StreamState): void {
     tail.nextSeq = Math.max(1, state.firstSeq);
     tail.lastTimeMs = undefined;
@@ -234,7 +206,7 @@ export function createTails(ports: TailPorts): Tails {
   function restart(tail: Tail, atOnce: boolean): void {
     if (tail.phase === "ended") return;
     tail.attempt++;
-    endTurn(tail);
+    turns.end(tail);
     dismiss(tail);
     clearTimeout(tail.pause);
     tail.phase = "pausing";
@@ -246,30 +218,34 @@ export function createTails(ports: TailPorts): Tails {
     const { consumer } = tail;
     if (consumer === undefined) return;
     tail.consumer = undefined;
-    if (connection.nats.isClosed()) return;
-    consumer.subscription.unsubscribe();
-    if (consumer.trusted)
-      callApi(inbox, `CONSUMER.DELETE.${tail.stream}.${consumer.name}`, undefined, callTimeoutMs, () => undefined);
+    consumer.close();
+    if (consumer.isTrusted && !connection.nats.isClosed())
+      callApi(inbox, `CONSUMER.DELETE.${tail.stream}.${consumer.spec.name}`, undefined, callTimeoutMs, () => undefined);
   }
 
-  function subscribe(tail: Tail): Consumer {
+  function subscribe(tail: Tail): TailConsumer {
+    const { stream, subjects, nextSeq, isRelaxed } = tail;
     const name = `${ports.hostName}-${ports.freshName()}`;
-    const subscription = connection.subscribe(`${connection.inboxPrefix}.tail.${name}`, (msg) => {
-      if (tail.consumer !== consumer) return;
-      if (consumer.trusted || isStatus(msg)) onMessage(tail, consumer, msg);
-      else consumer.early.push(msg);
-    });
-    const consumer: Consumer = { name, subscription, trusted: false, early: [], delivered: 0, heardAtMs: nowMs() };
-    return consumer;
+    // Fetch the last delivered record again to detect truncation.
+    const fromSeq = tail.lastTimeMs === undefined ? nextSeq : nextSeq - 1;
+    const isPulled = mayPull && isLogStream(stream);
+    return new TailConsumer(
+      { stream, name, fromSeq, subjects, metadata: ports.consumerMetadata, isPulled, isRelaxed },
+      {
+        connection,
+        isExpedited: () => nowMs() < expeditedUntilMs,
+        isPressed: () => ports.pressed(stream),
+        onRecord: (msg, place) => onRecord(tail, msg, place),
+        onIdle: (lastSeq) => onIdle(tail, lastSeq),
+        onGap: () => restart(tail, true),
+        onEnded: () => restart(tail, false),
+        onPullRejected: stopPulling,
+      },
+    );
   }
 
-  function onMessage(tail: Tail, consumer: Consumer, msg: Msg): void {
-    consumer.heardAtMs = nowMs();
-    if (isStatus(msg)) return onStatus(tail, consumer, msg);
-    const place = placeOf(msg.reply ?? "");
-    if (place === undefined || place.consumerSeq !== consumer.delivered + 1) return restart(tail, true);
-    consumer.delivered = place.consumerSeq;
-    if (catching === tail && place.pending < caughtUpRecords) endTurn(tail);
+  function onRecord(tail: Tail, msg: Msg, place: Place): void {
+    if (place.pending < caughtUpRecords) turns.end(tail);
     if (place.consumerSeq === 1 && place.streamSeq === tail.nextSeq - 1 && tail.lastTimeMs !== undefined) {
       if (place.timeMs === tail.lastTimeMs) return;
       tail.replaced = true;
@@ -289,42 +265,28 @@ export function createTails(ports: TailPorts): Tails {
     });
   }
 
-  function onStatus(tail: Tail, consumer: Consumer, msg: Msg): void {
-    if (msg.reply) return flow(tail, consumer, msg.reply);
-    const stalled = msg.headers?.get("Nats-Consumer-Stalled");
-    if (stalled) return flow(tail, consumer, stalled);
-    if (!consumer.trusted) return;
-    endTurn(tail);
-    const deliveredThere = Number(msg.headers?.get("Nats-Last-Consumer") ?? "0");
-    if (deliveredThere > consumer.delivered) return restart(tail, true);
-    // If the server's stream position is ahead although no delivery is missing, it has skipped unreadable or filtered
-    // records. Report its position as the end of the stream.
-    const passedThere = Number(msg.headers?.get("Nats-Last-Stream") ?? "0");
-    notify(tail, "idle", { lastSeq: Math.max(passedThere, tail.nextSeq - 1), created: tail.created });
-  }
-
-  /** Flow control: the server goes on sending once this is answered. */
-  function flow(tail: Tail, consumer: Consumer, subject: string): void {
-    if (tail.consumer !== consumer || connection.nats.isClosed()) return;
-    if (ports.pressed(tail.stream)) return void setTimeout(flow, pressedPauseMs, tail, consumer, subject);
-    connection.nats.publish(subject);
+  /** The server's position may be ahead although no delivery is missing: it has skipped unreadable or filtered records. */
+  function onIdle(tail: Tail, lastSeq: number): void {
+    turns.end(tail);
+    notify(tail, "idle", { lastSeq: Math.max(lastSeq, tail.nextSeq - 1), created: tail.created });
   }
 
   // Checks all stream readers for stalls, using a single timer that fires when the next one could have stalled.
   function watch(): void {
     const now = nowMs();
-    let oldestMs = now;
+    let dueMs = now + minSilenceMs;
     for (const tail of connection.isUp() ? tails.values() : []) {
       const { consumer } = tail;
       if (tail.phase !== "running" || consumer === undefined) continue;
-      if (now - consumer.heardAtMs > silenceMs) {
+      if (now > consumer.stalledAtMs) {
         restart(tail, true);
         continue;
       }
-      oldestMs = Math.min(oldestMs, consumer.heardAtMs);
-      if (now - tail.checkedAtMs > checkEveryMs) checkStream(tail, tail.attempt, () => undefined);
+      dueMs = Math.min(dueMs, consumer.stalledAtMs);
+      if (now - tail.checkedAtMs > heartbeatsPerCheck * consumer.heartbeatMs)
+        checkStream(tail, tail.attempt, () => undefined);
     }
-    watchdog = setTimeout(watch, alignedAfterMs(oldestMs + silenceMs - now, watchGridMs)).unref();
+    watchdog = setTimeout(watch, alignedAfterMs(dueMs - now, watchGridMs)).unref();
   }
 
   function end(key: string): void {
@@ -333,7 +295,7 @@ export function createTails(ports: TailPorts): Tails {
     tails.delete(key);
     clearTimeout(tail.pause);
     tail.attempt++;
-    endTurn(tail);
+    turns.end(tail);
     dismiss(tail);
     tail.phase = "ended";
     if (tails.size === 0) {
@@ -343,13 +305,14 @@ export function createTails(ports: TailPorts): Tails {
   }
 
   return {
-    follow(actor, stream, fromSeq, subjects) {
+    follow(actor, stream, fromSeq, subjects, isRelaxed = false) {
       const key = keyOf(actor, stream);
       end(key);
       const tail: Tail = {
         actor,
         stream,
         subjects,
+        isRelaxed,
         nextSeq: Math.max(1, fromSeq),
         lastTimeMs: undefined,
         replaced: false,
@@ -375,6 +338,10 @@ export function createTails(ports: TailPorts): Tails {
       if (tail.consumer !== undefined) restart(tail, true);
     },
     unfollow: (actor, stream) => end(keyOf(actor, stream)),
+    expedite() {
+      expeditedUntilMs = nowMs() + expeditedForMs;
+      for (const { consumer } of tails.values()) consumer?.expedite();
+    },
     forget(actor) {
       for (const [key, tail] of [...tails]) if (tail.actor === actor) end(key);
     },
@@ -382,6 +349,7 @@ export function createTails(ports: TailPorts): Tails {
     made: () => made,
     close() {
       stopWatching();
+      stopListening();
       for (const key of [...tails.keys()]) end(key);
     },
   };

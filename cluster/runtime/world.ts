@@ -272,9 +272,11 @@ function performersOf({
         answer(actor, { kind: "versionsSurveyed", ticket, survey }),
       ),
     trimStream: (_actor, { stream, belowSeq }) => streams.trim(stream, belowSeq),
-    follow: (actor, { stream, fromSeq, subjects }) => tails.follow(actor, stream, fromSeq, subjects),
+    follow: (actor, { stream, fromSeq, subjects, isRelaxed }) =>
+      tails.follow(actor, stream, fromSeq, subjects, isRelaxed),
     refilter: (actor, { stream, subjects }) => tails.refilter(actor, stream, subjects),
     unfollow: (actor, { stream }) => tails.unfollow(actor, stream),
+    expedite: () => tails.expedite(),
     publish: (_actor, { subject, body }) => requests.publish(subject, body),
     ask: (actor, { subject, body, timeoutMs, ticket, behalf, urgent }) =>
       requests.ask(

@@ -132,10 +132,14 @@ export type Effect =
       readonly stream: string;
       readonly fromSeq: number;
       readonly subjects?: readonly string[];
+      /** The actor tolerates a stalled consumer or detects it itself, so the runtime checks less often. */
+      readonly isRelaxed?: boolean;
     }
-  /** Changes the subjects of a followed stream, from the last delivered record on. Without `subjects`, selects all. */
+  /** Replaces the consumer of a followed stream, from the last delivered record on. Without `subjects`, selects all. */
   | { readonly kind: "refilter"; readonly stream: string; readonly subjects?: readonly string[] }
   | { readonly kind: "unfollow"; readonly stream: string }
+  /** Something on this host waits for log records, so they must not be held back for batching (`log/pull-pace.ts`). */
+  | { readonly kind: "expedite" }
   /** Sends a message to another actor on this host. Delivery is in order and at most once. */
   | { readonly kind: "tell"; readonly to: ActorId; readonly message: object }
   /** Delivered to subscribers at most once, without a reply. */

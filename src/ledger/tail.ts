@@ -19,6 +19,8 @@ import type { ClusterView } from "./view.js";
 export interface TailConfig {
   readonly partition: number;
   readonly tickets: Tickets;
+  /** The owner tolerates a stall of several seconds, or calls `expect`. */
+  readonly isRelaxed?: boolean;
 }
 
 export interface TailStep {
@@ -40,6 +42,8 @@ export interface Tail {
   start(): Effects;
   /** Returns undefined for messages that belong to another component. */
   on(message: WorldMessage): TailStep | undefined;
+  /** Reports that the ledger has reached `seq`. Replaces the consumer if the view then stays behind without progress. */
+  expect(seq: number, nowMs: number): Effects;
   /** Applies a record that this member stored at `seq`, before the stream delivers it. */
   fold(seq: number, record: LedgerRecord): void;
   /** Advances the view's sequence to `seq` without applying records. Only a leader may call this. */
@@ -49,6 +53,9 @@ export interface Tail {
 const retryMs = 200;
 const holeRetryMs = 500;
 const snapshotsTried = 64;
+const stalledAfterMs = 350;
+/** Leaves a new consumer time to report a gap at the end of the ledger. */
+const replaceEveryMs = 10_000;
 
 interface Reading {
   readonly kind: "reading";
@@ -59,7 +66,7 @@ interface Reading {
 /** In `waiting`, a timer triggers the next read of the newest snapshot. */
 type Phase = { readonly kind: "idle" } | Reading | { readonly kind: "following" } | { readonly kind: "waiting" };
 
-export function createTail({ partition, tickets }: TailConfig): Tail {
+export function createTail({ partition, tickets, isRelaxed }: TailConfig): Tail {
   const stream = streams.ledger(partition);
   const snapshots: LogSubject = { stream: streams.snapshot(partition), subject: subjects.snapshot(partition) };
   const timer = `tail/${partition}`;
@@ -67,6 +74,8 @@ export function createTail({ partition, tickets }: TailConfig): Tail {
   let phase: Phase = { kind: "idle" };
   let loaded = false;
   let holeBefore = 0;
+  let behind: { readonly viewSeq: number; readonly sinceMs: number } | undefined;
+  let replacedAtMs = Number.NEGATIVE_INFINITY;
 
   function load(): Effects {
     const ticket = tickets.next();
@@ -86,7 +95,7 @@ export function createTail({ partition, tickets }: TailConfig): Tail {
     requireVersion(view.clusterVersion);
     phase = { kind: "following" };
     loaded = true;
-    const effects: Effects = [{ kind: "follow", stream, fromSeq: view.seq + 1 }];
+    const effects: Effects = [{ kind: "follow", stream, fromSeq: view.seq + 1, ...(isRelaxed && { isRelaxed }) }];
     return { effects, advanced: newer, events: [], reloaded: newer };
   }
   function readAt(reading: Reading, seq: number): TailStep {
@@ -171,6 +180,14 @@ export function createTail({ partition, tickets }: TailConfig): Tail {
       return holeBefore;
     },
     start: load,
+    expect(seq, nowMs) {
+      if (seq <= view.seq || phase.kind !== "following") behind = undefined;
+      else if (behind?.viewSeq !== view.seq) behind = { viewSeq: view.seq, sinceMs: nowMs };
+      if (behind === undefined || nowMs - behind.sinceMs < stalledAfterMs || nowMs - replacedAtMs < replaceEveryMs)
+        return none;
+      replacedAtMs = nowMs;
+      return [{ kind: "refilter", stream }];
+    },
     fold(seq, record) {
       if (seq === view.seq + 1) fold(view, seq, record);
     },

@@ -94,6 +94,8 @@ const heartbeat = z.object({
   incidents: z.array(incidentSchema.omit({ atMs: true })).max(1000),
   /** The node is shutting down gracefully. The leader moves its primaries away, then replies `drained`. */
   leaving: z.boolean(),
+  /** The node has had nothing to do for a while, and may send heartbeats at half the rate. */
+  isIdle: z.boolean().optional(),
   /** The fragments in whose range the node has parked rows, which make a copy to it cheap. */
   parked: z.array(count).optional(),
   /** Free space on the store's disk, if known. */
@@ -112,7 +114,7 @@ export const heartbeatFields = heartbeat.shape;
 export type Heartbeat = Immutable<z.output<typeof heartbeat>>;
 
 /** Stands for the process's previous heartbeat, without its statuses and incidents. */
-export interface Renewal extends Pick<Heartbeat, "node" | "incarnation" | "timeMs"> {
+export interface Renewal extends Pick<Heartbeat, "node" | "incarnation" | "timeMs" | "isIdle"> {
   readonly kind: "renewal";
 }
 

@@ -27,6 +27,7 @@ export function realCast(hash: Hash): Cast {
         admission,
         sampleIntervalMs = 0,
         sharing = defaultSharing,
+        verify = verifyPace,
       },
     ) =>
       createNode(
@@ -44,7 +45,7 @@ export function realCast(hash: Hash): Cast {
           sharing,
           ...admission,
           sampleIntervalMs,
-          verify: verifyPace,
+          verify,
           ...(ceilingQps === undefined ? {} : { capacityLimit: { kind: "queries", perSecond: ceilingQps } }),
         },
         { store, hash },

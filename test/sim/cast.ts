@@ -37,6 +37,8 @@ export interface Shape {
   readonly ceilingQps: number | undefined;
   /** Enables work accounting, and planning from the demand in heartbeats. */
   readonly sampleIntervalMs?: number;
+  /** Default: replicas are compared every few seconds. */
+  readonly verify?: NodeConfig["verify"];
   /** Makes nodes slow enough to queue and shed requests. */
   readonly admission?: Pick<NodeConfig, "admissionSlice" | "latencyObjectiveMs">;
 }

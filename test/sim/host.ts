@@ -168,6 +168,8 @@ export class Host implements World {
         return log.refilter(this.name, actor, effect.stream, effect.subjects);
       case "unfollow":
         return log.unfollow(this.name, actor, effect.stream);
+      case "expedite":
+        return log.expedite(this.name);
       case "publish":
         return network.publish(this.name, effect.subject, effect.body);
       case "ask":

@@ -6,7 +6,8 @@
 
 import type { AppendOutcome, LogRecord, LogSubject, ReadOutcome, StreamOutcome } from "../../src/kernel/effect.js";
 import type { Random } from "../../src/kernel/random.js";
-import { isSharedLog, segmentOfSubject } from "../../src/names/subjects.js";
+import { batchPeriodMs, expeditedForMs } from "../../src/log/pull-pace.js";
+import { isLogStream, isSharedLog, segmentOfSubject } from "../../src/names/subjects.js";
 import { type Alarm, type Clock, epochMs } from "./clock.js";
 import type { Network } from "./network.js";
 
@@ -107,6 +108,9 @@ export class LogServer {
   private readonly tailsOf = new Map<string, Set<Tail>>();
   /** Hosts that consume fragment logs at a limited rate, in bytes per second and stream. */
   readonly slowConsumers = new Map<string, number>();
+  /** Holds back the records of fragment logs for as long as a node's pulls can. */
+  batchesTails = false;
+  private readonly expeditedUntilMs = new Map<string, number>();
   private downUntilMs = 0;
   private pausedUntilMs = 0;
   private readonly streamPausedUntilMs = new Map<string, number>();
@@ -259,6 +263,11 @@ export class LogServer {
     this.close(tailKey(host, actor, name));
   }
 
+  expedite(host: string): void {
+    this.expeditedUntilMs.set(host, this.clock.nowMs + expeditedForMs);
+    if (this.batchesTails) for (const tail of this.tails.values()) if (tail.host === host) this.pumpAfter(tail, 0);
+  }
+
   forget(host: string, actor: string | undefined): void {
     const prefix = actor === undefined ? `${host}|` : `${host}|${actor}|`;
     for (const key of [...this.tails.keys()]) if (key.startsWith(prefix)) this.close(key);
@@ -356,7 +365,7 @@ export class LogServer {
     if (lastSeq === 0 && !isSharedLog(log.subject) && segmentOfSubject(log.subject) > 0) this.counts.logMoves++;
     for (const told of this.onStored) told(log.stream, record);
     for (const tail of this.tailsOf.get(log.stream) ?? [])
-      if (isSelected(tail, record)) this.pumpAfter(tail, this.tailDelayMs());
+      if (isSelected(tail, record)) this.pumpAfter(tail, this.tailDelayMs() + this.batchDelayMs(tail));
     return { kind: "stored", seq };
   }
 
@@ -443,6 +452,12 @@ export class LogServer {
 
   private tailDelayMs(): number {
     return this.random.next() * this.conditions.tailDelayMs;
+  }
+
+  private batchDelayMs({ host, stream }: Tail): number {
+    const { nowMs } = this.clock;
+    const isHeld = this.batchesTails && isLogStream(stream) && nowMs >= (this.expeditedUntilMs.get(host) ?? 0);
+    return isHeld ? batchPeriodMs - (nowMs % batchPeriodMs) : 0;
   }
 
   private pumpAfter(tail: Tail, delayMs: number): void {

@@ -20,6 +20,7 @@ import { bodyText, operations } from "../../../src/protocol/operations.js";
 import { transactOp } from "../../../src/protocol/transaction-scope.js";
 import type { Log } from "../../platform/log.js";
 import type { Connection } from "../../runtime/connection.js";
+import { headerOptionsOf } from "../../runtime/header-lines.js";
 import type { Inbox } from "../../runtime/inbox.js";
 import { type Incoming, incomingOf } from "../../runtime/incoming.js";
 import { isMappedSubject, tagReply } from "../../runtime/reply-tag.js";
@@ -175,8 +176,7 @@ export function openService({ connection, inbox, requests, actor, id, version, l
 function respond(msg: Msg, body: object): void {
   const { reply = "" } = incomingOf(msg);
   if (reply === "") return;
-  const headers = tagReply(reply, "", undefined);
-  msg.respond(JSON.stringify(body), headers === undefined ? {} : { headers });
+  msg.respond(JSON.stringify(body), headerOptionsOf(tagReply(reply, "", "")));
 }
 
 function endpointTable(): Map<string, Endpoint> {

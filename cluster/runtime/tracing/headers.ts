@@ -4,13 +4,15 @@
 // - A message carries at most `limits.tracesPerMessage` contexts; further operations are not traced.
 
 import type { SpanContext } from "@opentelemetry/api";
-import { headers, Match, type MsgHdrs } from "nats";
+import { Match, type MsgHdrs } from "nats";
 import { limits } from "../../../src/config/limits.js";
 import type { OnBehalf } from "../../../src/kernel/effect.js";
+import { type HeaderLines, headerLine } from "../header-lines.js";
 import { readTraceparent } from "./traceparent.js";
 
 const whole = "traceparent";
 const ofOperation = "Foreshard-Trace";
+const printable = /^[\x20-\x7e]*$/;
 /** Upper bound on the size of one header line. */
 const lineBytes = 96;
 /** Maximum size of the trace headers of one message. */
@@ -21,13 +23,13 @@ export interface OperationContext {
   readonly place: readonly [part: number, index: number];
 }
 
-export function headersOnBehalf(behalf: readonly OnBehalf[]): MsgHdrs {
-  const named = headers();
-  for (const { trace, place } of behalf.slice(0, limits.tracesPerMessage)) {
-    if (place === undefined) named.set(whole, trace);
-    else named.append(ofOperation, `${trace} ${place[0]} ${place[1]}`);
-  }
-  return named;
+export function headersOnBehalf(behalf: readonly OnBehalf[]): HeaderLines {
+  const traced = behalf.slice(0, limits.tracesPerMessage).filter(({ trace }) => printable.test(trace));
+  const own = traced.findLast(({ place }) => place === undefined);
+  const lines = traced.map(({ trace, place }) =>
+    place ? headerLine(ofOperation, `${trace} ${place[0]} ${place[1]}`) : "",
+  );
+  return (own === undefined ? "" : headerLine(whole, own.trace)) + lines.join("");
 }
 
 /** Returns the request's context; undefined if the header is missing, repeated or malformed. */

@@ -1,7 +1,6 @@
 // Tests elections: one leader at a time, increasing terms, fencing of deposed leaders (I8) and non-overlapping leases.
 
 import assert from "node:assert/strict";
-import { actingShare } from "../../../actors/leader/lease.js";
 import { createLeader, type LeaderMessage } from "../../../actors/leader.js";
 import { seededRandom } from "../../../src/kernel/random.js";
 import { decodeLeaseRecord } from "../../../src/ledger/lease-record.js";
@@ -162,7 +161,7 @@ describe("leader election", () => {
     sim.until("it steps down", () =>
       sim.lines.some(({ event, member }) => event === "leaderLeft" && member === leader.member),
     );
-    assert.ok(sim.nowMs - cutMs <= timing.leaderLeaseMs * actingShare);
+    assert.ok(sim.nowMs - cutMs <= timing.leaderLeaseMs - timing.leaseMarginMs);
     sim.until("a second leader", () => sim.elected().length === 2);
     leader.cut = false;
     sim.pass(4000);

@@ -34,6 +34,7 @@ function nodeWith(replicas: number, indexes: ReplicaStatus["indexes"]): NodeStat
     config: { id: "n1", zone: "z", weight: 1, incarnation: "i", storeId: "s", bootCount: 1, timing: defaultTiming },
     partitions: [undefined, { tail, reportAll: true, unreported: new Set() }],
     ...{ shared, tickets, beats: new Map(), pauses: new Map(), parking: { ranges: [] }, leaving: false },
+    activeAtMs: 0,
     ...{ wiring: { store: {} }, power: createCapacityMeter(undefined), recentSamples: new RecentSamples() },
   } as unknown as NodeState;
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { openEdgeWorld } from "../../../cluster/client/edge-world.js";
+import { createBoundary } from "../../../cluster/platform/boundary.js";
 import { pack } from "../../../src/kernel/msgpack.js";
 import { subjects } from "../../../src/names/subjects.js";
 
@@ -20,12 +21,11 @@ describe("the client library's router", () => {
       subscribe(_subject: string, listener: typeof deliver): void {
         deliver = listener;
       },
-      nats: {
-        isClosed: () => true,
-        publish(_subject: string, _data: Uint8Array, { reply }: { reply: string }): void {
-          if (++requests === 3) onRepeated();
-          setImmediate(deliver, { subject: reply, data: pack(17) });
-        },
+      boundary: createBoundary(),
+      nats: { isClosed: () => true },
+      publish(_subject: string, _data: Uint8Array, reply: string): void {
+        if (++requests === 3) onRepeated();
+        setImmediate(deliver, { subject: reply, data: pack(17) });
       },
     };
     const warnings: string[] = [];

@@ -9,7 +9,7 @@ import { pack } from "../../../src/kernel/msgpack.js";
 /** JetStream reports an error in an ordinary reply. */
 const saying = (body: object): Answer => ({
   kind: "message",
-  msg: { data: Buffer.from(JSON.stringify(body)) } as unknown as Msg,
+  msg: { data: Buffer.from(JSON.stringify(body)), string: () => JSON.stringify(body) } as unknown as Msg,
 });
 
 describe("audit records", () => {

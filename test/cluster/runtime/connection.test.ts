@@ -8,6 +8,7 @@ import { serverFolder } from "../../../cluster/nats-server/disks.js";
 import type { Engine } from "../../../cluster/nats-server/nats-server.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import { openConnection } from "../../../cluster/runtime/connection.js";
+import { headerLine } from "../../../cluster/runtime/header-lines.js";
 import { openInbox } from "../../../cluster/runtime/inbox.js";
 import { createLogStreams } from "../../../cluster/runtime/log.js";
 import { ensureStreams } from "../../../cluster/runtime/streams.js";
@@ -91,6 +92,31 @@ describe("NATS connection", () => {
       await connection.nats.reconnect();
       await back;
     }
+    await connection.close();
+  });
+
+  it("delivers subjects, reply subjects and headers as sent, and nothing after unsubscribing", async () => {
+    const address = { servers: engine.coreServers, ...engine.credentials.core };
+    const connection = unwrap(await openConnection({ address, name: "test", waitOnFirstConnect: false }));
+    const sent = ["a.é", "a.Ã©", "a.xy", "a.xy", "a.zy"].map((subject, at) => ({
+      subject: `foreshard.${subject}`,
+      reply: at % 2 === 0 ? "" : `größe.${at}`,
+      header: at < 2 ? undefined : `value ${at}`,
+      body: `body ${at}`,
+    }));
+    const received: unknown[] = [];
+    const subscription = connection.subscribe("foreshard.a.*", (msg) => {
+      const { subject, reply } = msg;
+      if (received.push({ subject, reply, header: msg.headers?.get("Name"), body: msg.string() }) === sent.length)
+        subscription.unsubscribe();
+    });
+    for (const { subject, reply, header, body } of [...sent, ...sent])
+      connection.publish(subject, Buffer.from(body), reply, header === undefined ? "" : headerLine("Name", header));
+    await connection.nats.flush();
+    assert.deepEqual(received, sent);
+    assert.throws(() => connection.publish("foreshard.a", new Uint8Array(1024 * 1024), "", headerLine("Name", 1)), {
+      code: "MAX_PAYLOAD_EXCEEDED",
+    });
     await connection.close();
   });
 

@@ -205,10 +205,8 @@ describe("streams and log", () => {
 
   it("classifies every error of the server", () => {
     const said = (errCode: number, code: number, words: string): string => {
-      const data = new TextEncoder().encode(
-        JSON.stringify({ error: { code, err_code: errCode, description: words }, stream: "S", seq: 0 }),
-      );
-      return appendOutcome({ kind: "message", msg: { data } as never }).kind;
+      const text = JSON.stringify({ error: { code, err_code: errCode, description: words }, stream: "S", seq: 0 });
+      return appendOutcome({ kind: "message", msg: { data: Buffer.from(text), string: () => text } as never }).kind;
     };
     assert.equal(said(10071, 400, "wrong last sequence: 17"), "refused");
     assert.equal(said(10164, 400, "wrong last sequence"), "notStored");

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { headers, type Msg } from "nats";
 import { useDirectSocket } from "../../../cluster/runtime/direct-socket.js";
 import { useAlignedPings, useFrameReader } from "../../../cluster/runtime/fast-paths.js";
+import { Receivers } from "../../../cluster/runtime/receivers.js";
 import { createSenderReader } from "../../../cluster/runtime/sender.js";
 import { Bench, unwrap } from "../nats-server/support.js";
 
@@ -15,9 +16,10 @@ describe("NATS library fast paths", () => {
     const nats = await bench.connection(await bench.engine(), "core");
     assert.ok(useAlignedPings(nats));
     assert.ok(useDirectSocket(nats, assert.ifError));
-    assert.ok(useFrameReader(nats));
+    const receivers = new Receivers(nats);
+    assert.ok(useFrameReader(nats, (frame) => receivers.deliver(frame)));
     const messages: Msg[] = [];
-    nats.subscribe("foreshard.größe.*", { callback: (_error, message) => void messages.push(message) });
+    receivers.add(nats.subscribe("foreshard.größe.*"), (message) => void messages.push(message));
     const users = ["ann", "ann", "bob", "anna", "ann", "bob", "bob"];
     for (const user of users) {
       const named = headers();

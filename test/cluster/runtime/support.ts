@@ -25,8 +25,8 @@ const text = new TextEncoder();
 export class WorldBench extends Bench {
   private readonly endings: (() => unknown)[] = [];
 
-  async link(engine: Engine): Promise<Connection> {
-    const { user, pass, inboxPrefix } = engine.credentials.core;
+  async link(engine: Engine, role: "core" | "node" = "core"): Promise<Connection> {
+    const { user, pass, inboxPrefix } = engine.credentials[role];
     const address = { servers: engine.coreServers, user, pass, inboxPrefix };
     const connection = unwrap(await openConnection({ address, name: "test", waitOnFirstConnect: false }));
     this.endings.push(() => connection.close());

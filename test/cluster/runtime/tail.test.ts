@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
-import { cp, rm } from "node:fs/promises";
+import { cp, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { serverFolder } from "../../../cluster/nats-server/disks.js";
 import type { Engine } from "../../../cluster/nats-server/nats-server.js";
 import { until } from "../../../cluster/nats-server/until.js";
+import type { Connection } from "../../../cluster/runtime/connection.js";
+import { pullPrefix } from "../../../cluster/runtime/pull-loop.js";
+import { fieldsOf } from "../../../src/kernel/fields.js";
 import { streams, subjects } from "../../../src/names/subjects.js";
 import { hangMs } from "../../hang.js";
 import { WorldBench, wordsOf } from "./support.js";
@@ -173,7 +177,54 @@ describe("log tail", () => {
     assert.ok(await until(() => follower.told.includes("regressed 2"), hangMs));
   });
 
-  it("reads a large stream completely under flow control", async () => {
+  it("follows a steady flow of records through every kind of pull with one consumer", async () => {
+    const { connection, inbox, log } = await bench.streams(await bench.engine({ durability: "interval" }));
+    const kinds = new Set<string>();
+    const publish: Connection["publish"] = (subject, payload, reply, headers) => {
+      const { batch, no_wait: isDrained } = fieldsOf(JSON.parse(wordsOf(payload)));
+      kinds.add(`${batch} ${isDrained}`);
+      connection.publish(subject, payload, reply, headers);
+    };
+    const follower = bench.follower({ ...connection, publish }, inbox);
+    assert.ok(await until(() => kinds.has("1 false"), hangMs), "an idle pull");
+    let seq = 0;
+    const write = async (isDone: () => boolean): Promise<boolean> => {
+      seq = await log.surely(1, "w", seq);
+      return isDone();
+    };
+    kinds.clear();
+    assert.ok(await until(() => write(() => kinds.has("8 false") && kinds.has("4096 true")), hangMs, 10), "batches");
+    kinds.clear();
+    follower.tails.expedite();
+    assert.ok(await until(() => write(() => kinds.has("4096 false")), hangMs, 5), "a continuous pull");
+    assert.ok(await until(() => follower.records().length === seq, hangMs));
+    assert.equal(follower.tails.made(), 1);
+  });
+
+  const restrictions: Readonly<Record<string, (config: string) => string>> = {
+    "its user may not pull": (config) => config.replaceAll(`"${pullPrefix}*.*",`, ""),
+    "the server limits pulls": (config) =>
+      config.replace('"store_dir"', '"limits": {"max_request_batch": 2}, "store_dir"'),
+  };
+  for (const [restriction, edit] of Object.entries(restrictions))
+    it(`has records pushed if ${restriction}`, async () => {
+      const dataDir = await bench.folder();
+      const engine = await bench.engine({}, dataDir);
+      const { connection: core, log } = await bench.streams(engine);
+      const file = join(serverFolder(dataDir, 0), "nats-server.conf");
+      await writeFile(file, edit(await readFile(file, "utf8")));
+      process.kill(serverPid(engine), "SIGKILL");
+      assert.ok(await until(() => !core.isUp(), hangMs));
+      const words = "x".repeat(100_000);
+      await Promise.all(Array.from({ length: 100 }, (_, n) => log.surely(1000 + n, words, 0, hangMs)));
+      const connection = await bench.link(engine, "node");
+      const follower = bench.follower(connection, bench.inbox(connection));
+      assert.ok(await until(() => follower.records().length === 100, hangMs));
+      const consumers = await (await core.nats.jetstreamManager()).consumers.list(streams.log(0)).next();
+      assert.ok(consumers.some(({ config }) => config.deliver_subject !== undefined));
+    });
+
+  it("reads a large stream completely", async () => {
     const engine = await bench.engine({ durability: "interval" });
     const { connection, inbox, log } = await bench.streams(engine);
     const words = "x".repeat(100_000);

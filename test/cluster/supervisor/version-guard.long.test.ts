@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { headers } from "nats";
 import { connect, startCluster } from "../../../cluster/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
+import { headerLine } from "../../../cluster/runtime/header-lines.js";
 import { callApiLater } from "../../../cluster/runtime/jetstream.js";
 import { appendOutcome, createLogStreams } from "../../../cluster/runtime/log.js";
 import { checkClusterLayout, streamInfo } from "../../../cluster/runtime/streams.js";
@@ -65,8 +65,7 @@ describe("version guard", function () {
     const claim = (expectedSeq: number): Promise<AppendOutcome> =>
       new Promise((resolve) => logs.append({ log, bytes, expectedSeq }, resolve));
     const oldClaim = (expectedSeq: number): Promise<AppendOutcome> => {
-      const options = { timeoutMs, headers: headers() };
-      options.headers.set("Nats-Expected-Last-Subject-Sequence", String(expectedSeq));
+      const options = { timeoutMs, headers: headerLine("Nats-Expected-Last-Subject-Sequence", expectedSeq) };
       return new Promise((resolve) => inbox.ask(log.subject, bytes, options, (reply) => resolve(appendOutcome(reply))));
     };
     assert.deepEqual(await oldClaim(0), { kind: "stored", seq: 1 });

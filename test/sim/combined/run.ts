@@ -75,6 +75,7 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
     ]),
   };
   const world = new World({ seed, shape, cast, trace: new Trace(options.tell), tamper: mutant?.tamper?.() });
+  world.log.batchesTails = mutant === undefined && random.fork("batching").next() < 0.5;
   mutant?.prepare?.(world);
   const witness = witnessOf(world.log);
   const ledgers = followLedgers(witness, shape.partitions);

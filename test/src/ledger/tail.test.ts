@@ -161,4 +161,13 @@ describe("ledger tail", () => {
     assert.equal(tail.view.seq, 1);
     assert.ok(step?.effects.some(({ kind }) => kind === "log"));
   });
+
+  it("replaces its consumer if an expected record does not arrive, but not while it advances or twice in a row", () => {
+    const { tail, followed } = rig([]);
+    const replaces = (seq: number, nowMs: number): boolean => tail.expect(seq, nowMs).length > 0;
+    assert.deepEqual([replaces(0, 0), replaces(0, 1000), replaces(3, 2000)], [false, false, false]);
+    followed(1);
+    assert.deepEqual([replaces(3, 2400), replaces(3, 2800), replaces(3, 6000)], [false, true, false]);
+    assert.deepEqual(tail.expect(3, 13_000), [{ kind: "refilter", stream }]);
+  });
 });

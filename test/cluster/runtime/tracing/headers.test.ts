@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { headers } from "nats";
+import { headers, MsgHdrsImpl } from "nats";
+import { headerBlockOf } from "../../../../cluster/runtime/header-lines.js";
 import {
   contextIn,
   headersOnBehalf,
@@ -61,7 +62,7 @@ describe("trace context in headers", () => {
     const operation = fc.record({ trace: context.map(writeTraceparent), place }, { noNullPrototype: true });
     fc.assert(
       fc.property(fc.array(operation, { maxLength: 2 * limits.tracesPerMessage }), (behalf: readonly OnBehalf[]) => {
-        const named = headersOnBehalf(behalf);
+        const named = MsgHdrsImpl.decode(Buffer.from(headerBlockOf(headersOnBehalf(behalf))));
         const read = operationContextsIn(named);
         assert.deepEqual(
           read.map((one) => ({ trace: writeTraceparent(one.context), place: [...one.place] })),
