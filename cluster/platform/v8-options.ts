@@ -31,7 +31,7 @@ const busyCores = 0.08;
 /** Changing an option invalidates all code caches, including Node's own, so wait until the threads have started. */
 const afterStartMs = 4000;
 /** Coincides with heartbeats. */
-const reviewEveryMs = 1600;
+const reviewEveryMs = 800;
 
 /** V8 prints an error for an unknown option, and the names change between its versions. */
 export function v8OptionsFor({ v8Version, memoryMiB, cores }: V8Conditions): readonly string[] {
