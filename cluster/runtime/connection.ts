@@ -21,7 +21,7 @@ import {
 import { type Fault, fault, ok, type Result } from "../../src/kernel/fault.js";
 import { type Boundary, createBoundary } from "../platform/boundary.js";
 import { type DirectSocket, useDirectSocket } from "./direct-socket.js";
-import { postponePing, useAlignedPings, useFrameReader } from "./fast-paths.js";
+import { pingPostponer, useAlignedPings, useFrameReader } from "./fast-paths.js";
 import { type HeaderLines, headerBlockOf, headerOptionsOf } from "./header-lines.js";
 import { type NatsAddress, tlsOptionsOf } from "./nats-address.js";
 import { Receivers } from "./receivers.js";
@@ -208,7 +208,7 @@ function watch(
     },
     afterReading: socket?.afterReading ?? setImmediate,
     rejections: socket?.rejections,
-    noteReply: () => postponePing(nats),
+    noteReply: pingPostponer(nats),
     isUp: () => up && !nats.isClosed(),
     onChange: (listener) => subscribe(changes, listener),
     onError: (listener) => subscribe(errors, listener),

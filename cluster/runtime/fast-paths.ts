@@ -29,6 +29,8 @@ type Take = (frame: Readonly<Frame>) => boolean;
 
 /** The state of the library's parser between two lines. */
 const startOfLine = 0;
+/** Longer than the interval between the heartbeats of a busy node. */
+const quietMs = 500;
 
 /** Makes pings coincide with other periodic work. */
 export function useAlignedPings(nats: NatsConnection): boolean {
@@ -39,9 +41,18 @@ export function useAlignedPings(nats: NatsConnection): boolean {
   return true;
 }
 
-/** Restarts the wait for the next ping, if that is possible. */
-export function postponePing(nats: NatsConnection): void {
-  (nats as { protocol?: Partial<Protocol> }).protocol?.heartbeats?.timer?.refresh();
+/**
+ * Returns a function to call for each reply. On a quiet connection it restarts the wait for the next ping. A busy one
+ * keeps its schedule, which notices a frozen server sooner.
+ */
+export function pingPostponer(nats: NatsConnection): () => void {
+  const heartbeats = (nats as { protocol?: Partial<Protocol> }).protocol?.heartbeats;
+  let repliedAtMs = 0;
+  return () => {
+    const nowMs = performance.now();
+    if (nowMs - repliedAtMs > quietMs) heartbeats?.timer?.refresh();
+    repliedAtMs = nowMs;
+  };
 }
 
 /** Reads messages with `FrameReader`. The library runs a state machine for each byte and allocates for each word. */

@@ -77,6 +77,23 @@ describe("heartbeats of an idle node", () => {
     assert.ok(second <= 1.01 * defaultTiming.heartbeatMs && first + second < defaultTiming.nodeLeaseMs, `${gapsMs}`);
   });
 
+  it("do not delay its failover", () => {
+    for (let phaseMs = 0; phaseMs < 2400; phaseMs += 300) {
+      cluster = new SmallCluster({ verify: defaultVerifyRate, sampleIntervalMs: 10_000 });
+      cluster.pass(5000 + phaseMs);
+      let isDown = false;
+      cluster.onEffect = (_host, effect) => {
+        isDown ||= effect.kind === "append" && effect.log.stream === streams.ledger(0);
+      };
+      const frozenAtMs = cluster.world.clock.nowMs;
+      cluster.world.seats.find(({ name }) => name === "n1")?.host?.pause(60_000);
+      cluster.until("a ledger record", () => isDown);
+      const tookMs = cluster.world.clock.nowMs - frozenAtMs;
+      assert.ok(tookMs <= 1.01 * (defaultTiming.nodeLeaseMs + defaultTiming.leaseMarginMs), `${tookMs} ms`);
+      assert.ok(tookMs >= defaultTiming.nodeLeaseMs - 2 * defaultTiming.heartbeatMs, `${tookMs} ms`);
+    }
+  });
+
   it("report a change without delay", () => {
     start(false);
     cluster.until("a full heartbeat", () => sent.at(-1)?.kind === "heartbeat");
