@@ -17,6 +17,8 @@ interface Configuration {
   readonly started: number;
   /** Started operations that have not been ordered yet, sorted by end time. */
   readonly pending: readonly Operation[];
+  /** The versions that the last ordered operation has overwritten or deleted. */
+  readonly replaced?: readonly string[];
 }
 
 /** Undefined if an order exists. */
@@ -78,13 +80,20 @@ function search(
     const key = keyOf(configuration);
     if (visited.has(key)) continue;
     visited.add(key);
-    const outdated = findOutdated(configuration);
+    const outdated = findOutdated({ ...configuration, replaced: top.replaced ?? [] });
     if (due.endMs > furthestMs || (due.endMs === furthestMs && outdated !== undefined))
       [furthest, furthestMs] = [{ operation: outdated ?? due, state }, due.endMs];
     if (outdated !== undefined) continue;
     const choices = pending.filter(writes).flatMap((operation) => {
       const others = pending.filter((other) => other !== operation);
-      return successors(state, operation, rules).map((next) => ({ state: next, started, pending: others }));
+      return successors(state, operation, rules).map(
+        (next): Configuration => ({
+          state: next,
+          started,
+          pending: others,
+          replaced: replacedBy(operation, state, next),
+        }),
+      );
     });
     if (due.outcome === "unknown" && !due.steps.some((step) => observed.has(`${rowId(step)} ${stampOf(step)}`))) {
       const position = likelyApplied.has(due) ? successors(state, due, rules).length : 0;
@@ -95,9 +104,16 @@ function search(
   return furthest && { ...furthest, isProven: tried < maxConfigurations };
 }
 
+function replacedBy({ steps }: Operation, before: State, after: State): string[] {
+  return steps.map(rowId).flatMap((id) => {
+    const stamp = before.get(id)?.doc.stamp;
+    return stamp === undefined || stamp === after.get(id)?.doc.stamp ? [] : `${id} ${stamp}`;
+  });
+}
+
 /**
- * Returns a function that finds a pending operation which has read a version that is gone for good. Otherwise a slow
- * read would reveal a wrong order only when it ends, after all orders of the writes in between have been tried.
+ * Returns a function that finds an unordered operation which has read a version that is gone for good. Otherwise a slow
+ * or late read would reveal a wrong order only when it ends, after all orders of the writes in between have been tried.
  */
 function outdatedReads(operations: readonly Operation[]): (configuration: Configuration) => Operation | undefined {
   const writers = new Map<string, number[]>();
@@ -106,14 +122,20 @@ function outdatedReads(operations: readonly Operation[]): (configuration: Config
       const version = `${rowId(step)} ${stampOf(step)}`;
       writers.set(version, [...(writers.get(version) ?? []), at]);
     }
-  return ({ state, started, pending }) => {
+  const lastReaders = new Map<string, number>();
+  for (const [at, { outcome, reads }] of operations.entries())
+    for (const read of outcome === "unknown" ? [] : reads)
+      if (read.row !== null && !read.afterSteps) lastReaders.set(`${rowId(read)} ${read.row.doc.stamp}`, at);
+  return ({ state, started, pending, replaced = [] }) => {
     const isAhead = (at: number): boolean => at >= started || pending.includes(operations[at] as Operation);
     const isOutdated = (read: Read): boolean => {
       const stamp = read.row?.doc.stamp;
       if (stamp === undefined || read.afterSteps || state.get(rowId(read))?.doc.stamp === stamp) return false;
       return writers.get(`${rowId(read)} ${stamp}`)?.some(isAhead) !== true;
     };
-    return pending.find(({ outcome, reads }) => outcome !== "unknown" && reads.some(isOutdated));
+    const readers = replaced.map((version) => lastReaders.get(version) ?? -1).filter((at) => at >= started);
+    const unordered = [...pending, ...readers.flatMap((at) => operations[at] ?? [])];
+    return unordered.find(({ outcome, reads }) => outcome !== "unknown" && reads.some(isOutdated));
   };
 }
 

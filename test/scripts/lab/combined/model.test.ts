@@ -96,6 +96,23 @@ describe("reference model", () => {
     assert.deepEqual([operation, isProven], [wrong, true]);
   });
 
+  it("does not apply a delete with an unknown outcome to a version that is read much later", () => {
+    const version = { stamp: "x", n: 1 };
+    const between = Array.from({ length: 120 }, (_, at) => {
+      const startMs = 10 * (1 + Math.floor(at / 6));
+      return during(startMs, startMs + 5, [put("b", { stamp: at })]);
+    });
+    // The filtered read suggests that the row is gone.
+    const reads = [during(5, 6, [{ ...saw("a", null), filter: { n: 2 } }]), during(998, 999, [saw("a", version)])];
+    const rules = { skewMs: 0, defaultTtlMs: new Map(), unique: [], quotas: [] };
+    const deadEndAfter = (outcome: string) => {
+      const writes = [during(0, 1, [put("a", version)]), during(2, 4, [{ table, key: "a", op: "delete" }], outcome)];
+      return findDeadEnd([...writes, ...between, ...reads], rules, 500);
+    };
+    assert.equal(deadEndAfter("unknown"), undefined);
+    assert.deepEqual([deadEndAfter("ok")?.operation, deadEndAfter("ok")?.isProven], [reads[1], true]);
+  });
+
   it("accepts an error only if the data explains it", () => {
     const insert = during(2, 3, [put("a", one, { op: "insert" })], "EXISTS");
     assert.ok(isLegal([during(0, 1, [put("a", one)]), insert]));
