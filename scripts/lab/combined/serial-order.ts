@@ -1,6 +1,7 @@
 // Checks strict serializability: searches for an order of all operations that respects real time and that the reference
 // model accepts. This is the search of Wing and Gong, with Lowe's cache of visited configurations.
 
+import { impossibleExpiries, type PartialOrder } from "./expiry-lookahead.js";
 import { type Operation, type Read, type Row, type Rules, rowId, type State, stampOf, successors } from "./model.js";
 
 /** The furthest point that any order reached. */
@@ -11,12 +12,9 @@ export interface DeadEnd {
   readonly isProven: boolean;
 }
 
-interface Configuration {
-  readonly state: State;
-  /** Number of operations that have started. */
-  readonly started: number;
-  /** Started operations that have not been ordered yet, sorted by end time. */
-  readonly pending: readonly Operation[];
+interface Configuration extends PartialOrder {
+  /** The rows that the last ordered operation has written. */
+  readonly written?: readonly string[];
   /** The versions that the last ordered operation has overwritten or deleted. */
   readonly replaced?: readonly string[];
 }
@@ -70,6 +68,7 @@ function search(
   const stack: Configuration[] = [{ state: new Map(), started: 0, pending: [] }];
   let tried = 0;
   const findOutdated = outdatedReads(operations);
+  const findImpossibleExpiry = impossibleExpiries(operations, rules);
   let furthest: Omit<DeadEnd, "isProven"> | undefined;
   let furthestMs = Number.NEGATIVE_INFINITY;
   for (let top = stack.pop(); top !== undefined && ++tried < maxConfigurations; top = stack.pop()) {
@@ -80,7 +79,9 @@ function search(
     const key = keyOf(configuration);
     if (visited.has(key)) continue;
     visited.add(key);
-    const outdated = findOutdated({ ...configuration, replaced: top.replaced ?? [] });
+    const outdated =
+      findOutdated({ ...configuration, replaced: top.replaced ?? [] }) ??
+      findImpossibleExpiry(configuration, top.written ?? []);
     if (due.endMs > furthestMs || (due.endMs === furthestMs && outdated !== undefined))
       [furthest, furthestMs] = [{ operation: outdated ?? due, state }, due.endMs];
     if (outdated !== undefined) continue;
@@ -91,6 +92,7 @@ function search(
           state: next,
           started,
           pending: others,
+          written: operation.steps.map(rowId),
           replaced: replacedBy(operation, state, next),
         }),
       );

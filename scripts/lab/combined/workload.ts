@@ -13,7 +13,7 @@ import { Intruder, tenantTables } from "./credentials.js";
 import type { Environment } from "./environment.js";
 import type { Feature } from "./features.js";
 import { checkFeed, type Feed, openPublication, openWatch } from "./feeds.js";
-import { type Interval, type Operation, rowId } from "./model.js";
+import { type Interval, type Operation, type Rules, rowId } from "./model.js";
 import { OrderedQueries } from "./ordered.js";
 import { drainRepeatedly } from "./parking.js";
 import { changePlacement } from "./placement.js";
@@ -131,12 +131,17 @@ export class CombinedWorkload {
     await run.db.close();
   }
 
+  /** The arguments of `findDeadEnd` for each tenant. */
+  histories(): readonly { readonly history: readonly Operation[]; readonly rules: Rules }[] {
+    const { tenants, unique, defaultTtlMs, env } = this.run;
+    const common = { skewMs: env.skewMs, defaultTtlMs, ttlChanges: this.alterations.ttlChanges, unique };
+    return tenants.map(({ history, quotas }) => ({ history, rules: { ...common, quotas } }));
+  }
+
   report(): CombinedReport {
     const { run } = this;
-    const { unique, defaultTtlMs, env } = run;
-    const { ttlChanges } = this.alterations;
-    for (const { history, quotas } of run.tenants) {
-      const deadEnd = findDeadEnd(history, { skewMs: env.skewMs, defaultTtlMs, ttlChanges, unique, quotas });
+    for (const { history, rules } of this.histories()) {
+      const deadEnd = findDeadEnd(history, rules);
       run.expect("model", !deadEnd, () => (deadEnd ? this.explain(deadEnd, history) : ""), history.length);
     }
     const verdicts = [

@@ -5,6 +5,7 @@ import { mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { serialize } from "node:v8";
 import { seededRandom } from "../../../src/kernel/random.js";
 import type { Environment } from "../combined/environment.js";
 import { allFeatures } from "../combined/features.js";
@@ -61,15 +62,16 @@ async function runCombined(cleanup: Cleanup, testbed: Testbed, seed: number, loa
   await awaitScaleIn(testbed);
   await reset(testbed.db, tenants);
   const { verdicts } = workload.report();
-  if (!verdicts.every(passed)) await saveTrace(seed, trace);
+  if (!verdicts.every(passed)) await saveTrace(seed, trace, workload);
   return { verdicts, faults };
 }
 
-/** A failure on real processes may not reproduce, so its requests are kept. */
-async function saveTrace(seed: number, trace: readonly string[]): Promise<void> {
+/** A failure on real processes may not reproduce, so its requests are kept, as text and for the checker. */
+async function saveTrace(seed: number, trace: readonly string[], workload: CombinedWorkload): Promise<void> {
   const file = join(await mkdtemp(join(tmpdir(), "foreshard-soak-")), `seed-${seed}.log`);
   await writeFile(file, trace.join("\n"));
-  printProgress(`the requests of the failed round are in ${file}`);
+  await writeFile(`${file}.v8`, serialize(workload.histories()));
+  printProgress(`the requests of the failed round are in ${file}, and serialized for findDeadEnd in ${file}.v8`);
 }
 
 /** Scales out in the first half of `loadMs` and in during the second, with faults throughout. */

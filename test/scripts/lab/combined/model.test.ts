@@ -113,6 +113,25 @@ describe("reference model", () => {
     assert.deepEqual([deadEndAfter("ok")?.operation, deadEndAfter("ok")?.isProven], [reads[1], true]);
   });
 
+  it("places the deletes of a slow range delete by the expiry times that are read later", () => {
+    const keys = [..."abcdef"];
+    const upserts = Array.from({ length: 12 }, (_, at) =>
+      during(
+        10 * at,
+        10 * at + 5,
+        keys.map((key) => put(key, { stamp: at }, { op: "update", upsert: true })),
+      ),
+    );
+    const deletes = keys.map((key) => during(7, 500, [{ table, key, op: "delete" }], "unknown"));
+    const rules = { skewMs: 0, defaultTtlMs: new Map([[table, 1000]]), unique: [], quotas: [] };
+    const deadEndAt = (expiresAtMs: number) => {
+      const reads = keys.map((key) => saw(key, { stamp: 11 }, expiresAtMs));
+      return findDeadEnd([...upserts, ...deletes, during(200, 201, reads)], rules, 5000);
+    };
+    assert.equal(deadEndAt(1012), undefined);
+    assert.equal(deadEndAt(1017)?.isProven, true);
+  });
+
   it("accepts an error only if the data explains it", () => {
     const insert = during(2, 3, [put("a", one, { op: "insert" })], "EXISTS");
     assert.ok(isLegal([during(0, 1, [put("a", one)]), insert]));
