@@ -43,6 +43,7 @@ export const loopback = "127.0.0.1";
 const relaxedSync = "1s";
 
 const MiB = 1024 * 1024;
+export const maxClosedConnections = 32;
 
 export function configText(spec: ServerSpec): string {
   return `${JSON.stringify(configOf(spec), null, 2)}\n`;
@@ -62,6 +63,9 @@ function configOf(spec: ServerSpec) {
     max_control_line: 4096,
     max_connections: 10_000 + maxTenantConnections,
     max_subscriptions: 100_000,
+    // The record of a closed connection retains the text of the configuration under which it logged in. By default
+    // there are 10,000, so nearly every change of the users would leak a copy.
+    max_closed_clients: maxClosedConnections,
     max_pending: 64 * MiB,
     write_deadline: "5s",
     ping_interval: "5s",
