@@ -34,19 +34,6 @@ export function dispatchPart(
   places: readonly number[],
   nowMs: number,
 ): Effects {
-  const effects = startPart(state, id, job, part, places, nowMs);
-  const isPrimary = state.shards.get(job.parts[part]?.fragment ?? -1)?.assignment.primary === state.config.id;
-  return isPrimary ? effects : [...effects, ...expedite(state, nowMs)];
-}
-
-function startPart(
-  state: NodeState,
-  id: number,
-  job: Job,
-  part: number,
-  places: readonly number[],
-  nowMs: number,
-): Effects {
   const ops = job.parts[part];
   if (ops === undefined) return none;
   const slot = state.shards.get(ops.fragment);
@@ -61,13 +48,15 @@ function startPart(
     );
   }
   const left = readNow(state, job, part, ops, places, nowMs);
-  if (left.length === 0) return job.missing === 0 && state.jobs.has(id) ? finish(state, id, job, nowMs) : none;
+  const expedited = slot.assignment.primary === state.config.id ? none : expedite(state, nowMs);
+  if (left.length === 0)
+    return job.missing === 0 && state.jobs.has(id) ? finish(state, id, job, nowMs).concat(expedited) : expedited;
   const { epoch } = ops;
   const chosen =
     left.length === ops.ops.length && isInOrder(left) ? ops.ops : left.flatMap((place) => ops.ops[place] ?? []);
   const { deadlineAtMs, seenMs } = job;
   const message = { kind: "exec", job: id, part, epoch, ops: chosen, places: left, deadlineAtMs, seenMs } as const;
-  return [{ kind: "tell", to: slot.actor, message }];
+  return [{ kind: "tell", to: slot.actor, message }, ...expedited];
 }
 
 function isInOrder(places: readonly number[]): boolean {
