@@ -97,8 +97,6 @@ export interface Rules {
   readonly ttlChanges?: readonly TtlChange[];
   readonly unique: readonly UniqueRule[];
   readonly quotas: readonly QuotaRule[];
-  /** Rows for which an optional expiry is unlikely to apply. This affects only the order of `successors`. */
-  readonly likelyLasting?: ReadonlySet<string>;
 }
 
 export function rowId({ table, key }: Address): string {
@@ -169,8 +167,7 @@ class Evaluation {
     return expiry !== undefined && expiry.startMs <= restoredMs + this.rules.skewMs;
   }
 
-  private isLikelyExpired(id: string, { expiry }: Row): boolean {
-    if (expiry?.isOptional === true && this.rules.likelyLasting?.has(id) === true) return false;
+  private isLikelyExpired({ expiry }: Row): boolean {
     return expiry !== undefined && expiry.endMs <= this.operation.endMs;
   }
 
@@ -185,7 +182,7 @@ class Evaluation {
       const isGone =
         row === undefined ||
         this.isSurelyExpired(row) ||
-        (this.mayBeExpired(row) && this.isLikelyExpired(id, row) !== this.chooseUnlikely());
+        (this.mayBeExpired(row) && this.isLikelyExpired(row) !== this.chooseUnlikely());
       this.visible.set(id, isGone ? undefined : row);
     }
     return this.visible.get(id);

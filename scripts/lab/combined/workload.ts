@@ -14,6 +14,7 @@ import type { Environment } from "./environment.js";
 import type { Feature } from "./features.js";
 import { checkFeed, type Feed, openPublication, openWatch } from "./feeds.js";
 import { type Interval, type Operation, type Rules, rowId } from "./model.js";
+import type { DeadEnd } from "./order-search.js";
 import { OrderedQueries } from "./ordered.js";
 import { drainRepeatedly } from "./parking.js";
 import { changePlacement } from "./placement.js";
@@ -31,7 +32,7 @@ import {
   throttledTenant,
 } from "./scenario.js";
 import { checkIndexes, createTable, maintainIndex, recreateRepeatedly } from "./schema.js";
-import { type DeadEnd, findDeadEnd } from "./serial-order.js";
+import { findDeadEnd } from "./serial-order.js";
 import { maxTtlMs, StepSource, uniqueFields } from "./steps.js";
 
 export interface CombinedReport {

@@ -1,0 +1,114 @@
+// Rejects a partial order as soon as the remaining history of one row cannot follow it. Otherwise a wrong guess about a
+// row would be noticed only at a later read, after all combinations of the guesses about other rows have been tried.
+// Invariant: a row's history has fewer constraints than the whole, so no order that could be completed is rejected.
+
+import { type Operation, type Read, rowId, type Step, stampOf } from "./model.js";
+import {
+  type Configuration,
+  type Lookahead,
+  type Obstacle,
+  OrderSearch,
+  type Problem,
+  writes,
+} from "./order-search.js";
+
+/** Errors that only the rows of the request can cause, unlike those of unique indexes and quotas. */
+const ownErrors: readonly string[] = ["CONFLICT", "NOT_FOUND"];
+
+export function rowLookahead(problem: Problem): Lookahead {
+  const rows = new Map<string, RowHistory>();
+  for (const [position, operation] of problem.operations.entries())
+    for (const [id, part] of partsOf(operation)) {
+      const row = rows.get(id) ?? new RowHistory(id, problem);
+      rows.set(id, row);
+      row.add(operation, position, part);
+    }
+  return (configuration, lastMove) => {
+    for (const id of lastMove?.operation.steps.map(rowId) ?? rows.keys()) {
+      const obstacle = rows.get(id)?.obstacleAfter(configuration);
+      if (obstacle !== undefined) return obstacle;
+    }
+    return undefined;
+  };
+}
+
+class RowHistory {
+  /** For each operation of the whole history, the part that concerns this row. */
+  private readonly parts = new Map<Operation, Operation>();
+  private readonly positions: number[] = [];
+  private readonly optional = new Set<Operation>();
+  private search: OrderSearch | undefined;
+
+  constructor(
+    private readonly id: string,
+    private readonly whole: Problem,
+  ) {}
+
+  add(operation: Operation, position: number, part: Operation): void {
+    const isOptional = this.whole.optional.has(operation);
+    if (part.steps.length === 0 && (isOptional || part.reads.length === 0)) return;
+    this.parts.set(operation, part);
+    this.positions.push(position);
+    if (isOptional) this.optional.add(part);
+  }
+
+  obstacleAfter({ state, started, pending }: Configuration): Obstacle | undefined {
+    this.search ??= this.createSearch();
+    const row = state.get(this.id);
+    const deadEnd = this.search.deadEndFrom({
+      state: new Map(row && [[this.id, row]]),
+      started: this.positions.findLastIndex((position) => position < started) + 1,
+      pending: pending.flatMap((operation) => this.parts.get(operation) ?? []),
+    });
+    return deadEnd?.isProven ? deadEnd : undefined;
+  }
+
+  private createSearch(): OrderSearch {
+    const operations = [...this.parts.values()];
+    const rules = { ...this.whole.rules, unique: [], quotas: [] };
+    return new OrderSearch({ ...this.whole, operations, optional: this.optional, rules }, outdatedReads(operations));
+  }
+}
+
+/** Splits an operation by row. */
+function partsOf(operation: Operation): ReadonlyMap<string, Operation> {
+  const { reads, steps, outcome } = operation;
+  const parts = new Map(
+    [...reads, ...steps].map((one) => [rowId(one), { ...operation, reads: [] as Read[], steps: [] as Step[] }]),
+  );
+  const keepsSteps = writes(operation) || (ownErrors.includes(outcome) && new Set(steps.map(rowId)).size === 1);
+  for (const step of keepsSteps ? steps : []) parts.get(rowId(step))?.steps.push(step);
+  for (const read of reads) {
+    const id = rowId(read);
+    const afterSteps = steps.slice(0, read.afterSteps ?? 0).filter((step) => rowId(step) === id).length;
+    if (keepsSteps || afterSteps === 0) parts.get(id)?.reads.push(read.afterSteps ? { ...read, afterSteps } : read);
+  }
+  return parts;
+}
+
+/**
+ * Finds an unordered operation that has read a version of the row which is gone for good. Otherwise a slow or late read
+ * would reveal a wrong order only when it ends, after all orders of the writes in between have been tried.
+ */
+function outdatedReads(operations: readonly Operation[]): Lookahead {
+  const writers = new Map<unknown, number[]>();
+  const lastReaders = new Map<unknown, number>();
+  for (const [at, { outcome, reads, steps }] of operations.entries()) {
+    for (const stamp of steps.map(stampOf)) writers.set(stamp, [...(writers.get(stamp) ?? []), at]);
+    for (const { row, afterSteps } of outcome === "unknown" ? [] : reads)
+      if (row !== null && !afterSteps) lastReaders.set(row.doc.stamp, at);
+  }
+  return ({ state, started, pending }, lastMove) => {
+    const [current] = state.values();
+    const [replaced] = lastMove?.before.values() ?? [];
+    const isAhead = (at: number): boolean => at >= started || pending.includes(operations[at] as Operation);
+    const isOutdated = ({ row, afterSteps }: Read): boolean => {
+      const stamp = row?.doc.stamp;
+      return stamp !== undefined && !afterSteps && stamp !== current?.doc.stamp && !writers.get(stamp)?.some(isAhead);
+    };
+    const lastReader = lastReaders.get(replaced?.doc.stamp) ?? -1;
+    const unordered = lastReader >= started ? [...pending, operations[lastReader] as Operation] : pending;
+    const operation = unordered.find(({ outcome, reads }) => outcome !== "unknown" && reads.some(isOutdated));
+    return operation && { operation, state };
+  };
+}
