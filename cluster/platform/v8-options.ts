@@ -9,13 +9,19 @@ export interface V8Conditions {
   readonly memoryMiB: number;
   /** The process's recent CPU use. */
   readonly cores: number;
+  /** The recent share of time in which the main thread was not waiting for events. */
+  readonly loopUtilization: number;
 }
 
 /**
  * V8 counts message buffers towards the heap limit, so by default a node's small heap is collected several times a
- * second under load. This lets it grow to four times its live size, the largest factor that V8 chooses by itself.
+ * second under heavy load. This lets it grow to four times its live size, the largest factor that V8 chooses by itself.
  */
-const heapGrowth = "--heap-growing-percent=300";
+const largeHeap = ["--heap-growing-percent=300", "--semi-space-growth-factor=2"];
+/** At light load a large heap only holds garbage, but V8 would enlarge even the young generation sooner or later. */
+const smallHeap = ["--heap-growing-percent=50", "--semi-space-growth-factor=1"];
+/** Under a small CPU quota, heavy load shows only in the event loop. */
+const heavyLoad = { cores: 0.25, loopUtilization: 0.8 };
 /** With less memory, frequent collections are preferable to heaps that are mostly garbage. */
 const minMemoryMiB = 2048;
 /** When a thread becomes idle, the first full collection frees nearly everything. V8 would run up to three. */
@@ -34,10 +40,12 @@ const afterStartMs = 4000;
 const reviewEveryMs = 800;
 
 /** V8 prints an error for an unknown option, and the names change between its versions. */
-export function v8OptionsFor({ v8Version, memoryMiB, cores }: V8Conditions): readonly string[] {
+export function v8OptionsFor({ v8Version, memoryMiB, cores, loopUtilization }: V8Conditions): readonly string[] {
+  const isHeavy = cores >= heavyLoad.cores || loopUtilization >= heavyLoad.loopUtilization;
+  const heap = isHeavy ? largeHeap : smallHeap;
   const budget = `--interrupt-budget=${bytecodeBeforeOptimizing[cores >= busyCores ? "busy" : "idle"]}`;
   return [
-    ...(memoryMiB >= minMemoryMiB ? [heapGrowth] : []),
+    ...(memoryMiB >= minMemoryMiB ? heap : []),
     ...(v8Version.startsWith("11.") ? [oneIdleCollection, ...lessInlining, budget] : []),
   ];
 }
@@ -45,11 +53,16 @@ export function v8OptionsFor({ v8Version, memoryMiB, cores }: V8Conditions): rea
 export function tuneV8(): void {
   const fixed = { v8Version: process.versions.v8, memoryMiB: memoryLimitMiB() };
   let applied: readonly string[] = [];
-  let last = { cpuMs: 0, atMs: 0 };
+  let last = { cpuMs: 0, activeMs: 0, atMs: 0 };
   function review(): void {
     const { user, system } = process.cpuUsage();
-    const now = { cpuMs: (user + system) / 1000, atMs: performance.now() };
-    const options = v8OptionsFor({ ...fixed, cores: (now.cpuMs - last.cpuMs) / (now.atMs - last.atMs) });
+    const now = {
+      cpuMs: (user + system) / 1000,
+      activeMs: performance.eventLoopUtilization().active,
+      atMs: performance.now(),
+    };
+    const shareOf = (time: "cpuMs" | "activeMs"): number => (now[time] - last[time]) / (now.atMs - last.atMs);
+    const options = v8OptionsFor({ ...fixed, cores: shareOf("cpuMs"), loopUtilization: shareOf("activeMs") });
     for (const option of options) if (!applied.includes(option)) setFlagsFromString(option);
     applied = options;
     last = now;

@@ -5,7 +5,6 @@ import { tuneV8 } from "../../platform/v8-options.js";
 import { serveHost } from "./inside.js";
 
 const orphanMs = 5_000;
-const controlId = /(?:^|-)c\d+$/;
 
 const stop = serveHost({
   post: (message) => {
@@ -26,5 +25,4 @@ process.once("disconnect", shutDown);
 process.once("SIGTERM", shutDown);
 // Ctrl-C reaches the whole process group, but the supervisor decides the shutdown order.
 process.on("SIGINT", () => undefined);
-// A control host moves no data, so a larger heap would only hold more garbage.
-if (!controlId.test(process.argv[2] ?? "")) tuneV8();
+tuneV8();
