@@ -6,6 +6,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { Command } from "commander";
 import { provenance } from "../comparison/provenance.js";
 import { printedTableSchema, type Recorded, recordedSchema } from "../comparison/recorded.js";
@@ -14,6 +15,7 @@ import { tablesFileVariable } from "../live/figures.js";
 import { temporaryFolder } from "../live/trial-cluster.js";
 import { currentBuild } from "../upgrade/release.js";
 
+const scripts: readonly string[] = ["bench", "check", "chaos"];
 const example = "`bench moves --rounds 3`";
 
 const [file = "", ...given] = new Command("bench record")
@@ -34,7 +36,9 @@ async function savedArgs(): Promise<string[]> {
 async function runProgram(args: readonly string[], cleanup: Cleanup): Promise<Pick<Recorded, "passed" | "tables">> {
   const tablesFile = join(await temporaryFolder(cleanup), "tables.jsonl");
   await writeFile(tablesFile, "");
-  const child = spawn(process.execPath, [join(currentBuild, "scripts", "run.mjs"), ...args], {
+  const chaos = fileURLToPath(new URL("../chaos.js", import.meta.url));
+  const argv = args[0] === "chaos" ? [chaos, ...args.slice(1)] : [join(currentBuild, "scripts", "run.mjs"), ...args];
+  const child = spawn(process.execPath, argv, {
     stdio: "inherit",
     env: { ...process.env, [tablesFileVariable]: tablesFile },
   });
@@ -51,9 +55,8 @@ async function runProgram(args: readonly string[], cleanup: Cleanup): Promise<Pi
 
 await runTrial(async (cleanup) => {
   const args = given.length > 0 ? given : await savedArgs();
-  const [group, ...rest] = args;
-  if (group !== "bench" && group !== "check")
-    throw new Error(`the command must start with bench or check, as in ${example}`);
+  const [group = "", ...rest] = args;
+  if (!scripts.includes(group)) throw new Error(`the command must start with bench, check or chaos, as in ${example}`);
   const origin = { command: ["npm run", group, "--", ...rest].join(" "), ...(await provenance()) };
   const recorded: Recorded = { ...origin, args, ...(await runProgram(args, cleanup)) };
   if (recorded.tables.length === 0)

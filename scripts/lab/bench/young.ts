@@ -7,8 +7,9 @@ import { poolColdStarts } from "../../../src/forecast/cold-start.js";
 import { fitSeries } from "../../../src/forecast/rebuild.js";
 import { createSeries, forecast, isRefitDue, observe, type PooledPrior } from "../../../src/forecast/series.js";
 import { report } from "../../cli/failure.js";
-import { writeJson, writeTable } from "../../cli/output.js";
+import { writeJson } from "../../cli/output.js";
 import { geometricMean, meanScore, type Score, Tally } from "../comparison/forecast-score.js";
+import { printTable } from "../live/figures.js";
 import {
   type EvaluationSeries,
   readEvaluationSeries,
@@ -55,7 +56,7 @@ async function bench(choice: TraceOptions): Promise<void> {
     return { ageSlots, without: meanScore(without), withPrior: meanScore(withPrior), ratio: geometricMean(ratios) };
   });
   if (choice.json === true) await writeJson(rows);
-  else await print(rows);
+  else print(rows);
 }
 
 function judge(one: EvaluationSeries, all: readonly EvaluationSeries[]): { without: Tallies; withPrior: Tallies } {
@@ -92,9 +93,9 @@ function run({ intervalMs, values, typicalError }: EvaluationSeries, prior: Pool
   return tallies;
 }
 
-async function print(rows: readonly Row[]): Promise<void> {
+function print(rows: readonly Row[]): void {
   const share = (value: number): string => value.toFixed(3);
-  await writeTable(
+  printTable(
     [
       "history, slots",
       "pinball with / without",

@@ -6,7 +6,7 @@ import { originSchema, originText, table } from "./markdown.js";
 export const printedTableSchema = z.object({ head: z.array(z.string()), rows: z.array(z.array(z.string())) });
 
 export const recordedSchema = originSchema.extend({
-  /** `bench` or `check`, followed by the program's name and options. */
+  /** The npm script, followed by its arguments. */
   args: z.array(z.string()),
   passed: z.boolean(),
   tables: z.array(printedTableSchema),
