@@ -28,11 +28,11 @@ const minMemoryMiB = 2048;
 const oneIdleCollection = "--memory-reducer-single-gc";
 /** A request passes through hundreds of small functions, which would be compiled again for each of their callers. */
 const lessInlining = ["--max-inlined-bytecode-size=60", "--max-inlined-bytecode-size-cumulative=120"];
-/**
- * Node 20 has no mid-tier compiler, and at a moderate rate those functions take a minute to be optimized. An idle
- * process keeps V8's default, because compiling its periodic work would cost more than running it.
- */
-const bytecodeBeforeOptimizing = { busy: 8000, idle: 66 * 1024 };
+/** Node 20 has no mid-tier compiler, and at a moderate rate those functions would take a minute to be optimized. */
+const frequentTicks = "--interrupt-budget=8000";
+const optimizeSoon = ["--ticks-before-optimization=3", "--max-bytecode-size-for-early-opt=81"];
+/** Compiling the periodic work of an idle process would cost more than running it. */
+const optimizeLate = ["--ticks-before-optimization=1000", "--max-bytecode-size-for-early-opt=0"];
 const busyCores = 0.08;
 /** Changing an option invalidates all code caches, including Node's own, so wait until the threads have started. */
 const afterStartMs = 4000;
@@ -43,10 +43,10 @@ const reviewEveryMs = 800;
 export function v8OptionsFor({ v8Version, memoryMiB, cores, loopUtilization }: V8Conditions): readonly string[] {
   const isHeavy = cores >= heavyLoad.cores || loopUtilization >= heavyLoad.loopUtilization;
   const heap = isHeavy ? largeHeap : smallHeap;
-  const budget = `--interrupt-budget=${bytecodeBeforeOptimizing[cores >= busyCores ? "busy" : "idle"]}`;
+  const optimizing = isHeavy || cores >= busyCores ? optimizeSoon : optimizeLate;
   return [
     ...(memoryMiB >= minMemoryMiB ? heap : []),
-    ...(v8Version.startsWith("11.") ? [oneIdleCollection, ...lessInlining, budget] : []),
+    ...(v8Version.startsWith("11.") ? [oneIdleCollection, ...lessInlining, frequentTicks, ...optimizing] : []),
   ];
 }
 

@@ -10,13 +10,13 @@ describe("V8 options", () => {
   });
 
   it("optimize early only in a busy process", () => {
-    const budgetAt = (cores: number): number =>
+    const ticksAt = (cores: number): number =>
       Number(
-        /--interrupt-budget=(\d+)/.exec(
+        /--ticks-before-optimization=(\d+)/.exec(
           v8OptionsFor({ v8Version: "11.3", memoryMiB: 512, cores, loopUtilization: cores }).join(" "),
         )?.[1],
       );
-    assert.ok(budgetAt(0.5) < budgetAt(0.02));
+    assert.ok(ticksAt(0.5) < ticksAt(0.02));
   });
 
   it("let the heap grow only under heavy load, even within a small CPU quota", () => {
