@@ -26,7 +26,7 @@ import { onComputed, pump, rebuildOutdated } from "./forecaster/fits.js";
 import { createForecastCache } from "./forecaster/forecast-cache.js";
 import { closeSlots, forgetOld, onReplayed, onSample, reassignSeries } from "./forecaster/ingest.js";
 import { inheritMerge, inheritSplit } from "./forecaster/inheritance.js";
-import { aliveEveryMs, createMembers } from "./forecaster/members.js";
+import { aliveAloneEveryMs, aliveEveryMs, createMembers } from "./forecaster/members.js";
 import { declare } from "./forecaster/profiles.js";
 import { armRollups, isRollupWriter, rollupTimer, startRollups } from "./forecaster/rollups.js";
 import { createSampleQueue } from "./forecaster/sample-queue.js";
@@ -153,8 +153,10 @@ function onRequest({ state, sums }: Own, request: Request, context: Context): Ef
     case subjects.forecasterAlive: {
       const alive = decodeAlive(request.body);
       if (!alive.ok) return [rejected("forecaster heartbeat", alive.fault.message)];
+      const wasAlone = state.members.isAlone();
       state.members.hear(alive.value, context.nowMs);
-      return checkMembership(state, context);
+      const greeting = wasAlone && !state.members.isAlone() ? sendHeartbeat(state, false) : none;
+      return [...greeting, ...checkMembership(state, context)];
     }
     case subjects.forecasts: {
       const news = decodeNews(request.body);
@@ -214,7 +216,8 @@ function sendHeartbeat(state: ForecasterState, leaving: boolean): Effects {
   const { id, incarnation } = state.config;
   const body: ForecasterAlive = { id, incarnation, leaving };
   const heartbeat: Effect = { kind: "publish", subject: subjects.forecasterAlive, body };
-  return leaving ? [heartbeat] : [heartbeat, { kind: "wake", name: aliveTimer, afterMs: aliveEveryMs, periodic: true }];
+  const afterMs = state.settled && state.members.isAlone() ? aliveAloneEveryMs : aliveEveryMs;
+  return leaving ? [heartbeat] : [heartbeat, { kind: "wake", name: aliveTimer, afterMs, periodic: true }];
 }
 
 /** Looks up the end of the load stream in order to follow it. Earlier samples are read by a replay. */

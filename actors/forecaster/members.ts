@@ -7,6 +7,8 @@ import type { SeriesKey } from "../../src/load/aggregator.js";
 import type { ForecasterAlive } from "../../src/protocol/forecast.js";
 
 export const aliveEveryMs = 1000;
+/** A forecaster without peers only needs to be found by one whose heartbeats it has missed. */
+export const aliveAloneEveryMs = 4000;
 /** A forecaster is considered down after three missed heartbeats plus a margin. */
 const memberTimeoutMs = 3500;
 const maxMembers = 64;
@@ -14,6 +16,7 @@ const utf8 = new TextEncoder();
 
 export interface Members {
   hear(alive: ForecasterAlive, nowMs: number): void;
+  isAlone(): boolean;
   /** Expires silent members. Returns whether membership changed since the last call. */
   changed(nowMs: number): boolean;
   owns(key: SeriesKey): boolean;
@@ -44,6 +47,7 @@ export function createMembers(self: string, hash: Hash): Members {
       if (leaving) heardAtMs.delete(id);
       else if (heardAtMs.has(id) || heardAtMs.size < maxMembers) heardAtMs.set(id, nowMs);
     },
+    isAlone: () => heardAtMs.size === 0,
     changed(nowMs) {
       for (const [id, atMs] of heardAtMs) if (nowMs - atMs > memberTimeoutMs) heardAtMs.delete(id);
       const now = [self, ...heardAtMs.keys()].sort();

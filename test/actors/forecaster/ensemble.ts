@@ -41,6 +41,7 @@ export class Ensemble {
   /** Requests for the state of the roll-ups' stream get no answer. */
   isHistoryStalled = false;
   jobsRun = 0;
+  heartbeats = 0;
   nowMs = 0;
   /** Receives the messages that forecasters publish. */
   onNews: (news: ForecastNews) => void = () => undefined;
@@ -154,6 +155,7 @@ export class Ensemble {
   }
 
   publish(subject: string, body: unknown): void {
+    if (subject === subjects.forecasterAlive) this.heartbeats++;
     const news = subject === subjects.forecasts ? decodeNews(body) : undefined;
     if (news?.ok === true) this.onNews(news.value);
     for (const member of [...this.members.values()]) member.request(subject, body, { reply: "" });

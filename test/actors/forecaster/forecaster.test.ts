@@ -53,6 +53,24 @@ describe("forecasters", () => {
     );
   });
 
+  it("send few heartbeats while alone, but answer a newcomer at once", () => {
+    const ensemble = new Ensemble().begin("f1");
+    const heartbeatsIn = (ms: number): number => {
+      const before = ensemble.heartbeats;
+      ensemble.pass(ms);
+      return ensemble.heartbeats - before;
+    };
+    ensemble.pass(3500);
+    strictEqual(heartbeatsIn(12_000), 3);
+    ensemble.begin("f2").pass(2500);
+    strictEqual(heartbeatsIn(12_000), 24);
+    // The newcomer knew its peer when it first chose its series.
+    deepStrictEqual(
+      ensemble.member("f2").logged.filter((line) => line.includes("forecastersChanged")),
+      [],
+    );
+  });
+
   it("take over from a failed forecaster, reading history from the stream", () => {
     const ensemble = new Ensemble().begin("f1", "f2");
     const groups = (): Record<string, number> =>
