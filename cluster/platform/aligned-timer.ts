@@ -16,6 +16,12 @@ export function alignedAfterMs(minMs: number, periodMs: number, wallMs: number =
   return minMs + periodMs - ((wallMs + minMs) % periodMs);
 }
 
+/** The delay until the last multiple of `periodMs` within `maxMs`; undefined if there is none. */
+export function alignedBeforeMs(maxMs: number, periodMs: number, wallMs: number = Date.now()): number | undefined {
+  const delayMs = maxMs - ((wallMs + maxMs) % periodMs);
+  return delayMs > earlyMs ? delayMs : undefined;
+}
+
 /** Like `setInterval`, but does not keep the process alive. Returns a function that cancels the timer. */
 export function repeatAligned(periodMs: number, work: () => void): () => void {
   let timer: NodeJS.Timeout;

@@ -14,7 +14,7 @@ const busyPeriodMs = 50;
 /** Coincides with an idle node's heartbeats. */
 const idlePeriodMs = 800;
 /** The share of an idle period for which the loop must have been active to count as busy. */
-const busyShare = 0.02;
+const busyShare = 0.1;
 const usPerMs = 1000;
 
 export function monitorLoopDelay(): LoopDelay {

@@ -7,6 +7,7 @@
 import { createInbox, ErrorCode, type Msg, NatsError, nuid } from "nats";
 import { IdMap } from "../../src/kernel/id-map.js";
 import { subjects } from "../../src/names/subjects.js";
+import { cancelTimer } from "../platform/cancel-timer.js";
 import { headersIn } from "./body.js";
 import type { Connection } from "./connection.js";
 import type { HeaderLines } from "./header-lines.js";
@@ -54,7 +55,7 @@ export function openInbox(connection: Connection, { isInternal = false } = {}): 
     const request = waiting.get(token);
     if (request === undefined) return;
     waiting.delete(token);
-    clearTimeout(request.timer);
+    cancelTimer(request.timer);
     request.done(answer);
   }
   function refuse(done: (answer: Answer) => void, why: string, isTooLarge = false): void {

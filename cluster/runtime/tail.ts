@@ -12,7 +12,7 @@ import type { Msg } from "nats";
 import type { ActorId, StreamState, WorldMessage } from "../../src/kernel/effect.js";
 import { expeditedForMs } from "../../src/log/pull-pace.js";
 import { isLogStream } from "../../src/names/subjects.js";
-import { alignedAfterMs } from "../platform/aligned-timer.js";
+import { alignedAfterMs, alignedBeforeMs } from "../platform/aligned-timer.js";
 import { BacklogTurns, caughtUpRecords, hasLargeBacklog } from "./backlog-turns.js";
 import type { Connection } from "./connection.js";
 import type { Inbox } from "./inbox.js";
@@ -49,7 +49,7 @@ export interface Tails {
   close(): void;
 }
 
-/** The watchdog fires at multiples of this, together with heartbeats. */
+/** The watchdog fires at multiples of this, together with heartbeats; preferably with those of an idle node. */
 const watchGridMs = 400;
 const heartbeatsPerCheck = 8;
 const callTimeoutMs = 800;
@@ -271,7 +271,7 @@ export function createTails(ports: TailPorts): Tails {
     notify(tail, "idle", { lastSeq: Math.max(lastSeq, tail.nextSeq - 1), created: tail.created });
   }
 
-  // Checks all stream readers for stalls, using a single timer that fires when the next one could have stalled.
+  // Checks all stream readers for stalls, using a single timer that fires before the next one could have stalled.
   function watch(): void {
     const now = nowMs();
     let dueMs = now + minSilenceMs;
@@ -286,7 +286,8 @@ export function createTails(ports: TailPorts): Tails {
       if (now - tail.checkedAtMs > heartbeatsPerCheck * consumer.heartbeatMs)
         checkStream(tail, tail.attempt, () => undefined);
     }
-    watchdog = setTimeout(watch, alignedAfterMs(dueMs - now, watchGridMs)).unref();
+    const delayMs = alignedBeforeMs(dueMs - now, 2 * watchGridMs) ?? alignedAfterMs(dueMs - now, watchGridMs);
+    watchdog = setTimeout(watch, delayMs).unref();
   }
 
   function end(key: string): void {

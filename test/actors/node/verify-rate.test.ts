@@ -10,8 +10,8 @@ const busy = { ...idle, cpuUsed: 0.1 };
 const saturated = { ...busy, saturatedMs: 1000 };
 const shedding = { ...idle, shedQps: 5000 };
 
-/** The number of comparisons started in each phase. All fragments become due after a minute. */
-function comparisons(...phases: readonly (readonly [seconds: number, load: typeof idle])[]): number[] {
+/** The number of comparisons started in each phase. A tick is 0.8 s; all fragments become due after a minute. */
+function comparisons(...phases: readonly (readonly [ticks: number, load: typeof idle])[]): number[] {
   const fragments = Array.from({ length: 20 }, (_, fragment) => fragment);
   const pressure = { ...idle, cpuAvailable: 0.1 };
   const state = {
@@ -21,10 +21,10 @@ function comparisons(...phases: readonly (readonly [seconds: number, load: typeo
     shards: new Map(fragments.map((fragment) => [fragment, { actor: "shard" }])),
     shared: { statuses: new Map(fragments.map((fragment) => [fragment, { fragment, state: "serving", bytes: 1e5 }])) },
   } as unknown as NodeState;
-  return phases.map(([seconds, load]) => {
+  return phases.map(([ticks, load]) => {
     Object.assign(pressure, load);
     let started = 0;
-    for (let second = 0; second < seconds; second++) {
+    for (let tick = 0; tick < ticks; tick++) {
       started += verifyTick(state).filter(({ kind }) => kind === "tell").length;
       onVerifyDone(state, state.verifying.current ?? -1);
     }
@@ -34,12 +34,12 @@ function comparisons(...phases: readonly (readonly [seconds: number, load: typeo
 
 describe("background replica comparisons", () => {
   it("start when they are due on an idle node", () => {
-    assert.deepEqual(comparisons([60, idle], [10, idle]), [0, 10]);
+    assert.deepEqual(comparisons([75, idle], [10, idle]), [0, 10]);
   });
 
   it("resume, like scrubbing, when a shard is restarted during its turn", () => {
     const state = {
-      config: { verify: { bytesPerSecond: 1e9, everyMs: 1000 } },
+      config: { verify: { bytesPerSecond: 1e9, everyMs: 800 } },
       power: { power: {} },
       verifying: createVerifyRound(),
       scrub: createScrubRound(),
@@ -57,14 +57,14 @@ describe("background replica comparisons", () => {
   });
 
   it("wait until a busy node has been idle for a while", () => {
-    assert.deepEqual(comparisons([60, idle], [100, busy], [29, idle], [10, idle]), [0, 0, 0, 10]);
+    assert.deepEqual(comparisons([75, idle], [125, busy], [37, idle], [10, idle]), [0, 0, 0, 10]);
   });
 
   it("wait while a router sheds the node's requests, although the node has CPU to spare", () => {
-    assert.deepEqual(comparisons([50, idle], [60, shedding], [29, idle], [10, idle]), [0, 0, 0, 10]);
+    assert.deepEqual(comparisons([62, idle], [75, shedding], [37, idle], [10, idle]), [0, 0, 0, 10]);
   });
 
   it("run slowly on a node that stays busy for an hour, but not while it is saturated", () => {
-    assert.deepEqual(comparisons([3660, busy], [10, busy], [10, saturated]), [0, 3, 0]);
+    assert.deepEqual(comparisons([4575, busy], [12, busy], [12, saturated]), [0, 3, 0]);
   });
 });

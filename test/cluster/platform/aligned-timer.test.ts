@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { alignedAfterMs, alignedDelayMs } from "../../../cluster/platform/aligned-timer.js";
+import { alignedAfterMs, alignedBeforeMs, alignedDelayMs } from "../../../cluster/platform/aligned-timer.js";
 
 describe("aligned timers", () => {
   it("reach a multiple of the period within four periods, none of them much shorter or longer", () => {
@@ -22,6 +22,18 @@ describe("aligned timers", () => {
       assert.ok(delayMs > minMs && delayMs <= minMs + 400 && (wallMs + delayMs) % 400 === 0, `${delayMs}`);
     };
     fc.assert(fc.property(fc.nat(3000), fc.nat(), follows), { seed: 1 });
+  });
+
+  it("fire at the last multiple of the period before a deadline, unless that is now", () => {
+    const delays = [700, 799, 800, 1700].map((wallMs) =>
+      [200, 2000].map((maxMs) => alignedBeforeMs(maxMs, 800, wallMs)),
+    );
+    assert.deepEqual(delays, [
+      [100, 1700],
+      [undefined, 1601],
+      [undefined, 1600],
+      [undefined, 1500],
+    ]);
   });
 
   it("stay aligned after firing slightly early or late", () => {
