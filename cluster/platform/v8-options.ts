@@ -2,6 +2,8 @@
 
 import { setFlagsFromString } from "node:v8";
 import { repeatAligned } from "./aligned-timer.js";
+import { textOrEmpty } from "./cpu-gauge.js";
+import { cpuLimitReader } from "./cpu-quota.js";
 import { memoryLimitMiB } from "./memory.js";
 
 export interface V8Conditions {
@@ -9,8 +11,8 @@ export interface V8Conditions {
   readonly memoryMiB: number;
   /** The process's recent CPU use. */
   readonly cores: number;
-  /** The recent share of time in which the main thread was not waiting for events. */
-  readonly loopUtilization: number;
+  /** Its CPU quota in cores, or infinity. */
+  readonly quotaCores: number;
 }
 
 /**
@@ -20,8 +22,9 @@ export interface V8Conditions {
 const largeHeap = ["--heap-growing-percent=300", "--semi-space-growth-factor=2"];
 /** At light load a large heap only holds garbage, but V8 would enlarge even the young generation sooner or later. */
 const smallHeap = ["--heap-growing-percent=50", "--semi-space-growth-factor=1"];
-/** Under a small CPU quota, heavy load shows only in the event loop. */
-const heavyLoad = { cores: 0.25, loopUtilization: 0.8 };
+/** Within a small CPU quota, a full collection stalls the process for long, so the threshold is lower there. */
+const heavyLoad = { cores: 0.25, shareOfQuota: 0.3 };
+const minQuotaUse = 0.03;
 /** With less memory, frequent collections are preferable to heaps that are mostly garbage. */
 const minMemoryMiB = 2048;
 /** When a thread becomes idle, the first full collection frees nearly everything. V8 would run up to three. */
@@ -40,8 +43,8 @@ const afterStartMs = 4000;
 const reviewEveryMs = 800;
 
 /** V8 prints an error for an unknown option, and the names change between its versions. */
-export function v8OptionsFor({ v8Version, memoryMiB, cores, loopUtilization }: V8Conditions): readonly string[] {
-  const isHeavy = cores >= heavyLoad.cores || loopUtilization >= heavyLoad.loopUtilization;
+export function v8OptionsFor({ v8Version, memoryMiB, cores, quotaCores }: V8Conditions): readonly string[] {
+  const isHeavy = cores >= Math.min(heavyLoad.cores, heavyLoad.shareOfQuota * quotaCores);
   const heap = isHeavy ? largeHeap : smallHeap;
   const optimizing = isHeavy || cores >= busyCores ? optimizeSoon : optimizeLate;
   return [
@@ -52,17 +55,16 @@ export function v8OptionsFor({ v8Version, memoryMiB, cores, loopUtilization }: V
 
 export function tuneV8(): void {
   const fixed = { v8Version: process.versions.v8, memoryMiB: memoryLimitMiB() };
+  const readLimit = cpuLimitReader(textOrEmpty);
   let applied: readonly string[] = [];
-  let last = { cpuMs: 0, activeMs: 0, atMs: 0 };
+  let last = { cpuMs: 0, atMs: 0 };
   function review(): void {
     const { user, system } = process.cpuUsage();
-    const now = {
-      cpuMs: (user + system) / 1000,
-      activeMs: performance.eventLoopUtilization().active,
-      atMs: performance.now(),
-    };
-    const shareOf = (time: "cpuMs" | "activeMs"): number => (now[time] - last[time]) / (now.atMs - last.atMs);
-    const options = v8OptionsFor({ ...fixed, cores: shareOf("cpuMs"), loopUtilization: shareOf("activeMs") });
+    const now = { cpuMs: (user + system) / 1000, atMs: performance.now() };
+    const cores = (now.cpuMs - last.cpuMs) / (now.atMs - last.atMs);
+    // Reading the quota would add to the work of an idle process.
+    const quotaCores = (cores >= minQuotaUse ? readLimit()?.cores : undefined) ?? Number.POSITIVE_INFINITY;
+    const options = v8OptionsFor({ ...fixed, cores, quotaCores });
     for (const option of options) if (!applied.includes(option)) setFlagsFromString(option);
     applied = options;
     last = now;

@@ -4,7 +4,7 @@ import { v8OptionsFor } from "../../../cluster/platform/v8-options.js";
 
 describe("V8 options", () => {
   it("are all known to this Node.js", () => {
-    const options = v8OptionsFor({ v8Version: process.versions.v8, memoryMiB: 4096, cores: 1, loopUtilization: 1 });
+    const options = v8OptionsFor({ v8Version: process.versions.v8, memoryMiB: 4096, cores: 1, quotaCores: 1 });
     const { status, stderr } = spawnSync(process.execPath, [...options, "-e", "0"], { encoding: "utf8" });
     assert.deepEqual({ status, stderr }, { status: 0, stderr: "" });
   });
@@ -13,21 +13,19 @@ describe("V8 options", () => {
     const ticksAt = (cores: number): number =>
       Number(
         /--ticks-before-optimization=(\d+)/.exec(
-          v8OptionsFor({ v8Version: "11.3", memoryMiB: 512, cores, loopUtilization: cores }).join(" "),
+          v8OptionsFor({ v8Version: "11.3", memoryMiB: 512, cores, quotaCores: 2 }).join(" "),
         )?.[1],
       );
     assert.ok(ticksAt(0.5) < ticksAt(0.02));
   });
 
   it("let the heap grow only under heavy load, even within a small CPU quota", () => {
-    const grows = (cores: number, loopUtilization: number): boolean =>
-      v8OptionsFor({ v8Version: "11.3", memoryMiB: 4096, cores, loopUtilization }).includes(
-        "--heap-growing-percent=300",
-      );
-    assert.deepEqual([grows(0.1, 0.1), grows(0.1, 0.95), grows(1, 0.01)], [false, true, true]);
+    const grows = (cores: number, quotaCores: number): boolean =>
+      v8OptionsFor({ v8Version: "11.3", memoryMiB: 4096, cores, quotaCores }).includes("--heap-growing-percent=300");
+    assert.deepEqual([grows(0.06, 2), grows(0.06, 0.1), grows(0.5, 16)], [false, true, true]);
   });
 
   it("leave the compiler of other versions and the heap of a small machine alone", () => {
-    assert.deepEqual(v8OptionsFor({ v8Version: "12.4", memoryMiB: 512, cores: 1, loopUtilization: 1 }), []);
+    assert.deepEqual(v8OptionsFor({ v8Version: "12.4", memoryMiB: 512, cores: 1, quotaCores: 1 }), []);
   });
 });
