@@ -24,7 +24,6 @@ const largeHeap = ["--heap-growing-percent=300", "--semi-space-growth-factor=2"]
 const smallHeap = ["--heap-growing-percent=50", "--semi-space-growth-factor=1"];
 /** Within a small CPU quota, a full collection stalls the process for long, so the threshold is lower there. */
 const heavyLoad = { cores: 0.25, shareOfQuota: 0.3 };
-const minQuotaUse = 0.03;
 /** With less memory, frequent collections are preferable to heaps that are mostly garbage. */
 const minMemoryMiB = 2048;
 /** When a thread becomes idle, the first full collection frees nearly everything. V8 would run up to three. */
@@ -36,7 +35,7 @@ const frequentTicks = "--interrupt-budget=8000";
 const optimizeSoon = ["--ticks-before-optimization=3", "--max-bytecode-size-for-early-opt=81"];
 /** Compiling the periodic work of an idle process would cost more than running it. */
 const optimizeLate = ["--ticks-before-optimization=1000", "--max-bytecode-size-for-early-opt=0"];
-const busyCores = 0.08;
+const idleCores = 0.03;
 /** Changing an option invalidates all code caches, including Node's own, so wait until the threads have started. */
 const afterStartMs = 4000;
 /** Coincides with heartbeats. */
@@ -46,7 +45,7 @@ const reviewEveryMs = 800;
 export function v8OptionsFor({ v8Version, memoryMiB, cores, quotaCores }: V8Conditions): readonly string[] {
   const isHeavy = cores >= Math.min(heavyLoad.cores, heavyLoad.shareOfQuota * quotaCores);
   const heap = isHeavy ? largeHeap : smallHeap;
-  const optimizing = isHeavy || cores >= busyCores ? optimizeSoon : optimizeLate;
+  const optimizing = cores < idleCores ? optimizeLate : optimizeSoon;
   return [
     ...(memoryMiB >= minMemoryMiB ? heap : []),
     ...(v8Version.startsWith("11.") ? [oneIdleCollection, ...lessInlining, frequentTicks, ...optimizing] : []),
@@ -63,7 +62,7 @@ export function tuneV8(): void {
     const now = { cpuMs: (user + system) / 1000, atMs: performance.now() };
     const cores = (now.cpuMs - last.cpuMs) / (now.atMs - last.atMs);
     // Reading the quota would add to the work of an idle process.
-    const quotaCores = (cores >= minQuotaUse ? readLimit()?.cores : undefined) ?? Number.POSITIVE_INFINITY;
+    const quotaCores = (cores >= idleCores ? readLimit()?.cores : undefined) ?? Number.POSITIVE_INFINITY;
     const options = v8OptionsFor({ ...fixed, cores, quotaCores });
     for (const option of options) if (!applied.includes(option)) setFlagsFromString(option);
     applied = options;
