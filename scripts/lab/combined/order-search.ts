@@ -98,7 +98,8 @@ export class OrderSearch {
       if (choices.length === 0) recordFailure(visit, { operation: due, state, reachedMs: due.endMs });
       stack.push(...choices.reverse());
     }
-    return root.failure && { ...root.failure, isProven: true };
+    if (root.failure === undefined) throw new Error("the search found neither an order nor a dead end");
+    return { ...root.failure, isProven: true };
   }
 
   private choices({ state, started, pending }: Configuration, due: Operation, parent: Visit): Candidate[] {
