@@ -69,7 +69,7 @@ export class NatsBalancing {
       await this.round().catch((error: unknown) =>
         this.ports.log("warn", "natsBalancingFailed", { why: String(error) }),
       );
-      const pauseMs = this.balancer.isMoving ? minPollMs : Math.max(minPollMs, this.ports.sampleIntervalMs);
+      const pauseMs = this.balancer.isMoving ? minPollMs : Math.max(minPollMs, this.ports.sampleIntervalMs / 2);
       await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined);
     }
   }
