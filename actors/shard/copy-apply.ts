@@ -69,8 +69,16 @@ export function takeChunk(state: ShardState, copy: CopyRun, chunk: CopyChunk): T
   // Kept rows have lost their locks and index entries, so these are derived as for received rows.
   const rows = kept.length === 0 ? received : [...received, ...kept];
   writes.push(...trackTtlAndLocks(state, rows), ...maintainIndexes(state, rows, true));
-  const notifications = chunk.done ? [...adopted.notifications, ...notifyLeft(state)] : adopted.notifications;
+  const notifications = chunk.done
+    ? [...adopted.notifications, ...notifyLeft(state), ...releaseMerged(state)]
+    : adopted.notifications;
   return { commit: { kind: "commit", writes, clears: [...adopted.clears, ...clears] }, notifications };
+}
+
+/** The node keeps a merged fragment until its left neighbour has passed the merge, which a copy may have skipped. */
+function releaseMerged({ wiring, config }: ShardState): Effects {
+  const message: ShardReport = { kind: "reshaped", fragment: config.fragment, gone: [] };
+  return wiring.shared.retired.size === 0 ? [] : [{ kind: "tell", to: config.parent, message }];
 }
 
 /** The position from which the log is replayed. Bytes are copied because they outlive the message. */
