@@ -27,7 +27,7 @@ import {
 } from "./hosts/networks.js";
 import { countOf } from "./live/checks.js";
 import { type Cleanup, createCleanup, runTrial } from "./live/cleanup.js";
-import { printProgress, secondsText } from "./live/figures.js";
+import { printProgress, printTable, secondsText } from "./live/figures.js";
 import { isIntact, openWorkloads, readBack, type Workloads } from "./live/fixture.js";
 import { readViews, underReplicated } from "./live/locations.js";
 import type { Login } from "./live/query-client.js";
@@ -92,6 +92,10 @@ async function trial(cleanup: Cleanup, lanes: Topology): Promise<boolean> {
   if (west === undefined || north === undefined) throw new Error("three machines are needed");
   const outcomes = [await cutOff(play, lanes, west), await replace(play, north)];
   await play.stop();
+  printTable(
+    ["fault", "from its start until all fragments answer", "from its end until all replicas are ready"],
+    outcomes.map(({ what, answeredMs, wholeMs }) => [what, secondsText(answeredMs), secondsText(wholeMs)]),
+  );
   return judge(play, outcomes);
 }
 

@@ -44,7 +44,7 @@ async function importFiles({ arguments: files, isJson, ...choice }: BenchOptions
   await cluster.stop();
   printResults(
     isJson,
-    ["file", "rows", "rows/s acknowledged", `mark`, "scan rows/s", "aggregate", "compared with the file"],
+    ["file", "rows", "rows/s acknowledged", "target", "scan rows/s", "aggregate", "compared with the file"],
     results.map((result) => [
       result.file,
       result.rows,

@@ -15,7 +15,7 @@ import { tablesFileVariable } from "../live/figures.js";
 import { temporaryFolder } from "../live/trial-cluster.js";
 import { currentBuild } from "../upgrade/release.js";
 
-const scripts: readonly string[] = ["bench", "check", "chaos"];
+const scripts: readonly string[] = ["bench", "check", "chaos", "replay"];
 const example = "`bench moves --rounds 3`";
 
 const [file = "", ...given] = new Command("bench record")
@@ -33,12 +33,15 @@ async function savedArgs(): Promise<string[]> {
   }
 }
 
+function argvOf([script = "", ...rest]: readonly string[]): string[] {
+  if (script === "bench" || script === "check") return [join(currentBuild, "scripts", "run.mjs"), script, ...rest];
+  return [fileURLToPath(new URL(`../${script}.js`, import.meta.url)), ...rest];
+}
+
 async function runProgram(args: readonly string[], cleanup: Cleanup): Promise<Pick<Recorded, "passed" | "tables">> {
   const tablesFile = join(await temporaryFolder(cleanup), "tables.jsonl");
   await writeFile(tablesFile, "");
-  const chaos = fileURLToPath(new URL("../chaos.js", import.meta.url));
-  const argv = args[0] === "chaos" ? [chaos, ...args.slice(1)] : [join(currentBuild, "scripts", "run.mjs"), ...args];
-  const child = spawn(process.execPath, argv, {
+  const child = spawn(process.execPath, argvOf(args), {
     stdio: "inherit",
     env: { ...process.env, [tablesFileVariable]: tablesFile },
   });
@@ -56,7 +59,8 @@ async function runProgram(args: readonly string[], cleanup: Cleanup): Promise<Pi
 await runTrial(async (cleanup) => {
   const args = given.length > 0 ? given : await savedArgs();
   const [group = "", ...rest] = args;
-  if (!scripts.includes(group)) throw new Error(`the command must start with bench, check or chaos, as in ${example}`);
+  if (!scripts.includes(group))
+    throw new Error(`the command must start with bench, check, chaos or replay, as in ${example}`);
   const origin = { command: ["npm run", group, "--", ...rest].join(" "), ...(await provenance()) };
   const recorded: Recorded = { ...origin, args, ...(await runProgram(args, cleanup)) };
   if (recorded.tables.length === 0)

@@ -38,7 +38,7 @@ describe("npm run bench -- record", function () {
   it("keeps the file if there is nothing to save", async () => {
     writeFileSync(file, "earlier");
     await assert.rejects(record(), /contains no command to repeat/);
-    await assert.rejects(record("moves"), /must start with bench, check or chaos/);
+    await assert.rejects(record("moves"), /must start with bench, check, chaos or replay/);
     await assert.rejects(record("bench", "moves", "--unknown"), /printed no table/);
     assert.equal(readFileSync(file, "utf8"), "earlier");
   });
