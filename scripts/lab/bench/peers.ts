@@ -16,10 +16,11 @@ import { printProgress } from "../live/figures.js";
 import { reportingSteal } from "../live/steal.js";
 import { wholeNumber } from "./options.js";
 
-interface Options extends Omit<Settings, "warmSeconds" | "settleSeconds" | "valueBytes"> {
+interface Options extends Omit<Settings, "warmSeconds" | "settleSeconds" | "idleSeconds" | "valueBytes"> {
   readonly systems: readonly string[];
   readonly warm: number;
   readonly settle: number;
+  readonly idle: number;
   readonly json?: string;
   readonly smoke?: true;
 }
@@ -39,15 +40,18 @@ const command = new Command("bench peers")
   .option("--systems <names>", "comma-separated systems", (text): readonly string[] => text.split(","), defaultSystems)
   .addOption(new Option("--isolation <kind>", "of Foreshard").choices(["threads", "processes"]).default("threads"))
   .option("--rounds <count>", "repetitions of each measurement", wholeNumber, 3)
-  .option("--seconds <count>", "length of each measurement", wholeNumber, 3)
+  .option("--seconds <count>", "length of each measurement under load", wholeNumber, 3)
   .option("--warm <seconds>", "warm-up after the rows are loaded", wholeNumber, 10)
-  .option("--settle <seconds>", "pause before idle CPU is measured", wholeNumber, 2)
+  .option("--settle <seconds>", "first period without load, which is measured separately", wholeNumber, 15)
+  .option("--idle <seconds>", "length of the measurement of idle CPU", wholeNumber, 10)
   .option("--rates <numbers>", "fixed rates, in requests/s", (text) => text.split(",").map(wholeNumber), [200, 1000])
   .option("--callers <count>", "concurrent callers for the peaks", wholeNumber, 128)
   .option("--rows <count>", "rows in the table", wholeNumber, 10_000)
   .option("--fragments <count>", "fragments of the Foreshard table", wholeNumber, 16)
   .option("--json <file>", "also save every measurement, with the commit and the hardware")
-  .addOption(new Option("--smoke", "one short round").implies({ rounds: 1, seconds: 1, warm: 1, settle: 1, rows: 500 }))
+  .addOption(
+    new Option("--smoke", "one short round").implies({ rounds: 1, seconds: 1, warm: 1, settle: 1, idle: 1, rows: 500 }),
+  )
   .addHelpText("after", systemsHelp)
   .parse();
 
@@ -60,8 +64,8 @@ function commandLine(): string {
 }
 
 async function compare(cleanup: Cleanup): Promise<boolean> {
-  const { systems: names, json, smoke, warm, settle, ...rest } = command.opts<Options>();
-  const settings: Settings = { ...rest, warmSeconds: warm, settleSeconds: settle, valueBytes: 1000 };
+  const { systems: names, json, smoke, warm, settle, idle, ...rest } = command.opts<Options>();
+  const settings: Settings = { ...rest, warmSeconds: warm, settleSeconds: settle, idleSeconds: idle, valueBytes: 1000 };
   if (json !== undefined) await mkdir(dirname(json), { recursive: true });
   const origin = { command: commandLine(), ...(await provenance()) };
   const systems: (System & { readonly rounds: Round[] })[] = [];

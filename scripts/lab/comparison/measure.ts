@@ -43,7 +43,10 @@ export async function measureRound(cleanup: Cleanup, peer: Peer, settings: Setti
     round[`single ${workload.name}`] = await apply({ workload, callers: 1 }, seconds / 3);
   for (const perSecond of settings.rates)
     round[`mixed ${perSecond}`] = await apply({ workload: mixed, callers: 1, perSecond, isPaced: true }, seconds);
-  round.idle = phaseOf([], await serverCores(running, settings.settleSeconds * 1000, seconds * 1000), seconds);
+  const withoutLoad = async (forSeconds: number): Promise<Phase> =>
+    phaseOf([], await serverCores(running, 0, forSeconds * 1000), forSeconds);
+  round.settling = await withoutLoad(settings.settleSeconds);
+  round.idle = await withoutLoad(settings.idleSeconds);
   for (const workload of [gets, puts])
     round[`peak ${workload.name}`] = await apply({ workload, callers: settings.callers }, seconds);
   return round;

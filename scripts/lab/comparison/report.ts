@@ -22,18 +22,19 @@ export function reportOf(results: Results): string {
 }
 
 function caption(results: Results): string {
-  const { rounds, rows, valueBytes, callers, settleSeconds } = results.settings;
+  const { rounds, rows, valueBytes, callers } = results.settings;
   return [
     originText(results),
     `${count(rows)} rows of ${count(valueBytes)} bytes. Fixed rates are 80 % gets and 20 % puts;`,
-    `peaks use ${callers} callers in one process. Idle time starts ${settleSeconds} s after the last request.`,
+    `peaks use ${callers} callers in one process.`,
     rounds === 1 ? "One round." : `Medians and ranges of ${rounds} rounds; ratios are computed within each round.`,
   ].join(" ");
 }
 
-function figuresOf({ rates }: Settings): readonly Figure[] {
+function figuresOf({ rates, settleSeconds, idleSeconds }: Settings): readonly Figure[] {
   return [
-    ["idle: server cores", "idle", "serverCores"],
+    [`first ${settleSeconds} s after load: server cores`, "settling", "serverCores"],
+    [`idle, next ${idleSeconds} s: server cores`, "idle", "serverCores"],
     ...rates.flatMap((rate): Figure[] => [
       [`${count(rate)}/s: server cores`, `mixed ${rate}`, "serverCores"],
       [`${count(rate)}/s: client cores`, `mixed ${rate}`, "clientCores"],

@@ -8,8 +8,10 @@ const settings = z.object({
   /** Length of one measurement. */
   seconds: z.number(),
   warmSeconds: z.number(),
-  /** Time between the last request and the measurement of idle CPU. */
+  /** The first period without load, in which servers finish deferred work. It is measured separately. */
   settleSeconds: z.number(),
+  /** The period that follows it. */
+  idleSeconds: z.number(),
   rates: z.array(z.number()),
   callers: z.number(),
   rows: z.number(),
@@ -27,7 +29,7 @@ const phase = z.object({
   failed: z.number(),
 });
 
-/** One round of one system, by phase: `idle`, `mixed RATE`, and `single` or `peak` with `get` or `put`. */
+/** One round of one system, by phase: `settling`, `idle`, `mixed RATE`, and `single` or `peak` with `get` or `put`. */
 const round = z.record(z.string(), phase);
 
 const system = z.object({

@@ -11,12 +11,15 @@ import { cpuMsBetween } from "../../../../scripts/lab/live/processes.js";
 
 function system(name: string, idleCores: readonly number[], syncedCopies = 2): SystemResult {
   const phase = { perSecond: 0, p50Ms: 0, p99Ms: 0, clientCores: 0, failed: 1 };
-  const rounds = idleCores.map((serverCores) => ({ idle: { ...phase, serverCores } }));
+  const rounds = idleCores.map((serverCores) => ({
+    settling: { ...phase, serverCores: serverCores + 1, failed: 0 },
+    idle: { ...phase, serverCores },
+  }));
   return { name, setup: "", reads: "", syncedCopies, rounds };
 }
 
 function resultsOf(...systems: SystemResult[]): Results {
-  const times = { rounds: 3, seconds: 1, warmSeconds: 1, settleSeconds: 1 };
+  const times = { rounds: 3, seconds: 1, warmSeconds: 1, settleSeconds: 15, idleSeconds: 10 };
   const load = { rates: [200], callers: 8, rows: 10, valueBytes: 1000, fragments: 2 };
   const origin = { command: "bench", version: "1.0.0", commit: "abc123", date: "2026-01-01", hardware: "2 cores" };
   return { ...origin, settings: { ...times, ...load, isolation: "threads" }, systems };
@@ -36,6 +39,10 @@ describe("comparison with other stores", () => {
   it("reports medians and ranges, and computes ratios within each round", () => {
     assert.deepEqual(cellsOf(results, "idle"), [["2.00 (1.00–6.00)", "3.00 (1.00–4.00)"], ["2.00 (0.25–2.00)"]]);
     assert.deepEqual(cellsOf(results, "failed"), [["3", "3"]]);
+  });
+
+  it("reports the time just after the load separately from idle time", () => {
+    assert.deepEqual(cellsOf(results, "first 15 s after load")[0], ["3.00 (2.00–7.00)", "4.00 (2.00–5.00)"]);
   });
 
   it("marks unequal durability, and gives no ratio to zero", () => {
