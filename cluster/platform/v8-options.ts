@@ -28,8 +28,11 @@ const heavyLoad = { cores: 0.25, shareOfQuota: 0.3 };
 const minMemoryMiB = 2048;
 /** When a thread becomes idle, the first full collection frees nearly everything. V8 would run up to three. */
 const oneIdleCollection = "--memory-reducer-single-gc";
-/** A request passes through hundreds of small functions, which would be compiled again for each of their callers. */
-const lessInlining = ["--max-inlined-bytecode-size=60", "--max-inlined-bytecode-size-cumulative=120"];
+/**
+ * A request passes through hundreds of small functions, which would be compiled again for each of their callers.
+ * Do not lower `--max-inlined-bytecode-size` here: V8 aborts the process if it changes during a compilation.
+ */
+const lessInlining = "--max-inlined-bytecode-size-cumulative=120";
 /** Node 20 has no mid-tier compiler, and at a moderate rate those functions would take a minute to be optimized. */
 const frequentTicks = "--interrupt-budget=8000";
 const optimizeSoon = ["--ticks-before-optimization=3", "--max-bytecode-size-for-early-opt=81"];
@@ -48,7 +51,7 @@ export function v8OptionsFor({ v8Version, memoryMiB, cores, quotaCores }: V8Cond
   const optimizing = cores < idleCores ? optimizeLate : optimizeSoon;
   return [
     ...(memoryMiB >= minMemoryMiB ? heap : []),
-    ...(v8Version.startsWith("11.") ? [oneIdleCollection, ...lessInlining, frequentTicks, ...optimizing] : []),
+    ...(v8Version.startsWith("11.") ? [oneIdleCollection, lessInlining, frequentTicks, ...optimizing] : []),
   ];
 }
 

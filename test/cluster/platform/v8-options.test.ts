@@ -1,11 +1,19 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
+import { fileURLToPath } from "node:url";
 import { v8OptionsFor } from "../../../cluster/platform/v8-options.js";
 
 describe("V8 options", () => {
   it("are all known to this Node.js", () => {
     const options = v8OptionsFor({ v8Version: process.versions.v8, memoryMiB: 4096, cores: 1, quotaCores: 1 });
     const { status, stderr } = spawnSync(process.execPath, [...options, "-e", "0"], { encoding: "utf8" });
+    assert.deepEqual({ status, stderr }, { status: 0, stderr: "" });
+  });
+
+  it("can change while functions are being optimized", function () {
+    this.timeout(60_000);
+    const program = fileURLToPath(new URL("v8-option-changes.js", import.meta.url));
+    const { status, stderr } = spawnSync(process.execPath, [program], { encoding: "utf8" });
     assert.deepEqual({ status, stderr }, { status: 0, stderr: "" });
   });
 
