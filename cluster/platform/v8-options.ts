@@ -9,8 +9,8 @@ import { memoryLimitMiB } from "./memory.js";
 export interface V8Conditions {
   readonly v8Version: string;
   readonly memoryMiB: number;
-  /** The process's recent CPU use. */
-  readonly cores: number;
+  /** The process's CPU use in each of the last few periods, oldest first. */
+  readonly cores: readonly number[];
   /** Its CPU quota in cores, or infinity. */
   readonly quotaCores: number;
 }
@@ -39,6 +39,11 @@ const optimizeSoon = ["--ticks-before-optimization=3", "--max-bytecode-size-for-
 /** Compiling the periodic work of an idle process would cost more than running it. */
 const optimizeLate = ["--ticks-before-optimization=1000", "--max-bytecode-size-for-early-opt=0"];
 const idleCores = 0.03;
+/**
+ * A light load must show in several periods. One garbage collection also exceeds `idleCores`, and the compilations that
+ * followed would keep the process above it.
+ */
+const lightLoad = { periods: 3, outOf: 5 };
 /** Changing an option invalidates all code caches, including Node's own, so wait until the threads have started. */
 const afterStartMs = 4000;
 /** Coincides with heartbeats. */
@@ -46,9 +51,11 @@ const reviewEveryMs = 800;
 
 /** V8 prints an error for an unknown option, and the names change between its versions. */
 export function v8OptionsFor({ v8Version, memoryMiB, cores, quotaCores }: V8Conditions): readonly string[] {
-  const isHeavy = cores >= Math.min(heavyLoad.cores, heavyLoad.shareOfQuota * quotaCores);
+  const latest = cores.at(-1) ?? 0;
+  const isHeavy = latest >= Math.min(heavyLoad.cores, heavyLoad.shareOfQuota * quotaCores);
+  const isLasting = cores.filter((used) => used >= idleCores).length >= lightLoad.periods;
   const heap = isHeavy ? largeHeap : smallHeap;
-  const optimizing = cores < idleCores ? optimizeLate : optimizeSoon;
+  const optimizing = latest >= idleCores && (isHeavy || isLasting) ? optimizeSoon : optimizeLate;
   return [
     ...(memoryMiB >= minMemoryMiB ? heap : []),
     ...(v8Version.startsWith("11.") ? [oneIdleCollection, lessInlining, frequentTicks, ...optimizing] : []),
@@ -59,6 +66,7 @@ export function tuneV8(): void {
   const fixed = { v8Version: process.versions.v8, memoryMiB: memoryLimitMiB() };
   const readLimit = cpuLimitReader(textOrEmpty);
   let applied: readonly string[] = [];
+  let recent: readonly number[] = [];
   let last = { cpuMs: 0, atMs: 0 };
   function review(): void {
     const { user, system } = process.cpuUsage();
@@ -66,7 +74,8 @@ export function tuneV8(): void {
     const cores = (now.cpuMs - last.cpuMs) / (now.atMs - last.atMs);
     // Reading the quota would add to the work of an idle process.
     const quotaCores = (cores >= idleCores ? readLimit()?.cores : undefined) ?? Number.POSITIVE_INFINITY;
-    const options = v8OptionsFor({ ...fixed, cores, quotaCores });
+    recent = [...recent, cores].slice(-lightLoad.outOf);
+    const options = v8OptionsFor({ ...fixed, cores: recent, quotaCores });
     for (const option of options) if (!applied.includes(option)) setFlagsFromString(option);
     applied = options;
     last = now;
