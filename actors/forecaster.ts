@@ -18,6 +18,7 @@ import { createTail } from "../src/ledger/tail.js";
 import { streams, subjects } from "../src/names/subjects.js";
 import type { ForecasterAlive } from "../src/protocol/forecast.js";
 import { decodeAlive, decodeNews } from "../src/protocol/forecast-codec.js";
+import { dropEntry } from "./forecaster/adopt.js";
 import { drawSums, onForecastRequest, type SumJob, sumTimer } from "./forecaster/answers.js";
 import { Calendar } from "./forecaster/calendar.js";
 import { createAggregators, followClock } from "./forecaster/clock.js";
@@ -30,6 +31,7 @@ import { aliveAloneEveryMs, aliveEveryMs, createMembers } from "./forecaster/mem
 import { declare } from "./forecaster/profiles.js";
 import { armRollups, isRollupWriter, rollupTimer, startRollups } from "./forecaster/rollups.js";
 import { createSampleQueue } from "./forecaster/sample-queue.js";
+import { SeriesPool } from "./forecaster/series-pool.js";
 import { refreshCalendar } from "./forecaster/special-days.js";
 import type { ForecasterConfig, ForecasterMessage, ForecasterState } from "./forecaster/state.js";
 import { createTotal, onTotalFitted, refitTotal } from "./forecaster/total.js";
@@ -83,6 +85,7 @@ function initialState(config: ForecasterConfig, hash: Hash): ForecasterState {
     total: createTotal(),
     forecastCache: createForecastCache(limits.forecastsKnown),
     entries: new Map(),
+    seriesPool: new SeriesPool(),
     seen: new Map(),
     sampleQueue: createSampleQueue(),
     pendingWork: { adoptions: [], corrections: [], slots: [] },
@@ -252,6 +255,9 @@ function onTail(state: ForecasterState, message: WorldMessage, context: Context)
 function onEvent(state: ForecasterState, event: LedgerEvent, context: Context): void {
   if (event.kind === "fragmentSplit") inheritSplit(state, event.fragment, event.child, context);
   if (event.kind === "fragmentsMerged") inheritMerge(state, event.left, event.right, context);
+  if (event.kind === "tableDropped")
+    for (const { key, table } of state.entries.values())
+      if (table === event.table) dropEntry(state, key, context.nowMs);
 }
 
 function closeEveryMs({ config }: ForecasterState): number {

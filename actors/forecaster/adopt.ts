@@ -45,10 +45,15 @@ export function adopt(state: ForecasterState, key: SeriesKey, table: number, isN
       taken: new Map(),
       special: specialDaysFor(state, { horizon }),
     };
-    if (isNew) lane.series = createSeries(shapeOf(lane), priorFor(state, lane, table));
+    if (isNew) state.seriesPool.assign(lane, createSeries(shapeOf(lane), priorFor(state, lane, table)));
     return lane;
   });
   const entry: Entry = { key, fragment, table, group, lanes };
   state.entries.set(key, entry);
   return entry;
+}
+
+export function dropEntry(state: ForecasterState, key: SeriesKey, nowMs: number): void {
+  for (const lane of state.entries.get(key)?.lanes ?? []) state.seriesPool.release(lane, nowMs);
+  state.entries.delete(key);
 }

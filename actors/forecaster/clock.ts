@@ -6,6 +6,7 @@ import type { Horizon } from "../../src/forecast/horizons.js";
 import type { Context } from "../../src/kernel/context.js";
 import { type Effects, none } from "../../src/kernel/effect.js";
 import { createLoadAggregator, type LoadAggregator } from "../../src/load/aggregator.js";
+import { dropEntry } from "./adopt.js";
 import { reassignSeries } from "./ingest.js";
 import type { ForecasterState } from "./state.js";
 
@@ -25,7 +26,7 @@ export function followClock(state: ForecasterState, context: Context): Effects {
   state.latestWallMs = hasJumped ? context.wallMs : Math.max(state.latestWallMs, context.wallMs);
   if (!hasJumped) return none;
   state.aggregators = createAggregators(horizons, state.config.sampleIntervalMs);
-  state.entries.clear();
+  for (const key of state.entries.keys()) dropEntry(state, key, context.nowMs);
   state.pendingWork.slots = [];
   state.forecastCache.sweep(context.nowMs, -1);
   total.means.clear();

@@ -228,12 +228,12 @@ function settle(
     lane.said = false;
   }
   if (kind === "rebuild") begin(state, entry, lane, lane.series === undefined ? series : caughtUp(series, lane.series));
-  else if (lane.series !== undefined) lane.series = caughtUp(series, lane.series);
+  else if (lane.series !== undefined) state.seriesPool.assign(lane, caughtUp(series, lane.series));
 }
 
 /** Installs a series and feeds it the observations that arrived while it was being built. */
-export function begin(state: ForecasterState, entry: Entry, lane: Lane, series: SeriesState): void {
-  lane.series = series;
+export function begin(state: ForecasterState, entry: Entry, lane: Lane, built: SeriesState): void {
+  const series = state.seriesPool.assign(lane, built);
   for (const { slot, value } of lane.waiting.splice(0)) {
     noteActual(lane.ranks, slot, value);
     observe(series, slot, usualValue(lane, series, slot, value));

@@ -12,6 +12,7 @@ import { partsOfKey, type SeriesKey, type Slot, seriesKey } from "../../src/load
 import { decodeSample } from "../../src/load/sample.js";
 import { surplusTenantSeries } from "../../src/load/tenant-series.js";
 import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
+import { dropEntry } from "./adopt.js";
 import { rateOf } from "./learn.js";
 import { createReplay, type Replayed } from "./replay.js";
 import type { ForecasterState } from "./state.js";
@@ -71,8 +72,12 @@ function noteSeries(state: ForecasterState, key: SeriesKey, table: number, wallM
 }
 
 /** Reassigns series at start-up or after a membership change, and reads the history of newly owned ones. */
-export function reassignSeries(state: ForecasterState, { wallMs }: Context, needsTotal = !state.settled): Effects {
-  for (const key of [...state.entries.keys()]) if (!state.members.owns(key)) state.entries.delete(key);
+export function reassignSeries(
+  state: ForecasterState,
+  { wallMs, nowMs }: Context,
+  needsTotal = !state.settled,
+): Effects {
+  for (const key of [...state.entries.keys()]) if (!state.members.owns(key)) dropEntry(state, key, nowMs);
   let gained = 0;
   for (const [key, { table }] of state.seen) {
     if (state.entries.has(key) || !state.members.owns(key)) continue;
@@ -151,13 +156,14 @@ export function forgetOld(state: ForecasterState, { wallMs, nowMs }: Context): v
   for (const [key, { atMs }] of state.seen) {
     if (wallMs - atMs <= reachMs && !isGone(state, partsOfKey(key).fragment)) continue;
     state.seen.delete(key);
-    state.entries.delete(key);
+    dropEntry(state, key, nowMs);
   }
   const slotMs = Math.max(...state.horizons.map((horizon) => horizon.slotMs));
   for (const key of surplusTenantSeries(state.seen, wallMs, slotMs)) {
     state.seen.delete(key);
-    state.entries.delete(key);
+    dropEntry(state, key, nowMs);
   }
+  state.seriesPool.sweep(nowMs);
   state.forecastCache.sweep(nowMs, slotMs * 6, (fragment) => isGone(state, fragment));
 }
 

@@ -6,7 +6,7 @@ import type { Context } from "../../src/kernel/context.js";
 import { partsOfKey, type SeriesKey, seriesKey } from "../../src/load/aggregator.js";
 import { mergeValues, type Stretch, shareOf, splitValues, widthOf } from "../../src/load/inherit.js";
 import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
-import { adopt } from "./adopt.js";
+import { adopt, dropEntry } from "./adopt.js";
 import { enqueue } from "./fits.js";
 import { observedHistory } from "./special-days.js";
 import type { ForecasterState } from "./state.js";
@@ -36,7 +36,7 @@ export function inheritMerge(state: ForecasterState, left: FragmentId, right: Fr
       mergeValues([left, right].map((parent) => pastOf(state, seriesKey(parent, group), index))),
     );
     passHistory(state, seriesKey(left, group), table, sums, context);
-    state.entries.delete(seriesKey(right, group));
+    dropEntry(state, seriesKey(right, group), context.nowMs);
     state.seen.delete(seriesKey(right, group));
   }
 }

@@ -21,6 +21,7 @@ import type { Members } from "./members.js";
 import type { Replayed } from "./replay.js";
 import type { RolledUp } from "./rollup-writer.js";
 import type { SampleQueue } from "./sample-queue.js";
+import type { SeriesPool } from "./series-pool.js";
 
 export interface ForecasterConfig {
   /** A validated name, unique among the forecasters. */
@@ -36,7 +37,7 @@ export interface Lane {
   readonly horizon: Horizon;
   readonly index: number;
   readonly ranks: RankRing;
-  /** Undefined while the series is being rebuilt. */
+  /** Undefined until the series has been built, and after it was dropped. Only `SeriesPool` sets it. */
   series: SeriesState | undefined;
   /** History inherited through a split or merge, which the load stream does not hold under this series' key. */
   past: PastStretch | undefined;
@@ -148,6 +149,7 @@ export interface ForecasterState {
   readonly total: TotalMemory;
   readonly forecastCache: ForecastCache;
   readonly entries: Map<SeriesKey, Entry>;
+  readonly seriesPool: SeriesPool;
   /** Every series in recent samples, whichever forecaster owns it, with the wall-clock time it was last seen. */
   readonly seen: Map<SeriesKey, { table: number; atMs: number }>;
   readonly sampleQueue: SampleQueue;
