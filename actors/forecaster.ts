@@ -20,6 +20,7 @@ import type { ForecasterAlive } from "../src/protocol/forecast.js";
 import { decodeAlive, decodeNews } from "../src/protocol/forecast-codec.js";
 import { dropEntry } from "./forecaster/adopt.js";
 import { drawSums, onForecastRequest, type SumJob, sumTimer } from "./forecaster/answers.js";
+import { BlockPool } from "./forecaster/block-pool.js";
 import { Calendar } from "./forecaster/calendar.js";
 import { createAggregators, followClock } from "./forecaster/clock.js";
 import { collectHistory, curvesTimer, firstCurvesMs, onGathered } from "./forecaster/curves.js";
@@ -31,7 +32,6 @@ import { aliveAloneEveryMs, aliveEveryMs, createMembers } from "./forecaster/mem
 import { declare } from "./forecaster/profiles.js";
 import { armRollups, isRollupWriter, rollupTimer, startRollups } from "./forecaster/rollups.js";
 import { createSampleQueue } from "./forecaster/sample-queue.js";
-import { SeriesPool } from "./forecaster/series-pool.js";
 import { refreshCalendar } from "./forecaster/special-days.js";
 import type { ForecasterConfig, ForecasterMessage, ForecasterState } from "./forecaster/state.js";
 import { createTotal, onTotalFitted, refitTotal } from "./forecaster/total.js";
@@ -85,7 +85,7 @@ function initialState(config: ForecasterConfig, hash: Hash): ForecasterState {
     total: createTotal(),
     forecastCache: createForecastCache(limits.forecastsKnown),
     entries: new Map(),
-    seriesPool: new SeriesPool(),
+    blocks: new BlockPool(),
     seen: new Map(),
     sampleQueue: createSampleQueue(),
     pendingWork: { adoptions: [], corrections: [], slots: [] },

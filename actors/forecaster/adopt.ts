@@ -3,11 +3,9 @@
 import { limits } from "../../src/config/limits.js";
 import { createReliability } from "../../src/forecast/declared-demand.js";
 import { createRanks } from "../../src/forecast/ranks.js";
-import { createSeries } from "../../src/forecast/series.js";
 import type { Context } from "../../src/kernel/context.js";
 import { partsOfKey, type SeriesKey } from "../../src/load/aggregator.js";
-import { enqueue, shapeOf } from "./fits.js";
-import { priorFor } from "./priors.js";
+import { emptySeries, enqueue } from "./fits.js";
 import { specialDaysFor } from "./special-days.js";
 import type { Adoption, Entry, ForecasterState, Lane } from "./state.js";
 
@@ -45,7 +43,7 @@ export function adopt(state: ForecasterState, key: SeriesKey, table: number, isN
       taken: new Map(),
       special: specialDaysFor(state, { horizon }),
     };
-    if (isNew) state.seriesPool.assign(lane, createSeries(shapeOf(lane), priorFor(state, lane, table)));
+    if (isNew) lane.series = emptySeries(state, lane, table);
     return lane;
   });
   const entry: Entry = { key, fragment, table, group, lanes };
@@ -54,6 +52,6 @@ export function adopt(state: ForecasterState, key: SeriesKey, table: number, isN
 }
 
 export function dropEntry(state: ForecasterState, key: SeriesKey, nowMs: number): void {
-  for (const lane of state.entries.get(key)?.lanes ?? []) state.seriesPool.release(lane, nowMs);
+  for (const lane of state.entries.get(key)?.lanes ?? []) state.blocks.assign(lane, undefined, nowMs);
   state.entries.delete(key);
 }

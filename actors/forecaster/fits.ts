@@ -8,7 +8,7 @@ import { isSeen, lastSlot, valueAt } from "../../src/forecast/history.js";
 import { copyPrior, type PooledPrior } from "../../src/forecast/pooled-prior.js";
 import { forgetRanks, noteActual, type RankRing, takeRanks } from "../../src/forecast/ranks.js";
 import {
-  createSeries,
+  createSeriesIn,
   observe,
   type PackedSeries,
   packSeries,
@@ -36,6 +36,8 @@ export interface RebuildInput {
     readonly first: number;
     readonly values: ArrayBuffer;
     readonly prior?: PooledPrior;
+    /** The memory in which to build the series; by default a new block. */
+    readonly block?: ArrayBuffer;
   }[];
 }
 /** Results of a fitting job, in input order; null for a series that could not be fitted. */
@@ -94,7 +96,7 @@ export function pump(state: ForecasterState, context: Context): Effects {
   const ticket = state.tickets.next();
   fits.running.set(ticket, { kind, jobs, sentAtMs: context.nowMs });
   for (const { lane } of jobs) lane.fit = "running";
-  const input = kind === "refit" ? refitInput(jobs) : rebuildInput(state, jobs);
+  const input = kind === "refit" ? refitInput(state, jobs) : rebuildInput(state, jobs);
   return [{ kind: "compute", job: kind === "refit" ? "refitSeries" : "rebuildSeries", input, ticket }];
 }
 
@@ -111,12 +113,13 @@ function take(state: ForecasterState, kind: FitBatch["kind"]): FitJob[] {
   return jobs;
 }
 
-function refitInput(jobs: readonly FitJob[]): RefitInput {
+function refitInput({ blocks }: ForecasterState, jobs: readonly FitJob[]): RefitInput {
   return {
     series: jobs.flatMap(({ lane }) => {
       if (lane.series === undefined) return [];
-      const packed = packSeries(lane.series);
-      return [{ ...packed, buffers: packed.buffers.map((buffer) => buffer.slice(0)) }];
+      const copy = blocks.take(shapeOf(lane));
+      new Uint8Array(copy).set(new Uint8Array(lane.series.block));
+      return [{ ...packSeries(lane.series), buffers: [copy] }];
     }),
   };
 }
@@ -128,7 +131,8 @@ function rebuildInput(state: ForecasterState, jobs: readonly FitJob[]): RebuildI
       lane.special = specialDaysFor(state, lane);
       const values = lane.special?.takeAll(first, observed) ?? observed;
       const prior = priorFor(state, lane, entry.table);
-      const whole = { shape: shapeOf(lane), first, values: values.slice().buffer };
+      const shape = shapeOf(lane);
+      const whole = { shape, first, values: values.slice().buffer, block: state.blocks.take(shape) };
       return prior === undefined ? whole : { ...whole, prior: copyPrior(prior) };
     }),
   };
@@ -161,6 +165,11 @@ export function shapeOf({ horizon }: Lane): SeriesShape {
   return { intervalMs: horizon.slotMs, horizonSteps: horizon.steps, historySlots: horizon.historySlots };
 }
 
+export function emptySeries(state: ForecasterState, lane: Lane, table: number): SeriesState {
+  const shape = shapeOf(lane);
+  return createSeriesIn(state.blocks.take(shape), shape, priorFor(state, lane, table));
+}
+
 export function onComputed(
   state: ForecasterState,
   { ticket, outcome }: Extract<WorldMessage, { kind: "computed" }>,
@@ -187,7 +196,12 @@ export function onComputed(
     };
     return [{ kind: "log", level: "warn", event: "fitFailed", fields }, ...pump(state, context)];
   }
-  for (const [index, fitOrder] of batch.jobs.entries()) settle(state, batch.kind, fitOrder, output[index], context);
+  for (const [index, fitOrder] of batch.jobs.entries()) {
+    const fitted = output[index];
+    settle(state, batch.kind, fitOrder, fitted, context);
+    if (fitted !== undefined && fitOrder.lane.series !== fitted.series)
+      state.blocks.release(fitted.series, context.nowMs);
+  }
   const isAdopting = state.pendingWork.adoptions.some(({ start }) => start === "past");
   if (state.fits.rebuilds.length === 0 && !isAdopting) state.pasts = [];
   return [...publish(state, context), ...pump(state, context)];
@@ -214,7 +228,7 @@ function settle(
     else if (kind === "rebuild") {
       const kept = lane.past === undefined ? lane.series : undefined;
       lane.past = undefined;
-      begin(state, entry, lane, kept ?? createSeries(shapeOf(lane), priorFor(state, lane, entry.table)));
+      begin(state, entry, lane, kept ?? emptySeries(state, lane, entry.table), context);
     }
     return;
   }
@@ -227,13 +241,14 @@ function settle(
     else takeRanks(lane.ranks, ranks);
     lane.said = false;
   }
-  if (kind === "rebuild") begin(state, entry, lane, lane.series === undefined ? series : caughtUp(series, lane.series));
-  else if (lane.series !== undefined) state.seriesPool.assign(lane, caughtUp(series, lane.series));
+  if (kind === "rebuild")
+    begin(state, entry, lane, lane.series === undefined ? series : caughtUp(series, lane.series), context);
+  else if (lane.series !== undefined) state.blocks.assign(lane, caughtUp(series, lane.series), context.nowMs);
 }
 
 /** Installs a series and feeds it the observations that arrived while it was being built. */
-export function begin(state: ForecasterState, entry: Entry, lane: Lane, built: SeriesState): void {
-  const series = state.seriesPool.assign(lane, built);
+function begin(state: ForecasterState, entry: Entry, lane: Lane, series: SeriesState, { nowMs }: Context): void {
+  state.blocks.assign(lane, series, nowMs);
   for (const { slot, value } of lane.waiting.splice(0)) {
     noteActual(lane.ranks, slot, value);
     observe(series, slot, usualValue(lane, series, slot, value));

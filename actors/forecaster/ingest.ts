@@ -163,7 +163,7 @@ export function forgetOld(state: ForecasterState, { wallMs, nowMs }: Context): v
     state.seen.delete(key);
     dropEntry(state, key, nowMs);
   }
-  state.seriesPool.sweep(nowMs);
+  state.blocks.sweep(nowMs);
   state.forecastCache.sweep(nowMs, slotMs * 6, (fragment) => isGone(state, fragment));
 }
 

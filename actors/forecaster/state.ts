@@ -15,13 +15,13 @@ import type { LoadAggregator, SeriesKey, Slot } from "../../src/load/aggregator.
 import type { Past, PastStretch } from "../../src/load/past.js";
 import type { FragmentId } from "../../src/names/subjects.js";
 import type { SeriesNews, TotalNews } from "../../src/protocol/forecast.js";
+import type { BlockPool } from "./block-pool.js";
 import type { Calendar } from "./calendar.js";
 import type { ForecastCache } from "./forecast-cache.js";
 import type { Members } from "./members.js";
 import type { Replayed } from "./replay.js";
 import type { RolledUp } from "./rollup-writer.js";
 import type { SampleQueue } from "./sample-queue.js";
-import type { SeriesPool } from "./series-pool.js";
 
 export interface ForecasterConfig {
   /** A validated name, unique among the forecasters. */
@@ -37,7 +37,7 @@ export interface Lane {
   readonly horizon: Horizon;
   readonly index: number;
   readonly ranks: RankRing;
-  /** Undefined until the series has been built, and after it was dropped. Only `SeriesPool` sets it. */
+  /** Undefined until the series has been built, and after it was dropped. `BlockPool` replaces it. */
   series: SeriesState | undefined;
   /** History inherited through a split or merge, which the load stream does not hold under this series' key. */
   past: PastStretch | undefined;
@@ -149,7 +149,7 @@ export interface ForecasterState {
   readonly total: TotalMemory;
   readonly forecastCache: ForecastCache;
   readonly entries: Map<SeriesKey, Entry>;
-  readonly seriesPool: SeriesPool;
+  readonly blocks: BlockPool;
   /** Every series in recent samples, whichever forecaster owns it, with the wall-clock time it was last seen. */
   readonly seen: Map<SeriesKey, { table: number; atMs: number }>;
   readonly sampleQueue: SampleQueue;

@@ -7,6 +7,7 @@ import type { PooledPrior } from "./pooled-prior.js";
 import { noteActual, noteForecast, type RankRing } from "./ranks.js";
 import {
   createSeries,
+  createSeriesIn,
   detectSeasons,
   forecast,
   minFitSlots,
@@ -14,6 +15,7 @@ import {
   preload,
   refit,
   type SeriesShape,
+  seriesBytes,
 } from "./series.js";
 import type { SeriesState } from "./series-state.js";
 
@@ -32,12 +34,14 @@ export function rebuildSeries(
   values: ArrayLike<number>,
   prior?: PooledPrior,
   ranks?: RankRing,
+  block: ArrayBuffer = new ArrayBuffer(seriesBytes(shape)),
 ): SeriesState {
   const past = Array.from(values);
   const silent = past.findIndex((value) => value > 0);
   const begun = silent > 0 ? past.slice(silent) : past;
   const replayed = Math.min(replayedSlots, Math.ceil(begun.length / 2));
-  return replayHistory(createSeries(shape, prior), first + past.length - begun.length, begun, replayed, ranks);
+  const empty = createSeriesIn(block, shape, prior);
+  return replayHistory(empty, first + past.length - begun.length, begun, replayed, ranks);
 }
 
 /**

@@ -73,9 +73,23 @@ const periodGrowth = 1.1;
 
 /** Creates an empty series. `only` restricts its models by name prefix, and is not preserved by `packSeries`. */
 export function createSeries(shape: SeriesShape, prior?: PooledPrior, only?: readonly string[]): SeriesState {
+  return createSeriesIn(new ArrayBuffer(seriesBytes(shape)), shape, prior, only);
+}
+
+export function seriesBytes(shape: SeriesShape): number {
   const compiled = compileShape(shape);
-  const block = new ArrayBuffer(measureBlock((from) => carve(from, compiled)));
-  const state = bind(compiled, block, only === undefined ? undefined : silentOf(only));
+  return measureBlock((from) => carve(from, compiled));
+}
+
+/** Like `createSeries`, but overwrites a block of `seriesBytes`. */
+export function createSeriesIn(
+  block: ArrayBuffer,
+  shape: SeriesShape,
+  prior?: PooledPrior,
+  only?: readonly string[],
+): SeriesState {
+  new Uint8Array(block).fill(0);
+  const state = bind(compileShape(shape), block, only === undefined ? undefined : silentOf(only));
   beginBlend(state.blend, prior?.models);
   beginMixture(state.mixture, prior?.bands);
   beginCalibration(state.calibration, prior?.shifts);

@@ -21,7 +21,9 @@ const refitInput = z.object({ series: z.array(z.object({ version: z.int(), shape
 const cells = z.instanceof(Float64Array);
 const prior = z.object({ models: cells, bands: cells, shifts: cells, ratios: cells, series: z.int() });
 const rebuildInput = z.object({
-  series: z.array(z.object({ shape, first: z.int().min(0), values: buffer, prior: prior.optional() })),
+  series: z.array(
+    z.object({ shape, first: z.int().min(0), values: buffer, prior: prior.optional(), block: buffer.optional() }),
+  ),
 });
 const poolInput = z.object({ shape, stretches: z.array(buffer) });
 
@@ -51,7 +53,7 @@ export function rebuildJob(input: unknown): Result<FitOutput> {
   if (!decoded.success) return fail("BAD_REQUEST", "rebuildSeries expects {series: [{shape, first, values}, …]}");
   const ranks = decoded.data.series.map(({ shape: { horizonSteps } }) => createRanks(horizonSteps));
   const series = decoded.data.series.map((one, at) =>
-    tried(() => rebuildSeries(one.shape, one.first, new Float32Array(one.values), one.prior, ranks[at])),
+    tried(() => rebuildSeries(one.shape, one.first, new Float32Array(one.values), one.prior, ranks[at], one.block)),
   );
   return ok({ series, ranks });
 }

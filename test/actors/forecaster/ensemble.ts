@@ -41,6 +41,8 @@ export class Ensemble {
   /** Requests for the state of the roll-ups' stream get no answer. */
   isHistoryStalled = false;
   jobsRun = 0;
+  /** Receives the result of each worker job. */
+  onJob: (result: Result<unknown>) => void = () => undefined;
   heartbeats = 0;
   nowMs = 0;
   /** Receives the messages that forecasters publish. */
@@ -251,6 +253,7 @@ class Member implements World {
         const job = jobs.get(effect.job);
         assert.ok(job !== undefined, `no job is called ${effect.job}`);
         const result = computeFault === undefined ? job(effect.input) : { ok: false as const, fault: computeFault };
+        this.ensemble.onJob(result);
         return answer({
           kind: "computed",
           ticket: effect.ticket,

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { BlockPool } from "../../../actors/forecaster/block-pool.js";
 import { onComputed, pump, type RebuildInput } from "../../../actors/forecaster/fits.js";
 import type { ForecasterState } from "../../../actors/forecaster/state.js";
 import type { Context } from "../../../src/kernel/context.js";
@@ -10,6 +11,7 @@ const context = { nowMs: 0, wallMs: 0 } as Context;
 function emptyState(): ForecasterState {
   return {
     entries: new Map(),
+    blocks: new BlockPool(),
     fits: { running: new Map(), rebuilds: [], refits: [], failed: 0 },
     pools: { wanted: new Set(), made: new Map([["0/1", { madeAtMs: 0 }]]) },
     refitEveryMs: 1000,
@@ -25,7 +27,8 @@ describe("the history for a rebuild", () => {
   it("is sent again after a failed job", () => {
     const state = emptyState();
     const entry = { key: "0/shop", table: 1 };
-    const lane = { index: 0, failures: 0, horizon: {}, past: { first: 7, values: Float32Array.of(1, 2, 3) } };
+    const horizon = { slotMs: 1000, steps: 12 };
+    const lane = { index: 0, failures: 0, horizon, past: { first: 7, values: Float32Array.of(1, 2, 3) } };
     state.entries.set(entry.key as never, entry as never);
     state.fits.rebuilds.push({ entry, lane, queuedAtMs: 0 } as never);
     pump(state, context);
