@@ -4,7 +4,6 @@
 
 import { type SeriesShape, seriesBytes } from "../../src/forecast/series.js";
 import type { SeriesState } from "../../src/forecast/series-state.js";
-import type { Lane } from "./state.js";
 
 const spareTtlMs = 3_600_000;
 
@@ -26,7 +25,7 @@ export class BlockPool {
   }
 
   /** Replaces the lane's series, and releases the previous one. */
-  assign(lane: Pick<Lane, "series">, series: SeriesState | undefined, nowMs: number): void {
+  assign(lane: { series: SeriesState | undefined }, series: SeriesState | undefined, nowMs: number): void {
     if (lane.series !== undefined && lane.series !== series) this.release(lane.series, nowMs);
     lane.series = series;
   }
