@@ -18,7 +18,7 @@ import { createTail } from "../src/ledger/tail.js";
 import { streams, subjects } from "../src/names/subjects.js";
 import type { ForecasterAlive } from "../src/protocol/forecast.js";
 import { decodeAlive, decodeNews } from "../src/protocol/forecast-codec.js";
-import { dropEntry } from "./forecaster/adopt.js";
+import { dropTable } from "./forecaster/adopt.js";
 import { drawSums, onForecastRequest, type SumJob, sumTimer } from "./forecaster/answers.js";
 import { BlockPool } from "./forecaster/block-pool.js";
 import { Calendar } from "./forecaster/calendar.js";
@@ -245,19 +245,17 @@ function onTail(state: ForecasterState, message: WorldMessage, context: Context)
     const step = tail.on(message);
     if (step === undefined) continue;
     // No series is owned until membership has settled; the replay covers what happened before.
-    if (state.settled) for (const event of step.events) onEvent(state, event, context);
+    if (state.settled) for (const event of step.events) onEvent(state, tail.view.partition, event, context);
     const total = refreshCalendar(state) ? refitTotal(state, context) : none;
     return [...step.effects, ...total, ...armTurn(state)];
   }
   return none;
 }
 
-function onEvent(state: ForecasterState, event: LedgerEvent, context: Context): void {
+function onEvent(state: ForecasterState, partition: number, event: LedgerEvent, context: Context): void {
   if (event.kind === "fragmentSplit") inheritSplit(state, event.fragment, event.child, context);
   if (event.kind === "fragmentsMerged") inheritMerge(state, event.left, event.right, context);
-  if (event.kind === "tableDropped")
-    for (const { key, table } of state.entries.values())
-      if (table === event.table) dropEntry(state, key, context.nowMs);
+  if (event.kind === "tableDropped") dropTable(state, partition, event.table, context.nowMs);
 }
 
 function closeEveryMs({ config }: ForecasterState): number {

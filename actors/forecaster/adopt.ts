@@ -1,10 +1,11 @@
-// Takes ownership of a series, either empty or with a history from which a worker thread rebuilds its models.
+// Adopts and drops series. An adopted series is empty, or has a history from which a worker thread rebuilds its models.
 
 import { limits } from "../../src/config/limits.js";
 import { createReliability } from "../../src/forecast/declared-demand.js";
 import { createRanks } from "../../src/forecast/ranks.js";
 import type { Context } from "../../src/kernel/context.js";
 import { partsOfKey, type SeriesKey } from "../../src/load/aggregator.js";
+import { partitionOfFragment } from "../../src/names/subjects.js";
 import { emptySeries, enqueue } from "./fits.js";
 import { specialDaysFor } from "./special-days.js";
 import type { Adoption, Entry, ForecasterState, Lane } from "./state.js";
@@ -54,4 +55,10 @@ export function adopt(state: ForecasterState, key: SeriesKey, table: number, isN
 export function dropEntry(state: ForecasterState, key: SeriesKey, nowMs: number): void {
   for (const lane of state.entries.get(key)?.lanes ?? []) state.blocks.assign(lane, undefined, nowMs);
   state.entries.delete(key);
+}
+
+/** A table's id is unique only within its control partition. */
+export function dropTable(state: ForecasterState, partition: number, id: number, nowMs: number): void {
+  for (const { key, fragment, table } of state.entries.values())
+    if (table === id && partitionOfFragment(fragment) === partition) dropEntry(state, key, nowMs);
 }

@@ -50,6 +50,15 @@ describe("the memory of forecast series", () => {
     assert.deepEqual(reuses, [true, false]);
   });
 
+  it("is kept when a table with the same id is dropped in another control partition", () => {
+    const ensemble = new Ensemble(1).begin("f1");
+    ensemble.live(20, () => ({ "0/app": 100, "1/app": 100 }));
+    assert.equal(ensemble.member("f1").ask().forecasters[0]?.series, 2);
+    ensemble.append({ kind: "tableDropped", table: 1 });
+    ensemble.live(12, () => ({ "1/app": 100 }));
+    assert.equal(ensemble.member("f1").ask().forecasters[0]?.series, 1);
+  });
+
   it("is released when a table is dropped, and leaves no trace in the next table's forecast", () => {
     const [used, unused] = [true, false].map((hasLoad) => {
       const ensemble = new Ensemble(1).begin("f1");
