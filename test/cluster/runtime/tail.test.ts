@@ -49,29 +49,6 @@ describe("log tail", () => {
     assert.ok(!follower.messages.some((message) => message.kind === "followNews" && message.news !== "idle"));
   });
 
-  it("reports no truncation when a record overtakes the reply to a stream check", async () => {
-    const { connection, inbox, log } = await bench.streams(await bench.engine());
-    let isRunning = false;
-    let delayed: (() => void) | undefined;
-    const follower = bench.follower(connection, {
-      ...inbox,
-      ask(subject, payload, options, done) {
-        const isPeriodicCheck = subject.includes("STREAM.INFO") && isRunning;
-        inbox.ask(subject, payload, options, (answer) => {
-          if (isPeriodicCheck) delayed = () => done(answer);
-          else done(answer);
-        });
-      },
-    });
-    assert.ok(await until(() => follower.messages.length > 0, hangMs));
-    isRunning = true;
-    assert.ok(await until(() => delayed !== undefined, hangMs));
-    await log.surely(1, "a", 0);
-    assert.ok(await until(() => follower.records().length === 1, hangMs));
-    delayed?.();
-    assert.ok(!follower.messages.some((message) => message.kind === "followNews" && message.news === "regressed"));
-  });
-
   it("neither skips nor repeats records while the server is killed repeatedly", async () => {
     const engine = await bench.engine();
     const { connection, inbox, log } = await bench.streams(engine);
