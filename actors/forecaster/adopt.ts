@@ -44,7 +44,7 @@ export function adopt(state: ForecasterState, key: SeriesKey, table: number, isN
       taken: new Map(),
       special: specialDaysFor(state, { horizon }),
     };
-    if (isNew) lane.series = emptySeries(state, lane, table);
+    if (isNew) lane.series = emptySeries(state, lane, { fragment, table });
     return lane;
   });
   const entry: Entry = { key, fragment, table, group, lanes };

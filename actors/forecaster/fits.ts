@@ -20,7 +20,7 @@ import type { Context } from "../../src/kernel/context.js";
 import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import type { PastStretch } from "../../src/load/past.js";
-import { onPooled, priorFor, pumpPools } from "./priors.js";
+import { onPooled, priorFor, pumpPools, type TableRef } from "./priors.js";
 import { declaredIn, profilesOf } from "./profiles.js";
 import { publish, publishForecast } from "./publish.js";
 import { hasOldCalendar, observedHistory, specialDaysFor, usualValue } from "./special-days.js";
@@ -66,7 +66,7 @@ export function enqueue(
 ): void {
   lane.fit = "queued";
   const queue = kind === "refit" ? state.fits.refits : state.fits.rebuilds;
-  if (kind === "rebuild") priorFor(state, lane, entry.table);
+  if (kind === "rebuild") priorFor(state, lane, entry);
   queue.push({ entry, lane, queuedAtMs: nowMs });
 }
 
@@ -130,7 +130,7 @@ function rebuildInput(state: ForecasterState, jobs: readonly FitJob[]): RebuildI
       const { first, values: observed } = historyOf(state, entry, lane);
       lane.special = specialDaysFor(state, lane);
       const values = lane.special?.takeAll(first, observed) ?? observed;
-      const prior = priorFor(state, lane, entry.table);
+      const prior = priorFor(state, lane, entry);
       const shape = shapeOf(lane);
       const whole = { shape, first, values: values.slice().buffer, block: state.blocks.take(shape) };
       return prior === undefined ? whole : { ...whole, prior: copyPrior(prior) };
@@ -165,7 +165,7 @@ export function shapeOf({ horizon }: Lane): SeriesShape {
   return { intervalMs: horizon.slotMs, horizonSteps: horizon.steps, historySlots: horizon.historySlots };
 }
 
-export function emptySeries(state: ForecasterState, lane: Lane, table: number): SeriesState {
+export function emptySeries(state: ForecasterState, lane: Lane, table: TableRef): SeriesState {
   const shape = shapeOf(lane);
   return createSeriesIn(state.blocks.take(shape), shape, priorFor(state, lane, table));
 }
@@ -228,7 +228,7 @@ function settle(
     else if (kind === "rebuild") {
       const kept = lane.past === undefined ? lane.series : undefined;
       lane.past = undefined;
-      begin(state, entry, lane, kept ?? emptySeries(state, lane, entry.table), context);
+      begin(state, entry, lane, kept ?? emptySeries(state, lane, entry), context);
     }
     return;
   }

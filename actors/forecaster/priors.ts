@@ -10,6 +10,7 @@ import type { SeriesState } from "../../src/forecast/series-state.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
+import { partitionOfFragment } from "../../src/names/subjects.js";
 import type { Entry, ForecasterState, Lane } from "./state.js";
 
 export interface PoolInput {
@@ -20,6 +21,9 @@ export interface PoolInput {
 export interface PoolOutput {
   readonly prior: PooledPrior | null;
 }
+
+/** Identifies a table. Its id is unique only within the control partition, which the fragment gives. */
+export type TableRef = Pick<Entry, "fragment" | "table">;
 
 /** Minimum history of a series from which a prior is learned. */
 const matureSlots = 120;
@@ -36,10 +40,14 @@ const fitsPerPool = 24;
 const maxPools = 256;
 
 /** Returns the table's cached prior, if any, and requests that it be computed or refreshed. */
-export function priorFor({ pools }: ForecasterState, { index }: Lane, table: number): PooledPrior | undefined {
-  const name = `${index}/${table}`;
+export function priorFor({ pools }: ForecasterState, { index }: Lane, table: TableRef): PooledPrior | undefined {
+  const name = poolName(index, table);
   if (pools.wanted.size < maxPools) pools.wanted.add(name);
   return pools.made.get(name)?.prior;
+}
+
+function poolName(index: number, { fragment, table }: TableRef): string {
+  return `${index}/${partitionOfFragment(fragment)}/${table}`;
 }
 
 /** Starts computing the next requested prior that is missing or stale. Called only when no job is running. */
@@ -50,8 +58,8 @@ export function pumpPools(state: ForecasterState, { nowMs }: Context): Effects {
     const known = pools.made.get(name);
     const keptMs = (known?.prior === undefined ? 1 : fitsPerPool) * state.refitEveryMs;
     if (known !== undefined && nowMs - known.madeAtMs < keptMs) continue;
-    const [index = 0, table = 0] = name.split("/").map(Number);
-    const donors = donorsOf(state, index, table);
+    const [index = 0, partition = 0, table = 0] = name.split("/").map(Number);
+    const donors = donorsOf(state, index, partition, table);
     const [first] = donors;
     put(state, name, known?.prior, nowMs);
     if (first === undefined) continue;
@@ -84,7 +92,7 @@ export function onPooled(
   if (before !== undefined) return [];
   return [...state.entries.values()].flatMap((entry) =>
     entry.lanes
-      .filter((lane) => `${lane.index}/${entry.table}` === name && lane.fit === "none" && isNewborn(lane.series))
+      .filter((lane) => poolName(lane.index, entry) === name && lane.fit === "none" && isNewborn(lane.series))
       .map((lane) => ({ entry, lane })),
   );
 }
@@ -100,13 +108,13 @@ function put({ pools }: ForecasterState, name: string, prior: PooledPrior | unde
 }
 
 /** Mature series of the table, or of all tables if it has too few, oldest first. */
-function donorsOf(state: ForecasterState, index: number, table: number): readonly SeriesState[] {
+function donorsOf(state: ForecasterState, index: number, partition: number, table: number): readonly SeriesState[] {
   const own: SeriesState[] = [];
   const others: SeriesState[] = [];
   for (const entry of state.entries.values()) {
     const series = entry.lanes[index]?.series;
     if (series === undefined || slotsPushed(series.history) < matureSlots) continue;
-    if (entry.table === table) own.push(series);
+    if (entry.table === table && partitionOfFragment(entry.fragment) === partition) own.push(series);
     else if (others.length < maxDonors) others.push(series);
     if (own.length >= maxDonors) break;
   }

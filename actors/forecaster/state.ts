@@ -156,7 +156,7 @@ export interface ForecasterState {
   readonly pendingWork: PendingWork;
   turnArmed: boolean;
   outgoing: SeriesNews[];
-  /** Priors for new series, by `horizon/table`. */
+  /** Priors for new series, by `horizon/partition/table`. */
   readonly pools: Pools;
   /** The running job that compresses history for policy backtests. */
   gathering: Ticket | undefined;

@@ -13,7 +13,7 @@ function emptyState(): ForecasterState {
     entries: new Map(),
     blocks: new BlockPool(),
     fits: { running: new Map(), rebuilds: [], refits: [], failed: 0 },
-    pools: { wanted: new Set(), made: new Map([["0/1", { madeAtMs: 0 }]]) },
+    pools: { wanted: new Set(), made: new Map([["0/0/1", { madeAtMs: 0 }]]) },
     refitEveryMs: 1000,
     pendingWork: { adoptions: [] },
     tickets: { next: () => 1 },
@@ -26,7 +26,7 @@ function emptyState(): ForecasterState {
 describe("the history for a rebuild", () => {
   it("is sent again after a failed job", () => {
     const state = emptyState();
-    const entry = { key: "0/shop", table: 1 };
+    const entry = { key: "0/shop", fragment: 0, table: 1 };
     const horizon = { slotMs: 1000, steps: 12 };
     const lane = { index: 0, failures: 0, horizon, past: { first: 7, values: Float32Array.of(1, 2, 3) } };
     state.entries.set(entry.key as never, entry as never);
