@@ -26,6 +26,8 @@ export interface ComparisonOptions {
   readonly isKnown: boolean;
   /** Also run the autoscaling study. */
   readonly scales?: boolean;
+  /** The utilization that reactive scaling aims for. */
+  readonly targetShare?: number | undefined;
   /** Run each scaler at several settings, for a plot. */
   readonly plots?: boolean;
   /** Progress callback, from 0 to 1; called a few times per second. */
@@ -38,7 +40,7 @@ const progressEveryMs = 250;
 
 export async function compare(
   trial: Trial,
-  { names, isKnown, scales = false, plots = false, told }: ComparisonOptions,
+  { names, isKnown, scales = false, plots = false, targetShare, told }: ComparisonOptions,
 ): Promise<Comparison> {
   const demand = createDemand(trial.recorded, trial.demandShape, trial.peakQps);
   const shared: Trial = {
@@ -80,7 +82,7 @@ export async function compare(
     ]);
     const run = (strategy: Strategy): Promise<Outcome> =>
       workers.run("scaling", { trial: shared, said, peaks, strategy }, windows * costs.scaling);
-    return studyScaling(run, trial.shape, plots);
+    return studyScaling(run, trial.shape, plots, targetShare);
   }
 
   async function runPolicy(name: PolicyName): Promise<Outcome> {

@@ -50,15 +50,20 @@ export function expectedRuns(plots: boolean): number {
 }
 
 /** With `plots`, the strategies also run at further settings. */
-export async function studyScaling(run: Run, shape: RunShape, plots: boolean): Promise<ScalingStudy> {
+export async function studyScaling(
+  run: Run,
+  shape: RunShape,
+  plots: boolean,
+  targetShare = reactiveTarget,
+): Promise<ScalingStudy> {
   const [predictive, reactive, oracle] = await Promise.all([
     run({ kind: "predictive" }),
-    run({ kind: "reactive", target: reactiveTarget }),
+    run({ kind: "reactive", target: targetShare }),
     run({ kind: "oracle" }),
   ]);
   const filled = predictive.course.load.map((load) => load / shape.capacityQps);
   const [level, fixed, ...more] = await Promise.all([
-    atEqualHours(run, reactive, predictive.nodeHours),
+    atEqualHours(run, reactive, targetShare, predictive.nodeHours),
     smallestFixed(run, shape, filled, predictive.violations),
     ...(plots ? plottedTargets : []).map((target) => run({ kind: "reactive", target })),
     ...(plots ? plottedRisks : []).map((risk) => run({ kind: "predictive", risk })),
@@ -92,9 +97,9 @@ async function smallestFixed(
 }
 
 /** Looks for the target utilization at which reactive scaling uses `nodeHours`, which vary about inversely with it. */
-async function atEqualHours(run: Run, first: Outcome, nodeHours: number): Promise<Outcome> {
+async function atEqualHours(run: Run, first: Outcome, firstTarget: number, nodeHours: number): Promise<Outcome> {
   const error = (outcome: Outcome): number => Math.abs(outcome.nodeHours / nodeHours - 1);
-  let [best, last, target] = [first, first, reactiveTarget];
+  let [best, last, target] = [first, first, firstTarget];
   for (let turn = 0; turn < maxTargetSearches && error(best) > hoursTolerance; turn++) {
     target = Math.min(2, Math.max(0.05, target * (last.nodeHours / nodeHours) ** 1.2));
     last = await run({ kind: "reactive", target });

@@ -28,6 +28,7 @@ import { reportPage } from "../backtest/report.js";
 import { maxStaticNodes } from "../backtest/scaling-study.js";
 import { scalingCharts, scalingHeads, scalingNotes, scalingRows } from "../backtest/scaling-table.js";
 import { listArgument } from "./arguments.js";
+import { scalingSettingsOf } from "./backtest-scaling.js";
 import { type CalendarFlags, calendarFor, withCalendar } from "./calendar-options.js";
 import { UsageError } from "./failure.js";
 import { write, writeJson, writeTable } from "./output.js";
@@ -131,6 +132,7 @@ async function backtest(flags: Flags): Promise<void> {
   const windowMs = windowOf(flags, demandShape);
   const shape: RunShape = { ...simulated, windowMs };
   const policy = policyFor(demandShape, windowMs, flags.set);
+  const scalingSettings = scalingSettingsOf(flags.set);
   const peakLoad = simulated.nodes * simulated.capacityQps * number("--fill", flags.fill, 0.01, 2, false);
   const peakQps = peakLoad / loadPerQuery(shape, policy);
   const demand = createDemand(recorded, demandShape, peakQps);
@@ -143,11 +145,12 @@ async function backtest(flags: Flags): Promise<void> {
       isKnown: flags.steady === true,
       scales: names.length === policyNames.length && flags.steady !== true,
       plots: flags.report !== undefined,
+      targetShare: scalingSettings.targetShare,
       told: progress.update,
     },
   ).finally(progress.end);
   const { outcomes, scaling } = compared;
-  const notes = [...notesOf(compared), ...restNotes(outcomes, flags)];
+  const notes = [...notesOf(compared), ...restNotes(outcomes, flags), ...scalingSettings.notes];
   const setting = settingOf(flags, demand, shape);
   const rows = outcomes.map(rowOf);
   if (flags.report !== undefined) {

@@ -6,9 +6,10 @@ import { Fleet } from "../../../actors/backtest/fleet.js";
 import { forecastSteps, oracleForecasts } from "../../../actors/backtest/recorded-forecasts.js";
 import { loadPerQuery, type RunShape, runBacktest } from "../../../actors/backtest/run.js";
 import { createSimulatedCluster, nodeNames, type StartedAction } from "../../../actors/backtest/simulated-cluster.js";
-import { peaksOf, runStrategy } from "../../../scripts/backtest/scaling-run.js";
+import { peaksOf, runStrategy, type Strategy } from "../../../scripts/backtest/scaling-run.js";
 import { lowerBound, studyScaling } from "../../../scripts/backtest/scaling-study.js";
 import { scalingNotes } from "../../../scripts/backtest/scaling-table.js";
+import { scalingSettingsOf } from "../../../scripts/cli/backtest-scaling.js";
 import { defaultPolicy } from "../../../src/config/policy.js";
 import { defaultParkedHours } from "../../../src/fragment/parked.js";
 import { seededRandom } from "../../../src/kernel/random.js";
@@ -51,6 +52,19 @@ describe("backtest: autoscaling", function () {
     assert.ok(predictive.nodeHours > bound.nodeHours);
     assert.ok(predictive.changesADay > 0 && predictive.changesADay <= 12, `${predictive.changesADay} changes a day`);
     assert.match(scalingNotes(result)[0] ?? "", /have 0 violations, and predictive scaling 0 with \d+ % fewer/);
+  });
+
+  it("runs reactive scaling at the target given with --set, and reports the scaling fields that it ignores", async () => {
+    const { targetShare } = scalingSettingsOf(["scaling.targetShare=0.5"]);
+    const targets: number[] = [];
+    const run = (strategy: Strategy): Promise<never> => {
+      if (strategy.kind === "reactive") targets.push(strategy.target);
+      return Promise.reject(new Error("not run"));
+    };
+    await assert.rejects(studyScaling(run, shape, false, targetShare), /not run/);
+    assert.deepEqual(targets, [0.5]);
+    const { notes } = scalingSettingsOf(["risk=0.1", "scaling.targetShare=0.5", "scaling.maxNodes=9"]);
+    assert.match(notes.join("\n"), /^scaling\.maxNodes has no effect.*$/);
   });
 
   it("says that scaling does not pay under a constant load", async () => {
