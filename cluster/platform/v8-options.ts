@@ -13,6 +13,8 @@ export interface V8Conditions {
   readonly cores: readonly number[];
   /** Its CPU quota in cores, or infinity. */
   readonly quotaCores: number;
+  /** Whether its work comes in short bursts, which should not enlarge the heap. */
+  readonly isBursty?: boolean;
 }
 
 /**
@@ -50,11 +52,14 @@ const afterStartMs = 4000;
 const reviewEveryMs = 800;
 
 /** V8 prints an error for an unknown option, and the names change between its versions. */
-export function v8OptionsFor({ v8Version, memoryMiB, cores, quotaCores }: V8Conditions): readonly string[] {
+export function v8OptionsFor({ v8Version, memoryMiB, cores, quotaCores, isBursty }: V8Conditions): readonly string[] {
   const latest = cores.at(-1) ?? 0;
-  const isHeavy = latest >= Math.min(heavyLoad.cores, heavyLoad.shareOfQuota * quotaCores);
+  const heavyCores = Math.min(heavyLoad.cores, heavyLoad.shareOfQuota * quotaCores);
+  const isHeavy = latest >= heavyCores;
+  const isSustained = cores.filter((used) => used >= heavyCores).length >= lightLoad.outOf;
   const isLasting = cores.filter((used) => used >= idleCores).length >= lightLoad.periods;
-  const heap = isHeavy ? largeHeap : smallHeap;
+  // A process that stays lightly loaded keeps most of the memory that a burst has added to its heap.
+  const heap = (isBursty === true ? isSustained : isHeavy) ? largeHeap : smallHeap;
   const optimizing = latest >= idleCores && (isHeavy || isLasting) ? optimizeSoon : optimizeLate;
   return [
     ...(memoryMiB >= minMemoryMiB ? heap : []),
@@ -62,8 +67,8 @@ export function v8OptionsFor({ v8Version, memoryMiB, cores, quotaCores }: V8Cond
   ];
 }
 
-export function tuneV8(): void {
-  const fixed = { v8Version: process.versions.v8, memoryMiB: memoryLimitMiB() };
+export function tuneV8({ isBursty = false } = {}): void {
+  const fixed = { v8Version: process.versions.v8, memoryMiB: memoryLimitMiB(), isBursty };
   const readLimit = cpuLimitReader(textOrEmpty);
   let applied: readonly string[] = [];
   let recent: readonly number[] = [];

@@ -43,6 +43,17 @@ describe("V8 options", () => {
     assert.deepEqual([grows(0.06, 2), grows(0.06, 0.1), grows(0.5, 16)], [false, true, true]);
   });
 
+  it("let the heap of a bursty process grow only under a sustained load", () => {
+    const grows = (...cores: number[]): boolean =>
+      v8OptionsFor({ v8Version: "11.3", memoryMiB: 4096, cores, quotaCores: 2, isBursty: true }).includes(
+        "--semi-space-growth-factor=2",
+      );
+    assert.deepEqual(
+      [grows(0.5), grows(0.5, 0.1, 0.5, 0.5, 0.5), grows(0.5, 0.5, 0.5, 0.5, 0.5)],
+      [false, false, true],
+    );
+  });
+
   it("leave the compiler of other versions and the heap of a small machine alone", () => {
     assert.deepEqual(v8OptionsFor({ v8Version: "12.4", memoryMiB: 512, cores: [1], quotaCores: 1 }), []);
   });
