@@ -9,7 +9,7 @@ import { memoryLimitMiB } from "./memory.js";
 export interface V8Conditions {
   readonly v8Version: string;
   readonly memoryMiB: number;
-  /** The process's CPU use in each of the last few periods, oldest first. */
+  /** The process's CPU use in each of the last `keptPeriods`, oldest first. */
   readonly cores: readonly number[];
   /** Its CPU quota in cores, or infinity. */
   readonly quotaCores: number;
@@ -31,15 +31,24 @@ const minMemoryMiB = 2048;
 /** When a thread becomes idle, the first full collection frees nearly everything. V8 would run up to three. */
 const oneIdleCollection = "--memory-reducer-single-gc";
 /**
- * A request passes through hundreds of small functions, which would be compiled again for each of their callers.
+ * Bytecode inlined into one caller; `full` is V8's default. A request passes through hundreds of small functions, so
+ * inlining makes it cheaper, but they are compiled again for each caller. Within less than a core, that delays requests.
  * Do not lower `--max-inlined-bytecode-size` here: V8 aborts the process if it changes during a compilation.
  */
-const lessInlining = "--max-inlined-bytecode-size-cumulative=120";
+const inlinedBytes = { full: 920, reduced: 120 };
 /** Node 20 has no mid-tier compiler, and at a moderate rate those functions would take a minute to be optimized. */
 const frequentTicks = "--interrupt-budget=8000";
-const optimizeSoon = ["--ticks-before-optimization=3", "--max-bytecode-size-for-early-opt=81"];
-/** Compiling the periodic work of an idle process would cost more than running it. */
-const optimizeLate = ["--ticks-before-optimization=1000", "--max-bytecode-size-for-early-opt=0"];
+/**
+ * Ticks before a function is optimized. `steady` is about as much work as V8 requires by default. Compiling the periodic
+ * work of an idle process would cost more than running it.
+ */
+const ticks = { warmingUp: 3, steady: 48, idle: 1000 };
+/** V8's default size of the functions that it optimizes at their first tick. */
+const smallFunctionBytes = 81;
+/** The warm-up lasts until the process has spent this many periods at no less than this share of its current load. */
+const warmUp = { periods: 20, shareOfLoad: 0.5 };
+const periodsPerDoubling = 15;
+const keptPeriods = 150;
 const idleCores = 0.03;
 /**
  * A light load must show in several periods. One garbage collection also exceeds `idleCores`, and the compilations that
@@ -56,15 +65,32 @@ export function v8OptionsFor({ v8Version, memoryMiB, cores, quotaCores, isBursty
   const latest = cores.at(-1) ?? 0;
   const heavyCores = Math.min(heavyLoad.cores, heavyLoad.shareOfQuota * quotaCores);
   const isHeavy = latest >= heavyCores;
-  const isSustained = cores.filter((used) => used >= heavyCores).length >= lightLoad.outOf;
-  const isLasting = cores.filter((used) => used >= idleCores).length >= lightLoad.periods;
+  const recent = cores.slice(-lightLoad.outOf);
+  const isSustained = recent.filter((used) => used >= heavyCores).length >= lightLoad.outOf;
+  const isLasting = recent.filter((used) => used >= idleCores).length >= lightLoad.periods;
   // A process that stays lightly loaded keeps most of the memory that a burst has added to its heap.
   const heap = (isBursty === true ? isSustained : isHeavy) ? largeHeap : smallHeap;
-  const optimizing = latest >= idleCores && (isHeavy || isLasting) ? optimizeSoon : optimizeLate;
+  const threshold = latest >= idleCores && (isHeavy || isLasting) ? ticksUnderLoad(cores, latest) : ticks.idle;
+  const optimizing = [
+    `--max-inlined-bytecode-size-cumulative=${quotaCores < 1 ? inlinedBytes.reduced : inlinedBytes.full}`,
+    `--ticks-before-optimization=${threshold}`,
+    `--max-bytecode-size-for-early-opt=${threshold === ticks.idle ? 0 : smallFunctionBytes}`,
+  ];
   return [
     ...(memoryMiB >= minMemoryMiB ? heap : []),
-    ...(v8Version.startsWith("11.") ? [oneIdleCollection, lessInlining, frequentTicks, ...optimizing] : []),
+    ...(v8Version.startsWith("11.") ? [oneIdleCollection, frequentTicks, ...optimizing] : []),
   ];
+}
+
+/**
+ * With a constant low threshold, heartbeats and other periodic work would be compiled for minutes after the request path.
+ * After the warm-up it therefore rises with time, so that only frequently called functions reach it. It doubles at each
+ * step, because every combination of options has its own code cache.
+ */
+function ticksUnderLoad(cores: readonly number[], latest: number): number {
+  const periods = cores.filter((used) => used >= Math.max(idleCores, warmUp.shareOfLoad * latest)).length;
+  const doublings = Math.max(0, Math.ceil((periods - warmUp.periods) / periodsPerDoubling));
+  return Math.min(ticks.steady, ticks.warmingUp * 2 ** doublings);
 }
 
 export function tuneV8({ isBursty = false } = {}): void {
@@ -79,7 +105,7 @@ export function tuneV8({ isBursty = false } = {}): void {
     const cores = (now.cpuMs - last.cpuMs) / (now.atMs - last.atMs);
     // Reading the quota would add to the work of an idle process.
     const quotaCores = (cores >= idleCores ? readLimit()?.cores : undefined) ?? Number.POSITIVE_INFINITY;
-    recent = [...recent, cores].slice(-lightLoad.outOf);
+    recent = [...recent, cores].slice(-keptPeriods);
     const options = v8OptionsFor({ ...fixed, cores: recent, quotaCores });
     for (const option of options) if (!applied.includes(option)) setFlagsFromString(option);
     applied = options;

@@ -8,7 +8,7 @@ import { v8OptionsFor } from "../../../cluster/platform/v8-options.js";
 const help = execFileSync(process.execPath, ["--v8-options"], { encoding: "utf8" });
 const defaults = help.match(/(?<=default: )--\S+/g) ?? [];
 const nameOf = (option: string): string => option.replace(/^--(no-)?|=.*/g, "");
-const conditions = { v8Version: process.versions.v8, memoryMiB: 4096, quotaCores: 2 };
+const conditions = { v8Version: process.versions.v8, memoryMiB: 4096, quotaCores: 0.5 };
 const ours = [0, 1].flatMap((cores) => v8OptionsFor({ ...conditions, cores: [cores] }));
 const changes = [...defaults.filter((option) => ours.map(nameOf).includes(nameOf(option))), ...ours];
 

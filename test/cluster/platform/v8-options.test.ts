@@ -33,6 +33,33 @@ describe("V8 options", () => {
   it("do not mistake one garbage collection for load", () => {
     assert.ok(!optimizesEarly(0, 0, 0, 0, 0.1));
     assert.ok(!optimizesEarly(0, 0, 0, 0.05, 0.05));
+    assert.ok(!optimizesEarly(0.1, 0.1, 0.1, 0, 0, 0, 0, 0.1));
+  });
+
+  const steady = (periods: number, cores: number): number[] => new Array<number>(periods).fill(cores);
+  const settingOf = (name: string, cores: number[], quotaCores = 2): number =>
+    Number(
+      v8OptionsFor({ v8Version: "11.3", memoryMiB: 512, cores, quotaCores })
+        .find((option) => option.startsWith(`--${name}=`))
+        ?.split("=")[1],
+    );
+
+  it("raise the threshold for optimization in a few steps while a load lasts", () => {
+    const thresholds = Array.from({ length: 150 }, (_, at) =>
+      settingOf("ticks-before-optimization", steady(at + 1, 0.5)),
+    );
+    assert.deepEqual([...new Set(thresholds)], [3, 6, 12, 24, 48]);
+  });
+
+  it("optimize early again when the load rises sharply, but not when it resumes after a pause", () => {
+    assert.ok(optimizesEarly(...steady(100, 0.1), 0.5));
+    assert.ok(optimizesEarly(...steady(100, 0.025), 0.04, 0.04, 0.04));
+    assert.ok(!optimizesEarly(...steady(100, 0.5), ...steady(20, 0), 0.5));
+  });
+
+  it("inline less only within a quota of less than a core", () => {
+    const inlined = (quota: number): number => settingOf("max-inlined-bytecode-size-cumulative", [0.1], quota);
+    assert.deepEqual([0.1, 1, Number.POSITIVE_INFINITY].map(inlined), [120, 920, 920]);
   });
 
   it("let the heap grow only under heavy load, even within a small CPU quota", () => {
