@@ -78,8 +78,8 @@ export function removeBundle(dist) {
   rmSync(join(dist, "bundle"), { recursive: true, force: true });
 }
 
-/** The CommonJS module wrapper. */
-const head = "(function (exports, require, module, __filename, __dirname) {";
+/** The CommonJS module wrapper, with two globals that Node defines as getters and every request reads many times. */
+const head = "(function (exports, require, module, __filename, __dirname, Buffer, performance) {";
 
 /** Prefixes the program with its digest, which is used to validate the code cache. */
 function writeProgram(path, text) {

@@ -21,7 +21,15 @@ const growth = 1.1;
  */
 const trailerBytes = 8;
 
-type Body = (exports: object, require: NodeJS.Require, module: object, file: string, folder: string) => void;
+/** The parameters are named in `scripts/bundle.mjs`. */
+type Body = (
+  exports: object,
+  require: NodeJS.Require,
+  module: object,
+  file: string,
+  folder: string,
+  ...globals: object[]
+) => void;
 
 /** Returns the program's exports. `part` selects a separate cache for callers that run the same code paths. */
 export function runCompiled(program: URL, part: string): unknown {
@@ -38,7 +46,7 @@ export function runCompiled(program: URL, part: string): unknown {
   if (digest !== "") scheduleWrite(script, cache, cached?.size ?? 0);
   const module = { exports: {} };
   const body: Body = script.runInThisContext();
-  body(module.exports, createRequire(file), module, file, dirname(file));
+  body(module.exports, createRequire(file), module, file, dirname(file), Buffer, performance);
   return module.exports;
 }
 

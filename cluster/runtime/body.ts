@@ -43,7 +43,7 @@ const text = new TextEncoder();
 
 /** An empty body is an empty object. */
 export function decodeBody(bytes: Uint8Array, form: BodyEncoding): Result<unknown> {
-  if (bytes.byteLength === 0) return ok({});
+  if (bytes.length === 0) return ok({});
   if (form !== "msgpack") return parse(bytes);
   const unpacked = unpackInPlace(asBuffer(bytes));
   return unpacked.ok || !looksLikeJson(bytes) ? unpacked : jsonUnnamed;

@@ -20,6 +20,8 @@ interface MessageArgs {
 
 interface Protocol {
   parser: Parser;
+  /** Creates a new parser before each attempt to reconnect. */
+  resetOutbound(): void;
   processMsg(args: MessageArgs, data: Uint8Array): void;
   readonly heartbeats: { readonly interval?: number; readonly timer?: NodeJS.Timeout };
 }
@@ -59,15 +61,14 @@ export function pingPostponer(nats: NatsConnection): () => void {
 export function useFrameReader(nats: NatsConnection, take: Take): boolean {
   const { protocol } = nats as { protocol?: Partial<Protocol> };
   const deliver = protocol?.processMsg?.bind(protocol);
-  if (protocol?.parser?.state !== startOfLine || deliver === undefined) return false;
-  let parser = readingFrames(protocol.parser, deliver, take);
-  // The library creates a new parser whenever it reconnects.
-  Object.defineProperty(protocol, "parser", {
-    get: () => parser,
-    set(fresh: Parser) {
-      parser = readingFrames(fresh, deliver, take);
-    },
-  });
+  const reset = protocol?.resetOutbound?.bind(protocol);
+  if (protocol?.parser?.state !== startOfLine || deliver === undefined || reset === undefined) return false;
+  protocol.parser = readingFrames(protocol.parser, deliver, take);
+  // An accessor for `parser` would make V8 keep all properties of `protocol` in a hash table.
+  protocol.resetOutbound = () => {
+    reset();
+    protocol.parser &&= readingFrames(protocol.parser, deliver, take);
+  };
   return true;
 }
 

@@ -135,11 +135,11 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     behalf?: readonly OnBehalf[],
   ): void {
     const bytes = encodeBody(body, "msgpack");
-    if (bytes.byteLength > maxPayloadBytes()) {
-      const why = fault("TOO_LARGE", `a request of ${bytes.byteLength} bytes does not fit into one message`);
+    if (bytes.length > maxPayloadBytes()) {
+      const why = fault("TOO_LARGE", `a request of ${bytes.length} bytes does not fit into one message`);
       return void setImmediate(done, { kind: "answer", body: { fault: why } } satisfies AskOutcome);
     }
-    const carries = behalf !== undefined && bytes.byteLength + traceHeaderBytes <= maxPayloadBytes();
+    const carries = behalf !== undefined && bytes.length + traceHeaderBytes <= maxPayloadBytes();
     const options = carries ? { timeoutMs, headers: headersOnBehalf(behalf) } : { timeoutMs };
     inbox.ask(subject, bytes, options, (answer) => done(askOutcome(answer)));
   }
@@ -214,9 +214,9 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
 
   function fitting(body: unknown, form: BodyEncoding): Uint8Array {
     const bytes = written(body, form);
-    if (bytes.byteLength <= maxPayloadBytes()) return bytes;
+    if (bytes.length <= maxPayloadBytes()) return bytes;
     counts.tooLargeReplies++;
-    const why = `the reply of ${bytes.byteLength} bytes does not fit into one message; reduce limit or select fewer fields`;
+    const why = `the reply of ${bytes.length} bytes does not fit into one message; reduce limit or select fewer fields`;
     return encodeBody({ fault: fault("TOO_LARGE", why) }, form);
   }
 
@@ -272,7 +272,7 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
       kind: "request",
       subject: incoming.subject,
       body: body.value,
-      sizeBytes: msg.data.byteLength,
+      sizeBytes: msg.data.length,
       from,
       user: origin?.user ?? user,
       arrivedAtMs: performance.now(),
@@ -356,7 +356,7 @@ function bodyOf(msg: Msg, form: BodyEncoding | undefined, maxBytes: number) {
     const why = `the content type ${named} is not supported; send ${jsonType}, ${exactJsonType}, or msgpack with no content type`;
     return { ok: false, fault: fault("UNSUPPORTED_CONTENT_TYPE", why) } as const;
   }
-  const sizeBytes = msg.data.byteLength;
+  const sizeBytes = msg.data.length;
   if (sizeBytes > maxBytes) {
     const why = `the request has ${sizeBytes} bytes, but the limit is ${maxBytes}; split it into smaller requests`;
     return { ok: false, fault: fault("TOO_LARGE", why, { maxBytes }) } as const;
