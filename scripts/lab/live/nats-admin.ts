@@ -7,10 +7,12 @@ import * as z from "zod";
 import { loopback, type ServerSpec } from "../../../cluster/nats-server/config.js";
 import { type Credentials, loadCredentials } from "../../../cluster/nats-server/credentials.js";
 import { transferLeadership } from "../../../cluster/nats-server/leadership.js";
+import { until } from "../../../cluster/nats-server/until.js";
 import { streams } from "../../../src/names/subjects.js";
 import type { TrialCluster } from "./trial-cluster.js";
 
 const logPrefix = streams.log(0).slice(0, -1);
+const electionLimitMs = 30_000;
 const serverConfig = z.object({ server_name: z.string(), listen: z.string(), http: z.string() });
 
 async function credentialsOf(cluster: TrialCluster): Promise<Credentials> {
@@ -42,14 +44,22 @@ export function isLog(stream: string): boolean {
   return stream.startsWith(logPrefix);
 }
 
-/** The server that leads the most streams, as `nats-1`. */
+/** The server that leads the most streams, as `nats-1`. After a crash, JetStream's API may recover later than the logs. */
 export async function busiestServer(cluster: TrialCluster): Promise<string> {
-  const infos = await withStreams(cluster, streamInfos);
+  let infos: readonly StreamInfo[] = [];
+  await until(
+    async () => {
+      infos = await withStreams(cluster, streamInfos).catch(() => []);
+      return infos.length > 0;
+    },
+    electionLimitMs,
+    250,
+  );
   const counts = new Map<string, number>();
   for (const { cluster: group } of infos)
     if (group?.leader !== undefined) counts.set(group.leader, (counts.get(group.leader) ?? 0) + 1);
   const [busiest] = [...counts].sort(([, a], [, b]) => b - a);
-  if (busiest === undefined) throw new Error("no server leads any stream");
+  if (busiest === undefined) throw new Error("JetStream lists no stream with a leader");
   return busiest[0];
 }
 
