@@ -24,11 +24,14 @@ export function cluster(nodes = 3, policy: object = {}) {
   const sim = new Sim();
   sim.startMember("c1");
   for (let at = 1; at <= nodes; at++) sim.startNode(`n${at}`);
-  sim.until("all nodes", () => [...sim.view().nodes.values()].filter(({ state }) => state === "up").length === nodes);
+  sim.until(
+    "all nodes",
+    () => [...sim.sharedView().nodes.values()].filter(({ state }) => state === "up").length === nodes,
+  );
   assert.ok("done" in sim.admin(createTable("users", 15, 3)));
   assert.ok("done" in sim.admin({ kind: "setPolicy", change: policy, by: "ada" }));
   const primaries = (node: string) =>
-    [...sim.view().fragments.values()].filter(({ primary }) => primary === node).length;
+    [...sim.sharedView().fragments.values()].filter(({ primary }) => primary === node).length;
   function run(seconds: number, given: Load): PlanInfo {
     const idle = { objectiveMs: 1000, latencyMs: 0, queueMs: 0, shedQps: 0, cpuUsed: 1, cpuAvailable: 1, appendMs: 0 };
     [...sim.nodes.values()].forEach((node, at) => {
@@ -47,7 +50,7 @@ export function cluster(nodes = 3, policy: object = {}) {
           ...given.pressureOf?.(at),
         },
       };
-      for (const id of sim.view().fragments.keys()) node.odd.set(id, { rows: 100, demand });
+      for (const id of sim.sharedView().fragments.keys()) node.odd.set(id, { rows: 100, demand });
     });
     sim.pass(seconds * 1000);
     const answer = sim.admin({ kind: "showPlan" });

@@ -266,6 +266,7 @@ export interface SimOptions {
 }
 
 export class Sim {
+  private replayed: { readonly records: object; readonly count: number; readonly view: ClusterView } | undefined;
   nowMs = 0;
   survey: VersionSurvey = { readers: [], requiredVersion: protocolVersion };
   /** Network delay of an append. */
@@ -414,6 +415,14 @@ export class Sim {
     return view;
   }
 
+  /** Like `view`, but replayed only when the ledger has changed, so callers must not modify it. */
+  sharedView(): ClusterView {
+    const { records } = this.streams.at(streams.ledger(this.options.partition ?? 0));
+    if (this.replayed?.records !== records || this.replayed.count !== records.length)
+      this.replayed = { records, count: records.length, view: this.view() };
+    return this.replayed.view;
+  }
+
   elected(): string[] {
     return this.ledgerEvents().flatMap((event) => (event.kind === "leaderElected" ? [event.member] : []));
   }
@@ -504,7 +513,7 @@ export class ScriptedNode {
 
   /** Simulates a `verify` record and the comparison of all replicas at its LSN. */
   private verify(id: number): void {
-    const fragment = this.sim.view().fragments.get(id);
+    const fragment = this.sim.sharedView().fragments.get(id);
     if (fragment?.primary !== this.id) return;
     const lsn = fragment.epoch * 100 + (this.appended.get(id) ?? 0) + 1;
     this.appended.set(id, lsn - fragment.epoch * 100);
@@ -516,7 +525,7 @@ export class ScriptedNode {
   stalledAtSeq: number | undefined;
 
   private heartbeat(): Heartbeat {
-    const view = this.sim.view();
+    const view = this.sim.sharedView();
     const { storeId, bootCount, zone, weight } = this.shape;
     return {
       kind: "heartbeat",

@@ -23,7 +23,6 @@ import { decodeReplicaMetadata } from "../../../src/fragment/replica.js";
 import type { Store, StoreEntry } from "../../../src/fragment/store.js";
 import { decodeWindowEntry } from "../../../src/fragment/window.js";
 import { prepareIndexes } from "../../../src/indexes/entries.js";
-import { compareBytes, toHex } from "../../../src/kernel/bytes.js";
 import type {
   Actor,
   AppendOutcome,
@@ -48,6 +47,7 @@ import { positionOf } from "../../../src/table/key.js";
 import type { IndexDef, Position, TableDef } from "../../../src/table/table.js";
 import { testHash } from "../../hash.js";
 import { must } from "../../results.js";
+import { SimStore } from "../../sim/store.js";
 import { indexFaults } from "../../src/indexes/agree.js";
 
 export const fragment = 16;
@@ -128,24 +128,16 @@ function storyOf(bytes: Uint8Array): string {
 class MapStore implements Store {
   free = Number.POSITIVE_INFINITY;
   freeBytes = (): number => this.free;
-  private readonly entries = new Map<string, StoreEntry>();
+  private readonly sorted = new SimStore("replica");
   get(key: Uint8Array): Uint8Array | undefined {
-    return this.entries.get(toHex(key))?.value;
+    return this.sorted.get(key);
   }
-  *range(from: Uint8Array, to: Uint8Array, reverse: boolean): Iterable<StoreEntry> {
-    const inside = [...this.entries.values()].filter(
-      ({ key }) => compareBytes(key, from) >= 0 && compareBytes(key, to) < 0,
-    );
-    inside.sort((a, b) => compareBytes(a.key, b.key));
-    yield* reverse ? inside.reverse() : inside;
+  range(from: Uint8Array, to: Uint8Array, reverse: boolean): Iterable<StoreEntry> {
+    return this.sorted.range(from, to, reverse);
   }
   commit({ writes, clears = [] }: Extract<Effect, { kind: "commit" }>): void {
-    for (const { from, to } of clears)
-      for (const { key } of [...this.range(from, to, false)]) this.entries.delete(toHex(key));
-    for (const { key, value } of writes) {
-      if (value === undefined) this.entries.delete(toHex(key));
-      else this.entries.set(toHex(key), { key: key.slice(), value: value.slice() });
-    }
+    this.sorted.commit(writes, clears, undefined);
+    this.sorted.flush();
   }
 }
 
