@@ -15,6 +15,13 @@ describe("simulation of many seeds", function () {
   passesFresh(5, 10);
   passesCombined(Array.from({ length: 41 }, (_, at) => 2 + at));
 
+  it("runs the same for the same seed", async () => {
+    const [one, two, other] = await Promise.all([11, 11, 12].map((seed) => run({ seed, seconds: 8, nodes: 5 })));
+    assert.ok(one !== undefined && one.events > 1000, "too little happened to judge");
+    assert.equal(one.hash, two?.hash);
+    assert.notEqual(one.hash, other?.hash);
+  });
+
   it("runs the combined workload the same for the same seed, although it awaits and writes files", async () => {
     const [one, two] = await Promise.all([6, 6].map((seed) => run({ seed, seconds: 5, nodes: 5, combined: true })));
     assert.ok(
