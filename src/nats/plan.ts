@@ -1,5 +1,6 @@
 // Chooses the next leader transfer or stream move among the NATS servers.
-// - Every step that spreads load lowers the sum of the squared server loads, so a constant load is balanced in finitely many steps.
+// - Every step that spreads load lowers the sum of the squared server loads, so a constant load is balanced in finitely
+//   many steps.
 // - Only log streams are touched: a pause of the lease or ledger stream could cost a control leader its lease.
 
 import { isLogStream } from "../names/subjects.js";
