@@ -30,7 +30,12 @@ export class RuleExpander {
     class Bounded extends ICAL.RecurIterator {
       override check_contracting_rules(): boolean {
         spend(rule.interval);
-        return super.check_contracting_rules();
+        // The full check computes and caches the week number of every candidate, which is slow.
+        return (
+          this.check_contract_restriction("BYMONTH", this.last.month) &&
+          this.check_contract_restriction("BYMONTHDAY", this.last.day) &&
+          super.check_contracting_rules()
+        );
       }
       override increment_month(): void {
         spend(1);
