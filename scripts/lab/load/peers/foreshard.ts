@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as z from "zod";
 import { type Client, connect, FaultError } from "../../../../cluster/client/index.js";
+import { findBinary } from "../../../../cluster/nats-server/binary.js";
 import { until } from "../../../../cluster/nats-server/until.js";
 import { type FaultCode, faultCodes } from "../../../../src/kernel/fault.js";
 import { type NodeCpuOptions, nodeCpuOf } from "../../live/node-cpu.js";
@@ -48,13 +49,16 @@ export function foreshardPeer(name: string, options: ForeshardOptions): Peer {
     offers: raw === true ? pointwise : [...everything, "putTwo"],
     missing: () => Promise.resolve(undefined),
     async start(cleanup) {
+      // Releases search for a server in different orders, and its version affects the results.
+      const server = await findBinary(undefined);
+      if (!server.ok) throw new Error(server.fault.message);
       const cluster = await TrialCluster.run(cleanup, {
         nodes,
         natsServers,
         isolation,
         ...(build === undefined ? {} : { startScript: scriptOf(build, "start") }),
         restart: "never",
-        more: ["--durability", durability],
+        more: ["--durability", durability, "--nats-server", server.value.path],
         nodeOptions,
         ...nodeCpuOf(options),
       });
