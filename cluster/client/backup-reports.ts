@@ -13,7 +13,7 @@ export interface BackupReport {
   readonly name: string;
   /** The latest time that can be restored. */
   readonly coveredUntilMs: number;
-  /** The earliest time that can be restored. */
+  /** The earliest time that can be restored. It equals `coveredUntilMs` while nothing can be restored yet. */
   readonly oldestMs: number;
   /** Beyond 32 gaps, the cluster joins the oldest ones. */
   readonly gaps: readonly BackupGap[];

@@ -4,6 +4,7 @@ import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { FaultError } from "../../cluster/client/index.js";
 import { fault } from "../../src/kernel/fault.js";
+import { isRestorable } from "../../src/ledger/backup-reports.js";
 import { readDuration } from "../../src/text/duration.js";
 import { readCatalog } from "../backup/continuous/catalog.js";
 import { type Coverage, timeText } from "../backup/continuous/coverage.js";
@@ -45,7 +46,7 @@ export async function backUpContinuously(flags: CommonOptions, options: Omit<Con
 function announce({ json }: CommonOptions, state: string, folder: string, coverage: Coverage): Promise<void> {
   if (json === true) return writeJson({ state, folder, ...coverage });
   const { oldestMs, coveredUntilMs, gaps } = coverage;
-  if (state === "stopped" && oldestMs === coveredUntilMs)
+  if (state === "stopped" && !isRestorable(coverage))
     return write(`stopped before all tables were copied; the same command resumes the backup\n`);
   const until = state === "running" ? "on" : `to ${timeText(coveredUntilMs)}`;
   const except = gaps.length === 0 ? "" : ", except in the gaps that foreshard doctor lists";

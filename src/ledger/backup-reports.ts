@@ -26,6 +26,11 @@ export type BackupProgress = Immutable<z.output<typeof backupProgress>>;
 export const backupReportSchema = backupProgress.extend({ reportedAtMs: z.number() });
 export type BackupReport = Immutable<z.output<typeof backupReportSchema>>;
 
+/** Until every table has been copied once, the period is empty: both of its ends are the time at which it began. */
+export function isRestorable(period: Pick<BackupProgress, "oldestMs" | "coveredUntilMs">): boolean {
+  return period.oldestMs < period.coveredUntilMs;
+}
+
 /** Sorts the gaps, and joins the oldest ones if there are too many. Every given gap stays covered. */
 export function boundedGaps(gaps: readonly BackupGap[]): readonly BackupGap[] {
   const sorted = [...gaps].sort((a, b) => a.fromMs - b.fromMs);

@@ -2,7 +2,7 @@
 
 import * as z from "zod";
 import type { Immutable } from "../../../src/kernel/immutable.js";
-import { backupProgress } from "../../../src/ledger/backup-reports.js";
+import { backupProgress, isRestorable } from "../../../src/ledger/backup-reports.js";
 import { formatDuration } from "../../../src/text/duration.js";
 import type { Check } from "./checks.js";
 
@@ -20,8 +20,11 @@ export function backupChecks(backups: readonly BackupHealth[]): Check[] {
 
 function progressCheck({ name: backup, oldestMs, coveredUntilMs, lagMs, reportAgeMs, problem }: BackupHealth): Check {
   const lag = `lag ${formatDuration(Math.max(0, lagMs))}`;
-  const evidence = [`it can restore ${timeText(oldestMs)} to ${timeText(coveredUntilMs)}`];
-  if (lagMs <= lateMs && problem === undefined)
+  const isUsable = isRestorable({ oldestMs, coveredUntilMs });
+  const evidence = [
+    isUsable ? `it can restore ${timeText(oldestMs)} to ${timeText(coveredUntilMs)}` : "not every table has a copy",
+  ];
+  if (isUsable && lagMs <= lateMs && problem === undefined)
     return { name, state: "well", found: `${backup} is up to date (${lag})`, remedy: "", evidence };
   const isSilent = reportAgeMs > lateMs;
   const why = problem ?? (isSilent ? `it has not reported for ${formatDuration(reportAgeMs)}` : "it is catching up");
@@ -30,7 +33,8 @@ function progressCheck({ name: backup, oldestMs, coveredUntilMs, lagMs, reportAg
       ? "if the lag does not shrink, raise --rate or give the backup a faster machine"
       : `fix the cause and keep foreshard backup --continuous running, or retire it: foreshard backup --forget '${backup}'`;
   const state = lagMs > veryLateMs ? "wrong" : "warning";
-  return { name, state, found: `${backup} is behind (${lag}): ${why}`, remedy, evidence };
+  const found = `${backup} ${isUsable ? "is behind" : "cannot be restored yet"} (${lag}): ${why}`;
+  return { name, state, found, remedy, evidence };
 }
 
 function gapChecks({ name: backup, gaps }: BackupHealth): Check[] {

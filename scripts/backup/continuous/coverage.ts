@@ -1,6 +1,7 @@
 // Decides from a catalog which times can be restored, when a table is copied again, and which files are obsolete.
 // Invariant: pruning never removes anything that a time within the retention period needs.
 
+import { isRestorable } from "../../../src/ledger/backup-reports.js";
 import { formatDuration } from "../../../src/text/duration.js";
 import { refusal } from "../manifest.js";
 import { type Base, type Catalog, changesAfter, type Span } from "./catalog.js";
@@ -62,10 +63,15 @@ export function spansAt(catalog: Catalog, atMs: number): readonly Span[] {
     throw refusal(
       `${timeText(atMs)} is after the end of the backup, ${timeText(coveredMs)}: choose an earlier time, or run the backup until it has caught up`,
     );
-  if (atMs < oldestMs)
+  if (atMs < oldestMs) {
+    const coverage = coverageOf(catalog);
+    const remedy = isRestorable(coverage)
+      ? `the earliest time is ${timeText(coverage.oldestMs)}`
+      : "run the backup until it has copied every table, and choose a later time";
     throw refusal(
-      `${timeText(atMs)} is before the backup began or outside its retention period of ${formatDuration(retentionMs)}: the earliest time is ${timeText(coverageOf(catalog).oldestMs)}`,
+      `${timeText(atMs)} is before the backup began or outside its retention period of ${formatDuration(retentionMs)}: ${remedy}`,
     );
+  }
   return spans.filter(({ beganMs, end }) => beganMs < atMs && atMs <= (end?.atMs ?? atMs));
 }
 

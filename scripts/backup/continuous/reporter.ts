@@ -3,6 +3,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, FaultError } from "../../../cluster/client/index.js";
+import { isRestorable } from "../../../src/ledger/backup-reports.js";
 import { settingsOf } from "../take.js";
 import type { Catalog, Settings } from "./catalog.js";
 import type { Recorder } from "./recorder.js";
@@ -38,9 +39,9 @@ export class Reporter {
   async reportRepeatedly(signal: AbortSignal): Promise<void> {
     let last = { atMs: Number.NEGATIVE_INFINITY, state: "" };
     while (await pause(checkEveryMs, signal)) {
-      const { gaps, coveredUntilMs } = this.recorder.coverage;
-      const isBehind = coveredUntilMs < this.catalog.coveredMs - reportEveryMs;
-      const state = [gaps.length, isBehind, this.worstProblem === undefined].join();
+      const { coverage } = this.recorder;
+      const isBehind = coverage.coveredUntilMs < this.catalog.coveredMs - reportEveryMs;
+      const state = [coverage.gaps.length, isRestorable(coverage), isBehind, this.worstProblem === undefined].join();
       if (state === last.state && performance.now() < last.atMs + reportEveryMs) continue;
       if (await this.report()) last = { atMs: performance.now(), state };
     }

@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Row } from "../../../cluster/client/index.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
+import { isRestorable } from "../../../src/ledger/backup-reports.js";
 import { type Catalog, readCatalog } from "../../backup/continuous/catalog.js";
 import { coverageOf, spansWithoutCopy } from "../../backup/continuous/coverage.js";
 import { pendingIn } from "../../backup/continuous/recorder.js";
@@ -94,7 +95,9 @@ export class PointInTime {
     try {
       for (; run.now() < goalMs + 60_000; await sleep(500)) {
         const catalog = await readCatalog(run.env.backupFolder(name));
-        if (catalog !== undefined && coverageOf(catalog).coveredUntilMs >= goalMs) return catalog;
+        if (catalog === undefined) continue;
+        const coverage = coverageOf(catalog);
+        if (isRestorable(coverage) && coverage.coveredUntilMs >= goalMs) return catalog;
       }
       throw new Error(`the continuous backup did not catch up: ${await this.describeLag(goalMs)}`);
     } finally {

@@ -3,6 +3,7 @@ import { backupChecks } from "../../../../cluster/monitoring/health/backups.js";
 import { type Catalog, emptyCatalog, fileNames, type Span } from "../../../../scripts/backup/continuous/catalog.js";
 import { baseAt, coverageOf, needsBase, prune, spansAt } from "../../../../scripts/backup/continuous/coverage.js";
 import { pastTime } from "../../../../scripts/cli/time-argument.js";
+import { isRestorable } from "../../../../src/ledger/backup-reports.js";
 
 const base = (number: number, fromMs: number) => ({ fromMs, folder: `${number}.rows`, files: [] });
 const file = (number: number) => ({ name: `${number}.changes`, fromMs: 0, records: 1, bytes: 1, sha256: "" });
@@ -90,6 +91,16 @@ describe("the coverage of a continuous backup", () => {
   it("ends where a table still lacks its copy", () => {
     const catalog = { ...catalogOf(1000), spans: [span({ origin: "gap", beganMs: 700 })] };
     assert.deepEqual(coverageOf(catalog), { oldestMs: 50, coveredUntilMs: 700, gaps: [{ fromMs: 700, toMs: 1000 }] });
+  });
+
+  it("offers no time to restore until every table has its first copy", () => {
+    const catalog = { ...catalogOf(1000), spans: [span({ bases: [base(1, 100)] }), span({ table: "u" })] };
+    const coverage = coverageOf(catalog);
+    assert.equal(isRestorable(coverage), false);
+    assert.throws(() => copiesAt(catalog, 49), /run the backup until it has copied every table/);
+    const [check] = backupChecks([{ name: "b", ...coverage, lagMs: 1000, reportAgeMs: 0 }]);
+    assert.deepEqual([check?.state, check?.evidence], ["warning", ["not every table has a copy"]]);
+    assert.match(check?.found ?? "", /^b cannot be restored yet/);
   });
 
   it("is reported by doctor, also after the process has died", () => {
