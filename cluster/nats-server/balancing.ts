@@ -90,15 +90,9 @@ export class NatsBalancing {
   }
 
   private async observe(): Promise<Decision | undefined> {
-    const server = this.ports.connection.nats.info?.server_name ?? "";
-    // With managed servers, the hosts and the supervisor try the same addresses in the same order.
-    const entryServer = this.ports.addresses === undefined ? server : undefined;
-    const list = await listStreams(this.inbox, server);
+    const list = await listStreams(this.inbox, this.ports.connection.nats.info?.server_name ?? "");
     const known = list && list.cluster !== "" ? await this.known?.find(list.cluster, holdersOf(list)) : undefined;
-    const decision = this.balancer.observe(
-      { streams: [], isComplete: false, ...list, known, entryServer },
-      performance.now(),
-    );
+    const decision = this.balancer.observe({ streams: [], isComplete: false, ...list, known }, performance.now());
     const { load, incidents } = decision;
     if (load.isBlocked && load.balancing !== this.load?.balancing) this.ports.notice(`NATS: ${load.balancing}`);
     this.load = list === undefined ? { servers: [], balancing: "JetStream does not answer", isBlocked: true } : load;
@@ -142,7 +136,7 @@ function holdersOf({ streams }: StreamList): string[] {
   ].sort();
 }
 
-export function requestFor(step: Step): readonly [call: string, body: object | undefined] {
+function requestFor(step: Step): readonly [call: string, body: object | undefined] {
   switch (step.kind) {
     case "transfer":
       return ["STREAM.LEADER.STEPDOWN", { placement: { preferred: step.to } }];

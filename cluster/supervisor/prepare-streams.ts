@@ -2,9 +2,8 @@
 // for another cluster.
 
 import { ok, type Result } from "../../src/kernel/fault.js";
-import { isLogStream, streams } from "../../src/names/subjects.js";
+import { streams } from "../../src/names/subjects.js";
 import { type EngineAccess, severalServers } from "../nats-server/access.js";
-import { placeLogLeaders } from "../nats-server/initial-leaders.js";
 import type { Inbox } from "../runtime/inbox.js";
 import { raiseCopies } from "../runtime/stream-copies.js";
 import {
@@ -61,9 +60,6 @@ export async function prepareStreams(setup: StreamSetup): Promise<Result<StreamC
   const { copies, raised, why } = await raiseCopies(inbox, names, wanted);
   if (raised > 0) notice(`raised the replica count of ${raised} streams to ${wanted}`);
   if (why !== "") notice(`some streams have only ${copies} of ${wanted} copies: ${why}`);
-  const [first, ...others] = access.servers();
-  if (access.source !== "external" && first !== undefined && others.length > 0 && options.natsBalancing !== "off")
-    await placeLogLeaders(inbox, names.filter(isLogStream), first.name);
   return ok({ wanted, actual: copies });
 }
 

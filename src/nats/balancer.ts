@@ -16,7 +16,7 @@ import {
   serverLoads,
 } from "./load.js";
 import { MoveWatch } from "./move-watch.js";
-import { type LeaderTransfer, nextMove, nextTransfer, type StreamMove, spreadOf, transfersTo } from "./plan.js";
+import { type LeaderTransfer, nextMove, nextTransfer, type StreamMove, spreadOf } from "./plan.js";
 
 export const balancingModes = ["on", "leaders", "off"] as const;
 export type BalancingMode = (typeof balancingModes)[number];
@@ -43,11 +43,6 @@ export interface Observation {
   readonly isComplete: boolean;
   /** Undefined if servers cannot be added. */
   readonly known: readonly KnownServer[] | undefined;
-  /**
-   * The server to which all hosts connect, if there is one. It should lead every log stream: forwarding an append costs
-   * it as much as leading the stream, so spreading the leaders would only add work for the other servers.
-   */
-  readonly entryServer?: string | undefined;
 }
 
 /** Takes a stream off the lost destination `from`: `cancel` during its move, and `return` after it. */
@@ -113,7 +108,7 @@ export class Balancer {
     this.noteChanges(seen, servers, nowMs);
     const incidents = streams.flatMap((stream) => this.followMove(stream, nowMs));
     this.previous = streams;
-    const { balancing, isBlocked = false, step } = this.decide(streams, seen, nowMs);
+    const { balancing, isBlocked = false, step } = this.decide(streams, seen.known, nowMs);
     const isDue = this.last === undefined || nowMs - this.last.atMs >= this.timing.stepMs;
     return { load: { servers, balancing, isBlocked }, step: isDue ? step : undefined, incidents };
   }
@@ -168,7 +163,7 @@ export class Balancer {
     );
   }
 
-  private decide(streams: readonly LoadedStream[], { known, entryServer }: Observation, nowMs: number): Verdict {
+  private decide(streams: readonly LoadedStream[], known: Observation["known"], nowMs: number): Verdict {
     if (this.mode === "off") return { balancing: "balancing is off" };
     if (this.servers.length <= 1) return { balancing: "one server holds all streams" };
     const [undoing] = streams.flatMap((stream) => this.undoMove(stream, nowMs) ?? []);
@@ -181,7 +176,7 @@ export class Balancer {
       return { balancing: "waiting until servers and stream leaders are stable" };
     const move = this.move(streams, known, nowMs);
     if (move?.step !== undefined) return move;
-    return this.transfer(streams, entryServer, nowMs) ?? move ?? { balancing: "balanced" };
+    return this.transfer(streams, nowMs) ?? move ?? { balancing: "balanced" };
   }
 
   /** JetStream completes a move without its destination if the other copies are a majority, and waits otherwise. */
@@ -220,17 +215,10 @@ export class Balancer {
     return this.unlessRefused(step, `moving ${step.stream} from ${step.from}`, nowMs);
   }
 
-  private transfer(
-    streams: readonly LoadedStream[],
-    entryServer: string | undefined,
-    nowMs: number,
-  ): Verdict | undefined {
+  private transfer(streams: readonly LoadedStream[], nowMs: number): Verdict | undefined {
     const isRested = (stream: string): boolean =>
       nowMs - (this.transferredAtMs.get(stream) ?? Number.NEGATIVE_INFINITY) >= this.timing.cooldownMs;
-    const step =
-      entryServer === undefined
-        ? nextTransfer(streams, this.servers, isRested)
-        : transfersTo(streams, entryServer).find(({ stream }) => isRested(stream));
+    const step = nextTransfer(streams, this.servers, isRested);
     return step && this.unlessRefused(step, `making ${step.to} the leader of ${step.stream}`, nowMs);
   }
 

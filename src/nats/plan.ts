@@ -1,10 +1,9 @@
 // Chooses the next leader transfer or stream move among the NATS servers.
-// - Every step that spreads load lowers the sum of the squared server loads, so a constant load is balanced in finitely
-//   many steps.
+// - Every step lowers the sum of the squared server loads, so a constant load is balanced in finitely many steps.
 // - Only log streams are touched: a pause of the lease or ledger stream could cost a control leader its lease.
 
 import { isLogStream } from "../names/subjects.js";
-import { holds, type LoadedStream, type ServerLoad, type StreamPlacement, sumOf, workOf } from "./load.js";
+import { holds, type LoadedStream, type ServerLoad, sumOf, workOf } from "./load.js";
 
 export interface LeaderTransfer {
   readonly kind: "transfer";
@@ -43,14 +42,6 @@ export function nextTransfer(
     bestTransfer(busy, workOf, marginShare * mean, isWorthwhile) ??
     bestTransfer(idle, count, 0, ({ name }) => isAllowed(name))
   );
-}
-
-/** The transfers that make `to` the leader of each log stream of which it has a current copy. */
-export function transfersTo(streams: readonly StreamPlacement[], to: string): LeaderTransfer[] {
-  return streams
-    .filter(({ name, leader }) => isLogStream(name) && leader !== "" && leader !== to)
-    .filter(({ copies }) => copies.some(({ server, isUp, isCurrent }) => server === to && isUp && isCurrent))
-    .map(({ name, leader }) => ({ kind: "transfer", stream: name, from: leader, to }));
 }
 
 function bestTransfer(

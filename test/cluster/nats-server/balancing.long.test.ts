@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { connect as connectNats, type NatsConnection } from "nats";
 import { type Client, connect, type NatsLoad } from "../../../cluster/client/index.js";
 import { findBinary } from "../../../cluster/nats-server/binary.js";
-import { loadCredentials } from "../../../cluster/nats-server/credentials.js";
 import { movesStreamsSafely } from "../../../cluster/nats-server/server-version.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import type { RunningCluster } from "../../../cluster/supervisor/running.js";
@@ -109,36 +108,17 @@ describe("balancing of NATS servers", () => {
     return db;
   }
 
-  async function coreOf(cluster: RunningCluster): Promise<NatsConnection> {
-    const servers = cluster.natsServers().map(({ port }) => `127.0.0.1:${port}`);
-    const nats = await connectNats({ servers, ...unwrap(await loadCredentials(cluster.dataDir)).core });
-    bench.last(() => nats.close());
-    return nats;
-  }
-
-  /** The leaders of the three log streams with which a cluster starts. */
-  const leadersOf = (nats: NatsConnection): Promise<unknown[]> =>
-    Promise.all(logs.slice(0, 3).map(async (stream) => (await placementOf(nats, stream)).leader));
-
-  it("starts with the first managed server leading all log streams", async () => {
-    const cluster = unwrap(await startSmall(bench, { logGroups, natsServers: 3, port: 0 }));
-    assert.deepEqual(await leadersOf(await coreOf(cluster)), ["nats-0", "nats-0", "nats-0"]);
-  });
-
-  it("returns log leaders to the hosts' managed server after another has restarted, and shows its load", async () => {
+  it("returns stream leaders to a restarted managed server, and shows its load", async () => {
     const cluster = unwrap(await startSmall(bench, { ...options, natsServers: 3, port: 0, page: "127.0.0.1:0" }));
     const db = await clientOf(cluster);
     const writing = await startWriting(db);
-    unwrap(await cluster.restartServer(1));
-    const nats = await coreOf(cluster);
-    const hasLeft = async (): Promise<boolean> => {
-      const { leader } = await placementOf(nats, streams.log(0));
-      if (leader === "nats-0") await api(nats, `STREAM.LEADER.STEPDOWN.${streams.log(0)}`);
-      return leader === "nats-1" || leader === "nats-2";
-    };
-    assert.ok(await until(hasLeft, hangMs, 100));
-    assert.ok(await until(async () => (await leadersOf(nats)).every((leader) => leader === "nats-0"), hangMs, 100));
-    const { servers } = await loadWhen(db, (load) => load.balancing === "balanced");
+    const restarted = cluster.restartServer(1);
+    await loadWhen(db, ({ servers }) => servers.some(({ leaders }) => leaders === 0));
+    unwrap(await restarted);
+    const { servers } = await loadWhen(
+      db,
+      (load) => load.balancing === "balanced" && load.servers.every(({ leaders }) => leaders > 0),
+    );
     assert.equal(servers.length, 3);
     assert.ok(servers.some(({ messagesPerS }) => messagesPerS > 0));
     await writing.finish();

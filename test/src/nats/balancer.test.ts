@@ -26,7 +26,6 @@ class Model {
   readonly versions = new Map(["s1", "s2", "s3"].map((name) => [name, "2.15.1"]));
   nowMs = 0;
   noise: Random | undefined;
-  entryServer: string | undefined;
   /** Chooses among the servers that lack the stream, which are ordered from the emptiest. */
   place = (candidates: string[]): string | undefined => candidates[0];
   onStep = (step: Step): void => this.apply(step);
@@ -55,12 +54,7 @@ class Model {
       this.down.has(name) ? [] : { name, version, movesSafely: version >= "2.15" },
     );
     const decision = this.balancer.observe(
-      {
-        streams: this.streams.map((one) => this.placementOf(one)),
-        isComplete: true,
-        known,
-        entryServer: this.entryServer,
-      },
+      { streams: this.streams.map((one) => this.placementOf(one)), isComplete: true, known },
       this.nowMs,
     );
     this.incidents.push(...decision.incidents);
@@ -127,28 +121,6 @@ describe("NATS balancer", () => {
       JSON.stringify(servers),
     );
     assert.ok(model.steps.every(({ stream }) => stream !== streams.lease));
-  });
-
-  it("leads all log streams on the server that the hosts use, and follows them to another", () => {
-    const model = new Model([600, 300, 0]);
-    model.entryServer = "s1";
-    assert.equal(model.run(10).balancing, "balanced");
-    assert.equal(model.steps.length, 0);
-    model.entryServer = "s2";
-    assert.equal(model.run(30).balancing, "balanced");
-    assert.deepEqual(
-      model.streams.map(({ leader }) => leader),
-      ["s1", "s2", "s2", "s2"],
-    );
-    assert.equal(model.steps.length, 3);
-  });
-
-  it("transfers no leader to the hosts' server while that is cut off from the others", () => {
-    const model = new Model(equal(3));
-    model.entryServer = "s2";
-    model.down.add("s2");
-    assert.equal(model.run(10).balancing, "NATS server s2 is down");
-    assert.equal(model.steps.length, 0);
   });
 
   it("evens out copies on added servers and then rests, under noisy load", () => {
