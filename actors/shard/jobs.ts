@@ -135,6 +135,7 @@ export interface OwnAnchor {
   readonly grant: Grant;
   readonly seq: number;
   readonly lsn: number;
+  readonly expiresAtMs: number;
 }
 
 export interface Flight {

@@ -19,6 +19,8 @@ import { mayRead } from "./read.js";
 import type { ShardReport, ShardState } from "./state.js";
 
 const strong = { level: "strong" } as const;
+/** Shared records cannot be found once their anchor is trimmed, so they must not be much newer than it. */
+const anchorTtlMs = 10_000;
 
 /** Whether it is certain that no newer primary is serving (I7). */
 export function hasNoSuccessor(state: ShardState): boolean {
@@ -35,7 +37,7 @@ export function submitWrites(
   const { anchor } = state.appends;
   const { config, wiring, stepAtMs } = state;
   const writer = mayShare(state, plain) ? writerOf(state) : undefined;
-  const isShared = anchor !== undefined && writer?.accepts(anchor.grant) === true;
+  const isShared = anchor !== undefined && stepAtMs < anchor.expiresAtMs && writer?.accepts(anchor.grant) === true;
   const grant = isShared ? undefined : writer?.grant(stepAtMs);
   const body = grant === undefined ? plain : Object.assign(plain, { continuation: grant });
   const { bytes, hash } = encodeRecord(body, wiring.hash);
@@ -65,7 +67,7 @@ export function submitAlone(state: ShardState, { bytes }: Flight, expectedSeq: n
 /** Switches to the shared subject if the stored record announces that the log continues there. */
 export function takeAnchor(state: ShardState, { grant, record }: Flight, seq: number): Effects {
   if (grant === undefined) return none;
-  state.appends.anchor = { grant, seq, lsn: record.lsn };
+  state.appends.anchor = { grant, seq, lsn: record.lsn, expiresAtMs: state.stepAtMs + anchorTtlMs };
   return state.mode.kind === "serving" ? none : releaseAnchor(state);
 }
 
