@@ -45,8 +45,8 @@ export interface Environment {
   /** Issues a tenant credential, and opens the client library with it. */
   connectTenant(tenant: string, ttlMs?: number): Promise<TenantSession>;
   backup(name: string, tables: readonly string[], since: string | undefined): Promise<void>;
-  /** Starts or resumes a continuous backup of all tables. `stop` throws if it has failed. */
-  backUpContinuously(name: string): { stop(isAbrupt: boolean): Promise<void> };
+  /** Starts or resumes a continuous backup of all tables, which appends to `warnings`. `stop` throws if it has failed. */
+  backUpContinuously(name: string, warnings: string[]): { stop(isAbrupt: boolean): Promise<void> };
   backupFolder(name: string): string;
   /** Checks the backup, then restores these tables under new names. */
   restore(name: string, newNames: ReadonlyMap<string, string>, atMs?: number): Promise<void>;

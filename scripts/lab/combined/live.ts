@@ -70,8 +70,9 @@ export async function liveEnvironment(cleanup: Cleanup, cluster: LiveCluster, lo
       const incremental = since === undefined ? [] : ["--incremental", "--since", join(folder, since)];
       await command("backup", "--out", join(folder, name), "--tables", tables.join(), ...incremental);
     },
-    backUpContinuously(name) {
+    backUpContinuously(name, warnings) {
       const running = command("backup", "--continuous", "--out", join(folder, name));
+      running.child.stderr?.on("data", (text) => warnings.push(String(text).trim()));
       const ended = running.then(
         () => undefined,
         (error: { readonly signal?: unknown }) => (error.signal == null ? error : undefined),

@@ -29,6 +29,7 @@ interface SavedTable {
 export class PointInTime {
   /** When each incarnation of a table is known to have existed. */
   private readonly lives = new Map<string, { readonly name: string; readonly startMs: number; endMs: number }>();
+  private readonly warnings: string[] = [];
 
   constructor(private readonly run: Run) {}
 
@@ -39,7 +40,7 @@ export class PointInTime {
     const tables = run.tables.map((table) => table.name);
     do {
       const startMs = run.now();
-      const backup = run.env.backUpContinuously(name);
+      const backup = run.env.backUpContinuously(name, this.warnings);
       const untilMs = startMs + random.next() * 8 * run.env.operatorMs;
       while (run.now() < untilMs && (await run.pause(random, 100))) this.noteTables();
       await backup.stop(random.next() < 0.5).catch((error: unknown) => this.failed(startMs, error));
@@ -55,7 +56,8 @@ export class PointInTime {
     const random = run.random.fork("restore times");
     const times = await this.sampleTimes(catalog);
     const { gaps } = coverageOf(catalog);
-    run.expect("backups", gaps.length === 0 || run.env.losesLog, () => `the backup has gaps: ${JSON.stringify(gaps)}`);
+    const describeGaps = (): string => [`the backup has gaps: ${JSON.stringify(gaps)}`, ...this.warnings].join("\n");
+    run.expect("backups", gaps.length === 0 || run.env.losesLog, describeGaps);
     for (let sample = 0; sample < samples; sample++) {
       const atMs = sample === 1 ? catalog.coveredMs : pick(random, times);
       if (gaps.some(({ fromMs, toMs }) => fromMs < atMs && atMs <= toMs)) continue;
@@ -91,7 +93,7 @@ export class PointInTime {
   private async catchUp(): Promise<Catalog> {
     const { run } = this;
     const goalMs = run.now() + run.env.skewMs + leadMs;
-    const backup = run.env.backUpContinuously(name);
+    const backup = run.env.backUpContinuously(name, this.warnings);
     try {
       for (; run.now() < goalMs + 60_000; await sleep(500)) {
         const catalog = await readCatalog(run.env.backupFolder(name));

@@ -178,7 +178,6 @@ function environment(world: World, sessions: Sessions, profile: Profile, folder:
   const { client } = sessions.library();
   const { trace } = world.options;
   const nothing = async (): Promise<void> => undefined;
-  const backupWarnings: string[] = [];
   return {
     // Simulated clocks drift by up to 0.5 %, and faults delay the messages that carry the cluster's time.
     get skewMs() {
@@ -200,10 +199,10 @@ function environment(world: World, sessions: Sessions, profile: Profile, folder:
       const place = { folder: join(folder, name), since: since && join(folder, since) };
       await takeBackup(client, { ...place, tables, rateBytes: 64 * 1024, onProgress: nothing });
     },
-    backUpContinuously(name) {
+    backUpContinuously(name, warnings) {
       const stop = new AbortController();
       const options = { folder: join(folder, name), tables: undefined, retentionMs: 3_600_000, rateBytes: 64 * 1024 };
-      const onWarning = (text: string): void => void backupWarnings.push(text);
+      const onWarning = (text: string): void => void warnings.push(text);
       const running = runContinuousBackup(client, { ...options, signal: stop.signal, onWarning });
       running.catch(nothing);
       return {
@@ -211,7 +210,7 @@ function environment(world: World, sessions: Sessions, profile: Profile, folder:
           stop.abort();
           await running;
           // No fault of the simulator rolls back a cluster.
-          assert.doesNotMatch(backupWarnings.join("\n"), /rolled back/);
+          assert.doesNotMatch(warnings.join("\n"), /rolled back/);
         },
       };
     },
