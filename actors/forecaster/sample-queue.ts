@@ -5,6 +5,7 @@
 
 import { limits } from "../../src/config/limits.js";
 import type { LogRecord } from "../../src/kernel/effect.js";
+import { Fifo } from "../../src/load/fifo.js";
 
 /** Estimates the number of entries in a load sample, at about 20 bytes each. */
 function cellsIn({ bytes }: LogRecord): number {
@@ -22,41 +23,27 @@ export interface SampleQueue {
 }
 
 export function createSampleQueue(): SampleQueue {
-  let waiting: LogRecord[] = [];
-  let head = 0;
+  const waiting = new Fifo<LogRecord>();
   let left = cellsPerTurn;
-
-  function take(): LogRecord | undefined {
-    const record = waiting[head++];
-    if (head > 1024) {
-      waiting = waiting.slice(head);
-      head = 0;
-    }
-    return record;
-  }
 
   return {
     offer(record) {
-      if (head >= waiting.length && left > 0) {
+      if (waiting.length === 0 && left > 0) {
         left -= cellsIn(record);
         return record;
       }
       waiting.push(record);
-      return waiting.length - head > limits.samplesQueued ? take() : undefined;
+      return waiting.length > limits.samplesQueued ? waiting.shift() : undefined;
     },
     *due() {
       left = cellsPerTurn;
-      while (left > 0 && head < waiting.length) {
-        const record = take();
-        if (record === undefined) continue;
+      while (left > 0) {
+        const record = waiting.shift();
+        if (record === undefined) return;
         left -= cellsIn(record);
         yield record;
       }
-      if (head >= waiting.length) {
-        waiting = [];
-        head = 0;
-      }
     },
-    isEmpty: () => head >= waiting.length,
+    isEmpty: () => waiting.length === 0,
   };
 }

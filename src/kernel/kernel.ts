@@ -61,7 +61,7 @@ export function childFailed(id: ActorId, error: unknown): WorldMessage {
 
 export class Kernel {
   private readonly slots = new Map<ActorId, Slot>();
-  private queue: Envelope[] = [];
+  private queue: (Envelope | undefined)[] = [];
   private head = 0;
   private refused = 0;
   private readonly rejections = new RejectionLimiter();
@@ -131,7 +131,9 @@ export class Kernel {
   /** Processes up to `budget` messages and returns the number still queued. */
   run(budget: number): number {
     for (let done = 0; done < budget && this.head < this.queue.length; done++) {
-      const envelope = this.queue[this.head++] as Envelope;
+      const envelope = this.queue[this.head] as Envelope;
+      // A busy host's queue is rarely empty, and each message may hold a whole chunk from the socket.
+      this.queue[this.head++] = undefined;
       this.stepOne(envelope);
     }
     if (this.head === this.queue.length) {

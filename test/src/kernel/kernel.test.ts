@@ -3,6 +3,7 @@ import type { Message } from "../../../src/kernel/context.js";
 import type { Actor, Effects, ReplyTo, Request } from "../../../src/kernel/effect.js";
 import { Kernel, type World } from "../../../src/kernel/kernel.js";
 import { seededRandom } from "../../../src/kernel/random.js";
+import { reachable } from "../../reachability.js";
 
 interface Seen {
   readonly replies: { to: ReplyTo; body: unknown }[];
@@ -44,6 +45,22 @@ describe("the kernel", () => {
     for (const name of ["first", "second"]) kernel.deliverUrgent("a", { kind: "woke", name });
     kernel.run(10);
     assert.deepEqual(order, ["first", "second", "request"]);
+  });
+
+  it("releases a processed message while others are queued", async () => {
+    const { kernel } = setUp();
+    kernel.spawn(
+      "a",
+      actor(() => []),
+    );
+    const messages = [0, 1, 2].map((reply) => {
+      const message = request(reply);
+      kernel.request("a", message);
+      return new WeakRef(message);
+    });
+    assert.equal(kernel.run(2), 1);
+    assert.deepEqual(await reachable(messages), [2]);
+    assert.equal(kernel.run(1), 0);
   });
 
   it("delays a reply until its commit completes, and sends the error if the commit fails (I1)", () => {
