@@ -33,6 +33,7 @@ import { admitTenantRequest, narrowToTenant } from "./tenant-requests.js";
 import type { Transactions } from "./transactions/coordinator.js";
 import { decodeMaintenanceRequest, maintainIndex } from "./transactions/index-maintenance.js";
 import { transactionOperations } from "./transactions/operations.js";
+import { Recoveries } from "./transactions/recoveries.js";
 
 export interface RequestHandler {
   accept(request: Request, context: Context, arrival?: Arrival): Effects;
@@ -79,6 +80,7 @@ export interface RequestHandlerParts {
 export function createRequestHandler(services: Services, parts: RequestHandlerParts): RequestHandler {
   const { clusterRequests: cluster, transactions, rangeDeletes, forwardedDeletes, subrequests, source } = parts;
   const { tracker, locations, hash } = services;
+  const recoveries = new Recoveries(services);
   const starters: Starters = { ...readers, write: writer(transactions) };
   let waiting: Waiting[] = [];
   let armed = false;
@@ -218,7 +220,7 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
       const isSettle = request.subject === subjects.settle && !isTenantUser(request.user);
       const rows = isSettle ? decodeMaintenanceRequest(request.body) : undefined;
       if (isSettle && rows === undefined)
-        return [{ kind: "reply", to: request.from, body: {} }, ...transactions.recover(request.body, context)];
+        return [{ kind: "reply", to: request.from, body: {} }, ...recoveries.request(request.body, context)];
       const group = groupOf(request.user, services.config.clientGroups ?? noGroups);
       const subject = parseSubject(request.subject);
       const { table, isSheddable } = subject;

@@ -6,7 +6,7 @@
 //                  └─────── a part can never be prepared ────────────────▶ aborted
 //
 // - An attempt with range conditions verifies them first, and commits only through a proposal (`range-checks.ts`).
-// - The router keeps no durable state: if it dies, the primaries recover the outcome (`resolve.ts`).
+// - The router keeps no durable state: if it dies, the primaries recover the outcome (`recoveries.ts`).
 // - A request fails or is retried only after its attempt is known to be aborted.
 // - Temporary refusals are retried until the deadline, under a new id of the same age.
 
@@ -14,10 +14,9 @@ import { sameBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effect, type Effects, none } from "../../../src/kernel/effect.js";
 import { type Fault, fault } from "../../../src/kernel/fault.js";
-import { rejected } from "../../../src/kernel/rejected.js";
 import { isNullClaim } from "../../../src/legacy/null-claims.js";
 import { requiredClaimChanges } from "../../../src/query/claims.js";
-import { newTransactionId, type TransactionId } from "../../../src/query/phase.js";
+import { newTransactionId } from "../../../src/query/phase.js";
 import type { Position } from "../../../src/table/table.js";
 import type { Call, Outcome } from "../call.js";
 import { tableGone } from "../errors.js";
@@ -47,7 +46,7 @@ import {
   type TransactionSpec,
   tablesOf,
 } from "./request.js";
-import { abortAll, decodeOverdue, finish, type Release, recover, type Verdict } from "./resolve.js";
+import { abortAll, finish, type Release, type Verdict } from "./resolve.js";
 import { inBatch, inStep } from "./row-faults.js";
 import { createRowQueues, type LockModes } from "./row-queues.js";
 import { dropped, routingFault } from "./send-phase.js";
@@ -56,7 +55,6 @@ export { transactionsTimer } from "./pauses.js";
 export type { TransactionSpec } from "./request.js";
 
 const triesWithoutPause = 8;
-const maxRecoveries = 1024;
 const fragmentsUnknown = fault("UNAVAILABLE", "the fragments of some rows are not known yet");
 const nodeLags = fault("UNAVAILABLE", "a node has not learned of the raised cluster version yet");
 const homeDropped = fault("UNKNOWN_TABLE", "a table was dropped during the transaction");
@@ -65,7 +63,6 @@ const overtaken: AbortCause = { kind: "busy", why: fault("UNAVAILABLE", "the com
 export class Transactions {
   readonly pauses = new Pauses();
   readonly rangeTurns = new RangeTurns();
-  private readonly recovering = new Set<TransactionId>();
   private readonly rowQueues = createRowQueues<Attempt>();
   /** Attempts that are queued, or may hold locks or reservations. */
   private readonly active = new Set<Attempt>();
@@ -83,16 +80,6 @@ export class Transactions {
   /** Runs a transaction whose steps are already decoded. */
   execute(spec: TransactionSpec, context: Context): Effects {
     return this.attempt({ ...spec, firstId: spec.age, tries: 0, isStaged: false }, context);
-  }
-
-  /** Recovers a transaction for a primary whose locks are overdue. */
-  recover(body: unknown, context: Context): Effects {
-    const { recovering } = this;
-    const overdue = decodeOverdue(body);
-    if (overdue === undefined) return [rejected("settle request", "the transaction id or the rows are missing")];
-    if (recovering.has(overdue.id) || recovering.size >= maxRecoveries) return none;
-    recovering.add(overdue.id);
-    return recover(this.services, overdue, context, () => recovering.delete(overdue.id));
   }
 
   /** Resumes the requests whose backoff has elapsed. */

@@ -1,5 +1,5 @@
-// The second phase of a transaction, and its recovery. The outcome is recorded at the primary lock (`home`) and then
-// sent to the other rows, after which the record may be deleted.
+// The second phase of a transaction. The outcome is recorded at the primary lock (`home`) and then sent to the other
+// rows, after which the record may be deleted.
 // - A transaction is committed if all of its rows are prepared, and aborted if one never will be. One with range
 //   conditions also needs its coordinator's proposal (`range-checks.ts`).
 // - Competing proposals are decided at the primary lock; only that decision is passed on.
@@ -8,18 +8,9 @@
 
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effects, none } from "../../../src/kernel/effect.js";
-import { isFields } from "../../../src/kernel/fields.js";
-import {
-  decodeRowRef,
-  decodeRowRefs,
-  isTransactionId,
-  mayBeIndex,
-  type Phase,
-  type RowRef,
-  type TransactionId,
-} from "../../../src/query/phase.js";
+import type { Phase, RowRef } from "../../../src/query/phase.js";
 import type { Services } from "../services.js";
-import { type Participants, rowName } from "./parts.js";
+import type { Participants } from "./parts.js";
 import { type Answer, sendPhase, sendPhaseToFragment, type Unlocked } from "./send-phase.js";
 
 /** The outcome recorded at the transaction's primary lock, or the reason why it is unknown. */
@@ -74,7 +65,7 @@ export function abortAll(services: Services, participants: Participants, release
   );
 }
 
-function verdictOf(answer: Answer): Verdict {
+export function verdictOf(answer: Answer): Verdict {
   if (typeof answer === "string") return answer === "dropped" ? answer : "unreachable";
   return answer.state === "committed" ? "committed" : "aborted";
 }
@@ -89,7 +80,8 @@ function neighboursOf({ locations }: Services, { home, others }: Participants): 
   );
 }
 
-function broadcastOutcome(
+/** Delivers a decided outcome to the rows other than the primary lock. */
+export function broadcastOutcome(
   services: Services,
   { id, home, others }: Participants,
   committed: boolean,
@@ -108,48 +100,4 @@ function broadcastOutcome(
     },
     release.unlocked,
   );
-}
-
-/** The request of a primary whose locks have waited too long for an outcome. */
-export interface Overdue {
-  readonly id: TransactionId;
-  readonly home: RowRef;
-  /** The rows locked on that primary. The transaction's primary lock may not list them. */
-  readonly rows: readonly RowRef[];
-}
-
-export function decodeOverdue(body: unknown): Overdue | undefined {
-  if (!isFields(body) || !isTransactionId(body.id)) return undefined;
-  const home = decodeRowRef(body.home);
-  const rows = decodeRowRefs(body.rows);
-  return home === undefined || rows === undefined ? undefined : { id: body.id, home, rows };
-}
-
-/** Finds the outcome and delivers it. Calls `onDone` when it is found, or cannot be found now. */
-export function recover(
-  services: Services,
-  { id, home, rows }: Overdue,
-  context: Context,
-  onDone: () => void,
-): Effects {
-  const end = (): Effects => {
-    onDone();
-    return none;
-  };
-  const ask = { kind: "ask", id } as const;
-  return sendPhaseToFragment(services, [home], ask, context, (answer, later) => {
-    if (answer === "unreachable" || answer === "divide") return end();
-    const others = answer !== "dropped" && "others" in answer ? (answer.others ?? []) : [];
-    const known = new Set([home, ...others].map(rowName));
-    const participants = { id, home, others: [...others, ...rows.filter((row) => !known.has(rowName(row)))] };
-    if (answer === "dropped" || answer.state !== "held") {
-      onDone();
-      return broadcastOutcome(services, participants, verdictOf(answer) === "committed", {}, later);
-    }
-    if (answer.needsDecision) return finish(services, participants, false, { decided: end }, later);
-    return sendPhase(services, others, ask, later, ({ told, dropped, isComplete }, last) => {
-      const mayCommit = told.every(({ state }) => state !== "refused") && dropped.every(mayBeIndex);
-      return mayCommit && !isComplete ? end() : finish(services, participants, mayCommit, { decided: end }, last);
-    });
-  });
 }

@@ -80,7 +80,9 @@ export function sendPhaseToFragment(
     attemptTimeoutMs: services.config.timing.askTimeoutMs,
     bytes: places.reduce((sum, { position }) => sum + position.length + 32, 64),
     find: () => services.locations.fragmentAt(table, first.position),
-    abandonReason: () => routingFault(services, table, places),
+    // No request cancels this operation at its deadline, and a later attempt would have no time to be answered.
+    abandonReason: ({ dueMs, lastFault }) =>
+      routingFault(services, table, places) ?? (dueMs >= operation.deadlineMs ? lastFault : undefined),
     opFor: () => ({ op: "write", requestId: phase.id, steps, phase }),
     done: (outcome, later) => {
       services.telling.open--;
