@@ -6,6 +6,7 @@ import { availableParallelism, cpus, hostname } from "node:os";
 import { performance } from "node:perf_hooks";
 import { isMainThread } from "node:worker_threads";
 import type { CpuPool, CpuUse } from "../../src/load/resources.js";
+import { allowedCpusOf, includesCpu } from "./cpu-list.js";
 import { type CpuQuota, cpuLimitReader, cpuQuotaReader, type ReadText } from "./cpu-quota.js";
 
 export interface CpuGauge {
@@ -90,11 +91,11 @@ function useBetween(before: Reading, now: Reading): CpuUse {
 
 /** Sums the cores of the process's affinity mask. Time spent on low-priority processes counts as idle. */
 function allowedCoreTimes(read: ReadText): MachineTimes | undefined {
-  const list = /^Cpus_allowed_list:\s*(\S+)/m.exec(read("/proc/self/status"))?.[1];
-  const ranges = list?.split(",").map((range) => range.split("-").map(Number)) ?? [];
+  const list = allowedCpusOf(read("/proc/self/status"));
+  if (list === undefined) return undefined;
   const sum = { cores: 0, idle: 0, total: 0 };
   for (const [, core, text = ""] of read("/proc/stat").matchAll(/^cpu(\d+) (.*)$/gm)) {
-    if (!ranges.some(([first = 0, last = first]) => Number(core) >= first && Number(core) <= last)) continue;
+    if (!includesCpu(list, Number(core))) continue;
     // Later columns hold guest time, which the first eight already include.
     const times = text.split(" ", 8).map(Number);
     const [, nice = 0, , idle = 0, ioWait = 0] = times;
