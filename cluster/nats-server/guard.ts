@@ -2,6 +2,7 @@
 // A shell (a few hundred kilobytes) blocks on a pipe from this process and cleans up when the pipe closes.
 
 import { type ChildProcess, spawn } from "node:child_process";
+import { withoutStores } from "../platform/child-stdio.js";
 
 /** Sends SIGTERM, and SIGKILL after ten seconds. */
 const endServer = `read -r _
@@ -30,10 +31,9 @@ export function removeOnExit(folder: string): () => void {
 }
 
 function runOnExit(script: string, args: readonly string[]): () => void {
-  const shell: ChildProcess = spawn("/bin/sh", ["-c", script, "foreshard-guard", ...args], {
-    stdio: ["pipe", "ignore", "ignore"],
-    detached: true,
-  });
+  const shell: ChildProcess = withoutStores(["pipe", "ignore", "ignore"], (stdio) =>
+    spawn("/bin/sh", ["-c", script, "foreshard-guard", ...args], { stdio, detached: true }),
+  );
   shell.on("error", () => undefined);
   shell.stdin?.on("error", () => undefined);
   return () => {

@@ -9,6 +9,7 @@ import { mkdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { withoutStores } from "../platform/child-stdio.js";
 import type { Log } from "../platform/log.js";
 import { RestartBudget, restartRules } from "../platform/restart-budget.js";
 import { withTimerSlack } from "../platform/timer-slack.js";
@@ -129,11 +130,13 @@ export class ServerProcess {
   private begin(): Result<Run> {
     // Use a separate process group, so that Ctrl-C reaches the supervisor without stopping the server first.
     const child = withTimerSlack(timerSlackMs, () =>
-      spawn(this.binary.path, ["-c", this.configFile], {
-        stdio: ["ignore", "ignore", "pipe"],
-        detached: true,
-        env: { ...this.environment, ...process.env },
-      }),
+      withoutStores(["ignore", "ignore", "pipe"], (stdio) =>
+        spawn(this.binary.path, ["-c", this.configFile], {
+          stdio,
+          detached: true,
+          env: { ...this.environment, ...process.env },
+        }),
+      ),
     );
     let failure = "";
     const words: string[] = [];

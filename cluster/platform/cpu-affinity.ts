@@ -2,6 +2,7 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { readdirSync } from "node:fs";
+import { withoutStores } from "./child-stdio.js";
 import { textOrEmpty } from "./cpu-gauge.js";
 import { allowedCpusOf } from "./cpu-list.js";
 
@@ -22,7 +23,9 @@ export function openAffinity(env: NodeJS.ProcessEnv = process.env): Affinity {
   let isClosed = false;
 
   function startShell(): ChildProcess {
-    const child = spawn("/bin/sh", ["-c", script, "foreshard-affinity"], { stdio: ["pipe", "pipe", "ignore"], env });
+    const child = withoutStores(["pipe", "pipe", "ignore"], (stdio) =>
+      spawn("/bin/sh", ["-c", script, "foreshard-affinity"], { stdio, env }),
+    );
     const onEnd = (): void => {
       if (shell !== child) return;
       shell = undefined;

@@ -6,6 +6,7 @@
 // - Each attempt has a timeout, after which the command's process group is killed.
 
 import { spawn } from "node:child_process";
+import { withoutStores } from "../platform/child-stdio.js";
 import type { Figures, Scaler } from "./scaler.js";
 
 export interface CommandPorts {
@@ -87,7 +88,9 @@ function run(
       FORESHARD_SCALED: String(scaled),
       FORESHARD_RELEASE: release.join(" "),
     };
-    const child = spawn(command, { shell: true, detached: true, stdio: ["pipe", "ignore", "pipe"], env });
+    const child = withoutStores(["pipe", "ignore", "pipe"], (stdio) =>
+      spawn(command, { shell: true, detached: true, stdio, env }),
+    );
     let words = "";
     let timedOut = false;
     const giveUp = (): void => {
@@ -96,10 +99,10 @@ function run(
     };
     const limit = setTimeout(giveUp, timeoutMs);
     end.addEventListener("abort", giveUp);
-    child.stderr.setEncoding("utf8").on("data", (part: string) => {
+    child.stderr?.setEncoding("utf8").on("data", (part: string) => {
       words = (words + part).slice(-maxStderrLength);
     });
-    child.stdin.on("error", () => undefined).end(`${body}\n`);
+    child.stdin?.on("error", () => undefined).end(`${body}\n`);
     child.once("error", (error) => finish(`could not be run (${error.message})`));
     child.once("exit", (code, signal) => {
       if (timedOut) return finish(`did not finish within ${timeoutMs / 1000} s`);
@@ -110,7 +113,7 @@ function run(
       clearTimeout(limit);
       end.removeEventListener("abort", giveUp);
       // Background processes of the command may keep the pipe open.
-      child.stderr.destroy();
+      child.stderr?.destroy();
       resolve(failure);
     }
   });

@@ -2,6 +2,7 @@
 
 import { fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { withoutStores } from "../../platform/child-stdio.js";
 import { entryFile } from "../../platform/entry-file.js";
 import type { HeapLimits } from "../../platform/memory.js";
 import type { HostHandle } from "./handle.js";
@@ -11,17 +12,15 @@ const entry = fileURLToPath(entryFile("cluster/supervisor/processes/process-entr
 
 /** `v8Threads`: how many threads V8 uses for garbage collection and compilation. */
 export function openProcess(name: string, moduleUrl: string, heap?: HeapLimits, v8Threads?: number): HostHandle {
+  const execArgv = [
+    // The young generation is three times the size of a semi-space.
+    ...(heap ? [`--max-old-space-size=${heap.oldMiB}`, `--max-semi-space-size=${heap.youngMiB / 3}`] : []),
+    ...(v8Threads === undefined ? [] : [`--v8-pool-size=${v8Threads}`]),
+  ];
   // `advanced` selects structured clone. A separate process group shields the child from Ctrl-C.
-  const child = fork(entry, [name], {
-    execArgv: [
-      // The young generation is three times the size of a semi-space.
-      ...(heap ? [`--max-old-space-size=${heap.oldMiB}`, `--max-semi-space-size=${heap.youngMiB / 3}`] : []),
-      ...(v8Threads === undefined ? [] : [`--v8-pool-size=${v8Threads}`]),
-    ],
-    serialization: "advanced",
-    detached: true,
-    stdio: ["ignore", "ignore", "inherit", "ipc"],
-  });
+  const child = withoutStores(["ignore", "ignore", "inherit", "ipc"], (stdio) =>
+    fork(entry, [name], { execArgv, serialization: "advanced", detached: true, stdio }),
+  );
   const ended = new Promise<string>((resolve) => {
     child.once("error", (error) => resolve(error.message));
     child.once("exit", (code, signal) =>
