@@ -4,8 +4,9 @@ import { limits } from "../../src/config/limits.js";
 import { createReliability } from "../../src/forecast/declared-demand.js";
 import { createRanks } from "../../src/forecast/ranks.js";
 import type { Context } from "../../src/kernel/context.js";
+import { numberOf } from "../../src/ledger/fold.js";
 import { partsOfKey, type SeriesKey } from "../../src/load/aggregator.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
+import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
 import { emptySeries, enqueue } from "./fits.js";
 import { specialDaysFor } from "./special-days.js";
 import type { Adoption, Entry, ForecasterState, Lane } from "./state.js";
@@ -13,10 +14,18 @@ import type { Adoption, Entry, ForecasterState, Lane } from "./state.js";
 /** Creates the entry if needed, and queues a rebuild if its history has been read. */
 export function adoptSeries(state: ForecasterState, { key, table, start }: Adoption, context: Context): void {
   if (!state.members.owns(key)) return;
+  // Samples arrive for some time after a drop or merge. The child of an unfinished split is adopted later.
+  if (!state.entries.has(key) && wasRemoved(state, partsOfKey(key).fragment)) return void state.seen.delete(key);
   const entry = state.entries.get(key) ?? adopt(state, key, table, start === "new");
   if (entry === undefined || start !== "past") return;
   for (const lane of entry.lanes)
     if (lane.series === undefined && lane.fit === "none") enqueue(state, "rebuild", entry, lane, context);
+}
+
+/** Unlike a removed fragment, one whose ledger record has not arrived yet has a number that is still unused. */
+function wasRemoved({ tails }: ForecasterState, fragment: FragmentId): boolean {
+  const view = tails[partitionOfFragment(fragment)]?.view;
+  return view !== undefined && numberOf(fragment) < view.nextFragment && !view.fragments.has(fragment);
 }
 
 /** Returns undefined if the series limit is reached. */

@@ -1,11 +1,12 @@
-// Reuses the memory blocks of series. V8 lets tens of megabytes of discarded blocks accumulate, and the C allocator
-// keeps them once they are freed, so the process would stay at a multiple of the size that it needs.
+// Reuses the memory blocks of series, because V8 lets tens of megabytes of discarded blocks accumulate.
 // Invariant: a block belongs to one lane, to one worker job, or to the pool.
 
 import { type SeriesShape, seriesBytes } from "../../src/forecast/series.js";
 import type { SeriesState } from "../../src/forecast/series-state.js";
 
-const spareTtlMs = 3_600_000;
+/** Series per worker job. Each needs a spare block, so this many never expire. */
+export const fitBatchSize = 8;
+const spareTtlMs = 60_000;
 
 export class BlockPool {
   /** By size, oldest first. */
@@ -30,10 +31,12 @@ export class BlockPool {
     lane.series = series;
   }
 
-  /** Discards the blocks that have not been needed for a long time. */
+  /** Discards the blocks that have not been needed recently. */
   sweep(nowMs: number): void {
     for (const [bytes, spare] of this.spare) {
-      const recent = spare.filter(({ sinceMs }) => nowMs - sinceMs < spareTtlMs);
+      const recent = spare.filter(
+        ({ sinceMs }, at) => nowMs - sinceMs < spareTtlMs || at >= spare.length - fitBatchSize,
+      );
       this.spare.set(bytes, recent);
     }
   }

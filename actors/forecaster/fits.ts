@@ -20,6 +20,7 @@ import type { Context } from "../../src/kernel/context.js";
 import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import type { PastStretch } from "../../src/load/past.js";
+import { fitBatchSize } from "./block-pool.js";
 import { onPooled, priorFor, pumpPools, type TableRef } from "./priors.js";
 import { declaredIn, profilesOf } from "./profiles.js";
 import { publish, publishForecast } from "./publish.js";
@@ -52,7 +53,6 @@ export interface Fitted {
   readonly ranks: RankRing | undefined;
 }
 
-const batchSize = 8;
 const batchTimeoutMs = 60_000;
 /** After this many failed rebuilds, a series starts without history. */
 const maxRebuildAttempts = 3;
@@ -105,7 +105,7 @@ function take(state: ForecasterState, kind: FitBatch["kind"]): FitJob[] {
   const queue = kind === "refit" ? fits.refits : fits.rebuilds;
   const jobs: FitJob[] = [];
   let looked = 0;
-  while (looked < queue.length && jobs.length < batchSize) {
+  while (looked < queue.length && jobs.length < fitBatchSize) {
     const next = queue[looked++];
     if (next !== undefined && state.entries.get(next.entry.key) === next.entry) jobs.push(next);
   }

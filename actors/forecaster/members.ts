@@ -12,6 +12,8 @@ export const aliveAloneEveryMs = 4000;
 /** A forecaster is considered down after three missed heartbeats plus a margin. */
 const memberTimeoutMs = 3500;
 const maxMembers = 64;
+/** Series come and go, so the cache of their owners is cleared periodically. */
+const ownersTtlMs = 60_000;
 const utf8 = new TextEncoder();
 
 export interface Members {
@@ -27,6 +29,7 @@ export function createMembers(self: string, hash: Hash): Members {
   const heardAtMs = new Map<string, number>();
   let members: readonly string[] = [self];
   const owners = new Map<SeriesKey, string>();
+  let clearedAtMs = 0;
 
   function ownerOf(key: SeriesKey): string {
     let best = self;
@@ -51,10 +54,13 @@ export function createMembers(self: string, hash: Hash): Members {
     changed(nowMs) {
       for (const [id, atMs] of heardAtMs) if (nowMs - atMs > memberTimeoutMs) heardAtMs.delete(id);
       const now = [self, ...heardAtMs.keys()].sort();
-      if (now.join(" ") === members.join(" ")) return false;
+      const hasChanged = now.join(" ") !== members.join(" ");
       members = now;
-      owners.clear();
-      return true;
+      if (hasChanged || nowMs - clearedAtMs >= ownersTtlMs) {
+        owners.clear();
+        clearedAtMs = nowMs;
+      }
+      return hasChanged;
     },
     owns(key) {
       let owner = owners.get(key);

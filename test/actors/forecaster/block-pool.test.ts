@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { BlockPool } from "../../../actors/forecaster/block-pool.js";
+import { BlockPool, fitBatchSize } from "../../../actors/forecaster/block-pool.js";
 import { readOutput } from "../../../actors/forecaster/fits.js";
 import { horizonsOf } from "../../../src/forecast/horizons.js";
 import { createSeries, createSeriesIn, seriesBytes } from "../../../src/forecast/series.js";
 import { hashRange } from "../../../src/table/key.js";
 import { Ensemble, intervalMs } from "./ensemble.js";
 
-const hourMs = 3_600_000;
+const minuteMs = 60_000;
 const shape = { intervalMs: 1000, horizonSteps: 12, historySlots: 200 };
 
 describe("the memory of forecast series", () => {
@@ -40,14 +40,33 @@ describe("the memory of forecast series", () => {
     assert.deepEqual(reuses, [false, true, false]);
   });
 
-  it("is given up after an hour without use", () => {
-    const reuses = [hourMs - 1, hourMs].map((nowMs) => {
-      const [pool, series] = [new BlockPool(), createSeries(shape)];
-      pool.release(series, 0);
+  it("is given up after a minute without use, except for what a batch of fits needs", () => {
+    const reused = [minuteMs - 1, minuteMs].map((nowMs) => {
+      const [pool, series] = [new BlockPool(), Array.from({ length: 30 }, () => createSeries(shape))];
+      for (const one of series) pool.release(one, 0);
       pool.sweep(nowMs);
-      return pool.take(shape) === series.block;
+      const taken = new Set(series.map(() => pool.take(shape)));
+      return series.filter(({ block }) => taken.has(block)).length;
     });
-    assert.deepEqual(reuses, [true, false]);
+    assert.deepEqual(reused, [30, fitBatchSize]);
+  });
+
+  it("is not allocated for samples that arrive after their table was dropped", () => {
+    const ensemble = new Ensemble().begin("f1");
+    ensemble.live(10, () => ({ "0/app": 100 }));
+    ensemble.append({ kind: "tableDropped", table: 1 });
+    // Fragment 32 is not in the ledger yet.
+    ensemble.live(12, () => ({ "0/app": 100, "16/app": 100, "32/app": 100 }));
+    assert.equal(ensemble.member("f1").ask().forecasters[0]?.series, 1);
+  });
+
+  it("is not allocated for a dropped table when a peer's series are taken over", () => {
+    const ensemble = new Ensemble().begin("f1", "f2");
+    ensemble.live(10, () => Object.fromEntries([..."abcdefgh"].map((group) => [`0/${group}`, 100])));
+    ensemble.append({ kind: "tableDropped", table: 1 });
+    ensemble.kill("f2");
+    ensemble.live(20, () => ({ "32/app": 100 }));
+    assert.equal(ensemble.member("f1").ask().forecasters[0]?.series, 1);
   });
 
   it("is kept when a table with the same id is dropped in another control partition", () => {

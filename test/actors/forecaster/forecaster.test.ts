@@ -365,4 +365,15 @@ describe("assignment of series to forecasters", () => {
     ok(members.changed(4000));
     deepStrictEqual(members.ids(), ["f1"]);
   });
+
+  it("does not remember the owner of a series forever", () => {
+    let hashed = 0;
+    const members = createMembers("f1", { ...testHash, h32: () => hashed++ });
+    const counts = [0, 1000, 61_000].map((nowMs) => {
+      members.changed(nowMs);
+      members.owns("0/app");
+      return hashed;
+    });
+    deepStrictEqual(counts, [1, 1, 2]);
+  });
 });
