@@ -5,7 +5,7 @@ import { tuneV8 } from "../../platform/v8-options.js";
 import { serveHost } from "./inside.js";
 
 const orphanMs = 5_000;
-const controlId = /(?:^|-)c\d+$/;
+const controlOrForecasterId = /(?:^|-)[cf]\d+$/;
 
 const stop = serveHost({
   post: (message) => {
@@ -26,4 +26,4 @@ process.once("disconnect", shutDown);
 process.once("SIGTERM", shutDown);
 // Ctrl-C reaches the whole process group, but the supervisor decides the shutdown order.
 process.on("SIGINT", () => undefined);
-tuneV8({ isBursty: controlId.test(process.argv[2] ?? "") });
+tuneV8({ isBursty: controlOrForecasterId.test(process.argv[2] ?? "") });
