@@ -2,6 +2,8 @@
 // - Each action runs once.
 // - SIGINT, SIGTERM and a closed output pipe (`| head`) trigger cleanup and exit with the signal's exit code.
 
+import { inspect } from "node:util";
+
 export type Undo = () => Promise<unknown> | unknown;
 
 export interface Cleanup {
@@ -61,6 +63,13 @@ export async function runTrial(trial: (cleanup: Cleanup) => Promise<boolean>): P
   }
   for (const stream of [process.stdout, process.stderr])
     stream.on("error", () => void cleanup.all().then(() => process.exit(exitCodes.SIGPIPE)));
+  // Clusters run in their own process groups, so a crash would leave them running.
+  let hasCrashed = false;
+  process.on("uncaughtException", (error) => {
+    hasCrashed = true;
+    process.stderr.write(`the run failed: ${inspect(error)}\n`);
+    void cleanup.all().then(() => process.exit(1));
+  });
   let passed = false;
   try {
     passed = await trial(cleanup);
@@ -69,7 +78,7 @@ export async function runTrial(trial: (cleanup: Cleanup) => Promise<boolean>): P
   } finally {
     await cleanup.all();
   }
-  process.exit(passed ? 0 : 1);
+  process.exit(passed && !hasCrashed ? 0 : 1);
 }
 
 async function attempt(undo: Undo): Promise<void> {

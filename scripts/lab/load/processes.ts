@@ -86,6 +86,6 @@ function ask(child: ChildProcess, id: number, order: GeneratorCommand): Promise<
     };
     child.on("message", onMessage);
     child.on("exit", onExit);
-    child.send({ id, order });
+    child.send({ id, order }, (error) => error && onExit());
   });
 }

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
+import { createCleanup } from "../../../../scripts/lab/live/cleanup.js";
+import { Callers } from "../../../../scripts/lab/load/processes.js";
 
 const cleanup = new URL("../../../../scripts/lab/live/cleanup.js", import.meta.url).href;
 /** A program that prints continuously and registers a cleanup action. */
@@ -28,7 +30,33 @@ await runTrial((cleanup) => {
   return new Promise(() => process.stdin.resume());
 });`;
 
+const crashes = {
+  "an uncaught exception": 'setImmediate(() => { throw new Error("broken") }); await new Promise(() => {});',
+  "an unhandled rejection": 'Promise.reject(new Error("broken")); await new Promise(() => {});',
+  "a crash during cleanup": 'cleanup.later(() => (Promise.reject(new Error("broken")), new Promise(setImmediate)));',
+};
+
 describe("a trial", () => {
+  for (const [name, crash] of Object.entries(crashes))
+    it(`cleans up and fails after ${name}`, () => {
+      const program = `
+        import { runTrial } from "${cleanup}";
+        await runTrial(async (cleanup) => {
+          cleanup.later(() => process.stdout.write("undone"));
+          ${crash}
+          return true;
+        });`;
+      const run = spawnSync(process.execPath, ["--input-type=module", "-e", program], { timeout: 20_000 });
+      assert.deepEqual([String(run.stdout), run.status], ["undone", 1]);
+      assert.match(String(run.stderr), /broken/);
+    });
+
+  it("rejects a command to a client process that has exited", async () => {
+    const callers = Callers.start(createCleanup(), 1);
+    await callers.end();
+    await assert.rejects(callers.readBack(), /a client process exited/);
+  });
+
   it("finishes its cleanup although the signal is repeated", async () => {
     const child = spawn(process.execPath, ["--input-type=module", "-e", signalledTwice], { timeout: 20_000 });
     let undone = "";
