@@ -14,6 +14,7 @@ import { seededRandom } from "../../src/kernel/random.js";
 import { createBoundary } from "../platform/boundary.js";
 import { loadHash } from "../platform/hash.js";
 import type { Log } from "../platform/log.js";
+import { type ThreadAccount, ThreadAccounts } from "../platform/thread-accounts.js";
 import { type Connection, openConnection } from "../runtime/connection.js";
 import { type OpenGauges, openGauges } from "../runtime/gauges.js";
 import type { RequestCounts } from "../runtime/requests.js";
@@ -22,7 +23,7 @@ import type { StreamsOptions } from "../runtime/streams.js";
 import { readerMetadata } from "../runtime/versions.js";
 import { createWorld, type HostWorld } from "../runtime/world.js";
 import type { NodeStore, StoreStats } from "../store/store.js";
-import { openLog } from "./log.js";
+import { type OpenLog, openLog } from "./log.js";
 import { type Compose, type Composition, type RolePorts, roles, type Service } from "./roles.js";
 import type { HostSpec } from "./spec.js";
 import { type HostTraces, openHostTraces } from "./traces.js";
@@ -68,6 +69,7 @@ type Lifecycle =
   | (Message & { readonly kind: "stop"; readonly leave: boolean; readonly withinMs: number });
 
 const stopPollMs = 20;
+const threadAccounts = new ThreadAccounts();
 
 export async function startHost(spec: HostSpec, compose: Compose = roles[spec.role]): Promise<Result<Host>> {
   if (spec.bufferBytes !== undefined) setBufferLimits(spec.bufferBytes);
@@ -75,6 +77,12 @@ export async function startHost(spec: HostSpec, compose: Compose = roles[spec.ro
     { level: spec.logLevel, ...(spec.logToFile ? { file: join(spec.dataDir, "host.log") } : {}) },
     { host: spec.id, role: spec.role },
   );
+  const started = await openAndRun(spec, compose, log);
+  if (!started.ok) log.close();
+  return started;
+}
+
+async function openAndRun(spec: HostSpec, compose: Compose, log: OpenLog): Promise<Result<Host>> {
   const boundary = createBoundary(log);
   const address = spec.nats;
   const connection = await openConnection({ address, name: spec.id, waitOnFirstConnect: false, boundary });
@@ -90,8 +98,9 @@ export async function startHost(spec: HostSpec, compose: Compose = roles[spec.ro
     await connection.value.close();
     return store;
   }
-  const gauges = openGauges();
-  const open = { log, connection: connection.value, store: store.value, gauges, traces: traces.value };
+  const account = threadAccounts.open();
+  const gauges = openGauges(account);
+  const open = { log, account, connection: connection.value, store: store.value, gauges, traces: traces.value };
   return ok(await run(spec, compose, open));
 }
 
@@ -103,7 +112,8 @@ async function storeOf(spec: HostSpec, log: Log): Promise<Result<NodeStore | und
 }
 
 interface Open {
-  readonly log: Log;
+  readonly log: OpenLog;
+  readonly account: ThreadAccount;
   readonly connection: Connection;
   readonly store: NodeStore | undefined;
   readonly gauges: OpenGauges;
@@ -127,6 +137,7 @@ async function run(spec: HostSpec, compose: Compose, open: Open): Promise<Host> 
     times: { appendTimeoutMs: spec.timing.appendTimeoutMs, readTimeoutMs: spec.timing.askTimeoutMs },
     random: seededRandom(randomInt(2 ** 32)),
     log,
+    onTurn: open.account.charge,
     arrivals: open.traces.arrivals,
     onCrash(actor, error) {
       log("error", "actorCrashed", {
@@ -156,14 +167,14 @@ async function run(spec: HostSpec, compose: Compose, open: Open): Promise<Host> 
   }
 }
 
-async function portsOf({ store, gauges }: Open, { counts }: HostWorld): Promise<RolePorts> {
+async function portsOf({ store, gauges, account }: Open, { counts }: HostWorld): Promise<RolePorts> {
   return {
     hash: await loadHash(),
     store: store?.store,
     storeId: store?.storeId ?? "",
     bootCount: store?.bootCount ?? 0,
     gauges,
-    resources: store === undefined ? undefined : openResourceGauge(counts),
+    resources: store === undefined ? undefined : openResourceGauge(counts, account),
   };
 }
 
@@ -189,7 +200,7 @@ interface End {
 }
 
 function createEnd(
-  { log, connection, store, gauges, traces }: Open,
+  { log, account, connection, store, gauges, traces }: Open,
   service: () => Service | undefined,
   world: () => HostWorld,
 ): End {
@@ -202,10 +213,12 @@ function createEnd(
   async function closeAll(flush: boolean): Promise<void> {
     void service()?.close();
     gauges.close();
+    account.close();
     await world().close();
     await traces.close();
     await connection.close();
     await store?.close(flush);
+    log.close();
   }
   function close(flush: boolean): Promise<void> {
     ending ??= closeAll(flush);

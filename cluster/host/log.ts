@@ -11,14 +11,25 @@ export interface LogSpec {
   readonly file?: string;
 }
 
+export type OpenLog = Log & {
+  /** Closes the file. Later lines are dropped. */
+  close(): void;
+};
+
 const waitingBytes = 1024 * 1024;
 
-export function openLog(spec: LogSpec, common: Readonly<Record<string, string>>): Log {
+export function openLog(spec: LogSpec, common: Readonly<Record<string, string>>): OpenLog {
   const destination =
     spec.file === undefined
       ? pino.destination({ fd: 2, sync: true, maxLength: waitingBytes })
       : pino.destination({ dest: spec.file, mkdir: true, sync: true, append: true, maxLength: waitingBytes });
   destination.on("error", () => undefined);
   const logger = pino({ level: spec.level, base: common, timestamp: pino.stdTimeFunctions.isoTime }, destination);
-  return (level, event, fields) => logger[level]({ event, ...fields });
+  const log: Log = (level, event, fields) => logger[level]({ event, ...fields });
+  function close(): void {
+    if (spec.file === undefined) return;
+    logger.level = "silent";
+    destination.destroy();
+  }
+  return Object.assign(log, { close });
 }

@@ -8,6 +8,7 @@ import { isMainThread } from "node:worker_threads";
 import type { CpuPool, CpuUse } from "../../src/load/resources.js";
 import { allowedCpusOf, includesCpu } from "./cpu-list.js";
 import { type CpuQuota, cpuLimitReader, cpuQuotaReader, type ReadText } from "./cpu-quota.js";
+import type { ThreadAccount } from "./thread-accounts.js";
 
 export interface CpuGauge {
   /** Identifies the machine; the same for all processes and containers on one kernel. */
@@ -23,6 +24,8 @@ interface Reading {
   readonly atMs: number;
   readonly processMs: number;
   readonly threadMs: number;
+  /** The part of `threadMs` that this node used. */
+  readonly partMs: number;
   readonly waitMs: number;
   readonly machine: MachineTimes;
   readonly quota: CpuQuota | undefined;
@@ -42,16 +45,18 @@ export function textOrEmpty(path: string): string {
   }
 }
 
-export function openCpuGauge(read: ReadText = textOrEmpty): CpuGauge {
+export function openCpuGauge(read: ReadText = textOrEmpty, account?: ThreadAccount): CpuGauge {
   const readQuota = cpuQuotaReader(read);
   const readLimit = cpuLimitReader(read);
   function reading(): Reading {
     const { user, system } = process.cpuUsage();
     const [runNs = 0, waitNs = 0] = read("/proc/thread-self/schedstat").split(" ").map(Number);
+    const threadMs = runNs > 0 ? runNs / 1e6 : performance.eventLoopUtilization().active;
     return {
       atMs: performance.now(),
       processMs: (user + system) / 1000,
-      threadMs: runNs > 0 ? runNs / 1e6 : performance.eventLoopUtilization().active,
+      threadMs,
+      partMs: account?.partOf(threadMs) ?? threadMs,
       waitMs: waitNs / 1e6,
       machine: allowedCoreTimes(read) ?? portableTimes(),
       quota: readQuota(),
@@ -64,7 +69,12 @@ export function openCpuGauge(read: ReadText = textOrEmpty): CpuGauge {
     take() {
       const before = previous;
       previous = reading();
-      return useBetween(before, previous);
+      const use = useBetween(before, previous);
+      const nodes = account?.hosts() ?? 1;
+      if (nodes <= 1) return use;
+      const threadMs = previous.threadMs - before.threadMs;
+      const own = threadMs > 0 ? (use.thread * (previous.partMs - before.partMs)) / threadMs : 0;
+      return { ...use, own, thread: own, sharedThread: { nodes, used: use.thread } };
     },
   };
 }

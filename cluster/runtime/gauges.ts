@@ -1,11 +1,12 @@
 // Measures a node's CPU, memory, disk I/O and event loop delay.
 // - A reading takes microseconds and never throws; unavailable values are 0.
-// - CPU time is that of the calling thread, from /proc. Disk and memory cover the whole process.
+// - CPU time is the node's part of the calling thread's, from /proc. Disk and memory cover the whole process.
 // - Event loop monitoring wakes the thread, so it starts only with the first reading.
 
 import { readFileSync } from "node:fs";
 import type { GaugeReading, Gauges } from "../../src/load/gauges.js";
 import { type LoopDelay, monitorLoopDelay } from "../platform/loop-delay.js";
+import { type ThreadAccount, ThreadAccounts } from "../platform/thread-accounts.js";
 
 const nsPerMs = 1e6;
 
@@ -13,7 +14,7 @@ export interface OpenGauges extends Gauges {
   close(): void;
 }
 
-export function openGauges(): OpenGauges {
+export function openGauges(account: ThreadAccount = new ThreadAccounts().open()): OpenGauges {
   let delay: LoopDelay | undefined;
   return {
     read(): GaugeReading {
@@ -22,7 +23,7 @@ export function openGauges(): OpenGauges {
       const memory = process.memoryUsage();
       const cpu = process.cpuUsage();
       return {
-        threadCpuMs: runMsOf(textOf("/proc/thread-self/schedstat")),
+        threadCpuMs: account.partOf(runMsOf(textOf("/proc/thread-self/schedstat"))),
         processCpuMs: (cpu.user + cpu.system) / 1000,
         residentBytes: memory.rss,
         heapBytes: memory.heapUsed,

@@ -1,7 +1,8 @@
 // Collects a node's resource use for its capacity estimate.
 
 import type { ResourceGauge } from "../../src/load/resources.js";
-import { openCpuGauge } from "../platform/cpu-gauge.js";
+import { openCpuGauge, textOrEmpty } from "../platform/cpu-gauge.js";
+import type { ThreadAccount } from "../platform/thread-accounts.js";
 
 /** Counted by the runtime, and reset by the gauge. */
 export interface RuntimeCounts {
@@ -15,8 +16,8 @@ export function zeroCounts(): RuntimeCounts {
   return { turns: 0, appends: 0, appendMs: 0, isDiskBehind: false };
 }
 
-export function openResourceGauge(counts: RuntimeCounts): ResourceGauge {
-  const cpu = openCpuGauge();
+export function openResourceGauge(counts: RuntimeCounts, account: ThreadAccount): ResourceGauge {
+  const cpu = openCpuGauge(textOrEmpty, account);
   return {
     machine: cpu.machine,
     cpuLimit: cpu.limit,

@@ -42,6 +42,8 @@ export interface WorldSpec {
   readonly log: Log;
   /** Creates spans for requests; absent if tracing is off. */
   readonly arrivals?: Arrivals | undefined;
+  /** Receives the duration of each time slice. */
+  onTurn(ms: number): void;
   /** Called when a top-level actor throws an exception. */
   onCrash(actor: ActorId, error: unknown): void;
 }
@@ -94,7 +96,8 @@ export function createWorld(spec: WorldSpec): HostWorld {
   function turn(): void {
     if (closed) return;
     counts.turns++;
-    const endMs = performance.now() + turnMs;
+    const startMs = performance.now();
+    const endMs = startMs + turnMs;
     let left = 1;
     try {
       // A router paces its own work. Requests left in its mailbox would bypass admission control and delay replies.
@@ -105,6 +108,7 @@ export function createWorld(spec: WorldSpec): HostWorld {
       // Actor errors never reach this point: the kernel itself has failed, and the host must restart.
       return spec.onCrash("kernel", error);
     }
+    spec.onTurn(performance.now() - startMs);
     due = false;
     if (left > 0 || !backlog.isEmpty) scheduled();
   }

@@ -13,6 +13,8 @@ export interface CpuUse {
   readonly thread: number;
   /** Fraction of the time that the thread was runnable but waited for a core or for quota. */
   readonly waiting: number;
+  /** Set if several nodes run in the thread. `own` and `thread` are then this node's part of `used`. */
+  readonly sharedThread?: { readonly nodes: number; readonly used: number };
   readonly machine: CpuPool;
   /** The tightest control group quota, if any. */
   readonly quota: CpuPool | undefined;
@@ -54,7 +56,19 @@ const closeCall = 0.8;
 const minCores = 0.001;
 
 /** The cores that the node would get if the load on the whole cluster rose. */
-export function availableCpu({ own, thread, waiting, machine, quota }: CpuUse, nodesOnMachine: number): AvailableCpu {
+export function availableCpu(use: CpuUse, nodesOnMachine: number): AvailableCpu {
+  if (use.sharedThread === undefined) return availableToThread(use, nodesOnMachine);
+  const { nodes, used } = use.sharedThread;
+  const { cores, isExhausted } = availableToThread(
+    { ...use, own: used, thread: used },
+    Math.max(1, nodesOnMachine / nodes),
+  );
+  // The nodes take turns, so even one that is idle now would get an equal part.
+  const share = Math.max(1 / nodes, use.own / Math.max(minCores, used));
+  return { cores: cores * share, isShared: true, isExhausted };
+}
+
+function availableToThread({ own, thread, waiting, machine, quota }: CpuUse, nodesOnMachine: number): AvailableCpu {
   const shareOf = ({ cores, used }: CpuPool): number =>
     own +
     Math.max(0, cores - used) / Math.min(nodesOnMachine + otherConsumers, Math.max(1, used / Math.max(minCores, own)));
