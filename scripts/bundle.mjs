@@ -10,6 +10,7 @@ import { checkPatchesUsed, patchedModule } from "./bundle-patches.mjs";
 /** Entry points that Node loads directly. */
 const entries = [
   "cluster/supervisor/processes/process-entry.js",
+  "cluster/supervisor/processes/shared-thread-entry.js",
   "cluster/supervisor/processes/thread-entry.js",
   "scripts/backtest/jobs.js",
 ];

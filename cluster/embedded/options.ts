@@ -28,6 +28,8 @@ export interface EmbeddedOptions {
   readonly durability?: "always" | "interval";
   /** `threads` (default): all nodes in this process. `processes`: one process per node, so `kill` is a `kill -9`. */
   readonly isolation?: "threads" | "processes";
+  /** Max threads that the nodes share. Default: one each if there are enough cores. */
+  readonly nodeThreads?: number;
   /** Number of load forecasters, 0 (default) to 16. */
   readonly forecasters?: number;
   /** Milliseconds between load samples, 100 to 60,000; default 10,000. A forecast step is six times as long. */

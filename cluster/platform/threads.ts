@@ -1,10 +1,12 @@
-// Sizes the thread pools of V8 and nats-server from the CPU that they share.
+// Chooses the number of threads for nodes, V8 and nats-server from the CPU that they share.
 
 import { availableParallelism } from "node:os";
 import { textOrEmpty } from "./cpu-gauge.js";
 import { cpuLimitReader } from "./cpu-quota.js";
 
 const nodeDefault = 4;
+/** Nodes in one thread take turns, so more of them could delay heartbeats. */
+const maxNodesPerThread = 4;
 
 /** The cores that this process and its children may use together. */
 export function availableCores(): number {
@@ -25,4 +27,9 @@ export function planV8Threads(cores: number, hosts: number): number {
  */
 export function planNatsThreads(cores: number, servers: number, hosts: number): number {
   return Math.ceil(cores / (hosts > 0 ? 2 : 1) / Math.max(1, servers));
+}
+
+/** Threads for a fixed number of nodes. One core is left for NATS, routers and background work. */
+export function planNodeThreads(cores: number, nodes: number): number {
+  return Math.min(nodes, Math.max(Math.ceil(cores) - 1, Math.ceil(nodes / maxNodesPerThread)));
 }

@@ -131,6 +131,8 @@ const schema = z.strictObject({
   /** Advertised addresses for the routes between three servers. */
   routeAdvertise: addresses("routeAdvertise").optional(),
   isolation: oneOf("isolation", ["threads", "processes"]).default("threads"),
+  /** Max threads that the nodes share. By default it depends on the cores. */
+  nodeThreads: whole("nodeThreads", 1, maxLocalNodes).optional(),
   zones: zones.default([]),
   restart: oneOf("restart", ["always", "never"]).default("always"),
   readyFile: text("readyFile").optional(),
@@ -240,6 +242,8 @@ function machineError({ machine, nats, routers, control }: StartOptions): string
 function contradiction(options: StartOptions, chosen: Readonly<Record<string, unknown>>): string | undefined {
   if (options.holdVersion === true && options.control === 0)
     return "holdVersion needs a control host: use it on a machine that runs one";
+  if (options.nodeThreads !== undefined && options.isolation === "processes")
+    return "nodeThreads does not apply to isolation processes: remove one of the two";
   if (options.timeZone !== undefined && options.calendar === undefined)
     return "timeZone applies to a calendar: specify it with --calendar FILE";
   if ((options.tlsCert === undefined) !== (options.tlsKey === undefined))

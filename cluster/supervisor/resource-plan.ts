@@ -1,12 +1,14 @@
 // Applies the memory and CPU limits to the processes that the start options describe.
 
 import { type HeapLimits, type MemoryPlan, memoryLimitMiB, planMemory } from "../platform/memory.js";
-import { availableCores, planNatsThreads, planV8Threads } from "../platform/threads.js";
+import { availableCores, planNatsThreads, planNodeThreads, planV8Threads } from "../platform/threads.js";
 import type { StartOptions } from "./options.js";
 import type { OpenHost } from "./processes/handle.js";
 import { openProcess } from "./processes/process-handle.js";
+import { sharedThreads } from "./processes/shared-thread.js";
 import { openThread } from "./processes/thread-handle.js";
 
+const nodeId = /n\d+$/;
 const routerId = /r\d+$/;
 
 /** Includes the nodes that autoscaling may add on this machine. */
@@ -35,8 +37,23 @@ export function openHostOf(options: StartOptions): OpenHost {
   const given = process.env.NODE_OPTIONS ?? "";
   const plan = /--max[-_](old|semi)[-_]space[-_]size/.test(given) ? undefined : memoryPlanOf(options);
   const heapOf = (name: string): HeapLimits | undefined => (routerId.test(name) ? plan?.routerHeap : plan?.heap);
-  if (options.isolation === "threads") return (name, moduleUrl) => openThread(name, moduleUrl, heapOf(name));
+  if (options.isolation === "threads") {
+    const openShared = sharedThreadsOf(options, plan?.heap);
+    return (name, moduleUrl) =>
+      openShared !== undefined && nodeId.test(name)
+        ? openShared(name, moduleUrl)
+        : openThread(name, moduleUrl, heapOf(name));
+  }
   const hosts = maxLocalNodes(options) + options.routers;
   const v8Threads = /--v8[-_]pool[-_]size/.test(given) ? undefined : planV8Threads(availableCores(), hosts);
   return (name, moduleUrl) => openProcess(name, moduleUrl, heapOf(name), v8Threads);
+}
+
+/** Undefined if each node gets its own thread. That is the default with autoscaling, where a new node must add capacity. */
+function sharedThreadsOf(options: StartOptions, heap: HeapLimits | undefined): OpenHost | undefined {
+  const nodes = maxLocalNodes(options);
+  const planned = options.mostNodes === undefined ? planNodeThreads(availableCores(), nodes) : nodes;
+  const maxThreads = options.nodeThreads ?? planned;
+  if (maxThreads >= nodes) return undefined;
+  return sharedThreads({ maxThreads, heap: heap && { ...heap, oldMiB: heap.oldMiB * Math.ceil(nodes / maxThreads) } });
 }

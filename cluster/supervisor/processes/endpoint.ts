@@ -1,11 +1,20 @@
 // Adapts a worker's port or a process's IPC channel to a comlink endpoint.
 
+import type { MessagePort, Worker } from "node:worker_threads";
 import type { Endpoint } from "comlink";
 
 export interface MessageChannelEnd {
   post(message: unknown): void;
   on(listener: (message: unknown) => void): void;
   off(listener: (message: unknown) => void): void;
+}
+
+export function endOfPort(port: MessagePort | Worker): MessageChannelEnd {
+  return {
+    post: (message) => port.postMessage(message),
+    on: (listener) => port.on("message", listener),
+    off: (listener) => port.off("message", listener),
+  };
 }
 
 export function endpointOf(end: MessageChannelEnd): Endpoint {

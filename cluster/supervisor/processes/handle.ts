@@ -25,7 +25,7 @@ export interface RunningHost {
 export interface HostHandle {
   /** Id of the process that contains the host. */
   readonly pid: number;
-  /** Settles when the thread or process is gone, with the reason. */
+  /** Settles when the host can no longer send or write anything, with the reason. */
   readonly ended: Promise<string>;
   /** Preloads the code for a role before the host starts. */
   prepare(role: string): void;
@@ -37,5 +37,5 @@ export interface HostHandle {
   kill(): void;
 }
 
-/** Opens a handle to a fresh thread or process that runs the hosts of `moduleUrl`. */
+/** Opens a handle to a thread or process that can run a host of `moduleUrl`. */
 export type OpenHost = (name: string, moduleUrl: string) => HostHandle;

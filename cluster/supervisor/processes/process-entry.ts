@@ -7,7 +7,7 @@ import { serveHost } from "./inside.js";
 const orphanMs = 5_000;
 const controlOrForecasterId = /(?:^|-)[cf]\d+$/;
 
-const stop = serveHost({
+const { stop } = serveHost({
   post: (message) => {
     if (process.connected) process.send?.(message, undefined, undefined, () => undefined);
   },

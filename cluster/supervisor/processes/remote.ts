@@ -18,6 +18,8 @@ export interface RemoteHost {
   dismiss(): void;
   /** Kills the thread or process. */
   force(): void;
+  /** How long `force` may wait for the host before it does so. */
+  readonly forceDelayMs?: number;
 }
 
 /** Time allowed for the thread or process to exit after its host has stopped. */
@@ -54,7 +56,7 @@ export function handleTo(far: RemoteHost, moduleUrl: string, killHard: (api: Rem
       if (stopped.ok) far.dismiss();
       if (stopped.ok && (await endsWithin(dismissMs))) return;
       far.force();
-      await endsWithin(dismissMs);
+      await endsWithin(dismissMs + (far.forceDelayMs ?? 0));
     },
     kill: () => {
       if (!isGone) killHard(api);

@@ -28,7 +28,7 @@ export interface SupervisorWiring {
   drawIncarnation(): string;
   /** Called when a host is started or removed. */
   began(): void;
-  /** Called once the host's process or thread has certainly exited. */
+  /** Called once the host has certainly ended. */
   died(plan: HostPlan, incarnation: string): void;
   /** Called when a host will no longer be restarted. */
   gaveUp(plan: HostPlan, why: string): void;
@@ -257,7 +257,7 @@ class Life {
     if (this.isEnding) return;
     const started = await this.begin();
     if (started.ok) this.wiring.log("info", "hostRestarted", { host: this.plan.id, incarnation: this.incarnation });
-    // A failed start exits its thread or process, which counts as a crash, unless a stop interrupted it.
+    // A failed start ends its handle, which counts as a crash, unless a stop interrupted it.
     else if (!this.isEnding)
       this.wiring.log("error", "hostRestartFailed", { host: this.plan.id, why: started.fault.message });
   }

@@ -3,19 +3,24 @@
 import { Worker } from "node:worker_threads";
 import { entryFile } from "../../platform/entry-file.js";
 import type { HeapLimits } from "../../platform/memory.js";
+import { endOfPort } from "./endpoint.js";
 import type { HostHandle } from "./handle.js";
 import { handleTo } from "./remote.js";
 
-const entry = entryFile("cluster/supervisor/processes/thread-entry.js");
+export interface Thread {
+  readonly worker: Worker;
+  /** Resolves with the reason when the thread has exited. */
+  readonly ended: Promise<string>;
+}
 
 /** Threads inherit only Node's CPU profiling options. */
 function isProfiling(option: string): boolean {
   return option.startsWith("--cpu-prof");
 }
 
-export function openThread(name: string, moduleUrl: string, heap?: HeapLimits): HostHandle {
+export function startThread(entry: string, name: string, heap: HeapLimits | undefined): Thread {
   const resourceLimits = heap ? { maxOldGenerationSizeMb: heap.oldMiB, maxYoungGenerationSizeMb: heap.youngMiB } : {};
-  const worker = new Worker(entry, { name, resourceLimits, execArgv: process.execArgv.filter(isProfiling) });
+  const worker = new Worker(entryFile(entry), { name, resourceLimits, execArgv: process.execArgv.filter(isProfiling) });
   let lastError = "";
   worker.on("error", (error) => {
     lastError = error instanceof Error ? error.message : String(error);
@@ -23,14 +28,15 @@ export function openThread(name: string, moduleUrl: string, heap?: HeapLimits): 
   const ended = new Promise<string>((resolve) => {
     worker.once("exit", (code) => resolve(lastError === "" ? `its thread exited with code ${code}` : lastError));
   });
+  return { worker, ended };
+}
+
+export function openThread(name: string, moduleUrl: string, heap?: HeapLimits): HostHandle {
+  const { worker, ended } = startThread("cluster/supervisor/processes/thread-entry.js", name, heap);
   const far = {
     name,
     pid: process.pid,
-    end: {
-      post: (message: unknown) => worker.postMessage(message),
-      on: (listener: (message: unknown) => void) => worker.on("message", listener),
-      off: (listener: (message: unknown) => void) => worker.off("message", listener),
-    },
+    end: endOfPort(worker),
     ended,
     dismiss: () => void worker.terminate(),
     force: () => void worker.terminate(),

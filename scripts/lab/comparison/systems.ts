@@ -1,5 +1,6 @@
 // Prepares the systems of the comparison and describes their guarantees.
 
+import { availableCores, planNodeThreads } from "../../../cluster/platform/threads.js";
 import { etcdPeer } from "../load/peers/etcd.js";
 import { foreshardPeer } from "../load/peers/foreshard.js";
 import { jetstreamPeer } from "../load/peers/nats.js";
@@ -57,9 +58,10 @@ async function prepareForeshard(name: string, variant: Variant, settings: Settin
   const { rows, fragments, isolation } = settings;
   const build = commit === undefined ? undefined : await cachedBuild(commit);
   const options = { nodes: 3, durability: "always", rows, fragments, isolation, natsServers, build } as const;
+  const threads = isolation === "threads" && commit === undefined ? planNodeThreads(availableCores(), 3) : 3;
   const setup = [
     ...(commit === undefined ? [] : [`commit ${(await resolveCommit(commit)).slice(0, 8)}`]),
-    `three nodes in ${isolation}`,
+    `three nodes in ${["one thread", "two threads"][threads - 1] ?? isolation}`,
     natsServers === 1 ? "one NATS server" : "three NATS servers",
     `${fragments} fragments`,
     isPlain ? "plain NATS requests" : "client library",

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { planNatsThreads, planV8Threads } from "../../../cluster/platform/threads.js";
+import { planNatsThreads, planNodeThreads, planV8Threads } from "../../../cluster/platform/threads.js";
 import { openProcess } from "../../../cluster/supervisor/processes/process-handle.js";
 
 const reportsOptions = `data:text/javascript,${encodeURIComponent(`
@@ -35,5 +35,18 @@ describe("nats-server's threads", () => {
 
   it("are at least one under a small quota", () => {
     assert.equal(planNatsThreads(0.1, 3, 4), 1);
+  });
+});
+
+describe("the nodes' threads", () => {
+  it("leave one core free, and run at most four nodes each", () => {
+    assert.deepEqual(
+      [0.5, 2, 3, 4, 64].map((cores) => planNodeThreads(cores, 3)),
+      [1, 1, 2, 3, 3],
+    );
+    assert.deepEqual(
+      [1, 4, 5, 64].map((nodes) => planNodeThreads(2, nodes)),
+      [1, 1, 2, 16],
+    );
   });
 });

@@ -8,6 +8,7 @@ import { silentLog } from "../../../../cluster/platform/log.js";
 import { RestartBudget } from "../../../../cluster/platform/restart-budget.js";
 import type { OpenHost } from "../../../../cluster/supervisor/processes/handle.js";
 import { openProcess } from "../../../../cluster/supervisor/processes/process-handle.js";
+import { sharedThreads } from "../../../../cluster/supervisor/processes/shared-thread.js";
 import {
   type HostPlan,
   type HostRole,
@@ -20,7 +21,11 @@ import { Bench, faultOf, isAlive, unwrap } from "../../nats-server/support.js";
 import type { FakeSpec } from "./fake-host.js";
 
 const moduleUrl = new URL("./fake-host.js", import.meta.url).href;
-const doors: Readonly<Record<string, OpenHost>> = { threads: openThread, processes: openProcess };
+const doors: Readonly<Record<string, OpenHost>> = {
+  threads: openThread,
+  "a shared thread": sharedThreads({ maxThreads: 1 }),
+  processes: openProcess,
+};
 
 interface Trial {
   readonly supervisor: Supervisor;
