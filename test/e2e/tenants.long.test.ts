@@ -103,9 +103,10 @@ describe("tenants", function () {
       assert.ok(await until(isShown, hangMs, 100));
       const { series, peakTenant } = await bench.client.cluster.forecast({ table: "orders" });
       assert.equal(peakTenant?.tenant, encoded);
+      // The planner may have split the flooded fragment by now, and each half has its own series.
       assert.deepEqual(
-        series.map(({ group }) => group).filter((group) => /^tenant:(%|light)/.test(group)),
-        [`tenant:${encoded}`],
+        new Set(series.map(({ group }) => group).filter((group) => /^tenant:(%|light)/.test(group))),
+        new Set([`tenant:${encoded}`]),
       );
     } finally {
       isFlooding = false;
