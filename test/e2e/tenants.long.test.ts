@@ -108,6 +108,7 @@ describe("tenants", function () {
         new Set(series.map(({ group }) => group).filter((group) => /^tenant:(%|light)/.test(group))),
         new Set([`tenant:${encoded}`]),
       );
+      assert.equal(new Set(series.map(({ fragment, group }) => `${fragment}/${group}`)).size, series.length);
     } finally {
       isFlooding = false;
       await Promise.all(flooding);
