@@ -1,9 +1,10 @@
 // Adjusts V8 in Foreshard's own processes, not in embedding applications.
 
-import { setFlagsFromString } from "node:v8";
+import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { repeatAligned } from "./aligned-timer.js";
 import { textOrEmpty } from "./cpu-gauge.js";
 import { cpuLimitReader } from "./cpu-quota.js";
+import { trimMalloc } from "./malloc-trim.js";
 import { memoryLimitMiB } from "./memory.js";
 
 export interface V8Conditions {
@@ -15,6 +16,8 @@ export interface V8Conditions {
   readonly quotaCores: number;
   /** Whether its work comes in short bursts, which should not enlarge the heap. */
   readonly isBursty?: boolean;
+  /** The size of the young generation. Undefined if hosts run in other threads, whose heaps are not visible. */
+  readonly youngMiB?: number | undefined;
 }
 
 /**
@@ -22,10 +25,16 @@ export interface V8Conditions {
  * second under heavy load. This lets it grow to four times its live size, the largest factor that V8 chooses by itself.
  */
 const largeHeap = ["--heap-growing-percent=300", "--semi-space-growth-factor=2"];
+/** V8 resets this option whenever a worker thread starts. */
+const fixedYoungSize = "--semi-space-growth-factor=1";
 /** At light load a large heap only holds garbage, but V8 would enlarge even the young generation sooner or later. */
-const smallHeap = ["--heap-growing-percent=50", "--semi-space-growth-factor=1"];
+const smallHeap = ["--heap-growing-percent=50", fixedYoungSize];
 /** Within a small CPU quota, a full collection stalls the process for long, so the threshold is lower there. */
 const heavyLoad = { cores: 0.25, shareOfQuota: 0.3 };
+/** Memory is returned when the load has been light on average for this long. */
+const calmPeriods = 15;
+/** By itself V8 shrinks a larger young generation only in a process that allocates almost nothing. */
+const maxCalmYoungMiB = 8;
 /** With less memory, frequent collections are preferable to heaps that are mostly garbage. */
 const minMemoryMiB = 2048;
 /** When a thread becomes idle, the first full collection frees nearly everything. V8 would run up to three. */
@@ -61,9 +70,10 @@ const afterStartMs = 4000;
 const reviewEveryMs = 800;
 
 /** V8 prints an error for an unknown option, and the names change between its versions. */
-export function v8OptionsFor({ v8Version, memoryMiB, cores, quotaCores, isBursty }: V8Conditions): readonly string[] {
+export function v8OptionsFor(conditions: V8Conditions): readonly string[] {
+  const { v8Version, memoryMiB, cores, quotaCores, isBursty } = conditions;
   const latest = cores.at(-1) ?? 0;
-  const heavyCores = Math.min(heavyLoad.cores, heavyLoad.shareOfQuota * quotaCores);
+  const heavyCores = heavyCoresWithin(quotaCores);
   const isHeavy = latest >= heavyCores;
   const recent = cores.slice(-lightLoad.outOf);
   const isSustained = recent.filter((used) => used >= heavyCores).length >= lightLoad.outOf;
@@ -78,8 +88,34 @@ export function v8OptionsFor({ v8Version, memoryMiB, cores, quotaCores, isBursty
   ];
   return [
     ...(memoryMiB >= minMemoryMiB ? heap : []),
-    ...(v8Version.startsWith("11.") ? [oneIdleCollection, frequentTicks, ...optimizing] : []),
+    ...(v8Version.startsWith("11.") ? [oneIdleCollection, frequentTicks, ...optimizing, ...shrinking(conditions)] : []),
   ];
+}
+
+function heavyCoresWithin(quotaCores: number): number {
+  return Math.min(heavyLoad.cores, heavyLoad.shareOfQuota * quotaCores);
+}
+
+function isCalm({ cores, quotaCores }: V8Conditions): boolean {
+  const mean = cores.slice(-calmPeriods).reduce((sum, used) => sum + used, 0) / calmPeriods;
+  return cores.length >= calmPeriods && Math.max(mean, cores.at(-1) ?? 0) < heavyCoresWithin(quotaCores);
+}
+
+/** Makes the next full collection shrink the heap. It takes longer than others, too long for a small CPU quota. */
+function shrinking(conditions: V8Conditions): readonly string[] {
+  const { youngMiB, quotaCores } = conditions;
+  if (youngMiB === undefined) return [];
+  const isDue = youngMiB > maxCalmYoungMiB && quotaCores >= 1 && isCalm(conditions);
+  return [isDue ? "--optimize-for-size" : "--no-optimize-for-size"];
+}
+
+/** A busy process would need the memory again at once, and one that has long been idle has freed none. */
+export function shouldTrim(conditions: V8Conditions, periodsSinceTrim: number): boolean {
+  return periodsSinceTrim >= calmPeriods && isCalm(conditions) && conditions.cores.some((used) => used >= idleCores);
+}
+
+export function youngGenerationMiB(): number {
+  return (getHeapSpaceStatistics().find((space) => space.space_name === "new_space")?.space_size ?? 0) / 2 ** 20;
 }
 
 /**
@@ -93,12 +129,18 @@ function ticksUnderLoad(cores: readonly number[], latest: number): number {
   return Math.min(ticks.steady, ticks.warmingUp * 2 ** doublings);
 }
 
-export function tuneV8({ isBursty = false } = {}): void {
+export function applyV8Options(options: readonly string[], previous: readonly string[]): void {
+  for (const option of options) if (option === fixedYoungSize || !previous.includes(option)) setFlagsFromString(option);
+}
+
+/** `isHost`: whether the calling thread runs a host. */
+export function tuneV8({ isHost = false, isBursty = false } = {}): void {
   const fixed = { v8Version: process.versions.v8, memoryMiB: memoryLimitMiB(), isBursty };
   const readLimit = cpuLimitReader(textOrEmpty);
   let applied: readonly string[] = [];
   let recent: readonly number[] = [];
   let last = { cpuMs: 0, atMs: 0 };
+  let periodsSinceTrim = 0;
   function review(): void {
     const { user, system } = process.cpuUsage();
     const now = { cpuMs: (user + system) / 1000, atMs: performance.now() };
@@ -106,10 +148,15 @@ export function tuneV8({ isBursty = false } = {}): void {
     // Reading the quota would add to the work of an idle process.
     const quotaCores = (cores >= idleCores ? readLimit()?.cores : undefined) ?? Number.POSITIVE_INFINITY;
     recent = [...recent, cores].slice(-keptPeriods);
-    const options = v8OptionsFor({ ...fixed, cores: recent, quotaCores });
-    for (const option of options) if (!applied.includes(option)) setFlagsFromString(option);
+    const conditions = { ...fixed, cores: recent, quotaCores, youngMiB: isHost ? youngGenerationMiB() : undefined };
+    const options = v8OptionsFor(conditions);
+    applyV8Options(options, applied);
     applied = options;
     last = now;
+    if (shouldTrim(conditions, ++periodsSinceTrim)) {
+      periodsSinceTrim = 0;
+      trimMalloc();
+    }
   }
   setTimeout(() => {
     review();

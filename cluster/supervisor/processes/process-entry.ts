@@ -26,4 +26,4 @@ process.once("disconnect", shutDown);
 process.once("SIGTERM", shutDown);
 // Ctrl-C reaches the whole process group, but the supervisor decides the shutdown order.
 process.on("SIGINT", () => undefined);
-tuneV8({ isBursty: controlOrForecasterId.test(process.argv[2] ?? "") });
+tuneV8({ isHost: true, isBursty: controlOrForecasterId.test(process.argv[2] ?? "") });

@@ -9,12 +9,6 @@ import type { HostHandle } from "./handle.js";
 import { handleTo } from "./remote.js";
 
 const entry = fileURLToPath(entryFile("cluster/supervisor/processes/process-entry.js"));
-const forecasterId = /(?:^|-)f\d+$/;
-/**
- * Makes glibc map each series' block separately, so that freeing it shrinks the process. The count stays well below
- * Linux's default limit of 65,530 mappings. Other hosts allocate large buffers too often to map each one.
- */
-const separateBlocks = { MALLOC_MMAP_THRESHOLD_: "65536", MALLOC_MMAP_MAX_: "16384" };
 
 /** `v8Threads`: how many threads V8 uses for garbage collection and compilation. */
 export function openProcess(name: string, moduleUrl: string, heap?: HeapLimits, v8Threads?: number): HostHandle {
@@ -23,10 +17,9 @@ export function openProcess(name: string, moduleUrl: string, heap?: HeapLimits, 
     ...(heap ? [`--max-old-space-size=${heap.oldMiB}`, `--max-semi-space-size=${heap.youngMiB / 3}`] : []),
     ...(v8Threads === undefined ? [] : [`--v8-pool-size=${v8Threads}`]),
   ];
-  const env = { ...(forecasterId.test(name) && separateBlocks), ...process.env };
   // `advanced` selects structured clone. A separate process group shields the child from Ctrl-C.
   const child = withoutStores(["ignore", "ignore", "inherit", "ipc"], (stdio) =>
-    fork(entry, [name], { execArgv, env, serialization: "advanced", detached: true, stdio }),
+    fork(entry, [name], { execArgv, serialization: "advanced", detached: true, stdio }),
   );
   const ended = new Promise<string>((resolve) => {
     child.once("error", (error) => resolve(error.message));

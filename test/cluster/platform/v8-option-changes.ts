@@ -10,6 +10,7 @@ const defaults = help.match(/(?<=default: )--\S+/g) ?? [];
 const nameOf = (option: string): string => option.replace(/^--(no-)?|=.*/g, "");
 const conditions = { v8Version: process.versions.v8, memoryMiB: 4096, quotaCores: 0.5 };
 const ours = [0, 1].flatMap((cores) => v8OptionsFor({ ...conditions, cores: [cores] }));
+ours.push("--optimize-for-size");
 const changes = [...defaults.filter((option) => ours.map(nameOf).includes(nameOf(option))), ...ours];
 
 /** A new function with callees of various sizes, which V8 may inline. */

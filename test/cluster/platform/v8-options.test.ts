@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { v8OptionsFor } from "../../../cluster/platform/v8-options.js";
+import { shouldTrim, v8OptionsFor } from "../../../cluster/platform/v8-options.js";
 
 describe("V8 options", () => {
   it("are all known to this Node.js", () => {
@@ -79,6 +79,27 @@ describe("V8 options", () => {
       [grows(0.5), grows(0.5, 0.1, 0.5, 0.5, 0.5), grows(0.5, 0.5, 0.5, 0.5, 0.5)],
       [false, false, true],
     );
+  });
+
+  const calm = { v8Version: "11.3", memoryMiB: 4096, cores: steady(15, 0.1), quotaCores: 2, youngMiB: 32 };
+
+  it("shrink only a large heap, after the load has passed, and not within a small CPU quota", () => {
+    assert.ok(v8OptionsFor(calm).includes("--optimize-for-size"));
+    for (const change of [
+      { youngMiB: 8 },
+      { cores: [...steady(15, 0.1), 0.5] },
+      { cores: [...steady(15, 0.5), 0.1] },
+      { quotaCores: 0.5 },
+    ])
+      assert.ok(v8OptionsFor({ ...calm, ...change }).includes("--no-optimize-for-size"), JSON.stringify(change));
+  });
+
+  it("return free memory at intervals, but not in a busy process or one that has long been idle", () => {
+    assert.ok(shouldTrim(calm, 15));
+    assert.ok(shouldTrim({ ...calm, cores: [1, ...steady(15, 0)] }, 15));
+    assert.ok(!shouldTrim(calm, 1));
+    assert.ok(!shouldTrim({ ...calm, cores: steady(15, 0.5) }, 15));
+    assert.ok(!shouldTrim({ ...calm, cores: steady(15, 0.01) }, 15));
   });
 
   it("leave the compiler of other versions and the heap of a small machine alone", () => {
