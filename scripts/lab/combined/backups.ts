@@ -76,9 +76,19 @@ export class Backups {
 }
 
 /** Checks that a backup containing one write of a transaction has no older version of the transaction's other rows. */
-export function checkAtomicity(run: Run, name: string, { history }: Tenant, reads: readonly Read[]): void {
-  const writers = new Map(history.flatMap((write) => write.steps.map((step) => [stampOf(step), write] as const)));
-  const restored = new Map(reads.map((read) => [rowId(read), read.row && writers.get(read.row.doc.stamp)]));
+export function checkAtomicity(
+  run: Pick<Run, "expect">,
+  name: string,
+  { history }: Pick<Tenant, "history">,
+  reads: readonly Read[],
+): void {
+  // An `updateFirst` with an unknown outcome is recorded once for each row that it may have chosen, with the same stamp.
+  const writers = new Map(
+    history.flatMap((write) => write.steps.map((step) => [`${rowId(step)} ${stampOf(step)}`, write] as const)),
+  );
+  const restored = new Map(
+    reads.map((read) => [rowId(read), read.row && writers.get(`${rowId(read)} ${read.row.doc.stamp}`)]),
+  );
   const torn = [...new Set(restored.values())].find((write) =>
     write?.steps.some((step) => step.op !== "check" && (restored.get(rowId(step)) ?? write).endMs < write.startMs),
   );
