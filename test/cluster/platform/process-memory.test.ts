@@ -3,8 +3,10 @@ import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
 const program = fileURLToPath(new URL("memory-scenarios.js", import.meta.url));
+/** Otherwise V8 may decide to allocate the arrays in the old generation, and the young one has no reason to grow. */
+const noPretenuring = "--no-allocation-site-pretenuring";
 const run = (scenario: string): unknown =>
-  JSON.parse(execFileSync(process.execPath, [program, scenario], { encoding: "utf8" }));
+  JSON.parse(execFileSync(process.execPath, [noPretenuring, program, scenario], { encoding: "utf8" }));
 
 describe("the memory of a process", function () {
   this.timeout(60_000);
