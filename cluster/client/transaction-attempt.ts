@@ -2,7 +2,7 @@
 // A read that may involve the function's own writes is answered by a router (`router/transactions/preview.ts`), which
 // knows the table's key types and order.
 
-import { uncommittedVersion } from "../../actors/router/transactions/preview.js";
+import { uncommittedVersion } from "../../src/fragment/step.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
 import { subjects } from "../../src/names/subjects.js";
 import { FaultError, notRepeatable } from "../platform/fault-error.js";

@@ -12,6 +12,9 @@ import type { Document, Filter, WriteStep } from "../query/query.js";
 import { typeOfValue } from "../query/value.js";
 import { expiryOf, withExpiry, withoutExpiry } from "./expiry.js";
 
+/** The version that a row is shown with while its write is not committed. */
+export const uncommittedVersion = Number.MAX_SAFE_INTEGER;
+
 /** A row in the store or in the current batch. A deleted row has no document. */
 export interface Stored {
   readonly version: number;
@@ -91,16 +94,16 @@ function expiryAfter({ act, expiry }: WriteStep, row: Row | undefined, { timeMs,
 function conditionFault(step: WriteStep, row: Row | undefined): Fault | undefined {
   const version = row?.version ?? 0;
   if (step.ifVersion !== undefined && step.ifVersion !== version) {
-    const held = version === 0 ? "there is no such row" : `it is at version ${version}`;
+    const state = version === uncommittedVersion ? "it has an uncommitted write" : `it is at version ${version}`;
+    const held = version === 0 ? "there is no such row" : state;
     return fault("CONFLICT", `the write expected the row at version ${step.ifVersion}, but ${held}`, {
       held: version,
       asked: step.ifVersion,
     });
   }
   if (step.act === "insert" && version !== 0) {
-    return fault("EXISTS", `a row with this key already exists, at version ${version}; use put to replace it`, {
-      held: version,
-    });
+    const state = version === uncommittedVersion ? "with an uncommitted write" : `at version ${version}`;
+    return fault("EXISTS", `a row with this key already exists, ${state}; use put to replace it`, { held: version });
   }
   if (step.condition === undefined) return undefined;
   const document = row === undefined ? {} : decodeDocument(row.document);

@@ -7,7 +7,7 @@ import { limits } from "../../../src/config/limits.js";
 import { expiryOf } from "../../../src/fragment/expiry.js";
 import { contains } from "../../../src/fragment/range.js";
 import type { RowVersion } from "../../../src/fragment/rows-digest.js";
-import { executeStep, type Stored } from "../../../src/fragment/step.js";
+import { executeStep, type Stored, uncommittedVersion } from "../../../src/fragment/step.js";
 import { byteText, sameBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import type { Effects } from "../../../src/kernel/effect.js";
@@ -29,9 +29,6 @@ import { ownScan } from "./own-ranges.js";
 import { type Callback, mapConcurrently, readStored } from "./read-rows.js";
 import { atRow, namedRow } from "./row-faults.js";
 import { type ScannedRow, scanPage } from "./scan-page.js";
-
-/** The version that a row is shown with while its write is not committed. */
-export const uncommittedVersion = Number.MAX_SAFE_INTEGER;
 
 export const previewShape = z.strictObject({
   ...shapes.batch.pick({ ops: true, deadlineMs: true }).shape,

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import type { Fields } from "../../../src/kernel/fields.js";
+import { type Fields, fieldsOf } from "../../../src/kernel/fields.js";
 import { maxHoldMs } from "../../../src/query/reservation-phase.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 
@@ -175,6 +175,15 @@ describe("range conditions and reservations", () => {
     assert.notEqual(cluster.get(table, "c"), null);
     assert.equal(faultIn(write()), undefined);
   });
+
+  for (const [step, message] of [
+    [{ op: "insert" }, /already exists, with an uncommitted write;/],
+    [{ op: "put", ifVersion: 7 }, /at version 7, but it has an uncommitted write/],
+  ] as const)
+    it(`does not print a placeholder version when a previewed ${step.op} conflicts with an earlier step`, () => {
+      const ops = [{ op: "put" }, step].map((op) => ({ ...op, key: "a", doc: {} }));
+      assert.match(String(fieldsOf(cluster.ok(table, "preview", { ops, key: "a" }).error).message), message);
+    });
 
   it("rejects invalid requests", () => {
     const check = { table, op: "checkRange" };
