@@ -1,5 +1,6 @@
 // Deletes a range in steps on a router of the cluster, which audits them. If the routers are of release 0.2, or the user
-// may not publish on that subject, the client scans the range and deletes the rows itself.
+// may not publish on that subject, the client scans the range and deletes the rows itself. It never starts again after
+// rows were deleted, because that would also delete those that have been recreated since.
 
 import { setTimeout as pause } from "node:timers/promises";
 import { limits } from "../../src/config/limits.js";
@@ -30,7 +31,8 @@ export async function deleteRange(
   const deletion: Deletion = { ask: (op, body) => call(subjects.query(table, op), body), range, deleted: 0 };
   try {
     await deleteOnRouter(deletion).catch((error: unknown) => {
-      if (!hasCode(error, "UNKNOWN_OPERATION") && !hasCode(error, "FORBIDDEN")) throw error;
+      const isUnsupported = hasCode(error, "UNKNOWN_OPERATION") || hasCode(error, "FORBIDDEN");
+      if (!isUnsupported || deletion.deleted > 0) throw error;
       return deleteRowByRow(deletion);
     });
   } catch (error) {
@@ -50,7 +52,7 @@ async function deleteOnRouter(deletion: Deletion): Promise<void> {
   } while (cursor !== null);
 }
 
-/** Retries until the deadline while no router is available. */
+/** Retries until the deadline while no router is available, or a begun deletion reaches one of release 0.2. */
 async function nextStep(deletion: Deletion, body: Fields): Promise<Fields> {
   const endMs = performance.now() + Number(body.deadlineMs ?? limits.defaultDeadlineMs);
   for (let attempt = body; ; ) {
@@ -59,7 +61,8 @@ async function nextStep(deletion: Deletion, body: Fields): Promise<Fields> {
     } catch (error) {
       if (error instanceof FaultError) deletion.deleted += Number(error.detail.deleted ?? 0);
       const leftMs = Math.floor(endMs - performance.now()) - retryMs;
-      if (!hasCode(error, "UNAVAILABLE") || leftMs < retryMs) throw error;
+      const isOldRouter = deletion.deleted > 0 && hasCode(error, "UNKNOWN_OPERATION");
+      if (!(hasCode(error, "UNAVAILABLE") || isOldRouter) || leftMs < retryMs) throw error;
       await pause(retryMs);
       attempt = { ...body, deadlineMs: leftMs };
     }

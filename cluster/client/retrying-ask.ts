@@ -3,6 +3,7 @@
 // - After an attempt without a reply, a write never fails with an error that claims it was not applied.
 
 import { faultIn } from "../../actors/router/faults.js";
+import { unansweredDelete } from "../../actors/router/queries/forwarded-deletes.js";
 import { timeoutOf } from "../../actors/router/query-subject.js";
 import { limits } from "../../src/config/limits.js";
 import type { AskOutcome } from "../../src/kernel/effect.js";
@@ -42,6 +43,7 @@ export function retryingAsk({ send, obstacle }: Transport): Ask {
         if (why?.code === "UNAVAILABLE") return retry(why);
         return why !== undefined && isInDoubt && !isVerdict(why) ? giveUp(why) : done(outcome.body);
       }
+      if (outcome.kind === "timeout" && subject.endsWith(".deleteRange")) return giveUp(unansweredDelete);
       isInDoubt ||= isWrite && outcome.kind === "timeout";
       retry(outcome.kind === "nobody" ? noRouter : noReply);
     }

@@ -215,9 +215,9 @@ export class Table<Doc extends object = Fields> {
   }
 
   /**
-   * Deletes the matching rows of a range in steps, which appear in the audit log. Not atomic: rows written concurrently
-   * are kept, and after an error the call can be repeated to delete the rest. `deadlineMs` applies to each step. `{}`
-   * deletes all rows; an undefined or unknown option is rejected.
+   * Deletes the matching rows of a range in steps, which appear in the audit log. Not atomic: a row written during the call
+   * may be deleted or kept, but no key is deleted twice. After an error, repeat the call to delete the rest.
+   * `deadlineMs` applies to each step. `{}` deletes all rows; an undefined or unknown option is rejected.
    */
   deleteRange(range: DeleteRangeOptions): Promise<{ readonly deleted: number }> {
     return deleteRange(this.call, this.name, range);

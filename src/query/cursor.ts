@@ -10,6 +10,7 @@ import { pack, unpack } from "../kernel/msgpack.js";
 import { positionBytesLimit } from "../table/key.js";
 import type { Position, TableDef } from "../table/table.js";
 import { fromBase64Url, toBase64Url } from "./base64.js";
+import type { DeleteMark } from "./delete-progress.js";
 import { decodePlace, encodePlace } from "./order.js";
 import type { Place, WatchMark, WatchPlace } from "./query.js";
 
@@ -45,6 +46,18 @@ export function decodeOrderCursor(fingerprint: Bytes, cursor: unknown, hash: Has
   if (!given.ok) return given;
   const last = decodePlace(given.value);
   return last === undefined ? broken : ok(last);
+}
+
+export function encodeDeleteMark(fingerprint: Bytes, { last, unfinished }: DeleteMark, hash: Hash): string {
+  return signed([fingerprint, [last, ...unfinished]], hash);
+}
+
+export function decodeDeleteMark(fingerprint: Bytes, cursor: unknown, hash: Hash): Result<DeleteMark> {
+  const given = open(fingerprint, cursor, hash);
+  if (!given.ok) return given;
+  const [last, ...unfinished]: readonly unknown[] = Array.isArray(given.value) ? given.value : [];
+  const isValid = last instanceof Uint8Array && unfinished.every((digest) => typeof digest === "string");
+  return isValid ? ok({ last, unfinished }) : broken;
 }
 
 export function encodeWatchCursor(fingerprint: Bytes, { viewSeq, marks }: WatchPlace, hash: Hash): string {

@@ -3,10 +3,13 @@
 
 import * as z from "zod";
 import { limits } from "../config/limits.js";
+import type { Bytes } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import { type Fields, isFields } from "../kernel/fields.js";
-import { decodeQuery } from "./decode.js";
+import { decodeDeleteMark, encodeDeleteMark } from "./cursor.js";
 import type { Target } from "./decode-parts.js";
+import type { DeleteMark } from "./delete-progress.js";
+import { decodeScanBody } from "./range-check.js";
 import { readFields, shapes } from "./request.js";
 
 const rangeMask = { partition: true, from: true, to: true, prefix: true, filter: true } as const;
@@ -17,10 +20,14 @@ export const deleteRangeShape = shapes.scan.pick({ ...rangeMask, cursor: true, d
 });
 
 export interface RangeDelete {
+  readonly target: Target;
+  readonly fingerprint: Bytes;
   /** The fields of the scan that finds the rows. */
   readonly range: Fields;
   /** The cursor of that scan; null at the beginning. */
   readonly scanCursor: string | null;
+  /** The keys that earlier steps have finished. */
+  readonly mark: DeleteMark | undefined;
   /** Maximum number of rows in this step. */
   readonly limit: number;
   readonly deadlineMs: number;
@@ -29,8 +36,9 @@ export interface RangeDelete {
 /** Keeps the cursor of an unfinished first page from being empty, and a scan's cursor from being accepted. */
 const cursorPrefix = "delete.";
 
-export function encodeDeleteCursor(scanCursor: string | null): string {
-  return cursorPrefix + (scanCursor ?? "");
+export function encodeDeleteCursor({ target, fingerprint, scanCursor, mark }: RangeDelete): string {
+  const suffix = mark === undefined ? "" : `.${encodeDeleteMark(fingerprint, mark, target.hash)}`;
+  return cursorPrefix + (scanCursor ?? "") + suffix;
 }
 
 /** Whether a range is limited to a partition, a tenant or an interval of keys. */
@@ -44,7 +52,7 @@ function hasLength(value: unknown): value is { readonly length: number } {
   return typeof value === "string" || value instanceof Uint8Array || Array.isArray(value);
 }
 
-export function decodeDeleteRange(body: unknown, { table, hash }: Target): Result<RangeDelete> {
+export function decodeDeleteRange(body: unknown, target: Target): Result<RangeDelete> {
   const asked = readFields(deleteRangeShape, body, "a deleteRange request");
   if (!asked.ok) return asked;
   const { all, cursor, limit, deadlineMs, ...range } = asked.value;
@@ -53,9 +61,13 @@ export function decodeDeleteRange(body: unknown, { table, hash }: Target): Resul
   if (all !== true && !isRestricted(range)) return fail("BAD_REQUEST", unrestricted);
   if (typeof cursor === "string" && !cursor.startsWith(cursorPrefix))
     return fail("BAD_CURSOR", "this is not a cursor of deleteRange; start again without a cursor");
-  const scanCursor = cursor?.slice(cursorPrefix.length) || null;
-  const scan = decodeQuery("scan", { ...range, cursor: scanCursor }, table, hash);
-  return scan.ok ? ok({ range, scanCursor, limit, deadlineMs }) : scan;
+  const [scanPart, markPart] = cursor?.slice(cursorPrefix.length).split(".", 2) ?? [];
+  const scanCursor = scanPart || null;
+  const scan = decodeScanBody({ ...range, cursor: scanCursor }, target);
+  if (!scan.ok) return scan;
+  const { fingerprint } = scan.value;
+  const mark = markPart === undefined ? ok(undefined) : decodeDeleteMark(fingerprint, markPart, target.hash);
+  return mark.ok ? ok({ target, fingerprint, range, scanCursor, mark: mark.value, limit, deadlineMs }) : mark;
 }
 
 const unrestricted =

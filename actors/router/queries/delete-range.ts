@@ -1,5 +1,6 @@
 // One step of a range delete: scans pages of keys and deletes each row, until the limit or most of the time is used.
-// - A row is deleted only if it still has the version that the scan saw, so a concurrent write is never lost.
+// - A row is deleted only if it still has the version that the scan saw.
+// - Consecutive steps delete a key at most once, so a row that is recreated afterwards is kept.
 // - Each delete is an ordinary write, which maintains unique indexes and waits for locks.
 // - The cursor passes a page only when all its rows are done, so any step can be repeated.
 // - The reply is sent when no delete is in flight. Its count is exact, unless it is an error with an unknown outcome.
@@ -7,9 +8,12 @@
 import { limits } from "../../../src/config/limits.js";
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effect, type Effects, none } from "../../../src/kernel/effect.js";
-import { type Fault, fault, retryOf } from "../../../src/kernel/fault.js";
+import { type Fault, fault, ok, type Result, retryOf } from "../../../src/kernel/fault.js";
 import type { Fields } from "../../../src/kernel/fields.js";
+import { each, positionAt } from "../../../src/query/decode-parts.js";
+import { DeleteProgress } from "../../../src/query/delete-progress.js";
 import { encodeDeleteCursor, type RangeDelete } from "../../../src/query/delete-range.js";
+import type { Position } from "../../../src/table/table.js";
 import { faultIn } from "../faults.js";
 import type { PendingRequest, RequestTracker } from "../request-tracker.js";
 import type { Row } from "../rows.js";
@@ -29,15 +33,20 @@ const reportMs = 1000;
 /** A projection that leaves the documents out. */
 const keysOnly = ["_"];
 
+interface Candidate extends Pick<Row, "key" | "version"> {
+  readonly position: Position;
+}
+
 interface Step {
   readonly pending: PendingRequest;
   readonly table: string;
   readonly request: RangeDelete;
   readonly startedMs: number;
+  readonly progress: DeleteProgress;
   /** The scan cursor before which all rows are done. */
   cursor: string | null;
   /** The current page: its rows that are still to be deleted, last first, and the cursor after it. */
-  page: { readonly rows: Row[]; readonly next: string | null } | undefined;
+  page: { readonly rows: Candidate[]; readonly next: string | null } | undefined;
   scanned: number;
   deleted: number;
   hasTriedDelete: boolean;
@@ -62,6 +71,7 @@ export class RangeDeletes {
       ...{ pending, table, request, startedMs: pending.deadlineMs - pending.timeoutMs },
       ...{ cursor: request.scanCursor, page: undefined, scanned: 0, deleted: 0, hasTriedDelete: false },
       ...{ inFlight: 0, overload: undefined, failure: undefined },
+      progress: new DeleteProgress(request.target.hash, request.mark),
     };
     this.steps.add(step);
     return this.advance(step, context);
@@ -100,13 +110,14 @@ export class RangeDeletes {
     const body = { ...step.request.range, cursor: step.cursor, limit, fields: keysOnly };
     return this.send(step, "scan", body, context, (reply, why) => {
       if (why !== undefined) return noteFault(step, why);
-      const rows = (reply.rows as readonly Row[]).toReversed();
-      step.scanned += rows.length;
-      step.page = { rows, next: reply.cursor as string | null };
+      const rows = each(reply.rows as readonly Row[], "rows", (row) => candidateOf(step.request, row));
+      if (!rows.ok) return noteFault(step, rows.fault);
+      step.scanned += rows.value.length;
+      step.page = { rows: step.progress.startPage(rows.value).reverse(), next: reply.cursor as string | null };
     });
   }
 
-  private deleteRows(step: Step, rows: Row[], context: Context): Effects {
+  private deleteRows(step: Step, rows: Candidate[], context: Context): Effects {
     const window = Math.min(maxWindow, Math.ceil(sharedWindow / this.steps.size));
     const effects: Effect[] = [];
     step.hasTriedDelete = true;
@@ -115,9 +126,10 @@ export class RangeDeletes {
     while (step.inFlight < window) {
       const row = rows.pop();
       if (row === undefined) break;
+      step.progress.begin(row.position);
       const record = (_reply: Fields, why: Fault | undefined): void => {
         if (why === undefined) step.deleted++;
-        if (why === undefined || why.code === "CONFLICT") return;
+        if (why === undefined || why.code === "CONFLICT") return step.progress.finish(row.position);
         rows.push(row);
         noteFault(step, why);
       };
@@ -161,13 +173,19 @@ export class RangeDeletes {
   }
 
   private endEarly(step: Step): Effects {
-    return this.end(step, { deleted: step.deleted, cursor: encodeDeleteCursor(step.cursor) });
+    const cursor = encodeDeleteCursor({ ...step.request, scanCursor: step.cursor, mark: step.progress.mark });
+    return this.end(step, { deleted: step.deleted, cursor });
   }
 
   private end(step: Step, reply: object): Effects {
     this.steps.delete(step);
     return this.tracker.reply(step.pending, reply);
   }
+}
+
+function candidateOf({ target }: RangeDelete, { key, version }: Row): Result<Candidate> {
+  const position = positionAt(target, key);
+  return position.ok ? ok({ key, version, position: position.value }) : position;
 }
 
 function usedShare({ startedMs, request }: Step, { nowMs }: Context): number {

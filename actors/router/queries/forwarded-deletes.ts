@@ -34,12 +34,12 @@ export class ForwardedDeletes {
     if (pending === undefined) return undefined;
     this.waiting.delete(ticket);
     if (outcome.kind === "answer" && isFields(outcome.body)) return this.tracker.reply(pending, outcome.body);
-    return this.tracker.reject(pending, outcome.kind === "nobody" ? noRouter : noReply);
+    return this.tracker.reject(pending, outcome.kind === "nobody" ? noRouter : unansweredDelete);
   }
 }
 
 const noRouter = fault("UNAVAILABLE", "no router of the cluster answers; check that one is running");
-const noReply = fault(
+export const unansweredDelete = fault(
   "UNKNOWN_OUTCOME",
   "the router did not reply, so some rows may have been deleted; it is safe to repeat the request",
 );

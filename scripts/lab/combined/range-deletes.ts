@@ -1,6 +1,6 @@
 // Deletes ranges under load, through the library and as plain requests.
-// A range delete is not atomic and keeps rows that are written meanwhile. In the model it is therefore a conditional
-// delete of each row that may or may not happen, and a row that nobody else wrote must be gone afterwards.
+// A range delete is not atomic and deletes each key at most once. In the model it is therefore a conditional delete
+// of each row that may or may not happen, and a row that nobody else wrote must be gone afterwards.
 
 import type { Client, DeleteRangeOptions, FaultError } from "../../../cluster/client/index.js";
 import type { Random } from "../../../src/kernel/random.js";
@@ -65,9 +65,7 @@ export class RangeDeletes {
     try {
       const { deleted } = await client.table(table.name).deleteRange({ ...range, deadlineMs });
       endMs = run.now();
-      // A step that is repeated can find a row again that was written in between.
-      const isPlausible = deleted <= keys.length || startMs < run.healthySinceMs;
-      run.expect("model", isPlausible, () => `${label} deleted ${deleted} of ${keys.length} rows`);
+      run.expect("model", deleted <= keys.length, () => `${label} deleted ${deleted} of ${keys.length} rows`);
       run.overlaps.record("deleteRange", [table.name], { startMs, endMs });
       this.completed.push({ ...selection, label, tenant, table: table.id, startMs, endMs });
     } catch (thrown) {

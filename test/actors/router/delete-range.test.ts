@@ -13,10 +13,10 @@ describe("deleteRange on a router", function () {
   const left = () => (cluster.ok("t", "scan", {}).rows as Fields[]).map(({ key }) => key);
   const step = (body: Fields) => cluster.send("t", "deleteRange", body)();
 
-  function allSteps(body: Fields): number[] {
+  function allSteps(body: Fields, table = "t"): number[] {
     const counts: number[] = [];
     for (let cursor: unknown = null; counts.length === 0 || cursor !== null; ) {
-      const reply = cluster.ok("t", "deleteRange", { ...body, cursor });
+      const reply = cluster.ok(table, "deleteRange", { ...body, cursor });
       counts.push(Number(reply.deleted));
       cursor = reply.cursor;
     }
@@ -65,6 +65,12 @@ describe("deleteRange on a router", function () {
     assert.deepEqual(allSteps({ all: true }), [80]);
   });
 
+  it("skips no row of a hash-partitioned table between steps", () => {
+    cluster.ok("_cluster", "createTable", { name: "hashed", partitioning: "hash", fragments: 4 });
+    cluster.ok("hashed", "batch", { ops: keys.map((key) => ({ op: "put", key, doc: {} })) });
+    assert.deepEqual(allSteps({ all: true, limit: 50 }, "hashed"), [50, 50, 20]);
+  });
+
   it("can repeat a step, and rejects the cursor of another query", () => {
     const { cursor } = step({ prefix: "a", limit: 30 });
     const counts = [1, 2].map(() => step({ prefix: "a", cursor }).deleted);
@@ -85,6 +91,33 @@ describe("deleteRange on a router", function () {
       keys.length,
     );
     assert.deepEqual(left(), []);
+  });
+
+  /** Recreates the deleted rows after each step. Returns the keys that the steps deleted, with repetitions. */
+  function deleteWhileRecreating(afterStep: () => void = () => undefined): string[] {
+    const deleted: string[] = [];
+    let [cursor, steps]: [unknown, number] = [null, 0];
+    do {
+      cursor = cluster.ok("t", "deleteRange", { all: true, deadlineMs: 1000, cursor }).cursor;
+      afterStep();
+      const present = left();
+      const missing = keys.filter((key) => !present.includes(key));
+      deleted.push(...missing);
+      for (const key of missing) cluster.ok("t", "insert", { key, doc: {} });
+    } while (++steps < 10 && cursor !== null);
+    assert.ok(steps > 1, "one step sufficed");
+    return deleted.sort();
+  }
+
+  it("deletes each key once if a step runs out of time within a page", () => {
+    const restore = onDeletes((send) => cluster.world.clock.after(400, send));
+    const deleted = deleteWhileRecreating(restore);
+    assert.deepEqual(deleted, keys);
+  });
+
+  it("deletes each key once if a step leaves a reserved row between deleted ones", () => {
+    cluster.ok("t", "reserve", { keys: [keys[50]], holdMs: 1500 });
+    assert.deepEqual(deleteWhileRecreating(), keys);
   });
 
   it("keeps a row that is written after the scan", () => {

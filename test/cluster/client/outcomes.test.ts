@@ -3,6 +3,8 @@
 import assert from "node:assert/strict";
 import { createCall, type Fields } from "../../../cluster/client/call.js";
 import { type Client, createClient } from "../../../cluster/client/client.js";
+import { retryingAsk } from "../../../cluster/client/retrying-ask.js";
+import type { AskOutcome } from "../../../src/kernel/effect.js";
 import { type FaultCode, fault } from "../../../src/kernel/fault.js";
 
 /** Answers requests in order and records their bodies. */
@@ -33,8 +35,29 @@ describe("outcomes of library calls", () => {
         .table("t")
         .deleteRange({});
     assert.deepEqual(await deleteWith("UNAVAILABLE", { deleted: 3, cursor: null }), { deleted: 5 });
-    assert.deepEqual(await deleteWith("FORBIDDEN", page, { version: 2 }, "CONFLICT"), { deleted: 3 });
     await assert.rejects(deleteWith("LOG_FULL"), { retry: "ask", message: /deleted 2 of the rows/ });
+  });
+
+  it("deleteRange starts again row by row only if it has deleted nothing", async () => {
+    const deleteAfter = (deleted: number, ...answers: (Fields | FaultCode)[]) =>
+      scripted([{ deleted, cursor: "c" }, ...answers])
+        .table("t")
+        .deleteRange({});
+    const rowByRow = [page, { version: 2 }, "CONFLICT"] as const;
+    assert.deepEqual(await deleteAfter(0, "FORBIDDEN", ...rowByRow), { deleted: 1 });
+    await assert.rejects(deleteAfter(2, "FORBIDDEN", ...rowByRow), { code: "FORBIDDEN" });
+    assert.deepEqual(await deleteAfter(2, "UNKNOWN_OPERATION", { deleted: 3, cursor: null }), { deleted: 5 });
+  });
+
+  it("a tenant's deleteRange is not resent after a lost reply", async () => {
+    const outcomes: AskOutcome[] = [{ kind: "timeout" }, { kind: "answer", body: { deleted: 1, cursor: null } }];
+    const ask = retryingAsk({
+      send: (_subject, _body, _timeoutMs, done) => done(outcomes.shift() ?? { kind: "nobody" }),
+      obstacle: () => undefined,
+    });
+    const db = createClient(createCall(ask), async () => undefined);
+    await assert.rejects(db.table("t").deleteRange({}), { code: "UNKNOWN_OUTCOME" });
+    assert.equal(outcomes.length, 1);
   });
 
   it("an accepted index or quota is not reported as rejected when polling fails", async () => {
