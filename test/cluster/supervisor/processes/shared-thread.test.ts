@@ -85,7 +85,9 @@ describe("hosts in a shared thread", () => {
     it(`all end after the ${fault} of one, and restart in a new thread`, async () => {
       const pool = sharedThreads({ maxThreads: 1, closeTimeoutMs: 1 });
       const [first, second] = await Promise.all([start(pool, "n1", fault), start(pool, "n2")]);
-      const before = await threadOf(first);
+      const before = await threadOf(second);
+      // Triggers the fault. The thread's exit can overtake the reply, which uses another port.
+      await first.stats(hangMs);
       if (fault !== "exception") first.kill();
       const [, why] = await Promise.all([first.ended, second.ended]);
       assert.match(why, reason);
