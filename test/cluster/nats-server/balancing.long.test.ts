@@ -70,9 +70,9 @@ async function api(nats: NatsConnection, call: string, body: object = {}) {
 const placementOf = async (nats: NatsConnection, stream: string) =>
   fieldsOf((await api(nats, `STREAM.INFO.${stream}`)).cluster);
 
-/** Makes s1 the leader of all log streams. */
-async function gatherLeaders(nats: NatsConnection): Promise<void> {
-  for (const stream of logs) {
+/** Makes s1 the leader of the given streams. */
+async function gatherLeaders(nats: NatsConnection, names: readonly string[]): Promise<void> {
+  for (const stream of names) {
     const isLedByFirst = async (): Promise<boolean> => {
       if ((await placementOf(nats, stream)).leader === "s1") return true;
       await api(nats, `STREAM.LEADER.STEPDOWN.${stream}`, { placement: { preferred: "s1" } });
@@ -195,8 +195,10 @@ describe("balancing of NATS servers", () => {
     const group = await ServerGroup.start(bench);
     const db = await startOn(group);
     const nats = await operatorOf(group);
+    const names = await (await nats.jetstreamManager()).streams.names().next();
     group.kill("s3");
-    await gatherLeaders(nats);
+    // The log streams are not enough: if s2 led all the others, the two servers would already be balanced.
+    await gatherLeaders(nats, names);
     await loadWhen(db, ({ balancing }) => balancing.startsWith("making s2 the leader"));
     const { servers } = await loadWhen(db, ({ balancing }) => balancing === "NATS server s3 is down");
     assert.deepEqual(
@@ -217,7 +219,7 @@ describe("balancing of NATS servers", () => {
     ];
     const group = await ServerGroup.start(bench, { accounts: { APP: { jetstream: "enabled", users } } });
     const db = await startOn(group);
-    await gatherLeaders(await operatorOf(group, "operator"));
+    await gatherLeaders(await operatorOf(group, "operator"), logs);
     const writing = await startWriting(db);
     await loadWhen(db, ({ balancing }) => balancing.includes("may publish to $JS.API.STREAM.LEADER.STEPDOWN.*"));
     await writing.finish();
