@@ -109,7 +109,9 @@ describe("balancing of NATS servers", () => {
   }
 
   it("returns stream leaders to a restarted managed server, and shows its load", async () => {
-    const cluster = unwrap(await startSmall(bench, { ...options, natsServers: 3, port: 0, page: "127.0.0.1:0" }));
+    // Three nodes keep three log streams busy. With two, the load could be balanced without the restarted server.
+    const managed = { ...options, nodes: 3, natsServers: 3, port: 0, page: "127.0.0.1:0" };
+    const cluster = unwrap(await startSmall(bench, managed));
     const db = await clientOf(cluster);
     const writing = await startWriting(db);
     const restarted = cluster.restartServer(1);
@@ -117,10 +119,10 @@ describe("balancing of NATS servers", () => {
     unwrap(await restarted);
     const { servers } = await loadWhen(
       db,
-      (load) => load.balancing === "balanced" && load.servers.every(({ leaders }) => leaders > 0),
+      (load) => load.balancing === "balanced" && load.servers.every(({ messagesPerS }) => messagesPerS > 0),
     );
     assert.equal(servers.length, 3);
-    assert.ok(servers.some(({ messagesPerS }) => messagesPerS > 0));
+    assert.ok(servers.every(({ leaders }) => leaders > 0));
     await writing.finish();
     const metrics = async (): Promise<string> => (await fetch(new URL("/metrics", cluster.pageUrl))).text();
     assert.ok(

@@ -123,6 +123,19 @@ describe("NATS balancer", () => {
     assert.ok(model.steps.every(({ stream }) => stream !== streams.lease));
   });
 
+  it("gives each server a busy stream once there are enough, from any placement of leaders", () => {
+    for (let placement = 0; placement < 3 ** 4; placement++) {
+      const model = new Model([100, 100, 0]);
+      for (const [at, stream] of model.streams.entries())
+        stream.leader = `s${1 + (Math.floor(placement / 3 ** at) % 3)}`;
+      const busyServersAfter = (minutes: number): number =>
+        model.run(minutes).servers.filter(({ messagesPerS }) => messagesPerS > 50).length;
+      assert.equal(busyServersAfter(2), 2, `placement ${placement}`);
+      model.named(streams.log(2)).perSecond = 100;
+      assert.equal(busyServersAfter(12), 3, `placement ${placement}`);
+    }
+  });
+
   it("evens out copies on added servers and then rests, under noisy load", () => {
     for (const seed of [1, 2, 6]) {
       const random = seededRandom(seed);
