@@ -3,7 +3,7 @@
 // - Processes learn of a raise at different times, so decoders accept every format regardless of the cluster version.
 
 /** The version that this build implements. */
-export const protocolVersion = 3;
+export const protocolVersion = 4;
 
 /** The version of a ledger that records none, as written by releases 0.1 and 0.2. */
 export const baseClusterVersion = 2;
@@ -70,6 +70,18 @@ export const featureVersions = {
   renewals: 3,
   /** The setting `scaling.targetShare`. Release 0.2 would discard a stored policy that has it. */
   targetShare: 3,
+  /** The ledger and its tables identify their history, and nodes keep what is needed to rebuild the ledger. */
+  histories: 4,
+  /** Cursors and client views identify the history that they belong to. */
+  cursorHistories: 4,
+  /** Every message between hosts carries a checksum. */
+  checksums: 4,
+  /** Entries of the request window are bounded, and cached results are evicted before request ids. */
+  boundedRequestWindow: 4,
+  /** Case-insensitive indexes and claims use Unicode's canonical caseless matching. */
+  unicodeFolding: 4,
+  /** Incidents for work that makes no progress. */
+  stallIncidents: 4,
 } as const;
 export type Feature = keyof typeof featureVersions;
 
