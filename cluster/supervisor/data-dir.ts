@@ -7,6 +7,7 @@ import { existsSync } from "node:fs";
 import { mkdir, readdir, readFile, realpath, rm, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import * as z from "zod";
+import { baseClusterVersion, protocolVersion } from "../../src/config/versions.js";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { valueOfJson } from "../../src/kernel/json-text.js";
 import { writePrivate } from "../nats-server/credentials.js";
@@ -16,12 +17,19 @@ import { fixedByFolder, type StartOptions } from "./options.js";
 
 /** Releases 0.1 and 0.2 can open this format, so a folder keeps it until the cluster version is raised. */
 const baseFormat = 1;
-const dataFormat = 2;
+const dataFormat = formatOf(protocolVersion);
 /** Format migrations, oldest first. */
-const migrations: readonly Migration[] = [{ from: 1, what: "cluster version 3", run: async (_, content) => content }];
+const migrations: readonly Migration[] = [
+  { from: 1, what: "cluster version 3", run: async (_, content) => content },
+  { from: 2, what: "cluster version 4", run: async (_, content) => content },
+];
+
+function formatOf(clusterVersion: number): number {
+  return baseFormat + clusterVersion - baseClusterVersion;
+}
 
 const made = z.object({
-  format: z.literal([baseFormat, dataFormat]),
+  format: z.int().min(baseFormat).max(dataFormat),
   clusterId: z.string(),
   createdMs: z.number(),
   natsServers: z.union([z.literal(1), z.literal(3)]),
@@ -36,7 +44,7 @@ export interface DataDir {
   /** Absolute, with symbolic links resolved. */
   readonly path: string;
   readonly facts: FolderFacts;
-  /** The folder existed before this start, and an older release could still open it. */
+  /** The folder existed before this start, and release 0.2 could still open it. */
   readonly isUpgrading: boolean;
   release(): Promise<void>;
 }
@@ -60,12 +68,13 @@ export async function openDataDir(options: Fixed): Promise<Result<DataDir>> {
   return facts;
 }
 
-/** Migrates an open folder to the current format, after which older releases reject it. */
-export async function raiseFormat({ path }: DataDir): Promise<Result<unknown>> {
+/** Migrates an open folder to the format of a cluster version, after which older releases reject it. */
+export async function raiseFormat({ path }: DataDir, clusterVersion = protocolVersion): Promise<Result<unknown>> {
   const file = join(path, "foreshard.json");
   const content = valueOfJson(await readFile(file, "utf8").catch(() => ""));
-  if (!made.safeParse(content).success) return fail("DATA_DIR", `${file} is missing or corrupt`);
-  return migrate({ path, file, content, format: dataFormat, migrations });
+  const facts = made.safeParse(content).data;
+  if (facts === undefined) return fail("DATA_DIR", `${file} is missing or corrupt`);
+  return migrate({ path, file, content, format: Math.max(facts.format, formatOf(clusterVersion)), migrations });
 }
 
 async function makeFolder(path: string): Promise<Result<void>> {

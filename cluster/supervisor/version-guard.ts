@@ -53,7 +53,7 @@ export async function openVersionGuard(inbox: Inbox, dataDir: DataDir, log: Log)
     // Never go below the version already required: the version record disappears if the lease stream is lost.
     const version = Math.max(required, await decidedVersion(inbox));
     if (version <= baseClusterVersion || isClosed) return;
-    const folder = raiseFormat(dataDir);
+    const folder = raiseFormat(dataDir, version);
     marking = folder;
     const marked = await folder;
     if (!marked.ok) return log("warn", "dataFormatNotRaised", { why: marked.fault.message });

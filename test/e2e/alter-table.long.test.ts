@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { until } from "../../cluster/nats-server/until.js";
+import { protocolVersion } from "../../src/config/versions.js";
 import { hangMs } from "../hang.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 
@@ -39,7 +40,7 @@ describe("altering a table", function () {
     ])
       await assert.rejects(call, { code: "NOT_POSSIBLE", message: /needs cluster version 3/ });
     await admin.releaseVersion();
-    assert.ok(await until(async () => (await admin.clusterVersion()).version === 3, hangMs));
+    assert.ok(await until(async () => (await admin.clusterVersion()).version === protocolVersion, hangMs));
   });
 
   it("changes the settings online, keeps them through a restart, and is audited", async () => {

@@ -1,6 +1,7 @@
 // The cluster version: when it is raised, what is stored before and after, and recovery from a crash during the raise.
 
 import assert from "node:assert/strict";
+import { protocolVersion } from "../../../src/config/versions.js";
 import { encodeLedgerRecord } from "../../../src/ledger/record.js";
 import { decodeSnapshot, encodeSnapshot } from "../../../src/ledger/snapshot.js";
 import type { ClusterView } from "../../../src/ledger/view.js";
@@ -52,8 +53,8 @@ function assertWaits(sim: Sim, reason: RegExp): void {
 }
 
 function awaitRaise(sim: Sim): void {
-  for (let round = 0; round < 40 && sim.view().clusterVersion < 3; round++) sim.pass(250);
-  assert.equal(sim.view().clusterVersion, 3);
+  for (let round = 0; round < 40 && sim.view().clusterVersion < protocolVersion; round++) sim.pass(250);
+  assert.equal(sim.view().clusterVersion, protocolVersion);
 }
 
 /** As read back from a snapshot. */
@@ -77,7 +78,7 @@ describe("cluster version", function () {
   it("decides how settings are stored, but not what they are", () => {
     const [old, current] = [cluster(), cluster(false)];
     assert.deepEqual([old.view().clusterVersion, newEvents(old)], [2, 0]);
-    assert.deepEqual([current.view().clusterVersion, newEvents(current)], [3, 6]);
+    assert.deepEqual([current.view().clusterVersion, newEvents(current)], [protocolVersion, 6]);
     assert.deepEqual(settingsOf(old.view()), settingsOf(current.view()));
     assert.match(outcome(current, { kind: "holdVersion" }), /already been raised/);
   });
@@ -111,9 +112,9 @@ describe("cluster version", function () {
     assertWaits(sim, /cannot be listed/);
     sim.survey = { readers: [], requiredVersion: 0 };
     assertWaits(sim, /^$/);
-    sim.survey = { readers: [{ name: "r9", version: 2 }], requiredVersion: 3 };
+    sim.survey = { readers: [{ name: "r9", version: 2 }], requiredVersion: protocolVersion };
     assertWaits(sim, /r9 runs 0.2/);
-    sim.survey = { readers: [], requiredVersion: 3 };
+    sim.survey = { readers: [], requiredVersion: protocolVersion };
     awaitRaise(sim);
   });
 
@@ -132,7 +133,7 @@ describe("cluster version", function () {
     sim.pass(2000);
     assert.equal(sim.view().nodes.get("n2"), undefined);
     const notes = sim.view().incidents.map(({ note }) => note);
-    assert.deepEqual(notes, ["node n2 runs Foreshard 0.2, but the cluster version is 3; upgrade it to 0.3 or newer"]);
+    assert.deepEqual(notes, ["node n2 runs Foreshard 0.2, but the cluster version is 4; upgrade it to 0.4 or newer"]);
   });
 
   it("can be forced while an upgraded node is down", () => {
@@ -153,7 +154,7 @@ describe("cluster version", function () {
       const crashAt = sim.appends.length + appends;
       while (sim.appends.length < crashAt) sim.pass(1);
       sim.kill("c1");
-      wasComplete = sim.view().clusterVersion === 3;
+      wasComplete = sim.view().clusterVersion === protocolVersion;
       sim.startMember("c2");
       awaitRaise(sim);
       assert.deepEqual(settingsOf(sim.view()), before);
@@ -184,7 +185,7 @@ describe("cluster version", function () {
 
   it("stops a process that is older than the ledger", () => {
     const sim = cluster(false);
-    appendToLedger(sim, { kind: "clusterVersionRaised", version: 4 }, { kind: "unknown" } as never);
-    assert.throws(() => sim.pass(10), /cluster version is 4; upgrade it to 0.4/);
+    appendToLedger(sim, { kind: "clusterVersionRaised", version: 5 }, { kind: "unknown" } as never);
+    assert.throws(() => sim.pass(10), /cluster version is 5; upgrade it to 0.5/);
   });
 });

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
+import { protocolVersion } from "../../../src/config/versions.js";
 import type { Actor } from "../../../src/kernel/effect.js";
 import { fieldsOf } from "../../../src/kernel/fields.js";
 import { nullKeyValue } from "../../../src/legacy/null-claims.js";
@@ -57,7 +58,7 @@ describe("writes before and after the cluster version is raised", function () {
 
   function raise(): void {
     cluster.ok("_cluster", "releaseVersion", {});
-    for (let seconds = 0; cluster.ok("_cluster", "clusterVersion", {}).version !== 3; seconds++) {
+    for (let seconds = 0; cluster.ok("_cluster", "clusterVersion", {}).version !== protocolVersion; seconds++) {
       assert.ok(seconds < 60, "the version was not raised");
       cluster.pass(1000);
     }

@@ -12,6 +12,7 @@ import { checkClusterLayout, streamInfo } from "../../../cluster/runtime/streams
 import { requiredVersionKey, surveyVersions } from "../../../cluster/runtime/versions.js";
 import { openDataDir, raiseFormat } from "../../../cluster/supervisor/data-dir.js";
 import { openVersionGuard } from "../../../cluster/supervisor/version-guard.js";
+import { protocolVersion } from "../../../src/config/versions.js";
 import type { AppendOutcome } from "../../../src/kernel/effect.js";
 import { fieldsOf } from "../../../src/kernel/fields.js";
 import { pack } from "../../../src/kernel/msgpack.js";
@@ -37,9 +38,9 @@ describe("version guard", function () {
     try {
       const { version, held, processes } = await db.admin.clusterVersion();
       assert.deepEqual([version, held, await format()], [2, true, 1]);
-      assert.ok(processes.length > 0 && processes.every((process) => process.version === 3));
-      assert.ok(await until(async () => (await db.admin.releaseVersion()).version === 3, timeoutMs));
-      assert.equal(await format(), 2);
+      assert.ok(processes.length > 0 && processes.every((process) => process.version === protocolVersion));
+      assert.ok(await until(async () => (await db.admin.releaseVersion()).version === protocolVersion, timeoutMs));
+      assert.equal(await format(), 3);
     } finally {
       await db.close();
       await cluster.stop();
@@ -101,18 +102,20 @@ describe("version guard", function () {
     const dataDir = unwrap(await openDataDir({ dataDir: await bench.folder() }));
     const decision = pack({ version: 3, held: false, forced: false });
     await connection.nats.request(subjects.clusterVersion, decision, { timeout: timeoutMs });
-    unwrap(await raiseFormat(dataDir));
+    unwrap(await raiseFormat(dataDir, 3));
     const guard = unwrap(await openVersionGuard(inbox, dataDir, ignore));
     await guard.start(ignore);
     await until(() => guard.incarnation("0") === "0", timeoutMs);
     await guard.close();
     assert.equal((await surveyVersions(inbox, streams.ledger(0), timeoutMs)).requiredVersion, 3);
+    const { format } = JSON.parse(await readFile(join(dataDir.path, "foreshard.json"), "utf8"));
+    assert.equal(format, 2, "release 0.3 must still open the folder of a cluster with version 3");
     unwrap(await checkClusterLayout(inbox, layout));
 
     const config = fieldsOf(unwrap(await streamInfo(inbox, streams.lease))?.config);
-    const newer = { ...config, metadata: { [requiredVersionKey]: "4" } };
+    const newer = { ...config, metadata: { [requiredVersionKey]: "5" } };
     await callApiLater(inbox, `STREAM.UPDATE.${streams.lease}`, newer, timeoutMs);
-    assert.match(faultOf(await openVersionGuard(inbox, dataDir, ignore)).message, /upgrade it to 0.4/);
+    assert.match(faultOf(await openVersionGuard(inbox, dataDir, ignore)).message, /upgrade it to 0.5/);
     await dataDir.release();
   });
 });
