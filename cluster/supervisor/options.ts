@@ -12,6 +12,7 @@ import { isName } from "../../src/names/subjects.js";
 import { balancingModes } from "../../src/nats/balancer.js";
 import { readBoolean } from "../../src/text/boolean.js";
 import { readDuration } from "../../src/text/duration.js";
+import { localPathError } from "../../src/text/local-path.js";
 import { validatePageAddress } from "../dashboard/address.js";
 import { userOptionError, userOptions } from "./user-options.js";
 
@@ -26,6 +27,10 @@ const oneOf = <const W extends readonly [string, ...string[]]>(what: string, wor
 const onOrOff = (what: string) => z.preprocess(booleanOf, z.boolean({ error: `${what} must be on or off` }));
 const text = (what: string) =>
   z.string({ error: `${what} must be text` }).min(1, { error: `${what} must not be empty` });
+const path = (what: string) =>
+  text(what).refine((given) => localPathError(what, given) === undefined, {
+    error: ({ input }) => localPathError(what, String(input)),
+  });
 
 const zones = z
   .union([z.array(z.string()), z.string().transform((list) => list.split(",").map((zone) => zone.trim()))], {
@@ -108,11 +113,11 @@ const schema = z.strictObject({
   logGroups: whole("logGroups", 1, 256).optional(),
   /** Default number of replicas per fragment. 0 means three, or the node count if that is less. */
   replicas: whole("replicas", 0, limits.replicas).default(0),
-  dataDir: text("dataDir").default("./data"),
+  dataDir: path("dataDir").default("./data"),
   port: whole("port", 0, 65_535).optional(),
   durability: oneOf("durability", ["always", "interval"]).default("always"),
   nats: text("nats").optional(),
-  creds: text("creds").optional(),
+  creds: path("creds").optional(),
   /** Copies of each stream on the NATS servers. Absent: 3 where there are three servers or more, else 1. */
   streamCopies: whole("streamCopies", 1, 5).optional(),
   /** Name of this machine if several share a NATS cluster. It prefixes host names and is their default zone. */
@@ -120,12 +125,12 @@ const schema = z.strictObject({
     .string()
     .refine((name) => isName(name) && name.length <= maxMachineLength, { message: machineRule })
     .optional(),
-  natsServer: text("natsServer").optional(),
+  natsServer: path("natsServer").optional(),
   natsServers: natsServers.optional(),
   /** PEM files: the certificate and key used by both servers and hosts, and the CA for all certificates. */
-  tlsCert: text("tlsCert").optional(),
-  tlsKey: text("tlsKey").optional(),
-  tlsCa: text("tlsCa").optional(),
+  tlsCert: path("tlsCert").optional(),
+  tlsKey: path("tlsKey").optional(),
+  tlsCa: path("tlsCa").optional(),
   /** Advertised address of each nats-server, for access through a proxy or tunnel. */
   natsAdvertise: addresses("natsAdvertise").optional(),
   /** Advertised addresses for the routes between three servers. */
@@ -135,14 +140,14 @@ const schema = z.strictObject({
   nodeThreads: whole("nodeThreads", 1, maxLocalNodes).optional(),
   zones: zones.default([]),
   restart: oneOf("restart", ["always", "never"]).default("always"),
-  readyFile: text("readyFile").optional(),
+  readyFile: path("readyFile").optional(),
   logLevel: oneOf("logLevel", ["debug", "info", "warn", "error"]).default("info"),
   logTo: oneOf("logTo", ["files", "stderr"]).default("files"),
   /** Time between two load samples of a node, in milliseconds once decoded. */
   sampleInterval: sampleInterval.default(10_000),
   loadHistoryDays: whole("loadHistoryDays", 1, 366).default(30),
   /** A file of special days, which replaces the stored calendar, and its time zone. */
-  calendar: text("calendar").optional(),
+  calendar: path("calendar").optional(),
   timeZone: text("timeZone").optional(),
   /** Minimum and maximum rate of copying fragments to one node, in MiB per second. */
   copyFloor: whole("copyFloor", 1, 10_000).default(2),

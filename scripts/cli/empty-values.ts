@@ -1,7 +1,9 @@
 // Rejects what an unset shell variable leaves on a command line. Quoted, it is an empty value, which could mean all
 // rows, version 0 or the cluster in ./data. Unquoted, it makes an option take the next option as its value.
+// Also rejects a URL for every option and argument whose placeholder names a file or a folder.
 
 import type { Command } from "commander";
+import { localPathError } from "../../src/text/local-path.js";
 import { UsageError } from "./failure.js";
 
 const hint = "is a shell variable not set?";
@@ -14,6 +16,7 @@ export function rejectEmptyValues(command: Command): void {
       if (value === "") throw new UsageError(`${option.long} is empty; ${hint}${advice}`);
       if (command.options.some(({ long }) => long === value))
         throw new UsageError(`${option.long} has no value before ${value}; ${hint}`);
+      rejectUrl(`${option.long}`, /<(\w+)>$/.exec(option.flags)?.[1] ?? "", value);
     });
   command.hook("preAction", (_hooked, acting) => {
     if (acting !== command) return;
@@ -22,6 +25,16 @@ export function rejectEmptyValues(command: Command): void {
       (argument, at) => command.args[at] === "" && argument.name() !== "key",
     );
     if (empty !== undefined) throw new UsageError(`<${empty.name()}> is empty; ${hint}`);
+    for (const [at, argument] of command.registeredArguments.entries())
+      rejectUrl(`<${argument.name()}>`, argument.name(), command.args[at] ?? "");
   });
   for (const inner of command.commands) rejectEmptyValues(inner);
+}
+
+function rejectUrl(what: string, placeholder: string, value: string): void {
+  if (!["file", "files", "folder", "path", "operations"].includes(placeholder)) return;
+  for (const path of placeholder === "files" ? value.split(",") : [value]) {
+    const error = localPathError(what, path);
+    if (error !== undefined) throw new UsageError(error);
+  }
 }

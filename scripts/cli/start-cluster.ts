@@ -10,6 +10,7 @@ import { namedAsOptions } from "../../cluster/supervisor/option-names.js";
 import { decodeOptions, type StartOptions } from "../../cluster/supervisor/options.js";
 import type { RunningCluster } from "../../cluster/supervisor/running.js";
 import { type Fault, fail, type Result } from "../../src/kernel/fault.js";
+import { localPathError } from "../../src/text/local-path.js";
 
 const examples = `
 Examples:
@@ -158,6 +159,8 @@ async function main(): Promise<void> {
 async function chosenOptions(flags: Readonly<Record<string, unknown>>): Promise<Result<StartOptions>> {
   const { config, ...given } = flags;
   if (typeof config !== "string") return decodeOptions(given);
+  const remote = localPathError("--config", config);
+  if (remote !== undefined) return fail("CONFIG", remote);
   const file = await readSettings(config, '{"nodes": 5}');
   if (!file.ok) return file;
   const named = namedAsOptions(file.value);
