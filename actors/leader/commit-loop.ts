@@ -3,7 +3,6 @@
 // - Each stage sees the events of the stages before it.
 // - Stages only reconcile the view with the desired state, so a new leader resumes where the old one stopped.
 
-import { protocolVersion } from "../../src/config/versions.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effect, Effects } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
@@ -15,7 +14,7 @@ import type { ClusterView } from "../../src/ledger/view.js";
 import { evaluate } from "./admin.js";
 import { createDraft, type Draft } from "./draft.js";
 import { recordUnique } from "./indexes.js";
-import { type HeldReply, submit } from "./leadership.js";
+import { type HeldReply, submit, versionRaised } from "./leadership.js";
 import { recordMembers } from "./members.js";
 import { planMoves } from "./moves/rebalance.js";
 import { advanceMoves } from "./moves.js";
@@ -37,7 +36,7 @@ const sameIncidentMs = 60_000;
 export function writeNextRecord(state: LeaderState, context: Context): Effects {
   if (state.leadership.kind !== "leading" || state.flight !== undefined || !state.dirty) return none;
   state.dirty = false;
-  if (state.upgrade.isDue) return submit(state, [{ kind: "clusterVersionRaised", version: protocolVersion }], []);
+  if (state.upgrade.isDue) return submit(state, [versionRaised(context)], []);
   const draft = createDraft(state.tail.view);
   const returns = recordMembers(state, draft, context);
   let more = movePrimaries(state, draft, returns);

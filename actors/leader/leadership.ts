@@ -3,7 +3,7 @@
 // - If the ledger lost records that this member has seen, a snapshot is written and the sequence skips past every
 //   number used so far.
 
-import { protocolVersion } from "../../src/config/versions.js";
+import { protocolVersion, supports } from "../../src/config/versions.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effect, Effects, ReplyTo, WorldMessage } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
@@ -129,17 +129,28 @@ function noteLoss(state: LeaderState, { wallMs }: Context, note: string): void {
   });
 }
 
-function elect(state: LeaderState, leadership: Entering, { wallMs }: Context): Effects {
+function elect(state: LeaderState, leadership: Entering, context: Context): Effects {
   leadership.step = "electing";
   const { config, tail } = state;
   state.term = Math.max(state.lease.term, tail.view.term + 1);
-  const events: LedgerEvent[] = [{ kind: "leaderElected", term: state.term, member: config.member, protocolVersion }];
+  const elected = { kind: "leaderElected", term: state.term, member: config.member, protocolVersion } as const;
+  const events: LedgerEvent[] = [
+    supports(tail.view, "histories") ? { ...elected, history: newHistoryId(context) } : elected,
+  ];
   if (tail.view.logGroups === 0) {
     const { logGroups, partitions } = config;
-    events.push({ kind: "clusterCreated", logGroups, partitions, createdMs: wallMs });
-    if (config.holdVersion !== true) events.push({ kind: "clusterVersionRaised", version: protocolVersion });
+    events.push({ kind: "clusterCreated", logGroups, partitions, createdMs: context.wallMs });
+    if (config.holdVersion !== true) events.push(versionRaised(context));
   }
   return submit(state, events, []);
+}
+
+export function versionRaised(context: Context): LedgerEvent {
+  return { kind: "clusterVersionRaised", version: protocolVersion, history: newHistoryId(context) };
+}
+
+function newHistoryId({ random }: Context): string {
+  return random.hex(6);
 }
 
 export interface HeldReply {

@@ -5,6 +5,7 @@ import { supports } from "../../src/config/versions.js";
 import { type Fault, fail, ok, type Result } from "../../src/kernel/fault.js";
 import type { LedgerEvent } from "../../src/ledger/event.js";
 import { firstLsnOf } from "../../src/ledger/first-lsn.js";
+import { pointOf } from "../../src/ledger/history.js";
 import { tableNamed } from "../../src/ledger/lookup.js";
 import { eventsBytes } from "../../src/ledger/record.js";
 import { isName, partitionOfTable } from "../../src/names/subjects.js";
@@ -37,6 +38,7 @@ export function makeTable(
   if (ring.nodes.length === 0)
     return fail("UNAVAILABLE", "no node is up to hold the table; try again when one has joined");
   const firstLsn = firstLsnOf(draft.view, request.name, request.minVersion);
+  const { history } = pointOf(draft.view);
   const table: TableDef = {
     id: draft.view.nextTableId,
     name: request.name,
@@ -46,6 +48,7 @@ export function makeTable(
     ...(request.ttlMs === undefined ? {} : { ttlMs: request.ttlMs }),
     ...(request.tenantKey !== undefined && { tenantKey: request.tenantKey }),
     ...(firstLsn > 1 && { firstLsn }),
+    ...(history !== "" && { history }),
     ...(valuesOf !== undefined && { valuesOf }),
   };
   const ranges = rangesOf(state, table, request);

@@ -13,6 +13,7 @@ import { orderSchema } from "../scaling/order.js";
 import { tenantKeySchema } from "../table/tenant.js";
 import { backupReportSchema } from "./backup-reports.js";
 import { calendarSchema } from "./calendar.js";
+import { historyIdSchema } from "./history.js";
 import { moveCauses, moveOutcomes, movePhases, strategies } from "./move.js";
 import { revocationSchema } from "./revocations.js";
 
@@ -36,6 +37,7 @@ export const tableSchema = z
     replicas: z.int().min(1).max(limits.replicas),
     ttlMs: z.number().positive().optional(),
     firstLsn: count.optional(),
+    history: historyIdSchema.optional(),
     valuesOf: name.optional(),
     tenantKey: tenantKeySchema.optional(),
   })
@@ -65,6 +67,9 @@ export const quotaSchema = z.object({
 
 /** Absent if the event was written by release 0.1 or 0.2, or is about a process of those releases. */
 const protocolVersion = count.optional();
+
+/** The id of the history that begins with this record, from cluster version 4 on. */
+const history = historyIdSchema.optional();
 
 const fragment = z
   .tuple([count, bytesSchema, bytesSchema.nullable(), count, z.array(name).min(1)])
@@ -136,8 +141,8 @@ export const profileSchema = z.object({
 
 const event = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("clusterCreated"), logGroups: count, partitions: count, createdMs: z.number() }),
-  z.object({ kind: z.literal("leaderElected"), term: count, member: name, protocolVersion }),
-  z.object({ kind: z.literal("clusterVersionRaised"), version: count }),
+  z.object({ kind: z.literal("leaderElected"), term: count, member: name, protocolVersion, history }),
+  z.object({ kind: z.literal("clusterVersionRaised"), version: count, history }),
   /** A new node, or one that returned with a different zone, weight or disk (`storeId`). */
   z.object({
     kind: z.literal("nodeJoined"),

@@ -12,6 +12,7 @@ import { maxRememberedMerges } from "../query/cursor.js";
 import { applyStreamEntry, raiseVersion } from "./conversion.js";
 import type { LedgerEvent, LedgerRecord, NewFragment } from "./event.js";
 import { withDropped } from "./first-lsn.js";
+import { beginHistory } from "./history.js";
 import { logMoveAppliers, pruneLogHistories } from "./log-moves.js";
 import { firstPhase, type MoveOutcome, type MoveView, mayFollow, pastMovesKept, phasesKept } from "./move.js";
 import { type PastReshape, pastReshapesKept } from "./reshape.js";
@@ -31,6 +32,7 @@ export function emptyView(partition: number): ClusterView {
     logGroups: 0,
     partitions: 0,
     createdMs: 0,
+    histories: [],
     nextTableId: 1,
     nextFragment: 0,
     nodes: new Map(),
@@ -87,14 +89,18 @@ export function applyEvent(view: ClusterView, event: LedgerEvent): void {
 const appliers: Appliers = {
   ...settingsAppliers,
   ...logMoveAppliers,
-  clusterVersionRaised: raiseVersion,
+  clusterVersionRaised(view, event) {
+    raiseVersion(view, event);
+    beginHistory(view, event.history);
+  },
   clusterCreated(view, { logGroups, partitions, createdMs }) {
     if (view.logGroups !== 0) return;
     view.logGroups = logGroups;
     view.partitions = partitions;
     view.createdMs = createdMs;
   },
-  leaderElected(view, { member, protocolVersion }) {
+  leaderElected(view, { member, protocolVersion, history }) {
+    beginHistory(view, history);
     view.leader = member;
     if (view.leaderVersion !== protocolVersion) view.leaderVersion = protocolVersion;
   },

@@ -12,12 +12,13 @@ import { type LedgerEvent, type LedgerRecord, recordSchema } from "./event.js";
 
 /** Fields in one fixed order: equal tables have equal bytes. */
 export function tableWire(table: TableDef): unknown {
-  const { id, name, partitioning, key, replicas, ttlMs, firstLsn, valuesOf, tenantKey } = table;
+  const { id, name, partitioning, key, replicas, ttlMs, firstLsn, history, valuesOf, tenantKey } = table;
   const wire = { id, name, partitioning, key: { partition: key.partition, sort: key.sort ?? null }, replicas };
   return {
     ...wire,
     ...(ttlMs !== undefined && { ttlMs }),
     ...(firstLsn !== undefined && { firstLsn }),
+    ...(history !== undefined && { history }),
     ...(valuesOf !== undefined && { valuesOf }),
     ...(tenantKey !== undefined && { tenantKey }),
   };

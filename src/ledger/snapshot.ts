@@ -27,6 +27,7 @@ import {
   tableSchema,
 } from "./event.js";
 import { emptyView, hold } from "./fold.js";
+import { historySchema } from "./history.js";
 import { logHistorySchema } from "./log-history.js";
 import { type MoveView, moveOutcomes, movePhases } from "./move.js";
 import { profileWire, tableWire } from "./record.js";
@@ -105,6 +106,7 @@ const viewSchema = z.object({
   logGroups: count,
   partitions: count,
   createdMs: z.number(),
+  histories: z.array(historySchema).default([]),
   nextTableId: count,
   dropped: z.object({ seq: count, recent: z.array(z.tuple([z.string(), count])), olderLsn: count }).optional(),
   nextFragment: count,
@@ -166,6 +168,7 @@ export function encodeSnapshot(view: ClusterView): Bytes {
     logGroups: view.logGroups,
     partitions: view.partitions,
     createdMs: view.createdMs,
+    ...(view.histories.length > 0 && { histories: view.histories }),
     nextTableId: view.nextTableId,
     ...(view.dropped !== undefined && { dropped: view.dropped }),
     nextFragment: view.nextFragment,
