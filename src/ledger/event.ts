@@ -14,8 +14,11 @@ import { tenantKeySchema } from "../table/tenant.js";
 import { backupReportSchema } from "./backup-reports.js";
 import { calendarSchema } from "./calendar.js";
 import { historyIdSchema } from "./history.js";
+import { incidentSchema } from "./incidents.js";
 import { moveCauses, moveOutcomes, movePhases, strategies } from "./move.js";
 import { revocationSchema } from "./revocations.js";
+
+export { type Incident, type IncidentKind, incidentSchema } from "./incidents.js";
 
 const count = z.int().min(0);
 const name = z.string().refine(isName, "a name: a letter, then letters, digits, _ and -");
@@ -83,33 +86,6 @@ const fragment = z
     replicas: nodes,
   }));
 export type NewFragment = Immutable<z.output<typeof fragment>>;
-
-export const incidentSchema = z.object({
-  atMs: z.number(),
-  node: name,
-  what: z.enum([
-    "logRegressed",
-    "logRecreated",
-    "logGap",
-    "recordCorrupt",
-    "replicaDiverged",
-    "replicaRebuilt",
-    /** A copy that differed from the majority was replaced, wholly or in part. */
-    "replicaRepaired",
-    "storeReplaced",
-    "storeRolledBack",
-    "storeCorrupt",
-  ]),
-  /** `healed`: no acknowledged data lost. `refused`: closed until an operator acts. `noticed`: informational. */
-  outcome: z.enum(["healed", "refused", "noticed"]),
-  fragments: z.array(count).max(limits.fragmentsPerTable),
-  /** A human-readable description. */
-  note: z.string().max(2048),
-  /** A more specific kind, shown instead of `what`. Versions up to 0.2 reject new values of `what`. */
-  subtype: z.string().max(64).optional(),
-});
-export type Incident = Immutable<z.output<typeof incidentSchema>>;
-export type IncidentKind = Incident["what"];
 
 export const moveSchema = z.object({
   id: count,

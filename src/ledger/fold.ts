@@ -13,14 +13,13 @@ import { applyStreamEntry, raiseVersion } from "./conversion.js";
 import type { LedgerEvent, LedgerRecord, NewFragment } from "./event.js";
 import { withDropped } from "./first-lsn.js";
 import { beginHistory } from "./history.js";
+import { addIncident, incidentsKept } from "./incidents.js";
 import { logMoveAppliers, pruneLogHistories } from "./log-moves.js";
 import { firstPhase, type MoveOutcome, type MoveView, mayFollow, pastMovesKept, phasesKept } from "./move.js";
 import { type PastReshape, pastReshapesKept } from "./reshape.js";
 import { settingsAppliers } from "./settings.js";
 import { alterTable } from "./table-settings.js";
 import type { ClusterView, FragmentView, ReplicaView } from "./view.js";
-
-const incidentsKept = 100;
 
 export function emptyView(partition: number): ClusterView {
   return {
@@ -326,10 +325,7 @@ const appliers: Appliers = {
     pruneLogHistories(view);
   },
   logStreamSeen: (view, { group, created }) => applyStreamEntry(view, group, created),
-  incidentReported(view, { incident }) {
-    view.incidents.push(incident);
-    if (view.incidents.length > incidentsKept) view.incidents.splice(0, view.incidents.length - incidentsKept);
-  },
+  incidentReported: (view, { incident }) => addIncident(view, incident),
 };
 
 function addFragment(view: ClusterView, table: number, made: NewFragment): void {
