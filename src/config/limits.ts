@@ -1,4 +1,5 @@
-// System limits and the relations between them. User-facing limits are quoted in their faults and in docs/PROTOCOL.md.
+// System limits. User-facing limits are quoted in their faults and in docs/PROTOCOL.md. The sizes of internal messages
+// follow from them: see `src/protocol/message-sizes.ts`.
 
 export const limits = {
   /** Encoded key of one row (partition key and sort key together). LMDB keys end at 1,978 bytes; the rest is prefix. */
@@ -24,7 +25,9 @@ export const limits = {
   requestBytes: 512 * 1024,
   /** Maximum encoded size of a reply. Beyond it, a scan returns a cursor and getMany fails. */
   replyBytes: 768 * 1024,
-  /** Payload of one log record: a group-committed batch. One NATS message stays under 1 MiB with headers. */
+  /** Size of a NATS message, including its headers. Servers must allow this much. */
+  messageBytes: 1024 * 1024,
+  /** Payload of one log record: a group-committed batch. */
   recordBytes: 512 * 1024,
   /** Maximum writes in one log record. Row versions are `lsn * recordWrites + index`. */
   recordWrites: 4096,
@@ -37,7 +40,7 @@ export const limits = {
   groupByFields: 8,
   groups: 10_000,
   /** Maximum encoded size of an aggregate's groups, which must fit in one reply. */
-  groupsBytes: 512 * 1024,
+  groupsBytes: 640 * 1024,
   /** Rows examined per step of a scan or aggregate, so that it does not block the event loop. */
   sliceRows: 256,
   /** Maximum number of expired rows that one log record deletes. */
@@ -65,9 +68,13 @@ export const limits = {
   grantedTables: 256,
   /** The user name of a tenant credential appears twice in a NATS protocol line, which has at most 4,096 bytes. */
   tenantUserLength: 700,
-  /** Maximum request ids that a fragment remembers, so that a retried request is applied only once (I5). */
+  /** The number of recent writes that a fragment remembers, so that a retried request is applied only once (I5). */
   requestWindow: 65_536,
   requestWindowMs: 120_000,
+  /** Maximum request ids, receipts and transaction outcomes of a fragment, including those of merged fragments. */
+  requestWindowItems: 8 * 65_536,
+  /** The documents that a fragment keeps for retries of the writes that returned them. */
+  requestResultBytes: 16 * 1024 * 1024,
   /** Maximum outstanding operations and bytes per node. Further requests fail with OVERLOADED. */
   nodeOps: 20_000,
   nodeBytes: 64 * 1024 * 1024,
