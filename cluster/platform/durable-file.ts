@@ -1,0 +1,32 @@
+// Changes files so that the change survives a power loss. A new name is durable only once its folder is synced.
+
+import { open, rename, writeFile } from "node:fs/promises";
+import { dirname } from "node:path";
+
+/** Replaces a file atomically, by way of `draft`, which must be on the same file system. */
+export async function replaceFile(
+  path: string,
+  text: string,
+  { draft = `${path}.new`, mode = 0o666 } = {},
+): Promise<void> {
+  await writeFile(draft, text, { mode, flush: true });
+  await renameDurably(draft, path);
+}
+
+/** The contents of `from` must have been synced. */
+export async function renameDurably(from: string, to: string): Promise<void> {
+  await rename(from, to);
+  for (const folder of new Set([dirname(to), dirname(from)])) await syncFolder(folder);
+}
+
+/** Some network file systems cannot sync a folder, and a folder may be writable without being readable. */
+const unsupported = ["EINVAL", "ENOTSUP", "EPERM", "EACCES"];
+
+export async function syncFolder(folder: string): Promise<void> {
+  try {
+    const handle = await open(folder, "r");
+    await handle.sync().finally(() => handle.close());
+  } catch (error) {
+    if (!unsupported.includes(Object(error).code)) throw error;
+  }
+}
