@@ -18,6 +18,7 @@ import { emptyBytes, sameBytes } from "../../src/kernel/bytes.js";
 import type { AskOutcome, Effect, Effects, StoreClear, StoreWrite } from "../../src/kernel/effect.js";
 import { type NodeId, subjects } from "../../src/names/subjects.js";
 import type { PeerRequest, WindowSlice } from "../../src/protocol/peer.js";
+import { copyFailed } from "./copy-failure.js";
 import type { AttachRun } from "./copy-runs.js";
 import { emptyIndexes } from "./indexes.js";
 import { transition } from "./lifecycle.js";
@@ -25,6 +26,7 @@ import { armLoopLag, loopLagOf } from "./loop-lag.js";
 import { readPeerAnswer } from "./peer-answer.js";
 import { digestOf } from "./sparse-source.js";
 import type { ShardState } from "./state.js";
+import { publishStatus } from "./status.js";
 import { wake } from "./timers.js";
 
 const sliceBytes = 32 * 1024;
@@ -63,25 +65,32 @@ function ask(state: ShardState, attach: AttachRun): Effect {
 
 export function onAttachAnswer(state: ShardState, attach: AttachRun, outcome: AskOutcome): AttachStep {
   const answer = outcome.kind === "answer" ? readPeerAnswer(state, outcome.body) : undefined;
-  if (answer === undefined || !answer.ok || !("window" in answer.value)) return again(state, attach);
+  if (answer === undefined) return again(state, attach, `${attach.source} did not answer`);
+  if (!answer.ok) return again(state, attach, answer.fault.message);
+  if ("fault" in answer.value) return again(state, attach, `${attach.source}: ${answer.value.fault.message}`);
+  if (!("window" in answer.value)) return again(state, attach, "unexpected reply type");
   const { window } = answer.value;
-  if (!sameBytes(window.digest, digestOf(state.wiring.hash, window.entries))) return again(state, attach);
+  if (!sameBytes(window.digest, digestOf(state.wiring.hash, window.entries)))
+    return again(state, attach, "chunk checksum mismatch");
   attach.tries = 0;
   return take(state, attach, window);
 }
 
-function again(state: ShardState, attach: AttachRun): AttachStep {
+function again(state: ShardState, attach: AttachRun, why: string): AttachStep {
   attach.tries++;
-  if (attach.tries >= triesPerSlice) return { kind: "failed", effects: [] };
+  if (attach.tries >= triesPerSlice) return { kind: "failed", effects: copyFailed(state, why) };
   return { kind: "more", effects: [ask(state, attach)] };
 }
 
 function take(state: ShardState, attach: AttachRun, window: WindowSlice): AttachStep {
   const { replica } = state;
   // The source or this node's view has not reached a split or merge yet. Retry later.
-  if (!sameRange(window.shape, replica.range)) return { kind: "failed", effects: [] };
+  if (!sameRange(window.shape, replica.range))
+    return { kind: "failed", effects: copyFailed(state, `the fragment has another range on ${attach.source}`) };
   const clears = attach.start === undefined ? empty(state) : [];
   attach.start ??= window;
+  state.replication.copiedChunks++;
+  publishStatus(state);
   replica.wholeLsn = Math.max(replica.wholeLsn, window.lsn);
   const writes: StoreWrite[] = [];
   for (const [key, value] of window.entries) writes.push(...recall(state, lsnOfWindowKey(key), value));

@@ -95,6 +95,10 @@ export interface Replication {
   blockedAtLsn: number | undefined;
   /** A copy was abandoned and is waiting for disk space. */
   awaitsDiskSpace: boolean;
+  /** Chunks received from other replicas since the replica was emptied. */
+  copiedChunks: number;
+  /** The last failure of the current copy. */
+  copyFailure: { readonly why: string; readonly warnAtMs: number } | undefined;
   /** Outgoing copies by session, least recently used first. */
   readonly copySessions: Map<string, CopySession>;
   readonly loopLag: LoopLag;
@@ -247,6 +251,8 @@ export function createComponents(bounds: CopyBounds): Components {
       durableSeq: 0,
       blockedAtLsn: undefined,
       awaitsDiskSpace: false,
+      copiedChunks: 0,
+      copyFailure: undefined,
       copySessions: new Map(),
       loopLag: { dueAtMs: 0, lateMs: 0, untilMs: 0, armed: false },
     },

@@ -32,6 +32,7 @@ import type { CopyChunk, PeerRequest } from "../../src/protocol/peer.js";
 import { empty } from "./attach.js";
 import { type Commit, takeChunk } from "./copy-apply.js";
 import { emptyFor, offerRows, startDelta } from "./copy-delta.js";
+import { copyFailed } from "./copy-failure.js";
 import type { CopyRun } from "./copy-runs.js";
 import { armLoopLag, hasWholeCore, loopLagOf } from "./loop-lag.js";
 import { readPeerAnswer } from "./peer-answer.js";
@@ -51,7 +52,7 @@ const triesPerChunk = 5;
 export type CopyStep =
   | { readonly kind: "more"; readonly effects: Effects }
   | { readonly kind: "done"; readonly effects: Effects }
-  | { readonly kind: "failed"; readonly effects: Effects; readonly why: string };
+  | { readonly kind: "failed"; readonly effects: Effects };
 
 /** Starts or resumes a copy. Existing data is kept until the first chunk arrives. */
 export function startCopy(state: ShardState, source: NodeId): { readonly copy: CopyRun; readonly effects: Effects } {
@@ -181,7 +182,7 @@ export function onCopyAnswer(
   if (outcome.kind !== "answer") return again(state, copy, number, `${copy.source} did not answer`);
   const answer = readPeerAnswer(state, outcome.body);
   if (!answer.ok) return again(state, copy, number, answer.fault.message);
-  if ("fault" in answer.value) return failed(answer.value.fault.message);
+  if ("fault" in answer.value) return failed(state, `${copy.source}: ${answer.value.fault.message}`, [cancel("copy")]);
   if ("early" in answer.value) {
     copy.retries.add(number);
     return { kind: "more", effects: askMore(state, copy) };
@@ -196,7 +197,7 @@ export function onCopyAnswer(
 
 function again(state: ShardState, copy: CopyRun, chunk: number, why: string): CopyStep {
   copy.tries++;
-  if (copy.tries >= triesPerChunk) return failed(why);
+  if (copy.tries >= triesPerChunk) return failed(state, why, [cancel("copy")]);
   copy.retries.add(chunk);
   return { kind: "more", effects: askMore(state, copy) };
 }
@@ -213,11 +214,11 @@ function giveUp(state: ShardState): CopyStep {
   const note = `the copy of fragment ${fragment} to ${node} was abandoned, because ${why}; its other replicas are unaffected`;
   const kind = { what: "replicaRebuilt", subtype: "copyAbandoned", outcome: "noticed" } as const;
   reportIncident(state.wiring.shared, { ...kind, node, fragments: [fragment], note });
-  return { kind: "failed", effects: [...restartCopy(state), cancel("copy")], why };
+  return failed(state, why, [...restartCopy(state), cancel("copy")]);
 }
 
-function failed(why: string): CopyStep {
-  return { kind: "failed", effects: [cancel("copy")], why };
+function failed(state: ShardState, why: string, effects: Effects): CopyStep {
+  return { kind: "failed", effects: [...effects, ...copyFailed(state, why)] };
 }
 
 /** Applies chunks in order, buffering those that arrive early. */
@@ -237,15 +238,18 @@ function arrive(state: ShardState, copy: CopyRun, chunk: CopyChunk, context: Con
       break;
     }
     const problem = checkChunk(state, copy, next);
-    if (problem !== undefined) return { kind: "failed", effects: [...effects, ...problem.effects], why: problem.why };
+    if (problem !== undefined) return failed(state, problem.why, [...effects, ...problem.effects]);
     const taken = takeChunk(state, copy, next);
-    if (typeof taken === "string") return { kind: "failed", effects, why: taken };
+    if (typeof taken === "string") return failed(state, taken, effects);
     copy.taken++;
+    state.replication.copiedChunks++;
     effects.push(asked(state, copy, taken.commit), ...taken.notifications);
     copy.arrived.delete(copy.nextTake);
     copy.nextTake++;
     copy.cursor = next.nextCursor;
-    if (next.done) return { kind: "done", effects: [...effects, cancel("copy")] };
+    if (!next.done) continue;
+    state.replication.copyFailure = undefined;
+    return { kind: "done", effects: [...effects, cancel("copy")] };
   }
   publishStatus(state);
   return { kind: "more", effects: [...effects, ...askMore(state, copy)] };

@@ -195,6 +195,7 @@ function isKnownToBeBehind({ replica, replication, assignment, freshness }: Shar
 function follow(state: ShardState): Effects {
   state.mode = { kind: "following" };
   state.replication.blockedAtLsn = undefined;
+  state.replication.copyFailure = undefined;
   state.replication.buffer.take();
   publishStatus(state);
   return [cancel("follow")];
@@ -243,6 +244,7 @@ export function onFollowFirst(state: ShardState, mode: Behind, outcome: ReadOutc
   const first = outcome.kind === "record" ? readRecord(state, outcome.record) : undefined;
   if (first === undefined || lsnBefore(first) !== 0) return [wake("follow", retryMs)];
   mode.readsAll = true;
+  state.replication.copyFailure = undefined;
   const clears = empty(state);
   state.replica.copying = false;
   publishStatus(state);
@@ -268,7 +270,7 @@ export function onFollowAttach(state: ShardState, mode: Behind, step: AttachStep
   if (step.kind === "more") return step.effects;
   mode.attach = undefined;
   publishStatus(state);
-  if (step.kind === "failed") return [wake("follow", retryMs)];
+  if (step.kind === "failed") return [...step.effects, wake("follow", retryMs)];
   return [...step.effects, ...proceed(state, mode)];
 }
 

@@ -6,6 +6,7 @@ import type { NodeId } from "../../src/names/subjects.js";
 import { readRecord } from "./apply.js";
 import { startAttach } from "./attach.js";
 import { isDiskSpaceLow, startCopy } from "./copy.js";
+import { copyFailed } from "./copy-failure.js";
 import type { SourceSearch } from "./copy-runs.js";
 import { isDiskFull } from "./disk-space.js";
 import { onOffer, sourceAmong, startSearch } from "./source-selection.js";
@@ -32,7 +33,8 @@ export function isCopying({ copy, attach, search }: Behind): boolean {
 export function copyFromPeer(state: ShardState, mode: Behind): Effects {
   // A copy that fails for lack of space would discard rows that can still be read.
   const keepsRows = isDiskFull(state) && !state.replica.copying && state.replica.lsn > 0;
-  if (keepsRows || (state.replication.awaitsDiskSpace && isDiskSpaceLow(state))) return [wake("follow", retryMs * 10)];
+  if (keepsRows || (state.replication.awaitsDiskSpace && isDiskSpaceLow(state)))
+    return [...copyFailed(state, "the disk is nearly full"), wake("follow", retryMs * 10)];
   state.replication.awaitsDiskSpace = false;
   if (mode.copyTries >= copyTriesBeforeLog && mayReadAll(state)) return readFirst(state, mode);
   return isInterrupted(state) ? readPlace(state, mode) : chooseSource(state, mode);
@@ -89,7 +91,7 @@ export function onFollowOffer(
 
 export function copyFrom(state: ShardState, mode: Behind, source: NodeId | undefined): Effects {
   mode.copyTries++;
-  if (source === undefined) return [wake("follow", retryMs)];
+  if (source === undefined) return [...copyFailed(state, "no other replica is up"), wake("follow", retryMs)];
   if (state.assignment.sparse !== undefined) {
     const { attach, effects } = startAttach(state, source);
     mode.attach = attach;

@@ -90,6 +90,8 @@ const componentRules: { readonly [Name in Composite]: Record<keyof Components[Na
     durableSeq: untilEmptied,
     blockedAtLsn: { ...untilEmptied, opened: "reset" },
     awaitsDiskSpace: keep,
+    copiedChunks: untilEmptied,
+    copyFailure: { ...keep, opened: "reset" },
     // Each chunk names the source's range, and the destination restarts if that changes. Chunks that were read ahead
     // must not outlive the rows, which may have been wrong.
     copySessions: untilEmptied,

@@ -21,6 +21,7 @@ import type { PeerRequest, PulledRows, PullRange } from "../../src/protocol/peer
 import type { Position, PositionRange } from "../../src/table/table.js";
 import { refuse, refuseAll } from "./answer.js";
 import { takeReads } from "./components.js";
+import { copyFailed } from "./copy-failure.js";
 import type { PullRun } from "./copy-runs.js";
 import { isStoreExhausted } from "./disk-space.js";
 import { maintainIndexes } from "./indexes.js";
@@ -244,6 +245,8 @@ function merge(state: ShardState, run: PullRun, pulled: PulledRows, context: Con
   pulls.rows += merged.rows;
   pulls.bytes += merged.bytes;
   pulls.failingSinceMs = undefined;
+  if (run.background) state.replication.copiedChunks++;
+  if (run.background || !isSparse(replica)) state.replication.copyFailure = undefined;
   if (!isSparse(replica)) pulls.runs.clear();
   publishStatus(state);
   const derived = [...trackTtlAndLocks(state, merged.writes), ...maintainIndexes(state, merged.writes, true)];
@@ -278,7 +281,7 @@ function failed(state: ShardState, background: boolean, why: string): Effects {
   const effects: Effect[] = [];
   if (background) {
     pulls.backgroundArmed = true;
-    effects.push(wake("pull", retryMs * 4));
+    effects.push(wake("pull", retryMs * 4), ...copyFailed(state, why));
   }
   if (stepAtMs - pulls.failingSinceMs >= sourceTimeoutMs) return [...effects, ...refuseWaiting(state)];
   if (pulls.retryArmed) return effects;

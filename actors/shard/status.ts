@@ -3,7 +3,7 @@
 import { limits } from "../../src/config/limits.js";
 import { tablePrefix } from "../../src/fragment/layout.js";
 import { isCompleteReplica, isConsistent, isSparse, type Replica } from "../../src/fragment/replica.js";
-import type { Incident, IncidentKind } from "../../src/ledger/event.js";
+import { type Incident, type IncidentKind, maxNoteLength } from "../../src/ledger/incidents.js";
 import { type NodeId, partitionOfFragment } from "../../src/names/subjects.js";
 import type { IndexStatus, ReplicaStatus } from "../../src/protocol/control.js";
 import type { CopyProgress } from "../../src/protocol/fields.js";
@@ -24,8 +24,6 @@ export function incident(
 ): void {
   reportIncident(state.wiring.shared, { node, what, outcome, fragments: [state.config.fragment], note });
 }
-
-const maxNoteLength = 2048;
 
 export function reportIncident({ incidents }: SharedState, report: Omit<Incident, "atMs">): void {
   if (incidents.length < limits.tables) incidents.push({ ...report, note: report.note.slice(0, maxNoteLength) });
@@ -78,6 +76,7 @@ export function publishStatus(state: ShardState): void {
     ...redirectStatus(state),
     ...(replica.indexes.length === 0 ? {} : { indexes: indexStatus(state) }),
     progress: progressOf(state),
+    ...transferStatus(state),
   };
   if (isUrgent(shared.statuses.get(config.fragment), status)) shared.urgent = true;
   shared.statuses.set(config.fragment, status);
@@ -107,6 +106,15 @@ function isUrgent(before: ReplicaStatus | undefined, now: ReplicaStatus): boolea
     before.epoch !== now.epoch ||
     before.verified?.lsn !== now.verified?.lsn
   );
+}
+
+function transferStatus({ mode, replica, replication }: ShardState): Pick<ReplicaStatus, "transfer"> | undefined {
+  const { copiedChunks: chunks, copyFailure } = replication;
+  const isCopying =
+    (mode.kind === "behind" || mode.kind === "opening") &&
+    (replica.copying || mode.copy !== undefined || copyFailure !== undefined);
+  if (!isCopying && !isSparse(replica)) return undefined;
+  return { transfer: { chunks, ...(copyFailure && { problem: copyFailure.why }) } };
 }
 
 function progressOf(state: ShardState): CopyProgress | undefined {

@@ -47,7 +47,8 @@ export const incidentSchema = z.object({
 export type Incident = Immutable<z.output<typeof incidentSchema>>;
 export type IncidentKind = Incident["what"];
 
-export function isOpen({ outcome, task, endedMs }: Incident): boolean {
+export function isOpen(incident: Pick<Incident, "task" | "endedMs"> & { readonly outcome: string }): boolean {
+  const { outcome, task, endedMs } = incident;
   return endedMs === undefined && (outcome === "refused" || task !== undefined);
 }
 
@@ -75,7 +76,7 @@ export interface Task extends Pick<Incident, "node" | "fragments"> {
   readonly what: "copyStalled" | "indexStalled" | "backupStalled";
   /** Unique within `what`, and the same for every leader. */
   readonly id: string;
-  /** Work done so far, in any unit. Only a new maximum counts, so work that keeps restarting is stalled. */
+  /** Work done so far, in any unit. */
   readonly progress: number;
   /** Names the work and what it is waiting for. */
   readonly note: string;
