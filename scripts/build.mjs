@@ -17,7 +17,7 @@ const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const dist = join(root, "dist");
 const folders = ["src", "actors", "cluster", "scripts", "test"];
 const projects = ["tsconfig.json", "cluster/dashboard/browser/tsconfig.json"];
-const bundler = ["scripts/bundle.mjs", "scripts/bundle-patches.mjs"];
+const bundler = "scripts/bundle.mjs";
 const commands = ["scripts/foreshard.js", "scripts/start.js"];
 const stampFile = join(dist, ".built");
 const oldestNode = [20, 19];
@@ -43,7 +43,7 @@ function compiler() {
 
 /** A fingerprint of the sources, compiler settings and installed packages. */
 function stampOf(sources) {
-  const files = [...sources, ...projects, ...bundler, "node_modules/.package-lock.json"];
+  const files = [...sources, ...projects, bundler, "node_modules/.package-lock.json"];
   return files.map((file) => `${file} ${timeOf(file)}`).join("\n");
 }
 

@@ -5,7 +5,6 @@ import { createHash } from "node:crypto";
 import { mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, relative, sep } from "node:path";
-import { checkPatchesUsed, patchedModule } from "./bundle-patches.mjs";
 
 /** Entry points that Node loads directly. */
 const entries = [
@@ -37,13 +36,11 @@ const external = [
   "@opentelemetry/exporter-*",
 ];
 
-/** Rewrites `import.meta.url` so that bundled modules still find their adjacent files, and trims slow imports. */
+/** Rewrites `import.meta.url` so that bundled modules still find their adjacent files. */
 const rewriteModules = (dist) => ({
   name: "rewrite modules",
   setup(build) {
     build.onLoad({ filter: /\.js$/ }, ({ path }) => {
-      const patched = patchedModule(path);
-      if (patched !== undefined) return { contents: patched, resolveDir: dirname(path) };
       if (!path.startsWith(dist + sep)) return undefined;
       const text = readFileSync(path, "utf8");
       if (!text.includes("import.meta.url")) return undefined;
@@ -130,7 +127,6 @@ export async function bundle(root, dist) {
     ...entries.map((entry) => make(entry, false)),
     ...programs.map((program) => make(program, true)),
   ]);
-  checkPatchesUsed([...inputs]);
   writeFileSync(join(folder, "LICENSES.txt"), licences([...inputs]).join("\n---\n\n"));
 }
 

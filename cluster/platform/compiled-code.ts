@@ -34,7 +34,7 @@ type Body = (
 /** Returns the program's exports. `part` selects a separate cache for callers that run the same code paths. */
 export function runCompiled(program: URL, part: string): unknown {
   const file = fileURLToPath(program);
-  const source = readFileSync(file, "latin1");
+  const source = readFileSync(file, "utf8");
   // The build writes a digest of the text into the first line.
   const digest = /^\/\*(\w+)\*\//.exec(source)?.[1] ?? "";
   const cache = `${file}.${part}-${digest}-${cachedDataVersionTag().toString(36)}.cache`;

@@ -54,6 +54,11 @@ describe("code caches", () => {
     assert.equal((await kept()).length, 2);
   });
 
+  it("do not change the meaning of source text that is not ASCII", async () => {
+    const program = await write("00a1", '"kır–∞😀".replace(/[ı–😀]/gu, "’")');
+    for (const run of ["compiled", "cached"]) assert.equal(await answerOf(program), "k’r’∞’", run);
+  });
+
   it("are not used with source maps", async () => {
     const entryFile = new URL("../../../cluster/platform/entry-file.js", import.meta.url).href;
     const call = `import { programFile } from ${JSON.stringify(entryFile)};
