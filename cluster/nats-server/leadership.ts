@@ -1,8 +1,9 @@
 // Transfers a server's stream leaderships before a planned stop; a step-down is much shorter than an election.
 // This is best effort: remaining streams elect a leader after the stop, and failures do not abort the restart.
 
-import { connect, type NatsConnection } from "nats";
+import type { NatsConnection } from "nats";
 import { tlsOptionsOf } from "../runtime/nats-address.js";
+import { connectNats } from "../runtime/transport.js";
 import type { ServerSpec } from "./config.js";
 import type { Credentials } from "./credentials.js";
 import { fetchMetaLeader } from "./monitor.js";
@@ -23,10 +24,12 @@ async function handOver(
 ): Promise<void> {
   const { user, pass, inboxPrefix } = credentials.core;
   const common = { servers: [...servers], name: "foreshard-engine", ...tlsOptionsOf(tls, servers) };
-  await using(await connect({ ...common, user, pass, inboxPrefix }), (connection) => stepDownStreams(connection, name));
+  await using(await connectNats({ ...common, user, pass, inboxPrefix }), (connection) =>
+    stepDownStreams(connection, name),
+  );
   if ((await fetchMetaLeader(monitorPort)) !== name) return;
   const { sys } = credentials;
-  await using(await connect({ ...common, user: sys.user, pass: sys.pass }), (system) =>
+  await using(await connectNats({ ...common, user: sys.user, pass: sys.pass }), (system) =>
     system.request("$JS.API.META.LEADER.STEPDOWN", "", { timeout: 2_000 }),
   );
 }

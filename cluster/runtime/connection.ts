@@ -8,7 +8,6 @@
 import {
   type Authenticator,
   type ConnectionOptions,
-  connect,
   credsAuthenticator,
   ErrorCode,
   Events,
@@ -25,6 +24,7 @@ import { pingPostponer, useAlignedPings, useFrameReader } from "./fast-paths.js"
 import { type HeaderLines, headerBlockOf, headerOptionsOf } from "./header-lines.js";
 import { type NatsAddress, tlsOptionsOf } from "./nats-address.js";
 import { Receivers } from "./receivers.js";
+import { connectNats } from "./transport.js";
 
 export interface OpenConnectionOptions {
   readonly address: NatsAddress;
@@ -77,7 +77,7 @@ const connectTimeoutMs = 3000;
 export async function openConnection(options: OpenConnectionOptions): Promise<Result<Connection>> {
   try {
     const backoff = createBackoff();
-    const nats = await connect(natsOptionsOf(options, backoff));
+    const nats = await connectNats(natsOptionsOf(options, backoff));
     // From now on, keep retrying: the server may reject the user only temporarily.
     Object.assign((nats as { options?: object }).options ?? {}, { ignoreAuthErrorAbort: true });
     useAlignedPings(nats);

@@ -94,7 +94,7 @@ export function useDirectSocket(nats: NatsConnection, onError: (error: unknown) 
     // Chunks bypass the stream, which would schedule a tick for each. It still reports the end.
     socket.push = (chunk: Buffer | null) => {
       if (chunk === null) return push(chunk);
-      if (!isBroken) isBroken = !read(chunk);
+      if (!isBroken && transport === protocol.transport) isBroken = !read(chunk);
       return true;
     };
     transport.send = (bytes) => {

@@ -55,7 +55,7 @@ export class FrameReader {
 
   constructor(private readonly handler: FrameHandler) {}
 
-  /** Throws on a malformed message line. */
+  /** Throws on a malformed message, without delivering it. */
   read(chunk: Buffer): void {
     if (this.pieces.length === 0) return this.scan(chunk);
     const taken = Math.min(chunk.length, this.missing > 0 ? this.missing : chunk.indexOf(lineFeed) + 1 || chunk.length);
@@ -77,6 +77,8 @@ export class FrameReader {
       if (lineEnd === 0) return this.keep(bytes, at, 0);
       const end = isMessage ? this.locate(bytes, at, lineEnd) + lineBreakBytes : lineEnd;
       if (end > bytes.length) return this.keep(bytes, at, end - bytes.length);
+      if (isMessage && (bytes[end - 2] !== carriageReturn || bytes[end - 1] !== lineFeed))
+        throw new Error("a message from NATS does not end at its declared size");
       if (isMessage) handler.message(frame);
       else handler.line(bytes.subarray(at, end));
       at = end;

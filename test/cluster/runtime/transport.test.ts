@@ -1,0 +1,72 @@
+import assert from "node:assert/strict";
+import { type ConnectionOptions, connect, type NatsConnection } from "nats";
+import { NodeTransport } from "nats/lib/src/node_transport.js";
+import { until } from "../../../cluster/nats-server/until.js";
+import { type Connection, openConnection } from "../../../cluster/runtime/connection.js";
+import { connectNats } from "../../../cluster/runtime/transport.js";
+import { hangMs } from "../../hang.js";
+import { unwrap } from "../nats-server/support.js";
+import { ScriptedServer } from "./scripted-server.js";
+
+describe("NATS transport", () => {
+  const opened: { close(): Promise<void> }[] = [];
+  let server: ScriptedServer;
+  let servers: string[];
+  beforeEach(async () => {
+    server = new ScriptedServer();
+    servers = [await server.listen()];
+  });
+  afterEach(async () => {
+    for (const connection of opened.splice(0)) await connection.close();
+    server.close();
+  });
+
+  async function dial(options: ConnectionOptions, connector = connectNats): Promise<NatsConnection> {
+    const retries = { waitOnFirstConnect: true, maxReconnectAttempts: -1, reconnectDelayHandler: () => 1 };
+    const nats = await connector({ servers, ...retries, ...options });
+    opened.push(nats);
+    return nats;
+  }
+  async function open(): Promise<Connection> {
+    const address = { servers, inboxPrefix: "_INBOX" };
+    const connection = unwrap(await openConnection({ address, name: "test", waitOnFirstConnect: false }));
+    opened.push(connection);
+    return connection;
+  }
+  const hasOneSocketAfter = (attempts: number): Promise<boolean> =>
+    until(() => server.sockets.length >= attempts && server.open().length === 1, hangMs);
+
+  it("closes attempts that time out, before and after the first login", async () => {
+    server.ignores = 2;
+    await dial({ timeout: 100 });
+    assert.ok(await hasOneSocketAfter(3));
+    const before = server.sockets.length;
+    server.ignores = 2;
+    server.open()[0]?.destroy();
+    assert.ok(await hasOneSocketAfter(before + 3));
+  });
+
+  it("leaves an application's own connection on the library's transport", async () => {
+    const theirs = await dial({}, connect);
+    await dial({});
+    await theirs.reconnect();
+    assert.ok(await until(() => server.sockets.length === 3, hangMs));
+    assert.equal(Reflect.get(theirs, "protocol").transport.constructor, NodeTransport);
+  });
+
+  for (const [what, bytes] of [
+    ["a payload that is longer than declared", "MSG a 1 2\r\nabcdPING\r\n"],
+    ["a payload that is shorter than declared", "MSG a 1 8\r\nab\r\nMSG a 1 2\r\nab\r\n"],
+    ["an unknown line", "what\r\nMSG a 1 2\r\nab\r\n"],
+  ] as const)
+    it(`delivers nothing and reconnects after ${what}`, async () => {
+      const connection = await open();
+      const received: string[] = [];
+      connection.subscribe("a", (msg) => void received.push(msg.string()));
+      await connection.nats.flush();
+      const before = server.sockets.length;
+      server.sockets.at(-1)?.write(`MSG a 1 2\r\nok\r\n${bytes}`);
+      assert.ok(await hasOneSocketAfter(before + 1));
+      assert.deepEqual(received, ["ok"]);
+    });
+});
