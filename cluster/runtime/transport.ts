@@ -33,6 +33,11 @@ class ClosingTransport extends NodeTransport {
     this.socket?.destroy();
   }
 
+  /** The library would first wait for its writes, which never finish if the server is frozen and the buffer is full. */
+  override disconnect(): void {
+    if (this.connected) this.socket?.destroy();
+  }
+
   /** The library stops reading after a framing error, but would keep the socket. */
   override async *iterate(): AsyncIterableIterator<Uint8Array> {
     try {

@@ -46,6 +46,14 @@ describe("NATS transport", () => {
     assert.ok(await hasOneSocketAfter(before + 3));
   });
 
+  it("leaves a frozen server although the send buffer is full", async () => {
+    const nats = await dial({ pingInterval: 50, maxPingOut: 2 });
+    server.sockets[0]?.pause();
+    const payload = new Uint8Array(1_000_000);
+    for (let sent = 0; sent < 32; sent++) nats.publish("a", payload);
+    assert.ok(await until(() => server.sockets.length > 1, hangMs));
+  });
+
   it("leaves an application's own connection on the library's transport", async () => {
     const theirs = await dial({}, connect);
     await dial({});
