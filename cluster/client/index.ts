@@ -186,7 +186,12 @@ async function untilServed({ cluster, close }: Client, endMs: number): Promise<v
 async function connectOnce(options: string | ConnectOptions, name: string): Promise<Client> {
   const address = await addressOf(options);
   if (!address.ok) throw new FaultError(address.fault);
-  const connection = await openConnection({ address: address.value, name, waitOnFirstConnect: false });
+  const connection = await openConnection({
+    address: address.value,
+    name,
+    waitOnFirstConnect: false,
+    retryTimeoutsMs: 0,
+  });
   if (!connection.ok) throw new FaultError(connection.fault);
   const { user = "" } = address.value;
   const credential = credentialOf(user);

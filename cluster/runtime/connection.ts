@@ -32,6 +32,8 @@ export interface OpenConnectionOptions {
   readonly name: string;
   /** Keep trying when no server answers yet, instead of failing. */
   readonly waitOnFirstConnect: boolean;
+  /** How long a first connection that times out is retried. A busy machine can delay a login for seconds. */
+  readonly retryTimeoutsMs?: number;
   /** Logs errors thrown by callbacks. Without it they are only counted. */
   readonly boundary?: Boundary;
 }
@@ -73,11 +75,15 @@ const reconnectMs = 250;
 /** Maximum backoff after authentication failures; every attempt costs the server work. */
 const maxBackoffMs = 5000;
 const connectTimeoutMs = 3000;
+const defaultRetryTimeoutsMs = 30_000;
 
 export async function openConnection(options: OpenConnectionOptions): Promise<Result<Connection>> {
   try {
     const backoff = createBackoff();
-    const nats = await connectNats(natsOptionsOf(options, backoff));
+    const nats = await connectRetrying(
+      natsOptionsOf(options, backoff),
+      options.retryTimeoutsMs ?? defaultRetryTimeoutsMs,
+    );
     // From now on, keep retrying: the server may reject the user only temporarily.
     Object.assign((nats as { options?: object }).options ?? {}, { ignoreAuthErrorAbort: true });
     useAlignedPings(nats);
@@ -87,11 +93,23 @@ export async function openConnection(options: OpenConnectionOptions): Promise<Re
   }
 }
 
+async function connectRetrying(options: ConnectionOptions, retryMs: number): Promise<NatsConnection> {
+  const endMs = performance.now() + retryMs;
+  for (;;) {
+    try {
+      return await connectNats(options);
+    } catch (error) {
+      const isTimeout = error instanceof NatsError && (error.code === ErrorCode.Timeout || error.isAuthTimeout());
+      if (!isTimeout || performance.now() >= endMs) throw error;
+    }
+  }
+}
+
 /** Distinguishes an unreachable server, which may be transient, from a rejected connection. */
 function refusalOf(error: unknown, { servers, user, creds, tls }: NatsAddress): Fault {
   const where = servers.join(", ");
   const why = messageOf(error);
-  if (error instanceof NatsError && (error.isAuthError() || error.isAuthTimeout())) {
+  if (error instanceof NatsError && error.isAuthError()) {
     const nobody = creds === undefined ? "an anonymous connection" : "these credentials";
     const who = user === undefined ? nobody : `the user ${user} with this password`;
     return fault("FORBIDDEN", `the NATS server at ${where} rejected ${who}: ${why}`);

@@ -54,6 +54,12 @@ describe("NATS transport", () => {
     assert.ok(await until(() => server.sockets.length > 1, hangMs));
   });
 
+  it("retries a host's first connection after a timeout", async () => {
+    server.ignores = 1;
+    assert.ok((await open()).isUp());
+    assert.ok(await hasOneSocketAfter(2));
+  });
+
   it("leaves an application's own connection on the library's transport", async () => {
     const theirs = await dial({}, connect);
     await dial({});
