@@ -17,6 +17,7 @@ export function createSharedState(): SharedState {
     changed: new Set(),
     advanced: new Map(),
     urgent: false,
+    replyRoom: new Map(),
     incidents: [],
     retired: new Set(),
     gone: new Set(),

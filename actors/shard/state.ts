@@ -63,6 +63,8 @@ export interface SharedState {
   readonly advanced: Map<FragmentId, number>;
   /** The leader is waiting for a changed status, so a heartbeat should be sent early. */
   urgent: boolean;
+  /** The bytes of documents that writes may still return, by job. The node lists the jobs that need a limit. */
+  readonly replyRoom: Map<number, number>;
   /** Incidents to report. The node limits their number when it sends them. */
   readonly incidents: Omit<Incident, "atMs">[];
   /** Fragments merged in the ledger, kept until the local left neighbour absorbs them. Written by the node. */
