@@ -70,7 +70,7 @@ export async function connectNats(options: ConnectionOptions): Promise<NatsConne
   await protocol.dialLoop();
   nats.protocol = protocol;
   void forwardStatus(nats);
-  return nats;
+  return nats as NatsConnection;
 }
 
 async function forwardStatus(nats: NatsConnectionImpl): Promise<void> {
