@@ -38,6 +38,8 @@ export interface IndexDef {
   readonly values?: string | undefined;
   /** Existing rows have been validated, and writes must now satisfy `unique`. */
   readonly enforced?: true | undefined;
+  /** The index was created or rebuilt at cluster version 4 or later. For the others, see `legacy/index-text.ts`. */
+  readonly unicode?: true | undefined;
   /** Describes the duplicate that made validation fail. The index is no longer maintained and should be dropped. */
   readonly refused?: string | undefined;
 }
@@ -55,6 +57,8 @@ export interface TableDef {
   readonly tenantKey?: TenantKey | undefined;
   /** The LSN at which the logs of the table's fragments begin; 1 if absent. See `ledger/first-lsn.ts`. */
   readonly firstLsn?: number | undefined;
+  /** The ledger history in which the table was created; absent below cluster version 4. See `tableIdentity`. */
+  readonly history?: string | undefined;
   readonly indexes?: readonly IndexDef[] | undefined;
   /**
    * Set on the hidden table of a unique index, and names the indexed table. Users cannot see or write hidden tables.
