@@ -140,8 +140,8 @@ export function requiredClaimChanges({ code, detail }: Fault): readonly ClaimCha
   return code === "NOT_POSSIBLE" && detail?.exchanges !== undefined ? decodeClaimChanges(detail.exchanges) : undefined;
 }
 
-export function valueDocument(owner: Position): Document {
-  return { [ownerField]: owner };
+export function valueDocument(owner: Position, others?: readonly Position[]): Document {
+  return { [ownerField]: owner, ...(others && { others }) };
 }
 
 export function ownerIn(document: Document): Position | undefined {
@@ -161,6 +161,12 @@ export function freeFor(owner: Position): Filter {
   };
 }
 
+/** The inverse of `freeFor`. */
+export function claimantOf(condition: Filter | undefined): Position | undefined {
+  const last = condition?.op === "or" ? condition.all.at(-1) : undefined;
+  return last?.op === "eq" && last.value instanceof Uint8Array ? last.value : undefined;
+}
+
 /**
  * Makes steps on obsolete null entries of a unique index unconditional, so that they cannot fail the inserts of a 0.2
  * client.
@@ -168,6 +174,12 @@ export function freeFor(owner: Position): Filter {
 export function ignoreNullClaims(table: ClaimTable, steps: readonly WriteStep[]): readonly WriteStep[] {
   const condition: Filter = { op: "and", all: [] };
   return steps.map((step) => (isNullClaim(table, step.position) ? { ...step, condition } : step));
+}
+
+/** All rows that a claim names. There are several only if a rebuild has shared it; see `shared-claims.ts`. */
+export function ownersIn(document: Document): readonly Position[] {
+  const { [ownerField]: owner, others } = document;
+  return [owner, ...(Array.isArray(others) ? others : [])].filter((one) => one instanceof Uint8Array);
 }
 
 /** The condition that a row's indexed fields are unchanged. */
