@@ -1,78 +1,55 @@
 #!/usr/bin/env node
-// Upgrades three machines from release 0.2 under the combined workload. Exits with 0 only if every step succeeds,
+// Upgrades three machines from release 0.3 under the combined workload. Exits with 0 only if every step succeeds,
 // every reply agrees with the reference model and no acknowledged write is lost.
 
 import { join } from "node:path";
-import { Command, Option } from "commander";
+import { Command } from "commander";
 import { connect } from "../../../cluster/client/index.js";
 import { seededRandom } from "../../../src/kernel/random.js";
 import { wholeNumber } from "../bench/options.js";
-import { allFeatures, type Deferrable } from "../combined/features.js";
+import { allFeatures } from "../combined/features.js";
 import { liveEnvironment } from "../combined/live.js";
 import { CombinedWorkload } from "../combined/workload.js";
 import { describe, passed } from "../consistency/history.js";
-import { type Cleanup, runTrial, withCleanup } from "../live/cleanup.js";
+import { type Cleanup, runTrial } from "../live/cleanup.js";
 import { printProgress, printResults } from "../live/figures.js";
 import { temporaryFolder } from "../live/trial-cluster.js";
 import { Machine } from "../upgrade/machine.js";
 import { OldApplication } from "../upgrade/old-application.js";
 import { buildCommit, existingBuild, previousCommit } from "../upgrade/release.js";
 import { Rollout } from "../upgrade/rollout.js";
-import { scenarios } from "../upgrade/scenarios.js";
 import { NatsServers } from "../upgrade/servers.js";
-
-type Scenario = keyof typeof scenarios;
 
 /** Time from the last step until every valid request must succeed. */
 const recoveryMs = 5000;
 
 const options = new Command("check upgrade")
-  .description("Performs a rolling upgrade from release 0.2 under load, with a rollback and a crash during migration.")
-  .option("--from <folder>", `a built checkout of release 0.2 (default: build ${previousCommit} from git)`)
-  .addOption(
-    new Option("--scenarios <names...>", "which of two features that conflict in 0.2 is used from the start")
-      .choices(Object.keys(scenarios))
-      .default(Object.keys(scenarios), "both"),
-  )
+  .description("Performs a rolling upgrade from release 0.3 under load, with a rollback and a crash during migration.")
+  .option("--from <folder>", `a built checkout of release 0.3 (default: build ${previousCommit} from git)`)
   .option("--seed <number>", "random seed of the workload", wholeNumber, 1)
   .option("--dwell <seconds>", "how long the workload runs after each step", wholeNumber, 10)
   .option("--json", "print the results as JSON")
   .parse()
-  .opts<{ from?: string; scenarios: Scenario[]; seed: number; dwell: number; json?: true }>();
+  .opts<{ from?: string; seed: number; dwell: number; json?: true }>();
 
-async function upgrade(cleanup: Cleanup, previousBuild: string, scenario: Scenario) {
-  printProgress(`scenario ${scenario}, seed ${options.seed}; postponed while 0.2 runs, because of its defects:`);
-  for (const [name, defect] of Object.entries(scenarios[scenario])) printProgress(`  ${name}: ${defect}`);
+async function upgrade(cleanup: Cleanup, previousBuild: string) {
   const folder = await temporaryFolder(cleanup);
   const servers = await NatsServers.start(cleanup, previousBuild, join(folder, "nats"));
   const machine = (name: string): Machine => new Machine(cleanup, name, folder, servers.startOptions);
   const machines = [machine("east"), machine("west"), machine("north")] as const;
   await Promise.all(machines.map((each) => each.start(previousBuild)));
-  await servers.grantUpgradePermissions();
   const { login, clientUrl: natsUrl } = servers;
   const [db, core] = await Promise.all([connect(natsUrl), servers.connectCore()]);
   cleanup.later(() => Promise.all([db.close(), core.close()]));
 
-  const deferred = new Set(Object.keys(scenarios[scenario]) as Deferrable[]);
   const cluster = { login, folder, ready: { natsUrl }, addUser: servers.addUser.bind(servers) };
-  const environment = { ...(await liveEnvironment(cleanup, cluster, false)), deferred };
+  const environment = await liveEnvironment(cleanup, cluster, false);
   const workload = await CombinedWorkload.open(environment, options.seed, allFeatures);
   const application = await OldApplication.start(cleanup, previousBuild, natsUrl, seededRandom(options.seed));
   const dwellMs = options.dwell * 1000;
   const rollout = new Rollout({ previousBuild, machines, newcomer: machine("south"), db, core, application, dwellMs });
   workload.start();
-  const allowAllButGated = (): void => {
-    const gated: readonly string[] = [
-      "spanningBatches",
-      "uniqueNulls",
-      "calendar",
-      "alter",
-      "fullTransactions",
-      "ordered",
-    ];
-    for (const name of deferred) if (!gated.includes(name)) deferred.delete(name);
-  };
-  await rollout.run(allowAllButGated, () => deferred.clear());
+  await rollout.run();
 
   printProgress("  verifying the data");
   const [oldClient] = await Promise.all([application.finish(), workload.finish(recoveryMs)]);
@@ -81,7 +58,7 @@ async function upgrade(cleanup: Cleanup, previousBuild: string, scenario: Scenar
   for (const { checker, violations } of checks)
     for (const text of violations.slice(0, 5)) printProgress(`${checker}: ${text}`);
   printProgress(`  requests: ${JSON.stringify(outcomes)}`);
-  return { scenario, steps: rollout.completed, checks, outcomes, incidents: await db.cluster.incidents() };
+  return { steps: rollout.completed, checks, outcomes, incidents: await db.cluster.incidents() };
 }
 
 await runTrial(async (cleanup) => {
@@ -89,13 +66,11 @@ await runTrial(async (cleanup) => {
     options.from === undefined
       ? await buildCommit(previousCommit, join(await temporaryFolder(cleanup), "previous"))
       : existingBuild(options.from);
-  const results = [];
-  for (const scenario of options.scenarios)
-    results.push(await withCleanup(cleanup, (own) => upgrade(own, build, scenario)));
-  const rows = results.flatMap(({ scenario, steps, checks }) => [
-    ...steps.map((step) => [scenario, step, "pass"]),
-    ...checks.map((check) => [scenario, describe(check), passed(check) ? "pass" : "FAIL"]),
-  ]);
-  printResults(options.json === true, ["scenario", "check", "result"], rows, { seed: options.seed, results });
-  return results.every(({ checks }) => checks.every(passed));
+  const result = await upgrade(cleanup, build);
+  const rows = [
+    ...result.steps.map((step) => [step, "pass"]),
+    ...result.checks.map((check) => [describe(check), passed(check) ? "pass" : "FAIL"]),
+  ];
+  printResults(options.json === true, ["check", "result"], rows, { seed: options.seed, ...result });
+  return result.checks.every(passed);
 });

@@ -1,4 +1,4 @@
-// Three NATS servers on loopback addresses, with the configuration that release 0.2 generates for three machines.
+// Three NATS servers on loopback addresses, with the configuration that release 0.3 generates for three machines.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFile, writeFile } from "node:fs/promises";
@@ -79,16 +79,6 @@ export class NatsServers {
   connectCore(): Promise<NatsConnection> {
     const { user, pass, inboxPrefix } = this.core;
     return connect({ servers: [...this.login.servers], user, pass, inboxPrefix });
-  }
-
-  /** Makes exactly the changes that the manual requires before an upgrade. */
-  grantUpgradePermissions(): Promise<void> {
-    return this.reconfigure(({ accounts }) => {
-      for (const { user, permissions } of accounts.CORE?.users ?? []) {
-        if (user === "node") permissions.subscribe.push("foreshard.query.*.check.*");
-        if (user === "control") permissions.publish.push("$JS.API.CONSUMER.LIST.*");
-      }
-    });
   }
 
   /** A cluster cannot manage the users of external servers, so this edits their configuration. */

@@ -61,7 +61,7 @@ function awaitRaise(sim: Sim): void {
 function settingsOf(view: ClusterView): object {
   const { tables, nextIndex, quotas } = must(decodeSnapshot(encodeSnapshot(view)));
   assert.deepEqual([tables.size, nextIndex.get(1), [...quotas.keys()]], [2, 3, ["acme"]]);
-  return { tables, nextIndex, quotas };
+  return { tables: [...tables.values()].map(({ history: _, ...settings }) => settings), nextIndex, quotas };
 }
 
 function appendToLedger(sim: Sim, ...events: Parameters<typeof encodeLedgerRecord>[0]["events"]): void {
