@@ -21,7 +21,7 @@ import {
 import { termName, termValue } from "./grouping.js";
 import { valueAt } from "./path.js";
 import type { Aggregate, AggregateFn, Document, GroupTerm, Value } from "./query.js";
-import { canonicalValue, cleanValue, compareValues, isFields, sortedFields } from "./value.js";
+import { canonicalValue, cleanValue, compareValues, isFields, sortedFields, utf8Length } from "./value.js";
 
 export interface Groups {
   readonly groupBy: readonly GroupTerm[];
@@ -152,10 +152,13 @@ function groupOf(groups: Groups, values: readonly (Value | undefined)[]): Group 
   const tallies = groups.aggregates.map((): Tally => ({ count: 0, sum: createSum(), best: undefined }));
   const group = { values: values.map((value) => (value === undefined ? value : canonicalValue(value))), tallies };
   groups.byKey.set(key, group);
-  groups.bytes += 16 + values.reduce((sum: number, value) => sum + sizeOf(value), 0) + tallies.length * tallyBytes;
+  groups.bytes +=
+    groupBytes + values.reduce((sum: number, value) => sum + 1 + sizeOf(value), 0) + tallies.length * tallyBytes;
   return group;
 }
 
+/** The encoded size of a group's array headers. */
+const groupBytes = 5;
 /** The encoded size of an accumulator's array headers and count. */
 const tallyBytes = 16;
 const numberBytes = 9;
@@ -177,7 +180,7 @@ function keyText(value: Value): string {
 
 /** An upper bound of the value's encoded size. */
 function sizeOf(value: Value | undefined): number {
-  if (typeof value === "string") return 5 + value.length * 3;
+  if (typeof value === "string") return (value.length < 256 ? 3 : 5) + utf8Length(value);
   if (value instanceof Date) return 15;
   if (value instanceof Uint8Array) return 5 + value.length;
   if (Array.isArray(value)) return value.reduce((sum: number, element: Value) => sum + sizeOf(element), 5);

@@ -213,6 +213,12 @@ describe("aggregates", () => {
     refused(mergeGroups(target, half(6000)), "TOO_MANY_GROUPS");
   });
 
+  it("hold the maximum number of groups by UUID", () => {
+    const groups = createGroups([["b"]], [{ fn: "count", as: "n" }]);
+    for (let i = 0; i < limits.groups; i++) must(addRow(groups, { b: `${i}`.padStart(36, "f") }));
+    assert.ok(encodeGroups(groups).length <= groups.bytes);
+  });
+
   it("never underestimate their size", () => {
     fc.assert(
       fc.property(fc.array(smallDocuments, { maxLength: 20 }), (documents) => {
