@@ -1,6 +1,7 @@
 // Point reads (get and getMany). Each key is one operation, and rows are returned in the order of the keys.
 
 import { limits } from "../../../src/config/limits.js";
+import { projectBytes } from "../../../src/fragment/project-row.js";
 import type { Effect, Effects } from "../../../src/kernel/effect.js";
 import { fault } from "../../../src/kernel/fault.js";
 import type { FragmentView } from "../../../src/ledger/view.js";
@@ -89,11 +90,11 @@ export const startGetMany: QueryHandler<"getMany"> = (services, pending, table, 
       if (outcome.result.op !== "get") return none;
       const { row } = outcome.result;
       if (row !== undefined) {
-        bytes += row.document.length;
+        const document = projection === undefined ? row.document : projectBytes(projection, row.document);
+        bytes += document.length;
         if (bytes > limits.replyBytes) return services.tracker.reject(pending, tooLarge);
-        if (!services.tracker.reserveBytes(pending, row.document.length))
-          return services.tracker.reject(pending, noRoom);
-        rows[index] = rowOf(table.def, position, row, projection);
+        if (!services.tracker.reserveBytes(pending, document.length)) return services.tracker.reject(pending, noRoom);
+        rows[index] = rowOf(table.def, position, { version: row.version, document }, undefined);
       }
       left--;
       return left === 0 ? services.tracker.reply(pending, { rows }) : none;
