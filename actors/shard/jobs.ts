@@ -86,6 +86,8 @@ export interface IndexSearch {
 /** The state of a scan or aggregate between two batches of rows. */
 export interface SliceJob extends ReadJob {
   readonly op: Extract<ReadJob["op"], { op: "scan" | "aggregate" }>;
+  /** When a filtered scan in key order replies with its progress, so that a timeout does not discard it. */
+  readonly reportAtMs: number;
   from: Position;
   to: Position | undefined;
   rows: { position: Position; version: number; document: Bytes }[];

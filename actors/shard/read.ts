@@ -62,6 +62,8 @@ import { readTimeMs } from "./time.js";
 /** How long a bounded read waits for a follower to catch up before it is sent to the primary. */
 const freshnessTimeoutMs = 250;
 const freshnessRetryMs = 1000;
+/** The part of its remaining time after which a filtered scan reports its progress. */
+const reportShare = 0.25;
 
 type Permission = "now" | "wait" | Fault;
 type Get = Extract<ReadJob["op"], { op: "get" }>;
@@ -168,6 +170,7 @@ function startSlices(state: ShardState, job: ReadJob, op: SliceJob["op"], contex
     deadlineAtMs: job.deadlineAtMs,
     seenMs: job.seenMs,
     op,
+    reportAtMs: context.nowMs + (job.deadlineAtMs - context.nowMs) * reportShare,
     from: op.from,
     to: op.to,
     rows: [],
@@ -265,7 +268,7 @@ function scanSlice(state: ShardState, job: SliceJob, op: ScanOp, part: PositionR
     job.bytes += scanRowBytes(row);
     return job.rows.length >= op.limit || job.bytes >= op.maxBytes ? "last" : "matched";
   });
-  if (outcome === "more") return outcome;
+  if (outcome === "more" && (op.filter === undefined || state.stepAtMs < job.reportAtMs)) return outcome;
   const next = outcome === "done" ? undefined : op.reverse ? job.to : job.from;
   return { op: "scan", rows: job.rows, next, ...examinedBy(job) };
 }

@@ -9,6 +9,7 @@ import { isRestricted } from "../../src/query/delete-range.js";
 import { afterPartialWork, FaultError } from "../platform/fault-error.js";
 import { type Call, type Fields, newRequestId, withoutUndefined } from "./call.js";
 import { checkOptions, optionRules } from "./options.js";
+import { forIteration, requestPage } from "./partial-pages.js";
 import { snapshot } from "./snapshot.js";
 import type { DeleteRangeOptions, Row } from "./table-types.js";
 
@@ -72,7 +73,8 @@ async function nextStep(deletion: Deletion, body: Fields): Promise<Fields> {
 async function deleteRowByRow(deletion: Deletion): Promise<void> {
   let cursor: unknown = null;
   do {
-    const page = await deletion.ask("scan", { ...deletion.range, fields: keysOnly, cursor });
+    const scan = { ...forIteration(deletion.range), fields: keysOnly, cursor };
+    const page = await requestPage((body) => deletion.ask("scan", body), scan);
     const results = await Promise.allSettled((page.rows as Row<Fields>[]).map((row) => deleteRow(deletion, row)));
     const errors = results.flatMap((result): unknown[] => (result.status === "rejected" ? [result.reason] : []));
     if (errors.length > 0)

@@ -25,6 +25,7 @@ const read = ["level", "maxStaleMs", "deadlineMs"];
  * common in paging and search forms.
  */
 const scope = ["partition", "prefix"];
+const scan = [...range, ...read, "reverse", "limit", "cursor", "fields", "orderBy", "maxRows"];
 
 export const optionRules = {
   write: { names: [...conditions, ...expiry, "upsert", "requestId", "deadlineMs", "returnDoc"], guards: conditions },
@@ -32,7 +33,8 @@ export const optionRules = {
   step: { names: [...conditions, ...expiry, "upsert"], guards: conditions },
   modify: { names: [...expiry, "deadlineMs"], guards: [] },
   deleteRange: { names: [...range, "deadlineMs"], guards: range },
-  scan: { names: [...range, ...read, "reverse", "limit", "cursor", "fields", "orderBy", "maxRows"], guards: scope },
+  scan: { names: scan, guards: scope },
+  scanOutsideTransaction: { names: [...scan, "partial"], guards: scope },
   aggregate: { names: [...range, ...read, "aggregates", "groupBy"], guards: scope },
   watch: { names: ["cursor", "filter", "unmatched", "waitMs", "signal", "limit", "deadlineMs"], guards: [] },
   transact: { names: ["requestId", "deadlineMs"], guards: [] },

@@ -110,6 +110,11 @@ export interface ScanOptions extends RangeOptions {
   readonly orderBy?: OrderBy;
   /** Maximum number of rows that the call returns in total. */
   readonly maxRows?: number;
+  /**
+   * In key order, a page of a slow search ends before the deadline with the rows found so far, possibly none, and a
+   * cursor. Default: false for `page`, true for `scan` with a filter. Not available in transactions.
+   */
+  readonly partial?: boolean;
 }
 export interface SuggestedIndex {
   readonly fields: readonly string[];

@@ -9,6 +9,7 @@ import { type Call, type Fields, newRequestId, withoutUndefined } from "./call.j
 import { deleteRange } from "./delete-range.js";
 import { noteOperators } from "./operators.js";
 import { checkChange, checkOptions, checkSteps, optionRules, pageLimit } from "./options.js";
+import { forIteration, requestPage } from "./partial-pages.js";
 import { snapshot } from "./snapshot.js";
 import type {
   AggregateOptions,
@@ -185,7 +186,7 @@ export class Table<Doc extends object = Fields> {
    * about 2 MiB. A page of large rows may be shorter; only a null `cursor` marks the end.
    */
   async page(options: PageOptions = {}): Promise<Page<Doc>> {
-    const { rows, cursor } = await this.ask("scan", scanRequest("page", options));
+    const { rows, cursor } = await requestPage((body) => this.ask("scan", body), scanRequest("page", options));
     return { rows: rows as Row<Doc>[], cursor: cursor as string | null };
   }
 
@@ -197,7 +198,7 @@ export class Table<Doc extends object = Fields> {
 
   /** Iterates over a range, in key order or by `orderBy`, prefetching the next page. `maxRows` ends it early. */
   scan(options: ScanOptions = {}): AsyncGenerator<Row<Doc>, void, undefined> {
-    return this.rowsOf(snapshot(checkOptions("scan", options, optionRules.scan)));
+    return this.rowsOf(forIteration(snapshot(checkOptions("scan", options, optionRules.scanOutsideTransaction))));
   }
 
   private async *rowsOf(options: ScanOptions): AsyncGenerator<Row<Doc>, void, undefined> {
@@ -284,7 +285,7 @@ export class Table<Doc extends object = Fields> {
 }
 
 function scanRequest(call: string, options: PageOptions): Fields {
-  const { maxRows, limit, ...request } = checkOptions(call, options, optionRules.scan);
+  const { maxRows, limit, ...request } = checkOptions(call, options, optionRules.scanOutsideTransaction);
   return { ...request, limit: pageLimit(limit, maxRows) };
 }
 

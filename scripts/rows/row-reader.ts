@@ -2,6 +2,7 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { FaultError, type Page, type Row, type ScanOptions, type Table } from "../../cluster/client/index.js";
+import { forIteration } from "../../cluster/client/partial-pages.js";
 
 /** Default deadline for one page. */
 const pageDeadlineMs = 30_000;
@@ -15,7 +16,7 @@ export async function* readPages(
 ): AsyncGenerator<readonly Row<object>[]> {
   const ask = (cursor?: string): Promise<Page<object>> => {
     const page = retryUntilTimeout(
-      () => table.page({ deadlineMs: pageDeadlineMs, ...options, ...(cursor ? { cursor } : {}) }),
+      () => table.page({ deadlineMs: pageDeadlineMs, ...forIteration(options), ...(cursor ? { cursor } : {}) }),
       timeoutMs,
     );
     // An abandoned prefetch must not cause an unhandled rejection.

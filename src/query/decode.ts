@@ -105,7 +105,7 @@ function decodeScan(body: unknown, target: Target): Result<Query> {
   const rest = resumed(range.value, cursor, reverse, fingerprint, target.hash);
   if (!rest.ok) return rest;
   const { from, to } = rest.value;
-  return ok({ ...scan, from, to, reverse, fingerprint });
+  return ok({ ...scan, from, to, reverse, fingerprint, ...(asked.value.partial && { partial: true }) });
 }
 
 function decodeOrdered(

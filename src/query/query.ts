@@ -166,6 +166,8 @@ export type Query = { readonly deadlineMs: number } & (
       /** Absent: key order. */
       readonly order?: Order;
       readonly explain?: true;
+      /** A slow search in key order returns the rows found so far, possibly none, and a cursor. */
+      readonly partial?: true;
     }
   | {
       readonly op: "aggregate";

@@ -95,6 +95,7 @@ export const shapes = {
     cursor,
     fields,
     orderBy: orderByShape.optional(),
+    partial: flag,
     explain: flag,
     ...read,
   }),

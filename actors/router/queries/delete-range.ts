@@ -107,7 +107,7 @@ export class RangeDeletes {
 
   private scan(step: Step, context: Context): Effects {
     const limit = Math.min(limits.scanDefaultLimit, step.request.limit - step.scanned);
-    const body = { ...step.request.range, cursor: step.cursor, limit, fields: keysOnly };
+    const body = { ...step.request.range, cursor: step.cursor, limit, fields: keysOnly, partial: true };
     return this.send(step, "scan", body, context, (reply, why) => {
       if (why !== undefined) return noteFault(step, why);
       const rows = each(reply.rows as readonly Row[], "rows", (row) => candidateOf(step.request, row));

@@ -2,6 +2,7 @@
 // - A page is a prefix of the range: a fragment's rows are returned only after all earlier fragments are exhausted.
 // - Buffered rows are limited to one page, plus one reply for each prefetched fragment. No fragment is asked for more
 //   rows than the page can hold.
+// - Only the last page is empty, unless the query is `partial`. Every cursor lies beyond the previous one.
 
 import { planLookups } from "../../../src/indexes/plan.js";
 import { afterBytes, compareBytes } from "../../../src/kernel/bytes.js";
@@ -28,6 +29,8 @@ const fragmentsAhead = 4;
 /** Index lookups are cheap, so more fragments are read concurrently, the later ones for only a few rows each. */
 const indexedAhead = 64;
 const indexedRows = 32;
+/** The part of its timeout after which a `partial` scan begins no further read. */
+const partialShare = 0.2;
 
 /** The subrange that one fragment covered when the scan began. It shrinks as rows are read. */
 interface Part {
@@ -36,6 +39,7 @@ interface Part {
   readonly rows: ScanRow[];
   bytes: number;
   done: boolean;
+  hasAdvanced: boolean;
   isReading: boolean;
 }
 
@@ -106,6 +110,7 @@ function partOf(fragment: FragmentView, from: Position, to: Position | undefined
     rows: [],
     bytes: 0,
     done: false,
+    hasAdvanced: false,
     isReading: false,
   };
 }
@@ -135,7 +140,7 @@ function advance(scan: Scan, context: Context): Effects {
     if (!part.done) break;
   }
   const next = scan.parts[first];
-  if (next === undefined) return page(scan, context);
+  if (next === undefined || endsEarly(scan, next, context)) return page(scan, context);
   const left = { rows: scan.query.limit - rows, bytes: scan.pageBytes - bytes };
   const effects: Effect[] = [];
   const ahead = prefetchCount(scan, first, rows);
@@ -153,6 +158,12 @@ function advance(scan: Scan, context: Context): Effects {
     if (budget.rows > 0 && budget.bytes > 0) effects.push(...read(scan, part, budget, context));
   }
   return effects;
+}
+
+function endsEarly(scan: Scan, next: Part, { nowMs }: Context): boolean {
+  const { query, pending } = scan;
+  if (query.partial !== true || pending.deadlineMs - nowMs > pending.timeoutMs * (1 - partialShare)) return false;
+  return next.hasAdvanced || next !== scan.parts[0];
 }
 
 /** The remaining capacity of the page. */
@@ -233,6 +244,7 @@ function onRead(scan: Scan, part: Part, outcome: Outcome, context: Context): Eff
 
 /** Advances the subrange to `next`, or to the fragment's boundary if the fragment is exhausted. */
 function advancePart(part: Part, fragment: FragmentView, next: Position | undefined, reverse: boolean): void {
+  part.hasAdvanced = true;
   if (reverse) {
     const end = next ?? fragment.from;
     if (compareBytes(end, part.from) <= 0) part.done = true;
@@ -250,6 +262,7 @@ function page(scan: Scan, context: Context): Effects {
   const taken: ScanRow[] = [];
   let bytes = 0;
   let isComplete = true;
+  let unread: Part | undefined;
   outer: for (const part of scan.parts) {
     for (const row of part.rows) {
       if (taken.length >= query.limit || (bytes >= scan.pageBytes && taken.length > 0)) {
@@ -261,16 +274,18 @@ function page(scan: Scan, context: Context): Effects {
     }
     if (!part.done) {
       isComplete = false;
+      unread = part;
       break;
     }
   }
-  const last = taken.at(-1);
-  const cursor = isComplete || last === undefined ? null : cursorAfter(scan, last);
+  const next = isComplete ? undefined : resumeAt(query, taken.at(-1), unread);
+  const cursor = next === undefined ? null : encodeScanCursor(query.fingerprint, next, services.hash);
   const rows = taken.map((row) => rowOf(table.def, row.position, row, undefined));
   return services.tracker.reply(pending, { rows, cursor, ...planField(table.def, query, scan.examined) });
 }
 
-function cursorAfter({ services, query }: Scan, last: ScanRow): string {
-  const next = query.reverse ? last.position : afterBytes(last.position);
-  return encodeScanCursor(query.fingerprint, next, services.hash);
+/** `unread` is the rest of the range, if the page holds all rows before it. A `partial` scan continues there. */
+function resumeAt(query: Scan["query"], last: ScanRow | undefined, unread: Part | undefined): Position | undefined {
+  if (query.partial && unread !== undefined) return query.reverse ? unread.to : unread.from;
+  return last && (query.reverse ? last.position : afterBytes(last.position));
 }

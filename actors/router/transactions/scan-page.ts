@@ -61,6 +61,8 @@ export function scanPage(
   };
   const deadlineMs = Math.max(1, Math.floor(Math.min(timeoutMs, pending.deadlineMs - context.nowMs)));
   const done = (reply: Fields, later: Context): Effects => (pending.finished ? none : then(pageIn(reply), later));
-  const subrequest = { parent: pending, table: def.name, op: "scan", body: { ...body, deadlineMs }, isOnly, done };
+  // Transactions infer the range that a page covers from its last row.
+  const scan = { ...body, deadlineMs, partial: false };
+  const subrequest = { parent: pending, table: def.name, op: "scan", body: scan, isOnly, done };
   return startSubrequest(subrequest, context);
 }

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { limits } from "../../../src/config/limits.js";
+import { filterIn } from "../../../src/query/decode-parts.js";
 import { encodeDocument } from "../../../src/query/document.js";
 import { must } from "../../results.js";
 import { at, get, type Node, put, servingAlone } from "./replica-world.js";
@@ -31,6 +33,24 @@ describe("shard: reads", () => {
     assert.equal(n2.sees("a"), "no row");
     n2.clockMs = expiry.atMs - 20_000;
     assert.notEqual(n2.sees("a"), "no row", "a client time far in the future is capped");
+  });
+
+  it("a slow filtered scan reports its progress before the deadline", () => {
+    const { n1 } = servingAlone();
+    n1.exec(...Array.from({ length: 10 * limits.sliceRows }, (_, n) => put(`k${n}`, n)));
+    n1.lease(1_000_000);
+    n1.nowMs = () => (n1.clockMs += 700);
+    const filter = must(filterIn({ n: 999 }));
+    const scan = { to: undefined, reverse: false, limit: 10, maxBytes: 1000, filter, fields: undefined };
+    const found: number[] = [];
+    for (let from: Uint8Array | undefined = new Uint8Array(); from !== undefined; ) {
+      const result = n1.result(n1.exec({ op: "scan", ...scan, from, read: { level: "strong" } }));
+      assert.ok(result?.op === "scan", JSON.stringify(result));
+      found.push(result.rows.length);
+      from = result.next;
+    }
+    assert.ok(found.length > 2);
+    assert.deepEqual(found.filter(Boolean), [1]);
   });
 
   it("a follower rejects strong reads and writes", () => {
