@@ -82,6 +82,8 @@ export const featureVersions = {
   unicodeFolding: 4,
   /** Incidents for work that makes no progress. */
   stallIncidents: 4,
+  /** Cursors are bound to a query regardless of the order of its members. */
+  canonicalCursors: 4,
 } as const;
 export type Feature = keyof typeof featureVersions;
 
