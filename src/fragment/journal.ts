@@ -43,6 +43,8 @@ const page = z.object({
   entries: z.array(entry),
   /** The record that precedes the page, and the last one that it covers. Null if the node does not know them. */
   chain: z.object({ after: link, last: link }).nullable(),
+  /** The table is about to be dropped, and the drop waits for the backup's next report. */
+  isDropping: z.boolean().optional(),
 });
 
 export type JournalEntry = z.output<typeof entry>;
@@ -88,10 +90,22 @@ export class JournalBuffer {
   }
 
   /** `end`: the last record of the log, if the reader has reached it. */
-  encode(fragment: FragmentId, timeMs: number, end: Pick<FragmentRecord, "lsn" | "hash"> | undefined): Bytes {
+  encode(
+    fragment: FragmentId,
+    timeMs: number,
+    end: Pick<FragmentRecord, "lsn" | "hash"> | undefined,
+    isDropping = false,
+  ): Bytes {
     const { createdMs, entries } = this;
     const chain = this.chain ?? (end === undefined ? null : { after: [end.lsn, end.hash], last: [end.lsn, end.hash] });
-    return pack({ fragment, timeMs, createdMs, entries, chain } satisfies JournalPage);
+    return pack({
+      fragment,
+      timeMs,
+      createdMs,
+      entries,
+      chain,
+      ...(isDropping && { isDropping }),
+    } satisfies JournalPage);
   }
 }
 
