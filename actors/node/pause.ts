@@ -1,5 +1,6 @@
 // Pauses transactions on this node: new ones are rejected, and running ones finish.
 
+import { limits } from "../../src/config/limits.js";
 import type { Effects, ReplyTo } from "../../src/kernel/effect.js";
 import type { HeartbeatAnswer } from "../../src/protocol/control.js";
 import type { PeerAnswer, PeerRequest } from "../../src/protocol/peer.js";
@@ -39,6 +40,8 @@ function pauseTable(state: NodeState, table: TableRef, forMs: number, nowMs: num
 export function resumeTables({ shared, partitions }: NodeState, partition: number, answer: HeartbeatAnswer): void {
   const view = partitions[partition]?.tail.view;
   if (view === undefined || answer.term !== view.term || answer.viewSeq > view.seq) return;
-  for (const [key, pause] of shared.pausedTables)
-    if (pause.partition === partition && pause.untilMs <= (answer.timeMs ?? 0)) shared.pausedTables.delete(key);
+  // A pause that ends later than this began before the clock was set back.
+  const latestMs = (shared.clocks[partition]?.synchronizedMs ?? Number.POSITIVE_INFINITY) + limits.deadlineMs;
+  for (const [key, { partition: own, untilMs }] of shared.pausedTables)
+    if (own === partition && (untilMs <= (answer.timeMs ?? 0) || untilMs > latestMs)) shared.pausedTables.delete(key);
 }

@@ -1,7 +1,9 @@
 // The clock by which rows expire. Host clocks differ, and an expired row must not reappear on another host.
-// Hosts take the leader's time as the reference and advance it with their monotonic clock. Time never goes back: a
-// clock that is ahead runs at half speed until the reference catches up.
+// Hosts take the leader's time as the reference and advance it with their monotonic clock. A clock that is slightly
+// ahead runs at half speed until the reference catches up. Time goes back only when the reference jumps back.
 
+/** A larger difference between two clocks is a jump rather than skew. */
+export const clockJumpMs = 5000;
 const slowSpeed = 0.5;
 
 export class ClusterClock {
@@ -11,12 +13,21 @@ export class ClusterClock {
   /** How far this clock was ahead of the reference at the last synchronization. */
   private aheadMs = 0;
 
-  /** Records the leader's time, received at `nowMs` on this host's monotonic clock. */
-  synchronize(referenceMs: number, nowMs: number): void {
-    const localMs = this.at(nowMs, referenceMs);
+  /**
+   * Records the leader's time, requested at `askedAtMs` and received at `nowMs` on this host's monotonic clock. The
+   * delay between the two is not mistaken for a jump.
+   */
+  synchronize(referenceMs: number, nowMs: number, askedAtMs = nowMs): void {
+    const ownMs = this.at(nowMs, referenceMs);
+    const localMs = ownMs - referenceMs > nowMs - askedAtMs + clockJumpMs ? referenceMs : ownMs;
     this.aheadMs = Math.max(0, localMs - referenceMs);
     this.timeMs = Math.max(localMs, referenceMs);
     this.synchronizedAtMs = nowMs;
+  }
+
+  /** The time at the last synchronization. */
+  get synchronizedMs(): number | undefined {
+    return this.timeMs;
   }
 
   /** Whether a reference time has been received. */
