@@ -33,6 +33,7 @@ import { enter, leave, onEntering, onRepaired } from "./leader/leadership.js";
 import { createLease } from "./leader/lease.js";
 import { LogMover } from "./leader/log-moves.js";
 import { announceMoves, createMovesMemory } from "./leader/moves.js";
+import { OpenIncidents } from "./leader/open-incidents.js";
 import { createPlannerMemory, onForecasts } from "./leader/planner.js";
 import { createTrialMemory, onTrialResult } from "./leader/policy-trial.js";
 import { answerQuestion } from "./leader/questions.js";
@@ -94,6 +95,7 @@ function initialState(config: LeaderConfig, hash: Hash): LeaderState {
     upgrade: new Upgrade(config, tickets, tail),
     commands: [],
     incidents: [],
+    openIncidents: new OpenIncidents(sessions),
     moves: createMovesMemory(),
     planner: createPlannerMemory(config),
     scaling: createScalingMemory(),

@@ -25,6 +25,7 @@ import { recordReports, repairReplicas } from "./replicas.js";
 import { recordReshapes } from "./reshape.js";
 import { scaleNodes } from "./scaling.js";
 import type { LeaderState } from "./state.js";
+import { tasksOf } from "./tasks.js";
 
 /** No further command is added to a record once its commands reach this size. */
 const commandsBytes = 64 * 1024;
@@ -55,6 +56,7 @@ export function writeNextRecord(state: LeaderState, context: Context): Effects {
     scaleNodes(state, draft, context);
     recordSightings(state, draft, context);
     recordUnreadable(draft, context);
+    state.openIncidents.review(draft, () => tasksOf(state, draft.view, context), context);
   }
   more = recordIncidents(state, draft) || more;
   state.dirty = more;
@@ -109,7 +111,7 @@ function recordUnreadable(draft: Draft, { wallMs: atMs }: Context): void {
   const kind = { what: "recordCorrupt", subtype: "settingsUnreadable", outcome: "refused" } as const;
   const { leader: node, incidents } = draft.view;
   for (const note of unreadableSettings(draft.view).slice(0, incidentsAtOnce))
-    if (!incidents.some((known) => known.note === note))
+    if (!incidents.some((known) => known.note === note && known.endedMs === undefined))
       draft.emit({ kind: "incidentReported", incident: { ...kind, atMs, node, fragments: [], note } });
 }
 
@@ -134,6 +136,7 @@ function recordIncidents(state: LeaderState, draft: Draft): boolean {
 
 function isSame(a: Incident, b: Incident): boolean {
   return (
+    a.endedMs === undefined &&
     a.node === b.node &&
     a.what === b.what &&
     a.outcome === b.outcome &&

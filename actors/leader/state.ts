@@ -29,6 +29,7 @@ import type { ForecastCache } from "../forecaster/forecast-cache.js";
 import type { LeaderConfig } from "./config.js";
 import type { Lease } from "./lease.js";
 import type { LogMover } from "./log-moves.js";
+import type { OpenIncidents } from "./open-incidents.js";
 import type { CpuLimitWatch } from "./planner/cpu-limits.js";
 import type { Demands } from "./planner/demands.js";
 import type { LoadForecast } from "./planner/load-forecast.js";
@@ -87,6 +88,7 @@ export interface LeaderState {
   readonly upgrade: Upgrade;
   readonly commands: Command[];
   readonly incidents: Incident[];
+  readonly openIncidents: OpenIncidents;
   readonly moves: MovesMemory;
   readonly planner: PlannerMemory;
   scaling: ScalingMemory;

@@ -58,6 +58,7 @@ export const indexSchema = z.object({
   enforced: z.literal(true).optional(),
   refused: z.string().optional(),
   caseInsensitive: z.literal(true).optional(),
+  unicode: z.literal(true).optional(),
 });
 
 export const quotaSchema = z.object({
@@ -152,7 +153,14 @@ const event = z.discriminatedUnion("kind", [
   }),
   z.object({ kind: z.literal("indexCreated"), table: count, index: indexSchema }),
   /** The existing rows were checked against a unique index. It is now enforced, unless there is a `duplicate`. */
-  z.object({ kind: z.literal("indexValidated"), table: count, index: count, duplicate: z.string().optional() }),
+  z.object({
+    kind: z.literal("indexValidated"),
+    table: count,
+    index: count,
+    duplicate: z.string().optional(),
+    /** The index was rebuilt instead; needs the feature `unicodeFolding`. */
+    rebuilt: z.literal(true).optional(),
+  }),
   z.object({ kind: z.literal("indexDropped"), table: count, index: count }),
   /** Quotas are stored in the ledger of the first control partition. */
   z.object({ kind: z.literal("quotaSet"), quota: quotaSchema }),

@@ -21,6 +21,12 @@ const index = z.object({
   rows: count,
   /** For a unique index, describes two rows with the same values. */
   clash: z.string().max(1024).optional(),
+  /** Grows with all work on an unfinished build or rebuild. */
+  progress: count.optional(),
+  /** Why the latest attempt to claim values failed. */
+  problem: z.string().max(1024).optional(),
+  /** Present once the primary has checked all rows in a rebuild. Describes the first duplicates. */
+  duplicates: z.array(z.string().max(1024)).optional(),
 });
 export type IndexStatus = Immutable<z.output<typeof index>>;
 
@@ -56,6 +62,8 @@ const status = z.object({
   demand: demandSchema.optional(),
   /** Sent while the replica is being copied. */
   progress: progress.optional(),
+  /** Sent while the replica needs rows from another one: the chunks received so far, and the last failure. */
+  transfer: z.object({ chunks: count, problem: z.string().max(1024).optional() }).optional(),
   /** The requested split, once it is in the log. */
   cut: z.object({ child: count, at: bytesSchema, lsn: count, hash: bytesSchema }).optional(),
   /** The share of recently sampled load above the split key. */
