@@ -1,6 +1,7 @@
 // Moves a fragment's log to the stream of its primary, and records the moves that primaries have logged.
 // A move pauses writes as briefly as a handover. It starts only for a fragment that is being written and has kept its
-// primary for a while, and that wait grows with every move.
+// primary for a while, and that wait grows with every move. A log leaves a stream that cannot be trimmed without
+// waiting, and its last moves are reserved for that.
 
 import { supports } from "../../src/config/versions.js";
 import type { Context } from "../../src/kernel/context.js";
@@ -11,12 +12,14 @@ import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import { homeStreams } from "../../src/placement/log-streams.js";
 import { createdGroups, type LeaderConfig, type LogMovePace } from "./config.js";
 import type { Draft } from "./draft.js";
+import { isUnavailable } from "./pinned-streams.js";
 import { primaryStatus } from "./primary-status.js";
 import type { Sessions } from "./sessions.js";
 
 const defaultPace: LogMovePace = { settleMs: 10_000, minRecords: 20 };
 const maxConcurrent = 4;
 const checksPerSettle = 10;
+const reservedMoves = 256;
 
 /** When a fragment was first seen outside its primary's stream. */
 interface Misplaced {
@@ -35,7 +38,7 @@ export class LogMover {
     this.pace = config.logMovePace ?? defaultPace;
   }
 
-  advance(draft: Draft, sessions: Sessions, { nowMs }: Context): void {
+  advance(draft: Draft, sessions: Sessions, { nowMs }: Context, pinned: ReadonlySet<number> = new Set()): void {
     if (!supports(draft.view, "logMoves")) return;
     const isDue = nowMs >= this.checkAtMs;
     // A truncated ledger may have lost the start of a move, so all fragments are checked from time to time.
@@ -43,14 +46,21 @@ export class LogMover {
     for (const id of candidates) record(draft, sessions, id);
     if (!isDue) return;
     this.checkAtMs = nowMs + this.pace.settleMs / checksPerSettle;
-    this.observe(draft.view, sessions, nowMs);
-    const ready = [...this.misplaced].filter(([id, seen]) => this.isReady(draft.view, sessions, id, seen, nowMs));
-    for (const [fragment, { home }] of ready.slice(0, Math.max(0, maxConcurrent - pendingMoves(draft.view).length)))
+    const { view } = draft;
+    const groups = createdGroups(this.config, view).filter((group) => !pinned.has(group));
+    if (groups.length === 0) return;
+    this.observe(view, sessions, groups, nowMs);
+    const ready = [...this.misplaced].filter(([id, seen]) => this.isReady(view, sessions, id, seen, pinned, nowMs));
+    // The move of an unavailable fragment may never end.
+    const running = pendingMoves(view)
+      .flatMap((id) => view.fragments.get(id) ?? [])
+      .filter((fragment) => !isUnavailable(view, sessions, fragment));
+    for (const [fragment, { home }] of ready.slice(0, Math.max(0, maxConcurrent - running.length)))
       draft.emit({ kind: "logMoveStarted", fragment, group: home });
   }
 
-  private observe(view: ClusterView, sessions: Sessions, nowMs: number): void {
-    const homes = homeStreams(createdGroups(this.config, view), view.fragments.values());
+  private observe(view: ClusterView, sessions: Sessions, groups: readonly number[], nowMs: number): void {
+    const homes = homeStreams(groups, view.fragments.values());
     const misplaced = new Map<FragmentId, Misplaced>();
     for (const { id, primary, group } of view.fragments.values()) {
       const home = homes.get(primary) ?? group;
@@ -63,19 +73,29 @@ export class LogMover {
     this.misplaced = misplaced;
   }
 
-  private isReady(view: ClusterView, sessions: Sessions, id: FragmentId, seen: Misplaced, nowMs: number): boolean {
+  private isReady(
+    view: ClusterView,
+    sessions: Sessions,
+    id: FragmentId,
+    seen: Misplaced,
+    pinned: ReadonlySet<number>,
+    nowMs: number,
+  ): boolean {
     const { segment = 0, next } = view.logHistories.get(id) ?? {};
     const fragment = view.fragments.get(id);
     if (fragment === undefined || next !== undefined || segment >= maxSegment) return false;
-    if (view.moving.has(id) || isReshaping(view, id) || nowMs - seen.sinceMs < this.pace.settleMs * (segment + 1))
-      return false;
+    const mustLeave = pinned.has(fragment.group);
+    const isDue = segment < maxSegment - reservedMoves && nowMs - seen.sinceMs >= this.pace.settleMs * (segment + 1);
+    if (view.moving.has(id) || isReshaping(view, id) || !(mustLeave || isDue)) return false;
     const status = primaryStatus(view, sessions, id);
     if (status?.state !== "serving" || status.lsn - seen.lsn < this.pace.minRecords) return false;
-    // Trimming protects only the current segment and the one before it.
-    return fragment.replicas.every(
-      ({ node }) =>
-        view.nodes.get(node)?.state === "up" && segmentOf(sessions.status(node, id)?.durableSeq ?? -1) >= segment,
-    );
+    // Trimming protects only the current segment and the one before it. A replica that needs more is copied again.
+    return fragment.replicas.every(({ node, state }) => {
+      const isUp = view.nodes.get(node)?.state === "up";
+      const replica = sessions.status(node, id);
+      if (mustLeave && (!isUp || state !== "ready" || replica?.state === "faulted")) return true;
+      return isUp && segmentOf(replica?.durableSeq ?? -1) >= segment;
+    });
   }
 }
 

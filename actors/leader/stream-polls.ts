@@ -1,5 +1,5 @@
 // Decides which log stream the leader polls next, and when it creates one. Even an empty replicated stream costs its
-// servers CPU time, so one is added only if there are more nodes than streams. Until then, nodes share the others.
+// servers CPU time, so one is added only if there are more nodes than streams, or if none can be trimmed.
 
 import type { StreamOutcome } from "../../src/kernel/effect.js";
 import type { ClusterView } from "../../src/ledger/view.js";
@@ -29,9 +29,9 @@ export class StreamPolls {
     this.groups = ownGroups(config);
   }
 
-  next(view: ClusterView, nowMs: number): StreamPoll | undefined {
+  next(view: ClusterView, nowMs: number, pinned: ReadonlySet<number> = new Set()): StreamPoll | undefined {
     if (nowMs < this.nextAtMs) return undefined;
-    const poll = this.nextCreation(view, nowMs) ?? this.nextRead(nowMs);
+    const poll = this.nextCreation(view, nowMs, pinned) ?? this.nextRead(nowMs);
     if (poll === undefined) return undefined;
     this.nextAtMs = nowMs + pollIntervalMs;
     this.dueAtMs.set(poll.group, nowMs);
@@ -46,9 +46,9 @@ export class StreamPolls {
       this.dueAtMs.set(group, nowMs + absentPauseMs);
   }
 
-  private nextCreation(view: ClusterView, nowMs: number): StreamPoll | undefined {
+  private nextCreation(view: ClusterView, nowMs: number, pinned: ReadonlySet<number>): StreamPoll | undefined {
     const created = createdGroups(this.config, view);
-    if (created.length >= view.nodes.size) return undefined;
+    if (created.length >= view.nodes.size && created.some((group) => !pinned.has(group))) return undefined;
     const group = this.groups.find((own) => !created.includes(own));
     const failed = this.attempt?.group === group ? this.attempt : undefined;
     if (group === undefined || (failed !== undefined && nowMs - failed.atMs < failed.retryMs)) return undefined;

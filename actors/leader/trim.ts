@@ -5,6 +5,7 @@
 // - If only one of three or more replicas keeps up, the log is the second copy and is kept much longer.
 // - A merged fragment's records are kept until the replicas have applied the merge.
 // - After a log has moved, its previous segment is kept until the replicas have passed it.
+// - An unavailable fragment keeps its records, and the other logs leave its stream (`pinned-streams.ts`).
 // - An idle fragment is asked for a checkpoint, so that its old last record can be trimmed.
 
 import type { Context } from "../../src/kernel/context.js";
@@ -19,6 +20,7 @@ import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import { streams } from "../../src/names/subjects.js";
 import type { LeaderConfig } from "./config.js";
 import { LogRetention } from "./log-retention.js";
+import { isUnavailable, PinnedStreams } from "./pinned-streams.js";
 import type { Sessions } from "./sessions.js";
 import { StreamPolls } from "./stream-polls.js";
 import { createUnusedStreams } from "./unused-streams.js";
@@ -26,6 +28,8 @@ import { createUnusedStreams } from "./unused-streams.js";
 export interface Trimmer {
   /** The last observed creation time of each log stream. */
   readonly sightings: ReadonlyMap<number, string>;
+  /** The streams that exceed their limit, and cannot be trimmed until an unavailable fragment returns. */
+  readonly pinned: ReadonlySet<number>;
   /** Polls the next log stream if it is due. */
   poll(view: ClusterView, context: Context): Effects;
   on(message: WorldMessage, view: ClusterView, sessions: Sessions, context: Context): Effects | undefined;
@@ -45,11 +49,13 @@ export function createTrimmer(config: LeaderConfig, tickets: Tickets): Trimmer {
   const polls = new StreamPolls(config);
   let asked: { readonly ticket: Ticket; readonly group: number } | undefined;
   const retention = new LogRetention(polls.groups.length);
+  const pins = new PinnedStreams();
   const unused = createUnusedStreams(tickets);
   return {
     sightings,
+    pinned: pins.groups,
     poll(view, { nowMs }) {
-      const next = polls.next(view, nowMs);
+      const next = polls.next(view, nowMs, pins.groups);
       if (next === undefined) return none;
       const { group, create } = next;
       asked = { ticket: tickets.next(), group };
@@ -65,7 +71,9 @@ export function createTrimmer(config: LeaderConfig, tickets: Tickets): Trimmer {
       sightings.set(group, stream.created);
       retention.observe(group, stream, view);
       const look = { group, stream, view, sessions, wallMs: context.wallMs };
-      const trimmed = trim(config, look, retention.sharesOf(group, view));
+      const shares = retention.sharesOf(group, view);
+      pins.observe(group, stream.bytes > shares * config.logRetainBytes ? unavailableIn(look) : [], context.nowMs);
+      const trimmed = trim(config, look, shares);
       return [...trimmed, ...unused.observe(group, stream, view)];
     },
   };
@@ -104,6 +112,13 @@ function trim(config: LeaderConfig, look: TrimContext, shares: number): Effects 
   if (belowSeq <= look.stream.firstSeq) return none;
   const effects: Effect[] = [{ kind: "trimStream", stream: streams.log(look.group), belowSeq }];
   return effects;
+}
+
+function unavailableIn(look: TrimContext): FragmentId[] {
+  const { view, sessions } = look;
+  return [...view.fragments.values()]
+    .filter((fragment) => segmentStartIn(look, fragment) !== undefined && isUnavailable(view, sessions, fragment))
+    .map(({ id }) => id);
 }
 
 /** The start of the fragment's current or previous log segment, if that is in this stream. */
