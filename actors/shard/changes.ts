@@ -1,18 +1,22 @@
 // The change feed of one fragment: long polls, answered from recent records in memory or from the log.
 //
 // - A watcher gets every change after its LSN, in LSN order, or TRIMMED; never a gap.
+// - A watcher whose position is not on this log's hash chain gets BAD_CURSOR.
 // - It passes a merge only after it has read the merged fragment to its end. That fragment's log is served here too.
 // - When a fragment is closed for a merge, watchers at its end are answered at once.
 
 import { limits } from "../../src/config/limits.js";
+import { idleSkip } from "../../src/fragment/idle-runs.js";
 import { JournalBuffer } from "../../src/fragment/journal.js";
 import { decodeRecord, type FragmentRecord, lsnBefore } from "../../src/fragment/record.js";
+import { type ShortHash, shortHash } from "../../src/fragment/short-hash.js";
 import { visibleChanges } from "../../src/fragment/visible-changes.js";
 import type { Context } from "../../src/kernel/context.js";
 import { type Effect, type Effects, none, type ReadOutcome, type Ticket } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
 import { rejected } from "../../src/kernel/rejected.js";
-import { mergeForgotten } from "../../src/ledger/watch-marks.js";
+import { mergeForgotten, otherHistory } from "../../src/ledger/watch-marks.js";
+import { SequenceSearch } from "../../src/log/sequence-search.js";
 import { decodeDocument } from "../../src/query/document.js";
 import type { Change, Op } from "../../src/query/exec.js";
 import { matches } from "../../src/query/filter.js";
@@ -22,6 +26,7 @@ import type { Slot, Watcher } from "./jobs.js";
 import { mayRead } from "./read.js";
 import { isWithinRange, withoutHarmfulDeletions } from "./stale-deletions.js";
 import type { ShardState } from "./state.js";
+import { tableKey } from "./table-pause.js";
 import { recordTimeMs } from "./time.js";
 
 const watchersLimit = 1024;
@@ -62,19 +67,26 @@ export function takeWatcher(
   const isJournal = op.journal !== undefined;
   if (isJournal && merged === undefined && op.afterLsn > replica.lsn && knowsEnd(state))
     return [refuse(state, slot, fault("TRIMMED", `the log of fragment ${replica.fragment} has lost its last records`))];
+  const [afterHash, ...endedHashes] = (op.hashes ?? []).map((hash) => hash ?? undefined);
   const watcher: Watcher = {
     slot,
     table: state.config.table,
     limit: Math.min(op.limit, limits.watchChanges),
     filter: op.filter,
     ended: op.ended ?? [],
-    // The journal includes splits, which may follow the last change.
-    merged: isJournal && merged !== undefined ? { ...merged, changedLsn: merged.rightLsn } : merged,
+    // The journal includes splits, which may follow the last change. A hash is followed up to the merge.
+    merged:
+      (isJournal || afterHash !== undefined) && merged !== undefined
+        ? { ...merged, changedLsn: merged.rightLsn }
+        : merged,
     journal: op.journal && new JournalBuffer(state.config.table, op.journal, op.pageBytes),
     untilMs: context.nowMs + Math.min(op.waitMs, limits.watchWaitMs),
     sinceMs: context.nowMs,
     afterLsn: fromNow ? replica.lsn : op.afterLsn,
     afterSeq: fromNow ? replica.seq : op.afterSeq,
+    afterHash,
+    endedHashes,
+    search: new SequenceSearch(fromNow ? replica.seq : op.afterSeq),
     ticket: 0,
     misses: 0,
     found: [],
@@ -110,16 +122,44 @@ export function serveWatchers(state: ShardState): Effects {
 function serveOne(state: ShardState, watcher: Watcher, shared: Shared): Effects {
   if (watcher.merged !== undefined)
     return watcher.afterLsn < watcher.merged.changedLsn ? readOlder(state, watcher) : finish(state, watcher);
+  if (knowsEnd(state) && isOutsideLog(state, watcher)) return refuseForeign(state, watcher);
   const recent = state.feed.recent.items;
   const [oldest] = recent;
   const before = oldest === undefined ? state.replica.lsn : lsnBefore(oldest.record);
   if (watcher.afterLsn < before) return readOlder(state, watcher);
   // Search backwards, because a waiting watcher lacks only the latest records.
   const first = recent.findLastIndex(({ record }) => record.lsn <= watcher.afterLsn) + 1;
-  for (const { record, seq } of recent.slice(first))
+  for (const { record, seq } of recent.slice(first)) {
+    if (contradicts(record, watcher)) return refuseForeign(state, watcher);
     if (!collect(watcher, record, seq, shared)) return stopBefore(state, watcher, record);
+  }
   // Reply to an expired poll now, because the next timer may be much later.
   return hasFound(watcher) || watcher.untilMs <= state.stepAtMs ? finish(state, watcher) : [];
+}
+
+function isOutsideLog({ replica, appends }: ShardState, { afterLsn, afterHash }: Watcher): boolean {
+  if (afterLsn === replica.lsn) return differs(afterHash, shortHash(replica.hash));
+  // Another replica may have served the record whose acknowledgement is still on its way.
+  return afterLsn > Math.max(replica.lsn, appends.flight?.record.lsn ?? 0);
+}
+
+/** Whether the first record after the watcher's LSN continues something other than what the watcher has read. */
+function contradicts(record: FragmentRecord, { afterLsn, afterHash, ended, endedHashes }: Watcher): boolean {
+  const { previousHash, mark } = record;
+  if (lsnBefore(record) < afterLsn || differs(afterHash, shortHash(previousHash))) return true;
+  return mark?.kind === "absorb" && differs(endedHashes[ended.indexOf(mark.right)], shortHash(mark.rightHash));
+}
+
+function differs(expected: ShortHash | undefined, found: ShortHash): boolean {
+  return expected !== undefined && expected !== found;
+}
+
+/** Only a leased primary may end a watch, because any other replica may itself have diverged. */
+function refuseForeign(state: ShardState, watcher: Watcher): Effects {
+  state.feed.watchers.delete(watcher);
+  const permission = mayRead(state, { level: "strong" }, state.stepAtMs);
+  if (permission === "now") return [refuse(state, watcher.slot, otherHistory)];
+  return [refuse(state, watcher.slot, permission === "wait" ? stillOpening : permission)];
 }
 
 /** The reply is full, or `record` is a merge that the watcher may not pass yet. */
@@ -153,6 +193,8 @@ function collect(watcher: Watcher, record: FragmentRecord, seq: number, shared: 
   if (!(watcher.journal?.add(record) ?? addChanges(watcher, record, shared))) return false;
   watcher.afterLsn = record.lsn;
   watcher.afterSeq = seq;
+  watcher.afterHash = shortHash(record.hash);
+  watcher.search.continueAfter(seq);
   return true;
 }
 
@@ -186,7 +228,8 @@ function changesOf(record: FragmentRecord, table: Watcher["table"], filter: Watc
 
 function readOlder(state: ShardState, watcher: Watcher): Effects {
   watcher.ticket = state.tickets.reads.issue("watch");
-  const { ticket, afterSeq, afterLsn, merged } = watcher;
+  const { ticket, afterLsn, merged } = watcher;
+  const { afterSeq } = watcher.search;
   if (merged === undefined) return state.logReader.next(ticket, afterSeq, afterLsn);
   const log = state.assignment.mergedLogs?.get(merged.right) ?? { segment: 0, group: merged.group, earlier: [] };
   return state.logReader.next(ticket, afterSeq, afterLsn, { fragment: merged.right, log });
@@ -200,12 +243,16 @@ export function onWatcherRead(state: ShardState, ticket: Ticket, outcome: ReadOu
   if (outcome.kind === "unknown" || outcome.kind === "gone") return stopSoon(state, watcher);
   const record = outcome.kind === "record" ? decodeRecord(outcome.record.bytes, state.wiring.hash) : undefined;
   if (record?.ok === false) state.deferred.push(rejected("log record", record.fault.message));
-  if (record === undefined || !record.ok || outcome.kind !== "record") return onMissing(state, watcher);
-  if (record.value.lsn <= watcher.afterLsn) {
-    watcher.afterSeq = outcome.record.seq;
+  const { search, afterLsn } = watcher;
+  // A damaged record is passed over. If the watcher needs it, the next one reveals the gap.
+  if (outcome.kind === "record" && (record?.ok ? record.value.lsn <= afterLsn : outcome.record.seq > search.afterSeq)) {
+    if (record?.ok) watcher.afterSeq = outcome.record.seq;
+    search.tooEarly(outcome.record.seq);
     return readOlder(state, watcher);
   }
-  if (lsnBefore(record.value) !== watcher.afterLsn) return onMissing(state, watcher);
+  if (search.tooLate()) return readOlder(state, watcher);
+  if (!record?.ok || outcome.kind !== "record" || lsnBefore(record.value) > afterLsn) return onMissing(state, watcher);
+  if (contradicts(record.value, watcher)) return refuseForeign(state, watcher);
   watcher.misses = 0;
   if (!collect(watcher, asApplied(state, watcher, record.value), outcome.record.seq, new Map()))
     return stopBefore(state, watcher, record.value);
@@ -226,7 +273,17 @@ function asApplied(state: ShardState, { merged }: Watcher, record: FragmentRecor
 /** A lagging NATS server also reports a record as missing, so `expireWatchers` repeats the read a few times. */
 function onMissing(state: ShardState, watcher: Watcher): Effects {
   if (hasFound(watcher)) return finish(state, watcher);
+  watcher.search = new SequenceSearch(watcher.afterSeq);
+  const skip = (watcher.merged ?? watcher.journal) ? undefined : idleSkip(state.replica, watcher.afterLsn);
+  if (skip !== undefined && !differs(watcher.afterHash, skip.fromHash)) {
+    watcher.afterLsn = skip.toLsn;
+    watcher.afterHash = skip.toHash;
+    watcher.misses = 0;
+    return serveOne(state, watcher, new Map());
+  }
   if (++watcher.misses < maxMisses) return [];
+  const precedesTable = watcher.afterHash !== undefined && watcher.afterLsn < (state.config.table.firstLsn ?? 1);
+  if (skip !== undefined || precedesTable) return refuseForeign(state, watcher);
   state.feed.watchers.delete(watcher);
   const fragment = watcher.merged?.right ?? state.config.fragment;
   const note = `the log no longer holds the changes after LSN ${watcher.afterLsn} of fragment ${fragment}; scan the table and watch from now`;
@@ -239,11 +296,14 @@ function finish(state: ShardState, watcher: Watcher): Effects {
   const { replica, mode, stepAtMs, wiring } = state;
   // Only a serving primary knows where the log ends. A backup relies on that, so it needs the lease too.
   const isSure = journal === undefined ? mode.kind === "serving" : knowsEnd(state);
-  const more = merged === undefined ? afterLsn < replica.lsn || !isSure : afterLsn < merged.changedLsn;
+  const isAtEnd = merged === undefined && isSure && afterLsn >= replica.lsn && !isOutsideLog(state, watcher);
+  const more = merged === undefined ? !isAtEnd : afterLsn < merged.changedLsn;
+  const lastHash = watcher.afterHash ?? (isAtEnd && afterLsn === replica.lsn ? shortHash(replica.hash) : undefined);
   const page = journal?.encode(
     merged?.right ?? replica.fragment,
     recordTimeMs(state, stepAtMs, stepAtMs + wiring.shared.wallOffsetMs),
     merged === undefined && afterLsn === replica.lsn ? replica : undefined,
+    wiring.shared.pausedTables.has(tableKey(state.config.table)),
   );
   const child = merged === undefined ? replica.cut?.child : undefined;
   return [
@@ -252,6 +312,7 @@ function finish(state: ShardState, watcher: Watcher): Effects {
       changes: found,
       lastLsn: afterLsn,
       lastSeq: afterSeq,
+      ...(lastHash === undefined ? {} : { lastHash }),
       ...(more ? { more } : {}),
       ...(child === undefined ? {} : { child }),
       ...(page === undefined ? {} : { page }),

@@ -5,6 +5,7 @@ import { createInbox, headers, type JetStreamManager, type MsgRequest, NatsError
 import { changeStreamOf, changeSubjects } from "../../src/protocol/change-subjects.js";
 import type { Connection } from "../runtime/connection.js";
 import { type ChangeStream, labels, type Metadata, type StoredMessage, type StreamMessage } from "./change-stream.js";
+import { compressCursor, expandCursor } from "./stored-cursor.js";
 
 export interface ChangesAccount {
   readonly connection: Connection;
@@ -36,7 +37,7 @@ export function streamConfigOf(table: string, metadata: Metadata, maxBytes: numb
     ...(copies === 1 ? { persist_mode: "async" } : {}),
     // The publisher detects duplicates by key and version, so the server need not remember ids for long.
     duplicate_window: nanos(2_000),
-    metadata: { ...metadata, [labels.id]: randomUUID() },
+    metadata: { ...compressCursor(metadata), [labels.id]: randomUUID() },
   };
 }
 
@@ -83,11 +84,16 @@ export function openChangeStream({ connection, manager }: ChangesAccount, opened
       const { config, state } = await info();
       const limits = [connection.nats.info?.max_payload ?? 1024 * 1024, config.max_msg_size, config.max_bytes];
       const maxBodyBytes = Math.min(...limits.filter((limit) => limit > 0)) - envelopeBytes;
-      return { metadata: config.metadata ?? {}, firstSeq: state.first_seq, lastSeq: state.last_seq, maxBodyBytes };
+      return {
+        metadata: expandCursor(config.metadata ?? {}),
+        firstSeq: state.first_seq,
+        lastSeq: state.last_seq,
+        maxBodyBytes,
+      };
     },
     async updateMetadata(entries) {
       const { config } = await info();
-      await manager.streams.update(name, { ...config, metadata: { ...config.metadata, ...entries } });
+      await manager.streams.update(name, { ...config, metadata: { ...config.metadata, ...compressCursor(entries) } });
     },
     append: (messages, lastSeq) => append(connection, messages, lastSeq),
     last: (subject) => get({ last_by_subj: subject }),

@@ -7,6 +7,7 @@
 
 import { type Fault, fault, ok, type Result } from "../kernel/fault.js";
 import type { FragmentId } from "../names/subjects.js";
+import { maxRememberedMerges } from "../query/cursor.js";
 import type { WatchMark } from "../query/query.js";
 import { mergedInto } from "./lineage.js";
 import type { AbsorbedFragment } from "./reshape.js";
@@ -31,7 +32,10 @@ export interface WatchPlan {
   readonly logs: readonly WatchedLog[];
 }
 
-/** `given` is empty for a new watch. Fails with TRIMMED if the cursor depends on a merge that is no longer recorded. */
+/**
+ * `given` is empty for a new watch. Fails with TRIMMED if the cursor depends on a merge that is no longer recorded, and
+ * with BAD_CURSOR if it names a fragment or record that never existed.
+ */
 export function planWatch(
   given: ReadonlyMap<FragmentId, WatchMark>,
   live: readonly Pick<FragmentView, "id" | "base">[],
@@ -42,7 +46,12 @@ export function planWatch(
     live.map(({ id }) => id),
   );
   const known = new Set([...live.map(({ id }) => id), ...merged.map(({ right }) => right)]);
-  for (const id of given.keys()) if (!known.has(id)) return { ok: false, fault: mergeForgotten(id) };
+  for (const { fragment, hash } of given.values()) {
+    if (known.has(fragment)) continue;
+    // A cursor without hashes may be from a release that remembered fewer merges.
+    const mayBeForgotten = hash === undefined || taken.length >= maxRememberedMerges;
+    return { ok: false, fault: mayBeForgotten ? mergeForgotten(fragment) : otherHistory };
+  }
 
   const marks = new Map<FragmentId, WatchMark>();
   for (const { id, base } of live)
@@ -60,10 +69,12 @@ export function planWatch(
   const unread = live.map(({ id, base }): Unread => ({ id, base, successor: id }));
   // Parents have smaller ids, and finishing a parent can unblock its children.
   for (const { left, right, rightLsn, changedLsn, base, successor } of merged.toSorted((a, b) => a.right - b.right)) {
-    const lsn = marks.get(right)?.lsn;
+    const { lsn, hash } = marks.get(right) ?? {};
     if (lsn === undefined) continue;
-    if (lsn === fromNow || (lsn >= changedLsn && !isBlocked(marks, base))) {
-      marks.set(right, markAt(right, rightLsn));
+    if (lsn > rightLsn) return { ok: false, fault: otherHistory };
+    // A hash is followed to the end of the log, where it is compared with the merge record.
+    if (lsn === fromNow || (lsn >= (hash === undefined ? changedLsn : rightLsn) && !isBlocked(marks, base))) {
+      if (hash === undefined) marks.set(right, markAt(right, rightLsn));
       ended.set(left, [...(ended.get(left) ?? []), right]);
     } else unread.push({ id: right, base, successor });
   }
@@ -81,6 +92,11 @@ interface Unread {
   readonly base: AbsorbedFragment["base"];
   readonly successor: FragmentId;
 }
+
+export const otherHistory = fault(
+  "BAD_CURSOR",
+  "this cursor belongs to another history of the table: the cluster was restored or rolled back, or has lost changes; scan the table and watch from now",
+);
 
 export function mergeForgotten(fragment: FragmentId): Fault {
   const message = `fragment ${fragment} was merged too long ago to read its changes; scan the table and watch from now`;

@@ -65,6 +65,8 @@ export type Op =
       readonly journal?: "rows" | "locks";
       /** Ends the page of the journal once it has this size. */
       readonly pageBytes?: number;
+      /** The expected `shortHash` at `afterLsn`, and then at the end of each log in `ended`; null if unknown. */
+      readonly hashes?: readonly (number | null)[];
     };
 
 export type ScanOp = Extract<Op, { op: "scan" }>;
@@ -153,6 +155,8 @@ export type OpResult =
       readonly changes: readonly Change[];
       readonly lastLsn: number;
       readonly lastSeq: number;
+      /** The `shortHash` of the record at `lastLsn`, if known. */
+      readonly lastHash?: number;
       /** The read stopped before the end of the log. */
       readonly more?: true;
       /** The fragment that was last split off this one. A router that does not know it has an outdated view. */

@@ -203,4 +203,6 @@ export interface WatchMark {
   readonly fragment: number;
   readonly lsn: number;
   readonly seq: number;
+  /** The `shortHash` of the record at `lsn`. Absent below cluster version 4, and before the log is first read. */
+  readonly hash?: number;
 }

@@ -2,18 +2,20 @@
 // logs.
 //
 // - A cursor is interpreted only with a cluster view at least as new as the one that produced it.
+// - Each position includes the hash of its record, which the primary compares with its log.
 // - Each log is first read without waiting. If none has changes, a blocking read is sent to each fragment. The first
 //   change answers the poll and abandons the other reads, so their timeouts start short and grow.
 // - Logs that are read together share the room in the answer, because what does not fit must be read again.
 // - An answer without `more` has read every log to its end.
 
 import { limits } from "../../../src/config/limits.js";
+import { supports } from "../../../src/config/versions.js";
 import type { JournalDetail } from "../../../src/fragment/journal.js";
 import { type Bytes, emptyBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effects, none } from "../../../src/kernel/effect.js";
 import { type Fault, fault } from "../../../src/kernel/fault.js";
-import { fromNow, markAt, planWatch, type WatchedLog } from "../../../src/ledger/watch-marks.js";
+import { fromNow, markAt, otherHistory, planWatch, type WatchedLog } from "../../../src/ledger/watch-marks.js";
 import type { FragmentId } from "../../../src/names/subjects.js";
 import { encodeWatchCursor } from "../../../src/query/cursor.js";
 import { decodeDocument } from "../../../src/query/document.js";
@@ -87,8 +89,14 @@ export function startPoll(
   context: Context,
 ): Effects {
   // In an older view, a fragment that was merged away would look like one that was never read.
-  const behind = services.locations.catchUp(table, query.after.viewSeq);
-  if (behind !== undefined) return [...services.tracker.reject(pending, viewBehind), ...behind];
+  const isBehind = (): boolean => services.locations.seq(table) < query.after.viewSeq;
+  if (!isBehind()) return begin(services, pending, table, query, context);
+  return services.barrier.wait(pending, table.partition, (later) =>
+    isBehind() ? services.tracker.reject(pending, otherHistory) : begin(services, pending, table, query, later),
+  );
+}
+
+function begin(services: Services, pending: PendingRequest, table: Located, query: Poll, context: Context): Effects {
   const { askTimeoutMs } = services.config.timing;
   // The long poll's wait is added to the normal timeout.
   services.tracker.setDeadline(pending, Math.max(pending.timeoutMs, query.waitMs + askTimeoutMs * 2), context);
@@ -178,6 +186,7 @@ function read(watch: Watch, log: WatchedLog, waitMs: number, share: Share, conte
   const { services, pending, table, query } = watch;
   const { mark, successor, ended } = log;
   const find = () => services.locations.fragment(table, successor);
+  const hashes = [mark.hash ?? null, ...ended.map((right) => watch.marks.get(right)?.hash ?? null)];
   return send(
     services,
     pending,
@@ -198,6 +207,7 @@ function read(watch: Watch, log: WatchedLog, waitMs: number, share: Share, conte
         waitMs,
         limit: share.limit,
         filter: query.unmatched === true ? tenantPart(query.filter) : query.filter,
+        ...(hashes.some((hash) => hash !== null) && { hashes }),
         ...(ended.length === 0 ? {} : { ended }),
         ...(successor === mark.fragment ? {} : { merged: mark.fragment }),
         ...(query.journal === undefined ? {} : { journal: query.journal, pageBytes: share.pageBytes }),
@@ -240,7 +250,7 @@ function collect(
   result: Extract<OpResult, { op: "changes" }>,
 ): Fault | undefined {
   const { fragment } = mark;
-  const { changes, lastLsn, lastSeq, more, child, page } = result;
+  const { changes, lastLsn, lastSeq, lastHash, more, child, page } = result;
   // The fragment was merged during the read, and the plan has found that nothing in it is left to read.
   if (watch.marks.get(fragment) !== mark) return undefined;
   watch.caughtUp.delete(fragment);
@@ -260,11 +270,17 @@ function collect(
   if (lastLsn !== mark.lsn) watch.newBytes += bytes;
   watch.changes.push(...changes);
   if (page !== undefined) watch.pages.push(page);
-  watch.marks.set(fragment, { fragment, lsn: lastLsn, seq: lastSeq });
+  const hash = keepsHashes(watch) || mark.hash !== undefined ? lastHash : undefined;
+  watch.marks.set(fragment, { fragment, lsn: lastLsn, seq: lastSeq, ...(hash !== undefined && { hash }) });
   if (more !== true && (child === undefined || watch.marks.has(child))) watch.caughtUp.add(fragment);
   if (lastLsn === mark.lsn) watch.stalled.set(fragment, ended.length);
   else watch.stalled.delete(fragment);
   return undefined;
+}
+
+/** The pages of a journal contain the hashes, and its reader compares them. */
+function keepsHashes({ services, table, query }: Watch): boolean {
+  return query.journal === undefined && supports(services.locations.views()[table.partition], "cursorHistories");
 }
 
 /**
@@ -306,12 +322,6 @@ const fragmentGone = fault("UNKNOWN_FRAGMENT", "the fragment was merged or dropp
 const nodeTooOld = fault(
   "TRIMMED",
   "a node of version 0.2 or older cannot read the changes of a merged fragment; upgrade all nodes and use the same cursor, or scan the table and watch from now",
-);
-
-const viewBehind = fault(
-  "UNAVAILABLE",
-  "the cursor is newer than this router's view of the cluster; try again with the same cursor",
-  { retryAfterMs: 50 },
 );
 
 const noRoom = fault("OVERLOADED", "the router's reply buffers are full; try again later", {

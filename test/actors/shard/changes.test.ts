@@ -100,12 +100,13 @@ describe("shard: many watchers", () => {
   });
 
   it("returns a partial page if log reads are slow", () => {
+    // The first of the three reads finds the record at the cursor.
     const { n1 } = servingAlone();
     for (let n = 0; n < 10; n++) n1.exec(put("a", n));
     n1.readMs = 20;
     const result = n1.result(
       n1.exec({ op: "changes", afterLsn: 1, afterSeq: 1, waitMs: 0, limit: 9, filter: undefined }),
     );
-    assert.deepEqual(result?.op === "changes" && [result.changes.length, result.lastLsn], [3, 4]);
+    assert.deepEqual(result?.op === "changes" && [result.changes.length, result.lastLsn], [2, 3]);
   });
 });
