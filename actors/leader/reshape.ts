@@ -8,6 +8,7 @@ import { limits } from "../../src/config/limits.js";
 import { compareBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import { type Fault, fail, fault, ok, type Result } from "../../src/kernel/fault.js";
+import { capacityFault } from "../../src/ledger/capacity.js";
 import type { LedgerEvent } from "../../src/ledger/event.js";
 import { areNeighbours, isReshaping, replicaOn } from "../../src/ledger/fold.js";
 import { isAboutToEnd } from "../../src/ledger/move.js";
@@ -136,7 +137,7 @@ function tooMany(view: ClusterView, { id, name }: TableDef): Fault | undefined {
     );
   return view.splits.size >= maxConcurrentSplits
     ? fault("OVERLOADED", `${maxConcurrentSplits} splits are in progress; try again later`, { retryAfterMs: 200 })
-    : undefined;
+    : capacityFault(view, []);
 }
 
 /** In a hash table the rows of one partition key stay together: only the hash of the key counts. */

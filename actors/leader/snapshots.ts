@@ -7,6 +7,7 @@ import type { Bytes } from "../../src/kernel/bytes.js";
 import type { Effect, Effects, LogSubject, WorldMessage } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
+import { snapshotPartsKept } from "../../src/ledger/capacity.js";
 import { cutSnapshot } from "../../src/ledger/snapshot.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import { streams, subjects } from "../../src/names/subjects.js";
@@ -92,6 +93,8 @@ export function createSnapshotWriter(partition: number, tickets: Tickets): Snaps
       if (message.kind === "logRead" && message.ticket === current.readTicket) {
         const { outcome } = message;
         if (outcome.kind === "gone" || outcome.kind === "unknown") return over(false);
+        // The stream would drop the first parts, and the ledger would be trimmed without a readable snapshot.
+        if (current.parts.length > snapshotPartsKept) return over(false);
         return { effects: appendNext(current, outcome.kind === "record" ? outcome.record.seq : 0) };
       }
       const progress = appender.on(message);

@@ -2,11 +2,18 @@
 
 import type { Effects, ReplyTo } from "../../src/kernel/effect.js";
 import { type HeldRow, maxReportedLocks, type PeerAnswer } from "../../src/protocol/peer.js";
+import { linesThatFit } from "../../src/protocol/reply-page.js";
 import type { NodeState } from "./state.js";
 
 export function answerLocks({ shared }: NodeState, from: ReplyTo, nowMs: number): Effects {
   const held: HeldRow[] = [];
   for (const holders of shared.holders.values()) held.push(...holders.rows(nowMs));
   held.sort((a, b) => b.heldMs - a.heldMs);
-  return [{ kind: "reply", to: from, body: { held: held.slice(0, maxReportedLocks) } satisfies PeerAnswer }];
+  return [
+    {
+      kind: "reply",
+      to: from,
+      body: { held: linesThatFit(held.slice(0, maxReportedLocks), (row) => row) } satisfies PeerAnswer,
+    },
+  ];
 }

@@ -9,7 +9,7 @@ const maxStatuses = 4000;
 /** Leaves room for the rest of the heartbeat in one NATS message. */
 const maxBytes = 512 * 1024;
 /** Up to this many statuses are sent without checking their encoded size. */
-const minStatuses = 128;
+const minStatuses = 16;
 
 /** `unreported` holds the remainder of a full report. The caller removes what the leader has acknowledged. */
 export function takeStatuses(

@@ -1,6 +1,6 @@
 // Maintains a client's views. They are fetched from a router, and refreshed when a node reports a newer one.
 // - One fetch runs at a time, and fetches are at least `pauseMs` apart.
-// - A view is replaced only by a complete, newer one.
+// - A view is replaced only by a complete, newer one, unless the router finds that the cluster no longer continues it.
 
 import type { AskOutcome, Effects, Ticket } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
@@ -8,8 +8,8 @@ import { rejected } from "../../src/kernel/rejected.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import { subjects } from "../../src/names/subjects.js";
-import { decodeLocations, type LocationPage, viewOfPages } from "../../src/protocol/location-codec.js";
-import type { ViewSource } from "./locations.js";
+import { decodeLocations, isSameView, type LocationPage, viewOfPages } from "../../src/protocol/location-codec.js";
+import { pointIn, type ViewSource } from "./locations.js";
 
 const pauseMs = 15;
 const retryMs = 200;
@@ -24,6 +24,8 @@ export function createEdgeViews(tickets: Tickets): ViewSource {
   const ended = new Map<number, number>();
   let partitions = 0;
   let asked: { readonly ticket: Ticket; readonly partition: number; readonly pages: LocationPage[] } | undefined;
+  /** The view being fetched belongs to another history than the one held. */
+  let replaces = false;
   let armed = false;
 
   function ask(partition: number, pages: LocationPage[]): Effects {
@@ -33,11 +35,12 @@ export function createEdgeViews(tickets: Tickets): ViewSource {
     const skip = pages.at(-1)?.next ?? 0;
     // Only the first page is conditional on the view having changed.
     const seq = skip === 0 ? (views.get(partition)?.seq ?? 0) : 0;
+    const held = skip === 0 ? pointIn(views.get(partition)) : undefined;
     return [
       {
         kind: "ask",
         subject: subjects.cluster("view"),
-        body: { partition, seq, skip },
+        body: { partition, seq, skip, ...(held && { held }) },
         timeoutMs: askTimeoutMs,
         ticket,
       },
@@ -69,8 +72,9 @@ export function createEdgeViews(tickets: Tickets): ViewSource {
     if (page === undefined) return { effects: again(partition), changed: false };
     if (!page.ok) return { effects: [rejected("locations", page.fault.message), ...again(partition)], changed: false };
     const first = pages[0];
+    if (first === undefined) replaces = "replaces" in body;
     // The view changed between two pages, so the fetch restarts.
-    if (first !== undefined && first.seq !== page.value.seq) return { effects: ask(partition, []), changed: false };
+    if (first !== undefined && !isSameView(first, page.value)) return { effects: ask(partition, []), changed: false };
     const all = [...pages, page.value];
     if (page.value.next > 0) return { effects: ask(partition, all), changed: false };
     return { effects: wake(pauseMs), changed: take(partition, all) };
@@ -80,17 +84,22 @@ export function createEdgeViews(tickets: Tickets): ViewSource {
     const view = viewOfPages(pages);
     ended.set(partition, begun.get(partition) ?? 0);
     const held = views.get(partition);
-    if (held !== undefined && held.seq >= view.seq) return false;
-    views.set(partition, view);
-    if (view.partitions > partitions) {
-      partitions = view.partitions;
-      for (let other = 0; other < partitions; other++) if (!views.has(other)) wanted.add(other);
+    if (held !== undefined && held.seq >= view.seq && !replaces) return false;
+    // Another cluster may divide its tables differently.
+    if (view.partitions !== partitions) {
+      views.clear();
+      for (const other of wanted) if (other >= view.partitions) wanted.delete(other);
     }
+    if (view.partitions !== partitions || replaces)
+      for (let other = 0; other < view.partitions; other++) if (other !== partition) wanted.add(other);
+    views.set(partition, view);
+    partitions = view.partitions;
     return true;
   }
 
   function again(partition: number): Effects {
-    wanted.add(partition);
+    // Partition 0 reveals whether the cluster was replaced by one with fewer partitions.
+    wanted.add(0).add(partition);
     return wake(retryMs);
   }
 

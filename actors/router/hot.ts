@@ -3,6 +3,7 @@
 import type { Effects } from "../../src/kernel/effect.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
 import type { HotKeys } from "../../src/protocol/peer.js";
+import { linesThatFit } from "../../src/protocol/reply-page.js";
 import { keyOfPosition } from "../../src/table/key.js";
 import { unknownTable } from "./errors.js";
 import type { Locations } from "./locations.js";
@@ -28,7 +29,7 @@ export function listHotKeys(
       .sort((a, b) => b.perSecond - a.perSecond || a.fragment - b.fragment)
       .slice(0, maxFragments)
       .flatMap((hot) => lineOf(locations, hot) ?? []);
-    return tracker.reply(pending, { fragments: lines, silent });
+    return tracker.reply(pending, { fragments: linesThatFit(lines, (line) => line), silent });
   });
 }
 

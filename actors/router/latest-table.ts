@@ -11,11 +11,11 @@ import type { Services } from "./services.js";
 export function withLatestTable(
   { barrier, locations, tracker }: Services,
   pending: PendingRequest,
-  { def, partition }: Located,
+  table: Located,
   then: (table: Located, context: Context) => Effects,
 ): Effects {
-  return barrier.wait(pending, partition, (later) => {
-    const latest = locations.table(def.name);
-    return latest?.def.id === def.id ? then(latest, later) : tracker.reject(pending, tableGone);
+  return barrier.wait(pending, table.partition, (later) => {
+    const latest = locations.table(table.def.name);
+    return latest !== undefined && locations.has(table) ? then(latest, later) : tracker.reject(pending, tableGone);
   });
 }

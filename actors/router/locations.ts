@@ -4,6 +4,7 @@
 import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import type { Random } from "../../src/kernel/random.js";
+import { type LedgerPoint, pointOf, tableIdentity } from "../../src/ledger/history.js";
 import { fragmentAt, fragmentsIn, tableNamed } from "../../src/ledger/lookup.js";
 import type { AbsorbedFragment } from "../../src/ledger/reshape.js";
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
@@ -31,6 +32,8 @@ export interface ViewSource {
 export interface Located {
   readonly def: TableDef;
   readonly partition: number;
+  /** When the table's cluster was created. A client can outlive a cluster. */
+  readonly createdMs?: number;
 }
 
 export interface Locations {
@@ -38,6 +41,9 @@ export interface Locations {
   ready(): boolean;
   views(): readonly ClusterView[];
   table(name: string): Located | undefined;
+  /** Whether the table still exists. After a rollback or restore, another one may have its name and id. */
+  has(table: Located): boolean;
+  point(partition: number): LedgerPoint | undefined;
   partitionOf(name: string): number;
   fragmentAt(table: Located, position: Position): FragmentView | undefined;
   fragmentsIn(table: Located, from: Position, to: Position | undefined): readonly FragmentView[];
@@ -47,16 +53,27 @@ export interface Locations {
   mergedFragments(table: Located): readonly AbsorbedFragment[];
   /** Ledger sequence of the view that contains the table. */
   seq(table: Located): number;
-  /** Requests the view at `seq`. Returns undefined if the local view is at least as new. */
-  catchUp(table: Located, seq: number): Effects | undefined;
   /** Picks a random ready replica on a live node, or the primary if there is none. */
   readerOf(table: Located, fragment: FragmentView, random: Random): NodeId;
+}
+
+/** Identifies a client's view. Undefined if it came from a router before release 0.4. */
+export function pointIn(view: ClusterView | undefined): LedgerPoint | undefined {
+  return view?.createdMs ? pointOf(view) : undefined;
 }
 
 const utf8 = new TextEncoder();
 
 export function createLocations(source: ViewSource, hash: Hash): Locations {
-  const viewOf = (table: Located): ClusterView | undefined => source.view(table.partition);
+  const viewOf = ({ def, partition, createdMs }: Located): ClusterView | undefined => {
+    const view = source.view(partition);
+    const current = view?.tables.get(def.id);
+    if (current === def) return view;
+    if (view === undefined || current?.name !== def.name) return undefined;
+    // A router before release 0.4 does not identify its cluster.
+    if (!createdMs || view.createdMs === 0) return view;
+    return tableIdentity(view, current) === tableIdentity({ createdMs }, def) ? view : undefined;
+  };
   const everyView = (): ClusterView[] => {
     const views: ClusterView[] = [];
     for (let partition = 0; partition < source.partitions(); partition++) {
@@ -73,14 +90,16 @@ export function createLocations(source: ViewSource, hash: Hash): Locations {
   return {
     ready: () => source.partitions() > 0 && everyView().length === source.partitions(),
     views: everyView,
+    has: (table) => viewOf(table) !== undefined,
+    point: (partition) => pointIn(source.view(partition)),
     partitionOf,
     table(name) {
       if (name !== latest?.def.name && !isName(name)) return undefined;
       const partition = partitionOf(name);
       const view = source.view(partition);
       const def = view === undefined ? undefined : tableNamed(view, name);
-      if (def === undefined) return undefined;
-      if (def !== latest?.def || partition !== latest.partition) latest = { def, partition };
+      if (view === undefined || def === undefined) return undefined;
+      if (def !== latest?.def || partition !== latest.partition) latest = { def, partition, createdMs: view.createdMs };
       return latest;
     },
     fragmentAt(table, position) {
@@ -96,8 +115,7 @@ export function createLocations(source: ViewSource, hash: Hash): Locations {
       return fragment?.table === table.def.id ? fragment : undefined;
     },
     mergedFragments: (table) => viewOf(table)?.taken ?? [],
-    seq: (table) => viewOf(table)?.seq ?? 0,
-    catchUp: (table, seq) => ((viewOf(table)?.seq ?? 0) >= seq ? undefined : source.hint(table.partition, seq)),
+    seq: (table) => source.view(table.partition)?.seq ?? 0,
     readerOf(table, fragment, random) {
       const view = viewOf(table);
       const ready = fragment.replicas.filter(

@@ -4,6 +4,7 @@ import type { Context } from "../../src/kernel/context.js";
 import type { Effects } from "../../src/kernel/effect.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
 import type { HeldRow } from "../../src/protocol/peer.js";
+import { linesThatFit } from "../../src/protocol/reply-page.js";
 import { startTimeOf, type TransactionId } from "../../src/query/phase.js";
 import { keyOfPosition } from "../../src/table/key.js";
 import { unknownTable } from "./errors.js";
@@ -31,7 +32,7 @@ export function listLocks(
       .flatMap((row) => lineOf(locations, row, waitsFor, wallMs) ?? [])
       .filter((row) => row.heldMs >= (heldMs ?? 0) && (table ?? row.table) === row.table)
       .sort((a, b) => b.heldMs - a.heldMs || a.fragment - b.fragment);
-    return tracker.reply(pending, { rows: rows.slice(0, maxRows), silent });
+    return tracker.reply(pending, { rows: linesThatFit(rows.slice(0, maxRows), (row) => row), silent });
   });
 }
 

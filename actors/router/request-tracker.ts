@@ -233,7 +233,7 @@ export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimit
 }
 
 function dependsOnDefinition(why: Fault): boolean {
-  return why.code === "BAD_KEY" || why.detail?.needs === "tenantKey";
+  return why.code === "BAD_KEY" || why.code === "BAD_CURSOR" || why.detail?.needs === "tenantKey";
 }
 
 function shutdownFault(pending: PendingRequest): Fault {

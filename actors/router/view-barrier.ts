@@ -8,7 +8,7 @@ import { fieldsOf } from "../../src/kernel/fields.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
 import { streams, subjects } from "../../src/names/subjects.js";
 import type { RouterConfig } from "./config.js";
-import type { ViewSource } from "./locations.js";
+import { pointIn, type ViewSource } from "./locations.js";
 import type { PendingRequest } from "./request-tracker.js";
 
 interface Waiter {
@@ -45,6 +45,9 @@ export class ViewBarrier {
     for (const waiter of this.waiters) {
       if (waiter.ticket !== reply.ticket) continue;
       waiter.ticket = undefined;
+      // The client's view is from another history, so its sequence means nothing. The next poll asks again.
+      if (reply.outcome.kind === "answer" && fieldsOf(reply.outcome.body).replaces === true)
+        return this.source.hint(waiter.partition, 0);
       waiter.lastSeq = lastSeqIn(reply);
       return waiter.lastSeq === undefined ? none : this.advance(waiter, context);
     }
@@ -77,7 +80,14 @@ export class ViewBarrier {
     // No view is newer than this `seq`, so the reply holds only a sequence. A 0.2 router ignores `latest`, but the
     // cluster version is not raised while one runs.
     const body = { partition, seq: Number.MAX_SAFE_INTEGER, skip: 0, latest: true, deadlineMs: timeoutMs };
-    return { kind: "ask", subject: subjects.cluster("view"), body, timeoutMs, ticket };
+    const held = pointIn(this.source.view(partition));
+    return {
+      kind: "ask",
+      subject: subjects.cluster("view"),
+      body: { ...body, ...(held && { held }) },
+      timeoutMs,
+      ticket,
+    };
   }
 
   private arm(): Effects {

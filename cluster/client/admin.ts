@@ -28,6 +28,7 @@ import type { JournalOptions, JournalReply, JournalTables } from "./journal.js";
 import { checkOptions } from "./options.js";
 import type { PublicationOptions } from "./publications.js";
 import type { QuotaInfo, QuotaOptions } from "./quotas.js";
+import { allTables } from "./table-pages.js";
 import type { Deadline } from "./table-types.js";
 import type { TenantCredentialOptions, TenantLogin } from "./tenant-credentials.js";
 
@@ -134,7 +135,7 @@ export class Admin {
   }
   /** @internal Used by `foreshard backup --continuous`. */
   async journalTables(): Promise<JournalTables> {
-    return (await this.ask("journalTables", {})) as unknown as JournalTables;
+    return allTables(async (body) => (await this.ask("journalTables", body)) as unknown as JournalTables);
   }
   /** @internal Used by `foreshard backup --continuous`. */
   async journal(request: JournalOptions): Promise<JournalReply> {

@@ -32,6 +32,7 @@ import { checkOptions } from "./options.js";
 import type { PlanInfo } from "./plans.js";
 import type { PublicationInfo } from "./publications.js";
 import type { QuotaInfo } from "./quotas.js";
+import { allTables } from "./table-pages.js";
 import type { Deadline, OrderBy, SuggestedIndex } from "./table-types.js";
 
 interface FragmentPage {
@@ -49,11 +50,13 @@ export class Cluster {
   }
   /** Lists all tables. */
   async tables(): Promise<readonly TableInfo[]> {
-    return (await this.ask<{ tables: readonly TableInfo[] }>("tables")).tables;
+    return (await allTables((body) => this.ask<{ tables: readonly TableInfo[] }>("tables", body))).tables;
   }
   /** Describes a table and its fragments. Throws `UNKNOWN_TABLE` if it does not exist. */
   async table(name: string): Promise<{ readonly table: TableInfo; readonly fragments: readonly FragmentInfo[] }> {
-    return this.ask("table", { name });
+    const described = await this.ask<{ table: TableInfo; fragments: readonly FragmentInfo[] }>("table", { name });
+    const isCut = described.fragments.length < described.table.fragments;
+    return isCut ? { ...described, fragments: await this.fragments(name) } : described;
   }
   /** Lists a table's indexes with their build progress. */
   async indexes(table: string): Promise<readonly IndexInfo[]> {

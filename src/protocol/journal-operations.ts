@@ -9,7 +9,7 @@ export const journalOperations = {
   journalTables: at("router", {
     description: "list the tables that a continuous backup follows, including those of unique indexes",
     command: "backup",
-    body: z.strictObject({}),
+    body: z.strictObject({ after: z.string().optional() }),
     answer: "{tables, clusterCreatedMs}",
   }),
   journal: at("router", {

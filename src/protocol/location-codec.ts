@@ -1,19 +1,24 @@
 // Encodes the paged, compact cluster view that client libraries use as their location cache.
 // Data not needed to find a replica (logs, incidents, terms) is omitted.
 
+import { limits } from "../config/limits.js";
 import { baseClusterVersion, featureVersions } from "../config/versions.js";
 import { type Bytes, emptyBytes } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
+import { pack } from "../kernel/msgpack.js";
 import { emptyView } from "../ledger/fold.js";
+import { pointOf } from "../ledger/history.js";
 import { nodeSupports } from "../ledger/node-versions.js";
 import type { AbsorbedFragment, Base } from "../ledger/reshape.js";
 import type { ClusterView, FragmentView, NodeView, ReplicaView } from "../ledger/view.js";
 import { isName } from "../names/subjects.js";
 import type { IndexDef, KeySchema, KeyType, TableDef } from "../table/table.js";
 import { isTenantKey } from "../table/tenant.js";
+import { linesThatFit } from "./reply-page.js";
 
-/** Keeps a page well below the maximum message size. */
 export const locationPageFragments = 1500;
+/** The size of a page's fragments and tables. The rest of a message is left for the nodes and merges. */
+const pageBytes = limits.replyBytes;
 
 /** One page of the routing table of a control partition. */
 export interface LocationPage {
@@ -22,6 +27,9 @@ export interface LocationPage {
   readonly seq: number;
   /** Absent until the cluster version is first raised. */
   readonly clusterVersion?: number;
+  /** With `seq`, these identify the view (`ledger/history.ts`). Routers before release 0.4 send neither. */
+  readonly createdMs?: number;
+  readonly history?: string;
   readonly nodes: readonly NodeView[];
   readonly tables: readonly TableDef[];
   readonly fragments: readonly FragmentView[];
@@ -39,7 +47,7 @@ export function encodeLocations(view: ClusterView, skip: number): unknown {
       if (fragment !== undefined) all.push(fragment);
     }
   }
-  const page = all.slice(skip, skip + locationPageFragments);
+  const { tables, page } = cutPage(view, all.slice(skip, skip + locationPageFragments), skip === 0);
   const next = skip + page.length < all.length ? skip + page.length : 0;
   return [
     view.partition,
@@ -54,27 +62,8 @@ export function encodeLocations(view: ClusterView, skip: number): unknown {
       nodeSupports(node, "transactions"),
       ...(node.protocolVersion === undefined ? [] : [node.protocolVersion]),
     ]),
-    [...view.tables.values()].map((table) => [
-      table.id,
-      table.name,
-      table.partitioning,
-      table.key.partition,
-      table.key.sort ?? null,
-      table.replicas,
-      ...settingsOut(table),
-    ]),
-    page.map((fragment) => [
-      fragment.id,
-      fragment.table,
-      fragment.from,
-      fragment.to ?? null,
-      fragment.group,
-      fragment.epoch,
-      fragment.primary,
-      fragment.activatedEpoch,
-      fragment.replicas.map((replica) => [replica.node, replica.state === "ready"]),
-      fragment.base === undefined ? null : [fragment.base.parent, fragment.base.lsn],
-    ]),
+    tables.map(tableOut),
+    page,
     next,
     view.taken.map(({ right, left, lsn, rightLsn, changedLsn, base }) => [
       right,
@@ -84,7 +73,59 @@ export function encodeLocations(view: ClusterView, skip: number): unknown {
       changedLsn,
       ...(base === undefined ? [] : [[base.parent, base.lsn]]),
     ]),
-    ...(view.clusterVersion > baseClusterVersion ? [view.clusterVersion] : []),
+    ...(view.clusterVersion > baseClusterVersion ? [view.clusterVersion, identityOut(view, tables)] : []),
+  ];
+}
+
+/**
+ * Libraries before release 0.4 take the tables from the first page. Only if they do not fit there does each table
+ * accompany its first fragment.
+ */
+function cutPage(
+  view: ClusterView,
+  fragments: readonly FragmentView[],
+  isFirst: boolean,
+): { readonly tables: readonly TableDef[]; readonly page: readonly unknown[] } {
+  const all = [...view.tables.values()];
+  const tablesBytes = pack(all.map(tableOut)).length;
+  if (tablesBytes <= pageBytes)
+    return {
+      tables: isFirst ? all : [],
+      page: linesThatFit(fragments, fragmentOut, pageBytes - (isFirst ? tablesBytes : 0)),
+    };
+  const begunBy = ({ id, table }: FragmentView): TableDef[] => {
+    const def = view.tables.get(table);
+    return def !== undefined && view.order.get(table)?.[0] === id ? [def] : [];
+  };
+  const lines = linesThatFit(
+    fragments,
+    (fragment) => [fragmentOut(fragment), begunBy(fragment).map(tableOut)],
+    pageBytes,
+  );
+  return { tables: fragments.slice(0, lines.length).flatMap(begunBy), page: lines.map(([fragment]) => fragment) };
+}
+
+function identityOut(view: ClusterView, tables: readonly TableDef[]): readonly unknown[] {
+  return [view.createdMs, pointOf(view).history, tables.map(({ history }) => history ?? null)];
+}
+
+function tableOut(table: TableDef): readonly unknown[] {
+  const { id, name, partitioning, key, replicas } = table;
+  return [id, name, partitioning, key.partition, key.sort ?? null, replicas, ...settingsOut(table)];
+}
+
+function fragmentOut(fragment: FragmentView): readonly unknown[] {
+  return [
+    fragment.id,
+    fragment.table,
+    fragment.from,
+    fragment.to ?? null,
+    fragment.group,
+    fragment.epoch,
+    fragment.primary,
+    fragment.activatedEpoch,
+    fragment.replicas.map((replica) => [replica.node, replica.state === "ready"]),
+    fragment.base === undefined ? null : [fragment.base.parent, fragment.base.lsn],
   ];
 }
 
@@ -104,15 +145,28 @@ function settingsOut({ ttlMs, indexes, valuesOf, tenantKey }: TableDef): readonl
  * The fifth element is always false: libraries of 0.2 read it as `enforced`, and would then look up nulls, which unique
  * indexes no longer contain.
  */
-function indexOut({ id, name, fields, values, enforced, caseInsensitive }: IndexDef): readonly unknown[] {
-  if (caseInsensitive === true) return [id, name, fields, values ?? null, false, enforced === true, true];
-  return values === undefined ? [id, name, fields] : [id, name, fields, values, false, enforced === true];
+function indexOut({ id, name, fields, values, enforced, caseInsensitive, unicode }: IndexDef): readonly unknown[] {
+  // Libraries of 0.3 fold case differently. If they knew the hidden table, they would miss rows and release valid claims.
+  if (caseInsensitive === true)
+    return [id, name, fields, null, false, enforced === true, true, unicode === true, values ?? null];
+  if (values === undefined) return [id, name, fields];
+  return [id, name, fields, values, false, enforced === true, ...(unicode ? [false, true] : [])];
 }
 
 export function decodeLocations(body: unknown): Result<LocationPage> {
   if (!Array.isArray(body)) return notLocations;
-  const [partition, partitions, seq, nodes, tables, fragments, next, taken = [], clusterVersion]: readonly unknown[] =
-    body;
+  const [
+    partition,
+    partitions,
+    seq,
+    nodes,
+    tables,
+    fragments,
+    next,
+    taken = [],
+    clusterVersion,
+    identity,
+  ]: readonly unknown[] = body;
   if (!isCount(partition) || !isCount(partitions) || !isCount(seq) || !isCount(next)) return notLocations;
   const nodeList = listOf(nodes, nodeFrom);
   const tableList = listOf(tables, tableFrom);
@@ -120,19 +174,37 @@ export function decodeLocations(body: unknown): Result<LocationPage> {
   const takenList = listOf(taken, takenFrom);
   if (nodeList === undefined || tableList === undefined || fragmentList === undefined || takenList === undefined)
     return notLocations;
-  const lists = { nodes: nodeList, tables: tableList, fragments: fragmentList, taken: takenList };
+  const lists = { nodes: nodeList, ...identityFrom(identity, tableList), fragments: fragmentList, taken: takenList };
   return ok({ partition, partitions, seq, ...lists, next, ...(isCount(clusterVersion) && { clusterVersion }) });
 }
 
-/** Builds a partial view from pages that have the same ledger sequence. */
+function identityFrom(
+  given: unknown,
+  tables: readonly TableDef[],
+): Pick<LocationPage, "createdMs" | "history" | "tables"> {
+  const [createdMs, history, ofTables]: readonly unknown[] = Array.isArray(given) ? given : [];
+  if (typeof createdMs !== "number" || typeof history !== "string" || !Array.isArray(ofTables)) return { tables };
+  const identified = tables.map((table, at) =>
+    typeof ofTables[at] === "string" ? { ...table, history: ofTables[at] } : table,
+  );
+  return { createdMs, history, tables: identified };
+}
+
+export function isSameView(a: LocationPage, b: LocationPage): boolean {
+  return a.seq === b.seq && (a.history ?? "") === (b.history ?? "");
+}
+
+/** Builds a partial view from all pages of one view. */
 export function viewOfPages(pages: readonly LocationPage[]): ClusterView {
   const first = pages[0];
   const view = emptyView(first?.partition ?? 0);
   view.seq = first?.seq ?? 0;
   view.clusterVersion = first?.clusterVersion ?? baseClusterVersion;
   view.partitions = first?.partitions ?? 0;
+  view.createdMs = first?.createdMs ?? 0;
+  if (first?.history) view.histories = [{ id: first.history, after: 0 }];
   for (const node of first?.nodes ?? []) view.nodes.set(node.id, node);
-  for (const table of first?.tables ?? []) {
+  for (const table of pages.flatMap((page) => page.tables)) {
     view.tables.set(table.id, table);
     view.tableIds.set(table.name, table.id);
     view.order.set(table.id, []);
@@ -195,12 +267,19 @@ function nodeFrom([id, zone, weight, up, draining, hasTransactions, version]: re
 
 /** Decodes only the index fields that routers need. */
 function indexFrom(item: readonly unknown[]): IndexDef | undefined {
-  const [id, name, fields, values, wasEnforced, isEnforced = wasEnforced, caseInsensitive] = item;
+  const [id, name, fields, plain, wasEnforced, isEnforced = wasEnforced, caseInsensitive, unicode, values = plain] =
+    item;
   const paths = listOf(fields, (path) => (path.every((part) => typeof part === "string") ? path : undefined));
   if (!isCount(id) || typeof name !== "string" || paths === undefined) return undefined;
   const index: IndexDef = { id, name, fields: paths, ...(caseInsensitive === true && { caseInsensitive }) };
   if (typeof values !== "string") return index;
-  return { ...index, unique: "table", values, ...(isEnforced === true ? { enforced: isEnforced } : {}) };
+  return {
+    ...index,
+    unique: "table",
+    values,
+    ...(isEnforced === true ? { enforced: isEnforced } : {}),
+    ...(unicode === true && { unicode }),
+  };
 }
 
 function tableFrom(item: readonly unknown[]): TableDef | undefined {

@@ -10,6 +10,7 @@ import { limits } from "../config/limits.js";
 import { type HorizonName, horizonNames } from "../forecast/horizons.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import { maxFirstVersion } from "../ledger/first-lsn.js";
+import { ledgerPointSchema } from "../ledger/history.js";
 import { strategies } from "../ledger/move.js";
 import { isGroup } from "../load/group.js";
 import { isName } from "../names/subjects.js";
@@ -51,7 +52,7 @@ export const operations = {
   tables: at("router", {
     description: "list all tables",
     command: "table list",
-    body: nothing,
+    body: z.object({ after: z.string().optional() }),
     answer: "{tables: [{name, partitioning, key, replicas, fragments, serving}]}",
     isCommon: true,
   }),
@@ -79,7 +80,13 @@ export const operations = {
   }),
   view: at("router", {
     description: "compact locations for client libraries",
-    body: z.object({ partition: whole, seq: whole, skip: whole, latest: z.boolean().optional() }),
+    body: z.object({
+      partition: whole,
+      seq: whole,
+      skip: whole,
+      latest: z.boolean().optional(),
+      held: ledgerPointSchema.optional(),
+    }),
     answer: "{view} | {unchanged, seq}",
     isCommon: true,
   }),

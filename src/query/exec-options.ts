@@ -3,6 +3,7 @@
 
 import { limits } from "../config/limits.js";
 import { isFields } from "../kernel/fields.js";
+import type { LedgerPoint } from "../ledger/history.js";
 
 /** Operations that the sender rejected for overload, and that no node has seen. */
 export interface ShedDemand {
@@ -24,32 +25,39 @@ export interface ExecOptions {
   readonly shed?: readonly ShedDemand[] | undefined;
   /** The id of the router that reports `shed`. */
   readonly router?: string | undefined;
+  /** The view in which a client located the last part's fragment. */
+  readonly point?: LedgerPoint | undefined;
 }
 
 /** Bounds the load that a sender can report, relative to the load that it sends. */
 export const maxShedPerOperation = 32;
 
 /** Returns undefined if no field is set. */
-export function encodeExecOptions({ seenMs, queuedMs, shed, router }: ExecOptions): object | undefined {
-  if (seenMs === undefined && queuedMs === undefined && shed === undefined) return undefined;
+export function encodeExecOptions({ seenMs, queuedMs, shed, router, point }: ExecOptions): object | undefined {
+  if (seenMs === undefined && queuedMs === undefined && shed === undefined && point === undefined) return undefined;
   const wire: Record<string, unknown> = {};
   if (seenMs !== undefined) wire.seenMs = seenMs;
   if (queuedMs !== undefined) wire.queuedMs = queuedMs;
+  if (point !== undefined) wire.point = [point.createdMs, point.history, point.seq];
   if (router !== undefined) wire.router = router;
   if (shed !== undefined) wire.shed = shed.map((one) => [one.fragment, one.group, one.kind, one.count, one.bySender]);
   return wire;
 }
 
-/** Returns undefined if `seenMs` is malformed. Malformed statistics are dropped, so that they fail no operation. */
+/** Returns undefined if `seenMs` or `point` is malformed. Malformed statistics are dropped, and fail no operation. */
 export function decodeExecOptions(given: unknown): ExecOptions | undefined {
   if (!isFields(given)) return undefined;
-  const { seenMs, queuedMs, shed, router } = given;
+  const { seenMs, queuedMs, shed, router, point } = given;
   const options: { -readonly [K in keyof ExecOptions]: ExecOptions[K] } = {};
   if (typeof seenMs === "number" && seenMs >= 0) options.seenMs = seenMs;
   else if (seenMs !== undefined) return undefined;
   if (isCount(queuedMs)) options.queuedMs = Math.min(queuedMs, limits.deadlineMs);
   if (Array.isArray(shed)) options.shed = shed.flatMap(decodeShedDemand);
   if (isLabel(router)) options.router = router;
+  if (point === undefined) return options;
+  const [createdMs, history, seq]: readonly unknown[] = Array.isArray(point) ? point : [];
+  if (typeof createdMs !== "number" || typeof history !== "string" || !isCount(seq)) return undefined;
+  options.point = { createdMs, history, seq };
   return options;
 }
 

@@ -10,6 +10,7 @@ import { mergedInto } from "../../../src/ledger/lineage.js";
 import type { ClusterView } from "../../../src/ledger/view.js";
 import { markAt } from "../../../src/ledger/watch-marks.js";
 import type { BodyOf } from "../../../src/protocol/operations.js";
+import { tablesPage } from "../../../src/protocol/reply-page.js";
 import { decodeWatchCursor, fingerprintOf } from "../../../src/query/cursor.js";
 import type { WatchPlace } from "../../../src/query/query.js";
 import type { TableDef } from "../../../src/table/table.js";
@@ -23,13 +24,14 @@ import { startPoll } from "./watch.js";
 export function listJournalTables(
   services: Services,
   pending: PendingRequest,
-  describe: (view: ClusterView, table: TableDef) => object,
+  describe: (view: ClusterView, table: TableDef) => { readonly name: string },
+  after?: string,
   partition = 0,
 ): Effects {
   const { tracker, barrier, locations } = services;
   const views = locations.views();
   if (partition < views.length)
-    return barrier.wait(pending, partition, () => listJournalTables(services, pending, describe, partition + 1));
+    return barrier.wait(pending, partition, () => listJournalTables(services, pending, describe, after, partition + 1));
   if (!views.every((view) => supports(view, "backupReports"))) return tracker.reject(pending, versionTooLow);
   const tables = views.flatMap((view) =>
     [...view.tables.values()].map((table) => ({
@@ -38,7 +40,7 @@ export function listJournalTables(
       ...(table.valuesOf !== undefined && { valuesOf: table.valuesOf }),
     })),
   );
-  return tracker.reply(pending, { tables, clusterCreatedMs: views[0]?.createdMs ?? 0 });
+  return tracker.reply(pending, { ...tablesPage(tables, after), clusterCreatedMs: views[0]?.createdMs ?? 0 });
 }
 
 export function readJournal(

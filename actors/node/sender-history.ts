@@ -1,0 +1,24 @@
+// Rejects requests that a client planned with a view from another history of the cluster. After a rollback or restore,
+// the same ids can name other tables and fragments.
+
+import { type Fault, fault } from "../../src/kernel/fault.js";
+import { relationOf } from "../../src/ledger/history.js";
+import { partitionOfFragment } from "../../src/names/subjects.js";
+import type { ExecRequest } from "../../src/query/exec.js";
+import type { NodeState } from "./state.js";
+
+/** A client reacts to this code by refreshing its view. */
+const otherHistory = fault(
+  "WRONG_FRAGMENT",
+  "this node does not know the history of the client's metadata; the cluster may have been restored or rolled back",
+);
+
+export function historyFault({ partitions }: NodeState, { point, parts }: ExecRequest): Fault | undefined {
+  if (point === undefined) return undefined;
+  const view = partitions[partitionOfFragment(parts.at(-1)?.fragment ?? 0)]?.tail.view;
+  if (view === undefined) return otherHistory;
+  const relation = relationOf(point, view);
+  // A node may lag within a history. Behind an election, it cannot tell a lag from a rollback.
+  const onlyLags = relation === "ahead" && point.history === (view.histories.at(-1)?.id ?? "");
+  return relation === "included" || onlyLags ? undefined : otherHistory;
+}
