@@ -5,7 +5,6 @@
 
 import { limits } from "../src/config/limits.js";
 import { createAppender } from "../src/kernel/appender.js";
-import { ClusterClock } from "../src/kernel/cluster-clock.js";
 import type { Context } from "../src/kernel/context.js";
 import {
   type Actor,
@@ -18,6 +17,7 @@ import {
 } from "../src/kernel/effect.js";
 import { type Fault, fault } from "../src/kernel/fault.js";
 import type { Hash } from "../src/kernel/hash.js";
+import { ReferenceClock } from "../src/kernel/reference-clock.js";
 import { rejected } from "../src/kernel/rejected.js";
 import { countingTickets } from "../src/kernel/tickets.js";
 import { createTail } from "../src/ledger/tail.js";
@@ -80,7 +80,7 @@ function initialState(config: LeaderConfig, hash: Hash): LeaderState {
     tickets,
     tail,
     sessions,
-    clock: new ClusterClock(),
+    clock: new ReferenceClock(),
     lease: createLease(config, tickets, {
       ready: () => tail.loaded,
       isLedgerEmpty: () => tail.view.seq === 0,

@@ -31,7 +31,7 @@ export function rejectOutdated(state: LeaderState, heartbeat: Heartbeat, context
 export function answerHeartbeat(state: LeaderState, heartbeat: Heartbeat, context: Context): HeartbeatAnswer {
   const { node, incarnation } = heartbeat;
   noteIncidents(state, heartbeat, context);
-  const timeMs = clusterTime(state, heartbeat.timeMs, context);
+  const timeMs = state.clock.advance(state.term, heartbeat.timeMs, context);
   if (state.sessions.isDead(node, incarnation)) return answer(state, { timeMs, leaseMs: 0 });
   if (!isUp(state, heartbeat) || state.tail.view.nodes.get(node)?.storeId !== heartbeat.storeId) {
     state.sessions.arrivals.set(node, { heartbeat, atMs: context.nowMs });
@@ -52,7 +52,7 @@ export function answerHeartbeat(state: LeaderState, heartbeat: Heartbeat, contex
 /** A process without a session in this term gets no lease, and then sends a full heartbeat. */
 export function answerRenewal(state: LeaderState, renewal: Renewal, context: Context): HeartbeatAnswer {
   const { node, incarnation } = renewal;
-  const timeMs = clusterTime(state, renewal.timeMs, context);
+  const timeMs = state.clock.advance(state.term, renewal.timeMs, context);
   const session = state.sessions.get(node);
   if (session?.incarnation !== incarnation || state.sessions.isDead(node, incarnation) || !isUp(state, renewal))
     return answer(state, { timeMs, leaseMs: 0, wantAll: true });
@@ -76,13 +76,6 @@ function peersOf({ sessions }: LeaderState, { power }: Heartbeat): PeerCapacity 
     power,
     [...sessions.entries()].flatMap(([, session]) => session.power ?? []),
   );
-}
-
-/** Cluster time follows the leader's wall clock, but never goes back if an earlier leader's was ahead. */
-function clusterTime({ clock }: LeaderState, timeMs: number | undefined, { nowMs, wallMs }: Context): number {
-  if (timeMs !== undefined && timeMs > clock.at(nowMs, wallMs)) clock.synchronize(timeMs, nowMs);
-  clock.synchronize(wallMs, nowMs);
-  return clock.at(nowMs, wallMs);
 }
 
 function answer(

@@ -4,9 +4,9 @@ import type { Policy } from "../../src/config/policy.js";
 import type { ChosenChange } from "../../src/config/policy-change.js";
 import type { Appender } from "../../src/kernel/appender.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
-import type { ClusterClock } from "../../src/kernel/cluster-clock.js";
 import type { ReplyTo, Request, Ticket, WorldMessage } from "../../src/kernel/effect.js";
 import type { Hash } from "../../src/kernel/hash.js";
+import type { ReferenceClock } from "../../src/kernel/reference-clock.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
 import type { Incident, LedgerRecord } from "../../src/ledger/event.js";
 import type { Tail } from "../../src/ledger/tail.js";
@@ -81,7 +81,7 @@ export interface LeaderState {
   readonly appender: Appender;
   readonly sessions: Sessions;
   /** Cluster time, which is sent to nodes for row expiry. */
-  readonly clock: ClusterClock;
+  readonly clock: ReferenceClock;
   readonly snapshots: SnapshotWriter;
   readonly trimmer: Trimmer;
   readonly logMover: LogMover;
