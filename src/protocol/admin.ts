@@ -13,6 +13,7 @@ import { moveOutcomes, movePhases, strategies } from "../ledger/move.js";
 import { revocationSchema } from "../ledger/revocations.js";
 import { tenantKeySchema } from "../table/tenant.js";
 import { count, name, progress, uniqueScope, verified, word } from "./fields.js";
+import { recoveryStatus } from "./recovery-status.js";
 
 const keyType = z.enum(["string", "number", "date", "bytes", "tuple", "any"]);
 /** The condition under which a drained table may still be dropped; see `ledger/drop-fence.ts`. */
@@ -244,6 +245,7 @@ const done = z.object({
   quotas: z.array(quotaLine).optional(),
   backups: z.array(backupLine).optional(),
   version: versionStatus.optional(),
+  recovery: recoveryStatus.optional(),
   /** The planner report of one control partition, as defined in `actors/leader/planner/report.ts`. */
   plan: z.record(z.string(), z.unknown()).optional(),
   /** A `HealthReport`, which routers pass on unchanged. */

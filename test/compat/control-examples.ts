@@ -16,7 +16,7 @@ type Newer =
   | ("parkedFolderDeleted" | "releaseNode" | "setCalendar")
   | ("createIndex" | "dropIndex" | "listIndexes" | "explainRead")
   | ("reportBackup" | "removeBackup" | "listBackups" | "revokeCredentials" | "awaitNodes" | "alterTable")
-  | ("setQuota" | "removeQuota" | "listQuotas" | "health");
+  | ("setQuota" | "removeQuota" | "listQuotas" | "health" | "recovery" | "recover");
 type Admins = { readonly [K in Exclude<AdminRequest["kind"], Newer>]: Extract<AdminRequest, { kind: K }> };
 const admin: Admins = {
   createTable: {
