@@ -60,8 +60,15 @@ export class OpenIncidents {
 
   private observe(task: Task, nowMs: number): Watched {
     const known = this.watched.get(keyOf(task.what, task.id));
+    // A backup's progress is a time, which goes back whenever the clock is corrected.
+    const maxRestarts = task.what === "backupStalled" ? Number.POSITIVE_INFINITY : 1;
     if (known === undefined)
-      return { task, progress: new Progress(task.progress, nowMs), hasAdvanced: false, reportedAtMs: nowMs };
+      return {
+        task,
+        progress: new Progress(task.progress, nowMs, maxRestarts),
+        hasAdvanced: false,
+        reportedAtMs: nowMs,
+      };
     return { ...known, task, hasAdvanced: known.progress.observe(task.progress, nowMs) || known.hasAdvanced };
   }
 

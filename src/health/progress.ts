@@ -1,5 +1,5 @@
 // Tracks when a piece of work last advanced.
-// Work may start over once, as after a crash. After a second restart it advances only by getting further than ever
+// Work may start over `maxRestarts` times, as after a crash. Then it advances only by getting further than ever
 // before, so that work which keeps failing at the same point counts as stalled.
 
 export class Progress {
@@ -10,6 +10,7 @@ export class Progress {
     private last: number,
     /** When the work last advanced, or was first seen. */
     public sinceMs: number,
+    private readonly maxRestarts: number,
   ) {
     this.best = last;
   }
@@ -18,7 +19,7 @@ export class Progress {
   observe(done: number, nowMs: number): boolean {
     if (done < this.last) this.restarts++;
     if (done > this.best) this.restarts = 0;
-    const hasAdvanced = done > this.last && this.restarts <= 1;
+    const hasAdvanced = done > this.last && this.restarts <= this.maxRestarts;
     this.last = done;
     this.best = Math.max(this.best, done);
     if (hasAdvanced) this.sinceMs = nowMs;
