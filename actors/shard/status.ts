@@ -5,13 +5,12 @@ import { tablePrefix } from "../../src/fragment/layout.js";
 import { isCompleteReplica, isConsistent, isSparse, type Replica } from "../../src/fragment/replica.js";
 import { type Incident, type IncidentKind, maxNoteLength } from "../../src/ledger/incidents.js";
 import { type NodeId, partitionOfFragment } from "../../src/names/subjects.js";
-import type { IndexStatus, ReplicaStatus } from "../../src/protocol/control.js";
+import type { ReplicaStatus } from "../../src/protocol/control.js";
 import type { CopyProgress } from "../../src/protocol/fields.js";
 import type { ReplicaPosition } from "../../src/protocol/peer.js";
-import { isBackfilled } from "./claim-runs.js";
 import type { CopyRun } from "./copy-runs.js";
+import { indexStatus } from "./index-status.js";
 import { redirectStatus } from "./log-move.js";
-import { indexesOf } from "./shared-state.js";
 import type { ShardState, SharedState } from "./state.js";
 
 /** `node`: the affected node, by default this one. */
@@ -81,19 +80,6 @@ export function publishStatus(state: ShardState): void {
   if (isUrgent(shared.statuses.get(config.fragment), status)) shared.urgent = true;
   shared.statuses.set(config.fragment, status);
   shared.changed.add(config.fragment);
-}
-
-function indexStatus(state: ShardState): readonly IndexStatus[] {
-  const { replica, indexing, mode } = state;
-  return replica.indexes.map(({ index, cursor }) => {
-    const clash = indexing.duplicates.get(index);
-    const def = indexesOf(state)?.defs.find(({ id }) => id === index);
-    const isKept =
-      mode.kind !== "serving" || def === undefined || isBackfilled(state.claims, def, mode.epoch, replica.range);
-    const isWhole = cursor === undefined && isConsistent(replica) && !isSparse(replica) && isKept;
-    const rows = Math.max(0, Math.min(replica.rows, cursor === undefined ? replica.rows : indexing.rows));
-    return { index, isWhole, rows, ...(clash === undefined ? {} : { clash }) };
-  });
 }
 
 /** Whether a move, promotion or repair may be waiting for this change. */
