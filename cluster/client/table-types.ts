@@ -165,7 +165,7 @@ export type GroupSpec<Path extends string = string> = (
   | { readonly field: Path; readonly key?: never }
   | { readonly key: "tenant" | "partition" | "sort"; readonly field?: never }
 ) & {
-  /** Applies to dates, milliseconds since 1970 and ISO 8601 text. The group is the bucket's start, as a date. */
+  /** Applies to dates, Unix timestamps and ISO 8601 text. The group is the bucket's start, as a date. */
   readonly bucket?: "minute" | "hour" | "day" | "week" | "month" | "year";
   /** A name such as `Europe/Oslo`. Default UTC. */
   readonly timeZone?: string;

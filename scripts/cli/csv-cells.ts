@@ -5,7 +5,7 @@
 
 import { fromJson, toExactJson } from "../../src/query/json.js";
 import { isFields } from "../../src/query/value.js";
-import { parseInstant } from "../../src/table/instant.js";
+import { readInstant } from "../../src/table/instant.js";
 import type { CsvRecord } from "../../src/text/csv.js";
 import { readJson } from "../../src/text/json.js";
 import { isNumber } from "../../src/text/number.js";
@@ -55,7 +55,9 @@ function readBare(text: string): unknown {
   // Numbers and dates begin with a digit, a sign or a point.
   if (first > 0x39 || first < 0x2b) return text;
   if (isNumber(text)) return Number(text);
-  return (text.endsWith("Z") ? parseInstant(text) : undefined) ?? text;
+  const reading = text.endsWith("Z") ? readInstant(text) : undefined;
+  // An exported date has only milliseconds, so a finer time was a string.
+  return reading?.finer === false ? reading.instant : text;
 }
 
 /** Matches an array or object followed by at least one space. */

@@ -10,8 +10,9 @@ const clockUnitsMs: { readonly [Unit in TimeUnit]?: number } = { minute: 60_000,
 const maxTimeMs = 8.64e15 - 400 * dayMs;
 /** 1970-01-01 was a Thursday. */
 const daysSinceMonday = 3;
+const plausible = { fromMs: Date.UTC(1990, 0), toMs: Date.UTC(2100, 0) };
 
-/** Accepts a date, milliseconds since 1970, or ISO 8601 text with a zone. Returns undefined for other values. */
+/** Accepts a date, a Unix timestamp, or ISO 8601 text with a zone. Returns undefined for other values. */
 export function bucketOf(value: Value | undefined, unit: TimeUnit, zone: TimeZone): Date | undefined {
   const atMs = timeOf(value);
   if (atMs === undefined || Math.abs(atMs) > maxTimeMs) return undefined;
@@ -23,9 +24,14 @@ export function bucketOf(value: Value | undefined, unit: TimeUnit, zone: TimeZon
 
 function timeOf(value: Value | undefined): number | undefined {
   if (value instanceof Date) return value.getTime();
-  if (typeof value === "number") return Math.floor(value);
+  if (typeof value === "number") return Math.floor(millisecondsOf(value));
   const reading = typeof value === "string" ? readInstant(value) : undefined;
   return reading?.zoned === true ? reading.instant.getTime() : undefined;
+}
+
+/** A number is in milliseconds, unless it is a time between 1990 and 2100 in seconds, microseconds or nanoseconds. */
+function millisecondsOf(value: number): number {
+  return [value * 1e3, value / 1e3, value / 1e6].find((ms) => ms >= plausible.fromMs && ms < plausible.toMs) ?? value;
 }
 
 /** Days are counted from 1970-01-01. */

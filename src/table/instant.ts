@@ -11,15 +11,15 @@ export interface InstantReading {
 
 /** T or a space separates date and time. The zone (Z, UTC, +01, +0100 or +01:00) may follow a space. */
 const spelling =
-  /^(\d{4}|[+-]\d{6})-(\d\d)-(\d\d)(?:[Tt ](\d\d):(\d\d)(?::(\d\d)(?:[.,](\d{1,12}))?)?(?: ?(Z|UTC|GMT|[+-]\d\d(?::?\d\d)?))?)?$/i;
+  /^(\d{4}|[+-]\d{6})-(\d\d)-(\d\d)(?:[Tt ](\d\d):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(?: ?(Z|UTC|GMT|[+-]\d\d(?::?\d\d)?))?)?$/i;
 
-/** Strict parsing: returns undefined if the zone is missing or the time is finer than a millisecond. */
+/** Returns undefined if the zone is missing. Digits beyond milliseconds are dropped. */
 export function parseInstant(text: string): Date | undefined {
   const reading = readInstant(text);
-  return reading?.zoned === true && !reading.finer ? reading.instant : undefined;
+  return reading?.zoned === true ? reading.instant : undefined;
 }
 
-/** Lenient parsing: reports a missing zone or excess precision instead of rejecting it. */
+/** Lenient parsing: accepts a missing zone, and reports that and excess precision. */
 export function readInstant(text: string): InstantReading | undefined {
   const parts = spelling.exec(text);
   if (parts === null || parts[1] === "-000000") return undefined;
