@@ -104,7 +104,7 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
     if (op === "deleteRange") return onDeleteRange(pending, table, body, context);
     const startOperation = transactionOperations.get(op);
     if (startOperation !== undefined) return startOperation(transactions, pending, table, body, context);
-    const query = decodeQuery(op, body, table.def, hash);
+    const query = decodeQuery(op, body, table.def, hash, locations.views()[0]);
     if (!query.ok) return tracker.reject(pending, query.fault);
     tracker.setDeadline(pending, query.value.deadlineMs, context);
     return start(pending, table, query.value, context);
@@ -122,7 +122,7 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
 
   /** A client validates the request before it forwards it, because encoding would alter values such as undefined. */
   function onDeleteRange(pending: PendingRequest, { def }: Located, body: unknown, context: Context): Effects {
-    const request = decodeDeleteRange(body, { table: def, hash });
+    const request = decodeDeleteRange(body, { table: def, hash, cluster: locations.views()[0] });
     if (!request.ok) return tracker.reject(pending, request.fault);
     return services.config.reach === "edge"
       ? forwardedDeletes.forward(pending, def.name, body, request.value.deadlineMs, context)

@@ -25,6 +25,11 @@ export function fingerprintOf(table: TableDef, query: unknown, hash: Hash): Byte
   return checksum(pack([table.id, table.name, query]), hash);
 }
 
+/** A fingerprint that accepts the cursors of several forms of one query, and issues those of the first. */
+export function fingerprintOfAny(table: TableDef, forms: readonly unknown[], hash: Hash): Bytes {
+  return joinBytes(...forms.map((form) => fingerprintOf(table, form, hash)));
+}
+
 /** `next` is the first position to read, or the exclusive end for a reverse scan. */
 export function encodeScanCursor(fingerprint: Bytes, next: Position, hash: Hash): string {
   return signed([fingerprint, next], hash);
@@ -98,15 +103,17 @@ const foreign = fail(
   "this cursor belongs to another table or query, or its table was dropped and then created or restored; repeat the query with the same range, order and filter, or start again without a cursor",
 );
 
-function signed(content: unknown, hash: Hash): string {
-  const body = pack(content);
+function signed([fingerprint, inner]: readonly [Bytes, unknown], hash: Hash): string {
+  const body = pack([fingerprint.subarray(0, checksumBytes), inner]);
   return toBase64Url(joinBytes(checksum(body, hash), body));
 }
 
 function open(fingerprint: Bytes, cursor: unknown, hash: Hash): Result<unknown> {
   const given = verified(cursor, hash);
   if (!given.ok) return given;
-  return sameBytes(given.value.bound, fingerprint) ? ok(given.value.inner) : foreign;
+  for (let at = 0; at < fingerprint.length; at += checksumBytes)
+    if (sameBytes(given.value.bound, fingerprint.subarray(at, at + checksumBytes))) return ok(given.value.inner);
+  return foreign;
 }
 
 function verified(cursor: unknown, hash: Hash): Result<{ readonly bound: Bytes; readonly inner: unknown }> {

@@ -1,5 +1,6 @@
 // Shared request decoders for keys, filters and lists.
 
+import type { Versioned } from "../config/versions.js";
 import { type Fault, fail, fault, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
 import { decodeRowKey, positionOf } from "../table/key.js";
@@ -12,6 +13,8 @@ import { decodeRangeFilter } from "./tenant-filter.js";
 export interface Target {
   readonly table: TableDef;
   readonly hash: Hash;
+  /** Decides the format of new cursors. */
+  readonly cluster?: Versioned | undefined;
 }
 
 export function positionAt(target: Target, given: unknown): Result<Position> {

@@ -2,14 +2,15 @@
 // In the result, keys are positions, documents are validated bytes and all limits hold.
 
 import { limits } from "../config/limits.js";
+import type { Versioned } from "../config/versions.js";
 import { afterBytes, type Bytes, compareBytes } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
 import type { Position, PositionRange, TableDef } from "../table/table.js";
-import { decodeOrderCursor, decodeScanCursor, decodeWatchCursor, fingerprintOf } from "./cursor.js";
+import { decodeOrderCursor, decodeScanCursor, decodeWatchCursor, fingerprintOfAny } from "./cursor.js";
 import { each, filterIn, pathIn, positionAt, type Target } from "./decode-parts.js";
 import { decodeBatch, decodeSingle } from "./decode-write.js";
-import { encodeFilter } from "./filter.js";
+import { filterForms } from "./filter-forms.js";
 import { decodeGroupTerm, termName } from "./grouping.js";
 import { hasValue } from "./order.js";
 import { pathText } from "./path.js";
@@ -28,13 +29,19 @@ export function isQueryOp(op: string): op is QueryOp {
 }
 
 /** Fails with BAD_REQUEST, BAD_KEY, BAD_DOCUMENT, BAD_FILTER, BAD_CURSOR, UNKNOWN_OPERATION or a limit's fault. */
-export function decodeQuery(op: string, body: unknown, table: TableDef, hash: Hash): Result<Query> {
+export function decodeQuery(
+  op: string,
+  body: unknown,
+  table: TableDef,
+  hash: Hash,
+  cluster?: Versioned,
+): Result<Query> {
   if (!isQueryOp(op))
     return fail(
       "UNKNOWN_OPERATION",
       `there is no operation ${JSON.stringify(op.slice(0, 80))}; there are ${queryOps.join(", ")}`,
     );
-  return decoders[op](body, { table, hash });
+  return decoders[op](body, { table, hash, cluster });
 }
 
 const decoders: { readonly [Op in QueryOp]: (body: unknown, target: Target) => Result<Query> } = {
@@ -100,8 +107,8 @@ function decodeScan(body: unknown, target: Target): Result<Query> {
     return reverse
       ? fail("BAD_REQUEST", 'reverse applies to key order; with orderBy, use "direction": "desc"')
       : decodeOrdered({ ...scan, ...range.value, reverse: orderBy.direction === "desc" }, orderBy, cursor, target);
-  const bound = ["scan", range.value.from, range.value.to ?? null, reverse, wireOf(filter.value)];
-  const fingerprint = fingerprintOf(target.table, bound, target.hash);
+  const bound = ["scan", range.value.from, range.value.to ?? null, reverse];
+  const fingerprint = fingerprintFor(target, filter.value, (form) => [...bound, form]);
   const rest = resumed(range.value, cursor, reverse, fingerprint, target.hash);
   if (!rest.ok) return rest;
   const { from, to } = rest.value;
@@ -112,15 +119,16 @@ function decodeOrdered(
   scan: Omit<Extract<Query, { op: "scan" }>, "fingerprint">,
   orderBy: Fields<typeof orderByShape>,
   cursor: string | null | undefined,
-  { table, hash }: Target,
+  target: Target,
 ): Result<Query> {
   const order = orderOf(orderBy);
   if (!order.ok) return order;
   const { from, to, reverse, filter } = scan;
-  const bound = ["ordered", from, to ?? null, reverse, wireOf(filter), order.value.field, order.value.caseInsensitive];
-  const fingerprint = fingerprintOf(table, bound, hash);
+  const bound = ["ordered", from, to ?? null, reverse];
+  const { field, caseInsensitive } = order.value;
+  const fingerprint = fingerprintFor(target, filter, (form) => [...bound, form, field, caseInsensitive]);
   if (cursor === undefined || cursor === null) return ok({ ...scan, fingerprint, order: order.value });
-  const last = decodeOrderCursor(fingerprint, cursor, hash);
+  const last = decodeOrderCursor(fingerprint, cursor, target.hash);
   if (!last.ok) return last;
   const { position } = last.value;
   // Rows without a value come last and in key order, so among them the cursor also narrows the range.
@@ -232,7 +240,7 @@ function decodeWatch(body: unknown, target: Target): Result<Query> {
   const filter = filterIn(asked.value.filter);
   if (!filter.ok) return filter;
   if (target.table.tenantKey === undefined && tenantOfFilter(filter.value) !== undefined) return noTenantKey;
-  const fingerprint = fingerprintOf(target.table, ["watch", wireOf(filter.value)], target.hash);
+  const fingerprint = fingerprintFor(target, filter.value, (form) => ["watch", form]);
   const after =
     cursor === undefined || cursor === null
       ? ok({ viewSeq: 0, marks: [] })
@@ -250,8 +258,8 @@ function decodeWatch(body: unknown, target: Target): Result<Query> {
   });
 }
 
-function wireOf(filter: Filter | undefined): unknown {
-  return filter === undefined ? null : encodeFilter(filter);
+function fingerprintFor(target: Target, filter: Filter | undefined, queryWith: (form: unknown) => unknown): Bytes {
+  return fingerprintOfAny(target.table, filterForms(filter, target.cluster).map(queryWith), target.hash);
 }
 
 interface Reading {
