@@ -58,7 +58,7 @@ export function createCompute(
 
   async function open(): Promise<Piscina> {
     const { Piscina } = await import("piscina");
-    return new Piscina({
+    const threads = new Piscina({
       filename: new URL("./thread.js", import.meta.url).href,
       minThreads: 1,
       maxThreads: bounds.threads,
@@ -70,6 +70,14 @@ export function createCompute(
       recordTiming: false,
       resourceLimits: { maxOldGenerationSizeMb: bounds.heapMiB },
     });
+    // Piscina emits this for a thread that fails without a job. One that failed to start is not replaced, so queued
+    // jobs would wait forever. They are rejected instead, and the next job creates a new pool.
+    threads.on("error", () => {
+      if (closed || threads.threads.length > 0) return;
+      pool = undefined;
+      threads.destroy().catch(() => undefined);
+    });
+    return threads;
   }
 
   function submit(task: Task, done: (outcome: ComputeOutcome) => void): void {
@@ -77,12 +85,14 @@ export function createCompute(
     pool ??= open();
     const transferList = task.store === undefined ? buffersIn(task.input) : [task.store.port];
     const previous = last;
+    const current = pool;
     const result = pool.then(async (piscina) => {
       // Under a small CPU quota, starting another thread takes longer than most jobs and slows requests for seconds.
       // The same holds for the many short jobs of a copy on any machine.
       const cores = Math.min(1, quotaCores() ?? 1);
       if ((cores < 1 || task.store !== undefined) && piscina.threads.length < bounds.threads)
         await Promise.race([previous, sleep(Math.min(maxWaitMs, threadStartCpuMs / cores), undefined, { ref: false })]);
+      if (pool !== current) throw new Error("it could not be started");
       return piscina.run(task, { transferList });
     });
     last = result.catch(() => undefined);

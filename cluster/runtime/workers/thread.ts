@@ -1,12 +1,11 @@
 // Entry point of a Piscina thread. Lowers its priority below the request threads, then loads the compute worker.
-// Priority is per thread only on Linux; elsewhere it would affect the whole process and is left unchanged.
 
-import { setPriority } from "node:os";
 import { load, programFile } from "../../platform/entry-file.js";
+import { lowerThreadPriority } from "../../platform/thread-priority.js";
 
 const behindRequests = 5;
 
-if (process.platform === "linux") setPriority(behindRequests);
+lowerThreadPriority(behindRequests);
 
 const compute = (await load(programFile("cluster/runtime/workers/compute.js").href)) as typeof import("./compute.js");
 

@@ -1,11 +1,11 @@
 // Worker job that backtests policies on a cluster's load history.
 // - It runs at the lowest priority and skips policies once its time budget is spent.
 
-import { setPriority } from "node:os";
 import { tryPolicies } from "../../../actors/backtest/policy-trial.js";
 import { fail, ok, type Result } from "../../../src/kernel/fault.js";
 import type { Hash } from "../../../src/kernel/hash.js";
 import type { PolicyTrial, PolicyTrialInput } from "../../../src/plan/policy-choice.js";
+import { lowerThreadPriority } from "../../platform/thread-priority.js";
 
 /** The maximum nice value. */
 const lowestPriority = 19;
@@ -14,8 +14,8 @@ const budgetMs = 60_000;
 
 export function trialJob(input: unknown, hash: Hash): Result<{ readonly trial: PolicyTrial; readonly tookMs: number }> {
   if (!isOwnPast(input)) return fail("BAD_REQUEST", "tryPolicies expects a load history and the policies to backtest");
-  // Priority is per thread only on Linux. This thread has no other latency-sensitive work.
-  if (process.platform === "linux") setPriority(lowestPriority);
+  // This thread has no other latency-sensitive work.
+  lowerThreadPriority(lowestPriority);
   const beganMs = performance.now();
   const trial = tryPolicies(input, hash, () => performance.now() - beganMs > budgetMs);
   return ok({ trial, tookMs: Math.round(performance.now() - beganMs) });
