@@ -8,6 +8,8 @@
 import { existsSync, renameSync } from "node:fs";
 import { mkdir, open, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { invariant } from "../../src/kernel/invariant.js";
+import { syncFolder } from "../platform/durable-file.js";
 import { type Database, type Disk, openDisk } from "./disk.js";
 import { bookkeeping } from "./identity.js";
 import type { Layer } from "./overlay.js";
@@ -94,6 +96,7 @@ export class CompactCopy {
   async swap(adopt: (disk: Disk) => void): Promise<void> {
     await this.catchUp();
     const target = this.opened();
+    invariant(this.isComplete && this.backlog.length === 0, "a compacted file has every key and every flushed batch");
     this.verify(target.db);
     // Freeing a large file takes seconds. With this handle, that happens off the event loop.
     const oldFile = await open(join(this.dir, dataName), "r");
@@ -122,8 +125,7 @@ export class CompactCopy {
       this.target = undefined;
       adopt(target);
       await this.source.close();
-      const folder = await open(this.dir, "r");
-      await folder.sync().finally(() => folder.close());
+      await syncFolder(this.dir);
     } catch (error) {
       throw new IncompleteSwap(error instanceof Error ? error.message : String(error));
     }
@@ -152,7 +154,7 @@ export class CompactCopy {
   }
 
   private opened(): Disk {
-    if (this.target === undefined) throw new Error("the copy is not open");
+    invariant(this.target !== undefined, "a compacted file is used only while it is open");
     return this.target;
   }
 }

@@ -9,6 +9,7 @@ import { SealedWrite } from "../../src/fragment/sealed-write.js";
 import type { StoreEntry } from "../../src/fragment/store.js";
 import { allocate, byteText } from "../../src/kernel/bytes.js";
 import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
+import { invariant } from "../../src/kernel/invariant.js";
 import { EntryTable, hashOfKey } from "./entry-table.js";
 
 export interface KeyRange {
@@ -89,6 +90,7 @@ export class Layer {
     const firstByte = from !== "" && to <= String.fromCharCode(from.charCodeAt(0) + 1) ? from.charCodeAt(0) : undefined;
     const order = this.orders.get(firstByte) ?? { sorted: [], entries: 0 };
     this.orders.set(firstByte, order);
+    invariant(order.entries <= writes.size, "a batch is not read after its memory has been reused");
     const fresh: string[] = [];
     for (; order.entries < writes.size; order.entries++)
       if (firstByte === undefined || writes.firstByte(order.entries) === firstByte)

@@ -8,11 +8,13 @@
 //   `release`, or for at most `holdMs`.
 
 import { existsSync, mkdirSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { limits } from "../../src/config/limits.js";
 import type { Space, Store } from "../../src/fragment/store.js";
 import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
 import { type Fault, fail, fault, ok, type Result } from "../../src/kernel/fault.js";
+import { InvariantViolation, invariant } from "../../src/kernel/invariant.js";
+import { syncFolder } from "../platform/durable-file.js";
 import { discardInterruptedCopy } from "./compact-copy.js";
 import { type CompactionOptions, type CompactionStats, Compactor } from "./compactor.js";
 import { checkMark } from "./damage.js";
@@ -132,6 +134,8 @@ async function prepare(disk: Disk, dir: string, drawId: () => string): Promise<R
   await write(db, () => {
     for (const [key, value] of identity.value.entries) db.put(key, value);
   });
+  // LMDB syncs its file, but not the new names.
+  if (identity.value.bootCount === 1) for (const folder of [dir, dirname(dir)]) await syncFolder(folder);
   return identity;
 }
 
@@ -189,6 +193,7 @@ function run(opened: Disk, dir: string, { storeId, bootCount }: Identity, startu
   }
   function addLayer(): Layer {
     const layer = spare ?? new Layer();
+    invariant(layer.empty, "a reused batch holds no earlier writes");
     spare = undefined;
     layers.push(layer);
     return layer;
@@ -225,7 +230,10 @@ function run(opened: Disk, dir: string, { storeId, bootCount }: Identity, startu
         // Wait only with a batch to write: new snapshots then queue behind it, so the wait ends.
         await unheld();
         if (layers.length === 1) addLayer();
+        const { bytes } = layer;
         await writeLayer(disk.db, layer);
+        invariant(layers[0] === layer, "batches are flushed one at a time, oldest first");
+        invariant(layer.bytes === bytes, "a batch takes no commits while it is flushed");
         const isRetained = compactor.flushed(layer);
         isStalled = false;
         disk.db.resetReadTxn();
@@ -242,6 +250,7 @@ function run(opened: Disk, dir: string, { storeId, bootCount }: Identity, startu
     resume();
   }
   function occupy(): void {
+    invariant(!busy, "the store's file has one writer at a time");
     busy = true;
     disk.releaseReader();
   }
@@ -268,6 +277,7 @@ function run(opened: Disk, dir: string, { storeId, bootCount }: Identity, startu
     for (const open of opens) hold(open);
   }
   function hold(open: (snapshot: Snapshot | Fault) => void): void {
+    invariant(!isStalled, "no snapshot is opened while commits wait for disk space");
     const release = (): void => {
       clearTimeout(limit);
       if (holds.delete(release) && holds.size === 0) for (const go of released.splice(0)) go();
@@ -293,6 +303,8 @@ function run(opened: Disk, dir: string, { storeId, bootCount }: Identity, startu
     snapshots.clear();
   }
   function breakDown(error: unknown): void {
+    if (error instanceof InvariantViolation)
+      return giveUp(fault("INTERNAL", `the store broke the rule "${error.message}"; report this as a bug`));
     giveUp(
       fault(
         "DATA_DIR",
