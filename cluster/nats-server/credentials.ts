@@ -4,12 +4,13 @@
 // - Users missing from an older version's file are generated.
 
 import { createHmac, randomBytes } from "node:crypto";
-import { open, readFile, rename } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { valueOfJson } from "../../src/kernel/json-text.js";
 import { publisherUser, reservedUsers } from "../../src/names/users.js";
+import { replaceFile } from "../platform/durable-file.js";
 
 const user = z.object({ user: z.string().min(1), pass: z.string().min(1), inboxPrefix: z.string().min(1) });
 export type UserCredentials = Readonly<z.infer<typeof user>>;
@@ -72,15 +73,7 @@ function draw(name: string): UserCredentials {
   return { user: name, pass: generatePassword(), inboxPrefix: `_INBOX_${name}` };
 }
 
-/** Writes a file atomically, readable only by its owner. */
-export async function writePrivate(path: string, text: string): Promise<void> {
-  const draft = `${path}.${process.pid}.new`;
-  const file = await open(draft, "w", 0o600);
-  try {
-    await file.writeFile(text);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  await rename(draft, path);
+/** Writes a file atomically and durably, readable only by its owner. */
+export function writePrivate(path: string, text: string): Promise<void> {
+  return replaceFile(path, text, { draft: `${path}.${process.pid}.new`, mode: 0o600 });
 }

@@ -1,8 +1,9 @@
 // Keeps the folders of nodes that autoscaling has removed, so that such a node returns with its parked rows.
 // Parked folders are in a directory of their own. No node runs from there, so expiry cannot delete a replica.
 
-import { mkdir, readdir, rename, rm, stat, utimes } from "node:fs/promises";
+import { mkdir, readdir, rm, stat, utimes } from "node:fs/promises";
 import { basename, join } from "node:path";
+import { renameDurably } from "../platform/durable-file.js";
 
 const hourMs = 3_600_000;
 
@@ -19,14 +20,14 @@ export class ParkedFolders {
     if (this.retentionHours > 0)
       await mkdir(this.root, { recursive: true, mode: 0o700 })
         .then(() => utimes(folder, nowMs / 1000, nowMs / 1000))
-        .then(() => rename(folder, parked))
+        .then(() => renameDurably(folder, parked))
         .catch(() => undefined);
     await remove(folder);
   }
 
   /** Moves a parked folder back. False if there is none, or if `folder` exists and is not empty. */
   restore(folder: string): Promise<boolean> {
-    return rename(join(this.root, basename(folder)), folder).then(
+    return renameDurably(join(this.root, basename(folder)), folder).then(
       () => true,
       () => false,
     );

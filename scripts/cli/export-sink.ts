@@ -2,15 +2,16 @@
 
 import { once } from "node:events";
 import { createWriteStream } from "node:fs";
-import { rename, rm } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { PassThrough, type Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
+import { renameDurably } from "../../cluster/platform/durable-file.js";
 
 export interface Sink {
   /** Applies backpressure, and rejects on a write error. */
   write(text: string): Promise<void>;
-  /** Flushes the output and renames the file to its final name. */
+  /** Syncs the output and renames the file to its final name. */
   finish(): Promise<void>;
   /** Removes the partial file. */
   discard(): Promise<void>;
@@ -29,7 +30,7 @@ export function standardOutput(): Sink {
 export function fileSink(path: string): Sink {
   const draft = `${path}.part`;
   const head = new PassThrough();
-  const file = createWriteStream(draft);
+  const file = createWriteStream(draft, { flush: true });
   const written = /\.gz$/i.test(path) ? pipeline(head, createGzip(), file) : pipeline(head, file);
   // Errors surface in `write` and `finish`.
   written.catch(() => undefined);
@@ -38,7 +39,7 @@ export function fileSink(path: string): Sink {
     async finish() {
       head.end();
       await written;
-      await rename(draft, path);
+      await renameDurably(draft, path);
     },
     async discard() {
       head.destroy();

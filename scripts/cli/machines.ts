@@ -1,6 +1,6 @@
 // Implements `foreshard machines`, which generates one configuration folder per machine of a cluster.
 
-import { chmod, mkdir, writeFile } from "node:fs/promises";
+import { chmod, mkdir } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import type { Command } from "commander";
 import { FaultError } from "../../cluster/client/index.js";
@@ -11,6 +11,7 @@ import {
   readMachineCredentials,
   serversText,
 } from "../../cluster/nats-server/machines.js";
+import { replaceFile, syncFolder } from "../../cluster/platform/durable-file.js";
 import type { TlsPaths } from "../../cluster/runtime/nats-address.js";
 import { UsageError } from "./failure.js";
 import { note, write, writeJson } from "./output.js";
@@ -86,10 +87,11 @@ async function writeMachines(flags: Flags): Promise<void> {
     await mkdir(dirname(file), { recursive: true, mode: 0o700 });
     if (isPrivate) await writePrivate(file, text);
     else {
-      await writeFile(file, text);
+      await replaceFile(file, text);
       await chmod(file, 0o644);
     }
   }
+  for (const created of [out, dirname(out)]) await syncFolder(created);
   const servers = serversText(options, machines.value[0]?.name ?? "");
   const folders = machines.value.map(({ name }) => ({ name, folder: join(flags.out, name) }));
   if (flags.json === true) return writeJson({ machines: folders, servers });

@@ -3,8 +3,9 @@
 // - The checkpoint is written atomically.
 // - It is valid only for the same file, table and key.
 
-import { readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { readFile, rm, stat } from "node:fs/promises";
 import * as z from "zod";
+import { replaceFile } from "../../cluster/platform/durable-file.js";
 import { valueOfJson } from "../../src/kernel/json-text.js";
 import { UsageError } from "./failure.js";
 
@@ -54,9 +55,7 @@ export async function rowsDone(file: string, mark: ImportMark): Promise<number> 
 }
 
 export async function saveRows(file: string, mark: ImportMark, rows: number): Promise<void> {
-  const draft = `${resumePath(file)}.new`;
-  await writeFile(draft, `${JSON.stringify({ format: 1, ...mark, rows })}\n`);
-  await rename(draft, resumePath(file));
+  await replaceFile(resumePath(file), `${JSON.stringify({ format: 1, ...mark, rows })}\n`);
 }
 
 export async function forget(file: string): Promise<void> {
