@@ -31,7 +31,7 @@ export interface EdgeUser {
   readonly limits?: Partial<AccountLimits>;
 }
 
-/** Per-user limits on total connections, total subscriptions and message size. */
+/** Limits on a user's connections to all servers, the subscriptions of each connection, and message size. */
 export interface AccountLimits {
   readonly maxConnections: number;
   readonly maxSubscriptions: number;
@@ -101,7 +101,7 @@ export function accountsOf({ credentials, seats, streamImports }: AccountsSpec):
           to: tenantSubjects.inboxPrefix(">"),
         },
       ],
-      limits: { max_connections: maxTenantConnections },
+      limits: { max_connections: maxTenantConnections, max_subscriptions: maxTenantSubscriptions },
     },
     SYS: { users: [{ user: sys.user, password: sys.pass }] },
   };
@@ -113,8 +113,10 @@ export function authorizationOf({ keeper }: Credentials): object {
   return { auth_callout: { issuer, account: "CORE", auth_users: [keeper.user], allowed_accounts: [tenantAccount] } };
 }
 
-/** Per server, for all tenant credentials together. */
+/** For all servers and tenant credentials together. */
 export const maxTenantConnections = 20_000;
+/** Per connection. It is set on the account, because the server ignores the limits in the reply to an auth callout. */
+export const maxTenantSubscriptions = 256;
 const tenantRequests = `${tenantSubjects.requestPrefix("*")}.*.*`;
 
 const followAny = changesService.map(changesApi);

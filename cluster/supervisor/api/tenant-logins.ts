@@ -23,8 +23,6 @@ export interface TenantLoginPorts {
   readonly log: Log;
 }
 
-const maxSubscriptions = 256;
-
 /** Returns a function that stops answering. */
 export function serveTenantLogins({ connection, secret, isRevoked, log }: TenantLoginPorts): () => void {
   let signer: KeyPair | undefined;
@@ -68,7 +66,6 @@ function permissionsOf(user: string) {
   return {
     pub: { allow: [`${tenantSubjects.requestPrefix(user)}.*.*`], deny: [] },
     sub: { allow: [`${tenantSubjects.inboxPrefix(user)}.>`], deny: [] },
-    subs: maxSubscriptions,
   };
 }
 
