@@ -48,7 +48,8 @@ export class Attempt {
     const name = `${table} ${keyText(key)}`;
     const row = this.gets.get(name) ?? this.track(this.readRow(table, key));
     this.gets.set(name, row);
-    return row;
+    // Each caller gets its own copy, which it may modify.
+    return this.track(row.then(snapshot));
   }
 
   /** The pages show the writes that were made before this call, so a loop never meets the rows that it adds. */
@@ -193,9 +194,9 @@ export class Attempt {
     for (let { cursor } = options, rowsLeft = maxRows; ; ) {
       const scan = withoutUndefined({ ...options, cursor, limit: pageLimit(options.limit, rowsLeft) });
       const page = await this.track(this.readPage(range, scan, writes));
-      yield page;
       cursor = page.cursor;
       if (rowsLeft !== undefined) rowsLeft -= page.rows.length;
+      yield page;
       if (cursor === null || rowsLeft === 0) return;
     }
   }
@@ -219,7 +220,8 @@ export class Attempt {
     const reply = await this.query(table, "preview", { ops, ...read });
     for (const row of reply.read as readonly RowVersion[]) this.reads.addRow({ table, ...row });
     if (reply.error !== undefined) throw new FaultError(reply.error as Fault);
-    return reply;
+    // The router runs in this process, so the reply may share objects with the buffered writes.
+    return snapshot(reply);
   }
 }
 
