@@ -11,21 +11,24 @@ const jobs = db.table("jobs");
 
 const never = new Date(0);
 const ids = Array.from({ length: 100 }, (_, id) => id);
-await jobs.batch(ids.map((id) => ({ op: "insert", key: ["mail", id], doc: { priority: id, leasedUntil: never } })));
+const priorityOf = (id) => (id % 10 === 7 ? 1 : 2);
+await jobs.batch(
+  ids.map((id) => ({ op: "insert", key: ["mail", id], doc: { priority: priorityOf(id), leasedUntil: never } })),
+);
 
 /** Takes the most urgent job that has no lease, or whose lease has ended. Returns null if there is none. */
 function take(leaseMs) {
   return jobs.updateFirst({
     partition: "mail",
     filter: { leasedUntil: { le: new Date() } },
-    orderBy: { field: "priority", direction: "desc" },
+    orderBy: { field: "priority" },
     change: { leasedUntil: { set: new Date(Date.now() + leaseMs) }, attempts: { add: 1 } },
     deadlineMs: 60_000,
   });
 }
 
 const abandoned = await take(0);
-console.log("most urgent job:", abandoned.key[1]);
+console.log("oldest of the most urgent jobs:", abandoned.key[1]);
 
 const done = [];
 async function work() {
