@@ -7,6 +7,7 @@ import type { Context } from "../../src/kernel/context.js";
 import type { Effects } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
 import type { Incident, Loss } from "../../src/ledger/event.js";
+import { incidentsKept, isOpen } from "../../src/ledger/incidents.js";
 import { versionOf } from "../../src/ledger/node-versions.js";
 import type { ClusterView, FragmentView, NodeView } from "../../src/ledger/view.js";
 import { isName } from "../../src/names/subjects.js";
@@ -307,5 +308,5 @@ function incidentsOf(views: readonly ClusterView[]): IncidentReport[] {
     .map(({ subtype, ...incident }): IncidentReport => ({ ...incident, what: subtype ?? incident.what }));
   return [...incidents, ...(first?.losses ?? []).map(lossReport)]
     .sort((a, b) => b.atMs - a.atMs)
-    .slice(0, limits.scanDefaultLimit);
+    .filter((incident, at) => at < incidentsKept || isOpen(incident));
 }

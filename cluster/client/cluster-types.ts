@@ -73,6 +73,10 @@ export interface IncidentInfo {
   readonly outcome: "healed" | "refused" | "noticed";
   readonly fragments: readonly number[];
   readonly note: string;
+  /** Identifies the copy, index build or backup that stalled. */
+  readonly task?: string | undefined;
+  /** When a stall or a `refused` incident ended. Absent while it lasts. */
+  readonly endedMs?: number | undefined;
 }
 export type MoveStrategy = "log-shipping" | "copy-on-write" | "leader-only";
 export interface MoveInfo {

@@ -213,10 +213,10 @@ function moveRow(line: MoveLine): MoveRow {
 }
 
 export function eventsOf({ poller, eventLog: chronicle }: ClusterMonitor): Events {
-  const incidents = poller.incidents().map(({ atMs, node, what, outcome, fragments, note }) => ({
+  const incidents = poller.incidents().map(({ atMs, node, what, outcome, fragments, note, endedMs }) => ({
     atMs,
     kind: "incident",
-    text: `${node}: ${what} (${outcome})${fragments.length > 0 ? ` fragments ${fragments.slice(0, 8).join(" ")}` : ""}: ${note}`,
+    text: `${node}: ${what} (${endedMs === undefined ? outcome : "ended"})${fragments.length > 0 ? ` fragments ${fragments.slice(0, 8).join(" ")}` : ""}: ${note}`,
   }));
   const all = [...chronicle.all(), ...incidents].sort((a, b) => b.atMs - a.atMs);
   return { events: all.slice(0, maxEvents) };

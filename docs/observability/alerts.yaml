@@ -18,11 +18,25 @@ groups:
           summary: "{{ $value }} fragments of {{ $labels.table }} have no available primary"
           action: "foreshard doctor; foreshard incidents"
       - alert: ForeshardHistoryRefused
-        expr: max by (outcome) (foreshard_incidents{outcome="refused"}) > 0
+        expr: max(foreshard_incidents_open{kind="refused"}) > 0
         labels: { severity: critical }
         annotations:
           summary: "A fragment is unavailable because acknowledged writes are missing from its log"
           action: "foreshard incidents"
+      - alert: ForeshardWorkStalled
+        expr: max by (kind) (foreshard_incidents_open{kind=~".*Stalled"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A copy, index build or backup is making no progress ({{ $labels.kind }})"
+          action: "foreshard incidents shows the reason"
+      - alert: ForeshardPublicationStuck
+        expr: max by (table) (foreshard_publication_stuck) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The changes of {{ $labels.table }} are not being published"
+          action: "foreshard doctor shows the error"
       - alert: ForeshardCopiesMissing
         expr: max by (table) (foreshard_replicas_missing) > 0
         for: 10m

@@ -1,6 +1,7 @@
 // The health checks of `foreshard doctor` and the dashboard: pure functions that return a finding and a remedy.
 // - A check without data reports `unknown`, never `well`.
 
+import { isOpen } from "../../../src/ledger/incidents.js";
 import type {
   ForecasterInfo,
   FragmentInfo,
@@ -34,7 +35,7 @@ export interface Findings {
   readonly partitions: readonly PartitionInfo[];
   readonly tables: readonly Pick<TableInfo, "name" | "replicas">[];
   readonly fragments: readonly Fragment[];
-  readonly incidents: readonly Pick<IncidentInfo, "atMs" | "node" | "what" | "outcome">[];
+  readonly incidents: readonly Omit<IncidentInfo, "fragments">[];
   readonly moves: readonly Pick<
     MoveInfo,
     "move" | "phase" | "phases" | "startedMs" | "deadlineMs" | "waitsFor" | "progress"
@@ -178,8 +179,11 @@ function replicationRemedy(nodes: readonly Node[], wanted: number): string {
 }
 
 function incidents({ incidents: all, nowMs }: Findings): Check {
-  const refused = all.filter(({ outcome }) => outcome === "refused");
-  const recent = all.filter(({ atMs, what }) => nowMs - atMs < recentMs && !routineIncidents.includes(what));
+  const open = all.filter(isOpen);
+  const refused = open.filter(({ outcome }) => outcome === "refused");
+  const recent = all.filter(
+    ({ atMs, what, endedMs }) => nowMs - atMs < recentMs && endedMs === undefined && !routineIncidents.includes(what),
+  );
   const lost = all.filter(({ atMs, what }) => nowMs - atMs < recentMs && what === "nodeLost").map(({ node }) => node);
   if (refused.length > 0)
     return check(
@@ -188,6 +192,10 @@ function incidents({ incidents: all, nowMs }: Findings): Check {
       `${refused.length} left fragments unavailable: ${[...new Set(refused.map(({ what }) => what))].join(", ")}`,
       "See foreshard incidents, and restore the folder of the node that has the missing writes",
     );
+  if (open.length > 0) {
+    const more = open.length > 1 ? ` (and ${open.length - 1} more)` : "";
+    return check("incidents", "warning", `${open[0]?.note}${more}`, "See foreshard incidents");
+  }
   if (recent.length > 0)
     return check(
       "incidents",
@@ -196,8 +204,9 @@ function incidents({ incidents: all, nowMs }: Findings): Check {
       "foreshard incidents",
     );
   // Past node failures do not fail this check; the node check reports whether those nodes are still down.
-  const found =
-    lost.length === 0 ? "none in the last day" : `nodes that failed in the last day: ${[...new Set(lost)].join(", ")}`;
+  const hasEnded = all.some(({ endedMs }) => endedMs !== undefined && nowMs - endedMs < recentMs);
+  const none = hasEnded ? "those of the last day have ended" : "none in the last day";
+  const found = lost.length === 0 ? none : `nodes that failed in the last day: ${[...new Set(lost)].join(", ")}`;
   return check("incidents", "well", found);
 }
 

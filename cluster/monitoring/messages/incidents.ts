@@ -35,6 +35,22 @@ export const incidentMeanings: Readonly<Record<string, { readonly is: string; re
   storeReplaced: { is: "The node came back with an empty or different disk", cure: "" },
   storeRolledBack: { is: "The node came back with an older copy of its disk", cure: "" },
   copyAbandoned: { is: "A copy to a node stopped for lack of disk space", cure: "free space on the node" },
+  copyStalled: {
+    is: "A copy of a replica made no progress for 30 seconds",
+    cure: "remove the cause that the note names, or cancel the move",
+  },
+  indexStalled: {
+    is: "An index build made no progress for 30 seconds",
+    cure: "remove the cause that the note names, or drop the index",
+  },
+  backupStalled: {
+    is: "A continuous backup made no progress for a minute",
+    cure: "remove the cause that the note names, or restart the backup",
+  },
+  indexDuplicates: {
+    is: "Rebuilding a unique index revealed rows with the same value",
+    cure: "change or delete all but one of those rows",
+  },
   storeForeign: { is: "The node's disk belongs to another cluster", cure: "move its folder away, start it" },
   parkedDiscarded: { is: "Parked rows were deleted, so they will be copied in full if needed", cure: "" },
   parkedDamaged: { is: "Parked rows are damaged, and are copied again", cure: "check the node's disk" },
@@ -56,16 +72,17 @@ export function incidentSentence({
   outcome,
   fragments,
   note,
+  endedMs,
 }: Omit<IncidentInfo, "atMs" | "node" | "outcome"> & { readonly outcome: string }): string {
   const { is, cure } = incidentMeanings[what] ?? { is: what, cure: "" };
   // The note on a lost node already says what happened.
   const isRepeated = what === "nodeLost" && note !== "";
   const where = fragments.length === 0 ? "" : ` (${fragmentsText(fragments)})`;
-  const remedy = outcome === "healed" || cure === "" ? "" : `To do: ${cure}.`;
+  const remedy = outcome === "healed" || endedMs !== undefined || cure === "" ? "" : `To do: ${cure}.`;
   return [
     isRepeated ? "" : `${is}${where}.`,
     note === "" ? "" : `${note}${note.endsWith(".") ? "" : "."}`,
-    outcomes[outcome] ?? "",
+    endedMs === undefined ? (outcomes[outcome] ?? "") : `It ended at ${new Date(endedMs).toISOString()}.`,
     remedy,
   ]
     .filter((text) => text !== "")

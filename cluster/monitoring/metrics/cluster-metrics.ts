@@ -1,5 +1,6 @@
 // Metrics of nodes, tables, replicas, leaders, leases, moves and incidents.
 
+import { isOpen } from "../../../src/ledger/incidents.js";
 import type { ClusterView } from "../../../src/ledger/view.js";
 import { wantedReplicas } from "../../../src/placement/repair.js";
 import type { ClusterMonitor } from "../collector/monitor.js";
@@ -40,6 +41,7 @@ export function clusterMetrics({ gauge, counter }: MetricSet, monitor: ClusterMo
   const moveBytes = gauge("foreshard_move_bytes_per_second", "Total copy rate");
   const moved = counter("foreshard_moves_total", "Finished moves", ["strategy", "outcome"]);
   const incidents = gauge("foreshard_incidents", "The last hundred incidents, by outcome", ["outcome"]);
+  const openIncidents = gauge("foreshard_incidents_open", "Incidents whose condition still holds", ["kind"]);
 
   function writeNodes(): void {
     const up = monitor.poller.nodes();
@@ -133,6 +135,9 @@ export function clusterMetrics({ gauge, counter }: MetricSet, monitor: ClusterMo
     }
     for (const kind of ["healed", "refused", "noticed"])
       incidents(monitor.poller.incidents().filter(({ outcome }) => outcome === kind).length, { outcome: kind });
+    const open = monitor.poller.incidents().filter(isOpen);
+    for (const kind of ["refused", "copyStalled", "indexStalled", "backupStalled"])
+      openIncidents(open.filter(({ what, outcome }) => what === kind || outcome === kind).length, { kind });
   }
 
   return () => {
