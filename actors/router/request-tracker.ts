@@ -75,6 +75,10 @@ export class PendingRequest {
     this.trace = caller.trace;
   }
 
+  get hasSeveralCalls(): boolean {
+    return this.laterCalls !== undefined;
+  }
+
   addCall(call: Call): void {
     if (this.firstCall === undefined) {
       this.firstCall = call;

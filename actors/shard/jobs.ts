@@ -2,11 +2,13 @@
 
 import type { JournalBuffer } from "../../src/fragment/journal.js";
 import type { FragmentRecord } from "../../src/fragment/record.js";
+import type { ShortHash } from "../../src/fragment/short-hash.js";
 import type { OrderWalk } from "../../src/indexes/order-walk.js";
 import type { Lookup } from "../../src/indexes/plan.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
 import type { Ticket } from "../../src/kernel/effect.js";
 import type { AbsorbedFragment } from "../../src/ledger/reshape.js";
+import type { SequenceSearch } from "../../src/log/sequence-search.js";
 import type { Grant } from "../../src/log/shared-writer.js";
 import type { FragmentId } from "../../src/names/subjects.js";
 import type { Groups } from "../../src/query/aggregate.js";
@@ -121,6 +123,10 @@ export interface Watcher {
   untilMs: number;
   afterLsn: number;
   afterSeq: number;
+  /** The hashes at `afterLsn` and at the ends of the `ended` logs, where the watcher knows them. */
+  afterHash: ShortHash | undefined;
+  readonly endedHashes: readonly (ShortHash | undefined)[];
+  search: SequenceSearch;
   /** The outstanding log read for changes that are no longer cached. */
   ticket: Ticket;
   /** Consecutive reads that did not find the next record. */
