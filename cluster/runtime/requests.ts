@@ -8,6 +8,7 @@ import { Match, type Msg, type Subscription } from "nats";
 import { limits } from "../../src/config/limits.js";
 import type { ActorId, AskOutcome, OnBehalf, ReplyTo, Request } from "../../src/kernel/effect.js";
 import { type Fault, fault, isFaultCode, retryOf } from "../../src/kernel/fault.js";
+import { withTextDates } from "../../src/query/text-dates.js";
 import {
   type BodyEncoding,
   bodyEncodingOf,
@@ -271,7 +272,7 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     const asked = {
       kind: "request",
       subject: incoming.subject,
-      body: body.value,
+      body: form === "json" ? withTextDates(incoming.subject, body.value) : body.value,
       sizeBytes: msg.data.length,
       from,
       user: origin?.user ?? user,
