@@ -47,7 +47,7 @@ export function writeNextRecord(state: LeaderState, context: Context): Effects {
   if (!commands.full) {
     planMoves(state, draft, context);
     recordReshapes(state, draft, context);
-    state.logMover.advance(draft, state.sessions, context);
+    state.logMover.advance(draft, state.sessions, context, state.trimmer.pinned);
     recordUnique(state, draft);
     balance(state, draft, context);
     repairReplicas(state, draft, context);

@@ -3,6 +3,7 @@
 import { limits } from "../../src/config/limits.js";
 import { supports } from "../../src/config/versions.js";
 import { type Fault, fail, ok, type Result } from "../../src/kernel/fault.js";
+import { capacityFault } from "../../src/ledger/capacity.js";
 import type { LedgerEvent } from "../../src/ledger/event.js";
 import { firstLsnOf } from "../../src/ledger/first-lsn.js";
 import { pointOf } from "../../src/ledger/history.js";
@@ -53,6 +54,8 @@ export function makeTable(
   };
   const ranges = rangesOf(state, table, request);
   if (!ranges.ok) return ranges;
+  const full = capacityFault(draft.view, ranges.value);
+  if (full !== undefined) return { ok: false, fault: full };
   const groups = createdGroups(state.config, draft.view);
   const { partition } = state.config;
   const first = draft.view.nextFragment;

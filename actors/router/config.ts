@@ -11,6 +11,8 @@ export interface RouterConfig {
   readonly timing: Timing;
   /** `core`: inside the cluster. `edge`: inside a client. */
   readonly reach: "core" | "edge";
+  /** After its start, the router holds requests until the leaders have compared their ledgers with the nodes. */
+  readonly confirmsLedger?: boolean;
   /** Default replica count of new tables. If absent or 0: one per node, at most 3. */
   readonly tableReplicas?: number;
   /** Maximum requests in flight. Default: `limits.routerRequests`. */
