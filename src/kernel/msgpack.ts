@@ -1,8 +1,9 @@
 // Msgpack settings for all messages and stored data. Input may be untrusted, so records and shared structures are off
 // and buffers are copied. The result of `unpack` must be validated by a decoder.
 
-import { type Options, Packr, Unpackr } from "msgpackr";
+import { isNativeAccelerationEnabled, type Options, Packr, Unpackr } from "msgpackr";
 import type { Bytes } from "./bytes.js";
+import { containsByteOrderMark, unpackExactly } from "./exact-strings.js";
 import { fail, ok, type Result } from "./fault.js";
 
 // `int64AsType: "auto"` (a number where it is exact, else a bigint) is documented and missing from the package's types.
@@ -47,7 +48,9 @@ export function unpackInPlace(bytes: Bytes): Result<unknown> {
 
 function unpackBy(decoder: Unpackr, bytes: Bytes): Result<unknown> {
   try {
-    return ok(decoder.unpack(bytes));
+    const value: unknown = decoder.unpack(bytes);
+    if (isNativeAccelerationEnabled || !containsByteOrderMark(bytes)) return ok(value);
+    return ok(unpackExactly(bytes, (scalar) => decoder.unpack(scalar)));
   } catch (error) {
     if (error instanceof RangeError)
       return fail("UNDECODABLE", "the body is not msgpack: it ends too early, or nests too many levels deep");
