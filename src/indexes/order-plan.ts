@@ -2,7 +2,7 @@
 // single value. The planned entries include those of all matching rows that have a sortable value.
 
 import { type Bytes, compareBytes, emptyBytes, joinBytes } from "../kernel/bytes.js";
-import { comparedAs } from "../query/fold-case.js";
+import { comparedAs, foldedPrefix } from "../query/fold-case.js";
 import { pathText } from "../query/path.js";
 import type { FieldPath, Filter, Order } from "../query/query.js";
 import type { IndexDef } from "../table/table.js";
@@ -74,7 +74,7 @@ function spanOf(index: IndexDef, condition: Filter): KeySpan | undefined {
     case "ieq":
     case "iprefix":
     case "prefix":
-      return spanOfPrefix(folds || condition.op === "prefix" ? String(comparedAs(index, condition.value)) : "");
+      return spanOfPrefix(folds ? foldedPrefix(condition) : condition.op === "prefix" ? condition.value : "");
     case "in":
     case "eq": {
       const values = condition.op === "in" ? condition.values : [condition.value];

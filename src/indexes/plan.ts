@@ -3,7 +3,7 @@
 // - Indexes that match more fields are preferred, then those with the fewest values to look up.
 
 import { type Bytes, joinBytes } from "../kernel/bytes.js";
-import { comparedAs, foldCase } from "../query/fold-case.js";
+import { comparedAs, foldedPrefix } from "../query/fold-case.js";
 import { pathText } from "../query/path.js";
 import type { FieldPath, Filter, Value } from "../query/query.js";
 import type { IndexDef } from "../table/table.js";
@@ -157,7 +157,7 @@ function spansOf(
   let high: Value | undefined;
   for (const condition of conditions) {
     if (condition.op === "prefix" || (condition.op === "iprefix" && index.caseInsensitive))
-      return { spans: [spanOfPrefix(index.caseInsensitive ? foldCase(condition.value) : condition.value)], exact: [] };
+      return { spans: [spanOfPrefix(index.caseInsensitive ? foldedPrefix(condition) : condition.value)], exact: [] };
     // Folding changes the order of strings.
     if (index.caseInsensitive && "value" in condition && typeof condition.value === "string") continue;
     if (condition.op === "gt" || condition.op === "ge") low ??= condition.value;
