@@ -1,22 +1,19 @@
-// Creates, drops and validates indexes. The leader only records their definitions; nodes build them.
-// - A unique index becomes enforced once every replica has validated its rows. A duplicate fails the build and is named
-//   in the error.
+// Creates, drops and lists indexes. The leader only records their definitions; nodes build them (`index-builds.ts`).
 // - A table-wide unique index on a single fragment prevents splits. With several fragments, its values are stored in a
 //   hidden table that is created and dropped with the index.
 
 import { limits } from "../../src/config/limits.js";
+import { supports } from "../../src/config/versions.js";
 import { explainPlan } from "../../src/indexes/explain.js";
 import { type Fault, fail, fault, ok, type Result } from "../../src/kernel/fault.js";
 import { quoted } from "../../src/kernel/quoted.js";
 import type { LedgerEvent } from "../../src/ledger/event.js";
-import { isReshaping } from "../../src/ledger/fold.js";
 import { tableNamed, userTableNamed } from "../../src/ledger/lookup.js";
 import { unsupportedByCluster, unsupportedByNodes } from "../../src/ledger/node-versions.js";
-import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
+import type { ClusterView } from "../../src/ledger/view.js";
 import { isName, partitionOfTable } from "../../src/names/subjects.js";
 import type { Done, IndexLine } from "../../src/protocol/admin.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
-import type { ReplicaStatus } from "../../src/protocol/control.js";
 import { valueKeySchema } from "../../src/query/claims.js";
 import { decodeOrderBy } from "../../src/query/decode.js";
 import { parsePath, pathText } from "../../src/query/path.js";
@@ -24,6 +21,15 @@ import type { FieldPath } from "../../src/query/query.js";
 import { decodeRangeFilter } from "../../src/query/tenant-filter.js";
 import type { IndexDef, TableDef, UniqueScope } from "../../src/table/table.js";
 import type { Draft } from "./draft.js";
+import {
+  awaitsRebuild,
+  awaitsValidation,
+  buildNote,
+  fragmentsOf,
+  isUp,
+  recordRebuild,
+  reportsOn,
+} from "./index-builds.js";
 import type { LeaderState } from "./state.js";
 import { makeTable } from "./tables.js";
 
@@ -66,11 +72,18 @@ export function createIndex(
     });
   const why = request.unique === undefined ? undefined : cannotBeUnique(view, table, request.unique, request.name);
   if (why !== undefined) return { ok: false, fault: why };
+  const lost = fragmentsOf(view, table).find(({ replicas }) => !replicas.some(({ node }) => isUp(view, node)));
+  if (lost !== undefined)
+    return fail(
+      "UNAVAILABLE",
+      `index ${request.name} cannot be built while no replica of ${table.name}/${lost.id} is up; start node ${lost.primary}`,
+    );
   const index: IndexDef = {
     id: view.nextIndex.get(table.id) ?? 1,
     name: request.name,
     fields: fields.value,
     ...(caseInsensitive && { caseInsensitive }),
+    ...(supports(view, "unicodeFolding") && { unicode: true }),
   };
   const failed = (table.indexes ?? []).filter((other) => !kept.includes(other));
   const create = (created: IndexDef): LedgerEvent[] => [
@@ -203,38 +216,22 @@ export function splitRestriction({ indexes = [], name }: TableDef): Fault | unde
   );
 }
 
-/** Records unique indexes that all replicas have validated, or in which one found a duplicate. */
-export function recordUnique({ sessions }: LeaderState, draft: Draft): void {
-  for (const table of [...draft.view.tables.values()]) {
-    const open = (table.indexes ?? []).filter((index) => index.unique !== undefined && index.enforced === undefined);
-    for (const index of open) {
-      if (index.refused !== undefined) continue;
-      const found = replicasOf(draft.view, table).map(({ node, fragment }) => {
-        const status = sessions.status(node, fragment.id);
-        // An earlier primary may not have known of the index.
-        const counts = node !== fragment.primary || isCurrent(draft.view, status, fragment);
-        return counts ? status?.indexes?.find((one) => one.index === index.id) : undefined;
-      });
-      const refused = found.find((one) => one?.clash !== undefined)?.clash;
-      if (refused === undefined && !found.every((one) => one?.isWhole === true)) continue;
-      const outcome = refused === undefined ? {} : { duplicate: refused };
-      draft.emit({ kind: "indexValidated", table: table.id, index: index.id, ...outcome });
-      if (refused !== undefined) for (const event of dropValues(draft.view, [index])) draft.emit(event);
+/** Records the validations and rebuilds that have ended. */
+export function recordUnique(state: LeaderState, draft: Draft, wallMs = 0): void {
+  for (const table of [...draft.view.tables.values()])
+    for (const index of table.indexes ?? []) {
+      if (awaitsValidation(index)) recordValidation(state, draft, table, index);
+      else if (awaitsRebuild(draft.view, index)) recordRebuild(state, draft, table, index, wallMs);
     }
-  }
 }
 
-/** Whether a primary's status covers all rows that the ledger assigns to its fragment. */
-function isCurrent(view: ClusterView, status: ReplicaStatus | undefined, { id, epoch }: FragmentView): boolean {
-  if (status?.state !== "serving" || status.epoch !== epoch || isReshaping(view, id)) return false;
-  return view.taken.every(({ left, lsn }) => left !== id || status.lsn >= lsn);
-}
-
-function replicasOf(view: ClusterView, { id }: TableDef): { readonly node: string; readonly fragment: FragmentView }[] {
-  return (view.order.get(id) ?? []).flatMap((number) => {
-    const fragment = view.fragments.get(number);
-    return fragment === undefined ? [] : fragment.replicas.map(({ node }) => ({ node, fragment }));
-  });
+function recordValidation(state: LeaderState, draft: Draft, table: TableDef, index: IndexDef): void {
+  const found = reportsOn(state, draft.view, table, index).map(({ status }) => status);
+  const refused = found.find((one) => one?.clash !== undefined)?.clash;
+  if (refused === undefined && !found.every((one) => one?.isWhole === true)) return;
+  const outcome = refused === undefined ? {} : { duplicate: refused };
+  draft.emit({ kind: "indexValidated", table: table.id, index: index.id, ...outcome });
+  if (refused !== undefined) for (const event of dropValues(draft.view, [index])) draft.emit(event);
 }
 
 /** Lists a table's indexes and their build progress. */
@@ -256,13 +253,14 @@ export function indexLines(
       const isReady =
         own.every((one) => one?.isWhole === true) && (index.unique === undefined || index.enforced === true);
       const { refused, unique, caseInsensitive } = index;
+      const why = refused ?? buildNote({ sessions }, view, table, index);
       return {
         ...{ table: name, name: index.name, fields: index.fields.map(pathText), unique: unique ?? null },
         ...(caseInsensitive && { caseInsensitive }),
         state: refused === undefined ? (isReady ? "ready" : "building") : "refused",
         rows: own.reduce((sum, one) => sum + (one?.rows ?? 0), 0),
         totalRows: primaries.reduce((sum, status) => sum + Math.max(0, status?.rows ?? 0), 0),
-        ...(refused === undefined ? {} : { why: refused }),
+        ...(why === undefined ? {} : { why }),
       };
     }),
   );

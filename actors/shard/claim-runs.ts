@@ -7,6 +7,13 @@ import type { IndexDef, Position, PositionRange } from "../../src/table/table.js
 
 /** A backfill, which adds existing rows to a unique index in key order. */
 export interface ClaimRun {
+  readonly index: IndexDef;
+  /** The index is already enforced, so duplicates are reported instead of failing the build. */
+  readonly isRebuild: boolean;
+  duplicates: readonly string[];
+  /** Batches of rows finished, and why the next one is not. */
+  slices: number;
+  problem: string | undefined;
   /** The primary's epoch when the backfill started. */
   readonly epoch: number;
   /**
@@ -48,9 +55,14 @@ export interface ClaimTurns {
   readonly waiting: Map<FragmentId, ActorId>;
 }
 
-/** Whether the primary of `epoch` has no backfill left for this index in `range`. */
-export function isBackfilled({ runs }: Claims, index: IndexDef, epoch: number, range: PositionRange): boolean {
-  if (index.unique === undefined || index.enforced === true) return true;
+/** The backfill or rebuild that the primary of `epoch` has started for all of `range`. */
+export function currentRun(
+  { runs }: Claims,
+  index: IndexDef,
+  epoch: number,
+  range: PositionRange,
+): ClaimRun | undefined {
   const run = runs.get(index.id);
-  return run?.epoch === epoch && run.isDone && covers(run.range, range);
+  if (run?.epoch !== epoch || !covers(run.range, range)) return undefined;
+  return (index.enforced ? run.isRebuild && !index.unicode : !run.isRebuild) ? run : undefined;
 }

@@ -3,37 +3,33 @@
 // `router/transactions/claims.ts`.
 // - A primary has read the ledger up to its appointment, so once it has seen an index, it and all successors maintain
 //   the index. The backfill waits for earlier writes and transactions, then scans the rows once.
-// - Progress is not stored. A successor restarts the backfill, and existing index entries cost only a read.
+// - A successor restarts the backfill, and existing index entries cost only a read.
+// - Once the cluster version is raised, the same scan rebuilds the claims of an earlier release, and looks for
+//   duplicates in its local unique indexes too. A rebuild resumes from the cursor that this replica has stored.
 // - The fragments of a node share a few permits, each valid for one batch of rows.
 
-import { limits } from "../../src/config/limits.js";
 import { supports } from "../../src/config/versions.js";
 import type { ClaimRule } from "../../src/fragment/claim-rule.js";
 import { expiryOf } from "../../src/fragment/expiry.js";
 import { isCovered } from "../../src/fragment/index-coverage.js";
-import { documentStart, positionOfRowKey, rowKey, rowRange } from "../../src/fragment/layout.js";
-import { covers } from "../../src/fragment/range.js";
 import { isSparse } from "../../src/fragment/replica.js";
-import { walk } from "../../src/fragment/store.js";
 import type { Indexes } from "../../src/indexes/entries.js";
-import { afterBytes, type Bytes } from "../../src/kernel/bytes.js";
+import { type Bytes, compareBytes } from "../../src/kernel/bytes.js";
 import { type AskOutcome, type Effects, none } from "../../src/kernel/effect.js";
 import { isFields } from "../../src/kernel/fields.js";
 import { subjects } from "../../src/names/subjects.js";
-import { claimChangesOf, claimsOf, isGlobalUnique } from "../../src/query/claims.js";
-import { boundText } from "../../src/table/key.js";
+import { claimChangesOf, isGlobalUnique } from "../../src/query/claims.js";
 import type { IndexDef, Position } from "../../src/table/table.js";
-import type { AskedSlice, ClaimRun, ClaimTurns } from "./claim-runs.js";
+import { type AskedSlice, type ClaimRun, type ClaimTurns, currentRun } from "./claim-runs.js";
+import { maxRows, maxValues, nextSlice, saveRebuild } from "./claim-slices.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";
 import { publishStatus } from "./status.js";
 import { timeMs } from "./time.js";
 import { wake } from "./timers.js";
-import { maxDuplicateTextLength, unvalidatedDefs } from "./unique.js";
+import { describeDuplicates, maxDuplicateTextLength, storedAt, unvalidatedDefs } from "./unique.js";
 
 const fragmentsAtOnce = 2;
-const rowsPerSlice = 1024;
-const maxRows = 64;
 const requestTimeoutMs = 10_000;
 const nextSliceMs = 2;
 const pauseMs = 200;
@@ -42,6 +38,15 @@ const turnTimeoutMs = 5000;
 
 function crossFragmentDefs(indexes: Indexes | undefined): readonly IndexDef[] {
   return indexes?.defs.filter(isGlobalUnique) ?? [];
+}
+
+/** The indexes whose rows this primary has to scan, for a backfill or a rebuild. */
+function unscannedDefs(state: ShardState): readonly IndexDef[] {
+  const isDue = (def: IndexDef): boolean => {
+    if (def.enforced === undefined) return isGlobalUnique(def);
+    return !def.unicode && supports(state.assignment, "unicodeFolding") && isCovered(state.replica.indexes, def.id);
+  };
+  return indexesOf(state)?.defs.filter(isDue) ?? [];
 }
 
 /** Computes the unique values that a write claims and releases. Undefined if no unique index spans fragments. */
@@ -58,6 +63,7 @@ export function exchangeRule(state: ShardState): ClaimRule | undefined {
         position,
         before: read(before),
         after: read(after),
+        documentBytes: after?.length ?? 0,
         isExpired: before !== undefined && expiryOf(before) <= nowMs,
       })),
       !supports(state.assignment, "nullsNotUnique"),
@@ -81,17 +87,13 @@ export function withoutClaims(state: ShardState, positions: readonly Position[])
   });
 }
 
-function storedAt({ wiring, replica }: ShardState, position: Position): Bytes | undefined {
-  return wiring.store.get(rowKey(replica.prefix, position))?.subarray(documentStart);
-}
-
 /** Schedules remaining work. Called after each step. */
 export function armClaims(state: ShardState): Effects {
   const { claims, mode, replica, stepAtMs, wiring, config } = state;
   if (replica.indexes.length === 0 && claims.expired.length === 0) return none;
   if (mode.kind !== "serving") return none;
-  const open = crossFragmentDefs(indexesOf(state)).filter(({ enforced }) => enforced === undefined);
-  for (const { id } of open) runFor(state, id, mode.epoch);
+  const open = unscannedDefs(state);
+  for (const def of open) runFor(state, def, mode.epoch);
   finishLocalBuilds(state, mode.epoch);
   if (claims.ticket !== 0 || claims.isArmed || isSparse(replica)) return none;
   if (claims.expired.length === 0 && open.every(({ id }) => claims.runs.get(id)?.isDone === true)) return none;
@@ -106,25 +108,32 @@ export function armClaims(state: ShardState): Effects {
 function finishLocalBuilds(state: ShardState, epoch: number): void {
   const { replica, claims } = state;
   const indexes = indexesOf(state);
-  for (const { id } of indexes === undefined ? [] : unvalidatedDefs(indexes)) {
-    const run = isCovered(replica.indexes, id) && !isSparse(replica) ? runFor(state, id, epoch) : undefined;
+  for (const def of indexes === undefined ? [] : unvalidatedDefs(indexes)) {
+    const { id } = def;
+    const run = isCovered(replica.indexes, id) && !isSparse(replica) ? runFor(state, def, epoch) : undefined;
     if (run === undefined) claims.runs.delete(id);
-    else if (!run.isDone && isSettled(state, run)) advance(state, run, undefined);
+    else if (!run.isDone && isSettled(state, run)) {
+      run.isDone = true;
+      publishStatus(state);
+    }
   }
 }
 
 /** Returns the index's backfill, restarting it after a change of primary or a merge. */
-function runFor({ claims, replica, appends }: ShardState, index: number, epoch: number): ClaimRun {
-  const known = claims.runs.get(index);
-  if (known?.epoch === epoch && covers(known.range, replica.range)) {
+function runFor({ claims, replica, appends }: ShardState, index: IndexDef, epoch: number): ClaimRun {
+  const known = currentRun(claims, index, epoch, replica.range);
+  if (known !== undefined) {
     known.range = replica.range;
     return known;
   }
+  const { from } = replica.range;
+  const { cursor = from, duplicates = [] } = replica.indexes.find((one) => one.index === index.id)?.rechecked ?? {};
   const run: ClaimRun = {
-    ...{ epoch, range: replica.range, cursor: replica.range.from, isDone: false },
+    ...{ index, isRebuild: index.enforced === true, duplicates, slices: 0, problem: undefined },
+    ...{ epoch, range: replica.range, cursor: compareBytes(cursor, from) < 0 ? from : cursor, isDone: false },
     ...{ fromLsn: replica.lsn + (appends.flight === undefined ? 0 : 1), earlierLocks: undefined, batchSize: maxRows },
   };
-  claims.runs.set(index, run);
+  claims.runs.set(index.id, run);
   return run;
 }
 
@@ -172,10 +181,7 @@ export function onClaimsTurn(state: ShardState): Effects {
 
 function hasWork(state: ShardState): boolean {
   const { expired, runs } = state.claims;
-  return (
-    expired.length > 0 ||
-    crossFragmentDefs(indexesOf(state)).some(({ id, enforced }) => !enforced && runs.get(id)?.isDone === false)
-  );
+  return expired.length > 0 || unscannedDefs(state).some(({ id }) => runs.get(id)?.isDone === false);
 }
 
 export function onClaimsTimer(state: ShardState): Effects {
@@ -185,18 +191,23 @@ export function onClaimsTimer(state: ShardState): Effects {
   if (!takeTurn(wiring.shared.claimTurns, config, stepAtMs)) return none;
   const ended = expiredRows(state);
   if (ended.length > 0) return ask(state, { ended: true }, ended, undefined);
-  for (const def of crossFragmentDefs(indexesOf(state))) {
-    const run = claims.runs.get(def.id);
-    if (run === undefined || run.isDone || def.enforced === true) continue;
-    if (!isSettled(state, run)) return rest(state, pauseMs);
-    const slice = nextSlice(state, def, run);
-    if (slice.problem !== undefined) return refuse(state, def.id, slice.problem);
-    if (slice.rows.length > 0)
-      return ask(state, { index: def.name, indexId: def.id }, slice.rows, { run, next: slice.next });
-    advance(state, run, slice.next);
-    return rest(state, 0);
+  for (const def of unscannedDefs(state)) {
+    const run = runFor(state, def, mode.epoch);
+    if (run.isDone) continue;
+    if (!isSettled(state, run)) return retryLater(state, run, "an earlier write or transaction has not ended");
+    const { rows, next, problem } = nextSlice(state, def, run);
+    if (problem !== undefined) return refuse(state, def.id, problem);
+    if (rows.length > 0 && isGlobalUnique(def))
+      return ask(state, { index: def.name, indexId: def.id, isRebuild: run.isRebuild }, rows, { run, next });
+    return [...advance(state, run, next, describeDuplicates(state, def, rows)), ...rest(state, 0)];
   }
   return passTurn(state);
+}
+
+function retryLater(state: ShardState, run: ClaimRun, problem: string): Effects {
+  run.problem = problem.slice(0, maxDuplicateTextLength);
+  publishStatus(state);
+  return rest(state, pauseMs);
 }
 
 function rest(state: ShardState, ms: number): Effects {
@@ -213,21 +224,17 @@ function expiredRows(state: ShardState): readonly Position[] {
   let scanned = 0;
   let values = 0;
   for (const position of expired) {
-    if (values >= maxValues()) break;
-    scanned++;
     const before = storedAt(state, position);
-    if (before === undefined || expiryOf(before) > nowMs) continue;
-    const exchanges = rule?.([{ position, before, after: undefined }]);
-    values += Math.max(1, exchanges?.ok === true ? exchanges.value.flatMap(({ released }) => released).length : 0);
-    rows.push(position);
+    if (before !== undefined && expiryOf(before) <= nowMs) {
+      const exchanges = rule?.([{ position, before, after: undefined }]);
+      values += Math.max(1, exchanges?.ok === true ? exchanges.value.flatMap(({ released }) => released).length : 0);
+      if (rows.length > 0 && values > maxValues()) break;
+      rows.push(position);
+    }
+    scanned++;
   }
   expired.splice(0, scanned, ...rows);
   return rows;
-}
-
-/** No row is added to a background transaction that has this many values, which keeps it within the limits. */
-function maxValues(): number {
-  return Math.min(maxRows, Math.ceil(limits.batchOps / 16));
 }
 
 /** Whether all writes accepted before this primary knew of the index have finished. */
@@ -238,53 +245,19 @@ function isSettled({ replica, locks }: ShardState, run: ClaimRun): boolean {
   return run.earlierLocks.size === 0;
 }
 
-interface Slice {
-  readonly rows: readonly Position[];
-  /** Where the next batch of rows starts; undefined after the last. */
-  readonly next: Position | undefined;
-  readonly problem?: string;
-}
-
-function nextSlice(state: ShardState, def: IndexDef, { cursor, batchSize }: ClaimRun): Slice {
-  const { replica, wiring, config } = state;
-  const indexes = indexesOf(state);
-  if (indexes === undefined) return { rows: [], next: cursor };
-  const { from, to } = rowRange(replica.prefix, { from: cursor, to: replica.range.to });
-  const rows: Position[] = [];
-  let next: Position | undefined;
-  let problem: string | undefined;
-  let scanned = 0;
-  let values = 0;
-  const nowMs = timeMs(state, state.stepAtMs);
-  walk(wiring.store, from, to, (entry, keyLength) => {
-    const position = positionOfRowKey(entry.subarray(0, keyLength)).slice();
-    // Pending writes to locked rows have already been checked against this index; see `isSettled`.
-    const expiresMs = expiryOf(entry, keyLength + documentStart);
-    const document = indexes.extract.from(entry, keyLength + documentStart);
-    const held = claimsOf(def, document, !supports(state.assignment, "nullsNotUnique"));
-    if (!held.ok && expiresMs > nowMs) problem ??= `row ${boundText(config.table, position)}: ${held.fault.message}`;
-    const count = held.ok ? held.value.length : 1;
-    if (count > 0) rows.push(position);
-    values += count;
-    if (++scanned < rowsPerSlice && values < Math.min(batchSize, maxValues()) && problem === undefined) return true;
-    next = afterBytes(position);
-    return false;
-  });
-  return problem === undefined ? { rows, next } : { rows, next, problem };
-}
-
-function advance(state: ShardState, run: ClaimRun, next: Position | undefined): void {
-  if (next !== undefined) {
-    run.cursor = next;
-    return;
-  }
-  run.isDone = true;
+function advance(state: ShardState, run: ClaimRun, next: Position | undefined, duplicates: readonly string[]): Effects {
+  run.cursor = next ?? run.cursor;
+  run.isDone = next === undefined;
+  run.slices++;
+  run.problem = undefined;
+  const effects = run.isRebuild ? saveRebuild(state, run, duplicates) : none;
   publishStatus(state);
+  return effects;
 }
 
 function ask(
   state: ShardState,
-  what: { readonly index: string; readonly indexId: number } | { readonly ended: true },
+  what: { readonly index: string; readonly indexId: number; readonly isRebuild: boolean } | { readonly ended: true },
   rows: readonly Position[],
   asked: AskedSlice | undefined,
 ): Effects {
@@ -301,19 +274,17 @@ export function onClaimsAnswer(state: ShardState, outcome: AskOutcome): Effects 
   claims.ticket = 0;
   const { asked } = claims;
   const body = outcome.kind === "answer" && isFields(outcome.body) ? outcome.body : {};
-  if (asked !== undefined && typeof body.clash === "string") {
-    const index = [...claims.runs].find(([, run]) => run === asked.run)?.[0];
-    return index === undefined ? passTurn(state) : refuse(state, index, body.clash);
-  }
+  if (asked === undefined) return body.committed === true ? passTurn(state) : rest(state, pauseMs);
+  const { run, next } = asked;
+  if (claims.runs.get(run.index.id) !== run || state.mode.kind !== "serving") return passTurn(state);
+  if (typeof body.clash === "string") return refuse(state, run.index.id, body.clash);
   if (body.committed !== true) {
-    if (asked !== undefined) asked.run.batchSize = Math.max(1, Math.floor(asked.run.batchSize / 4));
-    return rest(state, pauseMs);
+    run.batchSize = Math.max(1, Math.floor(run.batchSize / 4));
+    return retryLater(state, run, isFields(body.fault) ? String(body.fault.message) : "no router answers");
   }
-  if (asked !== undefined) {
-    asked.run.batchSize = Math.min(maxRows, asked.run.batchSize * 2);
-    advance(state, asked.run, asked.next);
-  }
-  return passTurn(state);
+  run.batchSize = Math.min(maxRows, run.batchSize * 2);
+  const duplicates = Array.isArray(body.duplicates) ? body.duplicates.map(String) : [];
+  return [...advance(state, run, next, duplicates), ...passTurn(state)];
 }
 
 /** Reports a violation, which makes the leader abort the index build. */

@@ -2,19 +2,27 @@
 
 import { isConsistent, isSparse } from "../../src/fragment/replica.js";
 import type { IndexStatus } from "../../src/protocol/control.js";
-import { isBackfilled } from "./claim-runs.js";
+import { currentRun } from "./claim-runs.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";
 
 export function indexStatus(state: ShardState): readonly IndexStatus[] {
-  const { replica, indexing, mode } = state;
-  return replica.indexes.map(({ index, cursor }) => {
+  const { replica, indexing, mode, claims } = state;
+  return replica.indexes.map(({ index, cursor, isRebuild }) => {
     const clash = indexing.duplicates.get(index);
     const def = indexesOf(state)?.defs.find(({ id }) => id === index);
-    const isKept =
-      mode.kind !== "serving" || def === undefined || isBackfilled(state.claims, def, mode.epoch, replica.range);
-    const isWhole = cursor === undefined && isConsistent(replica) && !isSparse(replica) && isKept;
-    const rows = Math.max(0, Math.min(replica.rows, cursor === undefined ? replica.rows : indexing.rows));
-    return { index, isWhole, rows, ...(clash === undefined ? {} : { clash }) };
+    const run = mode.kind === "serving" && def ? currentRun(claims, def, mode.epoch, replica.range) : undefined;
+    const isValidated = def?.unique === undefined || def.enforced === true;
+    const hasEntries = cursor === undefined || (isRebuild === true && isValidated);
+    const hasClaims = mode.kind !== "serving" || isValidated || run?.isDone === true;
+    return {
+      index,
+      isWhole: hasEntries && hasClaims && isConsistent(replica) && !isSparse(replica),
+      rows: Math.max(0, Math.min(replica.rows, hasEntries ? replica.rows : indexing.rows)),
+      ...(clash !== undefined && { clash }),
+      ...((cursor !== undefined || run?.isDone === false) && { progress: indexing.rows + (run?.slices ?? 0) }),
+      ...(run?.problem !== undefined && { problem: run.problem }),
+      ...(run?.isRebuild === true && run.isDone && { duplicates: run.duplicates }),
+    };
   });
 }

@@ -2,7 +2,7 @@
 // a read can switch between batches of rows if an index is dropped, becomes incomplete or is not selective enough.
 
 import { limits } from "../../src/config/limits.js";
-import { isCovered } from "../../src/fragment/index-coverage.js";
+import { hasAllEntries, isCovered } from "../../src/fragment/index-coverage.js";
 import { rowKey } from "../../src/fragment/layout.js";
 import { covers } from "../../src/fragment/range.js";
 import { isCompleteReplica } from "../../src/fragment/replica.js";
@@ -10,6 +10,7 @@ import type { StoreEntry } from "../../src/fragment/store.js";
 import { gatherSpans, nextPositions } from "../../src/indexes/lookup.js";
 import { planLookups } from "../../src/indexes/plan.js";
 import { afterBytes } from "../../src/kernel/bytes.js";
+import { findsAllBeforeRebuild } from "../../src/legacy/index-text.js";
 import type { Filter } from "../../src/query/query.js";
 import type { IndexDef, Position, PositionRange } from "../../src/table/table.js";
 import type { IndexedRead, SliceJob } from "./jobs.js";
@@ -22,16 +23,21 @@ const maxMatchRatio = 0.25;
 const minPositions = 16;
 
 export function planRead(state: ShardState, filter: Filter | undefined): IndexedRead | undefined {
-  const lookups = planLookups(filter, usableIndexes(state));
+  const lookups = planLookups(filter, usableIndexes(state, filter));
   return lookups === undefined
     ? undefined
     : { lookups, gathered: undefined, gatheredIn: undefined, slices: 0, isSequential: false };
 }
 
-/** The indexes that have entries for all rows of the replica. */
-export function usableIndexes(state: ShardState): readonly IndexDef[] {
-  if (state.replica.indexes.length === 0 || !isCompleteReplica(state.replica)) return [];
-  return (indexesOf(state)?.defs ?? []).filter(({ id }) => isCovered(state.replica.indexes, id));
+/** The indexes that lead to all rows of the replica, or to all that match `filter`. */
+export function usableIndexes(state: ShardState, filter?: Filter): readonly IndexDef[] {
+  const { indexes: coverage } = state.replica;
+  if (coverage.length === 0 || !isCompleteReplica(state.replica)) return [];
+  return (indexesOf(state)?.defs ?? []).filter(
+    (def) =>
+      isCovered(coverage, def.id) ||
+      (filter !== undefined && hasAllEntries(coverage, def.id) && findsAllBeforeRebuild(def, filter)),
+  );
 }
 
 export interface IndexedRows {
@@ -52,7 +58,7 @@ export function indexedRows(
 ): IndexedRows | undefined {
   const { indexed } = job;
   if (indexed === undefined || indexed.isSequential) return undefined;
-  const defs = usableIndexes(state);
+  const defs = usableIndexes(state, job.op.filter);
   if (!indexed.lookups.every(({ index }) => defs.some(({ id }) => id === index.id))) return giveUp(job);
   const { wiring, replica } = state;
   if (indexed.gatheredIn === undefined || !covers(indexed.gatheredIn, part)) {

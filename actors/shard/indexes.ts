@@ -4,7 +4,7 @@
 // - Clearing a range (after a move or a restarted copy) leaves orphaned entries, which a later sweep removes.
 // - Batches yield to requests, to each other and to the disk.
 
-import { adjustCoverage, completeCoverage } from "../../src/fragment/index-coverage.js";
+import { adjustCoverage, advanceCoverage, completeCoverage } from "../../src/fragment/index-coverage.js";
 import {
   documentStart,
   hasOrphansKey,
@@ -164,7 +164,7 @@ function buildSlice(state: ShardState, indexes: Indexes): StoreWrite[] {
   replica.indexes = replica.indexes.map((one) =>
     one.cursor === undefined || (next !== undefined && compareBytes(one.cursor, next) > 0)
       ? one
-      : { index: one.index, cursor: next },
+      : advanceCoverage(one, next),
   );
   findDuplicates(state, indexes, rows, (key) => wiring.store.get(key));
   return [...writes, metadataWrite(replica)];

@@ -5,7 +5,7 @@
 //   created.
 
 import type { RowRule } from "../../src/fragment/batch.js";
-import { isCovered } from "../../src/fragment/index-coverage.js";
+import { hasAllEntries } from "../../src/fragment/index-coverage.js";
 import { documentStart, isRowKey, positionOfRowKey, rowKey } from "../../src/fragment/layout.js";
 import { isSparse } from "../../src/fragment/replica.js";
 import type { Indexes } from "../../src/indexes/entries.js";
@@ -13,7 +13,7 @@ import { createUniqueCheck, type UniqueCheck, type UniqueViolation } from "../..
 import { type Bytes, compareBytes } from "../../src/kernel/bytes.js";
 import type { StoreWrite } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
-import { uniqueViolation } from "../../src/query/claims.js";
+import { duplicateRows, uniqueViolation } from "../../src/query/claims.js";
 import { pathText } from "../../src/query/path.js";
 import { boundText } from "../../src/table/key.js";
 import type { IndexDef, Position } from "../../src/table/table.js";
@@ -46,7 +46,7 @@ export function uniqueRule(state: ShardState, nowMs: number): RowRule | undefine
   const check = checkFor(state, indexes, defs, nowMs);
   const { replica } = state;
   const lost = defs.find(
-    ({ id, enforced }) => enforced === true && (isSparse(replica) || !isCovered(replica.indexes, id)),
+    ({ id, enforced }) => enforced === true && (isSparse(replica) || !hasAllEntries(replica.indexes, id)),
   );
   return (changes, rowAt) => {
     for (const { position, document } of changes) {
@@ -96,10 +96,27 @@ function stopBuildAt(state: ShardState, clash: UniqueViolation, position: Positi
   const { id } = clash.index;
   if (mode.kind === "serving" && !indexing.duplicates.has(id))
     indexing.duplicates.set(id, duplicateText(state, clash, position).slice(0, maxDuplicateTextLength));
-  replica.indexes = replica.indexes.map(({ index, cursor }) => {
-    const isPast = index === id && (cursor === undefined || compareBytes(cursor, position) > 0);
-    return { index, cursor: isPast ? position.slice() : cursor };
+  replica.indexes = replica.indexes.map((one) => {
+    const isPast = one.index === id && (one.cursor === undefined || compareBytes(one.cursor, position) > 0);
+    return isPast ? { index: id, cursor: position.slice() } : one;
   });
+}
+
+/** Describes the duplicates that these rows have in a complete, local index. */
+export function describeDuplicates(state: ShardState, def: IndexDef, rows: readonly Position[]): readonly string[] {
+  const indexes = indexesOf(state);
+  if (indexes === undefined) return [];
+  // An enforced index would tolerate the rows that it already has.
+  const check = checkFor(state, indexes, [{ ...def, enforced: undefined }], timeMs(state, state.stepAtMs));
+  return rows.flatMap((position) => {
+    const document = storedAt(state, position);
+    const other = document && check.findViolation(position, document, (row) => storedAt(state, row))?.other;
+    return other === undefined ? [] : duplicateRows(def, state.config.table, position, other);
+  });
+}
+
+export function storedAt({ wiring, replica }: ShardState, position: Position): Bytes | undefined {
+  return wiring.store.get(rowKey(replica.prefix, position))?.subarray(documentStart);
 }
 
 function duplicateFault(state: ShardState, { index, other }: UniqueViolation): Fault {

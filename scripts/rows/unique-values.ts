@@ -23,7 +23,7 @@ const hashBytes = 4;
 export function uniqueValuesOf(shape: IndexShape, fragments: number): UniqueValues {
   const { name, fields, unique, caseInsensitive } = shape;
   const paths = fields.map(parsePath).flatMap((parsed) => ("path" in parsed ? [parsed.path] : []));
-  const index = { id: 0, name, fields: paths, ...(caseInsensitive && { caseInsensitive }) };
+  const index = { id: 0, name, fields: paths, unicode: true as const, ...(caseInsensitive && { caseInsensitive }) };
   // An index that one fragment enforces alone has no limit on the length of values.
   const isLocal = unique === "partition" || fragments === 1;
   return ({ doc, position }) => {

@@ -5,10 +5,10 @@
 
 import { indexPrefixBytes } from "../fragment/layout.js";
 import { isLockEntry } from "../fragment/lock-entry.js";
-import { type Bytes, joinBytes } from "../kernel/bytes.js";
+import { type Bytes, byteText, joinBytes } from "../kernel/bytes.js";
+import { type FieldValues, formerSpellings } from "../legacy/index-text.js";
+import { fieldValues } from "../query/claim-keys.js";
 import { FieldExtract } from "../query/extract.js";
-import { comparedAs } from "../query/fold-case.js";
-import { valueAt } from "../query/path.js";
 import type { Document } from "../query/query.js";
 import type { IndexDef } from "../table/table.js";
 import { anyValue, endOfValueKey, noValue, valueKeys } from "./value-key.js";
@@ -36,11 +36,23 @@ export function prepareIndexes(defs: readonly IndexDef[], of = defs): Indexes {
 
 /** The encoded field values of each index entry of `document`. */
 export function entryValues(index: IndexDef, document: Document): readonly Bytes[] {
-  const [first, ...others] = index.fields;
-  let entries = first === undefined ? [] : valueKeys(comparedAs(index, valueAt(document, first)));
+  const current = encodeEntries(fieldValues(index, document));
+  return index.unicode ? current : withFormerEntries(index, document, current);
+}
+
+/** Adds the entries that an earlier release may have written. Returns `entries` itself if the row is not affected. */
+export function withFormerEntries(index: IndexDef, document: Document, entries: readonly Bytes[]): readonly Bytes[] {
+  const former = formerSpellings(index, document);
+  if (former.length === 0) return entries;
+  const all = [...entries, ...former.flatMap(encodeEntries)];
+  return [...new Map(all.map((entry) => [byteText(entry), entry])).values()];
+}
+
+function encodeEntries([first, ...others]: FieldValues): readonly Bytes[] {
+  let entries = valueKeys(first);
   if (entries.length === 0) return entries;
-  for (const field of others) {
-    const found = valueKeys(comparedAs(index, valueAt(document, field)));
+  for (const value of others) {
+    const found = valueKeys(value);
     const keys = found.length === 0 ? [noValue] : found;
     if (entries.length * keys.length > entriesPerRow) return [anyValue];
     entries = entries.flatMap((entry) => keys.map((key) => joinBytes(entry, key)));

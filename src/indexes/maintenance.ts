@@ -7,7 +7,7 @@ import type { StoreWrite } from "../kernel/effect.js";
 import { valueAt } from "../query/path.js";
 import type { Document } from "../query/query.js";
 import type { IndexDef } from "../table/table.js";
-import { entryValues, type Indexes } from "./entries.js";
+import { entryValues, type Indexes, withFormerEntries } from "./entries.js";
 
 /** `before` returns the stored value for a row key. Omit it if all rows are new. */
 export function indexWrites(
@@ -24,12 +24,16 @@ export function indexWrites(
     const position = positionOfRowKey(key);
     for (const def of indexes.defs) {
       if (old !== undefined && updated !== undefined && areSame(def, old, updated)) continue;
-      const removed = old === undefined ? [] : entryValues(def, old);
+      const current = old === undefined ? [] : entryValues(def, old);
+      const removed = old === undefined ? current : withFormerEntries(def, old, current);
+      // Of several spellings, it is unknown which ones have an entry.
+      const existing = removed === current ? current : [];
       const added = updated === undefined ? [] : entryValues(def, updated);
       for (const values of removed)
         if (!has(added, values)) entries.push({ key: indexKey(prefix, def.id, values, position), value: undefined });
       for (const values of added)
-        if (!has(removed, values)) entries.push({ key: indexKey(prefix, def.id, values, position), value: emptyBytes });
+        if (!has(existing, values))
+          entries.push({ key: indexKey(prefix, def.id, values, position), value: emptyBytes });
     }
   }
   return entries;

@@ -8,7 +8,8 @@ import { documentStart, indexKey, indexPrefixBytes, rowKey } from "../fragment/l
 import { contains } from "../fragment/range.js";
 import type { Store } from "../fragment/store.js";
 import { type Bytes, byteText, emptyBytes, joinBytes, sameBytes } from "../kernel/bytes.js";
-import { combinations, uniqueMembers } from "../query/claim-keys.js";
+import { formerSpellings } from "../legacy/index-text.js";
+import { combinations, fieldValues, uniqueMembers } from "../query/claim-keys.js";
 import { comparedAs } from "../query/fold-case.js";
 import { valueAt } from "../query/path.js";
 import type { Document, Value } from "../query/query.js";
@@ -66,7 +67,7 @@ export function createUniqueCheck(
     return stored === undefined || expiryOf(stored) <= timeMs ? undefined : indexes.extract.from(stored);
   }
 
-  /** Release 0.2 allowed one row to have a scalar equal to another row's list member. Such rows stay writable. */
+  /** Earlier releases told some values apart that are now equal. Rows with such values stay writable. */
   function wasShared(index: IndexDef, shared: Members, rows: readonly Position[]): boolean {
     const stored = (row: Position): Bytes | undefined => store.get(rowKey(prefix, row))?.subarray(documentStart);
     return (
@@ -80,11 +81,13 @@ export function createUniqueCheck(
       const own = live(document);
       if (own === undefined) return undefined;
       for (const index of defs) {
-        const fields = index.fields.map((field) => uniqueMembers(comparedAs(index, valueAt(own, field))));
+        const fields = fieldValues(index, own).map(uniqueMembers);
         if (!isComplete(fields)) continue;
         if (entryValues(index, own)[0] === anyValue) return { index, other: undefined };
         const scope = scopeOf(index, table, position);
-        for (const values of entriesFor(fields))
+        // This replica may not have rebuilt the other row's entries yet.
+        const spellings = [fields, ...formerSpellings(index, own).map((former) => former.map(uniqueMembers))];
+        for (const values of spellings.flatMap(entriesFor))
           for (const other of namedBy(index, values, scope)) {
             if (sameBytes(other, position)) continue;
             const shared = sharedWith(index, fields, live(rowAt(other)));

@@ -55,7 +55,8 @@ export function indexesAfter(view: ClusterView, event: IndexEvent): TableIndexes
   }
 }
 
-function validated(index: IndexDef, { duplicate }: Of<"indexValidated">): IndexDef {
+function validated(index: IndexDef, { duplicate, rebuilt }: Of<"indexValidated">): IndexDef {
+  if (rebuilt) return { ...index, unicode: true };
   const { values: _, ...withoutValues } = index;
   return duplicate === undefined ? { ...index, enforced: true } : { ...withoutValues, refused: duplicate };
 }

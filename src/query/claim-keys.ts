@@ -7,6 +7,7 @@
 
 import { type Bytes, byteText, sameBytes } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
+import { type FieldValues, formerSpellings } from "../legacy/index-text.js";
 import { nullKeyValue } from "../legacy/null-claims.js";
 import { decodeKey, encodeKey } from "../table/key.js";
 import type { IndexDef, KeyValue } from "../table/table.js";
@@ -29,36 +30,56 @@ function isScalar(value: Value | undefined): value is Scalar {
   return typeof value === "object" ? value instanceof Date || value instanceof Uint8Array : value !== undefined;
 }
 
-/** Fails with TOO_LARGE for too many values, or one that is too long. */
+export function fieldValues(index: IndexDef, document: Document): FieldValues {
+  return index.fields.map((field) => comparedAs(index, valueAt(document, field)));
+}
+
+/** The keys that a row needs. Fails with TOO_LARGE for too many values, or one that is too long. */
 export function storedKeys(
   index: IndexDef,
   document: Document | undefined,
   withNulls = false,
 ): Result<readonly Bytes[]> {
-  const fields = index.fields.map((field) =>
-    keyValues(comparedAs(index, document && valueAt(document, field)), withNulls),
-  );
-  const count = fields.reduce((product, members) => product * members.length, 1);
-  if (count === 0) return ok([]);
-  if (count > maxValuesPerRow)
-    return tooLarge(index, `this row exceeds its limit of ${maxValuesPerRow} values per row`);
-  const keys = new Map<string, Bytes>();
-  for (const tuple of combinations(fields)) {
-    const key = encodeKey([tuple]);
-    if (!key.ok) return tooLarge(index, `this value is too long for it: ${key.fault.message}`);
-    keys.set(byteText(key.value), key.value);
-  }
-  return ok([...keys.values()]);
+  if (document === undefined) return ok([]);
+  const { keys, problem } = encodeKeys(fieldValues(index, document), withNulls);
+  return problem === undefined ? ok(withFormerKeys(index, document, keys, withNulls)) : tooLarge(index, problem);
 }
 
-/** All unique index keys that the row reserves, both with and without list member tags. */
-export function claimedKeys(
+/** The keys of a row that is already stored. A value that is too long for the index has none. */
+export function heldKeys(index: IndexDef, document: Document | undefined, withNulls = false): readonly Bytes[] {
+  if (document === undefined) return [];
+  return withFormerKeys(index, document, encodeKeys(fieldValues(index, document), withNulls).keys, withNulls);
+}
+
+function withFormerKeys(
   index: IndexDef,
-  document: Document | undefined,
+  document: Document,
+  keys: readonly Bytes[],
+  withNulls: boolean,
+): readonly Bytes[] {
+  const former = index.unicode ? [] : formerSpellings(index, document);
+  const all = [...keys, ...former.flatMap((values) => encodeKeys(values, withNulls).keys)];
+  return all.length < 2 ? all : [...new Map(all.map((key) => [byteText(key), key])).values()];
+}
+
+/** `problem` says why some keys are missing. */
+export function encodeKeys(
+  values: FieldValues,
   withNulls = false,
-): Result<readonly Bytes[]> {
-  const stored = storedKeys(index, document, withNulls);
-  return stored.ok ? ok(withPlainKeys(stored.value)) : stored;
+): { readonly keys: readonly Bytes[]; readonly problem?: string | undefined } {
+  const fields = values.map((value) => keyValues(value, withNulls));
+  const count = fields.reduce((product, members) => product * members.length, 1);
+  if (count === 0) return { keys: [] };
+  if (count > maxValuesPerRow)
+    return { keys: [], problem: `this row exceeds its limit of ${maxValuesPerRow} values per row` };
+  const keys: Bytes[] = [];
+  let problem: string | undefined;
+  for (const tuple of combinations(fields)) {
+    const key = encodeKey([tuple]);
+    if (key.ok) keys.push(key.value);
+    else problem ??= `this value is too long for it: ${key.fault.message}`;
+  }
+  return { keys, problem };
 }
 
 export function plainKey(key: Bytes): Bytes {

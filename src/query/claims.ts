@@ -3,13 +3,17 @@
 // which declares its claim changes. Only the primary sees a row before and after, and it rejects a mismatch.
 // An expired row keeps its claims until it is deleted, but has none in an index that was built after it expired.
 
+import { limits } from "../config/limits.js";
 import type { Bytes } from "../kernel/bytes.js";
-import { type Fault, fault, ok, type Result } from "../kernel/fault.js";
+import { type Fault, fail, fault, ok, type Result } from "../kernel/fault.js";
+import { pack } from "../kernel/msgpack.js";
+import { formerSpellings } from "../legacy/index-text.js";
 import { type ClaimTable, isNullClaim } from "../legacy/null-claims.js";
 import { boundText, clientKey, keyOfPosition } from "../table/key.js";
 import type { IndexDef, KeySchema, Position, TableDef } from "../table/table.js";
 import { fromBase64, toBase64 } from "./base64.js";
-import { plainKey, storedKeys } from "./claim-keys.js";
+import { heldKeys, plainKey, storedKeys, withPlainKeys } from "./claim-keys.js";
+import { decodeFilter, encodeFilter } from "./filter.js";
 import { pathText, valueAt } from "./path.js";
 import type { Document, Filter, WriteStep } from "./query.js";
 
@@ -17,6 +21,9 @@ import type { Document, Filter, WriteStep } from "./query.js";
 export const valueKeySchema: KeySchema = { partition: "tuple" };
 /** In a unique index's hidden table, the field that holds the position of the row that owns the value. */
 const ownerField = "owner";
+/** What a transaction's primary lock stores for each claim, besides its key and the name of its table. */
+const claimOverheadBytes = 16;
+const maxConditionBytes = 4096;
 
 /** The encoded keys that a write claims and releases for one row in one unique index. */
 export interface ClaimChange {
@@ -34,6 +41,8 @@ export interface RowStep {
   readonly position: Position;
   readonly before: Document | undefined;
   readonly after: Document | undefined;
+  /** The encoded size of the whole new document. */
+  readonly documentBytes?: number;
   /** `before` has expired, so its values may never have been claimed. */
   readonly isExpired?: boolean;
 }
@@ -58,19 +67,81 @@ export function claimChangesOf(
   withNulls = false,
 ): Result<readonly ClaimChange[]> {
   const exchanges: ClaimChange[] = [];
-  for (const { position, before, after, isExpired = false } of steps)
-    for (const index of defs) {
-      const { name, fields, values } = index;
-      if (values === undefined || !(isExpired || fields.some((field) => fieldDiffers(before, after, field)))) continue;
-      const oldKeys = storedKeys(index, before, withNulls);
-      const newKeys = storedKeys(index, after, withNulls);
-      if (!newKeys.ok) return newKeys;
-      const had = oldKeys.ok ? oldKeys.value : [];
-      const claimed = isExpired ? newKeys.value : without(newKeys.value, had);
-      const released = without(had, newKeys.value);
-      if (claimed.length + released.length > 0) exchanges.push({ position, index: name, values, claimed, released });
-    }
+  for (const step of steps) {
+    const changes = rowClaimChanges(defs, step, withNulls);
+    if (!changes.ok) return changes;
+    if (changes.value.length === 0) continue;
+    const tooLarge = changes.value.some(({ claimed }) => claimed.length > 0) ? sizeFault(defs, step) : undefined;
+    if (tooLarge !== undefined) return tooLarge;
+    exchanges.push(...withBoundedReleases(changes.value));
+  }
   return ok(exchanges);
+}
+
+function rowClaimChanges(
+  defs: readonly IndexDef[],
+  { position, before, after, isExpired = false }: RowStep,
+  withNulls: boolean,
+): Result<readonly ClaimChange[]> {
+  const changes: ClaimChange[] = [];
+  for (const index of defs) {
+    const { name, fields, values } = index;
+    if (values === undefined || !(isExpired || fields.some((field) => fieldDiffers(before, after, field)))) continue;
+    const needed = storedKeys(index, after, withNulls);
+    if (!needed.ok) return needed;
+    const had = heldKeys(index, before, withNulls);
+    const released = without(had, needed.value);
+    // Before a rebuild, the spelling that the row releases may be the only one that it has claimed.
+    const isUncertain = !index.unicode && released.length > 0 && formerSpellings(index, before ?? {}).length > 0;
+    const claimed = isExpired || isUncertain ? needed.value : without(needed.value, had);
+    if (claimed.length + released.length > 0) changes.push({ position, index: name, values, claimed, released });
+  }
+  return ok(changes);
+}
+
+/**
+ * The limit on a document and its claims together. The lock of a row that is inserted or deleted names all its claims,
+ * and must fit into one log record.
+ */
+export function maxRowWithClaimsBytes(): number {
+  return limits.recordBytes * (63 / 64);
+}
+
+export function claimBytesOf(defs: readonly IndexDef[], document: Document | undefined): number {
+  return defs.reduce((sum, index) => sum + keyBytes(index.values ?? "", heldKeys(index, document)), 0);
+}
+
+function keyBytes(table: string, keys: readonly Bytes[]): number {
+  return withPlainKeys(keys).reduce((sum, key) => sum + key.length + table.length + claimOverheadBytes, 0);
+}
+
+/** A row that is already over the limit may still replace its values. */
+function sizeFault(
+  defs: readonly IndexDef[],
+  { before, after, documentBytes = 0 }: RowStep,
+): Result<never> | undefined {
+  const limit = maxRowWithClaimsBytes();
+  const bytes = claimBytesOf(defs, after);
+  if (documentBytes + bytes <= limit || bytes <= claimBytesOf(defs, before)) return undefined;
+  const note = `a document and its unique values are limited to ${limit} bytes together, and this row would take ${documentBytes + bytes}; use fewer or shorter unique values`;
+  return fail("TOO_LARGE", note, { limit });
+}
+
+/**
+ * A row can be over the limit if it is older than one of its indexes, or than the limit. It then releases only some of
+ * its claims. The others become stale, and are released by the next row that needs them.
+ */
+function withBoundedReleases(changes: readonly ClaimChange[]): readonly ClaimChange[] {
+  const limit = maxRowWithClaimsBytes();
+  if (changes.reduce((sum, { values, released }) => sum + keyBytes(values, released), 0) <= limit) return changes;
+  let room = limit / 2;
+  return changes.map((change) => {
+    const released = change.released.filter((key) => {
+      room -= keyBytes(change.values, [key]);
+      return room >= 0;
+    });
+    return { ...change, released };
+  });
 }
 
 function fieldDiffers(before: Document | undefined, after: Document | undefined, field: readonly string[]): boolean {
@@ -80,7 +151,7 @@ function fieldDiffers(before: Document | undefined, after: Document | undefined,
   return old !== updated;
 }
 
-function without(some: readonly Bytes[], others: readonly Bytes[]): readonly Bytes[] {
+export function without(some: readonly Bytes[], others: readonly Bytes[]): readonly Bytes[] {
   if (some.length === 0 || others.length === 0) return some;
   const known = new Set(others.map(toBase64));
   return some.filter((one) => !known.has(toBase64(one)));
@@ -182,15 +253,26 @@ export function ownersIn(document: Document): readonly Position[] {
   return [owner, ...(Array.isArray(others) ? others : [])].filter((one) => one instanceof Uint8Array);
 }
 
-/** The condition that a row's indexed fields are unchanged. */
-export function hasValues({ fields }: IndexDef, document: Document): Filter {
-  return {
-    op: "and",
-    all: fields.map((field): Filter => {
-      const value = valueAt(document, field);
-      return value === undefined ? { op: "exists", field, value: false } : { op: "eq", field, value };
-    }),
-  };
+/**
+ * The condition that a row's indexed fields are unchanged. It omits fields that no filter can name or compare; if one of
+ * them has changed, a backfill only leaves a stale claim.
+ */
+export function hasValues({ fields }: IndexDef, document: Document): Extract<Filter, { all: unknown }> {
+  const all: Filter[] = [];
+  for (const field of fields) {
+    if (pathText(field).startsWith("$")) continue;
+    const value = valueAt(document, field);
+    all.push(value === undefined ? { op: "exists", field, value: false } : { op: "eq", field, value });
+    const encoded = encodeFilter({ op: "and", all });
+    if (!decodeFilter(encoded).ok || pack(encoded).length > maxConditionBytes) all.pop();
+  }
+  return { op: "and", all };
+}
+
+/** Describes two rows with the same value, whichever of them was found first. */
+export function duplicateRows({ fields }: IndexDef, table: TableDef, one: Position, other: Position): string {
+  const [first, second] = [one, other].map((position) => boundText(table, position)).sort();
+  return `rows ${first} and ${second} have the same ${fields.map(pathText).join(", ")}`;
 }
 
 /** The unique violation. `owner` is the row that already has the value. */

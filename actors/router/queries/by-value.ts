@@ -3,7 +3,8 @@
 
 import type { Context } from "../../../src/kernel/context.js";
 import type { Effects } from "../../../src/kernel/effect.js";
-import { claimsOf, isGlobalUnique, ownerIn } from "../../../src/query/claims.js";
+import { needsRecheck } from "../../../src/legacy/index-text.js";
+import { claimsOf, isGlobalUnique, ownersIn } from "../../../src/query/claims.js";
 import { pathText } from "../../../src/query/path.js";
 import type { Document, FieldPath, Filter, Value } from "../../../src/query/query.js";
 import type { IndexDef, Position } from "../../../src/table/table.js";
@@ -13,13 +14,13 @@ import type { Services } from "../services.js";
 import { claimPosition } from "../transactions/claims.js";
 import { readRow } from "../transactions/read-rows.js";
 
-/** Passes the row's position, if any, to `then`. Returns undefined if the filter does not fix a unique value. */
+/** Passes the owners of the value to `then`. Returns undefined if the filter does not fix a unique value. */
 export function findByValue(
   services: Services,
   pending: PendingRequest,
   { def }: Located,
   filter: Filter | undefined,
-  then: (row: Position | undefined, context: Context) => Effects,
+  then: (rows: readonly Position[], context: Context) => Effects,
   context: Context,
 ): Effects | undefined {
   for (const index of filter === undefined ? [] : (def.indexes ?? [])) {
@@ -32,7 +33,7 @@ export function findByValue(
       pending,
       values,
       place,
-      (row, later) => then(row && ownerIn(row.document), later),
+      (row, later) => then(ownersIn(row?.document ?? {}), later),
       context,
     );
   }
@@ -48,6 +49,7 @@ function valueIn(index: IndexDef, filter: Filter | undefined): Uint8Array | unde
     if (value === undefined || Array.isArray(value)) return undefined;
     document = withValue(document, field, value);
   }
+  if (needsRecheck(index, document)) return undefined;
   const claims = claimsOf(index, document);
   const [only, ...others] = claims.ok ? claims.value : [];
   return others.length === 0 ? only : undefined;

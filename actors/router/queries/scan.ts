@@ -67,7 +67,8 @@ export const startScan: QueryHandler<"scan"> = (services, pending, table, query,
 
 const readPage: QueryHandler<"scan"> = (services, pending, table, query, context) => {
   if (query.read.level !== "strong") return scanAll(services, pending, table, query, context);
-  const onFound = (row: Position | undefined, later: Context): Effects => {
+  const onFound = ([row, duplicate]: readonly Position[], later: Context): Effects => {
+    if (duplicate !== undefined) return scanAll(services, pending, table, query, later);
     const isInside =
       row !== undefined &&
       compareBytes(row, query.from) >= 0 &&

@@ -6,7 +6,7 @@ import { emptyBytes, sameBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import type { Effects } from "../../../src/kernel/effect.js";
 import type { Fault } from "../../../src/kernel/fault.js";
-import { claimedKeys } from "../../../src/query/claim-keys.js";
+import { heldKeys, withPlainKeys } from "../../../src/query/claim-keys.js";
 import { uniqueViolation } from "../../../src/query/claims.js";
 import type { TableStep } from "../../../src/query/decode-transaction.js";
 import type { IndexDef, Position } from "../../../src/table/table.js";
@@ -23,7 +23,7 @@ import {
   rowName,
   type StepPlan,
 } from "./claims.js";
-import { type Callback, mapConcurrently, type ReadRow, readOwners, readRow } from "./read-rows.js";
+import { type Callback, mapConcurrently, type Owners, type ReadRow, readOwners, readRow } from "./read-rows.js";
 
 /**
  * A transaction that deletes stale unique index entries. `resume` is called once it has committed or found its row
@@ -76,7 +76,7 @@ export function resolveClaimConflict(
   };
   const readClaimOwner = ({ table, owner }: ClaimOwner, done: Callback<ReadRow | undefined>, now: Context): Effects =>
     readRow(services, pending, table, owner, done, now, { isMaintenance: true });
-  const onOwners: Callback<readonly (Position | undefined)[]> = (owners, now) => {
+  const onOwners: Callback<readonly Owners[]> = (owners, now) => {
     const claimOwners = findClaimOwners(maintenance, plan, owners);
     return mapConcurrently(claimOwners, readClaimOwner, (rows, later) => checkOwners(claimOwners, rows, later), now);
   };
@@ -87,20 +87,26 @@ export function resolveClaimConflict(
 function findClaimOwners(
   { notOwned }: IndexMaintenance,
   plan: StepPlan,
-  owners: readonly (Position | undefined)[],
+  owners: readonly Owners[],
 ): readonly ClaimOwner[] {
   const claimOwners = new Map<string, ClaimOwner>();
   for (const [at, step] of plan.indexSteps.entries()) {
     const { kind, table, claimChange } = step;
-    const owner = owners[at];
-    if (owner === undefined || sameBytes(owner, claimChange.position)) continue;
-    if (kind === "give") notOwned.add(claimName(step, claimChange.position));
-    else if (plan.given.has(claimName(step, owner))) notOwned.delete(claimName(step, owner));
-    else {
-      const claimOwner = claimOwners.get(rowName(table, owner)) ?? { table, owner, wanted: [] };
-      claimOwner.wanted.push(step);
-      claimOwners.set(rowName(table, owner), claimOwner);
+    const own = claimName(step, claimChange.position);
+    const others = owners[at]?.filter((owner) => !sameBytes(owner, claimChange.position)) ?? [];
+    // These steps succeed for any of a claim's owners; see `shared-claims.ts`.
+    if (others.length !== owners[at]?.length && (kind !== "take" || plan.given.has(own))) {
+      notOwned.delete(own);
+      continue;
     }
+    for (const owner of others)
+      if (kind === "give") notOwned.add(own);
+      else if (plan.given.has(claimName(step, owner))) notOwned.delete(claimName(step, owner));
+      else {
+        const claimOwner = claimOwners.get(rowName(table, owner)) ?? { table, owner, wanted: [] };
+        claimOwner.wanted.push(step);
+        claimOwners.set(rowName(table, owner), claimOwner);
+      }
   }
   return [...claimOwners.values()];
 }
@@ -115,8 +121,7 @@ function hasValue(services: Services, wanted: ClaimStep, row: ReadRow | undefine
   const index = indexOf(services, wanted);
   // The index was dropped after the attempt had failed on it.
   if (index === undefined) return true;
-  const keys = claimedKeys(index, row.document, claimsNulls(services));
-  return keys.ok && keys.value.some((key) => sameBytes(key, wanted.key));
+  return withPlainKeys(heldKeys(index, row.document, claimsNulls(services))).some((key) => sameBytes(key, wanted.key));
 }
 
 /**

@@ -12,6 +12,7 @@ import { type ClaimChange, claimChangesOf, freeFor, isGlobalUnique, valueDocumen
 import type { TableStep } from "../../../src/query/decode-transaction.js";
 import { checkDocument, decodeDocument, encodeDocument } from "../../../src/query/document.js";
 import type { WriteStep } from "../../../src/query/query.js";
+import { sharingDocument } from "../../../src/query/shared-claims.js";
 import { decodeKey, positionOf } from "../../../src/table/key.js";
 import type { Position } from "../../../src/table/table.js";
 import type { Located } from "../locations.js";
@@ -21,6 +22,8 @@ import type { Services } from "../services.js";
 export interface RowClaimChange {
   readonly table: Located;
   readonly claimChange: ClaimChange;
+  /** For a rebuild: the row gets the values even if other rows have them. */
+  readonly isShared?: boolean;
 }
 
 export interface IndexMaintenance {
@@ -35,10 +38,11 @@ export interface IndexMaintenance {
 }
 
 /**
- * A step on the hidden table of a unique index. It requires that no other row owns the key; `check` does nothing else.
+ * A step on the hidden table of a unique index. It requires that no other row owns the key, except for `share`.
+ * `check` does nothing else.
  */
 export interface ClaimStep extends RowClaimChange {
-  readonly kind: "give" | "take" | "check";
+  readonly kind: "give" | "take" | "share" | "check";
   readonly key: Bytes;
   /** The table and position of the index entry. */
   readonly values: Located;
@@ -83,8 +87,9 @@ export function predictInsertClaims(maintenance: IndexMaintenance, steps: readon
     if (step.act !== "insert") continue;
     const defs = table.def.indexes?.filter(isGlobalUnique) ?? [];
     if (defs.length === 0 || !checkDocument(step.document).ok) continue;
-    const { position } = step;
-    const taken = claimChangesOf(defs, [{ position, before: undefined, after: decodeDocument(step.document) }]);
+    const { position, document } = step;
+    const row = { position, before: undefined, after: decodeDocument(document), documentBytes: document.length };
+    const taken = claimChangesOf(defs, [row]);
     if (taken.ok) recordClaimChanges(maintenance, table, [step], taken.value);
   }
 }
@@ -113,12 +118,13 @@ export function planSteps(
   const all = [...[...maintenance.exchanges.values()].flat().map(withPlain), ...maintenance.explicit];
   const gives = new Map<string, ClaimStep>();
   const wants: ClaimStep[] = [];
-  for (const { table, claimChange } of all) {
+  for (const { table, claimChange, isShared = false } of all) {
     const values = services.locations.table(claimChange.values);
     if (values?.def.valuesOf !== table.def.name) return undefined;
-    const variants = claimChange.claimed.flatMap((key) => maintenance.variants.get(rowName(values, key)) ?? []);
-    const keys = { give: claimChange.released, take: claimChange.claimed, check: variants };
-    for (const kind of ["give", "take", "check"] as const)
+    const { claimed, released } = claimChange;
+    const variants = claimed.flatMap((key) => maintenance.variants.get(rowName(values, key)) ?? []);
+    const keys = { give: released, take: claimed, share: claimed, check: variants };
+    for (const kind of ["give", isShared ? "share" : "take", "check"] as const)
       for (const key of keys[kind]) {
         const place = claimPosition(services, values, key);
         if (place === undefined) return undefined;
@@ -152,6 +158,7 @@ function withPlain({ table, claimChange }: RowClaimChange): RowClaimChange {
 function findDuplicate(steps: readonly ClaimStep[]): StepPlan["duplicate"] {
   const owners = new Map<string, Position>();
   for (const wants of steps) {
+    if (wants.kind === "share") continue;
     const name = rowName(wants.values, wants.place);
     const has = owners.get(name);
     if (has !== undefined && !sameBytes(has, wants.claimChange.position)) return { wants, has };
@@ -173,8 +180,9 @@ export function claimPosition({ hash }: Services, values: Located, value: Bytes)
 
 function writeStep({ kind, place: position, claimChange: { position: owner } }: ClaimStep): WriteStep {
   const condition = freeFor(owner);
-  if (kind !== "take") return { act: kind === "give" ? "delete" : "check", position, document: emptyBytes, condition };
-  const document = encodeDocument(valueDocument(owner));
+  if (kind === "give" || kind === "check")
+    return { act: kind === "give" ? "delete" : "check", position, document: emptyBytes, condition };
+  const document = encodeDocument(kind === "share" ? sharingDocument(owner) : valueDocument(owner));
   if (!document.ok) throw new Error("a claim document could not be encoded");
   return { act: "put", position, document: document.value, condition };
 }

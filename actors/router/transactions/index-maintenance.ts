@@ -1,17 +1,18 @@
 // Background maintenance of unique indexes across fragments, requested by primaries: adds existing rows to a new index,
 // and deletes expired rows together with their index entries.
 // - Requests are idempotent.
-// - If two rows have the same value at the same time, the index build fails and the reply names both rows.
+// - If two rows have the same value at the same time, the index build fails and the reply names both rows. In a
+//   rebuild, they share the claim instead.
 
 import { type Bytes, emptyBytes, sameBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import type { Effects } from "../../../src/kernel/effect.js";
 import { fault } from "../../../src/kernel/fault.js";
 import { isFields } from "../../../src/kernel/fields.js";
-import { claimedKeys, plainKey } from "../../../src/query/claim-keys.js";
-import { type ClaimChange, claimsOf, hasValues } from "../../../src/query/claims.js";
-import { pathText } from "../../../src/query/path.js";
-import type { WriteStep } from "../../../src/query/query.js";
+import { librarySpelling } from "../../../src/legacy/index-text.js";
+import { encodeKeys, heldKeys, plainKey, storedKeys, withPlainKeys } from "../../../src/query/claim-keys.js";
+import { type ClaimChange, duplicateRows, hasValues, without } from "../../../src/query/claims.js";
+import type { Document, WriteStep } from "../../../src/query/query.js";
 import { boundText } from "../../../src/table/key.js";
 import type { IndexDef, Position } from "../../../src/table/table.js";
 import type { Located } from "../locations.js";
@@ -19,7 +20,7 @@ import type { PendingRequest } from "../request-tracker.js";
 import type { Services } from "../services.js";
 import { type ClaimStep, claimPosition, claimsNulls, createMaintenance } from "./claims.js";
 import type { TransactionSpec, Transactions } from "./coordinator.js";
-import { type Callback, mapConcurrently, type ReadRow, readOwners, readRow } from "./read-rows.js";
+import { type Callback, mapConcurrently, type Owners, type ReadRow, readOwners, readRow } from "./read-rows.js";
 
 /** With `index`, a request to backfill that index from these rows. Otherwise, a request to delete them as expired. */
 export interface MaintenanceRequest {
@@ -28,6 +29,7 @@ export interface MaintenanceRequest {
   readonly index: string | undefined;
   /** Distinguishes an earlier index of the same name. Nodes of 0.2 do not send it. */
   readonly indexId: number | undefined;
+  readonly isRebuild: boolean;
   readonly rows: readonly Position[];
   readonly deadlineMs: number;
 }
@@ -42,7 +44,8 @@ export function decodeMaintenanceRequest(body: unknown): MaintenanceRequest | un
   const positions = (rows as unknown[]).filter((row) => row instanceof Uint8Array);
   if (positions.length !== rows.length || (typeof index === "string") === (ended === true)) return undefined;
   const indexId = typeof body.indexId === "number" ? body.indexId : undefined;
-  return { table, tableId, indexId, index: typeof index === "string" ? index : undefined, rows: positions, deadlineMs };
+  const name = typeof index === "string" ? index : undefined;
+  return { table, tableId, indexId, index: name, isRebuild: body.isRebuild === true, rows: positions, deadlineMs };
 }
 
 export function maintainIndex(
@@ -69,19 +72,29 @@ export function maintainIndex(
     return transactions.execute({ pending, steps, once, maintenance: createMaintenance() }, context);
   }
   if (index === undefined || values === undefined) return tracker.reject(pending, notKnown);
-  const run = new IndexBackfill(services, pending, table, index, values);
-  return mapConcurrently<Position, Work>(
-    requested.rows,
-    (position, done, later) => run.read(position, done, later),
-    (work, later) => {
-      const steps = work.flatMap(({ check }) => (check === undefined ? [] : [{ table, step: check }]));
-      const explicit = work.flatMap(({ claimChange }) => (claimChange === undefined ? [] : [{ table, claimChange }]));
-      if (steps.length === 0) return tracker.reply(pending, { committed: true });
-      const taken: TransactionSpec["taken"] = (wanted, owner, last) => run.compare(wanted, owner, last);
-      return transactions.execute({ pending, steps, once, maintenance: createMaintenance(explicit), taken }, later);
-    },
-    context,
+  const { rows, isRebuild } = requested;
+  const run = new IndexBackfill(
+    services,
+    pending,
+    table,
+    isRebuild ? { ...index, unicode: true } : index,
+    values,
+    isRebuild,
   );
+  const write: Callback<readonly Work[]> = (work, later) => {
+    const steps = work.flatMap(({ check }) => (check === undefined ? [] : [{ table, step: check }]));
+    if (steps.length === 0) return run.reply(work, later);
+    const explicit = work.flatMap(({ claimChange }) =>
+      claimChange ? [{ table, claimChange, isShared: isRebuild }] : [],
+    );
+    const taken: TransactionSpec["taken"] = (wanted, owner, last) => run.compare(wanted, owner, last);
+    // The owners are read again, because another fragment may have shared the same claims meanwhile.
+    const committed: TransactionSpec["committed"] = (_, next) =>
+      run.readAll(rows, (done, last) => run.reply(done, last), next);
+    const spec = { pending, steps, once, maintenance: createMaintenance(explicit) };
+    return transactions.execute(isRebuild ? { ...spec, committed } : { ...spec, taken }, later);
+  };
+  return run.readAll(rows, write, context);
 }
 
 const notKnown = fault("UNAVAILABLE", "the table or index was dropped, or this router has not learned of it yet");
@@ -91,9 +104,17 @@ const changedConcurrently = fault("CONFLICT", "the rows were changed concurrentl
 interface Work {
   readonly check?: WriteStep;
   readonly claimChange?: ClaimChange;
+  readonly rivals?: readonly Rival[];
 }
 
-/** Creates the entries of a new unique index for existing rows. */
+/** Another owner of a key that `row` needs. */
+interface Rival {
+  readonly row: Position;
+  readonly key: Bytes;
+  readonly owner: Position;
+}
+
+/** Creates the entries of a unique index for existing rows. */
 class IndexBackfill {
   constructor(
     private readonly services: Services,
@@ -101,47 +122,77 @@ class IndexBackfill {
     private readonly table: Located,
     private readonly index: IndexDef,
     private readonly values: Located,
+    private readonly isRebuild: boolean,
   ) {}
 
-  read(position: Position, then: Callback<Work>, context: Context): Effects {
-    const { services, pending, table, index, values } = this;
-    const check = { act: "check", position, document: emptyBytes } as const;
+  readAll(rows: readonly Position[], then: Callback<readonly Work[]>, context: Context): Effects {
+    return mapConcurrently<Position, Work>(rows, (row, done, later) => this.read(row, done, later), then, context);
+  }
+
+  private read(position: Position, then: Callback<Work>, context: Context): Effects {
+    const { services, pending, table, index } = this;
     const onRow: Callback<ReadRow | undefined> = (row, now) => {
       // The row reads as expired even while a write that extends its TTL is in flight.
-      if (row === undefined) return then({ check: { ...check, ifVersion: 0 } }, now);
-      const keys = claimedKeys(index, row.document, claimsNulls(services));
-      if (!keys.ok)
-        return services.tracker.reply(pending, {
-          clash: `row ${boundText(table.def, position)}: ${keys.fault.message}`,
-        });
-      const onMissing: Callback<readonly Bytes[]> = (claimed, later) => {
-        const claimChange = { position, index: index.name, values: values.def.name, claimed, released: [] };
-        const condition = hasValues(index, row.document);
-        return then(claimed.length === 0 ? {} : { check: { ...check, condition }, claimChange }, later);
-      };
-      return this.missing(position, keys.value, onMissing, now);
+      if (row === undefined)
+        return then({ check: { act: "check", position, document: emptyBytes, ifVersion: 0 } }, now);
+      const keys = storedKeys(index, row.document, claimsNulls(services));
+      if (keys.ok || this.isRebuild) return this.plan(position, row.document, then, now);
+      return services.tracker.reply(pending, { clash: `row ${boundText(table.def, position)}: ${keys.fault.message}` });
     };
     return readRow(services, pending, table, position, onRow, context);
   }
 
-  /** Finds the row's unique values that have no index entry yet. */
-  private missing(
-    owner: Position,
-    keys: readonly Bytes[],
-    then: Callback<readonly Bytes[]>,
-    context: Context,
-  ): Effects {
-    const { services, pending, values } = this;
+  /** Compares the claims that the row needs with those that it has. */
+  private plan(position: Position, document: Document, then: Callback<Work>, context: Context): Effects {
+    const { services, pending, index, values } = this;
+    const needed = withPlainKeys(heldKeys(index, document, claimsNulls(services)));
+    const keys = [...needed, ...without(this.obsoleteKeys(document), needed)];
     const claims = keys
       .flatMap((key) => claimPosition(services, values, key) ?? [])
       .map((place) => ({ values, place }));
     if (claims.length < keys.length) return services.tracker.reject(pending, notKnown);
-    const onOwners: Callback<readonly (Position | undefined)[]> = (owners, later) =>
-      then(
-        keys.filter((_, at) => !sameBytes(owners[at] ?? emptyBytes, owner)),
-        later,
+    const isOwn = (owner: Position): boolean => sameBytes(owner, position);
+    const onOwners: Callback<readonly Owners[]> = (owners, later) => {
+      const owned = keys.filter((_, at) => owners[at]?.some(isOwn));
+      const claimed = without(needed, owned);
+      const condition = hasValues(index, document);
+      // A claim may be released only if the row's values are certainly unchanged.
+      const released = condition.all.length === index.fields.length ? without(owned, needed) : [];
+      const rivals = needed.flatMap((key, at) =>
+        (owners[at] ?? []).flatMap((owner) => (isOwn(owner) ? [] : { row: position, key, owner })),
       );
+      if (claimed.length + released.length === 0) return then({ rivals }, later);
+      const claimChange = { position, index: index.name, values: values.def.name, claimed, released };
+      return then({ check: { act: "check", position, document: emptyBytes, condition }, claimChange, rivals }, later);
+    };
     return readOwners(services, pending, claims, onOwners, context);
+  }
+
+  /** The keys that an earlier release may have claimed for the row, except those that its library may still look up. */
+  private obsoleteKeys(document: Document): readonly Bytes[] {
+    if (!this.isRebuild) return [];
+    const former = heldKeys({ ...this.index, unicode: undefined }, document);
+    return withPlainKeys(without(former, encodeKeys(librarySpelling(this.index, document)).keys));
+  }
+
+  /** Reports success, and the rows that have the same value as another owner of their claims. */
+  reply(work: readonly Work[], context: Context): Effects {
+    const { services, pending, table, index } = this;
+    const rivals = work.flatMap((one) => one.rivals ?? []);
+    const confirm = ({ key, owner }: Rival, done: Callback<boolean>, now: Context): Effects =>
+      readRow(services, pending, table, owner, (row, later) => done(this.has(row, key), later), now);
+    const onConfirmed: Callback<readonly boolean[]> = (areDuplicates) => {
+      // One partner for each value of a row names all rows, and bounds the reply.
+      const pairs = new Map(
+        rivals
+          .filter((_, at) => areDuplicates[at])
+          .reverse()
+          .map((one) => [one.key, one]),
+      );
+      const duplicates = [...pairs.values()].map(({ row, owner }) => duplicateRows(index, table.def, row, owner));
+      return services.tracker.reply(pending, { committed: true, ...(duplicates.length > 0 && { duplicates }) });
+    };
+    return mapConcurrently(rivals, confirm, onConfirmed, context);
   }
 
   /** Confirms a duplicate: the other row must be unchanged before and after this row is read. */
@@ -169,13 +220,11 @@ class IndexBackfill {
   }
 
   private has(row: ReadRow | undefined, key: Bytes): row is ReadRow {
-    const held = row === undefined ? undefined : claimsOf(this.index, row.document, claimsNulls(this.services));
-    return held?.ok === true && held.value.some((one) => sameBytes(one, plainKey(key)));
+    const held = heldKeys(this.index, row?.document, claimsNulls(this.services));
+    return held.some((one) => sameBytes(plainKey(one), plainKey(key)));
   }
 
   private clash(one: Position, other: Position): Effects {
-    const on = this.index.fields.map(pathText).join(", ");
-    const [first, second] = [one, other].map((position) => boundText(this.table.def, position)).sort();
-    return this.services.tracker.reply(this.pending, { clash: `rows ${first} and ${second} have the same ${on}` });
+    return this.services.tracker.reply(this.pending, { clash: duplicateRows(this.index, this.table.def, one, other) });
   }
 }

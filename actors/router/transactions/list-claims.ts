@@ -9,7 +9,7 @@ import { listVariants, plainKey } from "../../../src/query/claim-keys.js";
 import type { PendingRequest } from "../request-tracker.js";
 import type { Services } from "../services.js";
 import { claimPosition, type IndexMaintenance, rowName, type StepPlan } from "./claims.js";
-import { readOwners } from "./read-rows.js";
+import { type Owners, readOwners } from "./read-rows.js";
 
 /** Reads the list variants of all claimed values, then calls `retry`. Returns undefined if all were read before. */
 export function findListClaims(
@@ -30,9 +30,9 @@ export function findListClaims(
     });
   });
   if (unread.length === 0) return undefined;
-  const onOwners = (owners: readonly unknown[], later: Context): Effects => {
+  const onOwners = (owners: readonly Owners[], later: Context): Effects => {
     for (const [at, { name, key }] of unread.entries())
-      if (owners[at] !== undefined) maintenance.variants.get(name)?.push(key);
+      if (owners[at]?.length !== 0) maintenance.variants.get(name)?.push(key);
     return retry(later);
   };
   return readOwners(services, pending, unread, onOwners, context);

@@ -43,7 +43,9 @@ export function partsOf(locations: Locations, steps: readonly TableStep<Located>
 
 /** The steps of one row stay together, and so do rows that their fragment compares for a unique index. */
 function divide(part: Part): readonly Part[] {
-  if (part.steps.length <= limits.batchOps) return [part];
+  // A request's own steps are limited in size, but not those on its unique values.
+  const fits = part.table.def.valuesOf === undefined || bytesOf(part.steps) <= limits.recordBytes / 2;
+  if (fits && part.steps.length <= limits.batchOps) return [part];
   const names = part.steps.map(({ position }) => byteText(position));
   const rows = [...new Set(names)];
   const comparesRows = part.table.def.indexes?.some(

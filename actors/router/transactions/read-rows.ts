@@ -3,7 +3,7 @@
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effect, type Effects, none } from "../../../src/kernel/effect.js";
 import { isObsoleteNullClaim } from "../../../src/legacy/null-claims.js";
-import { ownerIn } from "../../../src/query/claims.js";
+import { ownersIn } from "../../../src/query/claims.js";
 import type { OpResult } from "../../../src/query/exec.js";
 import type { Document } from "../../../src/query/query.js";
 import type { Position } from "../../../src/table/table.js";
@@ -19,6 +19,8 @@ export interface ReadRow {
 }
 
 type StoredRow = Extract<OpResult, { op: "get" }>["row"];
+
+export type Owners = readonly Position[];
 
 export type Callback<T> = (result: T, context: Context) => Effects;
 
@@ -102,21 +104,17 @@ export function readStored(
   return send(services, pending, table, { ...spec, isMaintenance, done }, context);
 }
 
-/** The row that has claimed each value, if any. The values of a dropped index have no owner. */
+/** The rows that have claimed each value. The values of a dropped index have no owner. */
 export function readOwners(
   services: Services,
   pending: PendingRequest,
   claims: readonly { readonly values: Located; readonly place: Position }[],
-  then: Callback<readonly (Position | undefined)[]>,
+  then: Callback<readonly Owners[]>,
   context: Context,
 ): Effects {
-  const read = (
-    { values, place }: (typeof claims)[number],
-    done: Callback<Position | undefined>,
-    now: Context,
-  ): Effects => {
-    const onRow: Callback<ReadRow | undefined> = (row, later) => done(row && ownerIn(row.document), later);
-    return readRow(services, pending, values, place, onRow, now, { onDropped: (later) => done(undefined, later) });
+  const read = ({ values, place }: (typeof claims)[number], done: Callback<Owners>, now: Context): Effects => {
+    const onRow: Callback<ReadRow | undefined> = (row, later) => done(ownersIn(row?.document ?? {}), later);
+    return readRow(services, pending, values, place, onRow, now, { onDropped: (later) => done([], later) });
   };
   return mapConcurrently(claims, read, then, context);
 }

@@ -1,0 +1,84 @@
+// Selects the rows for the next step of a backfill or rebuild (`claims.ts`), and stores the progress of a rebuild.
+
+import { limits } from "../../src/config/limits.js";
+import { supports } from "../../src/config/versions.js";
+import { expiryOf } from "../../src/fragment/expiry.js";
+import { documentStart, positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
+import { metadataWrite } from "../../src/fragment/replica.js";
+import { walk } from "../../src/fragment/store.js";
+import { afterBytes, compareBytes } from "../../src/kernel/bytes.js";
+import type { Effect, Effects } from "../../src/kernel/effect.js";
+import { needsRecheck } from "../../src/legacy/index-text.js";
+import { heldKeys, storedKeys } from "../../src/query/claim-keys.js";
+import { boundText } from "../../src/table/key.js";
+import type { IndexDef, Position } from "../../src/table/table.js";
+import type { ClaimRun } from "./claim-runs.js";
+import { indexesOf } from "./shared-state.js";
+import type { ShardState } from "./state.js";
+import { timeMs } from "./time.js";
+
+const rowsPerSlice = 1024;
+export const maxRows = 64;
+/** Duplicates per fragment that are reported to the leader, and their length there. All are logged in full. */
+const reportedDuplicates = 8;
+const reportedLength = 256;
+
+/** A background transaction has one row, or at most this many values, which keeps it within the limits. */
+export function maxValues(): number {
+  return Math.min(maxRows, Math.ceil(limits.batchOps / 16));
+}
+
+interface Slice {
+  readonly rows: readonly Position[];
+  /** Where the next batch of rows starts; undefined after the last. */
+  readonly next: Position | undefined;
+  readonly problem?: string;
+}
+
+export function nextSlice(state: ShardState, def: IndexDef, { cursor, batchSize, isRebuild }: ClaimRun): Slice {
+  const { replica, wiring, config } = state;
+  const indexes = indexesOf(state);
+  if (indexes === undefined) return { rows: [], next: cursor };
+  const { from, to } = rowRange(replica.prefix, { from: cursor, to: replica.range.to });
+  const rows: Position[] = [];
+  if (compareBytes(from, to) >= 0) return { rows, next: undefined };
+  let next: Position | undefined;
+  let problem: string | undefined;
+  let scanned = 0;
+  let values = 0;
+  const nowMs = timeMs(state, state.stepAtMs);
+  const countValues = (position: Position, entry: Uint8Array, start: number): number => {
+    const document = indexes.extract.from(entry, start);
+    if (isRebuild) return needsRecheck(def, document) ? Math.max(1, heldKeys(def, document).length) : 0;
+    const held = storedKeys(def, document, !supports(state.assignment, "nullsNotUnique"));
+    if (held.ok) return held.value.length;
+    if (expiryOf(entry, start) > nowMs) problem = `row ${boundText(config.table, position)}: ${held.fault.message}`;
+    return 1;
+  };
+  // Pending writes to locked rows have already been checked against this index; see `isSettled`.
+  walk(wiring.store, from, to, (entry, keyLength) => {
+    const position = positionOfRowKey(entry.subarray(0, keyLength)).slice();
+    const count = countValues(position, entry, keyLength + documentStart);
+    values += count;
+    if (rows.length > 0 && values > maxValues()) next = position;
+    else if (count > 0) rows.push(position);
+    if (++scanned < rowsPerSlice && values < Math.min(batchSize, maxValues()) && problem === undefined) return true;
+    next ??= afterBytes(position);
+    return false;
+  });
+  return problem === undefined ? { rows, next } : { rows, next, problem };
+}
+
+/** Logs the duplicates that a rebuild has found, and stores its cursor so that it resumes there after a restart. */
+export function saveRebuild(state: ShardState, run: ClaimRun, found: readonly string[]): Effects {
+  const { replica, config } = state;
+  const all = new Set([...run.duplicates, ...found.map((text) => text.slice(0, reportedLength))]);
+  run.duplicates = [...all].slice(0, reportedDuplicates);
+  const rechecked = { cursor: run.cursor, duplicates: run.duplicates };
+  replica.indexes = replica.indexes.map((one) => (one.index === run.index.id ? { ...one, rechecked } : one));
+  const logs = [...new Set(found)].map((rows): Effect => {
+    const fields = { table: config.table.name, index: run.index.name, rows };
+    return { kind: "log", level: "warn", event: "indexDuplicate", fields };
+  });
+  return [...logs, { kind: "commit", writes: [metadataWrite(replica)] }];
+}
