@@ -5,6 +5,7 @@ import { type FieldNames, withOldNames } from "../../src/config/renamed-fields.j
 import { fault } from "../../src/kernel/fault.js";
 import { subjects } from "../../src/names/subjects.js";
 import { type OperationName, operationOf } from "../../src/protocol/operations.js";
+import type { RecoveryStatus } from "../../src/protocol/recovery-status.js";
 import { afterPartialWork, FaultError } from "../platform/fault-error.js";
 import type { ReportBackupOptions } from "./backup-reports.js";
 import { type CalendarOptions, withDays } from "./calendar.js";
@@ -132,6 +133,14 @@ export class Admin {
   ): Promise<{ readonly quiet: boolean; readonly kept: boolean }> {
     const { quiet, kept } = await this.ask("pauseTransactions", { token, forMs, tables });
     return { quiet: quiet === true, kept: kept === true };
+  }
+  /** @internal Used by `foreshard recover`. */
+  async recovery(): Promise<readonly RecoveryStatus[]> {
+    return (await this.ask("recovery", {})).partitions as RecoveryStatus[];
+  }
+  /** @internal Used by `foreshard recover`. */
+  async recover(from: "nodes" | "ledger"): Promise<void> {
+    await this.ask("recover", { from });
   }
   /** @internal Used by `foreshard backup --continuous`. */
   async journalTables(): Promise<JournalTables> {

@@ -22,6 +22,7 @@ import { calendarOperations } from "./calendar-operations.js";
 import { count, name as plainName, uniqueScope } from "./fields.js";
 import { journalOperations } from "./journal-operations.js";
 import { at, atLeaders, atLeadersAs, type Operation, type Place } from "./operation.js";
+import { recoveryOperations } from "./recovery-operations.js";
 import { tenantOperations } from "./tenant-operations.js";
 
 const nothing = z.object({});
@@ -449,6 +450,7 @@ export const operations = {
     leaders: "first",
     requires: "versionOperations",
   }),
+  ...recoveryOperations,
   forecast: at("forecaster", {
     description: "forecast quantiles of queries per second for a table's fragments, with past accuracy",
     body: z.strictObject({
