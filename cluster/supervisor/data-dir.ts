@@ -1,6 +1,7 @@
 // Opens a cluster's data folder, which is private, has a format version, and is locked by one cluster at a time.
 // - A folder in a newer format is left untouched; an older one is migrated when the cluster version is raised.
 // - The numbers of servers, log groups and control partitions are fixed at creation.
+// - `foreshard.json` has a copy, and a start restores either file from the other.
 
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -17,6 +18,7 @@ import { fixedByFolder, type StartOptions } from "./options.js";
 
 /** Releases 0.1 and 0.2 can open this format, so a folder keeps it until the cluster version is raised. */
 const baseFormat = 1;
+const copyName = "foreshard.copy.json";
 const dataFormat = formatOf(protocolVersion);
 /** Format migrations, oldest first. */
 const migrations: readonly Migration[] = [
@@ -58,9 +60,12 @@ export async function openDataDir(options: Fixed): Promise<Result<DataDir>> {
   const real = await realpath(path);
   const lock = await lockFolder(real);
   if (!lock.ok) return lock;
-  const existed = existsSync(join(real, "foreshard.json"));
+  const file = join(real, "foreshard.json");
+  if (!existsSync(file)) await mirror(join(real, copyName), file);
+  const existed = existsSync(file);
   const facts = await factsOf(real, options);
   if (facts.ok) {
+    await mirror(file, join(real, copyName));
     const isUpgrading = existed && facts.value.format === baseFormat;
     return ok({ path: real, facts: facts.value, isUpgrading, release: lock.value });
   }
@@ -74,7 +79,16 @@ export async function raiseFormat({ path }: DataDir, clusterVersion = protocolVe
   const content = valueOfJson(await readFile(file, "utf8").catch(() => ""));
   const facts = made.safeParse(content).data;
   if (facts === undefined) return fail("DATA_DIR", `${file} is missing or corrupt`);
-  return migrate({ path, file, content, format: Math.max(facts.format, formatOf(clusterVersion)), migrations });
+  const format = Math.max(facts.format, formatOf(clusterVersion));
+  const migrated = await migrate({ path, file, content, format, migrations });
+  await mirror(file, join(path, copyName));
+  return migrated;
+}
+
+/** Failures are ignored, so that a cluster still starts on a full disk. */
+async function mirror(from: string, to: string): Promise<void> {
+  const [text, known] = await Promise.all([from, to].map((file) => readFile(file, "utf8").catch(() => undefined)));
+  if (text !== undefined && text !== known) await writePrivate(to, text).catch(() => undefined);
 }
 
 async function makeFolder(path: string): Promise<Result<void>> {
@@ -104,18 +118,13 @@ async function factsOf(path: string, options: Fixed): Promise<Result<FolderFacts
   if (!content.ok) return content;
   const found = made.safeParse(content.value);
   if (found.success) return agree(found.data, options, path);
-  return fail("DATA_DIR", `${file} is damaged: restore it from a backup, or name another folder with --data-dir`);
+  return fail("DATA_DIR", `${file} is damaged: delete it and start again, which restores it from ${copyName}`);
 }
 
 async function makeFacts(path: string, file: string, options: Fixed): Promise<Result<FolderFacts>> {
   const names = (await readdir(path)).filter((name) => !name.startsWith(".") && !name.startsWith("lock"));
   const foreignFiles: string[] = [];
   for (const name of names) if (!(await isPrepared(path, name))) foreignFiles.push(name);
-  if (foreignFiles.length > 0)
-    return fail(
-      "DATA_DIR",
-      `${path} holds other files (${foreignFiles.slice(0, 3).join(", ")}) and is not a data folder: name an empty or new one with --data-dir`,
-    );
   const facts: FolderFacts = {
     format: baseFormat,
     clusterId: randomBytes(8).toString("hex"),
@@ -124,6 +133,16 @@ async function makeFacts(path: string, file: string, options: Fixed): Promise<Re
     logGroups: options.logGroups ?? fixedByFolder.logGroups,
     controlPartitions: options.controlPartitions ?? fixedByFolder.controlPartitions,
   };
+  if (foreignFiles.includes("nodes") && foreignFiles.includes("cluster.log"))
+    return fail(
+      "DATA_DIR",
+      `${file} cannot be read, nor restored from ${copyName}. To keep the data, write this to it, with the numbers that the cluster was created with: ${JSON.stringify(facts)}`,
+    );
+  if (foreignFiles.length > 0)
+    return fail(
+      "DATA_DIR",
+      `${path} holds other files (${foreignFiles.slice(0, 3).join(", ")}) and is not a data folder: name an empty or new one with --data-dir`,
+    );
   await writePrivate(file, `${JSON.stringify(facts, null, 2)}\n`);
   return ok(facts);
 }
