@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 import { connect as connectNats, type NatsConnection } from "nats";
 import { faultIn } from "../../actors/router/faults.js";
 import { type Client, connect, type TenantLogin } from "../../cluster/client/index.js";
+import { maxTenantSubscriptions } from "../../cluster/nats-server/accounts.js";
 import { until } from "../../cluster/nats-server/until.js";
 import { pack, unpack } from "../../src/kernel/msgpack.js";
 import { dataOperationNames } from "../../src/protocol/data-operations.js";
@@ -88,6 +89,19 @@ for (const natsServers of [1, 3])
       assert.equal((await batches.next()).value?.changes.length, 1);
       await assert.rejects(notes.get(["rival/1", "row"]), { code: "FORBIDDEN" });
       await assert.rejects(db.cluster.tables(), { code: "FORBIDDEN" });
+    });
+
+    it("limit the subscriptions of each connection", async () => {
+      const login = await issue("acme");
+      const [first, second] = [await plain(login), await plain(login)];
+      for (const nats of [first, second]) {
+        for (let n = 0; n < maxTenantSubscriptions; n++) nats.subscribe(`${login.inboxPrefix}.${n}`);
+        await nats.flush();
+      }
+      first.subscribe(`${login.inboxPrefix}.extra`);
+      for await (const { type, data } of first.status())
+        if (type === "error") return assert.match(String(data), /PROTOCOL/);
+      assert.fail("the server accepted the subscription");
     });
 
     it("end when they expire", async () => {

@@ -76,6 +76,15 @@ describe("foreshard doctor", () => {
     strictEqual(judged({ verdict }, "load").state, "warning");
   });
 
+  it("reports refusals and stalls only while they last", () => {
+    const refusal = { atMs: well.nowMs, node: "n1", what: "logGap", outcome: "refused", note: "n2 is down" } as const;
+    const stall = { ...refusal, atMs: 0, what: "copyStalled", outcome: "noticed", task: "16/n1" } as const;
+    const { state, found } = judged({ incidents: [stall] }, "incidents");
+    deepStrictEqual([state, found], ["warning", "n2 is down"]);
+    const ended = [refusal, stall].map((incident) => ({ ...incident, endedMs: well.nowMs }));
+    strictEqual(judged({ incidents: ended }, "incidents").state, "well");
+  });
+
   it("reports long-held locks", () => {
     strictEqual(judged({ held: [] }, "transactions").state, "well");
     const held = [12_000, 31_000].map((heldMs) => ({ table: "users", fragment: 16, heldMs }));

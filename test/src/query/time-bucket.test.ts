@@ -8,6 +8,13 @@ function start(value: Value, unit: TimeUnit, zone = "UTC"): string | undefined {
 }
 
 describe("time buckets", () => {
+  it("infer the unit of a Unix timestamp, and otherwise assume milliseconds", () => {
+    const dayOf = (value: number) => bucketOf(value, "day", timeZoneNamed("UTC") ?? assert.fail())?.getTime();
+    const seconds = Date.UTC(2026, 2, 1, 12) / 1000;
+    for (const perSecond of [1, 1e3, 1e6, 1e9]) assert.equal(dayOf(seconds * perSecond), Date.UTC(2026, 2, 1));
+    for (const year of [1900, 1970, 1971, 9999]) assert.equal(dayOf(Date.UTC(year, 0, 2)), Date.UTC(year, 0, 2));
+  });
+
   const examples: readonly (readonly [string, TimeUnit, string, string])[] = [
     ["1969-12-31T23:59:30Z", "minute", "UTC", "1969-12-31T23:59Z"],
     ["2026-03-01T12:00Z", "hour", "Asia/Kathmandu", "2026-03-01T11:15Z"],

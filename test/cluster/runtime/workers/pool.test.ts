@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import type { Worker } from "node:worker_threads";
 import { type ComputeOutcome, createCompute } from "../../../../cluster/runtime/workers/pool.js";
 import { hangMs } from "../../../hang.js";
 
@@ -35,6 +36,16 @@ describe("worker pool", () => {
     const chunks = Array.from({ length: 600_000 }, () => Uint8Array.of(1));
     assert.equal(code(await run(compute, "digest", { chunks })), "UNAVAILABLE");
     assert.equal(code(await run(compute, "digest", bytes)), "done");
+    await compute.close();
+  });
+
+  it("rejects the jobs of threads that cannot start", async () => {
+    const compute = createCompute({ threads: 1, queue: 8, heapMiB: 64 });
+    const failAtStart = (worker: Worker): void => void worker.emit("error", new Error("no thread"));
+    process.on("worker", failAtStart);
+    const outcome = await run(compute, "digest", { chunks: [] }).finally(() => process.off("worker", failAtStart));
+    assert.equal(code(outcome), "UNAVAILABLE");
+    assert.equal(code(await run(compute, "digest", { chunks: [] })), "done");
     await compute.close();
   });
 
