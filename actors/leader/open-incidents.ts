@@ -72,10 +72,11 @@ export class OpenIncidents {
     return { ...known, task, hasAdvanced: known.progress.observe(task.progress, nowMs) || known.hasAdvanced };
   }
 
-  private isOver(view: ClusterView, { what, subtype, task, node, fragments, note }: Incident): boolean {
+  private isOver(view: ClusterView, { what, subtype, task, fragments, note }: Incident): boolean {
     if (task !== undefined) return this.watched.get(keyOf(what, task))?.hasAdvanced ?? true;
     if (subtype === "settingsUnreadable") return !unreadableSettings(view).includes(note);
-    if (fragments.length === 0) return this.isNodeInService(view, node);
+    // A refusal of the whole control partition is removed by the recovery of its ledger.
+    if (subtype === "ledgerLost") return false;
     return fragments.every((id) => {
       const fragment = view.fragments.get(id);
       if (fragment === undefined) return true;
@@ -91,11 +92,6 @@ export class OpenIncidents {
   private isInService(node: NodeId, fragment: FragmentId): boolean {
     const state = this.sessions.status(node, fragment)?.state;
     return state === "serving" || state === "following";
-  }
-
-  private isNodeInService({ nodes, fragments }: ClusterView, id: NodeId): boolean {
-    const held = [...fragments.values()].filter(({ replicas }) => replicas.some(({ node }) => node === id));
-    return nodes.get(id)?.state !== "down" && held.every((fragment) => this.isInService(id, fragment.id));
   }
 
   /** Requests a new comparison after a replica has restarted or moved, because an operator may have replaced it. */

@@ -4,6 +4,7 @@ import type { Context } from "../../src/kernel/context.js";
 import { type BackupReport, isRestorable } from "../../src/ledger/backup-reports.js";
 import type { Task } from "../../src/ledger/incidents.js";
 import type { ClusterView, FragmentView, ReplicaView } from "../../src/ledger/view.js";
+import { indexBuilds } from "./index-builds.js";
 import type { Sessions } from "./sessions.js";
 import type { LeaderState } from "./state.js";
 
@@ -11,7 +12,11 @@ import type { LeaderState } from "./state.js";
 const silentAfterMs = 30_000;
 
 export function tasksOf(state: LeaderState, view: ClusterView, { nowMs, wallMs }: Context): Task[] {
-  return [...copyTasks(view, state.sessions), ...backupTasks(view, state.clock.at(nowMs, wallMs))];
+  return [
+    ...copyTasks(view, state.sessions),
+    ...indexBuilds(state),
+    ...backupTasks(view, state.clock.at(nowMs, wallMs)),
+  ];
 }
 
 function copyTasks(view: ClusterView, sessions: Sessions): Task[] {

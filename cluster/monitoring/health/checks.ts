@@ -185,6 +185,9 @@ function incidents({ incidents: all, nowMs }: Findings): Check {
     ({ atMs, what, endedMs }) => nowMs - atMs < recentMs && endedMs === undefined && !routineIncidents.includes(what),
   );
   const lost = all.filter(({ atMs, what }) => nowMs - atMs < recentMs && what === "nodeLost").map(({ node }) => node);
+  const loss = refused.find(({ what }) => what === "ledgerLost");
+  if (loss !== undefined)
+    return check("incidents", "wrong", loss.note, "Keep the nodes' folders, and run foreshard recover");
   if (refused.length > 0)
     return check(
       "incidents",
@@ -200,7 +203,7 @@ function incidents({ incidents: all, nowMs }: Findings): Check {
     return check(
       "incidents",
       "warning",
-      `${recent.length} in the last day, all resolved or informational`,
+      `${recent.length} in the last day: ${[...new Set(recent.map(({ what }) => what))].join(", ")}`,
       "foreshard incidents",
     );
   // Past node failures do not fail this check; the node check reports whether those nodes are still down.

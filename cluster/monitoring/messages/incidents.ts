@@ -51,7 +51,15 @@ export const incidentMeanings: Readonly<Record<string, { readonly is: string; re
     is: "Rebuilding a unique index revealed rows with the same value",
     cure: "change or delete all but one of those rows",
   },
-  storeForeign: { is: "The node's disk belongs to another cluster", cure: "move its folder away, start it" },
+  ledgerLost: {
+    is: "The metadata in NATS is missing or older than the nodes' copies, so queries fail",
+    cure: "keep the nodes' folders, and run foreshard recover",
+  },
+  ledgerRecovered: { is: "The metadata was rebuilt after NATS data was lost", cure: "check the latest writes" },
+  storeForeign: {
+    is: "The node's disk belongs to another cluster or an abandoned history",
+    cure: "run foreshard recover; keep its folder, which may hold the only copies",
+  },
   parkedDiscarded: { is: "Parked rows were deleted, so they will be copied in full if needed", cure: "" },
   parkedDamaged: { is: "Parked rows are damaged, and are copied again", cure: "check the node's disk" },
   storeCorrupt: {

@@ -97,7 +97,9 @@ describe("leader: open incidents", () => {
 
   it("report an index build that does not advance", () => {
     const { sim, openAfter } = cluster();
-    assert.ok("done" in sim.admin({ kind: "createIndex", table: "users", name: "by-mail", fields: ["mail"] }));
+    assert.ok(
+      "done" in sim.admin({ kind: "createIndex", table: "users", name: "by-mail", fields: ["mail"], unique: "table" }),
+    );
     assert.match(openAfter(stallMs).join(), /by-mail/);
     assert.ok("done" in sim.admin({ kind: "dropIndex", table: "users", name: "by-mail" }));
     assert.deepEqual(openAfter(2000), []);
