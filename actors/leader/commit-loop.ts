@@ -48,7 +48,7 @@ export function writeNextRecord(state: LeaderState, context: Context): Effects {
     planMoves(state, draft, context);
     recordReshapes(state, draft, context);
     state.logMover.advance(draft, state.sessions, context, state.trimmer.pinned);
-    recordUnique(state, draft);
+    recordUnique(state, draft, context.wallMs);
     balance(state, draft, context);
     repairReplicas(state, draft, context);
     recordChoice(state, draft, context);
