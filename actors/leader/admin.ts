@@ -179,7 +179,11 @@ function dropTable(
   const table = tableNamed(draft.view, name);
   if (table === undefined || table.valuesOf !== undefined)
     return fail("UNKNOWN_TABLE", `there is no table ${quoted(name)}`);
-  if (fence !== undefined && !fenceHolds(fence, draft.view, table.id, clock.at(nowMs, wallMs)))
+  const timeMs = clock.at(nowMs, wallMs);
+  if (
+    fence !== undefined &&
+    (!fenceHolds(fence, draft.view, table.id, timeMs) || clock.predatesJump(fence.untilMs, nowMs))
+  )
     return fail("CONFLICT", `transactions on table ${quoted(name)} may have resumed; drop it again`);
   if (fence === undefined && force !== true && !supports(draft.view, "dropFence"))
     return fail(

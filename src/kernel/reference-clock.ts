@@ -44,11 +44,15 @@ export class ReferenceClock {
     return before.timeMs - limits.deadlineMs < deadlineMs && deadlineMs <= before.timeMs + clockJumpMs;
   }
 
-  private takeOver(term: number, nodeMs: number, { nowMs, wallMs }: Times): void {
+  private takeOver(term: number, nodeMs: number, times: Times): void {
+    const { nowMs, wallMs } = times;
     const isFirst = this.takeover?.term !== term;
     if (isFirst) this.takeover = { term, untilMs: nowMs + takeoverMs };
     const isEarly = nowMs <= (this.takeover?.untilMs ?? nowMs);
-    if (isFirst || (isEarly && nodeMs > this.at(nowMs, wallMs))) this.clock.synchronize(nodeMs, nowMs);
+    // The first heartbeat may have been delayed for long, which makes a correct wall clock look like a jump.
+    const confirmsWallClock = this.ignored !== undefined && continues({ timeMs: nodeMs, nowMs }, times);
+    if (isFirst || ((isEarly || confirmsWallClock) && nodeMs > this.at(nowMs, wallMs)))
+      this.clock.synchronize(nodeMs, nowMs);
   }
 
   private followWallClock(times: Times): void {
