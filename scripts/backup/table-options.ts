@@ -1,9 +1,10 @@
 // Turns a table's entry in a manifest into the options that create it again.
 
 import type { CreateTableOptions, Key } from "../../cluster/client/index.js";
+import { limits } from "../../src/config/limits.js";
 import { compareBytes } from "../../src/kernel/bytes.js";
 import type { Hash } from "../../src/kernel/hash.js";
-import { unpack } from "../../src/kernel/msgpack.js";
+import { pack, unpack } from "../../src/kernel/msgpack.js";
 import { fromBase64 } from "../../src/query/base64.js";
 import { decodeBound, decodeKey, type KeyedTable, positionOfBound } from "../../src/table/key.js";
 import { type Definition, damaged } from "./manifest.js";
@@ -17,8 +18,16 @@ export function tableOptionsOf(entry: Definition, name: string, hash: Hash): Tab
   const settings = { ...(ttlMs !== undefined && { ttlMs }), ...(tenantKey !== undefined && { tenantKey }) };
   const options = { name, partitioning, key, replicas, fragments, ...settings };
   if (partitioning === "hash") return options;
-  const splitAt = splitKeys(options, boundsIn(entry), hash);
+  const splitAt = withinOneRequest(splitKeys(options, boundsIn(entry), hash));
   return { ...options, splitAt, fragments: splitAt.length + 1 };
+}
+
+/** The keys must fit in the request that creates the table, and twice in its ledger record. */
+const maxSplitBytes = limits.requestBytes / 4;
+
+/** Splits can give a table more keys than it could be created with. It then gets fewer, larger fragments. */
+function withinOneRequest(keys: readonly Key[]): readonly Key[] {
+  return pack(keys).length <= maxSplitBytes ? keys : withinOneRequest(keys.filter((_, at) => at % 2 === 1));
 }
 
 function boundsIn({ name, splitAt }: Definition): readonly unknown[] {
