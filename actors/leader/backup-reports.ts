@@ -1,5 +1,6 @@
 // Records and lists the reports of continuous backups. `timeMs` is the cluster time.
 
+import { clockJumpMs } from "../../src/kernel/cluster-clock.js";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { type BackupProgress, maxBackups } from "../../src/ledger/backup-reports.js";
 import type { LedgerEvent } from "../../src/ledger/event.js";
@@ -23,9 +24,19 @@ export function reportBackup(
   return ok([{ kind: "backupReported", report: { ...progress, reportedAtMs: Math.round(timeMs) } }]);
 }
 
+const aheadOfClock = "its last report is ahead of the cluster's clock, which was set back; it may lack recent writes";
+
+/** A time in the future counts with its distance, so that a clock that was set back does not hide a dead backup. */
 export function backupLines({ backups }: ClusterView, timeMs: number): readonly BackupLine[] {
-  const since = (thenMs: number): number => Math.max(0, Math.round(timeMs - thenMs));
+  const isAhead = (thenMs: number): boolean => thenMs > timeMs + clockJumpMs;
+  const since = (thenMs: number): number =>
+    Math.round(isAhead(thenMs) ? thenMs - timeMs : Math.max(0, timeMs - thenMs));
   return [...backups.values()]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
-    .map((report) => ({ ...report, reportAgeMs: since(report.reportedAtMs), lagMs: since(report.coveredUntilMs) }));
+    .map((report) => ({
+      ...report,
+      ...(isAhead(report.coveredUntilMs) && { problem: report.problem ?? aheadOfClock }),
+      reportAgeMs: since(report.reportedAtMs),
+      lagMs: since(report.coveredUntilMs),
+    }));
 }

@@ -5,18 +5,17 @@
 // - Unknown formats are rejected.
 
 import { createHash } from "node:crypto";
-import { open, readFile, rename, writeFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import * as z from "zod";
 import { FaultError } from "../../cluster/client/index.js";
+import { replaceFile } from "../../cluster/platform/durable-file.js";
 import { fault } from "../../src/kernel/fault.js";
 import { valueOfJson } from "../../src/kernel/json-text.js";
 import { tenantKeySchema } from "../../src/table/tenant.js";
 
 export const backupFormat = 1;
 const manifestName = "manifest.json";
-/** Maximum length of a chain, including the full backup. */
-const chainLimit = 1000;
 
 const keyType = z.enum(["string", "number", "date", "bytes", "tuple", "any"]);
 const count = z.number().int().min(0);
@@ -50,7 +49,7 @@ export const definitionSchema = z.object({
   splitAt: z.string(),
 });
 const table = definitionSchema.extend({
-  /** Change feed position at which the next incremental backup starts. */
+  /** Change feed position at which the next incremental backup starts. Its record hashes identify the history. */
   cursor: z.string(),
   /** Identifies the cluster in which the cursor is valid. */
   clusterCreatedMs: z.number().optional(),
@@ -103,7 +102,7 @@ export function writeManifest(folder: string, content: Manifest): Promise<void> 
 }
 
 export async function readBackup(folder: string): Promise<Backup> {
-  const content = await readChecked(join(folder, manifestName), manifest, backupFormat);
+  const content = await readChecked(join(folder, manifestName), manifest, [backupFormat]);
   if (content === undefined)
     throw refusal(`${folder} is not a complete backup: it lacks ${manifestName}, which is written last`);
   return { folder, manifest: content };
@@ -112,13 +111,15 @@ export async function readBackup(folder: string): Promise<Backup> {
 /** Replaces a JSON file atomically and durably, adding a checksum. */
 export async function writeChecked(path: string, content: object, indent = 0): Promise<void> {
   const text = JSON.stringify({ sha256: checksum(content), manifest: content }, null, indent);
-  await writeFile(`${path}.new`, `${text}\n`, { flush: true });
-  await rename(`${path}.new`, path);
-  await syncFolder(dirname(path));
+  await replaceFile(path, `${text}\n`);
 }
 
 /** Undefined if the file does not exist. */
-export async function readChecked<T>(path: string, schema: z.ZodType<T>, known: number): Promise<T | undefined> {
+export async function readChecked<T>(
+  path: string,
+  schema: z.ZodType<T>,
+  known: readonly number[],
+): Promise<T | undefined> {
   const text = await readFile(path, "utf8").catch((error: NodeJS.ErrnoException) => {
     if (error.code === "ENOENT" || error.code === "ENOTDIR") return undefined;
     throw refusal(`${path} cannot be read (${error.message})`);
@@ -126,35 +127,27 @@ export async function readChecked<T>(path: string, schema: z.ZodType<T>, known: 
   if (text === undefined) return undefined;
   const { sha256, manifest: content = null }: { sha256?: unknown; manifest?: unknown } = Object(valueOfJson(text));
   const { format }: { format?: unknown } = Object(content);
-  if (typeof format === "number" && format !== known)
-    throw refusal(`${path} has format ${format}; this version reads format ${known}: use the version that made it`);
+  if (typeof format === "number" && !known.includes(format))
+    throw refusal(
+      `${path} has format ${format}; this version reads format ${known.join(" or ")}: use the version that made it`,
+    );
   const parsed = schema.safeParse(content);
   if (!parsed.success || sha256 !== checksum(content)) throw damaged(path, "its checksum does not match");
   return parsed.data;
 }
 
-export async function syncFolder(folder: string): Promise<void> {
-  const handle = await open(folder, "r");
-  try {
-    await handle.sync();
-  } catch (error) {
-    // Some network file systems cannot sync a folder.
-    if (!["EINVAL", "ENOTSUP", "EPERM"].includes(Object(error).code)) throw error;
-  } finally {
-    await handle.close();
-  }
-}
-
 /** Returns the backup and its predecessors, oldest first. */
 export async function readChain(folder: string): Promise<readonly Backup[]> {
   const chain = [await readBackup(resolve(folder))];
+  const seen = new Set<string>();
   for (let [first] = chain; first?.manifest.since != null; [first] = chain) {
     const { id, folder: before } = first.manifest.since;
     const backup = await readBackup(resolve(dirname(first.folder), before));
     if (backup.manifest.id !== id)
       throw refusal(`${first.folder} is based on backup ${id}, but ${backup.folder} is ${backup.manifest.id}`);
-    if (chain.unshift(backup) > chainLimit)
-      throw refusal(`${folder} depends on a chain of more than ${chainLimit} backups`);
+    if (seen.has(id)) throw damaged(backup.folder, "it is based on itself");
+    seen.add(id);
+    chain.unshift(backup);
   }
   return chain;
 }

@@ -7,8 +7,9 @@
 
 import { randomUUID } from "node:crypto";
 import { mkdir, readdir } from "node:fs/promises";
-import { relative, resolve } from "node:path";
+import { dirname, relative, resolve } from "node:path";
 import type { Client, FragmentInfo, Page } from "../../cluster/client/index.js";
+import { syncFolder } from "../../cluster/platform/durable-file.js";
 import { loadHash } from "../../cluster/platform/hash.js";
 import { packageVersion } from "../../cluster/platform/version.js";
 import { pack } from "../../src/kernel/msgpack.js";
@@ -59,6 +60,7 @@ export async function takeBackup(client: Client, options: BackupOptions): Promis
   const before = options.since === undefined ? [] : await readChain(options.since);
   await mkdir(options.folder, { recursive: true });
   if ((await readdir(options.folder)).length > 0) throw refusal(`${options.folder} is not empty: choose a new folder`);
+  await syncFolder(dirname(resolve(options.folder)));
   const drafts: Draft[] = [];
   const pace = createRateLimiter(options.rateBytes);
   try {
@@ -174,6 +176,8 @@ interface CopyOptions {
   readonly folder: string;
   readonly signal?: AbortSignal;
   onProgress?(rows: number): void;
+  /** Called for each failed attempt to read a page. */
+  onFault?(error: Error): void;
 }
 
 export async function copyRows(
@@ -187,7 +191,10 @@ export async function copyRows(
   try {
     for (let cursor: string | null | undefined; cursor !== null; ) {
       options.signal?.throwIfAborted();
-      const { rows, cursor: next }: Page<object> = await pageOf(client, name, cursor, limit);
+      const { rows, cursor: next }: Page<object> = await unlessAborted(
+        pageOf(client, name, cursor, limit, options),
+        options.signal,
+      );
       const bytes = await writer.write(rows);
       limit = rowsFor(rows.length, bytes, limit);
       options.onProgress?.(rows.length);
@@ -207,9 +214,31 @@ export function rowsFor(rows: number, bytes: number, limit: number): number {
 }
 
 /** Reads one page, retrying on retryable errors. */
-async function pageOf(client: Client, table: string, cursor: string | undefined, limit: number): Promise<Page<object>> {
+async function pageOf(
+  client: Client,
+  table: string,
+  cursor: string | undefined,
+  limit: number,
+  { signal, onFault }: CopyOptions,
+): Promise<Page<object>> {
   const options = { limit, deadlineMs: pageDeadlineMs, ...(cursor === undefined ? {} : { cursor }) };
-  return withRetries(() => client.table<object>(table).page(options));
+  return withRetries(async () => {
+    signal?.throwIfAborted();
+    try {
+      return await client.table<object>(table).page(options);
+    } catch (error) {
+      if (error instanceof Error) onFault?.(error);
+      throw error;
+    }
+  });
+}
+
+function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal?.reason);
+    signal?.addEventListener("abort", abort);
+    void work.then(resolve, reject).finally(() => signal?.removeEventListener("abort", abort));
+  });
 }
 
 export async function definitionOf(client: Client, name: string): Promise<Definition> {

@@ -7,6 +7,10 @@ import type { Immutable } from "../kernel/immutable.js";
 export const maxBackups = 32;
 export const maxBackupGaps = 32;
 export const maxProblemLength = 1024;
+/** The `problem` in the last report of a backup that was stopped on purpose. */
+export const backupStopped = "the backup was stopped";
+/** A running backup reports every 10 seconds. */
+const silentAfterMs = 15_000;
 
 export const backupName = z.string().min(1).max(256);
 export const backupTime = z.number().min(0).max(1e15);
@@ -29,6 +33,11 @@ export type BackupReport = Immutable<z.output<typeof backupReportSchema>>;
 /** Until every table has been copied once, the period is empty: both of its ends are the time at which it began. */
 export function isRestorable(period: Pick<BackupProgress, "oldestMs" | "coveredUntilMs">): boolean {
   return period.oldestMs < period.coveredUntilMs;
+}
+
+/** Whether the backup is running, but may still lack writes from before `timeMs`. */
+export function isCatchingUp({ problem, reportedAtMs, coveredUntilMs }: BackupReport, timeMs: number): boolean {
+  return problem !== backupStopped && reportedAtMs > timeMs - silentAfterMs && coveredUntilMs < timeMs;
 }
 
 /** Sorts the gaps, and joins the oldest ones if there are too many. Every given gap stays covered. */

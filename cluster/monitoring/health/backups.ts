@@ -44,7 +44,8 @@ function gapChecks({ name: backup, gaps }: BackupHealth): Check[] {
       name,
       state: "warning",
       found: `${backup} has ${gaps.length === 1 ? "a gap" : `${gaps.length} gaps`}, in which some tables cannot be restored`,
-      remedy: "keep interruptions of the backup short; a gap is reported until it leaves the retention period",
+      remedy:
+        "keep interruptions short and clocks synchronized; a gap is reported until it leaves the retention period",
       evidence: gaps.slice(-5).map(({ fromMs, toMs }) => `${timeText(fromMs)} to ${timeText(toMs)}`),
     },
   ];

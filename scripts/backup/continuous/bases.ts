@@ -5,7 +5,8 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { type Client, FaultError } from "../../../cluster/client/index.js";
-import { type FileEntry, syncFolder } from "../manifest.js";
+import { syncFolder } from "../../../cluster/platform/durable-file.js";
+import type { FileEntry } from "../manifest.js";
 import type { RateLimiter } from "../rate-limit.js";
 import { copyRows } from "../take.js";
 import { type Catalog, newFileName, type Span } from "./catalog.js";
@@ -23,11 +24,13 @@ export class Bases {
   /** The last error of the cluster, until a copy succeeds. */
   problem: string | undefined;
   private running: Promise<void> | undefined;
-  private readonly finished: Copy[] = [];
+  private finished: Copy[] = [];
   /** Spans with a copy that the catalog does not list yet. */
   private readonly copied = new Set<Span>();
   private failure: unknown;
-  private readonly stop = new AbortController();
+  private current: Span | undefined;
+  /** Ends the running copies. */
+  private stop = new AbortController();
 
   constructor(
     private readonly client: Client,
@@ -37,12 +40,19 @@ export class Bases {
     private readonly pace: RateLimiter,
   ) {}
 
-  /** Starts copying the tables that need it. No changes may be appended during the call. */
-  start(): void {
+  /** Starts copying the tables that need it, unless they are stalled. No changes may be appended during the call. */
+  start(stalled: ReadonlySet<number>): void {
     if (this.failure !== undefined) throw this.failure;
-    if (this.running !== undefined) return;
-    const due = this.catalog.spans.filter((span) => !this.copied.has(span) && needsBase(span, this.catalog));
+    const isLate = ({ source, lateFromMs }: Span): boolean => stalled.has(source) || lateFromMs !== undefined;
+    const due = this.catalog.spans.filter(
+      (span) => !isLate(span) && !this.copied.has(span) && needsBase(span, this.catalog),
+    );
     const urgent = due.filter(({ bases }) => bases.length === 0);
+    if (this.running !== undefined) {
+      if (urgent.length > 0 && this.current !== undefined && isLate(this.current)) this.stop.abort();
+      return;
+    }
+    this.stop = new AbortController();
     const jobs = (urgent.length > 0 ? urgent : due.slice(0, 1)).map((span) => {
       this.changes.endFile(span);
       return { span, folder: newFileName(this.catalog, "rows") };
@@ -58,10 +68,12 @@ export class Bases {
   }
 
   /** Call before a pass. Returns a function that lists the finished copies, given the latest time after that pass. */
-  prepare(): (latestMs: number) => void {
-    const count = this.finished.length;
-    return (latestMs) => {
-      for (const { span, folder, files } of this.finished.splice(0, count)) {
+  prepare(): (latestMs: number, stalled: ReadonlySet<number>) => void {
+    const ready = [...this.finished];
+    return (latestMs, stalled) => {
+      const listed = ready.filter(({ span }) => !stalled.has(span.source));
+      this.finished = this.finished.filter((copy) => !listed.includes(copy));
+      for (const { span, folder, files } of listed) {
         span.bases.push({ fromMs: latestMs + 1, folder, files: [...files] });
         this.copied.delete(span);
       }
@@ -78,9 +90,18 @@ export class Bases {
     for (const { span, folder } of jobs) {
       if (span.end !== undefined) continue;
       const path = join(this.root, folder);
+      const onFault = ({ message }: Error): void => {
+        if (span.end === undefined && !signal.aborted) this.problem = `${span.table} cannot be copied: ${message}`;
+      };
+      // The failure of an earlier copy is reported until one succeeds, but that of a page only until the next page.
+      const earlier = this.problem;
+      const onProgress = (): void => {
+        this.problem = earlier;
+      };
+      this.current = span;
       try {
         await mkdir(path);
-        const files = await copyRows(this.client, span.table, { folder: path, signal }, this.pace);
+        const files = await copyRows(this.client, span.table, { folder: path, signal, onFault, onProgress }, this.pace);
         await syncFolder(path);
         this.finished.push({ span, folder, files });
         this.copied.add(span);
@@ -89,7 +110,7 @@ export class Bases {
         await removeFiles(this.root, [folder]);
         if (signal.aborted) return;
         if (!(error instanceof FaultError)) throw error;
-        if (span.end === undefined) this.problem = `${span.table} cannot be copied: ${error.message}`;
+        onFault(error);
       }
     }
   }

@@ -1,13 +1,15 @@
 // Reads and writes the catalog of a continuous backup, which lists its files and the position from which it resumes.
 // - The catalog is replaced atomically, after the data that it lists is on disk. Anything else in the folder is ignored.
 // - A file is deleted only after a catalog without it is on disk.
+// - Times are backup time (`timeline.ts`), except for `reportedMs` and `clusterCreatedMs`.
 
 import { join } from "node:path";
 import * as z from "zod";
 import { damaged, definitionSchema, fileSchema, readChecked, settingsSchema, writeChecked } from "../manifest.js";
 
 export const catalogName = "continuous.json";
-const catalogFormat = 1;
+/** Format 2 is written only if release 0.3, which ignores unknown fields, would restore wrong rows. */
+const catalogFormats = [1, 2] as const;
 
 const time = z.number();
 const name = z.string().regex(/^\d{8,}\.(rows|changes|settings)$/);
@@ -30,6 +32,10 @@ const span = z.object({
   beganMs: time,
   /** The changes are complete up to `coveredMs`. */
   end: z.object({ coveredMs: time, atMs: time }).optional(),
+  /** Set while changes after this time may be missing, because the other tables went on without this one. */
+  lateFromMs: time.optional(),
+  /** Times at which the table was late, and whose transactions could not be dated afterwards. */
+  gaps: z.array(z.object({ fromMs: time, toMs: time })).optional(),
   lastLsn: z.number(),
   definitions: z.array(z.object({ fromMs: time, definition: definitionSchema })),
   bases: z.array(base),
@@ -43,9 +49,13 @@ const position = z.object({
   cursor: z.string(),
   /** By fragment, the LSN and hash of the last record before the cursor. */
   heads: z.record(z.string(), z.tuple([z.number(), z.string()])).default({}),
+  /** Set while passes leave this journal out: the time of the last one that included it. */
+  stalledMs: time.optional(),
 });
+/** A period without a known clock jump. It is unobserved if the backup was not running. */
+const period = z.object({ fromMs: time, toMs: time, offsetMs: z.number(), isObserved: z.boolean() });
 const catalog = z.object({
-  format: z.literal(catalogFormat),
+  format: z.literal(catalogFormats),
   /** The name under which the cluster lists the backup. */
   name: z.string(),
   clusterCreatedMs: time,
@@ -58,6 +68,10 @@ const catalog = z.object({
   coveredMs: time,
   /** The `coveredUntilMs` of the last report that the cluster has acknowledged. */
   reportedMs: time.optional(),
+  /** Backup time minus the cluster's clock, and the end of the last jump. */
+  offsetMs: z.number().default(0),
+  steadyFromMs: time.default(0),
+  periods: z.array(period).optional(),
   /** Numbers files and sources. */
   nextNumber: z.number(),
   spans: z.array(span),
@@ -69,6 +83,7 @@ const catalog = z.object({
 
 export type Catalog = z.output<typeof catalog>;
 export type Span = z.output<typeof span>;
+export type Period = z.output<typeof period>;
 export type Base = z.output<typeof base>;
 export type ChangeFile = z.output<typeof changeFile>;
 export type JournalPosition = z.output<typeof position>;
@@ -76,21 +91,23 @@ export type Settings = z.output<typeof settingsSchema>;
 
 export function emptyCatalog(given: Pick<Catalog, "name" | "clusterCreatedMs" | "tables" | "retentionMs">): Catalog {
   const nothing = { spans: [], settings: [], positions: [], pending: null };
-  return { format: catalogFormat, ...given, oldestMs: 0, coveredMs: 0, nextNumber: 1, ...nothing };
+  return { format: 1, ...given, offsetMs: 0, steadyFromMs: 0, oldestMs: 0, coveredMs: 0, nextNumber: 1, ...nothing };
 }
 
 /** Undefined if the folder has no catalog. */
 export function readCatalog(folder: string): Promise<Catalog | undefined> {
-  return readChecked(join(folder, catalogName), catalog, catalogFormat);
+  return readChecked(join(folder, catalogName), catalog, catalogFormats);
 }
 
 export function writeCatalog(folder: string, content: Catalog): Promise<void> {
-  return writeChecked(join(folder, catalogName), content);
+  const hasLateTables = content.spans.some(({ lateFromMs, gaps }) => (lateFromMs ?? gaps?.[0]) !== undefined);
+  const format = content.steadyFromMs > 0 || hasLateTables ? 2 : 1;
+  return writeChecked(join(folder, catalogName), { ...content, format });
 }
 
 export async function readSettings(folder: string, file: string): Promise<Settings> {
   const path = join(folder, file);
-  const settings = await readChecked(path, settingsSchema, catalogFormat);
+  const settings = await readChecked(path, settingsSchema, catalogFormats);
   if (settings === undefined) throw damaged(path, "it is missing");
   return settings;
 }

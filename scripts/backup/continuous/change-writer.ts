@@ -25,9 +25,11 @@ export class ChangeWriter {
     this.current.delete(span);
   }
 
-  /** Resolves once the writes are on disk. Their times must not precede those of earlier calls. */
+  /** Resolves once the writes are on disk. */
   async append(span: Span, writes: readonly TimedWrite[]): Promise<void> {
     const { file, hash } = this.current.get(span) ?? this.beginFile(span);
+    // The writes of a late table are older than the last checkpoint.
+    for (const { timeMs } of writes) file.fromMs = Math.min(file.fromMs, timeMs);
     const flags = file.bytes === 0 ? "wx" : constants.O_WRONLY | constants.O_APPEND;
     const handle = await open(join(this.folder, file.name), flags);
     try {

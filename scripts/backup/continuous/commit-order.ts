@@ -8,7 +8,8 @@
 // The journals arrive in passes. Each pass reads every log to its end, and begins after the previous one has ended.
 // - Whatever a record depends on arrives no later than in the next pass.
 // - A record that was not in a pass was acknowledged after it, so its time is at least that of the pass.
-// - `release` returns every write before its `untilMs`, and no later call returns another.
+// - `release` returns every write before its `untilMs`, and no later call returns another. Exempt are sources that
+//   the passes leave out, and those that it reports as `blocked`.
 
 import type { JournalEntry, JournalPage } from "../../../src/fragment/journal.js";
 import { parseLockPosition } from "../../../src/fragment/lock-entry.js";
@@ -39,6 +40,8 @@ interface PendingRecord extends Pick<JournalEntry, "child" | "absorbed"> {
 interface Transaction {
   timeMs: number;
   isCommitted: boolean;
+  /** Some of its writes have been released, so the others must get the same time. */
+  isFinal?: boolean;
   /** The last pass that concerned the transaction. */
   pass: number;
   readonly writes: RowWrite[];
@@ -62,6 +65,15 @@ export interface PendingWrites {
 
 /** A record that is dated later than this after it was read comes from a clock that has since been set back. */
 const maxLeadMs = 1000;
+/** Recovery ends a transaction sooner, unless one of its fragments is unavailable. */
+const stuckAfterMs = 10_000;
+
+export interface Released {
+  readonly untilMs: number;
+  readonly writes: readonly TimedWrite[];
+  /** The sources in which a stuck transaction may still write at an earlier time. */
+  readonly blocked: ReadonlySet<number>;
+}
 
 export class CommitOrder {
   /** No write received so far gets a later time. */
@@ -93,11 +105,15 @@ export class CommitOrder {
     return this.lastPassMs;
   }
 
-  /** Pages of one source must be added in the order in which they were read. */
-  add(source: number, { fragment, timeMs: readMs, entries }: Omit<JournalPage, "chain">): void {
+  /** Pages of one source must be added in the order in which they were read. `sinceMs`: the last pass with it. */
+  add(
+    source: number,
+    { fragment, timeMs: readMs, entries }: Omit<JournalPage, "chain">,
+    sinceMs = this.lastPassMs,
+  ): void {
     for (const { timeMs: writtenMs, events, commits = [], ...lineage } of entries) {
       const givenMs = writtenMs ?? (events.length > 0 ? readMs : 0);
-      const timeMs = Math.max(this.lastPassMs, Math.min(givenMs, readMs + maxLeadMs));
+      const timeMs = Math.max(sinceMs, Math.min(givenMs, readMs + maxLeadMs));
       const record: PendingRecord = { fragment, timeMs, writes: [], locked: [], unlocked: [], ...lineage };
       for (const event of events) {
         if (event[0] === "row")
@@ -137,14 +153,15 @@ export class CommitOrder {
     for (const map of [this.transactions, this.locks, this.writers]) map.clear();
   }
 
-  /** Removes the writes whose time is final. Call it between passes. */
-  release(): { readonly untilMs: number; readonly writes: readonly TimedWrite[] } {
+  /** Removes the writes whose time is final. Call it between passes. With `skipsStuck`, old locks do not delay it. */
+  release(skipsStuck = false): Released {
     while (this.raiseTimes());
     const holders = new Set([...this.locks.values()].map(({ id }) => id));
     let untilMs = this.earlierPassMs;
+    const stuckBeforeMs = skipsStuck ? untilMs - stuckAfterMs : 0;
     // A transaction that appeared in the last pass may have further locks in a log that this pass had already read.
     for (const [id, { pass, timeMs }] of this.transactions)
-      if (holders.has(id) || pass >= this.pass - 1) untilMs = Math.min(untilMs, timeMs);
+      if ((holders.has(id) && timeMs >= stuckBeforeMs) || pass >= this.pass - 1) untilMs = Math.min(untilMs, timeMs);
     const writes: TimedWrite[] = [];
     this.size = 0;
     const isReleased = ({ timeMs, writes: own }: PendingRecord | Transaction): boolean => {
@@ -153,8 +170,15 @@ export class CommitOrder {
       return timeMs < untilMs;
     };
     this.records = this.records.filter((record) => !isReleased(record));
-    for (const [id, transaction] of this.transactions) if (isReleased(transaction)) this.transactions.delete(id);
-    return { untilMs, writes };
+    for (const [id, transaction] of this.transactions) {
+      if (!isReleased(transaction)) continue;
+      if (!holders.has(id)) this.transactions.delete(id);
+      else if (transaction.writes.splice(0).length > 0) transaction.isFinal = true;
+    }
+    const blocked = new Set<number>();
+    for (const { source, id, row } of this.locks.values())
+      if (row !== null && (this.transactions.get(id)?.timeMs ?? untilMs) < untilMs) blocked.add(source);
+    return { untilMs, writes, blocked };
   }
 
   save(): PendingWrites {
@@ -175,7 +199,7 @@ export class CommitOrder {
       }
       for (const id of locked) {
         const transaction = this.transactions.get(id);
-        if (transaction === undefined || transaction.timeMs >= record.timeMs) continue;
+        if (transaction === undefined || transaction.isFinal === true || transaction.timeMs >= record.timeMs) continue;
         transaction.timeMs = record.timeMs;
         hasChanged = true;
       }

@@ -5,26 +5,58 @@ import { isRestorable } from "../../../src/ledger/backup-reports.js";
 import { formatDuration } from "../../../src/text/duration.js";
 import { refusal } from "../manifest.js";
 import { type Base, type Catalog, changesAfter, type Span } from "./catalog.js";
+import { type ClockRange, clockRanges, clockTimeOf, type Interval, intersection, retentionStart } from "./timeline.js";
 
+/** In clock time. */
 export interface Coverage {
   readonly oldestMs: number;
   readonly coveredUntilMs: number;
-  readonly gaps: readonly { readonly fromMs: number; readonly toMs: number }[];
+  readonly gaps: readonly Interval[];
 }
 
 /** Fewer changes than this do not justify a new copy, however small the table is. */
 const minChangeBytes = 64 * 1024 * 1024;
 
-/** The period for which all tables can be restored. It ends where a table still lacks its copy. */
+/** The period for which all tables can be restored. It ends where a table is late or still lacks its copy. */
 export function coverageOf(catalog: Catalog): Coverage {
-  const { spans, oldestMs, coveredMs } = catalog;
-  const lacking = spansWithoutCopy(catalog);
-  const coveredUntilMs = Math.min(coveredMs, ...lacking.map(({ beganMs }) => Math.max(beganMs, oldestMs)));
-  const gaps = spans
-    .filter(({ origin }) => origin === "gap")
-    .map((span) => ({ fromMs: span.beganMs, toMs: Math.min(firstTimeOf(span), span.end?.atMs ?? coveredMs) }))
-    .filter(({ toMs }) => toMs > oldestMs);
-  return { oldestMs: Math.min(firstCopiedMs(catalog), coveredUntilMs), coveredUntilMs, gaps: joined(gaps) };
+  const { spans, coveredMs } = catalog;
+  const endsMs = [...spansWithoutCopy(catalog).map(({ beganMs }) => beganMs), ...lateTimes(spans)];
+  const untilMs = Math.min(coveredMs, ...endsMs.map((endMs) => Math.max(endMs, catalog.oldestMs)));
+  const fromMs = Math.min(firstCopiedMs(catalog), untilMs);
+  const coveredUntilMs = clockTimeOf(catalog, untilMs);
+  const ranges = clockRanges(catalog, fromMs);
+  const earliestMs = Math.min(clockTimeOf(catalog, fromMs), ranges[0]?.fromMs ?? coveredUntilMs, coveredUntilMs);
+  const oldestMs = fromMs < untilMs ? earliestMs : coveredUntilMs;
+  const doubtful = between(ranges, { fromMs: oldestMs, toMs: clockTimeOf(catalog, coveredMs) });
+  const gaps = [...tableGaps(catalog), ...doubtful].filter((gap) => gap.fromMs < gap.toMs);
+  return { oldestMs, coveredUntilMs, gaps: joined(gaps) };
+}
+
+function tableGaps(catalog: Catalog): Interval[] {
+  const gaps = catalog.spans.flatMap((span) => {
+    const toMs = Math.min(firstTimeOf(span), span.end?.atMs ?? catalog.coveredMs);
+    return [...(span.origin === "gap" ? [{ fromMs: span.beganMs, toMs }] : []), ...(span.gaps ?? [])];
+  });
+  return clockRanges(catalog, catalog.oldestMs).flatMap((range) =>
+    gaps.map(({ fromMs, toMs }) =>
+      intersection(range, { fromMs: fromMs - range.offsetMs, toMs: toMs - range.offsetMs }),
+    ),
+  );
+}
+
+/** The parts of `whole` before, between and after the ranges. Some may be empty. */
+function between(ranges: readonly ClockRange[], whole: Interval): Interval[] {
+  const startsMs = [whole.fromMs, ...ranges.map(({ toMs }) => toMs)];
+  return startsMs.map((fromMs, at) => intersection(whole, { fromMs, toMs: ranges[at]?.fromMs ?? whole.toMs }));
+}
+
+function lateTimes(spans: readonly Span[]): number[] {
+  return spans.flatMap(({ lateFromMs }) => lateFromMs ?? []);
+}
+
+/** Whether every table can be restored as of the latest time. */
+export function coversAllTables(catalog: Catalog): boolean {
+  return catalog.coveredMs > 0 && spansWithoutCopy(catalog).length === 0 && lateTimes(catalog.spans).length === 0;
 }
 
 /** The earliest retained time at which every table has a copy. A drop or a gap can end a span before it has one. */
@@ -55,15 +87,20 @@ function joined(gaps: Coverage["gaps"]): Coverage["gaps"] {
   return all;
 }
 
-/** The spans of the tables that existed at `atMs`. Throws if the backup does not reach that time. */
-export function spansAt(catalog: Catalog, atMs: number): readonly Span[] {
-  const { oldestMs, coveredMs, retentionMs, spans } = catalog;
+/** Converts a clock time, by default the latest, to backup time. Throws if it is doubtful or not in the backup. */
+export function backupTimeOf(catalog: Catalog, atMs: number | undefined): number {
+  const { oldestMs, coveredMs, retentionMs } = catalog;
   if (coveredMs === 0) throw refusal("this continuous backup has recorded nothing yet; let it run, and try again");
-  if (atMs > coveredMs)
+  if (atMs === undefined) return coveredMs;
+  const ranges = clockRanges(catalog, oldestMs);
+  const before = ranges.findLast(({ fromMs }) => fromMs <= atMs);
+  if (before !== undefined && atMs <= before.toMs) return atMs + before.offsetMs;
+  const endMs = clockTimeOf(catalog, coveredMs);
+  if (atMs > endMs)
     throw refusal(
-      `${timeText(atMs)} is after the end of the backup, ${timeText(coveredMs)}: choose an earlier time, or run the backup until it has caught up`,
+      `${timeText(atMs)} is after the end of the backup, ${timeText(endMs)}: choose an earlier time, or run the backup until it has caught up`,
     );
-  if (atMs < oldestMs) {
+  if (before === undefined && atMs < clockTimeOf(catalog, oldestMs)) {
     const coverage = coverageOf(catalog);
     const remedy = isRestorable(coverage)
       ? `the earliest time is ${timeText(coverage.oldestMs)}`
@@ -72,23 +109,42 @@ export function spansAt(catalog: Catalog, atMs: number): readonly Span[] {
       `${timeText(atMs)} is before the backup began or outside its retention period of ${formatDuration(retentionMs)}: ${remedy}`,
     );
   }
+  const nearest = [before?.toMs, ranges.find(({ fromMs }) => fromMs > atMs)?.fromMs].flatMap((timeMs) => timeMs ?? []);
+  const choice = nearest.length === 0 ? "" : `choose ${nearest.map(timeText).join(" or ")}, or `;
+  throw refusal(
+    `${timeText(atMs)} cannot be restored, because the cluster's clock jumped and may have skipped or repeated that time: ${choice}omit --at for the latest state`,
+  );
+}
+
+/** The spans of the tables that existed at a backup time. */
+export function spansAt({ spans }: Catalog, atMs: number): readonly Span[] {
   return spans.filter(({ beganMs, end }) => beganMs < atMs && atMs <= (end?.atMs ?? atMs));
 }
 
 /** The latest copy from which the table can be restored as of `atMs`. Throws if that time is in a gap. */
-export function baseAt(span: Span, atMs: number): Base {
-  const { table, end, bases, origin, beganMs } = span;
+export function baseAt(catalog: Catalog, span: Span, atMs: number): Base {
+  const text = (timeMs: number): string => timeText(clockTimeOf(catalog, timeMs));
+  const { table, end, bases, origin, beganMs, lateFromMs } = span;
   const base = bases.findLast(({ fromMs }) => fromMs <= atMs);
-  const cannot = `${table} cannot be restored as of ${timeText(atMs)}`;
+  const cannot = `${table} cannot be restored as of ${text(atMs)}`;
   const remedy = "choose another time, or leave the table out with --tables";
   if (base === undefined) {
     const toMs = bases[0]?.fromMs ?? end?.atMs;
-    const until = toMs === undefined ? "until now" : `until ${timeText(toMs)}`;
-    const why = origin === "gap" ? `the backup has a gap from ${timeText(beganMs)}` : "its first copy was being taken";
+    const until = toMs === undefined ? "until now" : `until ${text(toMs)}`;
+    const why = origin === "gap" ? `the backup has a gap from ${text(beganMs)}` : "its first copy was being taken";
     throw refusal(`${cannot}, because ${why} ${until}: ${remedy}`);
   }
+  const gap = span.gaps?.find(({ fromMs, toMs }) => fromMs < atMs && atMs < toMs);
+  if (gap !== undefined)
+    throw refusal(
+      `${cannot}, because the backup has a gap from ${text(gap.fromMs)} until ${text(gap.toMs)}: ${remedy}`,
+    );
+  if (lateFromMs !== undefined && atMs > lateFromMs)
+    throw refusal(
+      `${cannot}, because rows of it were unavailable and its backup ends at ${text(lateFromMs)}: ${remedy}`,
+    );
   if (end !== undefined && atMs > end.coveredMs)
-    throw refusal(`${cannot}, because it was dropped and its backup ends at ${timeText(end.coveredMs)}: ${remedy}`);
+    throw refusal(`${cannot}, because it was dropped and its backup ends at ${text(end.coveredMs)}: ${remedy}`);
   return base;
 }
 
@@ -109,12 +165,16 @@ function bytesOf(files: readonly { readonly bytes: number }[]): number {
 export function prune(catalog: Catalog): void {
   // After a long gap, the only copy of a table may be older than the retention period.
   if (spansWithoutCopy(catalog).some(({ origin }) => origin === "gap")) return;
-  const oldestMs = Math.max(catalog.oldestMs, catalog.coveredMs - catalog.retentionMs);
+  // The backup may be all that is left of a late table.
+  const lastStatesMs = lateTimes(catalog.spans.filter(({ bases }) => bases.length > 0));
+  const oldestMs = Math.max(catalog.oldestMs, Math.min(retentionStart(catalog), ...lastStatesMs));
+  catalog.periods = catalog.periods?.filter(({ toMs }) => toMs >= oldestMs);
   catalog.oldestMs = oldestMs;
   catalog.settings = inForceFrom(catalog.settings, oldestMs);
   catalog.spans = catalog.spans.filter(({ end }) => end === undefined || end.atMs >= oldestMs);
   for (const span of catalog.spans) {
     span.definitions = inForceFrom(span.definitions, oldestMs);
+    span.gaps = span.gaps?.filter(({ toMs }) => toMs > oldestMs);
     span.bases = inForceFrom(span.bases, oldestMs);
     if (span.bases[0] !== undefined) span.changes = changesAfter(span, span.bases[0]);
   }

@@ -3,10 +3,11 @@
 
 import { mkdir, readdir, rm, stat } from "node:fs/promises";
 import { hostname } from "node:os";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { unknownTable } from "../../../actors/router/errors.js";
 import { FaultError } from "../../../cluster/client/index.js";
 import type { JournalTables } from "../../../cluster/client/journal.js";
+import { syncFolder } from "../../../cluster/platform/durable-file.js";
 import { lockFolder } from "../../../cluster/supervisor/lock.js";
 import { fault } from "../../../src/kernel/fault.js";
 import { damaged, type FileEntry, refusal } from "../manifest.js";
@@ -36,6 +37,7 @@ const maxNameLength = 256;
 /** Returns a function that releases the lock. */
 export async function lockBackup(folder: string): Promise<() => Promise<void>> {
   await mkdir(folder, { recursive: true });
+  await syncFolder(dirname(resolve(folder)));
   const names = await readdir(folder);
   const isForeign = (name: string): boolean => !/^(lock(\.\d+.*)?|lost\+found|continuous\.json\.new)$/.test(name);
   if (!names.includes(catalogName) && names.some(isFileName)) throw damaged(folder, `it lacks ${catalogName}`);

@@ -3,11 +3,13 @@
 // A source is an uninterrupted reading of one table's journal. If records are lost, the table gets a new source.
 
 import { type Client, FaultError } from "../../../cluster/client/index.js";
-import type { JournalTable } from "../../../cluster/client/journal.js";
+import type { JournalReply, JournalTable } from "../../../cluster/client/journal.js";
 import { decodeJournalPage, type JournalPage } from "../../../src/fragment/journal.js";
 import type { Catalog, JournalPosition, Span } from "./catalog.js";
+import { ClockTracker } from "./clock-tracker.js";
 import type { CommitOrder } from "./commit-order.js";
 import { advanceHeads, isRolledBack } from "./rollback.js";
+import { Stalls } from "./stalls.js";
 
 export interface Source extends JournalPosition {
   readonly origin: Span["origin"];
@@ -19,6 +21,8 @@ export interface Source extends JournalPosition {
 
 const tablesAtOnce = 8;
 const deadlineMs = 10_000;
+/** For a journal whose last read failed, while the other tables wait. */
+const retryDeadlineMs = 3000;
 /** Maximum number of records and writes whose time is not known yet. Beyond it, the backup has a gap. */
 const maxPending = 4_000_000;
 
@@ -28,6 +32,12 @@ export class Journals {
   busiest = 0;
   /** Set from the detection of a rollback until a checkpoint has stored the resulting gap. */
   hasUnsavedRollback = false;
+  /** Whether the last pass found a table that is about to be dropped. */
+  isDropPending = false;
+  /** Stalled sources whose late records could not be dated. The next checkpoint stores their gaps. */
+  readonly undated = new Set<number>();
+  readonly clock: ClockTracker;
+  private readonly stalls = new Stalls((source) => this.probe(source));
   private readonly records = new Map<number, number>();
 
   constructor(
@@ -37,6 +47,7 @@ export class Journals {
     private readonly warn: (text: string) => void,
   ) {
     this.sources = new Map(catalog.positions.map((position) => [position.source, { ...position, origin: "start" }]));
+    this.clock = new ClockTracker(catalog, order.passMs, warn);
   }
 
   isBackedUp({ name, valuesOf }: Pick<Source, "name" | "valuesOf">): boolean {
@@ -47,22 +58,88 @@ export class Journals {
     return [...this.sources.values()].map(({ origin: _, createdMs: __, info: ___, ...position }) => position);
   }
 
-  /** Reads every log to its end. After an error, what was read counts towards the next pass. */
+  /** The sources that passes leave out. */
+  stalled(): Source[] {
+    return [...this.sources.values()].filter(({ stalledMs }) => stalledMs !== undefined);
+  }
+
+  describeStall(source: Source): string {
+    return `${source.valuesOf ?? source.name} is unavailable (${this.stalls.reasonOf(source) ?? "it does not answer"})`;
+  }
+
+  /** Adds the tables whose unique indexes are among the sources. */
+  withIndexedTables(sources: Iterable<number>): ReadonlySet<number> {
+    const all = new Set(sources);
+    const indexed = new Set([...all].map((source) => this.sources.get(source)?.valuesOf));
+    for (const { name, source } of this.sources.values()) if (indexed.has(name)) all.add(source);
+    return all;
+  }
+
+  /** Reads every log that is not stalled to its end. After an error, what was read counts towards the next pass. */
   async pass(signal: AbortSignal): Promise<void> {
+    const { order, sources, stalls } = this;
     const endsMs = new Map<Source, number>();
-    const unread = (): Source[] => [...this.sources.values()].filter((source) => !endsMs.has(source));
+    const skipped = new Set(this.stalled().filter((source) => stalls.skips(source)));
+    const unread = (): Source[] =>
+      [...sources.values()].filter((source) => !endsMs.has(source) && !skipped.has(source));
     this.records.clear();
+    this.isDropPending = false;
     // A table that is missing from a list was created after the reads before that list.
-    let listedMs: number;
+    let listed: { readonly wallMs: number; readonly nowMs: number };
     do {
+      const startMs = performance.now();
       const errors = await this.readAll(unread(), endsMs, signal);
-      listedMs = Date.now();
+      listed = { wallMs: Date.now(), nowMs: performance.now() };
       await this.list();
       await this.checkRollback();
-      for (const [{ source }, error] of errors) if (this.sources.has(source)) throw error;
+      this.stallOrThrow(
+        errors,
+        startMs,
+        [...endsMs.keys()].some((source) => this.isBackedUp(source)),
+      );
+      for (const source of errors.keys()) skipped.add(source);
     } while (unread().length > 0);
+    const [stalled] = this.stalled();
+    if (endsMs.size === 0 && stalled !== undefined)
+      throw new FaultError({ code: "UNAVAILABLE", message: this.describeStall(stalled) });
     this.busiest = [...this.records.values()].reduce((most, count) => Math.max(most, count), 0);
-    this.order.endPass(endsMs.size === 0 ? listedMs : Math.min(...endsMs.values()));
+    const endMs = Math.min(...endsMs.values());
+    // A cluster without tables reports no time.
+    const trip = { sentMs: listed.nowMs, receivedMs: listed.nowMs };
+    order.endPass(Number.isFinite(endMs) ? endMs : this.clock.read(listed.wallMs, trip));
+    this.clock.endPass(order.passMs, order.latestMs);
+  }
+
+  /** A source stalls only while it keeps another table waiting, and so not when the whole cluster is down. */
+  private stallOrThrow(errors: ReadonlyMap<Source, unknown>, startMs: number, isOtherWaiting: boolean): void {
+    let blocking: FaultError | undefined;
+    for (const [source, error] of errors) {
+      if (!this.sources.has(source.source)) continue;
+      if (!(error instanceof FaultError) || error.code === "FORBIDDEN") throw error;
+      if (!isOtherWaiting) this.stalls.forget(source);
+      if (!isOtherWaiting || !this.stalls.fail(source, error.message, startMs))
+        blocking ??= new FaultError({ code: error.code, message: `${source.name} cannot be read: ${error.message}` });
+      else if (source.stalledMs === undefined) {
+        source.stalledMs = this.order.passMs;
+        this.warn(`${this.describeStall(source)}; the other tables continue without it`);
+      }
+    }
+    if (blocking !== undefined) throw blocking;
+  }
+
+  private probe(source: JournalPosition): Promise<boolean> {
+    return this.poll(source, deadlineMs).then(({ more, cursor }) => !more || cursor !== source.cursor, isLost);
+  }
+
+  private poll(source: JournalPosition, deadlineMs: number): Promise<JournalReply> {
+    const { name: table, id, cursor: from } = source;
+    return this.client.admin.journal({
+      table,
+      id,
+      detail: this.isBackedUp(source) ? "rows" : "locks",
+      from,
+      deadlineMs,
+    });
   }
 
   private async readAll(queue: Source[], endsMs: Map<Source, number>, signal: AbortSignal) {
@@ -71,9 +148,11 @@ export class Journals {
       for (let source = queue.shift(); source !== undefined; source = queue.shift()) {
         try {
           endsMs.set(source, await this.readToEnd(source, signal));
+          if (source.stalledMs !== undefined) this.warn(`${source.valuesOf ?? source.name} is available again`);
+          source.stalledMs = undefined;
+          this.stalls.forget(source);
         } catch (error) {
-          const isLost = error instanceof FaultError && ["TRIMMED", "BAD_CURSOR"].includes(error.code);
-          if (isLost) this.restart(source, "the log no longer holds its changes");
+          if (isLost(error)) this.restart(source, "the log no longer holds its changes");
           else errors.set(source, error);
         }
       }
@@ -85,11 +164,13 @@ export class Journals {
 
   /** Returns the time at which the end was reached, or Infinity if the source has ended. */
   private async readToEnd(source: Source, signal: AbortSignal): Promise<number> {
-    const detail = this.isBackedUp(source) ? "rows" : "locks";
+    const isRetry = source.stalledMs === undefined && this.stalls.reasonOf(source) !== undefined;
     while (this.sources.has(source.source)) {
       signal.throwIfAborted();
-      const { name: table, id, cursor: from } = source;
-      const reply = await this.client.admin.journal({ table, id, detail, from, deadlineMs });
+      const { name: table, cursor: from } = source;
+      const sentMs = performance.now();
+      const reply = await this.poll(source, isRetry ? retryDeadlineMs : deadlineMs);
+      const trip = { sentMs, receivedMs: performance.now() };
       if (!this.sources.has(source.source)) break;
       const pages = reply.pages.map(pageOf);
       const heads = advanceHeads(source, pages);
@@ -97,7 +178,11 @@ export class Journals {
         this.restartAll("the cluster was rolled back");
         break;
       }
-      const timeMs = this.receive(source, pages);
+      const sinceMs = source.stalledMs ?? this.order.passMs;
+      const timeMs = this.receive(
+        source,
+        pages.map((page) => this.clock.convert(page, trip, sinceMs)),
+      );
       source.heads = heads;
       source.cursor = reply.cursor;
       if (this.order.size > maxPending) this.restartAll("the backup was too far behind");
@@ -112,12 +197,21 @@ export class Journals {
   private receive(source: Source, pages: readonly JournalPage[]): number {
     for (const page of pages) {
       const { fragment, entries, createdMs } = page;
-      this.order.add(source.source, page);
+      this.order.add(source.source, page, source.stalledMs);
+      if (!this.canDate(source, page)) this.undated.add(source.source);
+      this.isDropPending ||= page.isDropping === true;
       this.records.set(fragment, (this.records.get(fragment) ?? 0) + entries.length);
       for (const timeMs of [createdMs, entries[0]?.timeMs])
         if (timeMs != null) source.createdMs = Math.min(source.createdMs ?? timeMs, timeMs);
     }
     return pages.reduce((earliest, { timeMs }) => Math.min(earliest, timeMs), Number.POSITIVE_INFINITY);
+  }
+
+  /** A late lock may belong to a transaction whose other writes are already stored with an earlier time. */
+  private canDate({ stalledMs }: Source, { entries }: JournalPage): boolean {
+    if (stalledMs === undefined || entries.length === 0) return true;
+    const takesLocks = entries.some(({ events }) => events.some(([kind]) => kind === "read" || kind === "write"));
+    return !takesLocks && this.clock.isSteadySince(stalledMs);
   }
 
   private async list(): Promise<void> {
@@ -170,6 +264,10 @@ export class Journals {
     this.order.clear();
     for (const source of [...this.sources.values()]) this.restart(source, why);
   }
+}
+
+function isLost(error: unknown): boolean {
+  return error instanceof FaultError && ["TRIMMED", "BAD_CURSOR"].includes(error.code);
 }
 
 function pageOf(encoded: Uint8Array): JournalPage {

@@ -11,7 +11,8 @@ import { damaged } from "../manifest.js";
 import { type BackupRecord, readRecords } from "../record-file.js";
 import type { SavedTable, Snapshot } from "../saved-table.js";
 import { type Base, type Catalog, changesAfter, readCatalog, readSettings, type Span } from "./catalog.js";
-import { baseAt, inForceFrom, spansAt } from "./coverage.js";
+import { backupTimeOf, baseAt, inForceFrom, spansAt } from "./coverage.js";
+import { clockTimeOf } from "./timeline.js";
 
 const changesPerShare = 4_000_000;
 const pollIntervalMs = 100;
@@ -19,15 +20,15 @@ const pollIntervalMs = 100;
 const stalledMs = 5000;
 const maxWaitMs = 30_000;
 
-/** `atMs` defaults to the latest time. */
+/** `wantedMs` is a clock time, and defaults to the latest. */
 export async function snapshotAt(folder: string, read: Catalog, wantedMs: number | undefined, hash: Hash) {
   const catalog = wantedMs === undefined ? read : await caughtUp(folder, read, wantedMs);
-  const atMs = wantedMs ?? catalog.coveredMs;
+  const atMs = backupTimeOf(catalog, wantedMs);
   const tables = spansAt(catalog, atMs).map((span) => tableAt(folder, span, atMs, catalog, hash));
   const [file] = inForceFrom(catalog.settings, atMs);
   const settings = file === undefined ? {} : await readSettings(folder, file.name);
   return {
-    atMs,
+    atMs: clockTimeOf(catalog, atMs),
     tables: tables.sort((a, b) => (a.entry.name < b.entry.name ? -1 : 1)),
     ...settings,
   } satisfies Snapshot;
@@ -36,9 +37,10 @@ export async function snapshotAt(folder: string, read: Catalog, wantedMs: number
 /** A running backup is about a second behind, so a very recent time is worth waiting for. */
 async function caughtUp(folder: string, first: Catalog, atMs: number): Promise<Catalog> {
   let catalog = first;
-  if (atMs > Date.now() + stalledMs || first.coveredMs < Date.now() - 2 * maxWaitMs) return catalog;
+  const endMs = (): number => clockTimeOf(catalog, catalog.coveredMs);
+  if (atMs > endMs() + 2 * maxWaitMs) return catalog;
   const startMs = performance.now();
-  for (let changedMs = startMs; catalog.coveredMs < atMs; ) {
+  for (let changedMs = startMs; endMs() < atMs; ) {
     if (performance.now() > Math.min(changedMs + stalledMs, startMs + maxWaitMs)) break;
     await sleep(pollIntervalMs);
     const next = (await readCatalog(folder)) ?? catalog;
@@ -48,15 +50,15 @@ async function caughtUp(folder: string, first: Catalog, atMs: number): Promise<C
   return catalog;
 }
 
-function tableAt(folder: string, span: Span, atMs: number, { coveredMs }: Catalog, hash: Hash): SavedTable {
+function tableAt(folder: string, span: Span, atMs: number, catalog: Catalog, hash: Hash): SavedTable {
   const [current] = inForceFrom(span.definitions, atMs);
   if (current === undefined) throw damaged(folder, `it lacks the definition of ${span.table}`);
   return {
     entry: current.definition,
     lastLsn: span.lastLsn,
-    lastLsnMs: span.end?.coveredMs ?? coveredMs,
-    check: () => void baseAt(span, atMs),
-    contents: () => contentsAt(folder, span, baseAt(span, atMs), atMs, hash),
+    lastLsnMs: clockTimeOf(catalog, span.end?.coveredMs ?? span.lateFromMs ?? catalog.coveredMs),
+    check: () => void baseAt(catalog, span, atMs),
+    contents: () => contentsAt(folder, span, baseAt(catalog, span, atMs), atMs, hash),
   };
 }
 

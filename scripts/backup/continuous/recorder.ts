@@ -14,7 +14,11 @@ import { CommitOrder, type PendingWrites, type TimedWrite } from "./commit-order
 import { type Coverage, coverageOf, prune } from "./coverage.js";
 import { removeFiles } from "./folder.js";
 import { Journals } from "./journals.js";
+import { expectReport } from "./rollback.js";
 import { Spans } from "./spans.js";
+
+/** The lag at which an open transaction is reported as its cause. */
+const heldBackMs = 20_000;
 
 export interface RecorderOptions {
   readonly client: Client;
@@ -33,6 +37,8 @@ export class Recorder {
   private readonly order: CommitOrder;
   private readonly spans: Spans;
   private readonly changes: ChangeWriter;
+  /** Whether the last checkpoint could not advance. */
+  private isHeldBack = false;
   private newSettings: { readonly fromMs: number; readonly settings: Settings } | undefined;
 
   constructor(private readonly options: RecorderOptions) {
@@ -50,6 +56,28 @@ export class Recorder {
     return this.order.latestMs;
   }
 
+  /** Why a table is not backed up although passes succeed. */
+  get problem(): string | undefined {
+    const { journals, order, options } = this;
+    const { coveredMs } = options.catalog;
+    const late = [...this.spans.open().values()].filter(({ lateFromMs }) => lateFromMs !== undefined);
+    const causes = journals.stalled().map((source) => journals.describeStall(source));
+    if (late.length > 0 && causes.length > 0)
+      return `the backup of ${late.map(({ table }) => table).join(", ")} waits, because ${causes.join(", and ")}`;
+    if (this.isHeldBack && coveredMs > 0 && order.passMs > coveredMs + heldBackMs)
+      return "the backup waits for an open transaction; see foreshard transactions";
+    return journals.clock.problem ?? this.bases.problem;
+  }
+
+  /** Starts the copies that are due. Call it directly after a checkpoint. */
+  startCopies(): void {
+    this.bases.start(this.stalledSources());
+  }
+
+  private stalledSources(): ReadonlySet<number> {
+    return new Set(this.journals.stalled().map(({ source }) => source));
+  }
+
   /** May be called again after an error of the cluster. */
   async pass(signal: AbortSignal): Promise<void> {
     const { journals, order, bases } = this;
@@ -57,7 +85,7 @@ export class Recorder {
     await journals.pass(signal);
     const sources = [...journals.sources.values()].filter((source) => journals.isBackedUp(source));
     await this.spans.update(sources, order.passMs);
-    listCopies(order.latestMs);
+    listCopies(order.latestMs, this.stalledSources());
   }
 
   /** Stores the quotas and publications with the next checkpoint. */
@@ -68,18 +96,26 @@ export class Recorder {
   /** Stores the writes whose time is final. Call it directly after a pass. After an error the recorder is unusable. */
   async checkpoint(): Promise<void> {
     const { folder, catalog } = this.options;
-    const { untilMs, writes } = this.order.release();
-    if (untilMs <= catalog.coveredMs) return;
+    const { journals, order } = this;
+    const stalled = this.stalledSources();
+    const { untilMs, writes, blocked } = order.release(stalled.size > 0);
+    this.isHeldBack = untilMs <= catalog.coveredMs;
+    if (this.isHeldBack && writes.length === 0) return;
+    const late = journals.withIndexedTables([...stalled, ...blocked]);
+    this.spans.markLate(late, journals.withIndexedTables(journals.undated), untilMs, order.latestMs + 1);
+    journals.undated.clear();
     await this.append(writes);
     await this.saveSettings();
     if (catalog.coveredMs === 0) catalog.oldestMs = untilMs;
-    catalog.coveredMs = untilMs;
+    catalog.coveredMs = Math.max(catalog.coveredMs, untilMs);
     catalog.positions = this.journals.positions();
     catalog.pending = Buffer.from(pack(this.order.save())).toString("base64");
     const before = fileNames(catalog);
     prune(catalog);
+    const coverage = coverageOf(catalog);
+    expectReport(catalog, coverage.coveredUntilMs);
     await this.saveCatalog();
-    this.coverage = coverageOf(catalog);
+    this.coverage = coverage;
     const kept = fileNames(catalog);
     await removeFiles(
       folder,

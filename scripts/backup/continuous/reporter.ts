@@ -3,11 +3,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, FaultError } from "../../../cluster/client/index.js";
-import { isRestorable } from "../../../src/ledger/backup-reports.js";
+import { backupStopped, isRestorable } from "../../../src/ledger/backup-reports.js";
 import { settingsOf } from "../take.js";
 import type { Catalog, Settings } from "./catalog.js";
 import type { Recorder } from "./recorder.js";
-import { isRolledBack } from "./rollback.js";
+import { expectReport, isRolledBack } from "./rollback.js";
+import { clockTimeOf } from "./timeline.js";
 
 const reportEveryMs = 10_000;
 /** A new gap or problem is reported after at most this long. */
@@ -18,6 +19,7 @@ export class Reporter {
   /** What keeps the journals from being read. */
   problem: string | undefined;
   private damage: string | undefined;
+  private readonly startedMs = Date.now();
   private refusal: string | undefined;
 
   constructor(
@@ -28,7 +30,7 @@ export class Reporter {
   ) {}
 
   private get worstProblem(): string | undefined {
-    return this.damage ?? this.problem ?? this.recorder.bases.problem;
+    return this.damage ?? this.problem ?? this.recorder.problem;
   }
 
   setDamage(damage: string | undefined): void {
@@ -40,7 +42,7 @@ export class Reporter {
     let last = { atMs: Number.NEGATIVE_INFINITY, state: "" };
     while (await pause(checkEveryMs, signal)) {
       const { coverage } = this.recorder;
-      const isBehind = coverage.coveredUntilMs < this.catalog.coveredMs - reportEveryMs;
+      const isBehind = coverage.coveredUntilMs < clockTimeOf(this.catalog, this.catalog.coveredMs) - reportEveryMs;
       const state = [coverage.gaps.length, isRestorable(coverage), isBehind, this.worstProblem === undefined].join();
       if (state === last.state && performance.now() < last.atMs + reportEveryMs) continue;
       if (await this.report()) last = { atMs: performance.now(), state };
@@ -51,16 +53,18 @@ export class Reporter {
   async report(): Promise<boolean> {
     const { coverage } = this.recorder;
     const problem = this.worstProblem;
-    if (coverage.coveredUntilMs === 0) return false;
+    const hasBegun = coverage.coveredUntilMs !== 0;
+    if (!hasBegun && (problem === undefined || problem === backupStopped)) return false;
     try {
       if (await isRolledBack(this.client, this.catalog)) return false;
+      expectReport(this.catalog, coverage.coveredUntilMs);
       await this.client.admin.reportBackup({
         name: this.catalog.name,
-        ...coverage,
+        ...(hasBegun ? coverage : { oldestMs: this.startedMs, coveredUntilMs: this.startedMs }),
         ...(problem && { problem }),
         deadlineMs,
       });
-      this.catalog.reportedMs = coverage.coveredUntilMs;
+      if (hasBegun) this.catalog.reportedMs = coverage.coveredUntilMs;
       return true;
     } catch (error) {
       if (!(error instanceof FaultError)) throw error;

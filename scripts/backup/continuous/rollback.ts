@@ -10,11 +10,20 @@ import type { Catalog, JournalPosition } from "./catalog.js";
 type Heads = JournalPosition["heads"];
 
 /** Also true after `backup --forget`, which cannot be told from a rollback to before the first report. */
-export async function isRolledBack(client: Client, { name, reportedMs }: Catalog): Promise<boolean> {
+export async function isRolledBack(client: Client, catalog: Catalog): Promise<boolean> {
+  const { name, reportedMs } = catalog;
   if (reportedMs === undefined) return false;
   const report = (await client.cluster.backups()).find((backup) => backup.name === name);
   // A delayed report can replace a newer one, but it then has a late time of arrival.
-  return report === undefined || Math.max(report.coveredUntilMs, report.reportedAtMs) < reportedMs;
+  return (
+    report === undefined ||
+    Math.max(report.coveredUntilMs, report.reportedAtMs) < Math.min(reportedMs, catalog.reportedMs ?? 0)
+  );
+}
+
+/** Call before a report is sent, so that the earlier time after a clock jump is not taken for a rollback. */
+export function expectReport(catalog: Catalog, coveredUntilMs: number): void {
+  if (catalog.reportedMs !== undefined) catalog.reportedMs = Math.min(catalog.reportedMs, coveredUntilMs);
 }
 
 /** Returns the heads after `pages`, or undefined if a page does not continue the records that were read before it. */

@@ -4,10 +4,11 @@
 import { type Client, FaultError } from "../../../cluster/client/index.js";
 import type { JournalTables } from "../../../cluster/client/journal.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
+import { backupStopped } from "../../../src/ledger/backup-reports.js";
 import { withRetries } from "../../rows/retry.js";
 import { createRateLimiter } from "../rate-limit.js";
 import { type Catalog, readSettings } from "./catalog.js";
-import { type Coverage, spansWithoutCopy } from "./coverage.js";
+import { type Coverage, coversAllTables } from "./coverage.js";
 import { explainWriteError, type FolderOptions, lockBackup, openCatalog } from "./folder.js";
 import { Recorder } from "./recorder.js";
 import { pause, Reporter } from "./reporter.js";
@@ -24,6 +25,8 @@ export interface ContinuousOptions extends FolderOptions {
 }
 
 const checkpointEveryMs = 1000;
+/** While a drop waits for the backup. */
+const hurriedCheckpointMs = 100;
 const minPauseMs = 20;
 const retryAfterMs = 500;
 /** Nodes keep 128 records of a fragment in memory. Passes are spaced so that they rarely need older ones. */
@@ -76,7 +79,7 @@ async function record(client: Client, options: ContinuousOptions, cluster: Journ
     await loop.follow();
     await recorder.bases.close();
     await loop.catchUp();
-    reporter.problem = "the backup was stopped";
+    reporter.problem = backupStopped;
     return recorder.coverage;
   } catch (error) {
     const explained = explainWriteError(error, folder);
@@ -91,6 +94,7 @@ async function record(client: Client, options: ContinuousOptions, cluster: Journ
 
 class Loop {
   isOtherCluster = false;
+  private wasCovered = false;
 
   constructor(
     private readonly recorder: Recorder,
@@ -100,20 +104,29 @@ class Loop {
   ) {}
 
   async follow(): Promise<void> {
-    const { recorder, options, catalog } = this;
+    const { recorder, options } = this;
     const { signal } = options;
     let pauseMs = checkpointEveryMs / 4;
     for (let dueMs = 0; await this.pass(signal); await pause(Math.min(pauseMs, dueMs - performance.now()), signal)) {
       const factor = Math.min(2, recordsPerPass / Math.max(1, recorder.journals.busiest));
       pauseMs = Math.min(checkpointEveryMs, Math.max(minPauseMs, pauseMs * factor));
-      if (performance.now() < dueMs - minPauseMs) continue;
+      if (performance.now() < dueMs - minPauseMs && !recorder.journals.isDropPending) continue;
       // A second pass makes the times of the first one final.
       if (!(await this.pass(signal))) return;
       await recorder.checkpoint();
-      recorder.bases.start();
-      if (catalog.coveredMs > 0 && spansWithoutCopy(catalog).length === 0) options.onCovered?.(recorder.coverage);
-      dueMs = performance.now() + checkpointEveryMs;
+      recorder.startCopies();
+      await this.announce();
+      dueMs = performance.now() + (recorder.journals.isDropPending ? hurriedCheckpointMs : checkpointEveryMs);
     }
+  }
+
+  /** A drop waits only for backups that the cluster knows, so the first report precedes `onCovered`. */
+  private async announce(): Promise<void> {
+    const { recorder, catalog } = this;
+    const isCovered = coversAllTables(catalog);
+    if (recorder.journals.isDropPending || (isCovered && !this.wasCovered)) await this.reporter.report();
+    this.wasCovered = isCovered;
+    if (isCovered) this.options.onCovered?.(recorder.coverage);
   }
 
   async catchUp(): Promise<void> {

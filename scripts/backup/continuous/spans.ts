@@ -25,10 +25,12 @@ export class Spans {
   /** Call after a pass that ended at `passMs`, with the sources that are backed up. Changes nothing if it throws. */
   async update(sources: readonly Source[], passMs: number): Promise<void> {
     const changed = new Map<Source, Definition>();
-    for (const source of sources)
+    const open = this.open();
+    for (const source of sources) {
+      if (source.stalledMs !== undefined && open.has(source.source)) continue;
       if (this.described.get(source) !== summaryOf(source, passMs))
         changed.set(source, await definitionOf(this.client, source.name));
-    const open = this.open();
+    }
     for (const [source, definition] of changed) {
       const { definitions } = open.get(source.source) ?? this.begin(source, passMs);
       if (!isSame(definitions.at(-1)?.definition, definition)) definitions.push({ fromMs: passMs, definition });
@@ -36,6 +38,19 @@ export class Spans {
     }
     const current = new Set(sources.map(({ source }) => source));
     for (const span of open.values()) if (!current.has(span.source)) this.end(span, passMs);
+  }
+
+  /**
+   * Call before a checkpoint advances the catalog to `untilMs`. `late` sources may lack earlier changes, and `undated`
+   * ones have received such changes with unreliable times, all before `datedFromMs`.
+   */
+  markLate(late: ReadonlySet<number>, undated: ReadonlySet<number>, untilMs: number, datedFromMs: number): void {
+    const { coveredMs } = this.catalog;
+    for (const [source, span] of this.open()) {
+      if (late.has(source)) span.lateFromMs ??= Math.max(coveredMs, span.beganMs);
+      if (undated.has(source)) addGap(span, datedFromMs);
+      if (!late.has(source) && untilMs >= coveredMs) span.lateFromMs = undefined;
+    }
   }
 
   private begin({ name: table, source, origin, createdMs }: Source, passMs: number): Span {
@@ -51,8 +66,16 @@ export class Spans {
   private end(span: Span, passMs: number): void {
     const { coveredMs, spans } = this.catalog;
     const next = spans.find((other) => other !== span && other.table === span.table && other.end === undefined);
-    span.end = { coveredMs, atMs: next?.beganMs ?? passMs };
+    span.end = { coveredMs: span.lateFromMs ?? coveredMs, atMs: next?.beganMs ?? passMs };
+    if (next?.origin === "gap") addGap(span, span.end.atMs + 1);
+    span.lateFromMs = undefined;
   }
+}
+
+/** Excludes the times since the table became late. */
+function addGap(span: Span, toMs: number): void {
+  const { lateFromMs: fromMs, gaps = [] } = span;
+  if (fromMs !== undefined) span.gaps = [...gaps.filter((gap) => gap.fromMs !== fromMs), { fromMs, toMs }];
 }
 
 function summaryOf({ info }: Source, passMs: number): string {
