@@ -1,11 +1,13 @@
 // Drains a table's transactions before it is dropped. Its locks may be the only evidence that a transaction committed,
 // so dropping them early would undo acknowledged writes in other tables.
 // The nodes refuse new prepares for the table for as long as the drop can commit (`src/ledger/drop-fence.ts`).
+// The drop also deletes the table's log, so it first gives running continuous backups time to read it.
 
 import { supports } from "../../../src/config/versions.js";
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effects, none } from "../../../src/kernel/effect.js";
 import { type Fault, fault } from "../../../src/kernel/fault.js";
+import { isCatchingUp } from "../../../src/ledger/backup-reports.js";
 import { type DropFence, leadershipOf, livePrimaries } from "../../../src/ledger/drop-fence.js";
 import { unsupportedByNodes } from "../../../src/ledger/node-versions.js";
 import type { ClusterView } from "../../../src/ledger/view.js";
@@ -37,6 +39,8 @@ interface Drain {
   readonly drop: Drop;
   /** Set if the last poll of the nodes found all primaries of the table paused. */
   fence?: DropFence | undefined;
+  /** A cluster time after every write that was acknowledged before the request. */
+  requestedMs?: number;
   wasSubmitted?: true;
   /** The fragments that the last poll of the nodes found free of the table's transactions. */
   quiet: ReadonlySet<FragmentId>;
@@ -47,6 +51,10 @@ const pollMs = 20;
 const pauseMs = 2500;
 /** How long unreachable fragments of the table are waited for. Longer than a prepare is resent. */
 const graceMs = 5000;
+/** The longest wait for continuous backups. */
+const backupWaitMs = 5000;
+/** The time of a log record may be this far ahead of the cluster time. */
+const recordLeadMs = 100;
 
 export function createDrains(services: Services, survey: NodeSurvey): Drains {
   const { locations } = services;
@@ -61,6 +69,7 @@ export function createDrains(services: Services, survey: NodeSurvey): Drains {
     pending.obstacle = undecided(table.name);
     return survey.ask(pending, { kind: "pause", token, forMs: pauseMs, table }, (answers) => {
       drain.fence = fenceFrom?.(answers);
+      if (drain.fence !== undefined) drain.requestedMs ??= drain.fence.untilMs - pauseMs + recordLeadMs;
       drain.quiet = new Set(answers.flatMap(({ reply }) => ("paused" in reply ? reply.paused.quiet : [])));
       return surveyed.push(drain) > 1 ? none : [{ kind: "wake", name: drainTimer, afterMs: pollMs }];
     });
@@ -74,6 +83,7 @@ export function createDrains(services: Services, survey: NodeSurvey): Drains {
         ? services.tracker.reply(pending, { dropped: table.name })
         : start(pending, table.name, drop, context);
     if (fence === undefined || !isDrained(locations.views(), drain, context.nowMs)) return ask(drain);
+    if (awaitsBackup(locations.views()[0], drain, context.nowMs)) return ask(drain);
     drain.wasSubmitted = true;
     pending.obstacle = undefined;
     return drop(context, { fence, expired: () => ask(drain) });
@@ -128,6 +138,15 @@ function isDrained(views: readonly ClusterView[], { table, quiet, startedMs }: D
   );
   if (busyTables.every(({ name }) => name !== table.name)) return true;
   return nowMs - startedMs >= graceMs && busyTables.every(({ name, valuesOf = name }) => valuesOf === table.name);
+}
+
+function awaitsBackup(
+  view: ClusterView | undefined,
+  { pending, startedMs, requestedMs = 0 }: Drain,
+  nowMs: number,
+): boolean {
+  if (view === undefined || nowMs - startedMs >= Math.min(backupWaitMs, pending.timeoutMs / 2)) return false;
+  return [...view.backups.values()].some((report) => isCatchingUp(report, requestedMs));
 }
 
 function undecided(name: string): Fault {
