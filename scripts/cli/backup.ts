@@ -13,7 +13,7 @@ import { UsageError } from "./failure.js";
 import { note, write, writeJson, writeTable } from "./output.js";
 import { type Progress, startProgress } from "./progress.js";
 import { acting, addressFor, type CommonOptions, positive, withClient, withCommonButDeadline } from "./session.js";
-import { atHelp, pastTime } from "./time-argument.js";
+import { atHelp, pastTime, withClockCheck } from "./time-argument.js";
 
 const MiB = 1024 * 1024;
 const defaultRate = 8;
@@ -51,7 +51,7 @@ export function addBackupCommands(program: Command): void {
     .option("--retention <duration>", "how far back --continuous can restore (default: as before, or 7d)", retention)
     .option("--forget <name>", "only remove a continuous backup from doctor and the metrics; its folder is kept")
     .action(acting(backup));
-  withCommonButDeadline(program.command("restore"))
+  withCommonButDeadline(withClockCheck(program.command("restore")))
     .description("restore tables from a backup and its base backups, then verify digests; the tables must not exist")
     .requiredOption("--from <folder>", "the backup: full, incremental or continuous")
     .option("--at <time>", atHelp, pastTime("--at"))

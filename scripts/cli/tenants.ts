@@ -6,7 +6,7 @@ import { acting, withCommon, withCommonButDeadline } from "./session.js";
 import { addTenantCredentialCommands } from "./tenant-credentials.js";
 import { deleteTenant, exportTenant, listTenants, showUsage } from "./tenant-data.js";
 import { restoreTenantCommand } from "./tenant-restore.js";
-import { atHelp, pastTime } from "./time-argument.js";
+import { atHelp, pastTime, withClockCheck } from "./time-argument.js";
 
 const tablesOption = ["--tables <names>", "comma-separated table names (default: all with a tenant key)"] as const;
 
@@ -30,7 +30,7 @@ export function addTenantCommands(program: Command): void {
     .option("--yes", "confirm the deletion (required)")
     .option(...tablesOption)
     .action(acting(deleteTenant));
-  withCommonButDeadline(named(tenant.command("restore")))
+  withCommonButDeadline(withClockCheck(named(tenant.command("restore"))))
     .description("return a tenant's rows in the live tables to their state in a backup")
     .requiredOption("--from <folder>", "the backup: full, incremental or continuous")
     .option("--at <time>", atHelp, pastTime("--at"))

@@ -1,19 +1,26 @@
 // Parses a point in time on the command line.
 
+import type { Command } from "commander";
+import { clockJumpMs } from "../../src/kernel/cluster-clock.js";
+import { readInstant } from "../../src/table/instant.js";
 import { readDuration } from "../../src/text/duration.js";
+import { readCatalog } from "../backup/continuous/catalog.js";
+import { timeText } from "../backup/continuous/coverage.js";
+import { clockTimeOf } from "../backup/continuous/timeline.js";
 import { UsageError } from "./failure.js";
 
 export const atHelp = "for a continuous backup: a time such as 2026-03-01T09:30:00Z or '10m ago' (default: the latest)";
 
-const iso = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d(?::?\d\d)?)?$/i;
+/** The basic format of ISO 8601, which has no separators. */
+const basic = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)?(?!\d)/i;
 
-/** Accepts ISO 8601 (local time if it has no zone), milliseconds since 1970, `now` and `DURATION ago`. */
+/** Accepts ISO 8601 (local time if it has no zone), seconds or milliseconds since 1970, `now` and `DURATION ago`. */
 export function pastTime(name: string): (text: string) => number {
   return (text) => {
     const timeMs = readTime(text.trim());
     if (Number.isFinite(timeMs) && timeMs >= 0) return Math.floor(timeMs);
     throw new UsageError(
-      `${name} must be a time such as 2026-03-01T09:30:00Z, '10m ago', now, or milliseconds since 1970, not ${JSON.stringify(text)}`,
+      `${name} must be a time such as 2026-03-01T09:30:00Z, '10m ago', now, or seconds since 1970, not ${JSON.stringify(text)}`,
     );
   };
 }
@@ -22,10 +29,30 @@ function readTime(text: string): number {
   if (text === "now") return Date.now();
   if (text.endsWith(" ago")) return Date.now() - readDuration(text.slice(0, -" ago".length));
   if (/^\d{12,14}$/.test(text)) return Number(text);
-  const [, day, clock, zone = ""] = iso.exec(text) ?? [];
-  // `Date` would turn 30 February into a day in March.
-  if (day === undefined || new Date(day).toJSON()?.startsWith(day) !== true) return Number.NaN;
-  const offset =
-    zone.length > 1 ? `${zone.slice(0, 3)}:${zone.length > 3 ? zone.slice(-2) : "00"}` : zone.toUpperCase();
-  return Date.parse(`${day}T${clock}${offset}`);
+  const [, seconds, fraction = ""] = /^(\d{10})(?:\.(\d+))?$/.exec(text) ?? [];
+  if (seconds !== undefined) return Number(seconds + fraction.padEnd(3, "0").slice(0, 3));
+  const extended = text.replace(
+    basic,
+    (_, year, month, day, hour, minute, second = "00") => `${year}-${month}-${day}T${hour}:${minute}:${second}`,
+  );
+  // A date alone could mean the beginning or the end of that day.
+  const reading = extended.includes(":") ? readInstant(extended) : undefined;
+  if (reading === undefined) return Number.NaN;
+  return reading.zoned ? reading.instant.getTime() : Date.parse(reading.instant.toISOString().slice(0, -1));
+}
+
+/** Makes a command with `--from` and `--at` reject a relative time if this machine's clock is behind the backup. */
+export function withClockCheck(command: Command): Command {
+  let isRelative = false;
+  command.on("option:at", (text: string) => {
+    isRelative = /(now|ago)\s*$/.test(text);
+  });
+  return command.hook("preAction", async () => {
+    const catalog = isRelative ? await readCatalog(command.opts().from).catch(() => undefined) : undefined;
+    const endMs = catalog === undefined ? 0 : clockTimeOf(catalog, catalog.coveredMs);
+    if (endMs > Date.now() + clockJumpMs)
+      throw new UsageError(
+        `the backup ends at ${timeText(endMs)}, but this machine's clock shows ${timeText(Date.now())}: give --at an absolute time`,
+      );
+  });
 }

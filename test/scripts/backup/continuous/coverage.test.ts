@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { backupChecks } from "../../../../cluster/monitoring/health/backups.js";
 import { type Catalog, emptyCatalog, fileNames, type Span } from "../../../../scripts/backup/continuous/catalog.js";
-import { baseAt, coverageOf, needsBase, prune, spansAt } from "../../../../scripts/backup/continuous/coverage.js";
+import {
+  backupTimeOf,
+  baseAt,
+  coverageOf,
+  needsBase,
+  prune,
+  spansAt,
+} from "../../../../scripts/backup/continuous/coverage.js";
 import { pastTime } from "../../../../scripts/cli/time-argument.js";
 import { isRestorable } from "../../../../src/ledger/backup-reports.js";
 
@@ -25,7 +32,8 @@ function catalogOf(retentionMs: number): Catalog {
   return { ...empty, oldestMs: 50, coveredMs: 1000, spans };
 }
 
-const copiesAt = (catalog: Catalog, atMs: number) => spansAt(catalog, atMs).map((one) => baseAt(one, atMs).folder);
+const copiesAt = (catalog: Catalog, atMs: number) =>
+  spansAt(catalog, backupTimeOf(catalog, atMs)).map((one) => baseAt(catalog, one, atMs).folder);
 
 describe("the coverage of a continuous backup", () => {
   it("names the copy for each time, or says why there is none", () => {
@@ -125,12 +133,22 @@ describe("--at", () => {
     assert.ok(read("10m ago") <= Date.now() - 600_000);
   });
 
+  it("accepts a named zone, the basic format and seconds", () => {
+    const timeMs = Date.UTC(2027, 0, 2, 1, 59, 27);
+    for (const text of ["2027-01-02 01:59:27 UTC", "20270102T015927Z", "20270102T025927+0100", `${timeMs / 1000}`])
+      assert.equal(read(text), timeMs, text);
+    for (const text of [`${timeMs / 1000}.123987654`, "20270102T015927.123Z", "2027-01-02T01:59:27,123987654+00:00"])
+      assert.equal(read(text), timeMs + 123, text);
+  });
+
   it("rejects what is ambiguous or does not exist", () => {
     for (const text of [
       "yesterday",
       "10m",
       "2026",
-      "1772357400",
+      "20260301",
+      "20260230T000000Z",
+      "20260301T09301Z",
       "2026-03-01",
       "2026-02-30T00:00Z",
       "2026-03-01T25:00Z",
