@@ -165,8 +165,8 @@ function bytesOf(files: readonly { readonly bytes: number }[]): number {
 export function prune(catalog: Catalog): void {
   // After a long gap, the only copy of a table may be older than the retention period.
   if (spansWithoutCopy(catalog).some(({ origin }) => origin === "gap")) return;
-  // The backup may be all that is left of a late table.
-  const lastStatesMs = lateTimes(catalog.spans.filter(({ bases }) => bases.length > 0));
+  // The backup may be all that is left of a late table. One more millisecond keeps the period from being empty.
+  const lastStatesMs = lateTimes(catalog.spans.filter(({ bases }) => bases.length > 0)).map((timeMs) => timeMs - 1);
   const oldestMs = Math.max(catalog.oldestMs, Math.min(retentionStart(catalog), ...lastStatesMs));
   catalog.periods = catalog.periods?.filter(({ toMs }) => toMs >= oldestMs);
   catalog.oldestMs = oldestMs;

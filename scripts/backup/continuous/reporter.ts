@@ -11,7 +11,7 @@ import { expectReport, isRolledBack } from "./rollback.js";
 import { clockTimeOf } from "./timeline.js";
 
 const reportEveryMs = 10_000;
-/** A new gap or problem is reported after at most this long. */
+/** A new gap, problem or clock jump is reported after at most this long. */
 const checkEveryMs = 1000;
 const deadlineMs = 3000;
 
@@ -42,8 +42,11 @@ export class Reporter {
     let last = { atMs: Number.NEGATIVE_INFINITY, state: "" };
     while (await pause(checkEveryMs, signal)) {
       const { coverage } = this.recorder;
-      const isBehind = coverage.coveredUntilMs < clockTimeOf(this.catalog, this.catalog.coveredMs) - reportEveryMs;
-      const state = [coverage.gaps.length, isRestorable(coverage), isBehind, this.worstProblem === undefined].join();
+      const { coveredMs } = this.catalog;
+      const clockMs = clockTimeOf(this.catalog, coveredMs);
+      const isBehind = coverage.coveredUntilMs < clockMs - reportEveryMs;
+      const isWell = this.worstProblem === undefined;
+      const state = [coverage.gaps.length, isRestorable(coverage), isBehind, isWell, coveredMs - clockMs].join();
       if (state === last.state && performance.now() < last.atMs + reportEveryMs) continue;
       if (await this.report()) last = { atMs: performance.now(), state };
     }
@@ -60,7 +63,7 @@ export class Reporter {
       expectReport(this.catalog, coverage.coveredUntilMs);
       await this.client.admin.reportBackup({
         name: this.catalog.name,
-        ...(hasBegun ? coverage : { oldestMs: this.startedMs, coveredUntilMs: this.startedMs }),
+        ...(hasBegun ? coverage : { oldestMs: this.startedMs, coveredUntilMs: this.startedMs, gaps: [] }),
         ...(problem && { problem }),
         deadlineMs,
       });
