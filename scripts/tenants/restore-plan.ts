@@ -6,6 +6,7 @@ import { loadHash } from "../../cluster/platform/hash.js";
 import { fault } from "../../src/kernel/fault.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { pack } from "../../src/kernel/msgpack.js";
+import { clusterTimeMs } from "../backup/cluster-time.js";
 import { keyId } from "../backup/contents.js";
 import { refusal } from "../backup/manifest.js";
 import { onlyTenant, type SavedTable } from "../backup/saved-table.js";
@@ -118,7 +119,7 @@ async function compare(planning: Planning, { table, saved }: Pair): Promise<Tabl
       if (missingOnly) chargeAfter(stored);
     }
   const found = { table, saved, added: new Set<string>(), replaced: new Set<string>(), kept: 0, expired: 0 };
-  const nowMs = Date.now();
+  const nowMs = await clusterTimeMs(client, table.name);
   let number = 0;
   for await (const block of saved.contents())
     for (const row of block) {
