@@ -25,7 +25,7 @@ import { onChunksRead, onCopyRequest } from "./shard/copy-source.js";
 import { armExpiry } from "./shard/deadlines.js";
 import { onDigest, onDigestRequest } from "./shard/digest.js";
 import { diskFullFault } from "./shard/disk-space.js";
-import { demote, onFlightDone, onSharedAppended } from "./shard/flight.js";
+import { demote, onAppended, onSharedAppended } from "./shard/flight.js";
 import { checkLogEnd, drainBuffer, onFollowTimer, onTailRecord, readAhead, rebuild, resync } from "./shard/follow.js";
 import { pollFollowers } from "./shard/follower-lag.js";
 import { proveFreshness, resumeReads } from "./shard/freshness.js";
@@ -40,6 +40,7 @@ import { armOwnedRows } from "./shard/owned-rows.js";
 import { onOpenRecord, onOpenTimer, onPeersChanged, promote } from "./shard/promote.js";
 import { schedulePulls, wakeSlices } from "./shard/pull.js";
 import { onFreshRequest, onResume, onSlice, readerOf, takeRead } from "./shard/read.js";
+import { isSuperseded } from "./shard/record-buffer.js";
 import { armRecount, startRecount } from "./shard/recount.js";
 import { onRepairRequest, reportRepair } from "./shard/repair.js";
 import { onAnswered, onAppenderMessage, onCommitted, onLogRead, onWoke } from "./shard/replies.js";
@@ -289,9 +290,10 @@ function onRecord(
   record: Extract<ShardMessage, { kind: "record" }>["record"],
   context: Context,
 ): Effects {
-  if (state.mode.kind !== "serving" && state.mode.kind !== "opening") return onTailRecord(state, record);
+  if (state.mode.kind !== "serving" && state.mode.kind !== "opening")
+    return isSuperseded(state, record) ? none : onTailRecord(state, record);
   const progress = record.isShared === true ? undefined : state.appender.seen(record);
-  if (progress?.result !== undefined) return [...progress.effects, ...onFlightDone(state, progress.result, context)];
+  if (progress?.result !== undefined) return [...progress.effects, ...onAppended(state, progress.result, context)];
   return state.mode.kind === "opening" ? onOpenRecord(state, state.mode, record, context) : [];
 }
 

@@ -117,7 +117,9 @@ function follow(
 ): Effect {
   state.subscriptions.groups.set(group, wanted);
   state.sharedReader.watched.setFilter(group, wanted);
-  const fromSeq = (endSeq ?? slots.reduce((lowest, slot) => Math.min(lowest, appliedSeq(state, slot)), Infinity)) + 1;
+  // A replica's own record is delivered again. If a truncated log has reused its sequence, the next may be a delayed append.
+  const lowest = () => slots.reduce((seq, slot) => Math.min(seq, appliedSeq(state, slot)), Infinity);
+  const fromSeq = endSeq === undefined ? Math.max(1, lowest()) : endSeq + 1;
   return { kind: "follow", stream: streams.log(group), fromSeq, ...(wanted && { subjects: [...wanted] }) };
 }
 

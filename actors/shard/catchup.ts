@@ -1,6 +1,6 @@
 // Reads the log record by record from the replica's position to a target LSN.
 // If the hash chain does not continue after the replica's sequence (the log lost its tail and reused sequences), a
-// second attempt starts at the subject's first record. If that fails too, there is a gap, which requires a copy.
+// second attempt searches the whole subject. If that fails too, there is a gap, which requires a copy.
 // - Reading starts at the replica's own sequence. If the log has reused it, the record after it may be a delayed append
 //   that fits the chain but was superseded (`isAbandoned`).
 // - An old record with rows outside the current range is also a gap: the fragment that was split off may have newer
@@ -10,6 +10,7 @@
 import type { FragmentRecord } from "../../src/fragment/record.js";
 import { classify } from "../../src/fragment/replica.js";
 import type { Effects, LogRecord, ReadOutcome } from "../../src/kernel/effect.js";
+import { SequenceSearch } from "../../src/log/sequence-search.js";
 import { apply, readRecord } from "./apply.js";
 import { isReady } from "./reshape.js";
 import { isReplayable } from "./stale-deletions.js";
@@ -22,12 +23,21 @@ export type CatchUpStep =
   /** The read timed out and must be retried later. */
   | { readonly kind: "later"; readonly effects: Effects };
 
-export function startCatchUp(
-  state: ShardState,
-  targetLsn: number,
-): { readonly catchUp: CatchUp; readonly effects: Effects } {
-  const catchUp: CatchUp = { ticket: 0, fromStart: false, targetLsn };
+export interface StartedCatchUp {
+  readonly catchUp: CatchUp;
+  readonly effects: Effects;
+}
+
+/** `endSeq` is the sequence of the log's last record, if known. */
+export function startCatchUp(state: ShardState, targetLsn: number, endSeq = Number.POSITIVE_INFINITY): StartedCatchUp {
+  const catchUp: CatchUp = { ticket: 0, search: undefined, targetLsn, endSeq };
   return { catchUp, effects: readNext(state, catchUp, beforeOwnRecord(state)) };
+}
+
+/** Applies whatever continues the replica anywhere in the log, and then reports a gap. */
+export function startSearch(state: ShardState, endSeq: number): StartedCatchUp {
+  const catchUp: CatchUp = { ticket: 0, search: new SequenceSearch(0), targetLsn: Number.POSITIVE_INFINITY, endSeq };
+  return { catchUp, effects: readNext(state, catchUp, 0) };
 }
 
 function beforeOwnRecord({ replica }: ShardState): number {
@@ -45,7 +55,7 @@ export function onCatchUpRead(state: ShardState, catchUp: CatchUp, outcome: Read
     case "record":
       return onNext(state, catchUp, outcome.record);
     case "none":
-      return state.replica.lsn >= catchUp.targetLsn ? { kind: "reached", effects: [] } : fromStartOrGap(state, catchUp);
+      return state.replica.lsn >= catchUp.targetLsn ? { kind: "reached", effects: [] } : searchOrGap(state, catchUp);
     case "gone":
     case "unknown":
       return { kind: "later", effects: [] };
@@ -54,18 +64,27 @@ export function onCatchUpRead(state: ShardState, catchUp: CatchUp, outcome: Read
 
 function onNext(state: ShardState, catchUp: CatchUp, log: LogRecord): CatchUpStep {
   const record = readRecord(state, log);
-  if (record === undefined) return fromStartOrGap(state, catchUp);
+  if (record === undefined) return searchOrGap(state, catchUp);
+  const { search } = catchUp;
   switch (classify(state.replica, record)) {
     case "apply":
+      if (search?.isAdjacent === false) return searchOrGap(state, catchUp);
+      search?.continueAfter(log.seq);
       return applyAndContinue(state, catchUp, record, log);
     case "old":
     case "staleEpoch":
       // The subscription has already delivered the requested record.
       if (state.replica.lsn >= catchUp.targetLsn) return { kind: "reached", effects: [] };
-      return { kind: "more", effects: readNext(state, catchUp, Math.max(log.seq, beforeOwnRecord(state))) };
+      // A delayed append at the end says nothing about the records before it.
+      if (search !== undefined && log.seq >= catchUp.endSeq && !search.isAdjacent) return searchOrGap(state, catchUp);
+      search?.tooEarly(log.seq);
+      return {
+        kind: "more",
+        effects: readNext(state, catchUp, search?.afterSeq ?? Math.max(log.seq, beforeOwnRecord(state))),
+      };
     case "gap":
     case "diverged":
-      return fromStartOrGap(state, catchUp);
+      return searchOrGap(state, catchUp);
   }
 }
 
@@ -78,8 +97,8 @@ function applyAndContinue(state: ShardState, catchUp: CatchUp, record: FragmentR
   return { kind: "more", effects: [...effects, ...readNext(state, catchUp, log.seq)] };
 }
 
-function fromStartOrGap(state: ShardState, catchUp: CatchUp): CatchUpStep {
-  if (catchUp.fromStart) return { kind: "gap", effects: [] };
-  catchUp.fromStart = true;
-  return { kind: "more", effects: readNext(state, catchUp, 0) };
+function searchOrGap(state: ShardState, catchUp: CatchUp): CatchUpStep {
+  if (catchUp.search?.tooLate() === false) return { kind: "gap", effects: [] };
+  catchUp.search ??= new SequenceSearch(0);
+  return { kind: "more", effects: readNext(state, catchUp, catchUp.search.afterSeq) };
 }

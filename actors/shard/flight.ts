@@ -4,14 +4,15 @@
 //   elsewhere with the same request id.
 
 import { limits } from "../../src/config/limits.js";
-import type { FragmentRecord } from "../../src/fragment/record.js";
+import { decodeRecord, type FragmentRecord } from "../../src/fragment/record.js";
 import { classify } from "../../src/fragment/replica.js";
 import type { AppendResult } from "../../src/kernel/appender.js";
 import { sameBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects, ReadOutcome } from "../../src/kernel/effect.js";
+import type { Effect, Effects, LogRecord, ReadOutcome } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
 import type { SharedAppended } from "../../src/log/shared-writer.js";
+import { streamSeqOf } from "../../src/names/log-segments.js";
 import { notPrimary, refuseAll, report } from "./answer.js";
 import { apply, readRecord } from "./apply.js";
 import { resync } from "./follow.js";
@@ -37,7 +38,7 @@ export function onSharedAppended(state: ShardState, { bytes, outcome }: SharedAp
       if (hasNoSuccessor(state)) return onFlightDone(state, { kind: "stored", seq }, context);
       // A new primary might have skipped this record if the log lost the pointer to the shared subject or a fencing
       // message, so check the end of the fragment's own subject.
-      flight.confirmTicket = state.tickets.reads.issue("confirmAnchor");
+      flight.confirmTicket = state.tickets.reads.issue("confirmAppend");
       return [{ kind: "readLog", log: state.log, at: "last", seq: 0, ticket: flight.confirmTicket }];
     case "returned":
       return submitAlone(state, flight, seq);
@@ -54,15 +55,37 @@ export function onSharedAppended(state: ShardState, { bytes, outcome }: SharedAp
 }
 
 /**
- * Confirms a batched append. If the fragment's own subject still ends with the record that points to the shared
- * subject, no new primary has opened, and any later one will find the appended record.
+ * Handles the outcome of an append to the fragment's own subject. A truncated log reuses sequences, so the fence may
+ * have matched a successor's record. A primary that may have one reads that record before it acknowledges any write.
  */
-export function onConfirmRead(state: ShardState, outcome: ReadOutcome, context: Context): Effects {
-  const stands = outcome.kind === "record" && outcome.record.seq === state.appends.flight?.behind?.seq;
-  return onFlightDone(state, stands ? { kind: "stored", seq: outcome.record.seq } : { kind: "unknown" }, context);
+export function onAppended(state: ShardState, result: AppendResult, context: Context): Effects {
+  const { flight } = state.appends;
+  if (result.kind !== "stored" || flight?.expectedSeq === undefined || hasNoSuccessor(state))
+    return onFlightDone(state, result, context);
+  flight.storedSeq = result.seq;
+  flight.confirmTicket = state.tickets.reads.issue("confirmAppend");
+  const seq = streamSeqOf(flight.expectedSeq);
+  return [{ kind: "readLog", log: state.log, at: "exact", seq, ticket: flight.confirmTicket }];
 }
 
-export function onFlightDone(
+export function onConfirmRead(state: ShardState, outcome: ReadOutcome, context: Context): Effects {
+  const { flight } = state.appends;
+  const seq =
+    flight !== undefined && outcome.kind === "record" ? confirmedSeq(state, flight, outcome.record) : undefined;
+  return onFlightDone(state, seq === undefined ? { kind: "unknown" } : { kind: "stored", seq }, context);
+}
+
+/**
+ * A batched append stands if the fragment's own subject still ends with the record that points to the shared subject: no
+ * new primary has opened, and any later one will find it. Any other append stands unless a successor's record precedes it.
+ */
+function confirmedSeq(state: ShardState, { record, behind, storedSeq }: Flight, found: LogRecord): number | undefined {
+  if (storedSeq === undefined) return found.seq === behind?.seq ? found.seq : undefined;
+  const previous = decodeRecord(found.bytes, state.wiring.hash);
+  return previous.ok && previous.value.epoch <= record.epoch ? storedSeq : undefined;
+}
+
+function onFlightDone(
   state: ShardState,
   result: AppendResult | { readonly kind: "unknown" },
   context: Context,

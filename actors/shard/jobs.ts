@@ -157,7 +157,10 @@ export interface Flight {
   readonly grant?: Grant | undefined;
   /** If this record was submitted to the node's shared subject, the earlier record that points readers there. */
   readonly behind?: OwnAnchor | undefined;
-  /** The log read that checks, after a batched append, that no new primary has written to the fragment's subject. */
+  /** If the record was submitted to the fragment's own subject: its fence, and its sequence once it is stored. */
+  expectedSeq?: number;
+  storedSeq?: number;
+  /** The log read by which a primary without a lease checks that no successor had opened before the append. */
   confirmTicket?: Ticket;
 }
 

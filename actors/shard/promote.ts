@@ -12,12 +12,12 @@ import { classify, isAbandoned, isConsistent, isSparse } from "../../src/fragmen
 import { sameBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { AskOutcome, Effect, Effects, LogRecord, ReadOutcome, Ticket } from "../../src/kernel/effect.js";
-import { segmentStart } from "../../src/names/log-segments.js";
+import { segmentStart, streamSeqOf } from "../../src/names/log-segments.js";
 import { type NodeId, subjects } from "../../src/names/subjects.js";
 import type { PeerRequest, ReplicaPosition } from "../../src/protocol/peer.js";
 import { refuseAll } from "./answer.js";
 import { apply, readRecord } from "./apply.js";
-import { type CatchUpStep, onCatchUpRead, startCatchUp } from "./catchup.js";
+import { type CatchUpStep, onCatchUpRead, type StartedCatchUp, startCatchUp, startSearch } from "./catchup.js";
 import { submitMark } from "./control-records.js";
 import { type CopyStep, startCopy } from "./copy.js";
 import { transition } from "./lifecycle.js";
@@ -45,6 +45,8 @@ export function promote(state: ShardState): Effects {
     catchUp: undefined,
     copy: undefined,
     rechecked: false,
+    searchedSeq: 0,
+    skippedLsn: 0,
     isRedirected: false,
     stuck: state.mode.kind === "opening" && state.mode.stuck,
   };
@@ -140,7 +142,12 @@ export function onPeersChanged(state: ShardState, mode: Opening, context: Contex
 export function onOpenRecord(state: ShardState, mode: Opening, log: LogRecord, context: Context): Effects {
   if (state.appends.flight !== undefined || mode.copy !== undefined) return [];
   const record = readRecord(state, log);
-  if (record === undefined || !extend(state, mode, record, log)) return [];
+  // A record that arrives after one with a higher LSN is a delayed append.
+  if (record === undefined || record.lsn < mode.skippedLsn) return [];
+  if (!extend(state, mode, record, log)) {
+    mode.skippedLsn = record.lsn;
+    return [];
+  }
   return [...apply(state, record, log.seq), ...decide(state, mode, context)];
 }
 
@@ -190,9 +197,17 @@ function decide(state: ShardState, mode: Opening, context: Context): Effects {
   const beyondLog = Math.max(own, best?.position.lsn ?? 0) > tail.lsn;
   if (beyondLog && !mode.rechecked) return recheckTail(state, mode);
   if (best !== undefined && best.position.lsn > Math.max(own, tail.lsn)) return copyFrom(state, mode, best.peer);
-  if (tail.lsn > state.replica.lsn && !state.replica.copying) return catchUp(state, mode, tail.lsn);
+  if (tail.lsn > state.replica.lsn && !state.replica.copying)
+    return catchUp(mode, startCatchUp(state, tail.lsn, tail.seq));
   if (own < 0) return best === undefined ? waitForPeers(state, mode) : copyFrom(state, mode, best.peer);
+  if (mayHideRecords(state, tail) && mode.searchedSeq !== tail.seq) return catchUp(mode, startSearch(state, tail.seq));
   return openAt(state, mode, tail, best?.peer, context);
+}
+
+/** A last record that is not this replica's own may be a delayed append, stored after records with higher LSNs. */
+function mayHideRecords(state: ShardState, { seq, hash }: Tail): boolean {
+  const { replica } = state;
+  return streamSeqOf(seq) > 0 && !isRedirected(state) && (seq !== replica.seq || !sameBytes(hash, replica.hash));
 }
 
 /** The previous primary switched to shared log messages again after the log was read. Those must be fenced too. */
@@ -316,8 +331,7 @@ function stuck(
   return askAgain(mode);
 }
 
-function catchUp(state: ShardState, mode: Opening, targetLsn: number): Effects {
-  const started = startCatchUp(state, targetLsn);
+function catchUp(mode: Opening, started: StartedCatchUp): Effects {
   mode.catchUp = started.catchUp;
   return started.effects;
 }
@@ -329,8 +343,11 @@ export function onOpenRead(state: ShardState, mode: Opening, outcome: ReadOutcom
 
 function onStep(state: ShardState, mode: Opening, step: CatchUpStep, context: Context): Effects {
   if (step.kind === "more") return step.effects;
+  const { targetLsn, endSeq = 0 } = mode.catchUp ?? {};
   mode.catchUp = undefined;
-  if (step.kind === "reached") return [...step.effects, ...decide(state, mode, context)];
+  const hasSearched = step.kind === "gap" && targetLsn === Number.POSITIVE_INFINITY;
+  if (hasSearched) mode.searchedSeq = endSeq;
+  if (step.kind === "reached" || hasSearched) return [...step.effects, ...decide(state, mode, context)];
   if (step.kind === "later") return step.effects;
   const best = bestPeer(mode);
   if (best !== undefined && best.position.lsn > state.replica.lsn)

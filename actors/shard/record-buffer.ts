@@ -25,6 +25,13 @@ export function bufferRecord({ replication: { buffer } }: ShardState, record: Fr
   buffer.trim(maxRecords, maxBytes);
 }
 
+/** Whether a delivered record is a delayed append: the log has a higher LSN before it, which is buffered. */
+export function isSuperseded(state: ShardState, log: LogRecord): boolean {
+  const last = state.replication.buffer.items.at(-1);
+  if (last === undefined || last.log.seq >= log.seq || state.replica.copying) return false;
+  return (readRecord(state, log)?.lsn ?? last.lsn) < last.lsn;
+}
+
 /** Whether the replica's next record is buffered. */
 export function isNextBuffered({ replication: { buffer }, replica }: ShardState): boolean {
   while ((buffer.items[0]?.lsn ?? Number.POSITIVE_INFINITY) <= replica.lsn) buffer.shift();

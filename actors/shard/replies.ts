@@ -12,7 +12,7 @@ import type { CopyRun } from "./copy-runs.js";
 import { onReadAheadTimer } from "./copy-source.js";
 import { onExpiry } from "./deadlines.js";
 import { forgetDigest } from "./digest.js";
-import { onConfirmRead, onFlightDone } from "./flight.js";
+import { onAppended, onConfirmRead } from "./flight.js";
 import { onFollowAttach, onFollowCopy, onFollowFirst, onFollowRead, onFollowTail, onFollowTimer } from "./follow.js";
 import { onFollowOffer, onFollowPlace } from "./follower-copy.js";
 import { onFollowerPosition } from "./follower-lag.js";
@@ -35,7 +35,7 @@ import { onLogFull, pump } from "./write.js";
 type Handler<Outcome> = (state: ShardState, ticket: Ticket, outcome: Outcome, context: Context) => Effects;
 
 const readHandlers: Record<ReadPurpose, Handler<ReadOutcome>> = {
-  confirmAnchor: (state, ticket, outcome, context) =>
+  confirmAppend: (state, ticket, outcome, context) =>
     ticket === state.appends.flight?.confirmTicket ? onConfirmRead(state, outcome, context) : none,
   watch: onWatcherRead,
   scrub: (state, ticket, outcome) =>
@@ -165,7 +165,7 @@ export function onAppenderMessage(
   if (progress.waiting === "full") return [...progress.effects, ...onLogFull(state)];
   return progress.result === undefined
     ? progress.effects
-    : [...progress.effects, ...onFlightDone(state, progress.result, context)];
+    : [...progress.effects, ...onAppended(state, progress.result, context)];
 }
 
 function catchingUp({ mode }: ShardState): Opening | Behind | undefined {

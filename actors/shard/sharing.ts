@@ -51,6 +51,7 @@ export function submitWrites(
     growth,
     grant,
     behind,
+    expectedSeq: 0,
     confirmTicket: 0,
   };
   if (!isShared) return [...submitAlone(state, state.appends.flight, state.replica.seq), ...flushSoon(state, writer)];
@@ -59,9 +60,10 @@ export function submitWrites(
   return flushSoon(state, writer);
 }
 
-export function submitAlone(state: ShardState, { bytes }: Flight, expectedSeq: number): Effects {
+export function submitAlone(state: ShardState, flight: Flight, expectedSeq: number): Effects {
+  flight.expectedSeq = expectedSeq;
   state.appends.anchor = undefined;
-  return state.appender.submit(bytes, expectedSeq);
+  return state.appender.submit(flight.bytes, expectedSeq);
 }
 
 /** Switches to the shared subject if the stored record announces that the log continues there. */

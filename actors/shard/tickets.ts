@@ -4,7 +4,7 @@
 import type { Ticket } from "../../src/kernel/effect.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
 
-export type ReadPurpose = "confirmAnchor" | "watch" | "scrub" | "logEnd" | "logStart" | "copyResume" | "catchUp";
+export type ReadPurpose = "confirmAppend" | "watch" | "scrub" | "logEnd" | "logStart" | "copyResume" | "catchUp";
 export type AskPurpose =
   | "freshness"
   | "digest"

@@ -61,6 +61,15 @@ describe("shard: a delayed append with the LSN of a rebase", () => {
     assert.deepEqual([n2.state, n2.sees("a"), n2.sees("b"), n2.incidents], ["following", { n: 1 }, "no row", []]);
   });
 
+  it("is skipped by a watcher that resumes before the rebase", () => {
+    const { n1 } = rebased();
+    n1.release();
+    const result = n1.result(
+      n1.exec({ op: "changes", afterLsn: 2, afterSeq: 2, waitMs: 0, limit: 9, filter: undefined }),
+    );
+    assert.deepEqual(result?.op === "changes" && result.changes.map(({ lsn }) => lsn), [4]);
+  });
+
   it("does not keep the fragment closed if the rebase has a newer epoch", () => {
     const { log, n2, delayed } = abandonedAppend();
     n2.assign(2, "n2", []);
@@ -68,6 +77,54 @@ describe("shard: a delayed append with the LSN of a rebase", () => {
     n2.assign(3, "n2", []);
     assert.deepEqual(log.story.slice(1), ["lsn 3 epoch 2 rebase", "lsn 3 epoch 1 1 change", "lsn 4 epoch 3 rebase"]);
     assert.deepEqual([n2.state, n2.sees("a"), n2.sees("b")], ["serving", { n: 1 }, "no row"]);
+  });
+});
+
+describe("shard: a delayed append that is stored several records after a rebase", () => {
+  function overtaken(): { n1: Node; n2: Node; n3: Node } {
+    const { log, n1, n2, n3 } = servingAlone();
+    for (const n of [1, 2, 3]) n1.exec(put("a", n));
+    for (const node of [n2, n3]) node.tail();
+    n1.appendOutcomes.push("held");
+    n1.exec(put("b", 1));
+    log.lose(3);
+    n1.lease(0);
+    n2.assign(2, "n2", []);
+    for (const n of [4, 5]) n2.exec(put("a", n));
+    n1.release();
+    assert.deepEqual(log.story.slice(3), ["lsn 7 epoch 2 1 change", "lsn 5 epoch 1 1 change"]);
+    return { n1, n2, n3 };
+  }
+
+  it("is skipped by a lagging replica that becomes primary alone", () => {
+    const { n3 } = overtaken();
+    n3.assign(3, "n3", []);
+    assert.deepEqual([n3.state, n3.sees("a"), n3.sees("b")], ["serving", { n: 5 }, "no row"]);
+  });
+
+  for (const role of ["follower", "new primary"])
+    it(`is skipped by a ${role} to which it is delivered before the rebase was read`, () => {
+      const { n2, n3 } = overtaken();
+      n3.readOutcomes.push({ kind: "unknown" });
+      if (role !== "follower") n3.assign(3, "n3", []);
+      n3.tail(4);
+      n3.pass(500);
+      assert.equal(n3.stores("b"), false);
+      // A follower takes the delayed append for the end of the log until the next record arrives.
+      if (role === "follower") n2.tell({ kind: "checkpoint" });
+      n3.tail(6);
+      assert.deepEqual([n3.sees("a"), n3.sees("b")], [{ n: 5 }, "no row"]);
+    });
+
+  it("is skipped by the primary", () => {
+    const { n2 } = overtaken();
+    n2.exec(put("a", 6));
+    assert.deepEqual([n2.state, n2.sees("a"), n2.sees("b")], ["serving", { n: 6 }, "no row"]);
+  });
+
+  it("is not acknowledged by the deposed primary", () => {
+    const { n1 } = overtaken();
+    assert.deepEqual([n1.outcome(4), n1.stores("b")], ["UNKNOWN_OUTCOME", false]);
   });
 });
 
