@@ -1,5 +1,6 @@
 // The actors and endpoints of each role: node, router, control host and forecaster. A role loads only its own code.
 
+import { limits } from "../../src/config/limits.js";
 import { defaultCopyBounds } from "../../src/fragment/copy-rate.js";
 import type { Store } from "../../src/fragment/store.js";
 import type { Actor, ActorId, ReplyTo } from "../../src/kernel/effect.js";
@@ -7,6 +8,7 @@ import type { Hash } from "../../src/kernel/hash.js";
 import type { Gauges } from "../../src/load/gauges.js";
 import type { ResourceGauge } from "../../src/load/resources.js";
 import { queues, subjects } from "../../src/names/subjects.js";
+import { violatedSizeRelations } from "../../src/protocol/message-sizes.js";
 import type { Log } from "../platform/log.js";
 import type { Connection } from "../runtime/connection.js";
 import type { Inbox } from "../runtime/inbox.js";
@@ -48,7 +50,7 @@ export type Compose = (spec: HostSpec, ports: RolePorts) => Promise<Composition>
 export type Roles = { readonly [R in Role]: Compose };
 
 /** Maximum size of an internal message, such as a copy chunk or a batch of operations. */
-const innerBytes = 1024 * 1024;
+const innerBytes = limits.messageBytes;
 
 export const roles: Roles = {
   node: composeNode,
@@ -62,6 +64,8 @@ async function composeNode(
   { hash, store, storeId, bootCount, gauges, resources }: RolePorts,
 ): Promise<Composition> {
   if (store === undefined) throw new Error("a node needs a store");
+  const [violated] = violatedSizeRelations();
+  if (violated !== undefined) throw new Error(`the limits leave no room for ${violated}`);
   const { createNode } = await import("../../actors/node.js");
   const {
     id,
@@ -104,7 +108,15 @@ async function composeRouter(spec: HostSpec, { hash }: RolePorts): Promise<Compo
   const { createRouter } = await import("../../actors/router.js");
   const { openService } = await import("./api/service.js");
   const { id, partitions, timing, version, tableReplicas = 0, clientGroups = {}, userPerSecond } = spec;
-  const common = { id, partitions, timing, reach: "core", tableReplicas, clientGroups } as const;
+  const common = {
+    confirmsLedger: true,
+    id,
+    partitions,
+    timing,
+    reach: "core",
+    tableReplicas,
+    clientGroups,
+  } as const;
   const config = userPerSecond === undefined ? common : { ...common, userPerSecond };
   const router = createRouter(config, { hash });
   return {

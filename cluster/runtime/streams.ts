@@ -6,6 +6,7 @@
 // - The audit and history streams deny purges and deletes; they drop their oldest messages beyond a fixed count.
 
 import { setTimeout as pause } from "node:timers/promises";
+import { limits } from "../../src/config/limits.js";
 import { type Fault, fail, fault, ok, type Result } from "../../src/kernel/fault.js";
 import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
 import { withoutNotice } from "../../src/legacy/processes.js";
@@ -48,7 +49,7 @@ export interface StreamSpec {
 export const clusterIdKey = "cluster-id";
 
 const duplicateWindowNs = 120_000_000_000;
-const maxMessageBytes = 1024 * 1024;
+const maxMessageBytes = limits.messageBytes;
 /** The previous snapshot must stay readable while its replacement is written. */
 const snapshotsKept = 64;
 const callTimeoutMs = 5000;

@@ -49,7 +49,7 @@ export const limits = {
   expiryScanIntervalMs: 10_000,
   sliceBytes: 512 * 1024,
   /** Maximum rows that the destination of a copy-on-write move fetches by key in one request. */
-  pullPositions: 1024,
+  pullPositions: 512,
   deadlineMs: 60_000,
   defaultDeadlineMs: 5_000,
   /** Deliberately generous: on a fraction of a core, one garbage collection can take half this long at any load. */

@@ -8,6 +8,8 @@ import { type Bytes, joinBytes } from "../kernel/bytes.js";
 const nameByte = 0x00;
 /** Encoded size of the expiry field: a string header, a one-character name, a float64 header and the timestamp. */
 const fieldBytes = 1 + 1 + 1 + 8;
+/** The most that `withExpiry` adds: that field, a longer map header and an escaped name. */
+export const maxExpiryBytes = fieldBytes + 2 + 1;
 const fixedMap = 0x80;
 const str8 = 0xd9;
 const map16 = 0xde;

@@ -34,6 +34,7 @@ import { decodeRangeFilter } from "../query/tenant-filter.js";
 import { positionBytesLimit } from "../table/key.js";
 import type { Position } from "../table/table.js";
 import { isTenantKey } from "../table/tenant.js";
+import { maxReturnedDocumentBytes } from "./message-sizes.js";
 import { decodeScanExtras, decodeScanOptions, encodeScanExtras, encodeScanOptions } from "./scan-options.js";
 import { decodeStepOptions, encodeStepOptions } from "./step-options.js";
 
@@ -137,11 +138,16 @@ const opEncoders: Encoders<Op> = {
     op.waitMs,
     op.limit,
     filterOut(op.filter),
-    ...((op.ended ?? op.merged ?? op.journal) === undefined ? [] : [op.ended ?? []]),
-    ...((op.merged ?? op.journal) === undefined ? [] : [op.merged ?? null]),
-    ...(op.journal === undefined ? [] : [op.journal, op.pageBytes ?? null]),
+    ...encodeFeedOptions(op),
   ],
 };
+
+function encodeFeedOptions({ ended, merged, journal, pageBytes, hashes }: Extract<Op, { op: "changes" }>): Wire {
+  if (journal !== undefined) return [ended ?? [], merged ?? null, journal, pageBytes ?? null];
+  if (hashes !== undefined) return [ended ?? [], merged ?? null, null, null, hashes];
+  if (merged !== undefined) return [ended ?? [], merged];
+  return ended === undefined ? [] : [ended];
+}
 
 function encodePart({ fragment, epoch, ops, group, credential, tenantKey }: FragmentOps): Wire {
   if (credential !== undefined || tenantKey !== undefined)
@@ -183,13 +189,14 @@ const resultEncoders: Encoders<OpResult> = {
   },
   scan: (result) => [opCode.scan, result.rows.map(encodeScanRow), result.next ?? null, ...encodeScanExtras(result)],
   aggregate: ({ groups, rowsSeen }) => [opCode.aggregate, groups, rowsSeen],
-  changes: ({ changes, lastLsn, lastSeq, more, child, page }) => [
+  changes: ({ changes, lastLsn, lastSeq, more, child, page, lastHash }) => [
     opCode.changes,
     changes.map(({ lsn, position, version, document }) => [lsn, position, version, document ?? null]),
     lastLsn,
     lastSeq,
-    ...((more ?? child ?? page) === undefined ? [] : [more === true, child ?? null]),
-    ...(page === undefined ? [] : [page]),
+    ...((more ?? child ?? page ?? lastHash) === undefined ? [] : [more === true, child ?? null]),
+    ...((page ?? lastHash) === undefined ? [] : [page ?? null]),
+    ...(lastHash === undefined ? [] : [lastHash]),
   ],
   fault: ({ fault: { code, message, detail } }) => [opCode.fault, code, message, detail ?? null],
 };
@@ -231,7 +238,7 @@ function readGroupNames(given: unknown): readonly string[] | undefined {
 }
 
 /** Maximum number of elements of an operation, by operation code. */
-const longestOps: readonly number[] = [3, 6, 10, 7, 10];
+const longestOps: readonly number[] = [3, 6, 10, 7, 11];
 const longestStep = 5;
 
 function readOp(given: unknown): Op | undefined {
@@ -312,7 +319,7 @@ function readAggregate([, from, to, filter, groupBy, aggregates, level]: Wire): 
 }
 
 function readChanges(wire: Wire): Op | undefined {
-  const [, afterLsn, afterSeq, waitMs, limit, given, ended, merged, journal, pageBytes] = wire;
+  const [, afterLsn, afterSeq, waitMs, limit, given, ended, merged, journal, pageBytes, hashes] = wire;
   const filter = readFilter(given);
   if (filter === undefined || !isWithin(afterLsn, -1, Number.MAX_SAFE_INTEGER) || !isCount(afterSeq)) return undefined;
   if (!isAmount(waitMs) || waitMs > limits.watchWaitMs || !isWithin(limit, 1, limits.watchChanges)) return undefined;
@@ -320,6 +327,12 @@ function readChanges(wire: Wire): Op | undefined {
   if (ended === undefined) return op;
   if (!Array.isArray(ended) || ended.length > maxRememberedMerges || !ended.every(isCount)) return undefined;
   if (merged === undefined) return { ...op, ended };
+  if (hashes !== undefined) {
+    if (!Array.isArray(hashes) || hashes.length !== ended.length + 1 || journal !== null) return undefined;
+    if (!hashes.every((hash) => hash === null || isCount(hash)) || (merged !== null && !isCount(merged)))
+      return undefined;
+    return { ...op, ended, hashes, ...(merged !== null && { merged }) };
+  }
   if (journal !== undefined) {
     if ((journal !== "rows" && journal !== "locks") || (merged !== null && !isCount(merged))) return undefined;
     if (pageBytes != null && !isCount(pageBytes)) return undefined;
@@ -388,9 +401,7 @@ function readResult(given: unknown): OpResult | undefined {
 function readWritten([, versions, documents, given, isUnverified]: Wire): OpResult | undefined {
   if (!areCounts(versions)) return undefined;
   const vote = given === undefined ? undefined : decodePhaseReply(given, readFault);
-  const isDocument = (given: unknown): given is Bytes | null =>
-    given === null || isBytes(given, limits.documentBytes * 2);
-  const hasDocuments = Array.isArray(documents) && documents.every(isDocument);
+  const hasDocuments = Array.isArray(documents) && documents.every((one) => one === null || isReturned(one));
   if (vote !== undefined) return { op: "write", versions, vote, ...(hasDocuments && { documents }) };
   const isKnown = hasDocuments && documents.length === versions.length;
   if (isUnverified === true) return { op: "write", versions, isUnverified, ...(isKnown && { documents }) };
@@ -400,7 +411,7 @@ function readWritten([, versions, documents, given, isUnverified]: Wire): OpResu
 function readRow(wire: Wire): OpResult | undefined {
   if (wire.length === 1) return { op: "get", row: undefined };
   const [, version, document] = wire;
-  if (!isCount(version) || !isBytes(document, limits.documentBytes)) return undefined;
+  if (!isCount(version) || !isReturned(document)) return undefined;
   return { op: "get", row: { version, document } };
 }
 
@@ -415,7 +426,7 @@ function readRows([, given, next, more]: Wire): OpResult | undefined {
 function readScanRow(given: unknown): ScanRow | undefined {
   if (!isWire(given, 3) && !isWire(given, 4)) return undefined;
   const [position, version, document, sortKey] = given;
-  if (!isPosition(position) || !isCount(version) || !isBytes(document, limits.documentBytes)) return undefined;
+  if (!isPosition(position) || !isCount(version) || !isReturned(document)) return undefined;
   if (sortKey === undefined) return { position, version, document };
   return isBytes(sortKey, sortKeyBytes) ? { position, version, document, sortKey } : undefined;
 }
@@ -424,7 +435,7 @@ function readGroups([, groups, rowsSeen]: Wire): OpResult | undefined {
   return isBytes(groups, limits.replyBytes) && isCount(rowsSeen) ? { op: "aggregate", groups, rowsSeen } : undefined;
 }
 
-function readChanged([, given, lastLsn, lastSeq, more, child, page]: Wire): OpResult | undefined {
+function readChanged([, given, lastLsn, lastSeq, more, child, page, lastHash]: Wire): OpResult | undefined {
   const changes = readAll(given, readChange);
   if (changes === undefined || !isCount(lastLsn) || !isCount(lastSeq)) return undefined;
   return {
@@ -435,6 +446,7 @@ function readChanged([, given, lastLsn, lastSeq, more, child, page]: Wire): OpRe
     ...(more === true ? { more } : {}),
     ...(isCount(child) ? { child } : {}),
     ...(page instanceof Uint8Array ? { page } : {}),
+    ...(isCount(lastHash) && { lastHash }),
   };
 }
 
@@ -443,7 +455,7 @@ function readChange(given: unknown): Change | undefined {
   const [lsn, position, version, document] = given;
   if (!isCount(lsn) || !isPosition(position) || !isCount(version)) return undefined;
   if (document === null) return { lsn, position, version, document: undefined };
-  return isBytes(document, limits.documentBytes) ? { lsn, position, version, document } : undefined;
+  return isReturned(document) ? { lsn, position, version, document } : undefined;
 }
 
 /** An unknown code becomes INTERNAL, so that the caller retries. */
@@ -487,6 +499,10 @@ function isWire(given: unknown, length: number): given is Wire {
 
 function isPosition(given: unknown): given is Position {
   return isBytes(given, positionBytesLimit);
+}
+
+function isReturned(document: unknown): document is Bytes {
+  return isBytes(document, maxReturnedDocumentBytes());
 }
 
 function isBytes(given: unknown, max: number): given is Bytes {

@@ -80,8 +80,17 @@ const request = z.discriminatedUnion("kind", [
     /** The destination's key prefix. If it is present, the source may send sealed rows (`fragment/chunk.ts`). */
     prefix: whole.optional(),
   }),
-  /** Starts a copy-on-write replica: requests the log position and the request ids after `after` (initially empty). */
-  z.object({ kind: z.literal("window"), fragment: whole, after: bytes, maxBytes: whole }),
+  /**
+   * Starts a copy-on-write replica: requests the log position and the request ids after `after` (initially empty).
+   * With `pieces`, the requester accepts entries in pieces (`fragment/window-transfer.ts`).
+   */
+  z.object({
+    kind: z.literal("window"),
+    fragment: whole,
+    after: bytes,
+    maxBytes: whole,
+    pieces: z.boolean().optional(),
+  }),
   /**
    * Requests a sparse replica's missing rows: those at `positions`, and those of `range` from its start or end. The
    * source must be complete and at or beyond `baseLsn`.
@@ -90,7 +99,7 @@ const request = z.discriminatedUnion("kind", [
     kind: z.literal("pull"),
     fragment: whole,
     baseLsn: whole,
-    positions: z.array(bytes).max(limits.pullPositions),
+    positions: z.array(bytes).max(limits.nodeOps),
     range: pullRange.nullable(),
     maxBytes: whole,
   }),

@@ -102,11 +102,13 @@ function numberIn(given: unknown): number | undefined {
 
 function decodeValue(op: Exclude<Operator, "add">, given: Readonly<Record<string, unknown>>): Read {
   if (op === "unset") return given.unset === true ? { operation: { op } } : { mistake: 'must be {"unset": true}' };
-  const cleaned = cleanValue(given[op], 1);
+  const isList = op === "append" || op === "remove";
+  // A single element is validated inside its list, because that is what the node receives.
+  const cleaned = cleanValue(isList && !Array.isArray(given[op]) ? [given[op]] : given[op], 1);
   if (!cleaned.ok) return { mistake: `has an invalid value: ${cleaned.fault.message}` };
   const { value } = cleaned;
-  if (op !== "append" && op !== "remove") return { operation: { op, value } };
-  const values = Array.isArray(value) ? (value as readonly Value[]) : [value];
+  if (!isList) return { operation: { op, value } };
+  const values = value as readonly Value[];
   if (op === "remove") return { operation: { op, values } };
   const { distinct = false, last } = given;
   if (typeof distinct !== "boolean") return { mistake: "must set distinct to true or false" };

@@ -3,10 +3,11 @@
 import { limits } from "../config/limits.js";
 import { type Bytes, emptyBytes } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
+import { maxReencodingBytes } from "../protocol/message-sizes.js";
 import { parseInstant } from "../table/instant.js";
 import { decodeChange } from "./change.js";
 import { each, positionAt, type Target } from "./decode-parts.js";
-import { checkDocument, encodeDocument } from "./document.js";
+import { checkDocument, decodeDocument, encodeDocument } from "./document.js";
 import { decodeFilter } from "./filter.js";
 import { type Expiry, hasDocument, type Query, type WriteAct, type WriteStep } from "./query.js";
 import { isDeadline, isRequestId, readFields, shapes, stepShapes } from "./request.js";
@@ -178,5 +179,9 @@ function documentIn(name: "doc" | "patch", asked: StepFields): Result<Bytes> {
   if (given === undefined) return fail("BAD_REQUEST", `${name} is missing; give an object of fields`);
   if (!(given instanceof Uint8Array)) return encodeDocument(given);
   const checked = checkDocument(given);
-  return checked.ok ? ok(given) : checked;
+  if (!checked.ok) return checked;
+  // Updates and restores encode the document again, so it must fit in that form too.
+  const mayOutgrow = given.length + maxReencodingBytes() > limits.documentBytes;
+  const again = mayOutgrow ? encodeDocument(decodeDocument(given)) : checked;
+  return again.ok ? ok(given) : again;
 }

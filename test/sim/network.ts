@@ -1,9 +1,11 @@
 // Simulates the network between hosts, with delays, losses, duplicates and partitions.
-// - Messages are serialized, so hosts share no objects.
+// - Messages are serialized, so hosts share no objects. One that exceeds the size limit of NATS yields TOO_LARGE.
 // - The outcome `nobody` means that there is no subscriber. A paused or partitioned one causes a timeout.
 // - A request reaches all subscribers (one per queue group), and the first reply wins.
 
+import { limits } from "../../src/config/limits.js";
 import type { AskOutcome, ReplyTo, Request } from "../../src/kernel/effect.js";
+import { fault } from "../../src/kernel/fault.js";
 import { pack, unpack } from "../../src/kernel/msgpack.js";
 import type { Random } from "../../src/kernel/random.js";
 import type { Alarm, Clock } from "./clock.js";
@@ -20,6 +22,8 @@ export interface LinkConditions {
 }
 
 export const calm: LinkConditions = { baseMs: 0.2, jitterMs: 0.5, straggle: 0, straggleMs: 0, loss: 0, duplicate: 0 };
+
+const tooLarge = { fault: fault("TOO_LARGE", "the body does not fit into one message") };
 
 type Listener = (request: Request) => void;
 
@@ -97,7 +101,8 @@ export class Network {
   reply(from: string, to: ReplyTo, body: unknown): void {
     const waiting = this.asks.get(Number(to.reply));
     if (waiting === undefined) return;
-    const bytes = pack(body);
+    const packed = pack(body);
+    const bytes = packed.length > limits.messageBytes ? pack(tooLarge) : packed;
     for (const delayMs of this.transits(from, waiting.from)) {
       this.clock.after(delayMs, () => waiting.settle({ kind: "answer", body: opened(bytes) }));
     }
@@ -138,6 +143,7 @@ export class Network {
 
   private send(from: string, subject: string, body: unknown, targets: readonly Subscription[], replyTo: ReplyTo): void {
     const bytes = pack(body);
+    if (bytes.length > limits.messageBytes) return this.reply(from, replyTo, tooLarge);
     for (const target of targets) {
       for (const delayMs of this.transits(from, target.host)) {
         this.clock.after(delayMs, () =>

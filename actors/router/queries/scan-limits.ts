@@ -1,14 +1,14 @@
 // Size limits of scans, in key order or by a field.
 
-import { limits } from "../../../src/config/limits.js";
 import { fault } from "../../../src/kernel/fault.js";
+import { maxPageBytes } from "../../../src/protocol/message-sizes.js";
 import type { RouterConfig } from "../config.js";
 
 /**
  * Maximum row bytes in a node's reply or in a page sent over NATS. It leaves room for one more row of the maximum size,
  * and for JSON, which is larger than msgpack.
  */
-export const maxReplyBytes = Math.floor(limits.replyBytes / 2);
+export const maxReplyBytes = maxPageBytes();
 /** Maximum page size in the client library, where the page is not sent over NATS. */
 const edgePageBytes = 2 * 1024 * 1024;
 
