@@ -23,6 +23,7 @@ import { admit, isQueued } from "./admission.js";
 import { deniedResults, type Restricted, restrictBatch } from "./credentials.js";
 import { finish, holdFor, onDone } from "./jobs.js";
 import { refuseBeyondQuota } from "./quotas.js";
+import { historyFault } from "./sender-history.js";
 import type { Access, Counted, Job, NodeState, TenantParts } from "./state.js";
 import { denyOutdated } from "./tenant-keys.js";
 import { divideByTenant, profilesOf, tenantCell } from "./tenants.js";
@@ -48,6 +49,7 @@ export function onExec(state: NodeState, request: Request, access: Access | unde
   const limited = settles ? undefined : user;
   const full = loadFault(state, exec, settles ? 2 : 1);
   const refused =
+    historyFault(state, decoded.value) ??
     accessFault(state, exec, access) ??
     full ??
     shareFault(state, exec, user, settles ? 1 / 2 : isLight(state, divided, caller) ? 1 / 4 : 0) ??
@@ -190,6 +192,10 @@ function rateFault(
   return fault("OVERLOADED", note, { retryAfterMs, limit: userPerSecond ?? 0 });
 }
 
+function returnsDocuments(op: Op): boolean {
+  return op.op === "write" && op.returnDoc === true;
+}
+
 function workOf(ops: readonly Op[]): number {
   return ops.reduce((sum, op) => sum + estimatedWork(op), 0);
 }
@@ -243,6 +249,8 @@ function begin(
     user: caller.user,
   };
   state.jobs.set(id, job);
+  if (count > 1 && exec.parts.some(({ ops }) => ops.some(returnsDocuments)))
+    state.shared.replyRoom.set(id, limits.replyBytes);
   state.opsUnderWay += count;
   holdFor(state, job, count);
   state.bytesUnderWay += bytes;

@@ -131,6 +131,7 @@ function count({ cell, tally }: Counted, op: Op | undefined, result: OpResult, s
 /** Replies to a completed batch. Without `nowMs`, no latency is recorded and no cluster time is reported. */
 export function finish(state: NodeState, id: number, job: Job, nowMs?: number): Effects {
   state.jobs.delete(id);
+  state.shared.replyRoom.delete(id);
   state.opsUnderWay -= job.count;
   holdFor(state, job, -job.count);
   state.bytesUnderWay -= job.bytes;

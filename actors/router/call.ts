@@ -62,6 +62,8 @@ export class Call {
   tenant: TenantGroup | undefined;
   /** The user name of the tenant credential that the node must check. */
   credential: string | undefined;
+  /** Undefined for calls that belong to no request. */
+  request: { readonly hasSeveralCalls: boolean } | undefined;
   /** An attempt got no reply, so the write may have been applied. */
   maybeDone: boolean;
   ended = false;
@@ -73,7 +75,7 @@ export class Call {
   queuedMs = 0;
   attempts = 0;
   overloads = 0;
-  /** Reduced after a batch's reply exceeded the message size limit. */
+  /** Reduced after a message failed because of its size, or of another operation in it. */
   maxBatchOps: number;
   /** Set after a follower rejected the read as too stale. */
   toPrimary = false;

@@ -1,10 +1,12 @@
 // Routes operations to nodes, interprets the replies and retries. `node-queues.ts` builds the messages.
 // - Every operation ends exactly once: with a result, with a fault, or by cancellation.
 // - A write that may have been applied is retried with the same request id, and is never reported as rejected.
+// - An operation that cannot be sent or decoded fails alone: its message is split until it has one to itself.
 // - Retries are bounded by the deadline and, under overload, by a retry budget (`throttle.ts`).
 
 import { protocolVersion } from "../../src/config/versions.js";
 import { sameRange } from "../../src/fragment/range.js";
+import { isReplyFull } from "../../src/fragment/returned-documents.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { AskOutcome, Effect, Effects, Ticket } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
@@ -35,6 +37,7 @@ export interface Dispatcher {
     operation: Operation,
     context: Context,
     credential?: string,
+    request?: Call["request"],
   ): { readonly call: Call; readonly effects: Effects };
   /** Abandons a call. A late reply is ignored. */
   cancel(call: Call): void;
@@ -125,12 +128,13 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
   }
 
   /**
-   * Whether the call waits for overload to pass. Only calls in the client library do, because a request that restarts
-   * on all its fragments might never fit a rate limit. A cluster router returns OVERLOADED for its caller to retry, and
-   * so does a prepare, to release its transaction's locks.
+   * Whether the call waits for overload to pass. Calls in the client library do. A cluster router returns OVERLOADED for
+   * its caller to retry, unless the request has several reads: if it restarted all of them, it might never fit a rate
+   * limit. A prepare never waits, so that its transaction releases its locks.
    */
-  function waitsOutOverload({ operation: { lane, access } }: Call): boolean {
-    return config.reach === "edge" && (access === "read" || lane === "quick");
+  function waitsOutOverload({ operation: { lane, access }, request }: Call): boolean {
+    if (config.reach === "edge") return access === "read" || lane === "quick";
+    return access === "read" && request?.hasSeveralCalls === true;
   }
 
   /** Retries within the retry budget. A client also retries beyond it, unless the overload is sustained. */
@@ -156,8 +160,8 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
     return end(call, { fault: why, fragment: call.fragment }, context);
   }
 
-  function isGone({ table: { def } }: Operation): boolean {
-    return locations.ready() && locations.table(def.name)?.def.id !== def.id;
+  function isGone({ table }: Operation): boolean {
+    return locations.ready() && !locations.has(table);
   }
 
   function pause(call: Call, atLeastMs: number, why: Fault, context: Context): Effects {
@@ -187,13 +191,14 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
     );
   }
 
-  function settle(call: Call, result: OpResult, context: Context): Effects {
+  function settle(call: Call, batch: SentBatch, result: OpResult, context: Context): Effects {
     if (result.op !== "fault") throttle.accepted(call.node, flowOf(call), context.nowMs);
     if (call.ended) return none;
     if (result.op !== "fault") {
       if (call.fragment === undefined) return none;
       return end(call, { result, fragment: call.fragment }, context);
     }
+    if (batch.count > 1 && isReplyFull(result.fault)) return resendInSmallerBatch(call, batch, context);
     return refused(call, result.fault, retryDecisionOf(result.fault), context);
   }
 
@@ -228,17 +233,17 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
     return effects;
   }
 
-  /** Resends a batch in smaller messages, because its reply was too large. */
-  function splitBatch(batch: SentBatch, context: Context): Effects {
-    const maxBatchOps = Math.max(1, Math.floor(batch.count / 8));
-    const effects: Effect[] = [];
-    for (const call of batch.parts.flat()) {
-      if (call.ended) continue;
-      call.maxBatchOps = maxBatchOps;
-      call.maybeDone ||= call.operation.access === "write";
-      effects.push(...place(call, context));
-    }
-    return effects;
+  function splitBatch(batch: SentBatch, maybeExecuted: boolean, context: Context): Effects {
+    return batch.parts.flat().flatMap((call) => {
+      if (call.ended) return none;
+      call.maybeDone ||= maybeExecuted && call.operation.access === "write";
+      return resendInSmallerBatch(call, batch, context);
+    });
+  }
+
+  function resendInSmallerBatch(call: Call, batch: SentBatch, context: Context): Effects {
+    call.maxBatchOps = Math.max(1, Math.floor(batch.count / 8));
+    return place(call, context);
   }
 
   /**
@@ -267,7 +272,8 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
       const calls = batch.parts[part] as readonly Call[];
       const results = reply.results[part];
       for (let index = 0; index < calls.length; index++)
-        for (const effect of settle(calls[index] as Call, results?.[index] ?? missing, context)) effects.push(effect);
+        for (const effect of settle(calls[index] as Call, batch, results?.[index] ?? missing, context))
+          effects.push(effect);
     }
     const known = reply.viewSeq[batch.partition];
     if (known !== undefined && known > 0) effects.push(...source.hint(batch.partition, known));
@@ -291,14 +297,17 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
         ];
       case "answer": {
         const refusal = faultIn(outcome.body);
-        if (refusal?.code === "TOO_LARGE" && batch.count > 1) return splitBatch(batch, context);
+        if (refusal?.code === "TOO_LARGE" && batch.count > 1) return splitBatch(batch, true, context);
+        if (refusal?.code === "UNDECODABLE" && batch.count > 1) return splitBatch(batch, false, context);
         if (refusal?.code === "FORBIDDEN") return forbidden(batch, refusal, context);
         if (refusal !== undefined) return failBatch(batch, refusal, retryDecisionOf(refusal), context);
         const reply = decodeExecReply(outcome.body);
         if (reply.ok) return delivered(batch, reply.value, context);
         return [
           rejected("exec reply", reply.fault.message),
-          ...failBatch(batch, reply.fault, { kind: "unknown" }, context),
+          ...(batch.count > 1
+            ? splitBatch(batch, true, context)
+            : failBatch(batch, reply.fault, { kind: "unknown" }, context)),
         ];
       }
     }
@@ -313,9 +322,10 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
   }
 
   return {
-    submit(operation, context, credential) {
+    submit(operation, context, credential, request) {
       const call = new Call(operation, limitsOf(operation).ops);
       call.credential = credential;
+      call.request = request;
       return { call, effects: place(call, context) };
     },
     cancel(call) {

@@ -5,6 +5,7 @@
 // - After a reply, the next message is sent at the end of the iteration, so that the callers just answered can join it.
 
 import { supports } from "../../src/config/versions.js";
+import { clockJumpMs } from "../../src/kernel/cluster-clock.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { AskOutcome, Effect, Effects, OnBehalf, Ticket } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
@@ -253,6 +254,7 @@ export function createNodeQueues(config: RouterConfig, ports: NodeQueuePorts): N
       queuedMs: Math.round(queuedMs) || undefined,
       shed,
       router,
+      point: config.reach === "edge" ? locations.point(partition) : undefined,
     };
     const body = encodeExec(
       sendsGroups ? { ...request, groups: batchParts.groups } : request,
@@ -327,7 +329,9 @@ export function createNodeQueues(config: RouterConfig, ports: NodeQueuePorts): N
     },
     noteTimes(timesMs) {
       timesMs.forEach((timeMs, partition) => {
-        latestMs[partition] = Math.max(latestMs[partition] ?? 0, timeMs);
+        const knownMs = latestMs[partition] ?? 0;
+        // 0 means that the node has no time yet. A much earlier time means that the cluster's clock was set back.
+        latestMs[partition] = timeMs > 0 && timeMs < knownMs - clockJumpMs ? timeMs : Math.max(knownMs, timeMs);
       });
     },
     sendNext: ({ queue }) => (queue.open.length === 0 ? none : armFlush()),

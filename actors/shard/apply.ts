@@ -38,8 +38,7 @@ function applyChecked(state: ShardState, record: FragmentRecord, seq: number): E
   countChanges(state, record);
   recountChanges(state, record);
   const bounds = reshape(state, record);
-  const forgotten = state.window.add(record);
-  const own = applyRecord(replica, record, seq, forgotten);
+  const own = applyRecord(replica, record, seq, state.window.add(record));
   const writes = bounds.writes.length === 0 ? own : [...bounds.writes, ...own];
   const indexEntries = [...trackTtlAndLocks(state, writes), ...maintainIndexes(state, writes)];
   writes.push(...indexEntries);

@@ -4,13 +4,11 @@ import { matchesPart, readChunk, rowsPart } from "../../src/fragment/chunk.js";
 import { costBytes, spend } from "../../src/fragment/copy-rate.js";
 import { comparedPerCopied } from "../../src/fragment/delta.js";
 import {
-  lsnOfWindowKey,
   markRange,
   metadataKey,
   positionOfRowKey,
   rowKeyBytes,
   rowRange,
-  windowRange,
   writeRowKey,
 } from "../../src/fragment/layout.js";
 import { sameRange } from "../../src/fragment/range.js";
@@ -18,19 +16,19 @@ import { type CopyProgress, metadataWrite } from "../../src/fragment/replica.js"
 import { clearsOf, overlapping } from "../../src/fragment/reshape.js";
 import { SealedWrite } from "../../src/fragment/sealed-write.js";
 import type { StoreEntry } from "../../src/fragment/store.js";
-import { decodeWindowEntry } from "../../src/fragment/window.js";
+import { resumableCursor } from "../../src/fragment/window-transfer.js";
 import { type Bytes, emptyBytes, joinBytes } from "../../src/kernel/bytes.js";
 import type { Effect, Effects, StoreClear, StoreWrite } from "../../src/kernel/effect.js";
 import type { CopyChunk, Shape } from "../../src/protocol/peer.js";
 import { emptyFor, replaceRows } from "./copy-delta.js";
 import type { CopyRun } from "./copy-runs.js";
 import { maintainIndexes } from "./indexes.js";
+import { receiveWindowEntry } from "./request-window.js";
 import { notifyLeft } from "./reshape.js";
 import type { ShardReport, ShardState } from "./state.js";
 import { trackTtlAndLocks } from "./ttl.js";
 
 const rowPrefix = 5;
-const windowPrefix = 9;
 
 export type Commit = Extract<Effect, { kind: "commit" }>;
 
@@ -58,13 +56,13 @@ export function takeChunk(state: ShardState, copy: CopyRun, chunk: CopyChunk): T
   replica.rows += kept.length;
   replica.bytes += keptBytes;
   spend(copy.pace, costBytes(chunk.block.length + keptBytes / comparedPerCopied, entries.value.length + kept.length));
-  const received = writesOf(state, entries.value);
+  const received = writesOf(state, copy, entries.value);
   if (chunk.done) {
     const { cursor: _cursor, stampMs, ...reached } = start;
     Object.assign(replica, reached, { copying: false, place: undefined });
     if (stampMs > 0) replica.stampMs = stampMs;
     state.replication.stampedAtMs = state.stepAtMs;
-  } else replica.place = { ...start, cursor: chunk.nextCursor.slice() };
+  } else replica.place = { ...start, cursor: durableCursor(chunk.nextCursor) };
   const writes = [...adopted.writes, ...deletions, ...received, metadataWrite(replica)];
   // Kept rows have lost their locks and index entries, so these are derived as for received rows.
   const rows = kept.length === 0 ? received : [...received, ...kept];
@@ -149,37 +147,34 @@ function adopt(state: ShardState, copy: CopyRun, shape: Shape): Adopted | undefi
 }
 
 /** Builds a chunk's store writes. Values and sealed rows point into the message, and other row keys share a block. */
-function writesOf(state: ShardState, entries: readonly StoreEntry[]): StoreWrite[] {
-  const { replica, config } = state;
+function writesOf(state: ShardState, copy: CopyRun, entries: readonly StoreEntry[]): StoreWrite[] {
+  const { replica } = state;
   let size = 0;
   for (const { key } of entries) if (key[0] === rowsPart) size += rowKeyBytes(key) - 1;
   const slab = new Uint8Array(size);
   let at = 0;
-  return entries.map((entry) => {
+  const writes: StoreWrite[] = [];
+  for (const entry of entries) {
     const { key, value } = entry;
     if (entry instanceof SealedWrite) {
       replica.rows++;
       replica.bytes += key.length - rowPrefix + value.length;
-      return entry;
-    }
-    const suffix = key.subarray(1);
-    if (key[0] !== rowsPart) {
-      recall(state, suffix, value);
-      return { key: joinBytes(windowRange(config.fragment).from.subarray(0, windowPrefix), suffix), value };
-    }
-    const own = slab.subarray(at, at + rowKeyBytes(suffix));
-    at += own.length;
-    writeRowKey(own, replica.prefix, suffix);
-    replica.rows++;
-    replica.bytes += suffix.length + value.length;
-    return { key: own, value };
-  });
+      writes.push(entry);
+    } else if (key[0] === rowsPart) {
+      const position = key.subarray(1);
+      const own = slab.subarray(at, at + rowKeyBytes(position));
+      at += own.length;
+      writeRowKey(own, replica.prefix, position);
+      replica.rows++;
+      replica.bytes += position.length + value.length;
+      writes.push({ key: own, value });
+    } else writes.push(...receiveWindowEntry(state, copy, key.subarray(1), value));
+  }
+  return writes;
 }
 
-function recall(state: ShardState, key: Bytes, value: Bytes): void {
-  const entry = decodeWindowEntry(value);
-  if (entry === undefined) return;
-  state.window.restore({ lsn: lsnOfWindowKey(key), ...entry });
-  state.replica.stampMs = Math.max(state.replica.stampMs, entry.stampMs);
-  state.replication.stampedAtMs = state.stepAtMs;
+function durableCursor(cursor: Bytes): Bytes {
+  return cursor[0] === rowsPart
+    ? cursor.slice()
+    : joinBytes(cursor.subarray(0, 1), resumableCursor(cursor.subarray(1)));
 }

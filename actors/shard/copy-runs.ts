@@ -3,6 +3,7 @@
 import type { ChunkContents } from "../../src/fragment/chunk-reader.js";
 import type { CopyRate } from "../../src/fragment/copy-rate.js";
 import type { StoreEntry } from "../../src/fragment/store.js";
+import type { Assembly } from "../../src/fragment/window-transfer.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
 import type { ReplyTo, Ticket } from "../../src/kernel/effect.js";
 import type { NodeId } from "../../src/names/subjects.js";
@@ -10,7 +11,7 @@ import type { CopyChunk, PeerRequest, PullRange, WindowSlice } from "../../src/p
 import type { Position, PositionRange } from "../../src/table/table.js";
 
 /** The destination's state of a running copy. */
-export interface CopyRun {
+export interface CopyRun extends Assembly {
   readonly source: NodeId;
   /** Identifies this destination's chunk numbering to the source. */
   readonly session: string;
@@ -95,7 +96,7 @@ export interface ReadAhead {
 }
 
 /** A transfer of request ids and the log position to the destination of a copy-on-write move. */
-export interface AttachRun {
+export interface AttachRun extends Assembly {
   readonly source: NodeId;
   after: Bytes;
   ticket: Ticket;

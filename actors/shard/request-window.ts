@@ -1,19 +1,42 @@
-// Creates a shard's request deduplication window, empty or from the store.
+// Fills a shard's request window from the store or from another replica, and adds its horizon to new records.
 
-import { lsnOfWindowKey, windowRange } from "../../src/fragment/layout.js";
+import { supports } from "../../src/config/versions.js";
+import { lsnOfWindowKey, windowKey, windowRange } from "../../src/fragment/layout.js";
 import { hashOf } from "../../src/fragment/request-digest.js";
-import { createWindow, decodeWindowEntry, type RequestWindow, storedRequests } from "../../src/fragment/window.js";
+import type { RequestSet } from "../../src/fragment/request-set.js";
+import { createWindow, type RequestWindow } from "../../src/fragment/window.js";
+import { type Assembly, assemble } from "../../src/fragment/window-transfer.js";
+import type { Bytes } from "../../src/kernel/bytes.js";
+import type { StoreWrite } from "../../src/kernel/effect.js";
 import type { ShardState } from "./state.js";
 
 export function emptyWindow({ config, wiring }: Pick<ShardState, "config" | "wiring">): RequestWindow {
-  return createWindow(storedRequests(wiring.store, config.fragment), hashOf(config.writer, 0));
+  return createWindow(wiring.store, config.fragment, hashOf(config.writer, 0));
 }
 
 export function loadWindow(state: ShardState): void {
   state.window = emptyWindow(state);
   const { from, to } = windowRange(state.config.fragment);
-  for (const { key, value } of state.wiring.store.range(from, to, false)) {
-    const entry = decodeWindowEntry(value);
-    if (entry !== undefined) state.window.restore({ lsn: lsnOfWindowKey(key), ...entry });
-  }
+  for (const { key, value } of state.wiring.store.range(from, to, false))
+    state.window.restore(lsnOfWindowKey(key), value);
+}
+
+/** Takes an entry or piece from another replica. Returns the write for an entry that is complete. */
+export function receiveWindowEntry(state: ShardState, assembly: Assembly, key: Bytes, value: Bytes): StoreWrite[] {
+  const entry = assemble(assembly, key, value);
+  if (entry === undefined) return [];
+  state.replica.stampMs = Math.max(state.replica.stampMs, state.window.restore(entry.number, entry.value) ?? 0);
+  state.replication.stampedAtMs = state.stepAtMs;
+  return [{ key: windowKey(state.config.fragment, entry.number), value: entry.value }];
+}
+
+export function logsHorizon({ assignment }: ShardState): boolean {
+  return supports(assignment, "boundedRequestWindow");
+}
+
+/** Completes the requests of the primary's next record. */
+export function withHorizon(state: ShardState, requests: RequestSet, stampMs: number): RequestSet {
+  if (!logsHorizon(state)) return requests;
+  const { writes, receipts, outcomes, legacyMarks } = requests;
+  return { writes, receipts, outcomes, legacyMarks, horizon: state.window.horizonAt(state.replica.lsn + 1, stampMs) };
 }

@@ -11,7 +11,9 @@ import { documentStart, positionOfRowKey, rowRange } from "../../src/fragment/la
 import { isLockEntry } from "../../src/fragment/lock-entry.js";
 import { type FragmentRecord, noChanges } from "../../src/fragment/record.js";
 import { isCompleteReplica, type Replica } from "../../src/fragment/replica.js";
-import { absorbReplica, readReplica, rightOf, splitReplica } from "../../src/fragment/reshape.js";
+import { noRequests } from "../../src/fragment/request-set.js";
+import { absorbReplica, mergeLsn, readReplica, rightOf, splitReplica } from "../../src/fragment/reshape.js";
+import { keepsAll } from "../../src/fragment/window.js";
 import { afterBytes, type Bytes, compareBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effects, StoreClear, StoreWrite } from "../../src/kernel/effect.js";
@@ -24,7 +26,7 @@ import { isStoreExhausted } from "./disk-space.js";
 import { cutBefore, cutByLoad, hashBytes, isInside, loadFrom, splitSample } from "./key-sample.js";
 import { loadLocks } from "./locks.js";
 import { correctCounts } from "./recount.js";
-import { emptyWindow } from "./request-window.js";
+import { emptyWindow, logsHorizon } from "./request-window.js";
 import { adjustCount } from "./row-count.js";
 import type { ShardReport, ShardState } from "./state.js";
 import { publishStatus } from "./status.js";
@@ -190,9 +192,10 @@ function takeOver(state: ShardState, right: number, epoch: number, context: Cont
     wiring.shared.waits.set(right, state.config.self);
     return undefined;
   }
-  const lsn = Math.max(replica.lsn, other.lsn) + 1;
+  const lsn = mergeLsn(replica, other, wiring.store);
+  const requests = logsHorizon(state) ? { ...noRequests, horizon: keepsAll } : noRequests;
   const mark = { kind: "absorb" as const, right, rightLsn: other.lsn, rightHash: other.hash, after: replica.lsn };
-  const body = { ...noChanges, rowsDelta: other.rows, bytesDelta: other.bytes, mark, lsn };
+  const body = { ...noChanges, requests, rowsDelta: other.rows, bytesDelta: other.bytes, mark, lsn };
   return submitMark(state, "absorb", epoch, replica.seq, context, body);
 }
 

@@ -3,16 +3,18 @@
 //   stale.
 // - A range reply states the range that it covers. Rows that it omits within that range do not exist.
 
-import { limits } from "../../src/config/limits.js";
 import { entriesWithin } from "../../src/fragment/copy-rate.js";
-import { documentStart, positionOfRowKey, rowKey, rowRange, windowRange } from "../../src/fragment/layout.js";
-import { isLockEntry, lockRangeOfRow } from "../../src/fragment/lock-entry.js";
+import { documentStart, positionOfRowKey, rowKey, rowRange } from "../../src/fragment/layout.js";
+import { isLockEntry, lockRangeOfRow, parseLockPosition } from "../../src/fragment/lock-entry.js";
 import { contains, intersect } from "../../src/fragment/range.js";
 import { isCompleteReplica } from "../../src/fragment/replica.js";
-import { afterBytes, type Bytes, joinBytes } from "../../src/kernel/bytes.js";
+import type { StoreEntry } from "../../src/fragment/store.js";
+import { readWindow } from "../../src/fragment/window-transfer.js";
+import { afterBytes, type Bytes, joinBytes, sameBytes } from "../../src/kernel/bytes.js";
 import type { Effects, ReplyTo } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
 import type { Hash } from "../../src/kernel/hash.js";
+import { maxPageBytes, maxPayloadBytes } from "../../src/protocol/message-sizes.js";
 import type { PeerAnswer, PeerRequest, PulledRows, PullRange, WindowSlice } from "../../src/protocol/peer.js";
 import type { Position, PositionRange } from "../../src/table/table.js";
 import { replicaIncomplete, wrongFragment } from "./answer.js";
@@ -21,9 +23,6 @@ import { shapeOf } from "./reshape.js";
 import type { ShardState } from "./state.js";
 
 const minReplyBytes = 256;
-const maxReplyBytes = limits.replyBytes / 2;
-/** Length of the keyspace byte and fragment id that precede the LSN in the key of a request id entry. */
-const windowPrefix = 9;
 
 type Entry = readonly [Bytes, Bytes];
 
@@ -38,23 +37,19 @@ export function onWindowRequest(
 ): Effects {
   const { replica, wiring } = state;
   if (!isCompleteReplica(replica)) return reply(from, { fault: replicaIncomplete(state) });
-  const range = windowRange(replica.fragment);
-  const start =
-    request.after.length === 0
-      ? range.from
-      : afterBytes(joinBytes(range.from.subarray(0, windowPrefix), request.after));
   const entries: Entry[] = [];
-  const fills = replyBudget(request.maxBytes);
-  let full = false;
-  for (const { key, value } of wiring.store.range(start, range.to, false)) {
-    entries.push([key.slice(windowPrefix), value.slice()]);
-    full = fills(key.length + value.length);
-    if (full) break;
-  }
+  const budget = replyBudget(request.maxBytes);
+  const next = readWindow(wiring.store, replica.fragment, request.after, {
+    fits: (bytes) => request.pieces !== true || budget.fits(bytes),
+    add(key, value) {
+      entries.push([Uint8Array.from(key), new Uint8Array(value)]);
+      return budget.fills(key.length + value.length);
+    },
+  });
   const { fragment, lsn, seq, epoch, hash, stampMs, rows, bytes } = replica;
   const digest = digestOf(wiring.hash, entries);
   const window: WindowSlice = {
-    ...{ fragment, entries, done: !full, lsn, seq, epoch, hash, stampMs },
+    ...{ fragment, entries, done: next === undefined, lsn, seq, epoch, hash, stampMs },
     ...{ rows: Math.max(0, rows), bytes: Math.max(0, bytes), shape: shapeOf(replica), digest },
   };
   return reply(from, { window });
@@ -72,8 +67,7 @@ export function onPullRequest(
   const range = asked === null ? undefined : intersect(replica.range, rangeOf(asked));
   const outside = request.positions.some((position) => !contains(replica.range, position));
   if (outside || (asked !== null && range === undefined)) return reply(from, { fault: wrongFragment(state) });
-  const fills = replyBudget(request.maxBytes);
-  const found = findRows(state, request.positions, fills);
+  const found = findRows(state, request.positions, replyBudget(request.maxBytes));
   const read =
     asked === null || range === undefined ? undefined : readRange(state, range, asked.reverse, request.maxBytes);
   const rows = read?.rows ?? [];
@@ -94,18 +88,21 @@ export function onPullRequest(
 function findRows(
   { replica, wiring, locks }: ShardState,
   positions: readonly Bytes[],
-  fills: (bytes: number) => boolean,
+  budget: ReplyBudget,
 ): (readonly [Bytes, Bytes | null])[] {
   const found: (readonly [Bytes, Bytes | null])[] = [];
   for (const position of positions) {
+    const row: typeof found = [];
     if (locks.entries.size > 0) {
       const { from, to } = rowRange(replica.prefix, lockRangeOfRow(position));
       for (const { key, value } of wiring.store.range(from, to, false))
-        found.push([positionOfRowKey(key).slice(), value.slice()]);
+        row.push([positionOfRowKey(key).slice(), value.slice()]);
     }
     const value = wiring.store.get(rowKey(replica.prefix, position))?.slice() ?? null;
-    found.push([position, value]);
-    if (fills(position.length + (value?.length ?? 0))) break;
+    row.push([position, value]);
+    if (found.length > 0 && !budget.fits(bytesOf(row))) break;
+    found.push(...row);
+    if (budget.fills(bytesOf(row))) break;
   }
   return found;
 }
@@ -117,30 +114,60 @@ function readRange(
   maxBytes: number,
 ): { readonly rows: Entry[]; readonly covered: PositionRange } {
   const { from, to } = rowRange(replica.prefix, range);
-  const fills = replyBudget(maxBytes);
+  const budget = replyBudget(maxBytes);
   const rows: Entry[] = [];
-  let last: Position | undefined;
-  for (const { key, value } of wiring.store.range(from, to, reverse)) {
-    // A forward read must include the lock entries that follow its last row.
-    if (last !== undefined && (reverse || !isLockEntry(value, documentStart))) break;
-    const position = positionOfRowKey(key).slice();
-    rows.push([position, value.slice()]);
-    if (fills(position.length + value.length) || last !== undefined) last = position;
+  let isFull = false;
+  for (const row of rowsWithLocks(wiring.store.range(from, to, reverse))) {
+    isFull = rows.length > 0 && !budget.fits(bytesOf(row));
+    if (!isFull) rows.push(...row);
+    isFull ||= budget.fills(bytesOf(row));
+    if (isFull) break;
   }
+  const last = isFull ? rows.at(-1)?.[0] : undefined;
   if (last === undefined) return { rows, covered: range };
   return { rows, covered: reverse ? { from: last, to: range.to } : { from: range.from, to: afterBytes(last) } };
 }
 
-/** Returns a function that counts an entry and reports whether the reply is full. */
-function replyBudget(maxBytes: number): (bytes: number) => boolean {
-  const limitBytes = Math.min(Math.max(minReplyBytes, maxBytes), maxReplyBytes);
+/** Groups the lock entries of each row, which may be absent, with that row. */
+function* rowsWithLocks(stored: Iterable<StoreEntry>): Iterable<readonly Entry[]> {
+  let group: Entry[] = [];
+  let groupRow: Position | undefined;
+  for (const { key, value } of stored) {
+    const position = positionOfRowKey(key).slice();
+    const row = isLockEntry(value, documentStart) ? parseLockPosition(position).row : position;
+    if (groupRow !== undefined && !sameBytes(row, groupRow)) {
+      yield group;
+      group = [];
+    }
+    groupRow = row;
+    group.push([position, value.slice()]);
+  }
+  if (group.length > 0) yield group;
+}
+
+function bytesOf(entries: PulledRows["found"]): number {
+  return entries.reduce((sum, [position, value]) => sum + position.length + (value?.length ?? 0), 0);
+}
+
+interface ReplyBudget {
+  /** Whether the message has room for this many more bytes. */
+  fits(bytes: number): boolean;
+  /** Counts an entry, and reports whether the reply has reached the requested size. */
+  fills(bytes: number): boolean;
+}
+
+function replyBudget(maxBytes: number): ReplyBudget {
+  const limitBytes = Math.min(Math.max(minReplyBytes, maxBytes), maxPageBytes());
   const maxEntries = entriesWithin(limitBytes);
   let taken = 0;
   let count = 0;
-  return (bytes) => {
-    taken += bytes;
-    count++;
-    return taken >= limitBytes || count >= maxEntries;
+  return {
+    fits: (bytes) => taken + bytes <= maxPayloadBytes(),
+    fills(bytes) {
+      taken += bytes;
+      count++;
+      return taken >= limitBytes || count >= maxEntries;
+    },
   };
 }
 

@@ -33,6 +33,7 @@ import type { Done, Flight, WriteJob } from "./jobs.js";
 import { isRedirected, logIsMoving } from "./log-move.js";
 import { countFlight } from "./owned-rows.js";
 import { mayRead } from "./read.js";
+import { withHorizon } from "./request-window.js";
 import { nextMark } from "./reshape.js";
 import { hasNoSuccessor, mustEndAnchor, submitWrites } from "./sharing.js";
 import type { ShardState } from "./state.js";
@@ -153,7 +154,7 @@ function buildRecord(state: ShardState, epoch: number, context: Context): Effect
     taken++;
     if (job.deadlineAtMs > context.nowMs && waiting.takes(job)) continue;
     const isLate = job.deadlineAtMs <= context.nowMs;
-    const result = isLate ? ({ op: "fault", fault: deadlinePassed() } as const) : addTo(state, batch, job.op);
+    const result = isLate ? ({ op: "fault", fault: deadlinePassed() } as const) : addTo(state, batch, job);
     if (result === "held") {
       if (job.op.phase === undefined) job.timeoutAtMs ??= context.nowMs + lockTimeoutMs;
       waiting.keep(job);
@@ -206,18 +207,19 @@ function send(
   batch: Pick<FragmentRecord, "requests" | "changes" | "rowsDelta" | "bytesDelta">,
   asked: Pick<Flight, "answers" | "jobs" | "growth">,
 ): Effects {
+  const stampMs = nextStampMs(state, context);
   const body = {
     kind: "data" as const,
     fragment: state.config.fragment,
     epoch,
     lsn: state.replica.lsn + 1,
-    stampMs: nextStampMs(state, context),
+    stampMs,
     timeMs: nextTimeMs(state, context),
     writer: state.config.writer,
     previousHash: state.replica.hash,
     rowsDelta: batch.rowsDelta,
     bytesDelta: batch.bytesDelta,
-    requests: batch.requests,
+    requests: withHorizon(state, batch.requests, stampMs),
     changes: batch.changes,
   };
   if (asked.growth !== undefined) countFlight(asked.growth);

@@ -21,6 +21,8 @@ export type RowRule = (
 
 export interface BatchOptions {
   readonly format: RecordFormat;
+  /** Returned documents of any size are remembered (`window-results.ts`). From cluster version 4. */
+  readonly refersToChanges?: boolean;
   readonly replica: Replica;
   readonly store: Store;
   readonly window: RequestWindow;

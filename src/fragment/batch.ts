@@ -35,8 +35,16 @@ import { contains } from "./range.js";
 import { noReceipt, readReceipts, recallFromReceipts, runsOf } from "./receipts.js";
 import { changeBytes, type RowChange, versionOf } from "./record.js";
 import { digestOf } from "./request-digest.js";
-import { encodeResult, type RecordFormat, type RequestSet, receiptKey, requestBytes } from "./request-set.js";
+import {
+  encodeOrReferToChanges,
+  encodeResult,
+  type RecordFormat,
+  type RequestSet,
+  receiptKey,
+  requestBytes,
+} from "./request-set.js";
 import type { ReservationCheck } from "./reservations.js";
+import { replyFull, returnedBytes, withUnchangedRows } from "./returned-documents.js";
 import { growthOf, type Replacement } from "./row-growth.js";
 import { conflictingLocks, noRowLocks, type RowLock, type RowLocks } from "./row-locks.js";
 import { executeStep, type RowTime, type Stored } from "./step.js";
@@ -57,12 +65,14 @@ export interface Batch {
   readonly isEmpty: boolean;
   /** The locks of rows whose locks this batch changed, by position. */
   readonly updatedLocks: RowLocks;
+  /** A row as of this batch. */
+  read(position: Position): Stored;
   /** The original reply, if the request is a retry of one that was applied. */
   findReply(request: WriteRequest): OpResult | undefined;
   /** Returns the reply, or `full` if the request needs the next record. The caller must check `isBlocked` first. */
   add(request: WriteRequest): OpResult | "full";
-  /** Returns `held` if the request must wait for a reservation. */
-  add(request: WriteRequest, reserved: ReservationCheck | undefined): OpResult | "full" | "held";
+  /** Returns `held` if the request must wait for a reservation, and `replyFull` if it returns over `roomBytes`. */
+  add(request: WriteRequest, reserved: ReservationCheck | undefined, roomBytes?: number): OpResult | "full" | "held";
   /** Whether the request must wait for locks. Most fragments have none most of the time. */
   isBlocked(request: WriteRequest): boolean;
   /**
@@ -145,12 +155,13 @@ class RecordBatch implements Batch, ParticipantState {
     const isOther = !steps.every(isValid) || this.lookup.excludes(requestId, digestOf(requestId, steps));
     if (isOther || found.count !== writesIn(steps)) return requestIdReused(requestId);
     const carried = recallFromReceipts(request, this.lookup);
-    if (carried !== undefined) return carried;
+    if (carried !== undefined) return withUnchangedRows(carried, steps, this.options);
     const repeated = {
       ...replyOf(found.lsn, found.first, found.count),
       ...(found.mayBeLegacyCommit && { isUnverified: true as const }),
     };
-    return returnDoc === undefined ? repeated : { ...repeated, documents: found.documents ?? steps.map(() => null) };
+    if (returnDoc === undefined) return repeated;
+    return withUnchangedRows({ ...repeated, documents: found.documents ?? steps.map(() => null) }, steps, this.options);
   }
 
   wasApplied({ requestId, digest, writes }: IdempotencyKey): boolean | Fault {
@@ -182,10 +193,15 @@ class RecordBatch implements Batch, ParticipantState {
   }
 
   add(request: WriteRequest): OpResult | "full";
-  add(request: WriteRequest, reserved: ReservationCheck | undefined): OpResult | "full" | "held";
-  add(request: WriteRequest, reserved?: ReservationCheck): OpResult | "full" | "held" {
+  add(request: WriteRequest, reserved: ReservationCheck | undefined, roomBytes?: number): OpResult | "full" | "held";
+  add(
+    request: WriteRequest,
+    reserved?: ReservationCheck,
+    roomBytes = Number.POSITIVE_INFINITY,
+  ): OpResult | "full" | "held" {
     const repeated = this.findReply(request);
-    if (repeated !== undefined) return repeated;
+    if (repeated !== undefined)
+      return repeated.op === "write" && returnedBytes(repeated.documents) > roomBytes ? replyFull : repeated;
     const { requestId, steps } = request;
     const updates = this.evaluate(steps);
     if (!Array.isArray(updates)) return { op: "fault", fault: updates };
@@ -193,10 +209,11 @@ class RecordBatch implements Batch, ParticipantState {
     if (why !== undefined) return { op: "fault", fault: why };
     if (reserved?.(updates) !== undefined) return "held";
     const documents = request.returnDoc === true ? updates.map(({ change }) => change.document ?? null) : undefined;
-    const result = documents && encodeResult(documents);
+    const result = documents && this.resultOf(documents);
     let size = requestBytes(requestId.length, result);
     for (const { change } of updates) size += changeBytes(change);
     if (size > limits.recordBytes) return { op: "fault", fault: tooLarge(size) };
+    if (returnedBytes(documents) > roomBytes) return replyFull;
     if (!this.hasRoom(size, updates.length)) return "full";
     const overQuota = this.options.watch?.admit(requestId, updates);
     if (overQuota !== undefined) return { op: "fault", fault: overQuota };
@@ -213,7 +230,9 @@ class RecordBatch implements Batch, ParticipantState {
     if (phase.kind === "recall") return this.recall(phase.once);
     if (phase.kind === "result") {
       const isLocked = steps.some(({ position }) => this.locksOn(position).length > 0);
-      return readReceipts(phase.receipts, this.lookup) ?? (isLocked ? "held" : { op: "fault", fault: noReceipt });
+      const found = readReceipts(phase.receipts, this.lookup);
+      if (found !== undefined) return withUnchangedRows(found, steps, this.options);
+      return isLocked ? "held" : { op: "fault", fault: noReceipt };
     }
     const planned = planPhase(phase, steps, this);
     if (planned === "wait") return "held";
@@ -236,6 +255,10 @@ class RecordBatch implements Batch, ParticipantState {
     if (taken.isPartial === true) return "partial";
     const documents = preparedDocuments(phase, steps, this);
     return { op: "write", versions: [], vote: taken.told, ...(documents && { documents }) };
+  }
+
+  private resultOf(documents: readonly (Bytes | null)[]): Bytes | undefined {
+    return this.options.refersToChanges === true ? encodeOrReferToChanges(documents) : encodeResult(documents);
   }
 
   private recall(once: IdempotencyKey): OpResult {
@@ -278,7 +301,7 @@ class RecordBatch implements Batch, ParticipantState {
     for (const run of runsOf(receipts, first)) {
       const start = run.first - first;
       const documents = receipts[start]?.returnDoc && documentsOf(rows.slice(start, start + run.count));
-      const result = documents && encodeResult(documents);
+      const result = documents && this.resultOf(documents);
       this.bytes += requestBytes(receiptKey(run).length, result);
       this.lookup.addReceipts({ ...run, ...(result && { result }) }, documents);
     }

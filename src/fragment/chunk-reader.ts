@@ -6,25 +6,25 @@ import type { StoreClear } from "../kernel/effect.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
 import type { FragmentId } from "../names/subjects.js";
+import { maxPageBytes, maxPayloadBytes } from "../protocol/message-sizes.js";
 import { type ChunkWriter, chunkDigest, chunkWriter, matchesPart, rowsPart, windowKeyspace } from "./chunk.js";
 import { entriesWithin } from "./copy-rate.js";
 import { RowMatcher } from "./delta.js";
-import { metadataKey, rowRange, windowRange } from "./layout.js";
+import { metadataKey, rowRange } from "./layout.js";
 import { contains } from "./range.js";
 import { decodeReplicaMetadata, isCompleteReplica, type Replica } from "./replica.js";
 import type { Seal } from "./sealed-write.js";
 import { type Store, walk } from "./store.js";
+import { readWindow } from "./window-transfer.js";
 
 /** Name of the job that runs `readChunks` on a node's store. */
 export const chunksJob = "readChunks";
 
 const minChunkBytes = 256;
-const maxChunkBytes = 384 * 1024;
 /** Room for the entry that fills a chunk and for sealing, so that the block rarely has to grow. */
 const spareBytes = 16 * 1024;
-/** Prefix lengths of store keys: before the position of a row, and before the LSN of a request id entry. */
+/** The length of a store key before the position of a row. */
 const rowPrefix = 5;
-const windowPrefix = 9;
 
 export interface ChunkContents {
   readonly block: Bytes;
@@ -80,7 +80,7 @@ export function readChunkAt(
   { held, sealing, ...options }: ChunkOptions,
   hash: Hash,
 ): ChunkContents {
-  const maxBytes = Math.min(Math.max(minChunkBytes, options.maxBytes), maxChunkBytes);
+  const maxBytes = Math.min(Math.max(minChunkBytes, options.maxBytes), maxPageBytes());
   const writer = chunkWriter(held === undefined ? maxBytes + spareBytes : spareBytes);
   const matcher = held === undefined ? undefined : new RowMatcher(held.fingerprints, hash);
   const reading: Reading = { store, writer, maxBytes, matcher, sealing };
@@ -106,32 +106,32 @@ function rowsAfter(replica: Replica, after: Bytes, until: Bytes | undefined, rea
   const { prefix, range } = replica;
   const from = after.length === 0 ? range.from : afterBytes(after);
   if (until === undefined || !contains({ from, to: range.to }, until))
-    return collect(reading, rowRange(prefix, { from, to: range.to }), rowsPart);
+    return collect(reading, rowRange(prefix, { from, to: range.to }));
   const keys = rowRange(prefix, { from, to: afterBytes(until) });
-  return collect(reading, keys, rowsPart) ?? joinBytes(Uint8Array.of(rowsPart), until);
+  return collect(reading, keys) ?? joinBytes(Uint8Array.of(rowsPart), until);
 }
 
-function windowAfter({ fragment }: Replica, after: Bytes, reading: Reading): Bytes | undefined {
-  const range = windowRange(fragment);
-  const from = after.length === 0 ? range.from : afterBytes(joinBytes(range.from.subarray(0, windowPrefix), after));
-  return collect({ ...reading, matcher: undefined, sealing: undefined }, { from, to: range.to }, windowKeyspace);
+function windowAfter({ fragment }: Replica, after: Bytes, { store, writer, maxBytes }: Reading): Bytes | undefined {
+  const next = readWindow(store, fragment, after, {
+    fits: (bytes) => writer.bytes + bytes <= maxPayloadBytes(),
+    add(key, value) {
+      writer.add(windowKeyspace, key, value);
+      return writer.bytes >= maxBytes || writer.count >= entriesWithin(maxBytes);
+    },
+  });
+  return next && joinBytes(Uint8Array.of(windowKeyspace), next);
 }
 
 /** Returns the next cursor if the chunk is full, or undefined at the end of the keys. */
-function collect(
-  { store, writer, maxBytes, matcher, sealing }: Reading,
-  { from, to }: StoreClear,
-  keyspace: number,
-): Bytes | undefined {
-  const prefix = keyspace === rowsPart ? rowPrefix : windowPrefix;
+function collect({ store, writer, maxBytes, matcher, sealing }: Reading, { from, to }: StoreClear): Bytes | undefined {
   const maxEntries = entriesWithin(maxBytes);
   let next: Bytes | undefined;
   walk(store, from, to, (entry, keyLength) => {
-    if (matcher?.match(entry.subarray(prefix)) === true) return true;
-    if (sealing === undefined) writer.add(keyspace, entry.subarray(prefix, keyLength), entry.subarray(keyLength));
+    if (matcher?.match(entry.subarray(rowPrefix)) === true) return true;
+    if (sealing === undefined) writer.add(rowsPart, entry.subarray(rowPrefix, keyLength), entry.subarray(keyLength));
     else writer.addSealed(entry, keyLength, sealing.prefix, sealing.seal);
     if (writer.bytes < maxBytes && writer.count < maxEntries) return true;
-    next = joinBytes(Uint8Array.of(keyspace), entry.subarray(prefix, keyLength));
+    next = joinBytes(Uint8Array.of(rowsPart), entry.subarray(rowPrefix, keyLength));
     return false;
   });
   return next;

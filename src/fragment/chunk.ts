@@ -3,6 +3,7 @@
 // position or the request window's LSN.
 // A sealed row is in the form in which the destination stores it: the key is its store key, and the store's checksum
 // follows the value. It is sent only to a destination that has named its key prefix.
+// A piece of a window entry follows an empty header, so that releases before 0.4 reject it instead of storing it.
 // Corruption yields a fault, never an exception: the block's digest (XXH64) is verified before entries are read.
 
 import { type Bytes, write32 } from "../kernel/bytes.js";
@@ -11,6 +12,7 @@ import type { Hash } from "../kernel/hash.js";
 import { rowKeyspace } from "./layout.js";
 import { type Seal, SealedWrite, sealBytes } from "./sealed-write.js";
 import type { StoreEntry } from "./store.js";
+import { isPieceKey } from "./window-transfer.js";
 
 export const rowsPart = 0;
 export const windowKeyspace = 1;
@@ -54,6 +56,10 @@ export function chunkWriter(expectedBytes: number): ChunkWriter {
       return count;
     },
     add(keyspace, key, value) {
+      if (keyspace === windowKeyspace && isPieceKey(key)) {
+        reserve(headBytes);
+        at += headBytes;
+      }
       reserve(headBytes + 1 + key.length + value.length);
       view.setUint16(at, key.length + 1);
       view.setUint32(at + 2, value.length);
@@ -86,6 +92,7 @@ export function readChunk(block: Bytes): Result<StoreEntry[]> {
   const entries: StoreEntry[] = [];
   let at = 0;
   while (at < block.length) {
+    if (at + headBytes < block.length && view.getUint16(at) === 0 && view.getUint32(at + 2) === 0) at += headBytes;
     if (at + headBytes > block.length) return endsEarly;
     const keyAt = at + headBytes;
     const keyEnd = keyAt + view.getUint16(at);

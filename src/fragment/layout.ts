@@ -1,7 +1,8 @@
 // Defines the keys of a node's store. The first byte selects the keyspace.
 //   0x01                               store identity and boot count (written by the runtime)
 //   0x02 fragment                      replica metadata
-//   0x03 fragment lsn                  the request ids of one record (I5)
+//   0x03 fragment lsn                  the request ids of one record (I5), or its results (`window-results.ts`)
+//   0x04 partition [entry]             the node's copy of the cluster view (`ledger/stored-view.ts`)
 //   0x05 prefix position               a sparse replica's state at this position is authoritative (`sparse.ts`)
 //   0x06 prefix                        some rows expire (`expiry.ts`)
 //   0x07 prefix index value… position  an index entry (`indexes/value-key.ts`)

@@ -3,7 +3,7 @@
 // - The last eight bytes are the XXH64 of the rest, and serve as both hash and checksum.
 // - A record contains effects, not conditions, so replaying the log over newer rows gives the same result.
 // - A tagged record stores its requests as sections (`sections.ts`) and marks changes of lock entries. Control records
-//   have neither.
+//   have neither, except for the horizon of a merge.
 // Row versions are `lsn * limits.recordWrites + index`. They increase and are never reused.
 
 import { limits } from "../config/limits.js";
@@ -113,7 +113,7 @@ function readContinuation(view: DataView, at: number): Continuation | undefined 
 }
 
 function isTagged({ kind, requests }: RecordBody): boolean {
-  return kind === "data" && requests.legacyMarks === undefined;
+  return kind === "data" ? requests.legacyMarks === undefined : requests.horizon !== undefined;
 }
 
 function codeOf({ document, isLock }: RowChange, tagged: boolean): number {

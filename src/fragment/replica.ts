@@ -13,13 +13,12 @@ import { packTransient, unpack } from "../kernel/msgpack.js";
 import { segmentOf, segmentStart } from "../names/log-segments.js";
 import type { FragmentId } from "../names/subjects.js";
 import type { PositionRange } from "../table/table.js";
+import { type IdleRun, idleRunsAfter, readIdleRuns } from "./idle-runs.js";
 import { type Coverage, encodeCoverage, readCoverage } from "./index-coverage.js";
-import { metadataKey, rowKey, windowKey } from "./layout.js";
+import { metadataKey, rowKey } from "./layout.js";
 import { type FragmentRecord, lsnBefore, versionOf, zeroHash } from "./record.js";
-import { slotsOf } from "./request-set.js";
 import { RowWrite } from "./row-write.js";
 import { type Missing, markWrites } from "./sparse.js";
-import { encodeWindowEntry } from "./window.js";
 
 export interface Replica {
   readonly fragment: FragmentId;
@@ -53,6 +52,7 @@ export interface Replica {
   joined: LastMerge | undefined;
   /** The build progress of each index. */
   indexes: readonly Coverage[];
+  idleRuns?: readonly IdleRun[] | undefined;
 }
 
 /** A completed split. The child's log starts at this LSN and hash. */
@@ -116,6 +116,7 @@ export function emptyReplica(fragment: FragmentId, prefix: number, range: Positi
     cut: undefined,
     joined: undefined,
     indexes: [],
+    idleRuns: undefined,
   };
 }
 
@@ -161,17 +162,12 @@ export function applyRecord(
   replica: Replica,
   record: FragmentRecord,
   seq: number,
-  forgottenLsns: readonly number[],
+  windowWrites: readonly StoreWrite[],
 ): StoreWrite[] {
   const writes = rowWrites(replica.prefix, record);
   if (isSparse(replica)) writes.push(...markWrites(replica.prefix, replica.missing, record.changes));
-  if (slotsOf(record.requests) > 0) {
-    writes.push({
-      key: windowKey(replica.fragment, record.lsn),
-      value: encodeWindowEntry(record.stampMs, record.requests),
-    });
-  }
-  for (const lsn of forgottenLsns) writes.push({ key: windowKey(replica.fragment, lsn), value: undefined });
+  for (const write of windowWrites) writes.push(write);
+  replica.idleRuns = idleRunsAfter(replica, record);
   replica.lsn = record.lsn;
   replica.seq = record.kind === "redirect" ? segmentStart(segmentOf(seq) + 1) : seq;
   replica.epoch = record.epoch;
@@ -223,6 +219,7 @@ export function metadataWrite(replica: Replica): StoreWrite {
   if (replica.cut !== undefined || replica.joined !== undefined)
     Object.assign(stored, encodeHistory(replica.cut, replica.joined));
   if (replica.indexes.length > 0) Object.assign(stored, encodeCoverage(replica.indexes));
+  if (replica.idleRuns !== undefined) stored.idleRuns = replica.idleRuns;
   return { key: metadataKey(replica.fragment), value: packTransient(stored) };
 }
 
@@ -271,6 +268,7 @@ export function decodeReplicaMetadata(fragment: FragmentId, value: Bytes): Repli
     cut: cutFrom(stored.cut),
     joined: joinFrom(stored.joined),
     indexes: readCoverage(stored.indexes),
+    idleRuns: readIdleRuns(stored.idleRuns),
   };
 }
 

@@ -2,7 +2,7 @@
 // The primary chooses the format when it builds the record, and the set keeps it in the store, in copies and in
 // merges. Stored bytes thus depend only on the log, not on when a replica learns of a new cluster version.
 
-import type { Bytes } from "../kernel/bytes.js";
+import { type Bytes, emptyBytes } from "../kernel/bytes.js";
 import { pack, unpack } from "../kernel/msgpack.js";
 import { decodeMarks, encodeMarks, type LegacyMark, resultMarkBytes } from "../legacy/request-marks.js";
 import type { TransactionId } from "../query/phase.js";
@@ -38,12 +38,20 @@ export interface TransactionOutcome {
   readonly isCommitted: boolean;
 }
 
+/** The oldest LSNs whose request ids and results stay in the window. */
+export interface Horizon {
+  readonly idsLsn: number;
+  readonly resultsLsn: number;
+}
+
 export interface RequestSet {
   readonly writes: readonly AppliedWrite[];
   readonly receipts: readonly ReceiptRun[];
   readonly outcomes: readonly TransactionOutcome[];
   /** The stored form of a set in the legacy format; undefined in the tagged format. */
   readonly legacyMarks: readonly LegacyMark[] | undefined;
+  /** Set in records from cluster version 4, and never in the store. */
+  readonly horizon?: Horizon;
 }
 
 export const noRequests: RequestSet = { writes: [], receipts: [], outcomes: [], legacyMarks: undefined };
@@ -63,6 +71,17 @@ export function encodeResult(documents: readonly (Bytes | null)[]): Bytes | unde
   return bytes.length > maxResultBytes ? undefined : bytes;
 }
 
+/** Like `encodeResult` for the documents of the span's own changes. If they are not small, it only refers to them. */
+export function encodeOrReferToChanges(documents: readonly (Bytes | null)[]): Bytes {
+  const bytes = documents.reduce((sum, document) => sum + 1 + (document?.length ?? 0), 0);
+  return bytes > resultBytesPerSlot ? emptyBytes : pack(documents);
+}
+
+/** Whether the span's result is stored apart from it: see `window-results.ts`. */
+export function isInChanges({ result }: ChangeSpan): boolean {
+  return result?.length === 0;
+}
+
 export function decodeResult(result: Bytes | undefined): readonly (Bytes | null)[] | undefined {
   const decoded = result === undefined ? undefined : unpack(result);
   return decoded?.ok === true && Array.isArray(decoded.value) ? decoded.value : undefined;
@@ -73,7 +92,7 @@ export function requestBytes(idLength: number, result?: Bytes): number {
   return 11 + idLength + (result === undefined ? 0 : resultMarkBytes(idLength, result));
 }
 
-/** How much of `limits.requestWindow` the set uses. Its store entry takes one slot, and an empty set has none. */
+/** How much of `limits.requestWindow` the set uses before cluster version 4. Only an empty set has no slots. */
 export function slotsOf({ writes, receipts, outcomes, legacyMarks }: RequestSet): number {
   if (legacyMarks !== undefined) return legacyMarks.length;
   const slots = spanSlots(writes) + spanSlots(receipts) + outcomes.length;

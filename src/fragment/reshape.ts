@@ -4,7 +4,7 @@
 // - Both halves of a split keep all request ids, and a merge keeps those of both sides (I5). Ages are carried over,
 // because the fragments' clocks differ.
 
-import { sameBytes } from "../kernel/bytes.js";
+import { type Bytes, sameBytes } from "../kernel/bytes.js";
 import type { StoreClear, StoreWrite } from "../kernel/effect.js";
 import type { FragmentId } from "../names/subjects.js";
 import type { PositionRange } from "../table/table.js";
@@ -24,9 +24,10 @@ import type { AbsorbMark, SplitMark } from "./mark.js";
 import { intersect, within, withoutRange } from "./range.js";
 import type { FragmentRecord } from "./record.js";
 import { decodeReplicaMetadata, emptyReplica, isCompleteReplica, metadataWrite, type Replica } from "./replica.js";
-import { concatSets, duplicateFilter, type RequestSet, slotsOf, withOriginalLsn } from "./request-set.js";
-import type { Store } from "./store.js";
-import { decodeWindowEntry, encodeWindowEntry, type RequestWindow } from "./window.js";
+import { concatSets, duplicateFilter, noRequests, type RequestSet, slotsOf, withOriginalLsn } from "./request-set.js";
+import { type Store, walk } from "./store.js";
+import { decodeWindowEntry, isExpired, keepsAll, type RequestWindow } from "./window.js";
+import { isResultsNumber, resultsNumber } from "./window-results.js";
 
 type Split = FragmentRecord & { readonly mark: SplitMark };
 type Absorb = FragmentRecord & { readonly mark: AbsorbMark };
@@ -98,33 +99,68 @@ export function absorbReplica(
     rightLsn: right.lsn,
     changedLsn: right.changedLsn,
   };
-  const agedMs = record.stampMs - right.stampMs;
-  const entries = mergeEntries(
+  const { lsn, stampMs, requests } = record;
+  const sides = [
     entriesOf(store, replica.fragment, 0),
-    entriesOf(store, right.fragment, agedMs),
-    record.lsn,
-    record.stampMs,
-  );
-  const forgotten = new Set(entries.flatMap((entry) => window.add(entry)));
-  const writes: StoreWrite[] = [{ key: metadataKey(right.fragment), value: undefined }];
-  for (const { lsn, stampMs, requests } of entries)
-    if (!forgotten.has(lsn))
-      writes.push({ key: windowKey(replica.fragment, lsn), value: encodeWindowEntry(stampMs, requests) });
+    entriesOf(store, right.fragment, stampMs - right.stampMs),
+  ] as const;
+  const added =
+    requests.horizon === undefined
+      ? mergeEntries(...sides, lsn, stampMs).flatMap((entry) => window.add(entry))
+      : mergeWindows(...sides, record, window);
+  const latest = new Map(added.map((write) => [lsnOfWindowKey(write.key), write]));
+  const kept = [...latest.values()].filter(({ value }) => value !== undefined);
+  const writes = [{ key: metadataKey(right.fragment), value: undefined }, ...kept];
   return { writes, clears: [windowRange(replica.fragment), windowRange(right.fragment)] };
+}
+
+/** Fills `window` from cluster version 4. Each replica derives the horizon, because the entries get new LSNs. */
+function mergeWindows(
+  left: readonly WindowEntry[],
+  right: readonly WindowEntry[],
+  { fragment, lsn, stampMs }: Absorb,
+  window: RequestWindow,
+): StoreWrite[] {
+  const isLive = (entry: WindowEntry): boolean => !isExpired(entry.stampMs, stampMs);
+  const writes: StoreWrite[] = [];
+  for (const entry of mergeEntries(left.filter(isLive), right.filter(isLive), lsn, stampMs)) {
+    writes.push(...window.add({ ...entry, requests: { ...entry.requests, horizon: keepsAll } }));
+    if (entry.results === undefined) continue;
+    window.restore(resultsNumber(entry.lsn), entry.results);
+    writes.push({ key: windowKey(fragment, resultsNumber(entry.lsn)), value: entry.results });
+  }
+  return writes.concat(
+    window.add({ lsn, stampMs, requests: { ...noRequests, horizon: window.horizonAt(lsn, stampMs) } }),
+  );
+}
+
+/** The LSN of a merge record. It leaves an LSN for each window entry of both sides, so that none are combined. */
+export function mergeLsn(left: Replica, right: Replica, store: Store): number {
+  let entries = 0;
+  for (const { fragment, lsn } of [left, right])
+    walk(store, windowKey(fragment, 0), windowKey(fragment, lsn + 1), () => {
+      entries++;
+      return true;
+    });
+  return Math.max(left.lsn, right.lsn, entries) + 1;
 }
 
 export interface WindowEntry {
   readonly lsn: number;
   readonly stampMs: number;
   readonly requests: RequestSet;
+  /** The stored results entry. */
+  readonly results?: Bytes | undefined;
 }
 
 function entriesOf(store: Store, fragment: FragmentId, agedMs: number): WindowEntry[] {
   const { from, to } = windowRange(fragment);
   const entries: WindowEntry[] = [];
+  const results = new Map<number, Bytes>();
   for (const { key, value } of store.range(from, to, false)) {
-    const entry = decodeWindowEntry(value);
     const lsn = lsnOfWindowKey(key);
+    if (isResultsNumber(lsn)) results.set(resultsNumber(lsn), value.slice());
+    const entry = isResultsNumber(lsn) ? undefined : decodeWindowEntry(value);
     if (entry !== undefined)
       entries.push({
         lsn,
@@ -132,12 +168,12 @@ function entriesOf(store: Store, fragment: FragmentId, agedMs: number): WindowEn
         requests: withOriginalLsn(entry.requests, lsn),
       });
   }
-  return entries;
+  return entries.map((entry) => ({ ...entry, results: results.get(entry.lsn) }));
 }
 
 /**
- * Merges two windows by age without duplicates, renumbered just below `lsn`. If LSNs run out, the oldest entries share
- * one.
+ * Merges two windows by age without duplicates, renumbered just below `lsn`. A merge that an earlier release logged
+ * may leave too few LSNs, in which case the oldest entries share one.
  */
 export function mergeEntries(
   left: readonly WindowEntry[],
@@ -159,6 +195,7 @@ export function mergeEntries(
     lsn: lsn - merged.length + index,
     stampMs: Math.min(newestMs, entry.stampMs),
     requests: index === 0 ? oldest : entry.requests,
+    results: index === 0 && surplus > 0 ? undefined : entry.results,
   }));
 }
 

@@ -1,12 +1,14 @@
 // The request ids that a fragment remembers, so that a retried request is applied once (I5).
-// - The window depends only on the log. Entries are evicted by count and record timestamp, never by a local clock, and
-// only when a record is added, whose commit also deletes them from the store. Restoring evicts nothing.
+// - The window depends only on the log. The primary logs a horizon with each record, and every replica evicts what
+// precedes it, in that record's commit. Restoring evicts nothing.
+// - Results never displace request ids: the larger ones have their own entries and limit (`window-results.ts`).
 // - Entries are kept and evicted in LSN order. A merge renumbers them by age, so a request may carry the LSN that its
 // versions derive from.
 // - Each entry is stored in the same transaction as its rows. The primary loads the window when it opens.
 
 import { limits } from "../config/limits.js";
 import { allocate, type Bytes } from "../kernel/bytes.js";
+import type { StoreWrite } from "../kernel/effect.js";
 import { packTransient, unpack } from "../kernel/msgpack.js";
 import { decodeMarks, digestsInMarks, marksFromArrays, marksToArrays } from "../legacy/request-marks.js";
 import type { FragmentId } from "../names/subjects.js";
@@ -18,6 +20,8 @@ import {
   type AppliedWrite,
   type ChangeSpan,
   decodeResult,
+  type Horizon,
+  isInChanges,
   noRequests,
   type ReceiptRun,
   type RequestSet,
@@ -27,6 +31,15 @@ import {
 } from "./request-set.js";
 import { SectionReader, sectionsBytes, writeSections } from "./sections.js";
 import type { Store } from "./store.js";
+import {
+  decodeResults,
+  documentsIn,
+  encodeResults,
+  isResultsNumber,
+  ResultSizes,
+  type Results,
+  resultsNumber,
+} from "./window-results.js";
 
 /** What is needed to repeat the reply to a write. */
 export interface Remembered {
@@ -39,8 +52,7 @@ export interface Remembered {
   readonly mayBeLegacyCommit?: true;
 }
 
-/** Reads the stored window entry at an LSN. */
-export type ReadRequests = (lsn: number) => RequestSet;
+type Entry = Pick<FragmentRecord, "lsn" | "stampMs" | "requests">;
 
 export interface RequestLookup {
   find(requestId: string): Remembered | undefined;
@@ -52,11 +64,12 @@ export interface RequestLookup {
 }
 
 export interface RequestWindow extends RequestLookup {
-  /** Adds a record's requests; returns the LSNs whose entries leave the window. */
-  add(record: Pick<FragmentRecord, "lsn" | "stampMs" | "requests">): readonly number[];
-  /** Registers an entry that was loaded or copied, without evicting any. */
-  restore(entry: Pick<FragmentRecord, "lsn" | "stampMs" | "requests">): void;
-  readonly size: number;
+  /** Adds a record's requests. Returns the writes that store them and delete what has left the window. */
+  add(record: Entry & Partial<Pick<FragmentRecord, "changes">>): StoreWrite[];
+  /** Registers a stored entry that was loaded or copied, without evicting any. Returns its timestamp, if it has one. */
+  restore(number: number | Entry, stored?: Bytes): number | undefined;
+  /** What must stay in the window when the record `lsn` is added. */
+  horizonAt(lsn: number, stampMs: number): Horizon;
 }
 
 interface DecodedEntry {
@@ -66,19 +79,19 @@ interface DecodedEntry {
   readonly outcomes: readonly TransactionOutcome[];
   readonly hasLegacyCommit: boolean;
   readonly legacyDigests: ReadonlySet<string> | undefined;
+  results: Results | undefined;
 }
 
 const maxDecodedEntries = 8;
 const noEntries: readonly DecodedEntry[] = [];
-const none: readonly number[] = [];
-/** Numbers per entry: its LSN, its timestamp, the slots that it uses, and its number of hashes. */
-const width = 4;
+/** Numbers per entry: its LSN, its timestamp, its slots, its hashes, and its writes that no merge has renumbered. */
+const width = 5;
 
 /**
  * Entries are kept as flat lists of numbers, because an object per write for two minutes would burden the garbage
  * collector. An id is found by hash and verified in the store. `seed` is secret, so clients cannot force collisions.
  */
-export function createWindow(readRequests: ReadRequests, seed = 0): RequestWindow {
+export function createWindow(store: Pick<Store, "get">, fragment: FragmentId, seed = 0): RequestWindow {
   /** In LSN order. Entries before `head` have been evicted. */
   const entries: number[] = [];
   let head = 0;
@@ -86,6 +99,8 @@ export function createWindow(readRequests: ReadRequests, seed = 0): RequestWindo
   const hashes: number[] = [];
   let hashHead = 0;
   let usedSlots = 0;
+  let ownWrites = 0;
+  const resultSizes = new ResultSizes();
   /** LSNs by id hash, newest last. Built on the first lookup, which never happens on a follower. */
   let byHash: Map<number, number | readonly number[]> | undefined;
   /**
@@ -97,7 +112,8 @@ export function createWindow(readRequests: ReadRequests, seed = 0): RequestWindo
   function decode(lsn: number): DecodedEntry {
     const cached = decoded.get(lsn);
     if (cached !== undefined) return cached;
-    const set = readRequests(lsn);
+    const stored = store.get(windowKey(fragment, lsn));
+    const set = (stored && decodeWindowEntry(stored))?.requests ?? noRequests;
     const entry = {
       lsn,
       writes: new Map(set.writes.map((write) => [write.requestId, write])),
@@ -105,6 +121,7 @@ export function createWindow(readRequests: ReadRequests, seed = 0): RequestWindo
       outcomes: set.outcomes,
       hasLegacyCommit: set.legacyMarks !== undefined && set.outcomes.some(({ isCommitted }) => isCommitted),
       legacyDigests: set.legacyMarks && digestsInMarks(set.legacyMarks),
+      results: undefined,
     };
     if (decoded.size >= maxDecodedEntries) decoded.clear();
     // Do not cache an empty result: a new entry becomes visible in the store only at the actor's next step.
@@ -112,17 +129,43 @@ export function createWindow(readRequests: ReadRequests, seed = 0): RequestWindo
     return entry;
   }
 
-  function evict(newestMs: number): readonly number[] {
-    let gone: number[] | undefined;
-    while (head < entries.length) {
-      const stampMs = entries[head + 1] as number;
-      if (usedSlots <= limits.requestWindow && stampMs >= newestMs - limits.requestWindowMs) break;
+  /** An entry stays until it expires or enough writes follow it. Those of a merged neighbour do not count. */
+  function horizonAt(lsn: number, stampMs: number): Horizon {
+    let laterWrites = ownWrites;
+    let items = hashes.length - hashHead;
+    let at = head;
+    for (; at < entries.length; at += width) {
+      laterWrites -= entries[at + 4] as number;
+      const hasRoom = laterWrites < limits.requestWindow && items <= limits.requestWindowItems;
+      if (hasRoom && !isExpired(entries[at + 1] as number, stampMs)) break;
+      items -= entries[at + 3] as number;
+    }
+    return { idsLsn: entries[at] ?? lsn, resultsLsn: resultSizes.oldestWithin(limits.requestResultBytes) ?? lsn };
+  }
+
+  /** Before cluster version 4, records have no horizon and every replica applies this rule. */
+  function horizonBySlots({ lsn, stampMs }: Entry): Horizon {
+    // A copy has restored later entries, which this rule may not cover. Their records evict when they are replayed.
+    if ((entries[entries.length - width] as number) > lsn) return keepsAll;
+    let slots = usedSlots;
+    let at = head;
+    for (; at < entries.length; at += width) {
+      if (slots <= limits.requestWindow && !isExpired(entries[at + 1] as number, stampMs)) break;
+      slots -= entries[at + 2] as number;
+    }
+    return { idsLsn: entries[at] ?? lsn + 1, resultsLsn: 0 };
+  }
+
+  function evict({ idsLsn, resultsLsn }: Horizon, writes: StoreWrite[]): void {
+    for (const lsn of resultSizes.removeBefore(Math.max(idsLsn, resultsLsn)))
+      writes.push({ key: windowKey(fragment, resultsNumber(lsn)), value: undefined });
+    while (head < entries.length && (entries[head] as number) < idsLsn) {
       const lsn = entries[head] as number;
       for (let left = entries[head + 3] as number; left > 0; left--, hashHead++)
         if (byHash !== undefined) removeFromIndex(byHash, hashes[hashHead] as number, lsn);
       usedSlots -= entries[head + 2] as number;
-      gone ??= [];
-      gone.push(lsn);
+      ownWrites -= entries[head + 4] as number;
+      writes.push({ key: windowKey(fragment, lsn), value: undefined });
       head += width;
     }
     if (head > 1024 && head * 2 > entries.length) {
@@ -131,10 +174,9 @@ export function createWindow(readRequests: ReadRequests, seed = 0): RequestWindo
       head = 0;
       hashHead = 0;
     }
-    return gone ?? none;
   }
 
-  function put({ lsn, stampMs, requests }: Pick<FragmentRecord, "lsn" | "stampMs" | "requests">): void {
+  function put({ lsn, stampMs, requests }: Entry): void {
     if (decoded.size > 0) decoded.clear();
     const at = placeOf(lsn);
     if (entries[at] === lsn) return;
@@ -143,14 +185,16 @@ export function createWindow(readRequests: ReadRequests, seed = 0): RequestWindo
     for (const run of requests.receipts) ids.push(hashOf(receiptKey(run), seed));
     for (const { id } of requests.outcomes) ids.push(hashOf(id, seed));
     const slots = slotsOf(requests);
+    const own = requests.writes[0]?.lsn === undefined ? requests.writes.length : 0;
     usedSlots += slots;
+    ownWrites += own;
     if (at === entries.length) {
-      entries.push(lsn, stampMs, slots, ids.length);
+      entries.push(lsn, stampMs, slots, ids.length, own);
       for (const hash of ids) hashes.push(hash);
     } else {
       let hashAt = hashHead;
       for (let before = head; before < at; before += width) hashAt += entries[before + 3] as number;
-      entries.splice(at, 0, lsn, stampMs, slots, ids.length);
+      entries.splice(at, 0, lsn, stampMs, slots, ids.length, own);
       hashes.splice(hashAt, 0, ...ids);
     }
     if (byHash !== undefined) for (const hash of ids) addToIndex(byHash, hash, lsn);
@@ -189,7 +233,7 @@ export function createWindow(readRequests: ReadRequests, seed = 0): RequestWindo
     for (const entry of candidates(key)) {
       const span = entry[kind].get(key);
       if (span === undefined) continue;
-      const found = remembered(span, entry.lsn);
+      const found = remembered(span, entry);
       return kind === "writes" && span.count > 1 && entry.hasLegacyCommit
         ? { ...found, mayBeLegacyCommit: true }
         : found;
@@ -197,7 +241,16 @@ export function createWindow(readRequests: ReadRequests, seed = 0): RequestWindo
     return undefined;
   }
 
+  function remembered(span: ChangeSpan, entry: DecodedEntry): Remembered {
+    const found = { lsn: span.lsn ?? entry.lsn, first: span.first, count: span.count };
+    if (span.result === undefined) return found;
+    if (!isInChanges(span)) return { ...found, documents: decodeResult(span.result) };
+    entry.results ??= decodeResults(store.get(windowKey(fragment, resultsNumber(entry.lsn))));
+    return { ...found, documents: documentsIn(entry.results, span) };
+  }
+
   return {
+    horizonAt,
     find: (requestId) => findSpan("writes", requestId),
     findReceipts: (tag, row) => findSpan("receipts", receiptKey({ tag, row })),
     excludes(requestId, digest) {
@@ -211,20 +264,34 @@ export function createWindow(readRequests: ReadRequests, seed = 0): RequestWindo
       return found.find(({ isCommitted }) => isCommitted) ?? found[0];
     },
     add(record) {
-      if (slotsOf(record.requests) === 0) return none;
-      put(record);
-      return evict(record.stampMs);
+      const { lsn, stampMs, requests, changes } = record;
+      const writes: StoreWrite[] = [];
+      if (slotsOf(requests) > 0) {
+        put(record);
+        writes.push({ key: windowKey(fragment, lsn), value: encodeWindowEntry(stampMs, requests) });
+      } else if (requests.horizon === undefined) return writes;
+      const results = changes && encodeResults(requests, changes);
+      if (results !== undefined) {
+        resultSizes.add(lsn, results.length);
+        writes.push({ key: windowKey(fragment, resultsNumber(lsn)), value: results });
+      }
+      evict(requests.horizon ?? horizonBySlots(record), writes);
+      return writes;
     },
-    restore: put,
-    get size() {
-      return usedSlots;
+    restore(number, stored = allocate(0)) {
+      if (typeof number !== "number") return void put(number);
+      if (isResultsNumber(number)) return void resultSizes.add(resultsNumber(number), stored.length);
+      const entry = decodeWindowEntry(stored);
+      if (entry !== undefined) put({ lsn: number, ...entry });
+      return entry?.stampMs;
     },
   };
 }
 
-function remembered({ first, count, lsn, result }: ChangeSpan, entryLsn: number): Remembered {
-  const span = { lsn: lsn ?? entryLsn, first, count };
-  return result === undefined ? span : { ...span, documents: decodeResult(result) };
+export const keepsAll: Horizon = { idsLsn: 0, resultsLsn: 0 };
+
+export function isExpired(stampMs: number, newestMs: number): boolean {
+  return stampMs < newestMs - limits.requestWindowMs;
 }
 
 function addToIndex(byHash: Map<number, number | readonly number[]>, hash: number, lsn: number): void {
@@ -244,17 +311,10 @@ function removeFromIndex(byHash: Map<number, number | readonly number[]>, hash: 
   }
 }
 
-/** Reads a fragment's window entries from the node's store. */
-export function storedRequests(store: Pick<Store, "get">, fragment: FragmentId): ReadRequests {
-  return (lsn) => {
-    const stored = store.get(windowKey(fragment, lsn));
-    return (stored === undefined ? undefined : decodeWindowEntry(stored))?.requests ?? noRequests;
-  };
-}
-
 /** An entry is the msgpack array `[stampMs, sections]`, or `[stampMs, marks]` in the legacy format. */
-export function encodeWindowEntry(stampMs: number, requests: RequestSet): Bytes {
-  if (requests.legacyMarks !== undefined) return packTransient([stampMs, marksToArrays(requests.legacyMarks)]);
+export function encodeWindowEntry(stampMs: number, { writes, receipts, outcomes, legacyMarks }: RequestSet): Bytes {
+  if (legacyMarks !== undefined) return packTransient([stampMs, marksToArrays(legacyMarks)]);
+  const requests = { writes, receipts, outcomes, legacyMarks };
   const size = sectionsBytes(requests);
   if (stampMs >= 2 ** 32 && size < 2 ** 16) return encodeUsualEntry(stampMs, requests, size);
   const sections = allocate(size);

@@ -1,31 +1,28 @@
 // A request window that keeps its encoded entries in memory instead of a store.
 
-import { noRequests } from "../../../src/fragment/request-set.js";
-import {
-  createWindow,
-  decodeWindowEntry,
-  encodeWindowEntry,
-  type RequestWindow,
-} from "../../../src/fragment/window.js";
+import { lsnOfWindowKey } from "../../../src/fragment/layout.js";
+import { createWindow, type RequestWindow } from "../../../src/fragment/window.js";
+import type { Bytes } from "../../../src/kernel/bytes.js";
 
-export function memoryWindow(): RequestWindow {
-  const kept = new Map<number, Uint8Array>();
-  const marksOf = (lsn: number) => {
-    const value = kept.get(lsn);
-    return (value === undefined ? undefined : decodeWindowEntry(value))?.requests ?? noRequests;
+export type MemoryWindow = RequestWindow & { readonly stored: ReadonlyMap<number, Bytes> };
+
+export function memoryWindow(): MemoryWindow {
+  const stored = new Map<number, Bytes>();
+  const window = createWindow({ get: (key) => stored.get(lsnOfWindowKey(key)) }, 16);
+  return {
+    ...window,
+    stored,
+    add(record) {
+      const writes = window.add(record);
+      for (const { key, value } of writes) {
+        if (value === undefined) stored.delete(lsnOfWindowKey(key));
+        else stored.set(lsnOfWindowKey(key), value);
+      }
+      return writes;
+    },
+    restore(number: number, value: Bytes) {
+      stored.set(number, value);
+      return window.restore(number, value);
+    },
   };
-  const window = createWindow(marksOf);
-  const { add, restore } = window;
-  return Object.assign(window, {
-    add(record: Parameters<typeof add>[0]) {
-      kept.set(record.lsn, encodeWindowEntry(record.stampMs, record.requests));
-      const gone = add(record);
-      for (const lsn of gone) kept.delete(lsn);
-      return gone;
-    },
-    restore(entry: Parameters<typeof restore>[0]) {
-      kept.set(entry.lsn, encodeWindowEntry(entry.stampMs, entry.requests));
-      restore(entry);
-    },
-  });
 }

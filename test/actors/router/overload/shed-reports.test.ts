@@ -12,7 +12,7 @@ import type { FragmentView } from "../../../../src/ledger/view.js";
 describe("reports of shed demand", () => {
   it("leave a client with a message that was begun by a read of the table's unique index", () => {
     const reports = new ShedReports();
-    const locations = { views: () => [] } as unknown as Locations;
+    const locations = { views: () => [], point: () => undefined } as unknown as Locations;
     const queues = createNodeQueues(
       { id: "client", partitions: 0, timing: defaultTiming, reach: "edge" },
       { tickets: countingTickets(), locations, windows: new SendWindows(), reports, isSenderOverloaded: () => false },
