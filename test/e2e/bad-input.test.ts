@@ -56,6 +56,15 @@ describe("bad input", () => {
   afterEach(() => siege.assertUnharmed());
   after(() => siege.close());
 
+  it("does not include a JSON filter with a date as replies show it", async () => {
+    await siege.json(kept("put"), { key: "dated", doc: { at: { $date: "2026-03-01T12:00:00.123456+00:00" } } });
+    const { row } = await siege.json(kept("get"), { key: "dated" });
+    const filter = rowOf(row).doc;
+    assert.equal((await siege.json(kept("deleteRange"), { filter, all: true })).deleted, 0);
+    assert.deepEqual((await siege.json(kept("scan"), { filter })).rows, [row]);
+    await siege.client.table("kept").delete("dated");
+  });
+
   function cases(title: string, all: readonly Case[]): void {
     describe(title, () => {
       for (const [name, op, body, code, words, only] of all) {

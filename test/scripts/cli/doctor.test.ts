@@ -163,7 +163,7 @@ describe("foreshard doctor", () => {
   });
 
   it("does not warn about parked rows that have expired", () => {
-    const expired = { atMs: well.nowMs - 5, node: "n1", what: "parkedDiscarded", outcome: "healed" } as const;
+    const expired = { atMs: well.nowMs - 5, node: "n1", what: "parkedDiscarded", outcome: "healed", note: "" } as const;
     strictEqual(judged({ incidents: [expired] }, "incidents").state, "well");
   });
 

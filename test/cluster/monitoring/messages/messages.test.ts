@@ -141,6 +141,8 @@ describe("incident messages", () => {
         "streamMoveInterrupted",
         "copyAbandoned",
         "parkedDamaged",
+        "ledgerLost",
+        "ledgerRecovered",
         "parkedDiscarded",
         "storeForeign",
         "processTooOld",
