@@ -5,14 +5,13 @@ import { decodeProfile } from "../../src/forecast/profile-form.js";
 import { toHex } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effects } from "../../src/kernel/effect.js";
-import { fault } from "../../src/kernel/fault.js";
 import type { Incident, Loss } from "../../src/ledger/event.js";
 import { incidentsKept, isOpen } from "../../src/ledger/incidents.js";
 import { versionOf } from "../../src/ledger/node-versions.js";
 import type { ClusterView, FragmentView, NodeView } from "../../src/ledger/view.js";
 import { isName } from "../../src/names/subjects.js";
-import { encodeLocations } from "../../src/protocol/location-codec.js";
 import type { BodyOf, OperationsAt } from "../../src/protocol/operations.js";
+import { linesThatFit, replyBytesOf, tablesPage } from "../../src/protocol/reply-page.js";
 import { pathText } from "../../src/query/path.js";
 import { ownedKeys } from "../../src/quota/quota.js";
 import { keyOfPosition } from "../../src/table/key.js";
@@ -31,6 +30,7 @@ import { reportRevocation } from "./revocations.js";
 import type { Services } from "./services.js";
 import type { TableChanges } from "./table-changes.js";
 import type { Drains, Drop } from "./transactions/drain.js";
+import { serveView } from "./view-pages.js";
 
 export interface ClusterServices extends Services {
   readonly leaders: Leaders;
@@ -50,23 +50,21 @@ export type ClusterOps = {
 
 export const clusterOps: ClusterOps = {
   ping: ({ tracker, config }, pending) => tracker.reply(pending, { pong: true, router: config.id }),
-  tables: ({ tracker, locations }, pending) =>
-    tracker.reply(pending, {
-      tables: locations
-        .views()
-        .flatMap(tablesOf)
-        .sort((a, b) => (a.name < b.name ? -1 : 1)),
-    }),
+  tables({ tracker, locations }, pending, { after }) {
+    const tables = locations.views().flatMap(tablesOf);
+    tables.sort((a, b) => (a.name < b.name ? -1 : 1));
+    return tracker.reply(pending, tablesPage(tables, after));
+  },
   table: onTable,
   nodes: ({ tracker, locations }, pending) => tracker.reply(pending, nodesOf(locations.views())),
   fragments: onFragments,
   ring: ({ tracker, locations }, pending) => tracker.reply(pending, { ring: ringOf(locations.views()) }),
-  view: onView,
+  view: serveView,
   incidents: ({ tracker, locations }, pending) => tracker.reply(pending, { incidents: incidentsOf(locations.views()) }),
   hot: (services, pending, { table }) => listHotKeys(services, pending, table ?? undefined),
   transactions: listLocks,
   pauseTransactions: requestPause,
-  journalTables: (services, pending) => listJournalTables(services, pending, tableLine),
+  journalTables: (services, pending, { after }) => listJournalTables(services, pending, tableLine, after),
   journal: readJournal,
   createTable: ({ tableChanges }, pending, body, context) => tableChanges.createTable(pending, body, context),
   alterTable: ({ tableChanges }, pending, body, context) => tableChanges.alterTable(pending, body, context),
@@ -160,9 +158,14 @@ function onTable(services: Services, pending: PendingRequest, { name }: BodyOf<"
   if (located === undefined || view === undefined || located.def.valuesOf !== undefined)
     return services.tracker.reject(pending, unknownTable(name));
   const fragments = fragmentsOf(view, located.def.id).slice(0, fragmentsPerPage);
+  const table = { ...tableLine(view, located.def), partition: view.partition };
   return services.tracker.reply(pending, {
-    table: { ...tableLine(view, located.def), partition: view.partition },
-    fragments: fragments.map((fragment) => fragmentLine(located.def, fragment)),
+    table,
+    fragments: linesThatFit(
+      fragments,
+      (one) => fragmentLine(located.def, one),
+      limits.replyBytes - replyBytesOf(table),
+    ),
     // Tells an incremental backup whether its cursor comes from this cluster.
     clusterCreatedMs: view.createdMs,
   });
@@ -200,9 +203,11 @@ function onFragments(services: Services, pending: PendingRequest, { table: name,
         .filter((table) => name == null || table.name === name)
         .flatMap((table) => fragmentsOf(view, table.id).map((fragment) => ({ table, fragment }))),
     );
-  const page = all.slice(skip, skip + fragmentsPerPage);
+  const page = linesThatFit(all.slice(skip, skip + fragmentsPerPage), ({ table, fragment }) =>
+    fragmentLine(table, fragment),
+  );
   return services.tracker.reply(pending, {
-    fragments: page.map(({ table, fragment }) => fragmentLine(table, fragment)),
+    fragments: page,
     next: skip + page.length < all.length ? skip + page.length : null,
   });
 }
@@ -277,20 +282,6 @@ function ringOf(views: readonly ClusterView[]): object[] {
   }));
 }
 
-function onView(services: Services, pending: PendingRequest, body: BodyOf<"view">): Effects {
-  const { partition, seq, skip, latest } = body;
-  const view = services.locations.views().find((candidate) => candidate.partition === partition);
-  if (view === undefined || view.partitions === 0)
-    return services.tracker.reject(
-      pending,
-      fault("UNAVAILABLE", `this router has no view of partition ${partition} yet; try again`),
-    );
-  if (latest === true)
-    return services.barrier.wait(pending, partition, () => onView(services, pending, { ...body, latest: false }));
-  if (seq > 0 && view.seq <= seq) return services.tracker.reply(pending, { unchanged: true, seq: view.seq });
-  return services.tracker.reply(pending, { view: encodeLocations(view, skip) });
-}
-
 /** An incident as reported to clients. The ledger stores node failures separately from incidents. */
 type IncidentReport = Omit<Incident, "what" | "subtype"> & { readonly what: string };
 export const nodeLost = "nodeLost";
@@ -306,7 +297,8 @@ function incidentsOf(views: readonly ClusterView[]): IncidentReport[] {
   const incidents = views
     .flatMap((view) => view.incidents)
     .map(({ subtype, ...incident }): IncidentReport => ({ ...incident, what: subtype ?? incident.what }));
-  return [...incidents, ...(first?.losses ?? []).map(lossReport)]
-    .sort((a, b) => b.atMs - a.atMs)
-    .filter((incident, at) => at < incidentsKept || isOpen(incident));
+  const listed = [...incidents, ...(first?.losses ?? []).map(lossReport)]
+    .sort((a, b) => Number(isOpen(b)) - Number(isOpen(a)) || b.atMs - a.atMs)
+    .slice(0, incidentsKept);
+  return [...linesThatFit(listed, (one) => one)].sort((a, b) => b.atMs - a.atMs);
 }

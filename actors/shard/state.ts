@@ -29,6 +29,7 @@ import type { AbsorbedFragment, Base, Split } from "../../src/ledger/reshape.js"
 import type { KeyLoad } from "../../src/load/keys.js";
 import type { Mix } from "../../src/load/mix.js";
 import type { FindShared, FragmentReader } from "../../src/log/fragment-reader.js";
+import type { SequenceSearch } from "../../src/log/sequence-search.js";
 import type { SharedFound } from "../../src/log/shared-reader.js";
 import type { SharedAppended, SharedWriter } from "../../src/log/shared-writer.js";
 import type { LogLocation } from "../../src/names/log-segments.js";
@@ -202,8 +203,10 @@ export interface Tail {
 /** State of reading the log record by record until `targetLsn` is reached. */
 export interface CatchUp {
   ticket: Ticket;
-  /** True once reading has restarted from the subject's first record. */
-  fromStart: boolean;
+  /** Set once the records after the replica's own sequence have not continued its chain. */
+  search?: SequenceSearch | undefined;
+  /** The sequence of the log's last record, or infinity. */
+  readonly endSeq: number;
   targetLsn: number;
 }
 
@@ -246,6 +249,10 @@ export type Mode =
       catchUp: CatchUp | undefined;
       copy: CopyRun | undefined;
       rechecked: boolean;
+      /** The end of the log up to which it was searched for records that a delayed append hides. */
+      searchedSeq: number;
+      /** The LSN of the last delivered record that could not be applied. */
+      skippedLsn: number;
       /** The log segment has ended, so the primary waits for the ledger instead of opening. */
       isRedirected: boolean;
       stuck: boolean;

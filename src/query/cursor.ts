@@ -66,7 +66,13 @@ export function decodeDeleteMark(fingerprint: Bytes, cursor: unknown, hash: Hash
 }
 
 export function encodeWatchCursor(fingerprint: Bytes, { viewSeq, marks }: WatchPlace, hash: Hash): string {
-  return signed([fingerprint, [viewSeq, marks.map(({ fragment, lsn, seq }) => [fragment, lsn, seq])]], hash);
+  const list = marks.map((mark) => [
+    mark.fragment,
+    mark.lsn,
+    mark.seq,
+    ...(mark.hash === undefined ? [] : [mark.hash]),
+  ]);
+  return signed([fingerprint, [viewSeq, list]], hash);
 }
 
 export function decodeWatchCursor(fingerprint: Bytes, cursor: unknown, hash: Hash): Result<WatchPlace> {
@@ -87,9 +93,9 @@ function placeIn(given: unknown): Result<WatchPlace> {
     return broken;
   const marks: WatchMark[] = [];
   for (const mark of list as readonly unknown[]) {
-    if (!Array.isArray(mark) || mark.length !== 3 || !mark.every(isCount)) return broken;
-    const [fragment, lsn, seq] = mark as [number, number, number];
-    marks.push({ fragment, lsn, seq });
+    if (!Array.isArray(mark) || mark.length < 3 || mark.length > 4 || !mark.every(isCount)) return broken;
+    const [fragment, lsn, seq, hash] = mark as [number, number, number, number?];
+    marks.push({ fragment, lsn, seq, ...(hash !== undefined && { hash }) });
   }
   return ok({ viewSeq, marks });
 }
