@@ -8,12 +8,10 @@
 // - The transfer is throttled like a copy.
 
 import { adjustCopyRate, costBytes, spend, waitMs } from "../../src/fragment/copy-rate.js";
-import { lsnOfWindowKey, windowKey } from "../../src/fragment/layout.js";
 import { sameRange } from "../../src/fragment/range.js";
 import { zeroHash } from "../../src/fragment/record.js";
 import { metadataWrite } from "../../src/fragment/replica.js";
 import { clearsOf } from "../../src/fragment/reshape.js";
-import { decodeWindowEntry } from "../../src/fragment/window.js";
 import { emptyBytes, sameBytes } from "../../src/kernel/bytes.js";
 import type { AskOutcome, Effect, Effects, StoreClear, StoreWrite } from "../../src/kernel/effect.js";
 import { type NodeId, subjects } from "../../src/names/subjects.js";
@@ -24,6 +22,7 @@ import { emptyIndexes } from "./indexes.js";
 import { transition } from "./lifecycle.js";
 import { armLoopLag, loopLagOf } from "./loop-lag.js";
 import { readPeerAnswer } from "./peer-answer.js";
+import { receiveWindowEntry } from "./request-window.js";
 import { digestOf } from "./sparse-source.js";
 import type { ShardState } from "./state.js";
 import { publishStatus } from "./status.js";
@@ -58,7 +57,7 @@ export function onAttachTimer(state: ShardState, attach: AttachRun): AttachStep 
 function ask(state: ShardState, attach: AttachRun): Effect {
   attach.ticket = state.tickets.asks.issue("attach");
   const { fragment } = state.config;
-  const body: PeerRequest = { kind: "window", fragment, after: attach.after, maxBytes: sliceBytes };
+  const body: PeerRequest = { kind: "window", fragment, after: attach.after, maxBytes: sliceBytes, pieces: true };
   const timeoutMs = state.config.timing.askTimeoutMs;
   return { kind: "ask", subject: subjects.peer(attach.source), body, timeoutMs, ticket: attach.ticket };
 }
@@ -93,7 +92,7 @@ function take(state: ShardState, attach: AttachRun, window: WindowSlice): Attach
   publishStatus(state);
   replica.wholeLsn = Math.max(replica.wholeLsn, window.lsn);
   const writes: StoreWrite[] = [];
-  for (const [key, value] of window.entries) writes.push(...recall(state, lsnOfWindowKey(key), value));
+  for (const [key, value] of window.entries) writes.push(...receiveWindowEntry(state, attach, key, value));
   const last = window.entries.at(-1);
   if (!window.done && last !== undefined) {
     attach.after = last[0];
@@ -118,13 +117,6 @@ function askPaced(state: ShardState, attach: AttachRun, { entries }: WindowSlice
   if (pauseMs <= 0) return [...armLoopLag(state), ask(state, attach)];
   attach.ticket = 0;
   return [...armLoopLag(state), wake("attach", Math.max(1, Math.ceil(pauseMs)))];
-}
-
-function recall(state: ShardState, lsn: number, value: Uint8Array): StoreWrite[] {
-  const entry = decodeWindowEntry(value);
-  if (entry === undefined) return [];
-  state.window.restore({ lsn, ...entry });
-  return [{ key: windowKey(state.replica.fragment, lsn), value }];
 }
 
 /** Resets the replica and sets `copying`. Returns the key ranges to clear in the same commit. */
