@@ -33,7 +33,7 @@ import type { Done, Flight, WriteJob } from "./jobs.js";
 import { isRedirected, logIsMoving } from "./log-move.js";
 import { countFlight } from "./owned-rows.js";
 import { mayRead } from "./read.js";
-import { withHorizon } from "./request-window.js";
+import { logsHorizon, withHorizon } from "./request-window.js";
 import { nextMark } from "./reshape.js";
 import { hasNoSuccessor, mustEndAnchor, submitWrites } from "./sharing.js";
 import type { ShardState } from "./state.js";
@@ -130,6 +130,7 @@ function nextBatch(state: ShardState, { nowMs }: Context, watch: GrowthGuard | u
   const time = rowTime(state, nowMs);
   return createBatch({
     format: supports(state.assignment, "recordSections") ? "tagged" : "legacy",
+    refersToChanges: logsHorizon(state),
     replica: state.replica,
     store: storeForBatch(state),
     window: state.window,

@@ -67,7 +67,7 @@ export interface RequestWindow extends RequestLookup {
   /** Adds a record's requests. Returns the writes that store them and delete what has left the window. */
   add(record: Entry & Partial<Pick<FragmentRecord, "changes">>): StoreWrite[];
   /** Registers a stored entry that was loaded or copied, without evicting any. Returns its timestamp, if it has one. */
-  restore(number: number | Entry, stored?: Bytes): number | undefined;
+  restore(number: number, stored: Bytes): number | undefined;
   /** What must stay in the window when the record `lsn` is added. */
   horizonAt(lsn: number, stampMs: number): Horizon;
 }
@@ -278,8 +278,7 @@ export function createWindow(store: Pick<Store, "get">, fragment: FragmentId, se
       evict(requests.horizon ?? horizonBySlots(record), writes);
       return writes;
     },
-    restore(number, stored = allocate(0)) {
-      if (typeof number !== "number") return void put(number);
+    restore(number, stored) {
       if (isResultsNumber(number)) return void resultSizes.add(resultsNumber(number), stored.length);
       const entry = decodeWindowEntry(stored);
       if (entry !== undefined) put({ lsn: number, ...entry });

@@ -20,7 +20,7 @@ export function memoryWindow(): MemoryWindow {
       }
       return writes;
     },
-    restore(number: number, value: Bytes) {
+    restore(number, value) {
       stored.set(number, value);
       return window.restore(number, value);
     },
