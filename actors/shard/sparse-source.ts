@@ -6,6 +6,7 @@
 import { entriesWithin } from "../../src/fragment/copy-rate.js";
 import { documentStart, positionOfRowKey, rowKey, rowRange } from "../../src/fragment/layout.js";
 import { isLockEntry, lockRangeOfRow, parseLockPosition } from "../../src/fragment/lock-entry.js";
+import { maxPageBytes, maxPayloadBytes } from "../../src/fragment/message-sizes.js";
 import { contains, intersect } from "../../src/fragment/range.js";
 import { isCompleteReplica } from "../../src/fragment/replica.js";
 import type { StoreEntry } from "../../src/fragment/store.js";
@@ -14,7 +15,6 @@ import { afterBytes, type Bytes, joinBytes, sameBytes } from "../../src/kernel/b
 import type { Effects, ReplyTo } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
 import type { Hash } from "../../src/kernel/hash.js";
-import { maxPageBytes, maxPayloadBytes } from "../../src/protocol/message-sizes.js";
 import type { PeerAnswer, PeerRequest, PulledRows, PullRange, WindowSlice } from "../../src/protocol/peer.js";
 import type { Position, PositionRange } from "../../src/table/table.js";
 import { replicaIncomplete, wrongFragment } from "./answer.js";

@@ -2,13 +2,13 @@
 
 import { limits } from "../../src/config/limits.js";
 import { defaultCopyBounds } from "../../src/fragment/copy-rate.js";
+import { violatedSizeRelations } from "../../src/fragment/message-sizes.js";
 import type { Store } from "../../src/fragment/store.js";
 import type { Actor, ActorId, ReplyTo } from "../../src/kernel/effect.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import type { Gauges } from "../../src/load/gauges.js";
 import type { ResourceGauge } from "../../src/load/resources.js";
 import { queues, subjects } from "../../src/names/subjects.js";
-import { violatedSizeRelations } from "../../src/protocol/message-sizes.js";
 import type { Log } from "../platform/log.js";
 import type { Connection } from "../runtime/connection.js";
 import type { Inbox } from "../runtime/inbox.js";

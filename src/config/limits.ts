@@ -1,5 +1,5 @@
 // System limits. User-facing limits are quoted in their faults and in docs/PROTOCOL.md. The sizes of internal messages
-// follow from them: see `src/protocol/message-sizes.ts`.
+// follow from them: see `src/fragment/message-sizes.ts`.
 
 export const limits = {
   /** Encoded key of one row (partition key and sort key together). LMDB keys end at 1,978 bytes; the rest is prefix. */
@@ -132,6 +132,11 @@ export const limits = {
   quotaKeys: 16,
   quotaKeyLength: 128,
 } as const;
+
+/** How much a document can grow when it is encoded again: a 32-bit float from a client becomes a 64-bit one. */
+export function maxReencodingBytes(): number {
+  return 4 * limits.documentNodes;
+}
 
 /**
  * Fits the large buffers to the available memory. A host calls this once, in its own thread, before its actors start.

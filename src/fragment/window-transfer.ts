@@ -6,8 +6,8 @@
 import { afterBytes, type Bytes, joinBytes, sameBytes, write32 } from "../kernel/bytes.js";
 import { invariant } from "../kernel/invariant.js";
 import type { FragmentId } from "../names/subjects.js";
-import { maxPageBytes } from "../protocol/message-sizes.js";
 import { lsnOfWindowKey, windowKey, windowRange } from "./layout.js";
+import { maxPageBytes } from "./message-sizes.js";
 import { type Store, walk } from "./store.js";
 
 const numberBytes = 8;

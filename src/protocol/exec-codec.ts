@@ -7,6 +7,7 @@
 // Long because the two directions of one format are read side by side.
 
 import { limits } from "../config/limits.js";
+import { maxReturnedDocumentBytes } from "../fragment/message-sizes.js";
 import type { Bytes } from "../kernel/bytes.js";
 import { type Detail, type Fault, fail, fault, isFaultCode, ok, type Result } from "../kernel/fault.js";
 import { appendTimeGroup, readTimeGroup } from "../legacy/exec-time.js";
@@ -34,7 +35,6 @@ import { decodeRangeFilter } from "../query/tenant-filter.js";
 import { positionBytesLimit } from "../table/key.js";
 import type { Position } from "../table/table.js";
 import { isTenantKey } from "../table/tenant.js";
-import { maxReturnedDocumentBytes } from "./message-sizes.js";
 import { decodeScanExtras, decodeScanOptions, encodeScanExtras, encodeScanOptions } from "./scan-options.js";
 import { decodeStepOptions, encodeStepOptions } from "./step-options.js";
 

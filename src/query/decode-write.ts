@@ -1,9 +1,8 @@
 // Decodes put, insert, update, change, delete and batch requests into validated write steps.
 
-import { limits } from "../config/limits.js";
+import { limits, maxReencodingBytes } from "../config/limits.js";
 import { type Bytes, emptyBytes } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
-import { maxReencodingBytes } from "../protocol/message-sizes.js";
 import { parseInstant } from "../table/instant.js";
 import { decodeChange } from "./change.js";
 import { each, positionAt, type Target } from "./decode-parts.js";

@@ -1,7 +1,7 @@
 // Size limits of scans, in key order or by a field.
 
+import { maxPageBytes } from "../../../src/fragment/message-sizes.js";
 import { fault } from "../../../src/kernel/fault.js";
-import { maxPageBytes } from "../../../src/protocol/message-sizes.js";
 import type { RouterConfig } from "../config.js";
 
 /**

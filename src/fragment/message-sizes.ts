@@ -1,26 +1,19 @@
 // The sizes of internal messages, derived from the public limits, and the relations that keep each within one NATS
 // message. They are functions because the simulator scales the limits.
 
-import { limits } from "../config/limits.js";
-import { maxExpiryBytes } from "../fragment/expiry.js";
+import { limits, maxReencodingBytes } from "../config/limits.js";
 import { sortKeyBytes } from "../query/order.js";
 import { positionBytesLimit } from "../table/key.js";
+import { maxExpiryBytes } from "./expiry.js";
 
 /** Room for NATS headers and the fixed fields of a message, which include up to five keys. */
 const envelopeBytes = 32 * 1024;
 /** The most that any encoding adds to the key and document of one row: lengths, version, expiry and field names. */
 const rowOverheadBytes = 48;
-/** A client may send 32-bit floats, which take four more bytes once a node has encoded them again. */
-const floatGrowthBytes = 4;
 
 /** The room for rows or entries in one message. */
 export function maxPayloadBytes(): number {
   return limits.messageBytes - envelopeBytes;
-}
-
-/** How much a document can grow when it is decoded and encoded again. */
-export function maxReencodingBytes(): number {
-  return floatGrowthBytes * limits.documentNodes;
 }
 
 /** The largest document in a node's reply: it has an expiry time, and a projection has encoded it again. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { limits } from "../../../src/config/limits.js";
 import { maxExpiryBytes, withExpiry } from "../../../src/fragment/expiry.js";
-import { violatedSizeRelations } from "../../../src/protocol/message-sizes.js";
+import { violatedSizeRelations } from "../../../src/fragment/message-sizes.js";
 import { decodeChange, encodeChange } from "../../../src/query/change.js";
 import { decodeSingle } from "../../../src/query/decode-write.js";
 import { checkDocument, encodeDocument } from "../../../src/query/document.js";
