@@ -6,7 +6,7 @@ import { comparedAs, foldedPrefix } from "../query/fold-case.js";
 import { pathText } from "../query/path.js";
 import type { FieldPath, Filter, Order } from "../query/query.js";
 import type { IndexDef } from "../table/table.js";
-import { conditionsOn, fixedKeys } from "./plan.js";
+import { byTextAndDate, conditionsOn, fixedKeys } from "./plan.js";
 import { isSortable } from "./sort-key.js";
 import { isTruncated, type KeySpan, prefixEnd, sortableKeys, spanOfPrefix, typeSpan, valueKey } from "./value-key.js";
 
@@ -15,8 +15,8 @@ export interface OrderPlan {
   /** The number of fields before the order field, and their encoded values. */
   readonly fixedFields: number;
   readonly prefix: Bytes;
-  /** The keys of the order field that the filter allows. */
-  readonly span: KeySpan;
+  /** The keys of the order field that the filter allows, in ascending order. */
+  readonly spans: readonly KeySpan[];
   /** The filter excludes rows without a sortable value. */
   readonly requiresValue: boolean;
   /** Entries of equal values are not in position order. */
@@ -44,13 +44,16 @@ function planWith(index: IndexDef, order: Order, filter: Filter | undefined): Or
     if (key === undefined) return undefined;
     prefix = joinBytes(prefix, key);
   }
-  const spans = conditionsOn(filter, order.field).flatMap((condition) => spanOf(index, condition) ?? []);
+  const conditions = conditionsOn(filter, order.field);
+  const alternatives = (byTextAndDate(conditions) ?? [[]]).map((ofType) =>
+    [...conditions, ...ofType].flatMap((condition) => spanOf(index, condition) ?? []),
+  );
   return {
     index,
     fixedFields,
     prefix,
-    span: spans.reduce(intersection, sortableKeys),
-    requiresValue: spans.length > 0,
+    spans: alternatives.map((spans) => spans.reduce(intersection, sortableKeys)),
+    requiresValue: alternatives.every((spans) => spans.length > 0),
     hasLaterFields: index.fields.length > fixedFields + 1,
     sortsStrings,
   };

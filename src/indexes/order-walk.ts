@@ -37,9 +37,12 @@ export class OrderWalk {
     private readonly descending: boolean,
     after: Place | undefined,
   ) {
-    const values = this.keysOf(plan.prefix, after === undefined ? plan.span : this.spanAfter(after));
+    const values = plan.spans.map((span) =>
+      this.keysOf(plan.prefix, after === undefined ? span : this.spanAfter(span, after)),
+    );
+    if (descending) values.reverse();
     // A long list in a later field replaces all entries of a row by one that has no values.
-    this.spans = plan.hasLaterFields ? [this.overflowKeys(), values] : [values];
+    this.spans = plan.hasLaterFields ? [this.overflowKeys(), ...values] : values;
   }
 
   get isExhausted(): boolean {
@@ -59,7 +62,7 @@ export class OrderWalk {
       for (const { key } of compareBytes(from, to) < 0 ? this.store.range(from, to, descending) : []) {
         const position = key.subarray(positionStart(this.plan.index, key));
         this.entries++;
-        if (spans.length === 1) this.lastKey = key;
+        if (spans.length <= this.plan.spans.length) this.lastKey = key;
         if (visit(position)) continue;
         spans[0] = descending ? { from, to: new Uint8Array(key) } : { from: afterBytes(key), to };
         return;
@@ -95,13 +98,13 @@ export class OrderWalk {
     return this.plan.hasLaterFields || isTruncated(key) ? new Uint8Array(key) : undefined;
   }
 
-  private spanAfter({ sortKey, position }: Place): KeySpan {
+  private spanAfter(span: KeySpan, { sortKey, position }: Place): KeySpan {
     const group = this.groupOf(sortKey);
     const entry = joinBytes(sortKey.subarray(0, partBytes), position);
     const rest = this.descending
       ? { from: sortableKeys.from, to: group === undefined ? entry : prefixEnd(group) }
       : { from: group ?? afterBytes(entry), to: sortableKeys.to };
-    return intersection(this.plan.span, rest);
+    return intersection(span, rest);
   }
 
   private overflowKeys(): KeySpan {

@@ -6,6 +6,7 @@ import { type Bytes, joinBytes } from "../kernel/bytes.js";
 import { comparedAs, foldedPrefix } from "../query/fold-case.js";
 import { pathText } from "../query/path.js";
 import type { FieldPath, Filter, Value } from "../query/query.js";
+import { pairIn } from "../query/text-dates.js";
 import type { IndexDef } from "../table/table.js";
 import { anyValue, type KeySpan, prefixEnd, spanBetween, spanOfPrefix, valueKey } from "./value-key.js";
 
@@ -75,7 +76,7 @@ function lookupIn(index: IndexDef, conditions: readonly Filter[]): Lookup | unde
       exact = exact.flatMap((before) => fixed.map((key) => joinBytes(before, key)));
       continue;
     }
-    const spans = spansOf(index, own);
+    const spans = spansOfPairs(index, own) ?? spansOf(index, own);
     if (spans !== undefined) return spanned(index, exact, spans.spans, at + 1, spans.exact);
     if (at === 0) return undefined;
     return {
@@ -109,7 +110,8 @@ function spanned(
   };
 }
 
-function isAbout(condition: Filter, field: FieldPath): boolean {
+function isAbout(filter: Filter, field: FieldPath): boolean {
+  const condition = pairIn(filter)?.[0] ?? filter;
   return (
     "field" in condition &&
     condition.field.length === field.length &&
@@ -128,6 +130,8 @@ export function fixedKeys(index: Collation, conditions: readonly Filter[]): read
 }
 
 function keysOf(index: Collation, condition: Filter): readonly Bytes[] | undefined {
+  const [text, date] = pairIn(condition)?.map(allowedValues) ?? [];
+  if (text && date) return keysOf(index, { op: "in", field: [], values: [...text, ...date] });
   if (condition.op === "eq" || (condition.op === "ieq" && index.caseInsensitive))
     return allKeys(index, [condition.value], false);
   if (condition.op === "in")
@@ -138,6 +142,11 @@ function keysOf(index: Collation, condition: Filter): readonly Bytes[] | undefin
     : undefined;
 }
 
+function allowedValues(condition: Filter): readonly Value[] | undefined {
+  if (condition.op === "eq") return [condition.value];
+  return condition.op === "in" ? condition.values : undefined;
+}
+
 function allKeys(index: Collation, values: readonly Value[], inList: boolean): readonly Bytes[] | undefined {
   const keys = new Map<string, Bytes>();
   for (const value of values) {
@@ -146,6 +155,20 @@ function allKeys(index: Collation, values: readonly Value[], inList: boolean): r
     keys.set(String.fromCharCode(...key), key);
   }
   return [...keys.values()];
+}
+
+/** If a field is compared with times as both text and dates: the conditions on a string, and those on a date. */
+export function byTextAndDate(conditions: readonly Filter[]): readonly (readonly Filter[])[] | undefined {
+  const pairs = conditions
+    .map(pairIn)
+    .filter((pair) => pair !== undefined)
+    .filter(([, date]) => date.op !== "contains" && "value" in date && date.value instanceof Date);
+  return pairs.length === 0 ? undefined : [pairs.map(([text]) => text), pairs.map(([, date]) => date)];
+}
+
+function spansOfPairs(index: Collation, conditions: readonly Filter[]): ReturnType<typeof spansOf> {
+  const [text, date] = byTextAndDate(conditions)?.map((some) => spansOf(index, some)) ?? [];
+  return text && date && { spans: [...text.spans, ...date.spans], exact: [] };
 }
 
 /** The key ranges, and any additional exact keys, that cover the conditions. */

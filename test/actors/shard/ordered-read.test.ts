@@ -4,10 +4,12 @@ import assert from "node:assert/strict";
 import { inOrder } from "../../../scripts/lab/combined/order-model.js";
 import { pick } from "../../../scripts/lab/combined/scenario.js";
 import { limits } from "../../../src/config/limits.js";
+import { fieldsOf } from "../../../src/kernel/fields.js";
 import { seededRandom } from "../../../src/kernel/random.js";
 import type { OrderedRow, ScanOp, ScanResult } from "../../../src/query/exec.js";
 import { decodeFilter, matches } from "../../../src/query/filter.js";
 import type { Document, Order, Place } from "../../../src/query/query.js";
+import { withTextDates } from "../../../src/query/text-dates.js";
 import type { IndexDef } from "../../../src/table/table.js";
 import { must } from "../../results.js";
 import { override } from "../../sim/combined/virtual-time.js";
@@ -99,6 +101,27 @@ describe("shard: ordered reads", () => {
     assert.deepEqual(indexed?.examined, { rows: 20, entries: 20, indexes: ["by-n"] });
     assert.deepEqual(plain?.examined, { rows: 1000, entries: 0, indexes: [] });
     assert.deepEqual(indexed?.rows, plain?.rows);
+  });
+
+  it("use an index for a time that matches both text and dates", () => {
+    const time = (n: number): Date => new Date(Date.UTC(2026, 0, 1, 0, n));
+    const [plain, ...indexed] = [[], [byN], [{ ...byN, fields: [["n"], ["g"]] }]].map((defs) => {
+      const node = serving(defs);
+      const values = Array.from({ length: 300 }, (_, n) => [time(n), time(n).toISOString()]).flat();
+      node.exec(...values.map((n, row) => write("put", `k${row}`, { n, g: 1 }, `r${row}`)));
+      return node;
+    });
+    const [from, to] = [100, 104].map((n) => time(n).toISOString());
+    for (const n of [from, { ge: from, lt: to }, { gt: from, le: to, ne: to }])
+      for (const options of [{ reverse: true }, { reverse: false }, { order: undefined }])
+        for (const limit of [2, 5, 20]) {
+          const filter = must(decodeFilter(fieldsOf(withTextDates("scan", { filter: { n } })).filter));
+          const read = (node = plain as Node) => resultOf(node, node.exec(top({ ...options, filter, limit })));
+          for (const result of indexed.map(read)) {
+            assert.deepEqual(keysOf(result), keysOf(read()));
+            assert.ok(result.rows.length >= 2 && Number(result.examined?.rows) <= 10, JSON.stringify([n, options]));
+          }
+        }
   });
 
   it("read a small range directly when other rows fill the index", () => {
