@@ -81,18 +81,3 @@ export function isRow(record: BackupRecord): record is Row<object> {
 function filesOf({ files }: TableEntry, kind: "rows" | "changes"): TableEntry["files"] {
   return files.filter(({ name }) => name.includes(`.${kind}.`));
 }
-
-/** Reads and verifies all parts, so that damage is detected before the backup is used. `spend` throttles the reads. */
-export async function digestOf(
-  parts: readonly Part[],
-  hash: Hash,
-  spend?: (bytes: number) => Promise<void>,
-): Promise<Digest> {
-  const digest = new Digest(hash);
-  for await (const block of contentsOf(parts)) {
-    let bytes = 0;
-    for (const row of block) bytes += digest.add(row);
-    await spend?.(bytes);
-  }
-  return digest;
-}

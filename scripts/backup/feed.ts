@@ -25,15 +25,18 @@ export interface FeedEnd {
   readonly changes: readonly Change<object>[];
 }
 
+export type Discontinuity = "otherHistory" | "unverifiable";
+
 export class Feed {
   private readonly latest = new Map<string, Change<object>>();
   private readonly stop = new AbortController();
   /** Aborts the current long poll and switches to short polls. */
-  private readonly finishing = new AbortController();
+  private finishing = new AbortController();
   private failed: unknown;
   private isAnswered = false;
   /** Consecutive failures. */
   private faults = 0;
+  private lastFault: string | undefined;
 
   private constructor(
     private readonly client: Client,
@@ -49,18 +52,28 @@ export class Feed {
     await until(() => feed.failed !== undefined || feed.isAnswered, startLimitMs, 10);
     if (feed.isAnswered) return feed;
     feed.close();
-    throw feed.failed ?? timeoutError(table, startLimitMs);
+    throw feed.failed ?? timeoutError(table, startLimitMs, feed.lastFault);
   }
 
-  /** Continues from an earlier backup. Undefined if the cursor belongs to an earlier table of this name. */
-  static async resume(client: Client, table: string, since: string): Promise<Feed | undefined> {
-    const lsns = new Map((await marksNow(client, table)).map(({ fragment, lsn }) => [fragment, lsn]));
-    if (marksIn(since, await loadHash()).some(({ fragment, lsn }) => lsn > (lsns.get(fragment) ?? lsn)))
-      return undefined;
+  /**
+   * Continues from an earlier backup, once the record hashes in its cursor have shown that the table descends from it.
+   * Otherwise returns the reason why it cannot.
+   */
+  static async resume(client: Client, table: string, since: string): Promise<Feed | Discontinuity> {
+    const [saved, now] = [marksIn(since, await loadHash()), await marksNow(client, table)];
+    const lsns = new Map(now.map(({ fragment, lsn }) => [fragment, lsn]));
+    if (saved.some(({ fragment, lsn }) => lsn > (lsns.get(fragment) ?? lsn))) return "otherHistory";
+    if ([...saved, ...now].some(({ hash }) => hash === undefined)) return "unverifiable";
+    let feed: Feed | undefined;
     try {
-      return await Feed.open(client, table, since);
+      feed = await Feed.open(client, table, since);
+      // A log is checked only when it is read.
+      await feed.reach();
+      feed.finishing = new AbortController();
+      return feed;
     } catch (error) {
-      if (error instanceof FaultError && error.detail.isReplaced === true) return undefined;
+      feed?.close();
+      if (error instanceof FaultError && error.detail.isReplaced === true) return "otherHistory";
       throw error;
     }
   }
@@ -80,7 +93,7 @@ export class Feed {
       if (this.failed !== undefined) throw this.failed;
       if (hasCaughtUp) return;
     }
-    throw timeoutError(this.table, endTriesLimit * endLimitMs);
+    throw timeoutError(this.table, endTriesLimit * endLimitMs, this.lastFault);
   }
 
   /** Returns a snapshot of the buffered changes and their position. */
@@ -100,8 +113,11 @@ export class Feed {
   }
 
   private covers(wanted: readonly WatchMark[]): boolean {
-    const lsns = new Map(this.marks.map(({ fragment, lsn }) => [fragment, lsn]));
-    return wanted.every(({ fragment, lsn }) => (lsns.get(fragment) ?? -1) >= lsn);
+    const reached = new Map(this.marks.map((mark) => [mark.fragment, mark]));
+    return wanted.every(({ fragment, lsn, hash }) => {
+      const own = reached.get(fragment);
+      return own !== undefined && (own.lsn > lsn || (own.lsn === lsn && (hash ?? own.hash) === own.hash));
+    });
   }
 
   private async follow(): Promise<void> {
@@ -113,6 +129,7 @@ export class Feed {
           this.failed = explained(error, this.table);
           return;
         }
+        this.lastFault = error.message;
         await new Promise((resolve) => setTimeout(resolve, 250));
       }
     }
@@ -133,9 +150,10 @@ export class Feed {
       this.place = cursor;
       this.isAnswered = true;
       this.faults = 0;
+      this.lastFault = undefined;
       if (this.latest.size > changesLimit)
         throw refusal(`more than ${changesLimit} rows of ${this.table} changed; back it up faster (--rate)`);
-      if (isFirst) return;
+      if (isFirst || isFinishing !== this.finishing.signal.aborted) return;
     }
   }
 }
@@ -153,8 +171,8 @@ function marksIn(cursor: string | undefined, hash: Hash): readonly WatchMark[] {
   return place.value.marks;
 }
 
-function timeoutError(table: string, limitMs: number): Error {
-  return refusal(`the changes of ${table} did not arrive within ${limitMs / 1000} s`);
+function timeoutError(table: string, limitMs: number, cause = "see foreshard doctor"): Error {
+  return refusal(`the changes of ${table} did not arrive within ${limitMs / 1000} s: ${cause}`);
 }
 
 function explained(error: unknown, table: string): unknown {
@@ -165,7 +183,9 @@ function explained(error: unknown, table: string): unknown {
     );
   return error.code === "BAD_CURSOR"
     ? new FaultError(
-        fault("NOT_POSSIBLE", `${table} was replaced during the backup: back up again`, { isReplaced: true }),
+        fault("NOT_POSSIBLE", `${table} was replaced or rolled back during the backup: back up again`, {
+          isReplaced: true,
+        }),
       )
     : error;
 }

@@ -16,9 +16,10 @@ import { pack } from "../../src/kernel/msgpack.js";
 import { toBase64 } from "../../src/query/base64.js";
 import { ownedKeys } from "../../src/quota/quota.js";
 import { withRetries } from "../rows/retry.js";
-import { digestOf, partsOf } from "./contents.js";
+import { createRowCheck, type RowCheck, type SourceRow } from "../rows/row-check.js";
+import { contentsOf, Digest, partsOf } from "./contents.js";
 import { cutBetween } from "./cut.js";
-import { Feed, type FeedEnd } from "./feed.js";
+import { type Discontinuity, Feed, type FeedEnd } from "./feed.js";
 import {
   type Backup,
   backupFormat,
@@ -33,6 +34,7 @@ import {
 import { createRateLimiter, type RateLimiter } from "./rate-limit.js";
 import { RecordWriter } from "./record-file.js";
 import { readIndexes, readPublications, readQuotas } from "./settings.js";
+import { tableOptionsOf } from "./table-options.js";
 
 export interface BackupOptions {
   readonly folder: string;
@@ -99,11 +101,7 @@ export async function takeBackup(client: Client, options: BackupOptions): Promis
       tables,
       ...settings,
     } as const;
-    const manifest = await withDigests(
-      before,
-      { folder: options.folder, manifest: draft },
-      options.rateBytes * verifyRateFactor,
-    );
+    const manifest = await withDigests(before, { folder: options.folder, manifest: draft }, options);
     await writeManifest(options.folder, manifest);
     return manifest;
   } finally {
@@ -128,6 +126,11 @@ async function chosen(client: Client, names: readonly string[] | undefined): Pro
   return new Set(names ?? (await withRetries(() => client.cluster.tables())).map(({ name }) => name));
 }
 
+const discontinuities: Readonly<Record<Discontinuity, string>> = {
+  otherHistory: "was replaced or rolled back after the previous backup",
+  unverifiable: "can be checked against a previous backup only if both are of cluster version 4",
+};
+
 async function begin(
   client: Client,
   table: string,
@@ -138,12 +141,12 @@ async function begin(
   const clusterCreatedMs = "clusterCreatedMs" in answer ? Number(answer.clusterCreatedMs) : undefined;
   const draft = { table, clusterCreatedMs, files: [] };
   if (last !== undefined) {
-    // Table and fragment numbers repeat in another cluster, which would accept the cursor.
+    // Table and fragment numbers repeat in another cluster.
     const isSameCluster =
       clusterCreatedMs === undefined || (last.clusterCreatedMs ?? clusterCreatedMs) === clusterCreatedMs;
-    const feed = isSameCluster ? await Feed.resume(client, table, last.cursor) : undefined;
-    if (feed !== undefined) return { ...draft, last, feed };
-    options.onWarning?.(`${table} was replaced after the previous backup, so it is copied in full`);
+    const feed = isSameCluster ? await Feed.resume(client, table, last.cursor) : "otherHistory";
+    if (feed instanceof Feed) return { ...draft, last, feed };
+    options.onWarning?.(`${table} ${discontinuities[feed]}, so it is copied in full`);
   }
   return { ...draft, last: undefined, feed: await Feed.open(client, table) };
 }
@@ -282,13 +285,35 @@ function cutsOf(fragments: readonly FragmentInfo[]): readonly unknown[] {
   return fragments.flatMap(({ from }) => (from === null ? [] : [from]));
 }
 
+/** Updates by earlier releases could grow a row beyond what a restore may write. */
+function rejectionOf(check: RowCheck, row: SourceRow): string | undefined {
+  try {
+    check(row);
+    return undefined;
+  } catch (error) {
+    const why = error instanceof Error ? error.message : error;
+    return `a restore would reject the key ${JSON.stringify(row.key)} (${why}); correct that row and back up again`;
+  }
+}
+
 /** Fills in row counts and digests by reading all files of the chain. */
-async function withDigests(before: readonly Backup[], backup: Backup, rateBytes: number): Promise<Manifest> {
+async function withDigests(before: readonly Backup[], backup: Backup, options: BackupOptions): Promise<Manifest> {
   const hash = await loadHash();
-  const pace = createRateLimiter(rateBytes);
+  const pace = createRateLimiter(options.rateBytes * verifyRateFactor);
   const tables: TableEntry[] = [];
   for (const entry of backup.manifest.tables) {
-    const digest = await digestOf(partsOf([...before, backup], entry.name), hash, (bytes) => pace.spend(bytes));
+    const digest = new Digest(hash);
+    const check = createRowCheck(tableOptionsOf(entry, entry.name, hash), hash, entry.name);
+    let problem: string | undefined;
+    for await (const block of contentsOf(partsOf([...before, backup], entry.name))) {
+      let bytes = 0;
+      for (const row of block) {
+        bytes += digest.add(row);
+        problem ??= rejectionOf(check, { ...row, number: digest.rows });
+      }
+      await pace.spend(bytes);
+    }
+    if (problem !== undefined) options.onWarning?.(problem);
     tables.push({ ...entry, rows: digest.rows, digest: digest.text });
   }
   return { ...backup.manifest, tables };
