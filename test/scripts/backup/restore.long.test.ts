@@ -9,8 +9,11 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { type Client, type EmbeddedCluster, startCluster } from "../../../cluster/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
+import { runContinuousBackup } from "../../../scripts/backup/continuous/run.js";
 import { readBackup, writeManifest } from "../../../scripts/backup/manifest.js";
 import { checkRestore } from "../../../scripts/backup/restore.js";
+import { limits } from "../../../src/config/limits.js";
+import { pack } from "../../../src/kernel/msgpack.js";
 import { backUp, restore, rowsOf, untilExpired } from "./support.js";
 
 const cli = fileURLToPath(new URL("../../../scripts/foreshard.js", import.meta.url));
@@ -48,6 +51,33 @@ describe("restore", function () {
     const full = await backUp(elsewhere, root);
     await restore(db, await backUp(db, root, ["first"], full), { first: "first2" });
     assert.deepEqual(await rowsOf(db, "first2"), await rowsOf(db, "first"));
+  });
+
+  it("restores rows of the maximum size with a TTL from every kind of backup", async () => {
+    await db.admin.createTable({ name: "large", fragments: 2, replicas: 1, ttlMs: dayMs });
+    await db.admin.createIndex(byMail("large"));
+    async function put(letters: string): Promise<void> {
+      for (const mail of letters) {
+        const excess = pack({ mail, text: "x".repeat(limits.documentBytes) }).length - limits.documentBytes;
+        await db
+          .table("large")
+          .put(mail.repeat(limits.keyBytes - 2), { mail, text: "x".repeat(limits.documentBytes - excess) });
+      }
+    }
+    await put("abcde");
+    const full = await backUp(db, root, ["large"]);
+    const stop = new AbortController();
+    const options = { folder: join(root, "large"), tables: ["large"], retentionMs: dayMs, rateBytes: 2 ** 30 };
+    let writing: Promise<void> | undefined;
+    const onCovered = (): void => {
+      writing ??= put("efghi").finally(() => stop.abort());
+    };
+    await runContinuousBackup(db, { ...options, signal: stop.signal, onCovered });
+    await writing;
+    for (const [at, folder] of [await backUp(db, root, ["large"], full), options.folder].entries()) {
+      await restore(db, folder, { large: `large${at}` });
+      assert.deepEqual(await rowsOf(db, `large${at}`), await rowsOf(db, "large"));
+    }
   });
 
   it("gives restored rows versions that the original never had", async () => {

@@ -46,6 +46,14 @@ describe("the cluster time after the leader's clock jumps", () => {
     });
   }
 
+  it("is not set back for long by a delayed first heartbeat", () => {
+    hosts.run(20_000, 0);
+    hosts.leader = new ReferenceClock();
+    hosts.leader.advance(1, epochMs, { nowMs: hosts.nowMs, wallMs: epochMs + hosts.nowMs });
+    hosts.nowMs += 5000;
+    assert.equal(hosts.run(500, 0), 0);
+  });
+
   it("slows down until a small error is gone", () => {
     assert.deepEqual([hosts.run(5000, 0), hosts.run(500, 4000), hosts.run(10_000, 0)], [0, 4000, 0]);
   });

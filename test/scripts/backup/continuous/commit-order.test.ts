@@ -155,6 +155,26 @@ describe("the commit order of a continuous backup", () => {
     }
   });
 
+  it("gives the late writes of a stuck transaction the time of those already released", () => {
+    const order = new CommitOrder();
+    const lock = (row: number) => lockPosition(Uint8Array.of(row), "0".repeat(2 * idBytes));
+    const log = (source: number, timeMs: number, ...events: JournalEntry["events"]): void =>
+      order.add(source, { fragment: source, timeMs, createdMs: null, entries: [{ timeMs, events }] }, 0);
+    const commit = (row: number, timeMs: number): void =>
+      log(row, timeMs, ["row", Uint8Array.of(row), 1, null], ["unlock", lock(row)]);
+    const releaseAt = (timeMs: number) => {
+      for (const passMs of [timeMs, timeMs + 1]) order.endPass(passMs);
+      const { untilMs, writes, blocked } = order.release(true);
+      return [untilMs, writes.map((write) => write.timeMs), [...blocked]];
+    };
+    for (const row of [1, 2]) log(row, 10, ["write", lock(row)]);
+    commit(1, 20);
+    assert.deepEqual(releaseAt(30_000), [30_000, [10], [2]]);
+    log(3, 15, ["read", lock(3)]);
+    commit(2, 40_000);
+    assert.deepEqual(releaseAt(50_000), [50_000, [10], []]);
+  });
+
   it("waits for an open transaction, unless its table is gone", () => {
     const order = new CommitOrder();
     const lock = lockPosition(Uint8Array.of(1), "0".repeat(2 * idBytes));

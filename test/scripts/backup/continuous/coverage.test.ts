@@ -87,6 +87,13 @@ describe("the coverage of a continuous backup", () => {
     assert.deepEqual([...fileNames(catalog)], ["3.rows"]);
   });
 
+  it("keeps the last state of a table that stays unavailable", () => {
+    const catalog = { ...catalogOf(100), spans: [span({ bases: [base(1, 100)], lateFromMs: 300 })] };
+    prune(catalog);
+    assert.deepEqual([copiesAt(catalog, 300), coverageOf(catalog).coveredUntilMs], [["1.rows"], 300]);
+    assert.equal(isRestorable(coverageOf(catalog)), true);
+  });
+
   it("copies a table again after half the retention period, unless it has not changed", () => {
     const changed = span({ bases: [base(1, 400)], changes: [file(2)] });
     assert.deepEqual(

@@ -1,4 +1,4 @@
-// A continuous backup whose cluster is replaced by an earlier copy of its data folder.
+// Continuous and incremental backups whose cluster is replaced by an earlier copy of its data folder.
 
 import assert from "node:assert/strict";
 import { cp } from "node:fs/promises";
@@ -7,10 +7,10 @@ import { until } from "../../../../cluster/nats-server/until.js";
 import { readCatalog, writeCatalog } from "../../../../scripts/backup/continuous/catalog.js";
 import { GuardedCluster } from "../../../e2e/guarded-cluster.js";
 import { hangMs } from "../../../hang.js";
-import { restore, rowsOf } from "../support.js";
+import { backUp as backUpOnce, restore, rowsOf } from "../support.js";
 import { Commands, moment } from "./support.js";
 
-describe("a continuous backup of a cluster that was rolled back", () => {
+describe("a backup of a cluster that was rolled back", () => {
   let bench: GuardedCluster;
   let commands: Commands | undefined;
   beforeEach(() => {
@@ -47,6 +47,7 @@ describe("a continuous backup of a cluster that was rolled back", () => {
     await bench.restart();
     await bench.client.table("notes").put("undone", {});
     const before = await backUp();
+    const parent = await backUpOnce(bench.client, root);
     const catalog = await readCatalog(folder);
     assert.ok(catalog !== undefined);
     if (!hasReported) await writeCatalog(folder, { ...catalog, reportedMs: undefined });
@@ -60,5 +61,7 @@ describe("a continuous backup of a cluster that was rolled back", () => {
       await restore(bench.client, folder, { notes: name }, { tables: ["notes"], atMs });
       assert.deepEqual(await rowsOf(bench.client, name), rows, name);
     }
+    await restore(bench.client, await backUpOnce(bench.client, root, ["notes"], parent), { notes: "incremental" });
+    assert.deepEqual(await rowsOf(bench.client, "incremental"), await rowsOf(bench.client, "notes"));
   }
 });
