@@ -10,6 +10,7 @@ import type { Context } from "../../../src/kernel/context.js";
 import { type Effect, type Effects, none } from "../../../src/kernel/effect.js";
 import { type Fault, fault, ok, type Result, retryOf } from "../../../src/kernel/fault.js";
 import type { Fields } from "../../../src/kernel/fields.js";
+import { isGlobalUnique } from "../../../src/query/claims.js";
 import { each, positionAt } from "../../../src/query/decode-parts.js";
 import { DeleteProgress } from "../../../src/query/delete-progress.js";
 import { encodeDeleteCursor, type RangeDelete } from "../../../src/query/delete-range.js";
@@ -27,6 +28,12 @@ const sharedWindow = 512;
 /** The parts of the timeout after which a step begins no further scan, and no further delete. */
 const scanShare = 0.4;
 const deleteShare = 0.8;
+/**
+ * A delete that releases unique values can cost as much as hundreds of others, so a full window of them might all time
+ * out. Their window starts small, and grows only while each takes less than this part of the timeout.
+ */
+const quickShare = 0.1;
+const initialWindow = 2;
 const overloadPauseMs = 20;
 /** Subrequests end at the deadline. The step outlives them, so that it can report their results. */
 const reportMs = 1000;
@@ -51,6 +58,8 @@ interface Step {
   deleted: number;
   hasTriedDelete: boolean;
   inFlight: number;
+  /** Undefined if the table has no unique index across fragments. */
+  readonly pace: { window: number; slowestShare: number } | undefined;
   /** Set while the step waits for the timer. */
   overload: Fault | undefined;
   failure: Fault | undefined;
@@ -71,6 +80,7 @@ export class RangeDeletes {
       ...{ pending, table, request, startedMs: pending.deadlineMs - pending.timeoutMs },
       ...{ cursor: request.scanCursor, page: undefined, scanned: 0, deleted: 0, hasTriedDelete: false },
       ...{ inFlight: 0, overload: undefined, failure: undefined },
+      pace: request.target.table.indexes?.some(isGlobalUnique) ? { window: initialWindow, slowestShare: 0 } : undefined,
       progress: new DeleteProgress(request.target.hash, request.mark),
     };
     this.steps.add(step);
@@ -94,7 +104,7 @@ export class RangeDeletes {
     if (step.failure !== undefined) return step.inFlight > 0 ? none : this.fail(step, step.failure);
     if (step.overload !== undefined) return none;
     if (page === undefined) return this.scan(step, context);
-    if (page.rows.length > 0 && (!step.hasTriedDelete || usedShare(step, context) < deleteShare))
+    if (page.rows.length > 0 && (!step.hasTriedDelete || hasTimeToDelete(step, context)))
       return this.deleteRows(step, page.rows, context);
     if (step.inFlight > 0) return none;
     if (page.rows.length > 0) return this.endEarly(step);
@@ -118,7 +128,7 @@ export class RangeDeletes {
   }
 
   private deleteRows(step: Step, rows: Candidate[], context: Context): Effects {
-    const window = Math.min(maxWindow, Math.ceil(sharedWindow / this.steps.size));
+    const window = Math.min(step.pace?.window ?? maxWindow, Math.ceil(sharedWindow / this.steps.size));
     const effects: Effect[] = [];
     step.hasTriedDelete = true;
     // If the router stops now, the caller must not be told that nothing was done.
@@ -146,8 +156,10 @@ export class RangeDeletes {
     record: (reply: Fields, why: Fault | undefined) => void,
   ): Effects {
     const deadlineMs = Math.max(1, Math.floor(step.startedMs + step.request.deadlineMs - context.nowMs));
+    const sentMs = context.nowMs;
     const done: Subrequest["done"] = (reply, later) => {
       step.inFlight--;
+      if (op === "delete") adaptWindow(step, later.nowMs - sentMs);
       record(reply, faultIn(reply));
       return [...this.arm(step), ...this.advance(step, later)];
     };
@@ -190,6 +202,17 @@ function candidateOf({ target }: RangeDelete, { key, version }: Row): Result<Can
 
 function usedShare({ startedMs, request }: Step, { nowMs }: Context): number {
   return (nowMs - startedMs) / request.deadlineMs;
+}
+
+function hasTimeToDelete(step: Step, context: Context): boolean {
+  return usedShare(step, context) + 2 * (step.pace?.slowestShare ?? 0) < deleteShare;
+}
+
+function adaptWindow({ pace, request }: Step, elapsedMs: number): void {
+  if (pace === undefined) return;
+  const share = elapsedMs / request.deadlineMs;
+  pace.slowestShare = Math.max(pace.slowestShare, share);
+  pace.window = share < quickShare ? Math.min(maxWindow, pace.window + 1) : Math.max(1, pace.window - 1);
 }
 
 /** An unknown outcome takes precedence, because it makes the count uncertain. */
