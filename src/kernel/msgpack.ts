@@ -49,7 +49,9 @@ export function unpackInPlace(bytes: Bytes): Result<unknown> {
 function unpackBy(decoder: Unpackr, bytes: Bytes): Result<unknown> {
   try {
     const value: unknown = decoder.unpack(bytes);
-    if (isNativeAccelerationEnabled || !containsByteOrderMark(bytes)) return ok(value);
+    // The addon does not read shared memory.
+    const isNative = isNativeAccelerationEnabled && bytes.buffer instanceof ArrayBuffer;
+    if (isNative || !containsByteOrderMark(bytes)) return ok(value);
     return ok(unpackExactly(bytes, (scalar) => decoder.unpack(scalar)));
   } catch (error) {
     if (error instanceof RangeError)
