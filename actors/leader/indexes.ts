@@ -72,11 +72,11 @@ export function createIndex(
     });
   const why = request.unique === undefined ? undefined : cannotBeUnique(view, table, request.unique, request.name);
   if (why !== undefined) return { ok: false, fault: why };
-  const lost = fragmentsOf(view, table).find(({ replicas }) => !replicas.some(({ node }) => isUp(view, node)));
+  const lost = fragmentsOf(view, table).find(({ primary }) => !isUp(view, primary));
   if (lost !== undefined)
     return fail(
       "UNAVAILABLE",
-      `index ${request.name} cannot be built while no replica of ${table.name}/${lost.id} is up; start node ${lost.primary}`,
+      `index ${request.name} cannot be built while ${table.name}/${lost.id} is unavailable; start node ${lost.primary}`,
     );
   const index: IndexDef = {
     id: view.nextIndex.get(table.id) ?? 1,
@@ -217,7 +217,7 @@ export function splitRestriction({ indexes = [], name }: TableDef): Fault | unde
 }
 
 /** Records the validations and rebuilds that have ended. */
-export function recordUnique(state: LeaderState, draft: Draft, wallMs = 0): void {
+export function recordUnique(state: LeaderState, draft: Draft, wallMs: number): void {
   for (const table of [...draft.view.tables.values()])
     for (const index of table.indexes ?? []) {
       if (awaitsValidation(index)) recordValidation(state, draft, table, index);

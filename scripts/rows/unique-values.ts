@@ -5,12 +5,13 @@ import type { IndexInfo } from "../../cluster/client/index.js";
 import { limits } from "../../src/config/limits.js";
 import { type Bytes, joinBytes } from "../../src/kernel/bytes.js";
 import { ok, type Result } from "../../src/kernel/fault.js";
-import { claimsOf } from "../../src/query/claims.js";
+import { claimBytesOf, claimsOf, maxRowWithClaimsBytes } from "../../src/query/claims.js";
 import { decodeDocument } from "../../src/query/document.js";
 import { comparedAs } from "../../src/query/fold-case.js";
 import { parsePath } from "../../src/query/path.js";
 import type { Document, Value } from "../../src/query/query.js";
 import { isFields } from "../../src/query/value.js";
+import type { IndexDef } from "../../src/table/table.js";
 import { readKeyValue } from "../../src/table/tuple.js";
 import type { CheckedRow } from "./row-check.js";
 
@@ -20,10 +21,21 @@ export type UniqueValues = (row: CheckedRow) => Result<readonly Bytes[]>;
 
 const hashBytes = 4;
 
-export function uniqueValuesOf(shape: IndexShape, fragments: number): UniqueValues {
-  const { name, fields, unique, caseInsensitive } = shape;
+function definitionOf({ name, fields, caseInsensitive }: IndexShape): IndexDef {
   const paths = fields.map(parsePath).flatMap((parsed) => ("path" in parsed ? [parsed.path] : []));
-  const index = { id: 0, name, fields: paths, unicode: true as const, ...(caseInsensitive && { caseInsensitive }) };
+  return { id: 0, name, fields: paths, unicode: true, caseInsensitive };
+}
+
+/** Tests whether a row may have too many unique values to be inserted. Its indexes can still be built afterwards. */
+export function exceedsClaimLimit(shapes: readonly IndexShape[]): (row: Pick<CheckedRow, "doc">) => boolean {
+  const values = "v".repeat(limits.nameLength);
+  const defs = shapes.filter(({ unique }) => unique === "table").map((shape) => ({ ...definitionOf(shape), values }));
+  return ({ doc }) => defs.length > 0 && doc.length + claimBytesOf(defs, decodeDocument(doc)) > maxRowWithClaimsBytes();
+}
+
+export function uniqueValuesOf(shape: IndexShape, fragments: number): UniqueValues {
+  const { unique } = shape;
+  const index = definitionOf(shape);
   // An index that one fragment enforces alone has no limit on the length of values.
   const isLocal = unique === "partition" || fragments === 1;
   return ({ doc, position }) => {
