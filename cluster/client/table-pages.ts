@@ -4,7 +4,7 @@ import { FaultError } from "../platform/fault-error.js";
 
 interface TableList {
   readonly tables: readonly unknown[];
-  readonly next?: string;
+  readonly next?: string | undefined;
 }
 
 export async function allTables<L extends TableList>(ask: (body: object) => Promise<L>): Promise<L> {

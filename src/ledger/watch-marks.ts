@@ -55,12 +55,12 @@ export function planWatch(
 
   const marks = new Map<FragmentId, WatchMark>();
   for (const { id, base } of live)
-    marks.set(id, given.get(id) ?? markAt(id, given.size === 0 ? fromNow : (base?.lsn ?? 0)));
+    marks.set(id, startedMark(given, id, base) ?? markAt(id, given.size === 0 ? fromNow : (base?.lsn ?? 0)));
   // Process merges newest first, so that the left fragment already has a cursor position if it needs one.
   for (const { left, right, lsn, base } of merged) {
     const leftLsn = marks.get(left)?.lsn;
     if (leftLsn === undefined || leftLsn >= lsn || (leftLsn === fromNow && !given.has(right))) continue;
-    const mark = given.get(right) ?? (base === undefined ? undefined : markAt(right, base.lsn));
+    const mark = startedMark(given, right, base) ?? (base === undefined ? undefined : markAt(right, base.lsn));
     if (mark === undefined) return { ok: false, fault: mergeForgotten(right) };
     marks.set(right, mark);
   }
@@ -85,6 +85,17 @@ export function planWatch(
       : [{ mark, successor, isBlocked: isBlocked(marks, base), ended: ended.get(id) ?? [] }];
   });
   return ok({ marks, logs });
+}
+
+/** A log that still waits for its parent begins at the split, which a rollback may have repeated at another LSN. */
+function startedMark(
+  given: ReadonlyMap<FragmentId, WatchMark>,
+  id: FragmentId,
+  base: AbsorbedFragment["base"],
+): WatchMark | undefined {
+  const mark = given.get(id);
+  const isUnread = mark?.seq === 0 && mark.hash === undefined && mark.lsn !== fromNow;
+  return isUnread && isBlocked(given, base) ? undefined : mark;
 }
 
 interface Unread {

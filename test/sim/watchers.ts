@@ -1,5 +1,6 @@
 // Simulated change feed readers, each polling one table.
-// A failed poll is retried with the same cursor. After TRIMMED, a new feed starts.
+// A failed poll is retried with the same cursor. A new feed starts after TRIMMED, and after BAD_CURSOR if a stream has
+// lost records.
 
 import type { Feed, FeedChange } from "../../scripts/lab/consistency/feed.js";
 import { keyFromAnswer } from "../../scripts/lab/consistency/workload.js";
@@ -16,7 +17,7 @@ type Fields = Readonly<Record<string, unknown>>;
 
 export class Watchers {
   readonly feeds: Feed[] = [];
-  /** Feeds that ended with TRIMMED. */
+  /** Feeds that ended in that way. */
   trimmed = 0;
   private running = 0;
   private stopped = false;
@@ -68,7 +69,8 @@ export class Watchers {
     const body = { waitMs, limit: 1 + this.random.below(pageLimit), ...(cursor === undefined ? {} : { cursor }) };
     network.ask(`w${table}`, subjects.query(table, "watch"), body, answerMs, (outcome) => {
       const answer = fieldsOf(outcome.kind === "answer" ? outcome.body : undefined);
-      if (fieldsOf(answer?.fault)?.code === "TRIMMED") {
+      const code = fieldsOf(answer?.fault)?.code;
+      if (code === "TRIMMED" || (code === "BAD_CURSOR" && this.world.log.counts.lostRecords > 0)) {
         this.trimmed++;
         return this.begin(table);
       }

@@ -67,6 +67,8 @@ interface Watch {
   /** Logs whose last read had only a share of the room, and found changes but not the end. */
   readonly cutShort: Set<FragmentId>;
   refills: number;
+  /** The history of the view from which a client planned the poll, until a node has accepted that view. */
+  unconfirmed: string | undefined;
   readonly waitUntilMs: number;
   /** Until then, a poll that has found nothing keeps reading logs that are not at their ends. */
   readonly readUntilMs: number;
@@ -90,7 +92,11 @@ export function startPoll(
 ): Effects {
   // In an older view, a fragment that was merged away would look like one that was never read.
   const isBehind = (): boolean => services.locations.seq(table) < query.after.viewSeq;
-  if (!isBehind()) return begin(services, pending, table, query, context);
+  // A client's view may also be from before a rollback, and lack fragments although its sequence is higher.
+  const merged = new Set(services.locations.mergedFragments(table).map(({ right }) => right));
+  const isKnown = ({ fragment }: WatchMark): boolean =>
+    services.locations.fragment(table, fragment) !== undefined || merged.has(fragment);
+  if (!isBehind() && query.after.marks.every(isKnown)) return begin(services, pending, table, query, context);
   return services.barrier.wait(pending, table.partition, (later) =>
     isBehind() ? services.tracker.reject(pending, otherHistory) : begin(services, pending, table, query, later),
   );
@@ -117,6 +123,7 @@ function begin(services: Services, pending: PendingRequest, table: Located, quer
     stalled: new Map(),
     cutShort: new Set(),
     refills: 0,
+    unconfirmed: services.config.reach === "edge" ? services.locations.point(table.partition)?.history : undefined,
     waitUntilMs: context.nowMs + query.waitMs,
     readUntilMs: context.nowMs + Math.max(query.waitMs, askTimeoutMs),
   };
@@ -227,6 +234,10 @@ function onRead(
   context: Context,
 ): Effects {
   const { services, pending, table } = watch;
+  // The plan may name fragments that a rollback has undone. This error restarts the request.
+  if (watch.unconfirmed !== undefined && watch.unconfirmed !== services.locations.point(table.partition)?.history)
+    return services.tracker.reject(pending, tableGone);
+  if ("result" in outcome) watch.unconfirmed = undefined;
   watch.reading.delete(log.mark.fragment);
   watch.immediate.delete(log.mark.fragment);
   watch.cutShort.delete(log.mark.fragment);

@@ -38,7 +38,9 @@ export async function openWatch(run: Run, table: TestTable): Promise<Feed> {
     const { code, message } = asFault(error);
     // A router that is cut off may still know the previous generation of the table.
     const isStale = table.generation > 0 && startMs < run.healthySinceMs && code !== "TRIMMED";
-    const isExpected = table.id !== id || !table.isOpen || isStale || (code === "TRIMMED" && run.env.losesLog);
+    // A cursor may name a record that was lost afterwards.
+    const isLost = (code === "TRIMMED" || code === "BAD_CURSOR") && run.env.losesLog;
+    const isExpected = table.id !== id || !table.isOpen || isStale || isLost;
     run.expect("feeds", isExpected, () => `the watch of ${id} ended with ${code}: ${message}`);
     entries = undefined;
   };

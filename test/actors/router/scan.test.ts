@@ -242,7 +242,7 @@ describe("router: watches", () => {
     assert.deepEqual(pollBacklogs([100, 60, 15, 15], 200), { read: 190, returned: 190 });
   });
 
-  it("rejects a cursor from a newer view, which could repeat the changes of merged fragments", () => {
+  it("waits for the view of a newer cursor, and rejects it if the ledger ends earlier", () => {
     const newer = watching();
     newer.table({ name: "more" });
     const id = newer.ask("foreshard.query.line.watch", { waitMs: 0 });
@@ -250,9 +250,12 @@ describe("router: watches", () => {
     const { cursor } = newer.body(id);
     const older = watching();
     const refused = older.ask("foreshard.query.line.watch", { cursor, waitMs: 0 });
-    assert.equal(older.fault(refused).code, "UNAVAILABLE");
-    older.table({ name: "more" });
+    assert.equal(older.fault(refused).code, "BAD_CURSOR");
+    older.undelivered = 2;
     const again = older.ask("foreshard.query.line.watch", { cursor, waitMs: 0 });
+    assert.deepEqual([older.answered(again), older.asks.length], [false, 0]);
+    older.table({ name: "more" });
+    older.pass(100);
     older.serveAll(() => ({ op: "changes", changes: [], lastLsn: 7, lastSeq: 70 }));
     assert.ok("cursor" in older.body(again));
   });

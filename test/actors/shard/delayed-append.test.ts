@@ -111,8 +111,9 @@ describe("shard: a delayed append that is stored several records after a rebase"
       n3.pass(500);
       assert.equal(n3.stores("b"), false);
       // A follower takes the delayed append for the end of the log until the next record arrives.
-      if (role === "follower") n2.tell({ kind: "checkpoint" });
+      if (role === "follower") n2.exec(put("c", 1));
       n3.tail(6);
+      n3.pass(500);
       assert.deepEqual([n3.sees("a"), n3.sees("b")], [{ n: 5 }, "no row"]);
     });
 

@@ -6,9 +6,8 @@ import { decodeWindowEntry, encodeWindowEntry } from "../../../src/fragment/wind
 import { compareBytes, joinBytes } from "../../../src/kernel/bytes.js";
 import type { Message } from "../../../src/kernel/context.js";
 import type { Effect } from "../../../src/kernel/effect.js";
-import type { ReplicaStatus } from "../../../src/protocol/control.js";
 import type { Tamper, Tampered } from "../tap.js";
-import { type Fields, type Mutant, onEffects, onRecords, replicaIn } from "./tools.js";
+import { type Fields, type Mutant, onEffects, onOps, onRecords, replicaIn } from "./tools.js";
 
 export const reshaping: readonly Mutant[] = [
   {
@@ -75,15 +74,9 @@ export const reshaping: readonly Mutant[] = [
     name: "mergeHidesChanges",
     what: "a watcher silently misses the last changes of a merged fragment",
     features: ["watch", "split", "merge"],
-    tamper: onEffects("node", (effect) => {
-      if (effect.kind !== "ask") return effect;
-      const { statuses } = effect.body as { readonly statuses?: readonly ReplicaStatus[] };
-      if (statuses === undefined) return effect;
-      const told = statuses.map((status) =>
-        status.joined === undefined ? status : { ...status, joined: { ...status.joined, changedLsn: 0 } },
-      );
-      return { ...effect, body: { ...(effect.body as object), statuses: told } };
-    }),
+    tamper: onOps((op) =>
+      op.merged === undefined ? op : { ...op, filter: { field: ["absent"], op: "eq", value: 1 } },
+    ),
   },
 ];
 

@@ -111,6 +111,19 @@ describe("watch marks", () => {
     );
   });
 
+  it("begin an unread fragment at its split, even if a rollback has moved that", () => {
+    const given = [
+      { fragment: 0, lsn: 3, seq: 3, hash: 1 },
+      { fragment: 16, lsn: 50, seq: 0 },
+    ];
+    const live = [
+      { id: 0, base: undefined },
+      { id: 16, base: { parent: 0, lsn: 9, hash: new Uint8Array(8) } },
+    ];
+    const plan = planWatch(new Map(given.map((mark) => [mark.fragment, mark])), live, []);
+    assert.equal(plan.ok && plan.value.marks.get(16)?.lsn, 9);
+  });
+
   it("fail with TRIMMED if the view has forgotten a merge", () => {
     const plan = planWatch(new Map([0, 16].map((id) => [id, markAt(id, 1)])), [{ id: 0, base: undefined }], []);
     assert.equal(!plan.ok && plan.fault.code, "TRIMMED");
