@@ -29,7 +29,7 @@ import { announceChoice, onNoted } from "./leader/choice-note.js";
 import { writeNextRecord } from "./leader/commit-loop.js";
 import { type LeaderConfig, leaderConfigError } from "./leader/config.js";
 import { answerHeartbeat, answerRenewal, rejectOutdated } from "./leader/heartbeat.js";
-import { enter, leave, onEntering, onRepaired } from "./leader/leadership.js";
+import { enter, leave, onEntering, onRepaired, resumeFrom } from "./leader/leadership.js";
 import { createLease } from "./leader/lease.js";
 import { LogMover } from "./leader/log-moves.js";
 import { announceMoves, createMovesMemory } from "./leader/moves.js";
@@ -38,6 +38,7 @@ import { createPlannerMemory, onForecasts } from "./leader/planner.js";
 import { createTrialMemory, onTrialResult } from "./leader/policy-trial.js";
 import { answerQuestion } from "./leader/questions.js";
 import { noQuotas } from "./leader/quotas.js";
+import { Recovery } from "./leader/recovery.js";
 import { createScalingMemory } from "./leader/scaling/decision.js";
 import { announceScaling } from "./leader/scaling.js";
 import { createSessions } from "./leader/sessions.js";
@@ -93,6 +94,7 @@ function initialState(config: LeaderConfig, hash: Hash): LeaderState {
     trimmer: createTrimmer(config, tickets),
     logMover: new LogMover(config),
     upgrade: new Upgrade(config, tickets, tail),
+    recovery: new Recovery(config, tail, hash),
     commands: [],
     incidents: [],
     openIncidents: new OpenIncidents(sessions),
@@ -132,6 +134,7 @@ const leaseOver = fault(
   "UNKNOWN_OUTCOME",
   "the leader lost its lease during the request; check whether it took effect, or try again",
 );
+const awaitingRecovery = fault("UNAVAILABLE", "the ledger must be recovered first; run: foreshard recover");
 const stopping = fault(
   "UNKNOWN_OUTCOME",
   "the leader stopped during the request; check whether it took effect, or try again",
@@ -184,15 +187,24 @@ function onAdmin(state: LeaderState, { body, from }: Request, context: Context):
   const request = decodeAdminRequest(body);
   if (!request.ok) return [rejected("admin request", request.fault.message), refuse(from, request.fault)];
   if (isVersionRequest(request.value)) return state.upgrade.accept(request.value, from);
+  if (request.value.kind === "recover") return onRecover(state, request.value.from, from, context);
   const answer = answerQuestion(state, request.value, context);
   if (answer?.ok === false) return [refuse(from, answer.fault)];
   if (answer !== undefined)
     return [{ kind: "reply", to: from, body: { done: true, viewSeq: state.tail.view.seq, ...answer.value } }];
+  if (state.recovery.isStopped) return [refuse(from, awaitingRecovery)];
   if (state.commands.length >= maxQueuedCommands)
     return [refuse(from, fault("OVERLOADED", "too many changes are waiting; try again later", { retryAfterMs: 200 }))];
   state.commands.push({ request: request.value, from });
   state.dirty = true;
   return none;
+}
+
+function onRecover(state: LeaderState, source: "nodes" | "ledger", to: Request["from"], context: Context): Effects {
+  const done: Effect = { kind: "reply", to, body: { done: true, viewSeq: state.tail.view.seq } };
+  if (!state.recovery.isStopped) return [done];
+  const view = state.recovery.rebuild(source, context);
+  return view.ok ? [done, ...resumeFrom(state, view.value, context)] : [refuse(to, view.fault)];
 }
 
 function onHostDied(state: LeaderState, { body }: Request): Effects {
@@ -297,10 +309,12 @@ function onTick(state: LeaderState, context: Context): Effects {
   if (state.leadership.kind !== "leading") return none;
   if (!isTickDue(state, context.nowMs)) return [nextTick(state, context.nowMs)];
   state.tickedAtMs = context.nowMs;
+  // To a ledger that has lost its tables, their logs seem unused.
+  const isTrusted = state.recovery.isChecked(context.nowMs) && !state.recovery.isStopped;
   state.dirty = true;
   return [
     nextTick(state, context.nowMs),
-    ...state.trimmer.poll(state.tail.view, context),
+    ...(isTrusted ? state.trimmer.poll(state.tail.view, context) : none),
     ...(snapshotDue(state, context) ? writeSnapshot(state, context) : none),
   ];
 }

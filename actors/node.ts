@@ -11,6 +11,7 @@ import { IdMap } from "../src/kernel/id-map.js";
 import { rejected } from "../src/kernel/rejected.js";
 import { countingTickets } from "../src/kernel/tickets.js";
 import type { LedgerEvent } from "../src/ledger/event.js";
+import { StoredView } from "../src/ledger/stored-view.js";
 import { createTail } from "../src/ledger/tail.js";
 import { createCapacityMeter } from "../src/load/capacity.js";
 import { createRate } from "../src/load/rate.js";
@@ -82,7 +83,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
       reportAll: true,
       unreported: new Set(),
       answeredBy: undefined,
-      seen: undefined,
+      stored: new StoredView(wiring.store, partition),
       drained: false,
     })),
     shards: new Map(),
@@ -189,7 +190,7 @@ function onTail(
     if (!step.advanced) return step.effects;
     takeLease(state, partition);
     const urgent = step.events.some(({ kind }) => awaited.has(kind)) ? armUrgent(state, context) : [];
-    return [...step.effects, ...reconcile(state, partition), ...urgent, ...expedite(state, context.nowMs)];
+    return [...step.effects, ...reconcile(state, partition, step.record), ...urgent, ...expedite(state, context.nowMs)];
   }
   return undefined;
 }
@@ -244,7 +245,7 @@ function onWoke(state: NodeState, message: Extract<NodeMessage, { kind: "woke" }
   if (message.name === scrubTimer) return scrubTick(state);
   if (message.name === verifyTimer) return verifyTick(state);
   if (message.name === sampleTimer) return onSampleTimer(state, context);
-  if (message.name === leaveTimer) return [{ kind: "stop", id: self }];
+  if (message.name === leaveTimer) return stopCleanly(state);
   if (message.name.startsWith(reopenTimerPrefix))
     return reopenReplica(state, Number(message.name.slice(reopenTimerPrefix.length)));
   return onTail(state, message, context) ?? onSharedAnswer(state, message) ?? [];
@@ -260,12 +261,19 @@ function onSampleTimer(state: NodeState, context: Context): Effects {
 }
 
 function onStop(state: NodeState, message: Extract<NodeMessage, { kind: "stop" }>, context: Context): Effects {
-  if (!message.leave || state.shards.size === 0) return [{ kind: "stop", id: self }];
+  if (!message.leave || state.shards.size === 0) return stopCleanly(state);
   state.leaving = true;
   return [{ kind: "wake", name: leaveTimer, afterMs: message.withinMs }, ...beat(state, context)];
 }
 
 function leaveIfDrained(state: NodeState): Effects {
   if (!state.leaving || !state.partitions.every(({ drained }) => drained)) return [];
-  return [{ kind: "stop", id: self }];
+  return stopCleanly(state);
+}
+
+function stopCleanly({ partitions }: NodeState): Effects {
+  return [
+    { kind: "commit", writes: partitions.flatMap(({ stored }) => stored.close()) },
+    { kind: "stop", id: self },
+  ];
 }

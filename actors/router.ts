@@ -18,6 +18,7 @@ import { createCoreViews } from "./router/core-views.js";
 import { createDispatcher, type Dispatcher, retryTimer } from "./router/dispatcher.js";
 import { createEdgeViews } from "./router/edge-views.js";
 import { createLeaders, type Leaders, leadersTimer } from "./router/leaders.js";
+import { LedgerGuard, ledgerGuardTimer } from "./router/ledger-guard.js";
 import { createLocations, type ViewSource } from "./router/locations.js";
 import type { RouterMessage } from "./router/message.js";
 import { batchTimer, createNodeQueues, flushTimer, type NodeQueues } from "./router/node-queues.js";
@@ -60,6 +61,7 @@ export interface Router extends Actor<RouterMessage> {
 
 interface RouterState {
   readonly admission: Admission;
+  readonly guard: LedgerGuard;
   readonly source: ViewSource;
   readonly barrier: ViewBarrier;
   readonly queues: NodeQueues;
@@ -118,7 +120,9 @@ export function createRouter(config: RouterConfig, { hash }: RouterPorts): Route
   const executors = { clusterRequests, transactions, rangeDeletes, forwardedDeletes };
   const requestHandler: RequestHandler = createRequestHandler(services, { ...executors, subrequests, source });
   const admission: Admission = new Admission({ ...services, windows, reports, start: requestHandler.accept });
+  const guard = new LedgerGuard(config, source, tickets, (request, context) => admission.accept(request, context));
   const parts = {
+    guard,
     admission,
     telling,
     source,
@@ -171,16 +175,16 @@ const leave: Effects = [{ kind: "stop", id: routerActorId }];
 const ignored = (): Effects => none;
 
 const handlers: Handlers<RouterState, RouterMessage> = {
-  start: ({ source }) => source.start(),
+  start: ({ source, guard }, _message, context) => [...source.start(), ...guard.start(context)],
   // Requests in flight get a grace period, if there is time for one. Those that remain then fail.
   stop(state, { leave: isGraceful, withinMs }, context) {
     state.stopping = true;
-    const outcomes = state.telling.drain(context);
+    const outcomes = concat(state.telling.drain(context), state.guard.rejectAll(routerStopping));
     if (!isGraceful && withinMs === 0) return [...outcomes, ...endRequests(state, context)];
     const afterMs = isGraceful ? Math.max(stopMs, Math.min(leaveMs, withinMs / 2)) : stopMs;
     return [...outcomes, { kind: "wake", name: stopTimer, afterMs }];
   },
-  request: ({ admission }, request, context) => admission.accept(request, context),
+  request: ({ guard }, request, context) => guard.accept(request, context),
   answered(state, message, context) {
     const { ticket, outcome } = message;
     return (
@@ -190,6 +194,7 @@ const handlers: Handlers<RouterState, RouterMessage> = {
       state.clusterRequests.answered(ticket, outcome) ??
       state.forwardedDeletes.answered(ticket, outcome) ??
       state.barrier.answered(message, context) ??
+      state.guard.answered(ticket, outcome, context) ??
       onViews(state, message, context)
     );
   },
@@ -226,6 +231,8 @@ const handlers: Handlers<RouterState, RouterMessage> = {
         return state.telling.flush(context);
       case barrierTimer:
         return state.barrier.poll(context);
+      case ledgerGuardTimer:
+        return state.guard.poll(context);
       case graceTimer:
         return state.requestHandler.expire(context);
       default:
@@ -257,7 +264,7 @@ function endRequests({ admission, tracker, transactions }: RouterState, context:
 
 /** Updates the views, and resumes the work that was waiting for a change. */
 function onViews(
-  { admission, source, dispatcher, tableChanges, requestHandler }: RouterState,
+  { admission, guard, source, dispatcher, tableChanges, requestHandler }: RouterState,
   message: Parameters<ViewSource["on"]>[0],
   context: Context,
 ): Effects {
@@ -270,6 +277,7 @@ function onViews(
     ...dispatcher.viewChanged(context),
     ...tableChanges.viewChanged(),
     ...requestHandler.viewChanged(context),
+    ...guard.viewChanged(context),
   );
   return effects;
 }

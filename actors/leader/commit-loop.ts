@@ -14,7 +14,7 @@ import type { ClusterView } from "../../src/ledger/view.js";
 import { evaluate } from "./admin.js";
 import { createDraft, type Draft } from "./draft.js";
 import { recordUnique } from "./indexes.js";
-import { type HeldReply, submit, versionRaised } from "./leadership.js";
+import { type HeldReply, resumeFrom, submit, versionRaised } from "./leadership.js";
 import { recordMembers } from "./members.js";
 import { planMoves } from "./moves/rebalance.js";
 import { advanceMoves } from "./moves.js";
@@ -37,6 +37,12 @@ const sameIncidentMs = 60_000;
 export function writeNextRecord(state: LeaderState, context: Context): Effects {
   if (state.leadership.kind !== "leading" || state.flight !== undefined || !state.dirty) return none;
   state.dirty = false;
+  if (state.recovery.isStopped) {
+    const recovered = state.recovery.automatic(context);
+    return recovered === undefined ? none : resumeFrom(state, recovered, context);
+  }
+  const incident = state.recovery.loss(context);
+  if (incident !== undefined) return submit(state, [{ kind: "incidentReported", incident }], []);
   if (state.upgrade.isDue) return submit(state, [versionRaised(context)], []);
   const draft = createDraft(state.tail.view);
   const returns = recordMembers(state, draft, context);

@@ -4,6 +4,7 @@
 import { storedForm } from "../../src/ledger/conversion.js";
 import type { LedgerEvent } from "../../src/ledger/event.js";
 import { applyEvent } from "../../src/ledger/fold.js";
+import { checkEvent } from "../../src/ledger/invariants.js";
 import { copyView } from "../../src/ledger/snapshot.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 
@@ -25,6 +26,7 @@ export function createDraft(from: ClusterView): Draft {
     events,
     emit(event) {
       if (events.length === 0) view = copyView(from);
+      checkEvent(view, event);
       for (const stored of storedForm(view, event)) {
         events.push(stored);
         applyEvent(view, stored);

@@ -4,6 +4,7 @@
 import { tooOldMessage } from "../../src/config/versions.js";
 import type { Context } from "../../src/kernel/context.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
+import { invariant } from "../../src/kernel/invariant.js";
 import { replicasOn } from "../../src/ledger/lookup.js";
 import { versionOf } from "../../src/ledger/node-versions.js";
 import { type PeerCapacity, peerCapacityOf } from "../../src/load/capacity-report.js";
@@ -33,6 +34,12 @@ export function answerHeartbeat(state: LeaderState, heartbeat: Heartbeat, contex
   noteIncidents(state, heartbeat, context);
   const timeMs = state.clock.advance(state.term, heartbeat.timeMs, context);
   if (state.sessions.isDead(node, incarnation)) return answer(state, { timeMs, leaseMs: 0 });
+  if (!state.recovery.accepts(heartbeat, state.flight !== undefined, context.nowMs)) {
+    state.dirty = true;
+    const wantViewPart = state.recovery.wantedPart(node, context.nowMs);
+    // Without `wantAll`, the statuses in this heartbeat would count as delivered.
+    return { ...answer(state, { timeMs, leaseMs: 0, wantAll: wantViewPart === undefined }), wantViewPart };
+  }
   if (!isUp(state, heartbeat) || state.tail.view.nodes.get(node)?.storeId !== heartbeat.storeId) {
     state.sessions.arrivals.set(node, { heartbeat, atMs: context.nowMs });
     state.dirty = true;
@@ -54,7 +61,12 @@ export function answerRenewal(state: LeaderState, renewal: Renewal, context: Con
   const { node, incarnation } = renewal;
   const timeMs = state.clock.advance(state.term, renewal.timeMs, context);
   const session = state.sessions.get(node);
-  if (session?.incarnation !== incarnation || state.sessions.isDead(node, incarnation) || !isUp(state, renewal))
+  if (
+    state.recovery.isStopped ||
+    session?.incarnation !== incarnation ||
+    state.sessions.isDead(node, incarnation) ||
+    !isUp(state, renewal)
+  )
     return answer(state, { timeMs, leaseMs: 0, wantAll: true });
   state.sessions.extend(session, context.nowMs);
   session.isIdle = renewal.isIdle === true;
@@ -62,6 +74,7 @@ export function answerRenewal(state: LeaderState, renewal: Renewal, context: Con
 }
 
 function grant(state: LeaderState, session: Session, timeMs: number): HeartbeatAnswer {
+  invariant(state.leadership.kind === "leading", "only the leader grants leases");
   const checkpoint = [...session.checkpoint];
   const verify = [...session.verify];
   session.checkpoint.clear();

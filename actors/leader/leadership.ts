@@ -8,15 +8,19 @@ import type { Context } from "../../src/kernel/context.js";
 import type { Effect, Effects, ReplyTo, WorldMessage } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
+import { invariant } from "../../src/kernel/invariant.js";
 import type { LedgerEvent } from "../../src/ledger/event.js";
+import { pointOf } from "../../src/ledger/history.js";
 import { encodeLedgerRecord } from "../../src/ledger/record.js";
+import type { ClusterView } from "../../src/ledger/view.js";
 import { streams, subjects } from "../../src/names/subjects.js";
 import type { AdminAnswer } from "../../src/protocol/admin.js";
+import { leap } from "./recovery/rebuild.js";
 import type { LeaderState, Leadership } from "./state.js";
 import { tickTimer } from "./tick.js";
 
-/** Sequence numbers to skip after the ledger lost records: far more than any member can be ahead of this one. */
-const leap = 1000;
+/** How long the nodes of a recovered view may take to request a lease. */
+const rejoinMs = 10_000;
 const retryMs = 100;
 /** How long a gap in the ledger is attributed to slow delivery. */
 const gapTimeoutMs = 3000;
@@ -34,6 +38,7 @@ export function enter(state: LeaderState, context: Context): Effects {
   };
   state.leadership = leadership;
   state.dirty = false;
+  state.recovery.restart();
   return look(state, leadership);
 }
 
@@ -84,25 +89,48 @@ function onEndKnown(state: LeaderState, leadership: Entering, lastSeq: number, c
   if (tail.gapBefore === 0) leadership.sinceMs = context.nowMs;
   if (tail.gapBefore === 0 || context.nowMs - leadership.sinceMs < gapTimeoutMs)
     return [...tail.expect(lastSeq, context.nowMs), ...retrySoon];
-  const from = tail.view.seq + 1;
-  const to = tail.gapBefore - 1;
+  // With histories, the later records are skipped too. Nodes that have read them then dispute the ledger.
+  const hasHistories = supports(tail.view, "histories");
+  const [from, to] = [tail.view.seq + 1, hasHistories ? lastSeq : tail.gapBefore - 1];
   noteLoss(state, context, `records ${from} to ${to} of the cluster's ledger cannot be read and were skipped`);
   leadership.sinceMs = context.nowMs;
-  return [...tail.skipTo(to), ...retrySoon];
+  if (hasHistories) return replaceLedger(state, leadership, leap(tail.view, lastSeq, state.hash));
+  return [...tail.skipTo({ ...tail.view, seq: Math.max(from, to) }), ...retrySoon];
 }
 
 function repair(state: LeaderState, leadership: Entering, context: Context): Effects {
-  const { tail, snapshots } = state;
-  if (snapshots.busy) return retrySoon;
+  const { view } = state.tail;
+  if (state.snapshots.busy) return retrySoon;
   // The snapshot is stored, but the trim that advances the stream's sequence is pending or was lost.
   if (leadership.isRepaired) return [trimToView(state), ...retrySoon];
+  if (view.recoveredSeq !== view.seq)
+    noteLoss(
+      state,
+      context,
+      `the cluster's ledger was truncated; recovered from this leader's view at record ${view.seq}`,
+    );
+  return replaceLedger(state, leadership, leap(view, view.seq, state.hash));
+}
+
+function replaceLedger({ tail, snapshots }: LeaderState, leadership: Entering, view: ClusterView): Effects {
   leadership.step = "snapshot";
-  noteLoss(
-    state,
-    context,
-    `the cluster's ledger was truncated; recovered from this leader's view at record ${tail.view.seq}`,
-  );
-  return [...tail.skipTo(tail.view.seq + leap), ...state.snapshots.write(tail.view)];
+  return [...snapshots.abandon(), ...tail.skipTo(view), ...snapshots.write(view)];
+}
+
+/** Begins a new term with a recovered view. The ledger ends before that view, so it is repaired like a truncated one. */
+export function resumeFrom(state: LeaderState, view: ClusterView, context: Context): Effects {
+  const left = leave(state, fault("NOT_LEADER", "the ledger is being recovered; try again"));
+  const running = state.recovery.status(context.nowMs).nodes.filter(({ isRunning }) => isRunning);
+  state.sessions.begin(context.nowMs);
+  for (const { node, state: disk } of running)
+    if (disk === "complete" || disk === "incomplete") state.sessions.expect(node, context.nowMs + rejoinMs);
+  const fields = { partition: view.partition, seq: view.seq };
+  return [
+    ...left,
+    { kind: "log", level: "warn", event: "ledgerRecovered", fields },
+    ...state.tail.skipTo(view),
+    ...enter(state, context),
+  ];
 }
 
 /** Handles the outcome of the snapshot that repairs the ledger. */
@@ -160,8 +188,16 @@ export interface HeldReply {
 
 /** Appends a record. The replies are held until it is stored (I1). */
 export function submit(state: LeaderState, events: readonly LedgerEvent[], replies: readonly HeldReply[]): Effects {
+  invariant(state.flight === undefined, "one ledger record is in flight at a time");
+  invariant(state.leadership.kind !== "standby", "a standby does not append to the ledger");
   const nonce = `${state.nonce}-${state.tickets.next()}`;
-  const record = { term: state.term, member: state.config.member, nonce, events };
+  const record = {
+    term: state.term,
+    member: state.config.member,
+    nonce,
+    follows: pointOf(state.tail.view).history,
+    events,
+  };
   const ticket = state.tickets.next();
   const held: Effects = replies.map(({ to, body }) => ({ kind: "reply", to, body, after: ticket }));
   const declaredDown = new Set(events.flatMap((event) => (event.kind === "nodeDown" ? [event.node] : [])));

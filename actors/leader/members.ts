@@ -34,7 +34,7 @@ export function recordMembers(state: LeaderState, draft: Draft, context: Context
   }
   const restarted = new Set<FragmentId>();
   const replaced = new Set<NodeId>();
-  for (const [id, arrival] of [...state.sessions.arrivals]) {
+  for (const [id, arrival] of state.recovery.isChecked(context.nowMs) ? [...state.sessions.arrivals] : []) {
     const known = draft.view.nodes.get(id);
     const recorded = known?.state === "up" && known.incarnation === arrival.heartbeat.incarnation;
     if (!recorded && known?.state === "up" && !isStale(state, arrival, context)) continue;

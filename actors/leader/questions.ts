@@ -24,6 +24,8 @@ export function answerQuestion(state: LeaderState, request: AdminRequest, contex
       return ok({ moves: moveLines(state, request.history) });
     case "health":
       return ok({ health: { ...clusterHealth(view, state.sessions) } });
+    case "recovery":
+      return ok({ recovery: state.recovery.status(context.nowMs) });
     case "showPlan":
       return ok({ plan: planReport(state, context.wallMs) });
     case "verify":

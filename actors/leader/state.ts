@@ -34,6 +34,7 @@ import type { CpuLimitWatch } from "./planner/cpu-limits.js";
 import type { Demands } from "./planner/demands.js";
 import type { LoadForecast } from "./planner/load-forecast.js";
 import type { SmallImbalances } from "./planner/small-imbalances.js";
+import type { Recovery } from "./recovery.js";
 import type { Sessions } from "./sessions.js";
 import type { SnapshotWriter } from "./snapshots.js";
 import type { Trimmer } from "./trim.js";
@@ -86,6 +87,7 @@ export interface LeaderState {
   readonly trimmer: Trimmer;
   readonly logMover: LogMover;
   readonly upgrade: Upgrade;
+  readonly recovery: Recovery;
   readonly commands: Command[];
   readonly incidents: Incident[];
   readonly openIncidents: OpenIncidents;

@@ -24,6 +24,7 @@ import {
 } from "../../src/protocol/control.js";
 import { salvageHeartbeatAnswer } from "../../src/protocol/heartbeat-salvage.js";
 import { reportIncident } from "../shard/status.js";
+import { diskReport, selectViewPart } from "./disk-report.js";
 import { isIdle, isWorking, maySkipHeartbeat } from "./idleness.js";
 import { mayClaimName } from "./name-owner.js";
 import { discardParked, parkedFragments } from "./parking.js";
@@ -128,6 +129,7 @@ function beatTo(state: NodeState, partition: number, context: Context, maxInFlig
     storeId: config.storeId,
     bootCount: config.bootCount,
     viewSeq: own.tail.view.seq,
+    disk: diskReport(state, own),
     ...report,
     incidents,
     leaving: state.leaving,
@@ -189,7 +191,7 @@ export function onBeatAnswer(
   }
   if (answer.value.timeMs !== undefined)
     clockOf(state, sent.partition).synchronize(answer.value.timeMs, context.nowMs, sent.askedAtMs);
-  const effects = [...logged, ...take(state, sent, answer.value)];
+  const effects = [...logged, ...take(state, sent, answer.value, context)];
   effects.push(...(state.partitions[sent.partition]?.tail.expect(answer.value.viewSeq, context.nowMs) ?? []));
   if (maySkipHeartbeat(state, sent, context.nowMs)) effects.push(nextBeat(2 * state.config.timing.heartbeatMs));
   const isUnknownToLeader = sent.reported === undefined && answer.value.leaseMs === 0;
@@ -213,7 +215,7 @@ function lost(state: NodeState, sent: Beat): Effects {
   return [];
 }
 
-function take(state: NodeState, sent: Beat, answer: HeartbeatAnswer): Effects {
+function take(state: NodeState, sent: Beat, answer: HeartbeatAnswer, context: Context): Effects {
   const own = state.partitions[sent.partition];
   if (own === undefined) return [];
   own.answeredBy = own.tail.view.leader;
@@ -228,6 +230,7 @@ function take(state: NodeState, sent: Beat, answer: HeartbeatAnswer): Effects {
   takeLease(state, sent.partition);
   resumeTables(state, sent.partition, answer);
   return [
+    ...(selectViewPart(own, answer.wantViewPart) ? armUrgent(state, context) : []),
     ...answer.checkpoint.flatMap((fragment) => tellShard(state, fragment, "checkpoint")),
     ...answer.verify.flatMap((fragment) => tellShard(state, fragment, "verify")),
   ];

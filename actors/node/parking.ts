@@ -31,6 +31,7 @@ import { isEmptyRange, type Store } from "../../src/fragment/store.js";
 import type { Context } from "../../src/kernel/context.js";
 import { type Effect, type Effects, none, type StoreWrite } from "../../src/kernel/effect.js";
 import type { Incident } from "../../src/ledger/event.js";
+import { includes, marksOf } from "../../src/ledger/standing.js";
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
 import type { FragmentId } from "../../src/names/subjects.js";
 import type { PositionRange } from "../../src/table/table.js";
@@ -112,21 +113,23 @@ export function parkedFragments({ parking }: NodeState, view: ClusterView): read
 }
 
 /**
- * Handles a store that was written under another cluster's ledger. Any parked rows are deleted together with the
- * ledger positions in `positionKeys`, and the node joins empty. A store with replicas is left alone.
+ * Handles a store of another cluster or an abandoned history. Any parked rows are deleted together with the stored
+ * views, and the node joins empty. A store with replicas is left alone.
  */
-export function onForeignStore(state: NodeState, { partition }: ClusterView, positionKeys: Uint8Array[]): Effects {
+export function onForeignStore(state: NodeState, view: ClusterView): Effects {
   const { parking, config, wiring } = state;
-  const found = `the disk of ${config.id} belongs to another cluster`;
+  const { partition } = view;
+  // An unused ledger may have replaced this store's own. The leader decides that before it admits the node.
+  if (marksOf(view).use === undefined && view.nodes.get(config.id)?.incarnation !== config.incarnation) return none;
+  const found = `the disk of ${config.id} belongs to another cluster or an abandoned history`;
   if (!isEmptyRange(wiring.store, metadataRange)) {
-    const remedy = "it runs no replicas until you return the disk or move the node's folder away";
+    const remedy = "the node cannot join. Keep its folder, which may hold the only copies, and run: foreshard recover";
     if (!parking.hasReportedForeign) report(state, "storeForeign", "noticed", `${found}; ${remedy}`);
     parking.hasReportedForeign = true;
     return none;
   }
   report(state, "parkedDiscarded", "healed", `${found}; any parked rows were deleted, and it joins empty`);
-  for (const own of state.partitions) own.seen = undefined;
-  const forget: Commit = { kind: "commit", writes: positionKeys.map((key) => ({ key, value: undefined })) };
+  const forget: Commit = { kind: "commit", writes: state.partitions.flatMap(({ stored }) => stored.erase()) };
   const message: ShardReport = { kind: "reshaped", fragment: partition, gone: [] };
   return [...discard(state, parking.ranges), forget, { kind: "tell", to: "node", message }];
 }
@@ -134,8 +137,13 @@ export function onForeignStore(state: NodeState, { partition }: ClusterView, pos
 function isDropped({ partitions }: NodeState): (parked: ParkedRange) => boolean {
   return ({ partition, table }) => {
     const own = partitions[partition];
-    const isCurrent = own?.seen !== undefined && own.tail.view.seq >= own.seen.seq;
-    return isCurrent && !own.tail.view.tables.has(table);
+    const isCurrent = own?.stored.marks?.point.seq === own?.tail.view.seq;
+    return (
+      own !== undefined &&
+      isCurrent &&
+      includes(own.tail.view, own.stored.marks?.point) &&
+      !own.tail.view.tables.has(table)
+    );
   };
 }
 

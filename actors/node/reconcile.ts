@@ -1,6 +1,6 @@
 // Keeps a node's shards and their assignments in line with the cluster view.
-// - Rows are deleted only when their own cluster's ledger removes the replica. A new, empty or outdated ledger deletes
-//   and starts nothing. The store records its ledger position (`clusterKeyspace`) before any data that depends on it.
+// - Rows are deleted only when their own cluster's ledger removes the replica. A new, forked or outdated ledger deletes
+//   and starts nothing. The store records the view before any data that depends on it.
 // - Local replicas of a table never overlap. A new replica waits while another one, with a pending split or merge,
 //   holds its range.
 // - The log may be ahead of the ledger. A child that the ledger does not show yet is kept while its parent is here.
@@ -19,14 +19,15 @@ import { intersect } from "../../src/fragment/range.js";
 import { decodeReplicaMetadata, type Replica } from "../../src/fragment/replica.js";
 import { clearsOf, readReplica, replicasWithPrefix } from "../../src/fragment/reshape.js";
 import { prepareIndexes } from "../../src/indexes/entries.js";
-import type { Effect, Effects } from "../../src/kernel/effect.js";
+import type { Effect, Effects, Level } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
+import { invariant } from "../../src/kernel/invariant.js";
 import { childFailed } from "../../src/kernel/kernel.js";
-import { pack, unpack } from "../../src/kernel/msgpack.js";
-import { numberOf } from "../../src/ledger/fold.js";
+import { numberOf, replicaOn } from "../../src/ledger/fold.js";
 import { logLocationOf } from "../../src/ledger/log-moves.js";
 import { replicasOn } from "../../src/ledger/lookup.js";
 import { nodeSupports } from "../../src/ledger/node-versions.js";
+import { lossOf, standingOf } from "../../src/ledger/standing.js";
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
 import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
 import { requestOrphanSweep } from "../shard/indexes.js";
@@ -39,26 +40,28 @@ import { sharedWritersIn, updateSharedWriters } from "./log.js";
 import { isAssignedToOther } from "./name-owner.js";
 import { onForeignStore, parkRows, unparkRows } from "./parking.js";
 import { applyQuotas } from "./quotas.js";
-import type { NodeState, Seen, ShardSlot } from "./state.js";
+import type { NodeState, PartitionState, ShardSlot } from "./state.js";
 import { isNew, subscribe } from "./subscriptions.js";
 
-const clusterKeyspace = 0x04;
-
-/** Starts, updates and stops shards after a partition's view has changed. */
-export function reconcile(state: NodeState, partition: number): Effects {
-  const { view } = (state.partitions[partition] as NodeState["partitions"][number]).tail;
-  if (view.createdMs === 0) return [];
-  const seen = seenOf(state, partition);
-  if (seen !== undefined && seen.createdMs !== view.createdMs) return foreignLedger(state, seen, view);
+/** Starts, updates and stops shards after a partition's view has changed. `record` is the one that changed it. */
+export function reconcile(state: NodeState, partition: number, record?: Uint8Array): Effects {
+  const { tail, stored } = state.partitions[partition] as PartitionState;
+  const { view } = tail;
+  const standing = standingOf(stored.marks, view);
   // The ledger is being replayed and has not reached the store's position, so the view is outdated.
-  if (seen !== undefined && view.seq < seen.seq) return [];
-  if (isAssignedToOther(state.config, view)) return waitForName(state, view);
+  if (view.createdMs === 0 || standing === "ahead") return [];
+  if (standing === "forked" || lossOf(view) !== undefined) return suspend(state, view, "error", "ledgerLost");
+  if (standing !== "member") return [...suspend(state, view, "error", "ledgerForeign"), ...onForeignStore(state, view)];
+  if (isAssignedToOther(state.config, view)) return suspend(state, view, "warn", "nodeNameHeldByOther");
+  // A prompt flush keeps the nodes' disks close to each other in case the log is lost in a crash.
+  const soon = view.lastUse?.seq === view.seq;
+  const saved: Effect = { kind: "commit", writes: stored.save(view, record), soon };
   takeIndexes(state, view);
   const quotas = applyQuotas(state, view);
   const own = replicasOn(view, state.config.id);
   const removal = removeOthers(state, view, new Set(own.map(({ id }) => id)));
   const prefixes = localPrefixes(state, removal.removed);
-  const effects: Effect[] = [remember(state, view), ...quotas, ...removal.effects];
+  const effects: Effect[] = [saved, ...quotas, ...removal.effects];
   const older = [...view.nodes.values()].filter((node) => !nodeSupports(node, "sharedMessages"));
   for (const fragment of own)
     effects.push(...settle(state, view, fragment, assignmentOf(state, view, fragment, older), prefixes));
@@ -99,36 +102,13 @@ function localPrefixes({ wiring }: NodeState, removed: ReadonlySet<FragmentId>):
   };
 }
 
-function seenOf(state: NodeState, partition: number): Seen | undefined {
-  const own = state.partitions[partition];
-  if (own?.seen !== undefined) return own.seen;
-  const kept = state.wiring.store.get(clusterKey(partition));
-  const known = kept === undefined ? undefined : unpack(kept);
-  if (known === undefined || !known.ok || !Array.isArray(known.value)) return undefined;
-  const [createdMs, seq] = known.value as unknown[];
-  return typeof createdMs === "number" && typeof seq === "number" ? { createdMs, seq } : undefined;
-}
-
-function remember(state: NodeState, view: ClusterView): Effect {
-  const own = state.partitions[view.partition];
-  if (own !== undefined) own.seen = { createdMs: view.createdMs, seq: view.seq };
-  return { kind: "commit", writes: [{ key: clusterKey(view.partition), value: pack([view.createdMs, view.seq]) }] };
-}
-
-/** Runs no shard until the leader gives the name to this process. The stored replicas stay. */
-function waitForName(state: NodeState, { partition, seq }: ClusterView): Effects {
+/** Stops the partition's shards. The stored replicas stay. */
+function suspend(state: NodeState, { partition, seq }: ClusterView, level: Level, event: string): Effects {
   const running = [...state.shards.keys()].filter((fragment) => partitionOfFragment(fragment) === partition);
   return [
-    { kind: "log", level: "warn", event: "nodeNameHeldByOther", fields: { partition, seq } },
-    ...running.flatMap((fragment) => stopShard(state, fragment)),
+    { kind: "log", level, event, fields: { partition, seq } },
+    ...running.flatMap((one) => stopShard(state, one)),
   ];
-}
-
-function foreignLedger(state: NodeState, seen: Seen, view: ClusterView): Effects {
-  const { partition, createdMs, seq } = view;
-  const keys = state.partitions.map((_, at) => clusterKey(at));
-  const fields = { partition, ofLedger: createdMs, ofStore: seen.createdMs, seq };
-  return [{ kind: "log", level: "error", event: "ledgerForeign", fields }, ...onForeignStore(state, view, keys)];
 }
 
 function settle(
@@ -144,6 +124,7 @@ function settle(
   if (slot === undefined)
     return mayStart(state, view, fragment, prefixes) ? start(state, view, fragment, assignment) : [];
   if (sameAssignment(slot.assignment, assignment)) return [];
+  invariant(slot.table.id === fragment.table, "a fragment never changes its table");
   slot.assignment = assignment;
   slot.table = assignment.table ?? slot.table;
   state.shared.assignedEpochs.set(fragment.id, assignment.epoch);
@@ -314,6 +295,14 @@ function first<T>(values: Iterable<T>): T | undefined {
 }
 
 function remove(state: NodeState, view: ClusterView, fragment: FragmentId, replica: Replica | undefined): Effects {
+  invariant(
+    state.partitions[view.partition]?.stored.marks?.point.seq === view.seq,
+    "a replica is deleted only under the stored view",
+  );
+  invariant(
+    replicaOn(view.fragments.get(fragment), state.config.id) === undefined,
+    "an assigned replica is not deleted",
+  );
   const { store } = state.wiring;
   const clears = replica === undefined ? [windowRange(fragment)] : clearsOf(store, replica, replica.range);
   return [
@@ -354,8 +343,4 @@ export function reopenReplica(state: NodeState, fragment: FragmentId): Effects {
   // Copy only from a primary that has opened, so that two replicas never replace each other.
   if (!slot.needsCopy || known.activatedEpoch !== known.epoch) return effects;
   return [...effects, { kind: "tell", to: slot.actor, message: { kind: "rebuild" } }];
-}
-
-function clusterKey(partition: number): Uint8Array {
-  return Uint8Array.of(clusterKeyspace, partition);
 }

@@ -9,6 +9,7 @@ import type { ActorId, LogSubject, ReplyTo, Request, Ticket, WorldMessage } from
 import type { Hash } from "../../src/kernel/hash.js";
 import type { IdMap } from "../../src/kernel/id-map.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
+import type { StoredView } from "../../src/ledger/stored-view.js";
 import type { Tail } from "../../src/ledger/tail.js";
 import type { Admission } from "../../src/load/admission.js";
 import type { CapacityLimit, CapacityMeter } from "../../src/load/capacity.js";
@@ -183,11 +184,6 @@ export interface Reported {
 }
 
 /** A ledger position: the cluster's creation time, which identifies the ledger, and a sequence. */
-export interface Seen {
-  readonly createdMs: number;
-  readonly seq: number;
-}
-
 export interface PartitionState {
   readonly tail: Tail;
   /** A lease that takes effect once the view has reached `viewSeq`. */
@@ -199,8 +195,11 @@ export interface PartitionState {
   readonly unreported: Set<FragmentId>;
   /** The leader at the last reply. Cleared by a lost heartbeat, so that the next one goes to all candidates. */
   answeredBy: MemberId | undefined;
-  /** The ledger position that this process last wrote to the store. */
-  seen: Seen | undefined;
+  readonly stored: StoredView;
+  /** The stored view at `seq`, while the leader is requesting its parts. */
+  upload?:
+    | { readonly seq: number | undefined; readonly parts: readonly Uint8Array[]; readonly index: number }
+    | undefined;
   drained: boolean;
 }
 

@@ -69,6 +69,7 @@ type Lifecycle =
   | (Message & { readonly kind: "stop"; readonly leave: boolean; readonly withinMs: number });
 
 const stopPollMs = 20;
+const stopLimitMs = 1000;
 const threadAccounts = new ThreadAccounts();
 
 export async function startHost(spec: HostSpec, compose: Compose = roles[spec.role]): Promise<Result<Host>> {
@@ -249,11 +250,13 @@ function hostOf(spec: HostSpec, open: Open, world: HostWorld, composition: Compo
   return {
     stats: () => statsOf(spec, open, world),
     async stop(leaving) {
-      const limit = performance.now() + spec.leaveLimitMs;
+      const limit = performance.now() + (leaving ? spec.leaveLimitMs : stopLimitMs);
       // Stop accepting requests, but still handle those that the server has already sent.
       if (leaving && connection.isUp()) await end.closeService();
-      if (leaving) broadcast(world, composition, { kind: "stop", leave: true, withinMs: spec.leaveLimitMs });
-      while (leaving && alive() && performance.now() < limit) await pause(stopPollMs);
+      // A node records a clean stop in its store.
+      const isNotified = leaving || spec.role === "node";
+      if (isNotified) broadcast(world, composition, { kind: "stop", leave: leaving, withinMs: spec.leaveLimitMs });
+      while (isNotified && alive() && performance.now() < limit) await pause(stopPollMs);
       await end.close(true);
     },
     crash: () => end.close(false),

@@ -305,7 +305,8 @@ async function checkServed(
   try {
     const nodes = () => new Map(linesOf(supervisor, "node").map(({ id, incarnation }) => [id, incarnation]));
     const isCancelled = (): boolean => watcher.isCancelled?.() ?? false;
-    return await waitUntilReady(inbox, { partitions, nodes, isCancelled }, servedLimits);
+    const notice = (text: string): void => watcher.onNotice?.(text);
+    return await waitUntilReady(inbox, { partitions, nodes, isCancelled, notice }, servedLimits);
   } finally {
     inbox.close();
     await client.value.close();

@@ -1,9 +1,11 @@
 // Checks readiness as a client would: through a router, as the client user.
 // - The cluster is ready when every control partition has a leader and every node of this start is up.
 // - Fragments that still do not serve after a timeout are only reported, so that a faulty one does not block the rest.
+// - So is a lost ledger that needs an operator, because `foreshard recover` works on the running cluster.
 
 import * as z from "zod";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { recoveryAnswer } from "../../src/protocol/recovery-status.js";
 import { until } from "../nats-server/until.js";
 import { askCluster, missingNode, nodesAnswer } from "../runtime/ask-cluster.js";
 import type { Inbox } from "../runtime/inbox.js";
@@ -12,12 +14,16 @@ const tablesAnswer = z.object({
   tables: z.array(z.object({ name: z.string(), fragments: z.number(), serving: z.number() })),
 });
 
+/** A start that takes longer may be held up by a lost ledger. */
+const suspectAfterMs = 3000;
+
 export interface Expected {
   readonly partitions: number;
   /** The current incarnation of each node. */
   nodes(): ReadonlyMap<string, string>;
   /** Whether the start has been cancelled. */
   isCancelled(): boolean;
+  notice?(text: string): void;
 }
 
 /** Resolves once queries are served, with the names of tables that still have unavailable fragments. */
@@ -27,9 +33,15 @@ export async function waitUntilReady(
   limits: { readonly nodesMs: number; readonly fragmentsMs: number },
 ): Promise<Result<readonly string[]>> {
   let missing = "no router answers";
+  const suspectAtMs = performance.now() + suspectAfterMs;
+  let obstacle: Obstacle | undefined;
+  async function needsOperator(): Promise<boolean> {
+    if (performance.now() >= suspectAtMs) obstacle = await obstacleOf(inbox, expected);
+    return obstacle !== undefined;
+  }
   const nodesUp = await until(async () => {
     missing = await missingOf(inbox, expected);
-    return missing === "" || expected.isCancelled();
+    return missing === "" || expected.isCancelled() || (await needsOperator());
   }, limits.nodesMs);
   if (expected.isCancelled()) return fail("UNAVAILABLE", "startup was cancelled");
   if (!nodesUp)
@@ -40,9 +52,34 @@ export async function waitUntilReady(
   let closed: readonly string[] = [];
   await until(async () => {
     closed = await closedTables(inbox);
-    return closed.length === 0 || expected.isCancelled();
+    return closed.length === 0 || expected.isCancelled() || ((await needsOperator()) && obstacle?.stopsAll === true);
   }, limits.fragmentsMs);
-  return ok(closed);
+  if (obstacle !== undefined) expected.notice?.(obstacle.text);
+  return ok(obstacle?.stopsAll === true ? ["all tables"] : closed);
+}
+
+interface Obstacle {
+  readonly text: string;
+  readonly stopsAll: boolean;
+}
+
+/** Judges only once every node of this start has reported, because the last one may complete a recovery. */
+async function obstacleOf(inbox: Inbox, expected: Expected): Promise<Obstacle | undefined> {
+  const { partitions = [] } = recoveryAnswer.safeParse(await askCluster(inbox, "recovery")).data ?? {};
+  const own = expected.nodes();
+  for (const { state, cause, nodes, remedy } of partitions) {
+    const running = nodes.filter(({ node, isRunning }) => isRunning && own.has(node));
+    if (running.length < own.size) continue;
+    if (state === "waiting" || state === "blocked") {
+      const next = state === "blocked" ? `It cannot be rebuilt: ${remedy}` : "To continue, run: foreshard recover";
+      return { text: `no queries are served, because ${cause}. Nothing was deleted. ${next}`, stopsAll: true };
+    }
+    const excluded = running.find((node) => node.state === "excluded");
+    if (state !== "intact" || excluded === undefined) continue;
+    const why = "its disk belongs to another cluster or history";
+    return { text: `${excluded.node} cannot join, because ${why}; see: foreshard recover`, stopsAll: false };
+  }
+  return undefined;
 }
 
 async function missingOf(inbox: Inbox, expected: Expected): Promise<string> {

@@ -106,6 +106,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   restart: ["foreshard restart --rolling", "foreshard restart --watch"],
   plan: ["foreshard plan", "foreshard plan --json"],
   explain: ["foreshard explain 3"],
+  recover: ["foreshard recover", "foreshard recover --force"],
   upgrade: ["foreshard upgrade status", "foreshard upgrade release"],
   "upgrade status": ["foreshard upgrade status"],
   "upgrade hold": ["foreshard upgrade hold"],

@@ -31,6 +31,7 @@ export const commandGroups: Readonly<Record<string, readonly string[]>> = {
   "Administration:": [
     "backup",
     "restore",
+    "recover",
     "tenant",
     "user",
     "audit",

@@ -101,6 +101,7 @@ const files: readonly CommandFile[] = [
     commands: ["restart"],
     load: async () => (await import("./restart.js")).addRestartCommand,
   },
+  { commands: ["recover"], load: async () => (await import("./recover.js")).addRecoverCommand },
   { commands: ["upgrade"], load: async () => (await import("./upgrade.js")).addUpgradeCommands },
   {
     commands: ["machines"],

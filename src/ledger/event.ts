@@ -280,6 +280,8 @@ export const recordSchema = z.object({
   member: name,
   /** Unique per append: tells a leader whether the record at a sequence is its own. */
   nonce: word,
+  /** The history of the view that the record applies to. Absent before release 0.4. */
+  follows: historyIdSchema.optional(),
   events: z.array(event),
 });
 export type LedgerRecord = Immutable<z.output<typeof recordSchema>>;

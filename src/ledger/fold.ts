@@ -18,6 +18,7 @@ import { logMoveAppliers, pruneLogHistories } from "./log-moves.js";
 import { firstPhase, type MoveOutcome, type MoveView, mayFollow, pastMovesKept, phasesKept } from "./move.js";
 import { type PastReshape, pastReshapesKept } from "./reshape.js";
 import { settingsAppliers } from "./settings.js";
+import { markView } from "./standing.js";
 import { alterTable } from "./table-settings.js";
 import type { ClusterView, FragmentView, ReplicaView } from "./view.js";
 
@@ -72,6 +73,7 @@ export function fold(view: ClusterView, seq: number, record: LedgerRecord): bool
   if (record.term < view.term) return false;
   view.term = record.term;
   for (const event of record.events) applyEvent(view, event);
+  markView(view, record.events);
   return true;
 }
 

@@ -27,7 +27,7 @@ import {
   tableSchema,
 } from "./event.js";
 import { emptyView, hold } from "./fold.js";
-import { historySchema } from "./history.js";
+import { historySchema, ledgerPointSchema } from "./history.js";
 import { logHistorySchema } from "./log-history.js";
 import { type MoveView, moveOutcomes, movePhases } from "./move.js";
 import { profileWire, tableWire } from "./record.js";
@@ -107,6 +107,9 @@ const viewSchema = z.object({
   partitions: count,
   createdMs: z.number(),
   histories: z.array(historySchema).default([]),
+  lastLayout: ledgerPointSchema.optional(),
+  lastUse: ledgerPointSchema.optional(),
+  recoveredSeq: count.optional(),
   nextTableId: count,
   dropped: z.object({ seq: count, recent: z.array(z.tuple([z.string(), count])), olderLsn: count }).optional(),
   nextFragment: count,
@@ -169,6 +172,9 @@ export function encodeSnapshot(view: ClusterView): Bytes {
     partitions: view.partitions,
     createdMs: view.createdMs,
     ...(view.histories.length > 0 && { histories: view.histories }),
+    ...(view.lastLayout !== undefined && { lastLayout: view.lastLayout }),
+    ...(view.lastUse !== undefined && { lastUse: view.lastUse }),
+    ...(view.recoveredSeq !== undefined && { recoveredSeq: view.recoveredSeq }),
     nextTableId: view.nextTableId,
     ...(view.dropped !== undefined && { dropped: view.dropped }),
     nextFragment: view.nextFragment,

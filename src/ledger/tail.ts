@@ -2,16 +2,19 @@
 // ledger.
 // - Records are applied in order, exactly once. At a gap, the tail waits for a later snapshot.
 // - The view never regresses. If the ledger loses records, the leader continues from a snapshot with a higher sequence.
+// - A record of another history is never applied. It counts as a gap.
 // - Failed reads are retried indefinitely.
 
 import { protocolVersion, tooOldMessage } from "../config/versions.js";
 import type { Effects, LogSubject, ReadOutcome, WorldMessage } from "../kernel/effect.js";
 import { none } from "../kernel/effect.js";
+import { invariant } from "../kernel/invariant.js";
 import { rejected } from "../kernel/rejected.js";
 import type { Tickets } from "../kernel/tickets.js";
 import { streams, subjects } from "../names/subjects.js";
 import type { LedgerEvent, LedgerRecord } from "./event.js";
 import { emptyView, fold } from "./fold.js";
+import { pointOf } from "./history.js";
 import { decodeLedgerRecord, versionRaisedBy } from "./record.js";
 import { decodeSnapshotPart, joinSnapshot, type SnapshotPart } from "./snapshot.js";
 import type { ClusterView } from "./view.js";
@@ -31,6 +34,8 @@ export interface TailStep {
   readonly events: readonly LedgerEvent[];
   /** The view was replaced by a snapshot, so any part of it may have changed. */
   readonly reloaded: boolean;
+  /** The record that was applied in this step. */
+  readonly record?: Uint8Array;
 }
 
 export interface Tail {
@@ -46,8 +51,8 @@ export interface Tail {
   expect(seq: number, nowMs: number): Effects;
   /** Applies a record that this member stored at `seq`, before the stream delivers it. */
   fold(seq: number, record: LedgerRecord): void;
-  /** Advances the view's sequence to `seq` without applying records. Only a leader may call this. */
-  skipTo(seq: number): Effects;
+  /** Continues from a view with a higher sequence. Only a leader may call this. */
+  skipTo(later: ClusterView): Effects;
 }
 
 const retryMs = 200;
@@ -91,7 +96,7 @@ export function createTail({ partition, tickets, isRelaxed }: TailConfig): Tail 
   }
   function follow(found: ClusterView | undefined): TailStep {
     const newer = found !== undefined && found.seq > view.seq;
-    if (newer) view = found;
+    if (newer) [view, holeBefore] = [found, 0];
     requireVersion(view.clusterVersion);
     phase = { kind: "following" };
     loaded = true;
@@ -147,12 +152,22 @@ export function createTail({ partition, tickets, isRelaxed }: TailConfig): Tail 
     holeBefore = 0;
     const decoded = decodeLedgerRecord(bytes);
     const record: LedgerRecord = decoded.ok ? decoded.value : { term: 0, member: "", nonce: "", events: [] };
+    if (record.follows !== undefined && record.follows !== pointOf(view).history) {
+      holeBefore = seq + 1;
+      return waitThenLoad(holeRetryMs);
+    }
     const counted = fold(view, seq, record);
     requireVersion(decoded.ok ? view.clusterVersion : versionRaisedBy(bytes));
     const effects: Effects = decoded.ok
       ? none
       : [{ kind: "log", level: "error", event: "ledgerRecordUnreadable", fields: { partition, seq } }];
-    return { effects, advanced: true, events: counted ? record.events : [], reloaded: false };
+    return {
+      effects,
+      advanced: true,
+      events: counted ? record.events : [],
+      reloaded: false,
+      ...(decoded.ok && { record: bytes }),
+    };
   }
   function onNews(message: Extract<WorldMessage, { kind: "followNews" }>): TailStep {
     switch (message.news) {
@@ -191,11 +206,9 @@ export function createTail({ partition, tickets, isRelaxed }: TailConfig): Tail 
     fold(seq, record) {
       if (seq === view.seq + 1) fold(view, seq, record);
     },
-    skipTo(seq) {
-      if (seq <= view.seq) return none;
-      view.seq = seq;
-      holeBefore = 0;
-      return follow(undefined).effects;
+    skipTo(later) {
+      invariant(later.partition === partition && later.seq > view.seq, "a view never regresses");
+      return follow(later).effects;
     },
     on(message) {
       if (message.kind === "followed" && message.stream === stream)

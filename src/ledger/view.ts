@@ -12,7 +12,7 @@ import type { ScalingOrder } from "../scaling/order.js";
 import type { TableDef } from "../table/table.js";
 import type { BackupReport } from "./backup-reports.js";
 import type { Incident, Loss } from "./event.js";
-import type { History } from "./history.js";
+import type { History, LedgerPoint } from "./history.js";
 import type { LogHistory } from "./log-history.js";
 import type { MoveView, PastMove } from "./move.js";
 import type { AbsorbedFragment, Base, Merge, PastReshape, Split } from "./reshape.js";
@@ -92,6 +92,11 @@ export interface ClusterView {
   createdMs: number;
   /** The most recent histories, oldest first. Empty below cluster version 4. */
   histories: readonly History[];
+  /** See `ViewMarks`. */
+  lastLayout?: LedgerPoint | undefined;
+  lastUse?: LedgerPoint | undefined;
+  /** The sequence at which the ledger was last recovered. Earlier records that it does not include were given up. */
+  recoveredSeq?: number | undefined;
   nextTableId: number;
   dropped?: DroppedTables | undefined;
   /** Count of fragments ever made; a fragment's id is `count * limits.controlPartitions + partition`. */

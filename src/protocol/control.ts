@@ -8,6 +8,7 @@ import type { Result } from "../kernel/fault.js";
 import { fieldsOf } from "../kernel/fields.js";
 import type { Immutable } from "../kernel/immutable.js";
 import { bytesSchema, incidentSchema } from "../ledger/event.js";
+import { viewMarksSchema } from "../ledger/standing.js";
 import { nodeCapacitySchema, peerCapacitySchema } from "../load/capacity-report.js";
 import { demandSchema } from "../load/demand.js";
 import { amount, check, count, name, progress, share, verified, word } from "./fields.js";
@@ -82,6 +83,18 @@ const status = z.object({
 export const statusFields = status.shape;
 export type ReplicaStatus = Immutable<z.output<typeof status>>;
 
+/** Describes the view on a node's disk; see `ledger/stored-view.ts`. */
+const disk = z.object({
+  marks: viewMarksSchema.optional(),
+  hasCopy: z.boolean(),
+  isComplete: z.boolean(),
+  /** In any control partition. */
+  hasReplicas: z.boolean(),
+  /** The requested part of the view's snapshot; empty if it cannot be read. */
+  part: bytesSchema.optional(),
+});
+export type DiskReport = Immutable<z.output<typeof disk>>;
+
 const heartbeat = z.object({
   kind: z.literal("heartbeat"),
   node: name,
@@ -94,6 +107,8 @@ const heartbeat = z.object({
   bootCount: count,
   /** The last ledger sequence that the node has applied. */
   viewSeq: count,
+  /** Absent before release 0.4. */
+  disk: disk.optional(),
   statuses: z.array(status),
   /** Starts a full report of the partition's replicas on this node, which replaces all earlier statuses. */
   all: z.boolean(),
@@ -143,6 +158,8 @@ const heartbeatAnswer = z.object({
   viewSeq: count,
   /** Send every status with the next heartbeat. */
   wantAll: z.boolean(),
+  /** Send this part of the stored view with the next heartbeat. */
+  wantViewPart: count.optional(),
   /** Primaries that should append a checkpoint record, so that the log can be trimmed. */
   checkpoint: fragmentIds,
   /** Primaries that should start a verification unless one is running. Absent in earlier versions. */

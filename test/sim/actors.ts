@@ -51,7 +51,10 @@ export function realCast(hash: Hash): Cast {
         { store, hash },
       ),
     router: (id, { partitions, timing, routerRequests }) =>
-      createRouter({ id, partitions, timing, reach: "core", maxRequests: routerRequests }, { hash }),
+      createRouter(
+        { id, partitions, timing, reach: "core", maxRequests: routerRequests, confirmsLedger: true },
+        { hash },
+      ),
     leader: (
       role,
       { partitions, logGroups, initialLogGroups, timing, snapshotEvery, logRetainBytes, logTailKept, holdVersion },

@@ -334,6 +334,15 @@ export class LogServer {
     this.create(name, stream.keep);
   }
 
+  /** Copies all streams. The returned function puts that copy back. */
+  copy(): () => void {
+    const copied = structuredClone(this.streams);
+    return () => {
+      this.streams.clear();
+      for (const [name, stream] of structuredClone(copied)) this.streams.set(name, stream);
+    };
+  }
+
   streamNames(): string[] {
     return [...this.streams.keys()];
   }

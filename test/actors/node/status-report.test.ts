@@ -8,6 +8,7 @@ import { RecentSamples } from "../../../src/health/recent-samples.js";
 import { pack } from "../../../src/kernel/msgpack.js";
 import { seededRandom } from "../../../src/kernel/random.js";
 import { countingTickets } from "../../../src/kernel/tickets.js";
+import { StoredView } from "../../../src/ledger/stored-view.js";
 import { createTail } from "../../../src/ledger/tail.js";
 import { createCapacityMeter } from "../../../src/load/capacity.js";
 import { decodeHeartbeat, type ReplicaStatus } from "../../../src/protocol/control.js";
@@ -32,7 +33,10 @@ function nodeWith(replicas: number, indexes: ReplicaStatus["indexes"]): NodeStat
   tail.on({ kind: "logRead", ticket: read.ticket, outcome: { kind: "none" } });
   return {
     config: { id: "n1", zone: "z", weight: 1, incarnation: "i", storeId: "s", bootCount: 1, timing: defaultTiming },
-    partitions: [undefined, { tail, reportAll: true, unreported: new Set() }],
+    partitions: [
+      undefined,
+      { tail, stored: new StoredView({ get: () => undefined }, partition), reportAll: true, unreported: new Set() },
+    ],
     ...{ shared, tickets, beats: new Map(), pauses: new Map(), parking: { ranges: [] }, leaving: false },
     activeAtMs: 0,
     ...{ wiring: { store: {} }, power: createCapacityMeter(undefined), recentSamples: new RecentSamples() },
