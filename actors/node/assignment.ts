@@ -26,6 +26,7 @@ export function assignmentOf(
     clusterVersion: view.clusterVersion,
     epoch: fragment.epoch,
     primary: fragment.primary,
+    activatedEpoch: fragment.activatedEpoch,
     activatedLsn: fragment.activatedLsn,
     peers,
     livePeers: peers.filter((node) => view.nodes.get(node)?.state === "up"),
@@ -79,6 +80,7 @@ export function sameAssignment(a: Assignment, b: Assignment): boolean {
     a.clusterVersion === b.clusterVersion &&
     a.epoch === b.epoch &&
     a.primary === b.primary &&
+    a.activatedEpoch === b.activatedEpoch &&
     a.activatedLsn === b.activatedLsn &&
     a.copyDeadlineMs === b.copyDeadlineMs &&
     a.peers.join() === b.peers.join() &&

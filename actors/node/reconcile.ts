@@ -10,14 +10,16 @@ import {
   fragmentOfKey,
   hasOrphansKey,
   indexesRange,
+  isRowKey,
   metadataKey,
   metadataRange,
   tablePrefix,
   windowRange,
 } from "../../src/fragment/layout.js";
 import { intersect } from "../../src/fragment/range.js";
-import { decodeReplicaMetadata, type Replica } from "../../src/fragment/replica.js";
+import { decodeReplicaMetadata, emptyReplica, metadataWrite, type Replica } from "../../src/fragment/replica.js";
 import { clearsOf, readReplica, replicasWithPrefix } from "../../src/fragment/reshape.js";
+import { isSuperseded } from "../../src/fragment/superseded.js";
 import { prepareIndexes } from "../../src/indexes/entries.js";
 import type { Effect, Effects, Level } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
@@ -31,7 +33,8 @@ import { lossOf, standingOf } from "../../src/ledger/standing.js";
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
 import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
 import { requestOrphanSweep } from "../shard/indexes.js";
-import type { Assignment } from "../shard/state.js";
+import type { Assignment, ShardReport } from "../shard/state.js";
+import { reportIncident } from "../shard/status.js";
 import { createShard } from "../shard.js";
 import { assignmentOf, sameAssignment } from "./assignment.js";
 import { reportClosed, unregisterShard } from "./closed-replicas.js";
@@ -121,9 +124,14 @@ function settle(
   // Without its index definitions, the replica would accept writes that violate a unique index.
   if (view.unreadable.table.has(fragment.table)) return stopShard(state, fragment.id);
   const slot = state.shards.get(fragment.id);
+  if (slot !== undefined && sameAssignment(slot.assignment, assignment)) return [];
+  const replica =
+    slot?.assignment.activatedEpoch === fragment.activatedEpoch
+      ? undefined
+      : readReplica(state.wiring.store, fragment.id);
+  if (replica !== undefined && isSuperseded(replica, fragment)) return copyAgain(state, replica);
   if (slot === undefined)
     return mayStart(state, view, fragment, prefixes) ? start(state, view, fragment, assignment) : [];
-  if (sameAssignment(slot.assignment, assignment)) return [];
   invariant(slot.table.id === fragment.table, "a fragment never changes its table");
   slot.assignment = assignment;
   slot.table = assignment.table ?? slot.table;
@@ -133,6 +141,22 @@ function settle(
   if (slot.isClosed) return reportClosed(state, slot);
   if (slot.log.segment !== segment) return restart(state, slot, view, fragment);
   return [{ kind: "tell", to: slot.actor, message: { kind: "assign", assignment } }];
+}
+
+/** Restarts the replica as an incomplete one. Its rows stay until a copy has compared them. */
+function copyAgain(state: NodeState, replica: Replica): Effects {
+  const { fragment, prefix, range, lsn } = replica;
+  const node = state.config.id;
+  const note = `the replica on ${node} had reached LSN ${lsn}, but the log lost its last writes and was continued without them; it will be copied from another replica`;
+  reportIncident(state.shared, { node, what: "replicaDiverged", outcome: "noticed", fragments: [fragment], note });
+  const clears = clearsOf(state.wiring.store, replica, range).filter(({ from }) => !isRowKey(from));
+  const message: ShardReport = { kind: "reshaped", fragment, gone: [] };
+  return [
+    ...stopShard(state, fragment),
+    { kind: "commit", writes: [metadataWrite({ ...emptyReplica(fragment, prefix, range), copying: true })], clears },
+    ...removeEntries(state, new Set([fragment]), new Set([prefix])),
+    { kind: "tell", to: "node", message },
+  ];
 }
 
 /** A shard works on one log segment, so it is replaced when the log has moved. */

@@ -50,7 +50,9 @@ export function rebuiltView({ ledger, source, reports, isForced, incident }: Reb
   for (const fragment of view.fragments.values()) {
     fragment.epoch = Math.max(fragment.epoch, ledger.fragments.get(fragment.id)?.epoch ?? 0) + margin.epochs;
     // The record with which the primary opened may be among the lost writes. Waiting for it would never end.
-    if (states.get(fragment.primary) === "incomplete") fragment.activatedLsn = fragment.base?.lsn ?? 0;
+    if (states.get(fragment.primary) !== "incomplete") continue;
+    fragment.activatedEpoch = 0;
+    fragment.activatedLsn = fragment.base?.lsn ?? 0;
   }
   const usedSeq = ledger.seq + Math.max(source.seq, ...reports.map(({ marks }) => marks?.point.seq ?? 0)) + margin.seq;
   view.recoveredSeq = usedSeq + margins.known.seq;

@@ -112,6 +112,27 @@ describe("a lost ledger", () => {
     cluster.untilRows(cluster.fragment("orders").id, 30);
   });
 
+  for (const returning of nodes)
+    for (const isRestarted of [false, true])
+      it(`keeps later writes when ${returning} returns with more that were given up${isRestarted ? ", in a restart" : ""}`, () => {
+        const cluster = withOrders();
+        const others = nodes.filter((node) => node !== returning);
+        cluster.pass(500);
+        cluster.stop("cleanly", ...others);
+        cluster.pass(3000);
+        for (let n = 0; n < 30; n++) cluster.put("orders", `abandoned-${n}`, n);
+        cluster.stop("cleanly");
+        cluster.loseNats();
+        cluster.start("c1", "r1", ...others);
+        cluster.untilState("waiting");
+        cluster.admin("recover", { from: "nodes" });
+        cluster.assertRecovered();
+        if (isRestarted) cluster.stop("cleanly");
+        cluster.start();
+        cluster.assertRecovered();
+        cluster.untilRows(cluster.fragment("orders").id, 30);
+      });
+
   it("neither reuses the ids of a table that only a missing node knew, nor deletes its rows", () => {
     const cluster = withOrders();
     cluster.pass(500);
