@@ -36,6 +36,7 @@ const exempt: ReadonlySet<string> = new Set(
 const lost = fault(
   "UNAVAILABLE",
   "the cluster's metadata in NATS was lost or rolled back, and is not recovered yet; run: foreshard recover",
+  { ledgerLost: true },
 );
 const starting = fault("UNAVAILABLE", "the cluster is starting; try again");
 

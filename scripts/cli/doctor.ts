@@ -12,7 +12,7 @@ import { packageVersion } from "../../cluster/platform/version.js";
 import { askCluster } from "../../cluster/runtime/ask-cluster.js";
 import { type Connection, openConnection } from "../../cluster/runtime/connection.js";
 import { openInbox } from "../../cluster/runtime/inbox.js";
-import { exitCodes } from "./failure.js";
+import { exitCodes, faultOf } from "./failure.js";
 import { fetchHealth } from "./health.js";
 import { write, writeJson } from "./output.js";
 import { acting, addressFor, type CommonOptions, pageOf, withCommon } from "./session.js";
@@ -75,6 +75,8 @@ async function examine(options: CommonOptions, versions: readonly string[]): Pro
     const checks = checksOf({ ...findings, verdict: health.verdict });
     return { checks: [...checks, ...publicationChecks(await publications), ...backupChecks(await backups)], health };
   } catch (error) {
+    if (faultOf(error).detail?.ledgerLost === true)
+      return unreachable(error, "Keep the nodes' folders, which hold the only copies, and run: foreshard recover");
     return unreachable(
       error,
       "NATS is reachable, but the routers are down or overloaded; check their CPU use and host.log",

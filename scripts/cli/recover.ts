@@ -59,10 +59,10 @@ function settledStatus({ admin }: Client): Promise<readonly RecoveryStatus[]> {
 }
 
 /** Routers list tables only once they have read the recovered ledgers. */
-function becomesAvailable({ admin }: Client): Promise<boolean> {
+function becomesAvailable({ cluster }: Client): Promise<boolean> {
   return poll(
     () =>
-      admin.tables().then(
+      cluster.tables().then(
         () => true,
         () => false,
       ),
