@@ -9,6 +9,7 @@ import type { Tickets } from "../../src/kernel/tickets.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import { subjects } from "../../src/names/subjects.js";
 import { decodeLocations, isSameView, type LocationPage, viewOfPages } from "../../src/protocol/location-codec.js";
+import { faultIn } from "./faults.js";
 import { pointIn, type ViewSource } from "./locations.js";
 
 const pauseMs = 15;
@@ -27,6 +28,7 @@ export function createEdgeViews(tickets: Tickets): ViewSource {
   /** The view being fetched belongs to another history than the one held. */
   let replaces = false;
   let armed = false;
+  let refusal: string | undefined;
 
   function ask(partition: number, pages: LocationPage[]): Effects {
     const ticket = tickets.next();
@@ -61,6 +63,8 @@ export function createEdgeViews(tickets: Tickets): ViewSource {
     asked = undefined;
     if (outcome.kind !== "answer") return { effects: again(partition), changed: false };
     const body = outcome.body;
+    const why = faultIn(body);
+    refusal = why?.detail?.ledgerLost === true ? why.message : undefined;
     if (typeof body !== "object" || body === null)
       return { effects: [rejected("locations", "not a map"), ...again(partition)], changed: false };
     if ("unchanged" in body) {
@@ -112,6 +116,7 @@ export function createEdgeViews(tickets: Tickets): ViewSource {
 
   return {
     start: next,
+    refusal: () => refusal,
     on(message) {
       if (message.kind === "woke" && message.name === timer) {
         armed = false;

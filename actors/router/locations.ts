@@ -26,6 +26,8 @@ export interface ViewSource {
   refreshes(partition: number): { readonly begun: number; readonly ended: number };
   /** The number of control partitions, or 0 until it is known. */
   partitions(): number;
+  /** Why routers refuse to send views, while the cluster awaits recovery. */
+  refusal?(): string | undefined;
 }
 
 /** A table and its control partition. */

@@ -195,6 +195,7 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
         continue;
       }
       const located = tableFor(wait.table);
+      wait.pending.waitingFor = source.refusal?.() ?? wait.pending.waitingFor;
       const isRefreshed = source.refreshes(wait.partition).ended >= wait.refresh;
       const isOver = wait.untilMs !== undefined && context.nowMs >= wait.untilMs;
       if (located !== undefined && (!wait.pending.isRechecked || isRefreshed || isOver)) {

@@ -9,6 +9,7 @@
 
 import { type FragmentRecord, type RecordKind, zeroHash } from "../../src/fragment/record.js";
 import { classify, isAbandoned, isConsistent, isSparse } from "../../src/fragment/replica.js";
+import { isSuperseded } from "../../src/fragment/superseded.js";
 import { sameBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { AskOutcome, Effect, Effects, LogRecord, ReadOutcome, Ticket } from "../../src/kernel/effect.js";
@@ -121,7 +122,9 @@ export function onPosition(
   if (outcome.kind !== "answer") return [];
   const answer = readPeerAnswer(state, outcome.body);
   if (!answer.ok || !("position" in answer.value)) return [];
-  mode.positions.set(peer, answer.value.position);
+  const { position } = answer.value;
+  const isSource = !isSuperseded(position, state.assignment);
+  mode.positions.set(peer, isSource ? position : { ...position, partial: true, sparse: false });
   return decide(state, mode, context);
 }
 

@@ -151,6 +151,7 @@ export interface Assignment {
   readonly epoch: number;
   readonly primary: NodeId;
   readonly activatedLsn: number;
+  readonly activatedEpoch?: number;
   /** Peers that are up. A primary queries them before it opens. */
   readonly livePeers: readonly NodeId[];
   /** All other replicas' nodes. */
