@@ -101,12 +101,13 @@ describe("a cluster whose folder nats/", function () {
     await bench.restart({ nodes: 2 });
     assert.match(bench.notices.join("\n"), /no queries are served.*foreshard recover/);
     refusedWith(await bench.json("foreshard.query.users.get", { key: 1 }), "UNAVAILABLE", /foreshard recover/);
+    await assert.rejects(bench.client.table("users").get(1), /foreshard recover/);
     const shown = await bench.command("recover");
     assert.equal(shown.code, 1, shown.text);
     assert.match(shown.text, /tables: .*users[\s\S]*n3 +no +- +missing/);
     const doctor = await bench.command("doctor");
     assert.equal(doctor.code, 1, doctor.text);
-    assert.match(doctor.text, /foreshard recover/);
+    assert.match(doctor.text, /Keep the nodes' folders/);
     const forced = await bench.command("recover", "--force");
     assert.equal(forced.code, 0, forced.text);
     assert.deepEqual((await bench.client.table("users").get(1, patient))?.doc, { id: "users 1" });
