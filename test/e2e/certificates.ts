@@ -1,6 +1,7 @@
 // Generates test certificates with openssl: valid ones, an expired one, and one from another CA.
 
 import { execFile } from "node:child_process";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
@@ -24,6 +25,21 @@ export interface Certificates {
 }
 
 const curve = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"];
+const current = ["-days", "2"];
+const past = ["-startdate", "200101000000Z", "-enddate", "200102000000Z"];
+/** Only `openssl ca` accepts explicit dates in all versions, and it needs a configuration file. */
+const authorityConfig = `[ca]
+default_ca = test
+[test]
+database = issued.txt
+rand_serial = yes
+new_certs_dir = .
+default_md = sha256
+copy_extensions = copy
+policy = names
+[names]
+commonName = supplied
+`;
 
 /** Returns undefined if openssl is not installed. */
 export async function drawCertificates(folder: string): Promise<Certificates | undefined> {
@@ -34,11 +50,11 @@ export async function drawCertificates(folder: string): Promise<Certificates | u
     await openssl("req", "-x509", ...curve, ...ends);
   };
   const everyName = "IP:127.0.0.1,DNS:localhost";
-  const pair = async (name: string, ca: string, days: number, names = everyName): Promise<Pair> => {
+  const pair = async (name: string, ca: string, validity: readonly string[], names = everyName): Promise<Pair> => {
     const ends = ["-keyout", `${name}.key`, "-out", `${name}.csr`, "-subj", `/CN=${name}`];
     await openssl("req", ...curve, ...ends, "-addext", `subjectAltName=${names}`);
-    const signed = ["-CA", `${ca}.pem`, "-CAkey", `${ca}.key`, "-CAcreateserial", "-copy_extensions", "copy"];
-    await openssl("x509", "-req", "-in", `${name}.csr`, ...signed, "-days", String(days), "-out", `${name}.pem`);
+    const signed = ["-config", "ca.cnf", "-cert", `${ca}.pem`, "-keyfile", `${ca}.key`];
+    await openssl("ca", "-batch", "-notext", "-in", `${name}.csr`, ...signed, ...validity, "-out", `${name}.pem`);
     return { cert: at(`${name}.pem`), key: at(`${name}.key`) };
   };
   const isThere = await openssl("version").then(
@@ -46,11 +62,12 @@ export async function drawCertificates(folder: string): Promise<Certificates | u
     () => false,
   );
   if (!isThere) return undefined;
+  await Promise.all([writeFile(at("ca.cnf"), authorityConfig), writeFile(at("issued.txt"), "")]);
   await Promise.all([authority("ca"), authority("foreign-ca")]);
-  const server = await pair("server", "ca", 2);
-  const byAddress = await pair("by-address", "ca", 2, "IP:127.0.0.1");
-  const client = await pair("client", "ca", 2);
-  const expired = await pair("expired", "ca", -1);
-  const foreign = await pair("foreign", "foreign-ca", 2);
+  const server = await pair("server", "ca", current);
+  const byAddress = await pair("by-address", "ca", current, "IP:127.0.0.1");
+  const client = await pair("client", "ca", current);
+  const expired = await pair("expired", "ca", past);
+  const foreign = await pair("foreign", "foreign-ca", current);
   return { ca: at("ca.pem"), server, byAddress, client, expired, foreign, foreignCa: at("foreign-ca.pem") };
 }
