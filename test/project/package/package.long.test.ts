@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { readdir, readFile, symlink } from "node:fs/promises";
 import { join } from "node:path";
+import { build } from "esbuild";
+import { startCluster } from "../../../cluster/index.js";
+import { packageVersion } from "../../../cluster/platform/version.js";
 import { Project, root } from "./project.js";
 
 const typed = `
@@ -40,6 +43,17 @@ async function main() {
 main();
 `;
 
+const clientOnly = `
+import { connect } from "foreshard/client";
+connect(process.argv[2]).then(async (db) => {
+  await db.admin.createTable({ name: "users", fragments: 1 });
+  await db.table("users").put("ada", { born: 1815 });
+  const addons = process.report.getReport().sharedObjects.filter((file) => file.endsWith(".node"));
+  console.log((await db.table("users").get("ada")).doc.born, addons);
+  await db.close();
+});
+`;
+
 describe("package", function () {
   this.timeout(90_000);
   let project: Project;
@@ -51,6 +65,7 @@ describe("package", function () {
   it("declares its licence and version, and has no install scripts", async () => {
     const { license, version, scripts } = await project.manifest();
     assert.equal(license, "Apache-2.0");
+    assert.equal(packageVersion(), version);
     assert.match(await readFile(join(project.installed, "LICENSE"), "utf8"), /Apache License\s+Version 2\.0/);
     assert.match(version, /^\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$/);
     assert.match(
@@ -118,6 +133,19 @@ describe("package", function () {
     const said = await project.run(process.execPath, ["common.cjs"]);
     assert.match(said, /^ada\t\d+\t\{"born":1815\}\ntrue ALREADY_RUNNING$/m);
     assert.doesNotMatch(said, /Warning/);
+  });
+
+  it("has a client that bundles into one file and then loads no native module", async () => {
+    await project.write("client.mjs", clientOnly);
+    const outfile = join(project.folder, "bundled.cjs");
+    const entryPoints = [join(project.folder, "client.mjs")];
+    assert.deepEqual((await build({ entryPoints, outfile, bundle: true, platform: "node" })).warnings, []);
+    const cluster = await startCluster({});
+    try {
+      assert.equal((await project.run(process.execPath, [outfile, cluster.url])).trim(), "1815 []");
+    } finally {
+      await cluster.stop();
+    }
   });
 
   it("provides types for ES modules and CommonJS", async () => {
