@@ -16,6 +16,8 @@ import { overlapTable } from "./combined/features.js";
 import { liveEnvironment } from "./combined/live.js";
 import { type CombinedReport, CombinedWorkload } from "./combined/workload.js";
 import { entryLine } from "./consistency/history-file.js";
+import { partNames } from "./limits/plan.js";
+import { runLimitsProfile } from "./limits/profile.js";
 import { countOf } from "./live/checks.js";
 import { type Cleanup, runTrial } from "./live/cleanup.js";
 import { printProgress, secondsText } from "./live/figures.js";
@@ -162,9 +164,9 @@ function again(options: ChaosOptions): string {
     .join(" ")}${moves ? " --moves" : ""}`;
 }
 
-const options = readOptions(process.argv);
+const options = readOptions(process.argv, partNames);
 if ("mistake" in options) {
   process.stderr.write(`CONFIG: ${options.mistake}\n`);
   process.exit(1);
 }
-await runTrial((cleanup) => chaos(options, cleanup));
+await runTrial((cleanup) => ("parts" in options ? runLimitsProfile(options, cleanup) : chaos(options, cleanup)));

@@ -1,9 +1,12 @@
 // Parses and validates the options of a chaos run.
 
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import { Command } from "commander";
 import * as z from "zod";
 import { allFeatures, type Feature, featuresOf } from "../combined/features.js";
 import { type NodeCpuOptions, nodeCpuOf, withNodeCpuOptions } from "../live/node-cpu.js";
+import { currentBuild, scriptOf } from "../upgrade/release.js";
 import { catalogue, defaultFaults, faultNames, kindsOf, needsOf } from "./catalogue.js";
 import type { FaultKind } from "./fault.js";
 
@@ -24,6 +27,17 @@ export interface ChaosOptions extends NodeCpuOptions {
   readonly isJson: boolean;
 }
 
+export interface LimitsOptions {
+  readonly seed: number;
+  /** No round starts after this time. Undefined for one pass through all parts, however long that takes. */
+  readonly durationMs: number | undefined;
+  readonly natsServers: 1 | 3;
+  readonly build: string;
+  /** Names of workloads and faults. */
+  readonly parts: readonly string[];
+  readonly isJson: boolean;
+}
+
 const whole = (name: string, min: number, max: number) =>
   z.coerce
     .number({ error: `--${name} must be a whole number` })
@@ -33,7 +47,24 @@ const whole = (name: string, min: number, max: number) =>
 
 const units: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000 };
 
+/** The options that only one profile has. */
+const profileOptions = {
+  features: ["nodes", "clients", "faults", "moves", "features", "history", "nodeCpu", "cpuPeriod"],
+  limits: ["build", "parts"],
+};
+
 const schema = z.object({
+  profile: z.enum(["features", "limits"], { error: "--profile must be features or limits" }),
+  build: z
+    .string()
+    .refine((folder) => existsSync(scriptOf(folder, "start")), {
+      error: "--build must be a clone in which npm ci has run",
+    })
+    .default(currentBuild),
+  parts: z
+    .string()
+    .transform((text) => text.split(","))
+    .optional(),
   duration: z
     .string()
     .regex(/^\d+(ms|s|m)$/, { error: "--duration must be a time such as 60s or 5m" })
@@ -67,10 +98,14 @@ const schema = z.object({
   json: z.boolean().default(false),
 });
 
-/** Returns the options or a validation error. */
-export function readOptions(argv: readonly string[]): ChaosOptions | { readonly mistake: string } {
+/** Returns the options or a validation error. `partNames` are the parts of the limits profile. */
+export function readOptions(
+  argv: readonly string[],
+  partNames: readonly string[],
+): ChaosOptions | LimitsOptions | { readonly mistake: string } {
   const command = withNodeCpuOptions(new Command("chaos"))
     .description("Starts a cluster, injects seeded faults under load, and checks every reply.")
+    .option("--profile <name>", "features, or limits for extreme values, long outages and lost folders", "features")
     .option(
       "--duration <time>",
       "how long to inject faults; extended up to twice as long until every kind has occurred",
@@ -84,13 +119,42 @@ export function readOptions(argv: readonly string[]): ChaosOptions | { readonly 
     .option("--moves", "move fragments between nodes continuously")
     .option("--features <names>", "features of the combined workload, or all (default: drawn from the seed)")
     .option("--history <file>", "write all operations to this file as JSON lines (docs/TESTING.md)")
+    .option("--build <folder>", "limits: test the servers, command line and library of this built clone")
+    .option("--parts <names>", "limits: run only these workloads and faults, from the list below")
     .option("--json", "print the results as JSON")
     .addHelpText("after", `\nFaults:\n${faultLines().join("\n")}\n`)
+    .addHelpText(
+      "after",
+      `Parts of the limits profile, which runs each once unless --duration is given:\n  ${partNames.join(", ")}\n`,
+    )
     .allowExcessArguments(false)
     .parse([...argv]);
   const found = schema.safeParse(command.opts());
   if (!found.success) return { mistake: found.error.issues.map(({ message }) => message).join("; ") };
-  const { duration, json, history, faults, natsServers, features, ...rest } = found.data;
+  const {
+    duration,
+    json,
+    history,
+    faults,
+    natsServers,
+    features,
+    profile,
+    build,
+    parts = partNames,
+    ...rest
+  } = found.data;
+  const isGiven = (name: string): boolean => command.getOptionValueSource(name) === "cli";
+  const other = profile === "limits" ? "features" : "limits";
+  const misplaced = command.options.find((option) =>
+    profileOptions[other].filter(isGiven).includes(option.attributeName()),
+  );
+  if (misplaced !== undefined) return { mistake: `${misplaced.long} needs --profile ${other}` };
+  if (profile === "limits") {
+    if (!parts.every((name) => partNames.includes(name)))
+      return { mistake: `--parts must be some of ${partNames.join(", ")}` };
+    const durationMs = isGiven("duration") ? duration : undefined;
+    return { seed: rest.seed, durationMs, natsServers: natsServers ?? 1, build: resolve(build), parts, isJson: json };
+  }
   const needsThree = faults.kinds.filter(({ needs }) => needs.includes("threeServers"));
   if (natsServers === 1 && needsThree.length > 0) {
     const names = needsThree.map(({ name }) => name).join(", ");

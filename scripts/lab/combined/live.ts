@@ -16,7 +16,13 @@ import { type Login, openQueryClient } from "../live/query-client.js";
 import type { Environment, FeedEntry, Session } from "./environment.js";
 import { plainCall } from "./plain-call.js";
 
-const cli = fileURLToPath(new URL("../../foreshard.js", import.meta.url));
+/** The client library and the command line of a build. */
+export interface Programs {
+  readonly connect: typeof connect;
+  readonly cli: string;
+}
+
+const ownPrograms: Programs = { connect, cli: fileURLToPath(new URL("../../foreshard.js", import.meta.url)) };
 const commandTimeoutMs = 180_000;
 const maxReadAttempts = 3;
 
@@ -29,16 +35,21 @@ export interface LiveCluster {
   addUser?(options: AddUserOptions): Promise<Login>;
 }
 
-export async function liveEnvironment(cleanup: Cleanup, cluster: LiveCluster, losesLog: boolean): Promise<Environment> {
+export async function liveEnvironment(
+  cleanup: Cleanup,
+  cluster: LiveCluster,
+  losesLog: boolean,
+  programs = ownPrograms,
+): Promise<Environment> {
   const { login, folder } = cluster;
   const logins = new Map<string | undefined, Login>();
-  const { admin, close } = await connect(cluster.ready.natsUrl);
+  const { admin, close } = await programs.connect(cluster.ready.natsUrl);
   cleanup.later(close);
   const plain = await openQueryClient(login);
   cleanup.later(() => plain.close());
   const command = (...args: readonly string[]) => {
     const env = { ...process.env, FORESHARD_URL: cluster.ready.natsUrl };
-    return promisify(execFile)(process.execPath, [cli, ...args], { env, timeout: commandTimeoutMs });
+    return promisify(execFile)(process.execPath, [programs.cli, ...args], { env, timeout: commandTimeoutMs });
   };
   return {
     skewMs: 1500,
@@ -53,13 +64,13 @@ export async function liveEnvironment(cleanup: Cleanup, cluster: LiveCluster, lo
       logins.set(user, { ...login, user, pass });
     },
     async connect(kind, user) {
-      const session = await openSession(kind, logins.get(user) ?? login);
+      const session = await openSession(programs, kind, logins.get(user) ?? login);
       cleanup.later(session.exit);
       return session;
     },
     async connectTenant(tenant, ttlMs) {
       const { id, user, pass } = await admin.addTenantCredential(ttlMs === undefined ? { tenant } : { tenant, ttlMs });
-      const session = await openSession("library", { ...login, user, pass }).catch((error: unknown) => {
+      const session = await openSession(programs, "library", { ...login, user, pass }).catch((error: unknown) => {
         // The server rejects a login while no supervisor answers, or if the credential has expired already.
         throw new FaultError(fault("UNAVAILABLE", String(error)));
       });
@@ -109,13 +120,13 @@ export async function liveEnvironment(cleanup: Cleanup, cluster: LiveCluster, lo
   };
 }
 
-async function openSession(kind: "library" | "plain", login: Login): Promise<Session> {
+async function openSession(programs: Programs, kind: "library" | "plain", login: Login): Promise<Session> {
   if (kind === "plain") {
     const { ask, close } = await openQueryClient(login);
     return { client: createClient(plainCall(ask), close), exit: close };
   }
   const credentials = `${encodeURIComponent(login.user)}:${encodeURIComponent(login.pass)}`;
-  const client = await connect({ servers: login.servers.map((server) => `nats://${credentials}@${server}`) });
+  const client = await programs.connect({ servers: login.servers.map((server) => `nats://${credentials}@${server}`) });
   return { client, exit: client.close };
 }
 

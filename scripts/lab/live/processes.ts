@@ -127,7 +127,8 @@ function nameOf({ args }: ProcessInfo): string | undefined {
   const entry = args.findIndex((arg) => /process-entry\.c?js$/.test(arg));
   if (entry >= 0) return args[entry + 1];
   const server = /[/\\]nats[/\\](\d+)[/\\]nats-server\.conf$/.exec(args.at(-1) ?? "");
-  return server === null ? undefined : `nats-${server[1]}`;
+  // The shell that guards a server has the same last argument.
+  return server === null || args.at(-2) !== "-c" ? undefined : `nats-${server[1]}`;
 }
 
 /** Reads synchronously, which takes a fraction of the CPU time. Measurements poll this on the machine under test. */

@@ -4,7 +4,7 @@ import type { Client } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { leaderNames } from "../live/locations.js";
-import { type NamedProcess, namedProcessesOf } from "../live/processes.js";
+import type { NamedProcess } from "../live/processes.js";
 import { openQueryClient, type QueryClient } from "../live/query-client.js";
 import { TrialCluster } from "../live/trial-cluster.js";
 import { Callers } from "../load/processes.js";
@@ -47,10 +47,9 @@ export async function openTestbed(cleanup: Cleanup): Promise<Testbed> {
   return { cluster, db, queryClient, steadyClient, survivors };
 }
 
-/** Hosts and NATS servers, without the shells that guard the servers. */
+/** Hosts and NATS servers, by name. */
 export async function processesOf(cluster: TrialCluster): Promise<readonly NamedProcess[]> {
-  const family = (await cluster.family()).filter(({ args }) => !args.includes("foreshard-guard"));
-  return namedProcessesOf(family).toSorted((a, b) => a.name.localeCompare(b.name));
+  return (await cluster.parts()).toSorted((a, b) => a.name.localeCompare(b.name));
 }
 
 async function awaitProcesses(cluster: TrialCluster, names: readonly string[]): Promise<readonly NamedProcess[]> {
