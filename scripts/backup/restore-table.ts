@@ -1,5 +1,5 @@
 // Restores one table: creates it, writes its rows, and reads them back.
-// - Indexes are created before the first row, so even a killed restore leaves no rows without them.
+// - Indexes are created before the first row if possible, so even a killed restore leaves no rows without them.
 // - A table that cannot be filled is dropped.
 
 import { type Client, FaultError, type Row } from "../../cluster/client/index.js";
@@ -71,8 +71,10 @@ async function createAndFill(run: RestoreRun, plan: TablePlan, written: DigestsB
     throw error;
   }
   try {
-    for (const index of indexes) if (!violations.has(index.name)) await createIndex(run, options.name, index);
+    const valid = indexes.filter(({ name }) => !violations.has(name));
+    if (!plan.defersIndexes) for (const index of valid) await createIndex(run, options.name, index);
     const expired = await writeRows(run, plan, written);
+    if (plan.defersIndexes) for (const index of valid) await createIndex(run, options.name, index);
     for (const index of indexes) if (violations.has(index.name)) await tryViolatedIndex(run, plan, index);
     return expired;
   } catch (error) {

@@ -6,7 +6,7 @@ import { ownershipOf } from "../../src/quota/ownership.js";
 import type { Quota } from "../../src/quota/quota.js";
 import { type CheckedRow, createRowCheck } from "../rows/row-check.js";
 import { createSeenKeys } from "../rows/seen-keys.js";
-import { type IndexShape, uniqueValuesOf } from "../rows/unique-values.js";
+import { exceedsClaimLimit, type IndexShape, uniqueValuesOf } from "../rows/unique-values.js";
 import { Digest } from "./contents.js";
 import { damaged } from "./manifest.js";
 import type { Usage } from "./quota-plan.js";
@@ -20,6 +20,8 @@ export interface Survey {
   readonly expired: number;
   /** Maps the name of each violated index to a description of the violation. */
   readonly violations: ReadonlyMap<string, string>;
+  /** A row has too many unique values to be inserted, so the indexes are built after the rows are written. */
+  readonly defersIndexes: boolean;
 }
 
 /** Sums row usage per client group. */
@@ -52,6 +54,8 @@ export async function surveyTable(
     .map((index) => indexCheck(index, options.fragments, hash, violations));
   const digest = new Digest(hash);
   const nowMs = Date.now();
+  const isOversized = exceedsClaimLimit(entry.indexes ?? []);
+  let defersIndexes = false;
   let expired = 0;
   let invalid: unknown;
   for await (const block of contents())
@@ -59,6 +63,7 @@ export async function surveyTable(
       digest.add(record);
       try {
         const row = check({ ...record, number: digest.rows });
+        defersIndexes ||= isOversized(row);
         if (record.expiresAt !== undefined && record.expiresAt.getTime() <= nowMs) expired++;
         else for (const visit of [onRow, ...indexes]) visit(row);
       } catch (error) {
@@ -72,7 +77,7 @@ export async function surveyTable(
       `its files add up to ${digest.rows} rows with digest ${digest.text} instead of ${expected.rows} with ${expected.digest}`,
     );
   if (invalid !== undefined) throw invalid;
-  return { rows: digest.rows, digest: digest.text, expired, violations };
+  return { rows: digest.rows, digest: digest.text, expired, violations, defersIndexes };
 }
 
 /** Limit on the values tracked for one unique index; their hashes take 2 GiB. */
