@@ -9,10 +9,9 @@ import { byteText, sameBytes } from "../kernel/bytes.js";
 import type { Fault } from "../kernel/fault.js";
 import { invariant } from "../kernel/invariant.js";
 import { claimChangesRequired } from "../query/claims.js";
-import { checkDocument } from "../query/document.js";
 import type { OpResult } from "../query/exec.js";
 import { type IdempotencyKey, isRangePhase, type Phase } from "../query/phase.js";
-import { hasDocument, type WriteStep } from "../query/query.js";
+import type { WriteStep } from "../query/query.js";
 import type { Position } from "../table/table.js";
 import { nameStep, notApplied, requestIdReused, tooLarge } from "./batch-faults.js";
 import type { BatchOptions, RowRule } from "./batch-options.js";
@@ -32,7 +31,7 @@ import {
 } from "./participant.js";
 import { bytesOfChanges, outcomeBytes } from "./phase-records.js";
 import { contains } from "./range.js";
-import { noReceipt, readReceipts, recallFromReceipts, runsOf } from "./receipts.js";
+import { noReceipt, readReceipts, runsOf } from "./receipts.js";
 import { changeBytes, type RowChange, versionOf } from "./record.js";
 import { digestOf } from "./request-digest.js";
 import {
@@ -48,13 +47,7 @@ import { replyFull, returnedBytes, withUnchangedRows } from "./returned-document
 import { growthOf, type Replacement } from "./row-growth.js";
 import { conflictingLocks, noRowLocks, type RowLock, type RowLocks } from "./row-locks.js";
 import { executeStep, type RowTime, type Stored } from "./step.js";
-
-export interface WriteRequest {
-  readonly requestId: string;
-  readonly steps: readonly WriteStep[];
-  /** Return the resulting documents. */
-  readonly returnDoc?: true;
-}
+import { repeatedReply, replyOf, type WriteRequest } from "./write-reply.js";
 
 export interface Batch {
   readonly changes: readonly RowChange[];
@@ -86,7 +79,7 @@ export interface Batch {
 
 type PhaseResult = OpResult | "full" | "held" | "partial";
 
-export type { BatchOptions, RowRule };
+export type { BatchOptions, RowRule, WriteRequest };
 
 export function createBatch(options: BatchOptions): Batch {
   return new RecordBatch(options);
@@ -148,20 +141,7 @@ class RecordBatch implements Batch, ParticipantState {
   }
 
   findReply(request: WriteRequest): OpResult | undefined {
-    const { requestId, steps, returnDoc } = request;
-    const found = this.lookup.find(requestId);
-    if (found === undefined) return undefined;
-    // A request with an invalid document cannot have been executed before.
-    const isOther = !steps.every(isValid) || this.lookup.excludes(requestId, digestOf(requestId, steps));
-    if (isOther || found.count !== writesIn(steps)) return requestIdReused(requestId);
-    const carried = recallFromReceipts(request, this.lookup);
-    if (carried !== undefined) return withUnchangedRows(carried, steps, this.options);
-    const repeated = {
-      ...replyOf(found.lsn, found.first, found.count),
-      ...(found.mayBeLegacyCommit && { isUnverified: true as const }),
-    };
-    if (returnDoc === undefined) return repeated;
-    return withUnchangedRows({ ...repeated, documents: found.documents ?? steps.map(() => null) }, steps, this.options);
+    return repeatedReply(request, this.lookup, this.options);
   }
 
   wasApplied({ requestId, digest, writes }: IdempotencyKey): boolean | Fault {
@@ -406,18 +386,4 @@ function documentsOf(rows: readonly RowChange[]): readonly (Bytes | null)[] {
 
 function sizeOf({ rows = [], changes }: Plan): number {
   return bytesOfChanges(rows) + bytesOfChanges(changes) + outcomeBytes();
-}
-
-function isValid({ act, document }: WriteStep): boolean {
-  return !hasDocument(act) || checkDocument(document).ok;
-}
-
-function writesIn(steps: readonly WriteStep[]): number {
-  return steps.reduce((sum, { act }) => (act === "check" ? sum : sum + 1), 0);
-}
-
-function replyOf(lsn: number, first: number, count: number): Extract<OpResult, { op: "write" }> {
-  const versions: number[] = [];
-  for (let index = first; index < first + count; index++) versions.push(versionOf(lsn, index));
-  return { op: "write", versions };
 }
