@@ -2,13 +2,14 @@
 // - A new leader starts from the nodes' time, so an election does not make the time jump.
 // - A jump of the wall clock is followed only once it has lasted, because rows that it expires are deleted for good.
 
-import { limits } from "../config/limits.js";
 import { ClusterClock, clockJumpMs } from "./cluster-clock.js";
 import type { Context } from "./context.js";
 
 export const jumpDelayMs = 30_000;
 /** Nodes' times count only early in a term. Later they echo this clock, and would keep it from slowing down. */
 const takeoverMs = 2000;
+/** The longest deadline of a request. */
+const requestLifetimeMs = 60_000;
 
 type Times = Pick<Context, "nowMs" | "wallMs">;
 
@@ -40,8 +41,8 @@ export class ReferenceClock {
   /** Whether a deadline may have been set before the clock was last set back, so that it cannot be compared. */
   predatesJump(deadlineMs: number, nowMs: number): boolean {
     const before = this.beforeJump;
-    if (before === undefined || nowMs > before.nowMs + limits.deadlineMs) return false;
-    return before.timeMs - limits.deadlineMs < deadlineMs && deadlineMs <= before.timeMs + clockJumpMs;
+    if (before === undefined || nowMs > before.nowMs + requestLifetimeMs) return false;
+    return before.timeMs - requestLifetimeMs < deadlineMs && deadlineMs <= before.timeMs + clockJumpMs;
   }
 
   private takeOver(term: number, nodeMs: number, times: Times): void {
