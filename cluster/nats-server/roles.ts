@@ -8,6 +8,7 @@
 import type { InnerUser } from "../../src/names/users.js";
 import { clientSubjects } from "../runtime/client-subjects.js";
 import { leaderElected } from "../runtime/leader-changes.js";
+import { copySubject } from "../runtime/stored-copies.js";
 
 export interface Permissions {
   readonly publish: readonly string[];
@@ -109,6 +110,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
       "foreshard.node.*.peer",
       ...clientRequests("foreshard.query.*.read.*", "foreshard.query.*.write.*", "foreshard.query.*.check.*"),
       leaderElected,
+      copySubject("foreshard.log.*.*"),
     ],
   },
   router: {
@@ -144,6 +146,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
       "foreshard.control.*.admin",
       "foreshard.control.hostDied",
       "foreshard.forecaster.said",
+      ...["foreshard.ledger.*", "foreshard.snapshot.*", "foreshard.lease.*"].map(copySubject),
     ],
   },
   forecaster: {
@@ -155,7 +158,12 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
       "foreshard.forecaster.said",
       ...inboxesOf("router", "core"),
     ],
-    subscribe: ["foreshard.forecaster.alive", "foreshard.forecaster.said", "foreshard.forecaster.ask"],
+    subscribe: [
+      "foreshard.forecaster.alive",
+      "foreshard.forecaster.said",
+      "foreshard.forecaster.ask",
+      copySubject("foreshard.history"),
+    ],
   },
   // The supervisor creates and balances streams, announces crashes and monitors the cluster.
   keeper: {

@@ -1,30 +1,34 @@
 // Matches replies to a host's pending requests, using one subscription and a token per request.
 // - `done` is called exactly once, never synchronously from `ask`.
 // - `unsent` guarantees that the request had no effect. After `timeout` or `cut` the outcome is unknown.
-// - Queries are tagged, and a reply with another request's tag is never returned (`reply-tag.ts`).
+// - A reply with a wrong checksum or another request's tag is never returned (`checksum.ts`, `reply-tag.ts`).
 // - The number of pending requests is bounded; excess requests are `unsent`.
 
-import { createInbox, ErrorCode, type Msg, NatsError, nuid } from "nats";
+import { randomBytes } from "node:crypto";
+import { createInbox, ErrorCode, type Msg, NatsError } from "nats";
 import { IdMap } from "../../src/kernel/id-map.js";
 import { subjects } from "../../src/names/subjects.js";
 import { cancelTimer } from "../platform/cancel-timer.js";
-import { headersIn } from "./body.js";
+import { checksumHeader, checksumOf, replyIntegrity, replyToken } from "./checksum.js";
 import type { Connection } from "./connection.js";
-import type { HeaderLines } from "./header-lines.js";
-import { hasOnlyTag, prependTag, tagIn } from "./reply-tag.js";
+import { type HeaderLines, headerLine } from "./header-lines.js";
+import { headerTextOf } from "./received-message.js";
+import { prependTag, tagIn } from "./reply-tag.js";
 
 export type Answer =
-  | { readonly kind: "message"; readonly msg: Msg }
+  | { readonly kind: "message"; readonly msg: Msg; readonly isVerified?: true }
   /** The subject has no responders. */
   | { readonly kind: "nobody" }
   | { readonly kind: "timeout" }
-  /** The connection went down while the request was in flight, or the server delivered another request's reply. */
+  /** The connection went down while the request was in flight, or a message was damaged or misdelivered. */
   | { readonly kind: "cut" }
   | { readonly kind: "unsent"; readonly why: string; readonly isTooLarge?: boolean };
 
 export interface AskOptions {
   readonly timeoutMs: number;
   readonly headers?: HeaderLines;
+  /** The NATS server itself answers, so a checksum of the request would not be verified. */
+  readonly isForServer?: boolean;
 }
 
 export interface Inbox {
@@ -36,18 +40,18 @@ export interface Inbox {
 interface Waiting {
   readonly done: (answer: Answer) => void;
   readonly timer: NodeJS.Timeout;
-  readonly tag: string | undefined;
+  readonly tag: string;
 }
 
 const maxPending = 65_536;
 const radix = 36;
 const queryPrefix = subjects.queries.slice(0, subjects.queries.indexOf("*"));
 
-/** The requests of an internal host stay within one account, so they need no tags. */
+/** The requests of an internal host stay within one account, so they need no headers. */
 export function openInbox(connection: Connection, { isInternal = false } = {}): Inbox {
   const { nats } = connection;
   const base = `${createInbox(connection.inboxPrefix)}.`;
-  const tagPrefix = `${nuid.next()}.`;
+  const tagPrefix = randomBytes(6).toString("base64url");
   const waiting = new IdMap<Waiting>();
   let count = 0;
 
@@ -61,27 +65,34 @@ export function openInbox(connection: Connection, { isInternal = false } = {}): 
   function refuse(done: (answer: Answer) => void, why: string, isTooLarge = false): void {
     setImmediate(done, { kind: "unsent", why, isTooLarge } satisfies Answer);
   }
+  function publishChecked(subject: string, payload: Uint8Array, tag: string, others: HeaderLines): void {
+    const checksum = checksumOf(payload);
+    const mayCrossAccounts = !isInternal && subject.startsWith(queryPrefix);
+    const headers = mayCrossAccounts ? prependTag(tag, headerLine(checksumHeader, checksum) + others) : others;
+    connection.publish(subject, payload, base + replyToken(tag, checksum), headers);
+  }
 
   const subscription = connection.subscribe(`${base}*`, (msg) => {
-    const token = Number.parseInt(msg.subject.slice(base.length), radix);
+    const token = Number.parseInt(msg.subject.slice(base.length + tagPrefix.length), radix);
     if (isInternal) connection.noteReply();
-    settle(token, answerOf(msg, waiting.get(token)?.tag));
+    const request = waiting.get(token);
+    if (request !== undefined) settle(token, answerOf(msg, request.tag));
   });
   const stopWatching = connection.onChange((up) => {
     if (!up) for (const [token] of waiting.entries()) settle(token, { kind: "cut" });
   });
 
   return {
-    ask(subject, payload, { timeoutMs, headers = "" }, done) {
+    ask(subject, payload, { timeoutMs, headers = "", isForServer = false }, done) {
       if (!connection.isUp()) return refuse(done, "the connection to NATS is down");
       if (waiting.size >= maxPending) return refuse(done, "too many requests are in flight");
       const token = count++;
       const timer = setTimeout(settle, timeoutMs, token, { kind: "timeout" } satisfies Answer);
-      const id = token.toString(radix);
-      const tag = !isInternal && subject.startsWith(queryPrefix) ? tagPrefix + id : undefined;
+      const tag = tagPrefix + token.toString(radix);
       waiting.set(token, { done, timer, tag });
       try {
-        connection.publish(subject, payload, base + id, tag === undefined ? headers : prependTag(tag, headers));
+        if (isForServer) connection.publish(subject, payload, base + tag, headers);
+        else publishChecked(subject, payload, tag, headers);
       } catch (error) {
         clearTimeout(timer);
         waiting.delete(token);
@@ -98,12 +109,13 @@ export function openInbox(connection: Connection, { isInternal = false } = {}): 
   };
 }
 
-function answerOf(msg: Msg, tag: string | undefined): Answer {
-  if (tag !== undefined && hasOnlyTag(msg, tag)) return { kind: "message", msg };
-  const named = tag !== undefined || msg.data.length === 0 ? headersIn(msg) : undefined;
-  const given = named?.ok === true ? named.value : undefined;
-  if (msg.data.length === 0 && given?.code === 503) return { kind: "nobody" };
-  const echoed = tag === undefined ? "" : tagIn(given);
+function answerOf(msg: Msg, tag: string): Answer {
+  const headers = headerTextOf(msg);
+  if (msg.data.length === 0 && headers.startsWith("NATS/1.0 503")) return { kind: "nobody" };
+  const integrity = replyIntegrity(headers, msg.data, tag);
+  if (integrity === "intact") return { kind: "message", msg, isVerified: true };
   // The server drops the right reply after delivering a wrong one, so there is no point in waiting for it.
+  if (integrity === "damaged") return { kind: "cut" };
+  const echoed = tagIn(msg.headers);
   return echoed === "" || echoed === tag ? { kind: "message", msg } : { kind: "cut" };
 }

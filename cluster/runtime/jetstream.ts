@@ -48,7 +48,7 @@ export function callApi(
   done: (answer: ApiAnswer) => void,
 ): void {
   const payload = text.encode(body === undefined ? "" : JSON.stringify(body));
-  inbox.ask(`$JS.API.${call}`, payload, { timeoutMs }, (answer) => done(apiAnswer(answer)));
+  inbox.ask(`$JS.API.${call}`, payload, { timeoutMs, isForServer: true }, (answer) => done(apiAnswer(answer)));
 }
 
 /** Promise version of `callApi`, for code that runs before the actors start. */

@@ -1,26 +1,25 @@
 // Appends to and reads from JetStream streams, and classifies the replies.
 // - Each append carries the subject's expected last sequence; only the server decides on it.
 // - `notStored` is reported only if the server rejected the append or it was never sent. Any doubt yields `unknown`.
-// - Reads go to the stream leader (no direct get). A deposed leader may still reply, so a read proves presence, never
-//   absence.
+// - `stored` is reported only once the stored bytes and their sequence are confirmed (`stored-copies.ts`).
+// - A damaged message does not count as a record (`log-reader.ts`), so an append is repeated behind it.
 
-import type { AppendOutcome, LogRecord, LogSubject, ReadOutcome, StreamOutcome } from "../../src/kernel/effect.js";
-import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
-import { streams } from "../../src/names/subjects.js";
+import { sameBytes } from "../../src/kernel/bytes.js";
+import type { AppendOutcome, LogSubject, ReadOutcome, StreamOutcome } from "../../src/kernel/effect.js";
+import { isLogStream, streams } from "../../src/names/subjects.js";
+import { fenceIn, recordHeaders } from "./checksum.js";
 import { headerLine } from "./header-lines.js";
 import type { Answer, Inbox } from "./inbox.js";
-import { type ApiAnswer, type ApiError, apiAnswer, callApi, jsErrors, numberOf, stringOf } from "./jetstream.js";
+import { type ApiError, apiAnswer, callApi, jsErrors, numberOf } from "./jetstream.js";
 import { createLeasePublisher } from "./lease-fence.js";
+import { isStoredDamaged, LogReader, type ReadRequest } from "./log-reader.js";
+import { isCopyOf, type StoredCopies } from "./stored-copies.js";
+import { readStreamState } from "./stream-reads.js";
 
 export interface AppendRequest {
   readonly log: LogSubject;
   readonly bytes: Uint8Array;
   readonly expectedSeq: number;
-}
-export interface ReadRequest {
-  readonly log: LogSubject;
-  readonly at: "last" | "exact" | "next";
-  readonly seq: number;
 }
 
 export interface LogStreams {
@@ -36,25 +35,87 @@ export interface LogTimeouts {
   readonly readTimeoutMs: number;
 }
 
-const fenceHeader = "Nats-Expected-Last-Subject-Sequence";
+export interface LogPorts {
+  /** Without them, every append is read back. */
+  readonly copies?: StoredCopies;
+  /** An append was stored damaged. */
+  onDamaged?(log: LogSubject): void;
+}
+
+type Verdict = AppendOutcome | { readonly kind: "repeat"; readonly fence: number };
+
+const maxRepeats = 3;
+const unreadableEnd: AppendOutcome = { kind: "notStored", why: "the end of the log cannot be read right now" };
 /** Matching the usual acknowledgement is cheaper than parsing it. */
 const plainAck = /^\{"stream":"\w+", ?"seq":([1-9]\d*)\}$/;
 
-export function createLogStreams(inbox: Inbox, times: LogTimeouts): LogStreams {
+export function createLogStreams(inbox: Inbox, times: LogTimeouts, { copies, onDamaged }: LogPorts = {}): LogStreams {
   /** Callers waiting for an existence check, by stream. Concurrent checks share one request. */
   const pendingChecks = new Map<string, ((gone: boolean) => void)[]>();
   const publishLease = createLeasePublisher(inbox, times.readTimeoutMs);
+  const reader = new LogReader(inbox, times.readTimeoutMs);
 
-  function publish(
-    { log, bytes, expectedSeq }: AppendRequest,
-    isRollup: boolean,
-    done: (answer: Answer) => void,
+  /** `fence` differs from the expected sequence if damaged messages follow that record. */
+  function append(
+    request: AppendRequest,
+    fence: number,
+    repeatsLeft: number,
+    done: (outcome: AppendOutcome) => void,
   ): void {
-    const headers = headerLine(fenceHeader, expectedSeq) + (isRollup ? headerLine("Nats-Rollup", "sub") : "");
-    inbox.ask(log.subject, bytes, { timeoutMs: times.appendTimeoutMs, headers }, done);
+    const { log, bytes } = request;
+    const checked = recordHeaders(log.subject, fence, bytes);
+    function publish(isRollup: boolean, next: (answer: Answer) => void): void {
+      const headers = isRollup ? checked + headerLine("Nats-Rollup", "sub") : checked;
+      inbox.ask(log.subject, bytes, { timeoutMs: times.appendTimeoutMs, headers, isForServer: true }, next);
+    }
+    function onVerdict(verdict: Verdict): void {
+      if (verdict.kind !== "repeat") return done(verdict);
+      if (repeatsLeft === 0) return done({ kind: "notStored", why: "the record was damaged on its way to NATS" });
+      append(request, verdict.fence, repeatsLeft - 1, done);
+    }
+    function onAnswer(answer: Answer): void {
+      const copy = copies?.take(log.subject);
+      // No responders: the stream either has no leader or does not exist.
+      if (answer.kind === "nobody")
+        return checkGone(log.stream, (gone) =>
+          done(gone ? { kind: "gone" } : { kind: "notStored", why: "the stream has no leader right now" }),
+        );
+      const outcome = appendOutcome(answer);
+      if (outcome.kind === "stored" && !isCopyOf(copy, checked, bytes, outcome.seq))
+        void readBack(request, fence, outcome.seq).then(onVerdict);
+      else if (outcome.kind === "refused") void checkRefusal(request, outcome.lastSeq).then(onVerdict);
+      else done(outcome);
+    }
+    copies?.expect(log.subject);
+    if (log.stream === streams.lease) publishLease(publish, onAnswer);
+    else publish(false, onAnswer);
+  }
+  async function readBack(request: AppendRequest, fence: number, seq: number): Promise<Verdict> {
+    const { log, bytes } = request;
+    const found = await reader.message({ log, at: "exact", seq, trustsPosition: true });
+    if (found.kind !== "message") return { kind: "unknown" };
+    const isNext = fenceIn(found.headers) === fence;
+    if (found.integrity !== "damaged")
+      return isNext && sameBytes(found.record.bytes, bytes) ? { kind: "stored", seq } : { kind: "unknown" };
+    onDamaged?.(log);
+    // The writers of other streams rely on consecutive sequences, so they must see the message as another record.
+    const mayRepeat = isLogStream(log.stream) || log.stream === streams.lease;
+    return isNext && mayRepeat ? { kind: "repeat", fence: seq } : checkRefusal(request, seq);
+  }
+  /** The reported sequence may be damaged itself, or belong to a damaged message. */
+  async function checkRefusal({ log, expectedSeq }: AppendRequest, reportedSeq: number): Promise<Verdict> {
+    const last = await reader.message({ log, at: "last", seq: 0 });
+    if (last.kind === "gone") return last;
+    if (last.kind === "unknown") return unreadableEnd;
+    if (!isStoredDamaged(last) || !isLogStream(log.stream) || last.record.seq < reportedSeq)
+      return { kind: "refused", lastSeq: Math.max(reportedSeq, last.kind === "none" ? 0 : last.record.seq) };
+    const before = await reader.recordBefore(log, last.record.seq);
+    if (before.kind === "unknown" || before.kind === "gone") return unreadableEnd;
+    const lastSeq = before.kind === "none" ? 0 : before.record.seq;
+    return lastSeq === expectedSeq ? { kind: "repeat", fence: last.record.seq } : { kind: "refused", lastSeq };
   }
   function readStream(stream: string, done: (outcome: StreamOutcome) => void): void {
-    callApi(inbox, `STREAM.INFO.${stream}`, undefined, times.readTimeoutMs, (answer) => done(streamOutcome(answer)));
+    void readStreamState(inbox, stream, times.readTimeoutMs).then(done);
   }
   function checkGone(stream: string, done: (gone: boolean) => void): void {
     const others = pendingChecks.get(stream);
@@ -68,26 +129,8 @@ export function createLogStreams(inbox: Inbox, times: LogTimeouts): LogStreams {
   }
 
   return {
-    append(request, done) {
-      const { log } = request;
-      const onAnswer = (answer: Answer): void => {
-        if (answer.kind !== "nobody") return done(appendOutcome(answer));
-        // No responders: the stream either has no leader or does not exist.
-        checkGone(log.stream, (gone) =>
-          done(gone ? { kind: "gone" } : { kind: "notStored", why: "the stream has no leader right now" }),
-        );
-      };
-      if (log.stream === streams.lease) publishLease((isRollup, next) => publish(request, isRollup, next), onAnswer);
-      else publish(request, false, onAnswer);
-    },
-    read(request, done) {
-      const { log, at, seq } = request;
-      const asked =
-        at === "last" ? { last_by_subj: log.subject } : at === "exact" ? { seq } : { seq, next_by_subj: log.subject };
-      callApi(inbox, `STREAM.MSG.GET.${log.stream}`, asked, times.readTimeoutMs, (answer) =>
-        done(readOutcome(answer, log.subject)),
-      );
-    },
+    append: (request, done) => append(request, request.expectedSeq, maxRepeats, done),
+    read: (request, done) => void reader.record(request).then(done),
     readStream,
     trim(stream, belowSeq) {
       callApi(inbox, `STREAM.PURGE.${stream}`, { seq: belowSeq }, times.readTimeoutMs, () => undefined);
@@ -143,43 +186,4 @@ function refusal(error: ApiError): AppendOutcome {
 function lastSequenceIn(words: string): number | undefined {
   const found = /wrong last sequence: (\d+)/.exec(words)?.[1];
   return found === undefined ? undefined : Number(found);
-}
-
-/** A record on a subject other than `subject` counts as not found. */
-function readOutcome(answer: ApiAnswer, subject: string): ReadOutcome {
-  if (answer.kind === "error") {
-    if (answer.error.errCode === jsErrors.noMessage) return { kind: "none" };
-    return answer.error.errCode === jsErrors.streamNotFound ? { kind: "gone" } : { kind: "unknown" };
-  }
-  if (answer.kind !== "ok") return { kind: "unknown" };
-  const message = fieldsOf(answer.body.message);
-  if (message.subject !== subject) return message.subject === undefined ? { kind: "unknown" } : { kind: "none" };
-  return { kind: "record", record: recordIn(message) };
-}
-
-function recordIn(message: Fields): LogRecord {
-  return {
-    seq: numberOf(message.seq),
-    bytes: new Uint8Array(Buffer.from(stringOf(message.data), "base64")),
-    timeMs: Date.parse(stringOf(message.time)),
-  };
-}
-
-export function streamOutcome(answer: ApiAnswer): StreamOutcome {
-  if (answer.kind === "error")
-    return answer.error.errCode === jsErrors.streamNotFound ? { kind: "gone" } : { kind: "unknown" };
-  if (answer.kind !== "ok") return { kind: "unknown" };
-  const state = fieldsOf(answer.body.state);
-  const created = stringOf(answer.body.created);
-  if (created === "") return { kind: "unknown" };
-  return {
-    kind: "state",
-    state: {
-      firstSeq: numberOf(state.first_seq),
-      lastSeq: numberOf(state.last_seq),
-      messages: numberOf(state.messages),
-      bytes: numberOf(state.bytes),
-      created,
-    },
-  };
 }

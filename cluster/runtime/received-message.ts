@@ -11,6 +11,7 @@ import {
   type PublishOptions,
   type ReviverFn,
 } from "nats";
+import type { MsgImpl } from "nats/lib/nats-base-client/msg.js";
 import type { Frame } from "./frame-reader.js";
 
 export class ReceivedMessage implements Msg {
@@ -65,8 +66,10 @@ export class ReceivedMessage implements Msg {
 
 /** The headers as they were sent, with the status line. Empty if there are none. */
 export function headerTextOf(msg: Msg): string {
-  if (!(msg instanceof ReceivedMessage)) return msg.headers?.toString() ?? "";
-  return msg.chunk.toString("latin1", msg.headersStart, msg.headersEnd);
+  if (msg instanceof ReceivedMessage) return msg.chunk.toString("latin1", msg.headersStart, msg.headersEnd);
+  // The library's `headers` would hide malformed lines, or throw.
+  const { _msg: sizes, _rdata: payload } = msg as Partial<MsgImpl>;
+  return Buffer.from(payload?.subarray(0, Math.max(0, sizes?.hdr ?? 0)) ?? []).toString("latin1");
 }
 
 /** Compares from the end, where subjects differ. For a few bytes, a loop is cheaper than `Buffer.compare`. */

@@ -5,9 +5,9 @@
 // - A request may carry a tag, which its reply repeats.
 // - The reply to an untagged request through a service import is marked, so only older hosts reply there without a tag.
 
-import { Match, type Msg, type MsgHdrs } from "nats";
+import { Match, type MsgHdrs } from "nats";
 import { type HeaderLines, headerLine, statusLine } from "./header-lines.js";
-import { equalsRange, ReceivedMessage } from "./received-message.js";
+import { equalsRange, type ReceivedMessage } from "./received-message.js";
 
 export const tagHeader = "Foreshard-Tag";
 export const maxTagLength = 64;
@@ -49,15 +49,4 @@ export function leadingTagEnd({ chunk, headersStart, headersEnd }: ReceivedMessa
   while (end < headersEnd && (chunk[end] as number) > 0x20 && (chunk[end] as number) < 0x7f) end++;
   const isLine = end + 1 < headersEnd && chunk[end] === 0x0d && chunk[end + 1] === 0x0a;
   return isLine && end > start && end - start <= maxTagLength ? end : -1;
-}
-
-/** Whether the message has no header but a tag, and so no status or content type. */
-export function hasOnlyTag(msg: Msg, tag?: string): boolean {
-  if (!(msg instanceof ReceivedMessage)) return false;
-  const start = msg.headersStart + leadingTagOffset;
-  const end = leadingTagEnd(msg);
-  if (end < 0 || end + "\r\n\r\n".length !== msg.headersEnd) return false;
-  if (tag === undefined) return true;
-  for (let at = 0; at < tag.length; at++) if (msg.chunk[start + at] !== tag.charCodeAt(at)) return false;
-  return end - start === tag.length;
 }

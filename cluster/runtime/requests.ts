@@ -1,7 +1,7 @@
 // NATS messaging for actors: requests, publications, endpoints and replies.
 // - Requests with an internal reply subject are dropped, so that a caller cannot make a host write to protected
 //   subjects.
-// - An endpoint decodes the body but does not interpret it. An undecodable body gets a fault and reaches no actor.
+// - An endpoint decodes the body but does not interpret it. A damaged or undecodable one reaches no actor.
 // - A message that is too large or cannot be encoded becomes a fault; it must not crash the replying actor.
 
 import { Match, type Msg, type Subscription } from "nats";
@@ -21,14 +21,15 @@ import {
   headersIn,
   jsonType,
 } from "./body.js";
+import { checksumHeader, checksumLine, isDamaged, replyContextOf } from "./checksum.js";
 import type { Connection } from "./connection.js";
 import { type HeaderLines, headerBlockOf, headerLine } from "./header-lines.js";
 import type { Answer, Inbox } from "./inbox.js";
 import { type ClientImports, type Incoming, incomingOf, openClientImports, replyPrefixOf } from "./incoming.js";
 import type { RejectedKind } from "./repeated-rejections.js";
-import { hasOnlyTag, tagReply } from "./reply-tag.js";
+import { tagReply } from "./reply-tag.js";
 import { ReturnAddress, returnAddress } from "./return-address.js";
-import { createSenderReader, headerBytesOf } from "./sender.js";
+import { createSenderReader, headerBytesOf, type Sender } from "./sender.js";
 import type { Arrivals } from "./tracing/arrivals.js";
 import { headersOnBehalf, traceHeaderBytes } from "./tracing/headers.js";
 
@@ -106,6 +107,11 @@ const successHeaders = {
   exactJson: headerLine(contentType, exactJsonType),
 };
 
+export const damagedRequest = fault(
+  "UNAVAILABLE",
+  `the request was damaged in transit and was not executed; send it again, and check that any ${checksumHeader} header is crc32= followed by the body's CRC-32 as eight hexadecimal digits`,
+);
+
 export function createRequests({ connection, inbox, request, onUndecodable, arrivals }: RequestsPorts): Requests {
   const { nats } = connection;
   const counts = { taken: 0, refused: 0, noReply: 0, innerReply: 0, tooLargeReplies: 0, undelivered: 0 };
@@ -155,9 +161,14 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     send(way, body);
   }
 
-  function send({ subject, form, tag }: ReturnAddress, body: unknown): void {
+  function addressOf(msg: Msg, subject: string, { form = "json", tag }: Sender): ReturnAddress {
+    return new ReturnAddress(++lastRequest, subject, form, tag, replyContextOf(msg, tag));
+  }
+
+  function send({ subject, form, tag, checksumContext }: ReturnAddress, body: unknown): void {
     const encoded = encodeReply(body, form);
-    connection.publish(subject, encoded.bytes, "", tagReply(subject, tag, encoded.headers));
+    const checksum = checksumContext === undefined ? "" : checksumLine(encoded.bytes, checksumContext);
+    connection.publish(subject, encoded.bytes, "", tagReply(subject, tag, checksum + encoded.headers));
   }
 
   function encodeReply(body: unknown, form: BodyEncoding): EncodedReply {
@@ -177,7 +188,7 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     const body = decide(origin?.user ?? sender.value.user);
     if (body === undefined) return undefined;
     counts.taken++;
-    send(new ReturnAddress(++lastRequest, subject, sender.value.form ?? "json", sender.value.tag), body);
+    send(addressOf(msg, subject, sender.value), body);
     return body;
   }
 
@@ -194,6 +205,7 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     const { msg, origin } = incoming;
     const sender = senderOf(msg);
     if (origin === undefined || !sender.ok || sender.value.tag !== "") return undefined;
+    if (replyContextOf(msg, "") !== undefined) return undefined;
     const [replyPrefix, headers] = [replyPrefixOf(incoming), headerBytesOf(msg)];
     if (replyPrefix === undefined || headers === undefined) return undefined;
     return {
@@ -252,15 +264,18 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
       return;
     }
     const sender = senderOf(msg);
-    if (!sender.ok) {
+    if (!sender.ok || isDamaged(msg)) {
+      const why = sender.ok ? damagedRequest : sender.fault;
       counts.refused++;
-      onUndecodable?.(actor, sender.fault);
-      const from = new ReturnAddress(++lastRequest, subject, formLike(msg.data), "");
+      onUndecodable?.(actor, why);
+      // Without the tag, our own callers see an unknown outcome. Another subscriber may have got the request intact.
+      const form = sender.ok && sender.value.form !== "msgpack" ? "json" : formLike(msg.data);
+      const from = new ReturnAddress(++lastRequest, subject, form, "", "");
       onTaken?.(from);
-      return reply(from, { fault: sender.fault });
+      return reply(from, { fault: why });
     }
-    const { form, user, tag } = sender.value;
-    const from = new ReturnAddress(++lastRequest, subject, form ?? "json", tag);
+    const { form, user } = sender.value;
+    const from = addressOf(msg, subject, sender.value);
     onTaken?.(from);
     const body = bodyOf(msg, form, maxBytes);
     if (!body.ok) {
@@ -285,7 +300,9 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
   return {
     ask,
     publish(subject, body) {
-      if (connection.isUp()) connection.publish(subject, encodeBody(body, "msgpack"), "", "");
+      if (!connection.isUp()) return;
+      const bytes = encodeBody(body, "msgpack");
+      connection.publish(subject, bytes, "", checksumLine(bytes));
     },
     reply,
     openEndpoint(endpoint) {
@@ -332,7 +349,7 @@ function askOutcome(answer: Answer): AskOutcome {
   switch (answer.kind) {
     case "message": {
       const { data } = answer.msg;
-      const body = decodeBody(data, replyEncodingOf(answer.msg));
+      const body = decodeBody(data, answer.isVerified ? "msgpack" : replyEncodingOf(answer.msg));
       return { kind: "answer", body: body.ok ? body.value : undefined };
     }
     case "nobody":
@@ -345,7 +362,6 @@ function askOutcome(answer: Answer): AskOutcome {
 }
 
 function replyEncodingOf(msg: Msg): BodyEncoding {
-  if (hasOnlyTag(msg)) return "msgpack";
   const named = headersIn(msg);
   // JetStream replies in JSON without a Content-Type header.
   return named.ok && named.value !== undefined ? (bodyEncodingOf(named.value) ?? "msgpack") : formLike(msg.data);

@@ -11,6 +11,8 @@ export class ReturnAddress implements ReplyTo {
     readonly form: BodyEncoding,
     /** The request's tag (`reply-tag.ts`), or an empty string. */
     readonly tag: string,
+    /** The context of the reply's checksum (`checksum.ts`); undefined if the reply gets none. */
+    readonly checksumContext: string | undefined,
   ) {}
 }
 

@@ -6,6 +6,7 @@ import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { fieldsOf } from "../../src/kernel/fields.js";
 import { isTenantUser } from "../../src/names/users.js";
 import { type BodyEncoding, bodyEncodingOf, headersIn } from "./body.js";
+import { checksumHeader } from "./checksum.js";
 import { equalsRange, ReceivedMessage } from "./received-message.js";
 import { isValidTag, leadingTagEnd, leadingTagOffset, maxTagLength, tagHeader, tagIn } from "./reply-tag.js";
 
@@ -19,6 +20,8 @@ export interface Sender {
 
 const maxCacheEntries = 1024;
 const maxCachedBytes = 1024;
+const beforeChecksum = Buffer.from(`\r\n${checksumHeader}: crc32=`);
+const checksumDigits = 8;
 const anonymous = ok<Sender>({ user: "", form: "msgpack", tag: "" });
 
 interface Entry {
@@ -51,11 +54,20 @@ export function createSenderReader(): (msg: Msg) => Result<Sender> {
     if (headersEnd - headersStart > maxCachedBytes) return parseSender(msg);
     const tagEnd = leadingTagEnd(msg);
     if (tagEnd < 0) return lookUp(msg, headersStart);
-    // Every tag is different, so it is left out of the key.
-    const sender = lookUp(msg, tagEnd);
+    // Every tag is different, so it is left out of the key, and so is a checksum that follows it.
+    const sender = lookUp(msg, skipChecksum(msg, tagEnd));
     const tag = chunk.toString(undefined, headersStart + leadingTagOffset, tagEnd);
     return sender.ok ? ok({ user: sender.value.user, form: sender.value.form, tag }) : sender;
   };
+}
+
+/** The end of a well-formed checksum line after the line break at `from`, or else `from`. */
+function skipChecksum({ chunk, headersEnd }: ReceivedMessage, from: number): number {
+  const start = from + beforeChecksum.length;
+  const end = start + checksumDigits;
+  if (end >= headersEnd || chunk[end] !== 0x0d || !equalsRange(beforeChecksum, chunk, from, start)) return from;
+  for (let at = start; at < end; at++) if ((chunk[at] as number) < 0x30 || (chunk[at] as number) > 0x66) return from;
+  return end;
 }
 
 /** The encoded headers, which are empty if there are none. Undefined for a message of the library's own. */

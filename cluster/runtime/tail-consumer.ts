@@ -5,9 +5,10 @@ import type { Msg, Subscription } from "nats";
 import { fieldsOf } from "../../src/kernel/fields.js";
 import { heartbeatMs, relaxedHeartbeatMs } from "../../src/log/pull-pace.js";
 import type { Connection } from "./connection.js";
-import { type ApiAnswer, jsErrors, nsPerMs, type Place, placeOf, stringOf } from "./jetstream.js";
+import { type ApiAnswer, jsErrors, nsPerMs, type Place, placeOf } from "./jetstream.js";
 import { PullLoop, pressedPauseMs, pullPrefix } from "./pull-loop.js";
 import { headerTextOf } from "./received-message.js";
+import type { MessageOutcome } from "./stream-reads.js";
 
 const inactiveMs = 30_000;
 const graceMs = 600;
@@ -88,6 +89,13 @@ export class TailConsumer {
     };
   }
 
+  /** Whether the server received the start and the filter as they were sent. Otherwise it could skip records. */
+  isConfiguredAs(created: unknown): boolean {
+    const { fromSeq, subjects = [] } = this.spec;
+    const { opt_start_seq: start, filter_subjects: filter = [] } = fieldsOf(created);
+    return start === fromSeq && String(filter) === String(subjects);
+  }
+
   get heartbeatMs(): number {
     return this.pulls?.heartbeatMs ?? (this.spec.isRelaxed ? relaxedHeartbeatMs : heartbeatMs);
   }
@@ -158,8 +166,8 @@ function sizeOf(msg: Msg): number {
 }
 
 /** Whether a read returned a record stored at another time. A delivery's timestamp is rounded differently. */
-export function isOtherRecord(read: ApiAnswer, timeMs: number): boolean {
-  return read.kind === "ok" && Math.abs(Date.parse(stringOf(fieldsOf(read.body.message).time)) - timeMs) > 1;
+export function isOtherRecord(read: MessageOutcome, timeMs: number): boolean {
+  return read.kind === "message" && Math.abs(read.record.timeMs - timeMs) > 1;
 }
 
 export function isGone(answer: ApiAnswer): boolean {

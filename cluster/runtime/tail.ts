@@ -3,22 +3,26 @@
 // - A consumer is trusted only after a check of its stream. If the stream was recreated, or ends before the last
 //   delivered record, the actor is notified (`followNews`) and the tail restarts at the first record.
 // - After silence, a gap, or a heartbeat ahead of the deliveries, the consumer is replaced. Names are never reused.
+// - A damaged delivery is read again. A message that is stored damaged is treated as in `log-reader.ts`.
 // - Fragment logs are pulled, unless the NATS server does not allow it. Other streams are pushed.
 // - Every call has a short timeout and every backoff is bounded, so nothing blocks on a dead server.
 // - A new consumer starts at the last delivered record. If a different record now has that sequence, the stream was
 //   truncated, which is reported as a regression. The filter may exclude that record, so it is also read directly.
 
 import type { Msg } from "nats";
-import type { ActorId, StreamState, WorldMessage } from "../../src/kernel/effect.js";
+import { emptyBytes, sameBytes } from "../../src/kernel/bytes.js";
+import type { ActorId, StreamOutcome, StreamState, WorldMessage } from "../../src/kernel/effect.js";
 import { expeditedForMs } from "../../src/log/pull-pace.js";
 import { isLogStream } from "../../src/names/subjects.js";
 import { alignedAfterMs, alignedBeforeMs } from "../platform/aligned-timer.js";
 import { BacklogTurns, caughtUpRecords, hasLargeBacklog } from "./backlog-turns.js";
+import { recordIntegrity } from "./checksum.js";
 import type { Connection } from "./connection.js";
 import type { Inbox } from "./inbox.js";
 import { callApi, type Place, placeOf } from "./jetstream.js";
-import { streamOutcome } from "./log.js";
 import { pullPrefix } from "./pull-loop.js";
+import { headerTextOf } from "./received-message.js";
+import { readMessage, readStreamState } from "./stream-reads.js";
 import { isGone, isOtherRecord, minSilenceMs, TailConsumer } from "./tail-consumer.js";
 
 export interface TailPorts {
@@ -115,8 +119,8 @@ export function createTails(ports: TailPorts): Tails {
   function make(tail: Tail): void {
     tail.phase = "making";
     tail.pause = undefined;
-    const attempt = ++tail.attempt;
-    checkStream(tail, attempt, (state) => {
+    tail.attempt++;
+    checkStream(tail, (state) => {
       if (!hasLargeBacklog(tail.nextSeq, state) || turns.take(tail)) create(tail);
       else tail.phase = "queued";
     });
@@ -136,7 +140,8 @@ export function createTails(ports: TailPorts): Tails {
       (answer) => {
         if (tail.attempt !== attempt) return;
         if (answer.kind !== "ok") return isGone(answer) ? onGone(tail) : restart(tail, false);
-        checkStream(tail, attempt, (state) =>
+        if (!consumer.isConfiguredAs(answer.body.config)) return restart(tail, false);
+        checkStream(tail, (state) =>
           checkLastRecord(tail, consumer, state, () => {
             tail.phase = "running";
             tail.tries = 0;
@@ -152,26 +157,28 @@ export function createTails(ports: TailPorts): Tails {
 
   /** Calls `then` unless a record that the consumer does not deliver has replaced the last delivered one. */
   function checkLastRecord(tail: Tail, { early: [first] }: TailConsumer, state: StreamState, then: () => void): void {
-    const { attempt, lastTimeMs } = tail;
+    const { lastTimeMs } = tail;
     const seq = tail.nextSeq - 1;
     if (lastTimeMs === undefined || seq < state.firstSeq || placeOf(first?.reply ?? "")?.streamSeq === seq)
       return then();
-    callApi(inbox, `STREAM.MSG.GET.${tail.stream}`, { seq }, callTimeoutMs, (answer) => {
-      if (tail.attempt !== attempt) return;
-      if (answer.kind !== "ok" && answer.kind !== "error") return restart(tail, false);
+    afterRead(tail, readMessage(inbox, tail.stream, { seq }, callTimeoutMs), (answer) => {
+      if (answer.kind === "unknown") return restart(tail, false);
       if (isOtherRecord(answer, lastTimeMs)) startOver(tail, "regressed", state);
       else then();
     });
   }
 
   /** Fetches the stream's state and calls `then` unless the stream was recreated or truncated. */
-  function checkStream(tail: Tail, attempt: number, then: (state: StreamState) => void): void {
+  function checkStream(tail: Tail, then: (state: StreamState) => void): void {
     tail.checkedAtMs = nowMs();
     // Records appended after the server read the stream's state can arrive before the reply with that state.
     const deliveredSeq = tail.nextSeq - 1;
-    callApi(inbox, `STREAM.INFO.${tail.stream}`, undefined, callTimeoutMs, (answer) => {
-      if (tail.attempt !== attempt) return;
-      const outcome = streamOutcome(answer);
+    const isExpected = (read: StreamOutcome): boolean =>
+      read.kind === "state" &&
+      read.state.created === tail.created &&
+      read.state.lastSeq >= deliveredSeq &&
+      !tail.replaced;
+    afterRead(tail, readStreamState(inbox, tail.stream, callTimeoutMs, isExpected), (outcome) => {
       if (outcome.kind === "gone") return onGone(tail);
       if (outcome.kind === "unknown") return tail.phase === "running" ? undefined : restart(tail, false);
       const { state } = outcome;
@@ -182,6 +189,16 @@ export function createTails(ports: TailPorts): Tails {
       if (tail.replaced || state.lastSeq < deliveredSeq) return startOver(tail, "regressed", state);
       then(state);
     });
+  }
+
+  /** Calls `then` unless the consumer is replaced in the meantime. */
+  function afterRead<T>(tail: Tail, read: Promise<T>, then: (result: T) => void): void {
+    const { attempt } = tail;
+    void read.then(
+      connection.boundary.around("a stream check", (result: T) => {
+        if (tail.attempt === attempt) then(result);
+      }),
+    );
   }
 
   function startOver(tail: Tail, news: News, state: StreamState): void {
@@ -252,23 +269,53 @@ export function createTails(ports: TailPorts): Tails {
       return restart(tail, true);
     }
     if (place.streamSeq < tail.nextSeq) return restart(tail, true);
-    tail.nextSeq = place.streamSeq + 1;
-    tail.lastTimeMs = place.timeMs;
+    if (recordIntegrity(msg.subject, headerTextOf(msg), msg.data) === "damaged") return onDamaged(tail, msg, place);
     // Deliver a Uint8Array, whose `slice` copies, rather than a Buffer.
     const { buffer, byteOffset, length } = msg.data;
-    ports.deliver(tail.actor, {
-      kind: "followed",
-      stream: tail.stream,
-      subject: msg.subject,
-      record: { seq: place.streamSeq, bytes: new Uint8Array(buffer, byteOffset, length), timeMs: place.timeMs },
-      pending: place.pending,
+    advance(tail, msg.subject, place, new Uint8Array(buffer, byteOffset, length));
+  }
+
+  /** Without `bytes`, the message is skipped. */
+  function advance(
+    tail: Tail,
+    subject: string,
+    { streamSeq: seq, timeMs, pending }: Place,
+    bytes: Uint8Array | undefined,
+  ): void {
+    tail.nextSeq = seq + 1;
+    tail.lastTimeMs = timeMs;
+    if (bytes !== undefined)
+      ports.deliver(tail.actor, {
+        kind: "followed",
+        stream: tail.stream,
+        subject,
+        record: { seq, bytes, timeMs },
+        pending,
+      });
+  }
+
+  /** Reads the message, to tell a damaged delivery from a message that is stored damaged. */
+  function onDamaged(tail: Tail, { subject, data }: Msg, place: Place): void {
+    tail.attempt++;
+    tail.phase = "making";
+    dismiss(tail);
+    afterRead(tail, readMessage(inbox, tail.stream, { seq: place.streamSeq }, callTimeoutMs), (found) => {
+      if (found.kind !== "message" || isOtherRecord(found, place.timeMs)) return restart(tail, false);
+      if (found.integrity !== "damaged") advance(tail, subject, place, found.record.bytes);
+      else if (!sameBytes(found.record.bytes, data)) return restart(tail, false);
+      else advance(tail, subject, place, isLogStream(tail.stream) ? undefined : emptyBytes);
+      restart(tail, true);
     });
   }
 
   /** The server's position may be ahead although no delivery is missing: it has skipped unreadable or filtered records. */
   function onIdle(tail: Tail, lastSeq: number): void {
     turns.end(tail);
-    notify(tail, "idle", { lastSeq: Math.max(lastSeq, tail.nextSeq - 1), created: tail.created });
+    const report = (seq: number): void =>
+      notify(tail, "idle", { lastSeq: Math.max(seq, tail.nextSeq - 1), created: tail.created });
+    if (lastSeq < tail.nextSeq || tail.subjects !== undefined) return report(lastSeq);
+    // A damaged heartbeat must not look like lost records.
+    checkStream(tail, (state) => report(Math.min(lastSeq, state.lastSeq)));
   }
 
   // Checks all stream readers for stalls, using a single timer that fires before the next one could have stalled.
@@ -283,8 +330,7 @@ export function createTails(ports: TailPorts): Tails {
         continue;
       }
       dueMs = Math.min(dueMs, consumer.stalledAtMs);
-      if (now - tail.checkedAtMs > heartbeatsPerCheck * consumer.heartbeatMs)
-        checkStream(tail, tail.attempt, () => undefined);
+      if (now - tail.checkedAtMs > heartbeatsPerCheck * consumer.heartbeatMs) checkStream(tail, () => undefined);
     }
     const delayMs = alignedBeforeMs(dueMs - now, 2 * watchGridMs) ?? alignedAfterMs(dueMs - now, watchGridMs);
     watchdog = setTimeout(watch, delayMs).unref();

@@ -20,8 +20,9 @@ import { type Inbox, openInbox } from "./inbox.js";
 import { withLeaderChanges } from "./leader-changes.js";
 import { createLogStreams, type LogStreams, type LogTimeouts } from "./log.js";
 import { LogBacklog } from "./log-backlog.js";
-import { createRequests, type Requests } from "./requests.js";
+import { createRequests, damagedRequest, type Requests } from "./requests.js";
 import { type RuntimeCounts, zeroCounts } from "./resource-gauge.js";
+import { isCopySubject, StoredCopies } from "./stored-copies.js";
 import { ensureStream, restorableStream, type StreamsOptions } from "./streams.js";
 import { createTails, type Tails } from "./tail.js";
 import { createTimers, type Timers } from "./timers.js";
@@ -138,7 +139,11 @@ export function createWorld(spec: WorldSpec): HostWorld {
   );
 
   const inbox = openInbox(connection, { isInternal: true });
-  const streams = withLeaderChanges(createLogStreams(inbox, spec.times), connection);
+  const logs = createLogStreams(inbox, spec.times, {
+    copies: new StoredCopies(connection),
+    onDamaged: ({ stream }) => kernel.log("log", rejected("log record", `it was damaged on its way to ${stream}`)),
+  });
+  const streams = withLeaderChanges(logs, connection);
   const timers = createTimers((actor, name, urgent) => answer(actor, { kind: "woke", name }, urgent));
   const compute = createCompute();
   if (store !== undefined) compute.warmAfter(warmAfterMs);
@@ -146,7 +151,8 @@ export function createWorld(spec: WorldSpec): HostWorld {
     connection,
     inbox,
     request: (actor, request) => take(actor, request),
-    onUndecodable: (actor, { code }) => kernel.log(actor, rejected("request body", code)),
+    onUndecodable: (actor, why) =>
+      kernel.log(actor, rejected("request body", why === damagedRequest ? "wrong checksum" : why.code)),
     arrivals: spec.arrivals,
   });
   const names = random.fork("consumer names");
@@ -209,7 +215,8 @@ export function createWorld(spec: WorldSpec): HostWorld {
   };
   const kernel = new Kernel(world, random.fork("actors"));
   const stopListening = connection.onError((what, denied) => {
-    if (denied === undefined || !isClientSubject(denied.subject)) log("warn", "natsError", { what });
+    if (denied === undefined || !(isClientSubject(denied.subject) || isCopySubject(denied.subject)))
+      log("warn", "natsError", { what });
   });
 
   return {
@@ -257,7 +264,7 @@ function performersOf({
     },
     readLog(actor, { log, at, seq, ticket, background = false }) {
       const read = (): void =>
-        streams.read({ log, at, seq }, (outcome) => {
+        streams.read({ log, at, seq, trustsPosition: background }, (outcome) => {
           // Some streams receive only reads while there is no leader, so a read must also recreate a lost lease stream.
           if (outcome.kind === "gone") lost(log.stream);
           answer(actor, { kind: "logRead", ticket, outcome });

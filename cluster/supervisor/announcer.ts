@@ -4,6 +4,7 @@
 import { pack } from "../../src/kernel/msgpack.js";
 import { subjects } from "../../src/names/subjects.js";
 import type { HostDied } from "../../src/protocol/control.js";
+import { checksumLine } from "../runtime/checksum.js";
 import type { Connection } from "../runtime/connection.js";
 
 const afterMs = [0, 100, 250, 500, 1_000, 1_500, 3_000] as const;
@@ -15,5 +16,7 @@ export function announceDeath(connection: Connection, node: string, incarnation:
 
 function say(connection: Connection, news: HostDied): void {
   // A message published while disconnected would be silently dropped or arrive too late.
-  if (connection.isUp()) connection.nats.publish(subjects.hostDied, pack(news));
+  if (!connection.isUp()) return;
+  const body = pack(news);
+  connection.publish(subjects.hostDied, body, "", checksumLine(body));
 }

@@ -1,6 +1,6 @@
 // Subscribes to load samples, forecasts, heartbeats, lease renewals and move events.
 // - Subscriptions are passive and cause no extra work in the cluster.
-// - Undecodable messages are counted and skipped.
+// - Damaged and undecodable messages are counted and skipped.
 
 import type { Msg } from "nats";
 import type { Result } from "../../../src/kernel/fault.js";
@@ -10,6 +10,7 @@ import { subjects } from "../../../src/names/subjects.js";
 import { decodeHeartbeat, type Heartbeat, isRenewal, type Renewal } from "../../../src/protocol/control.js";
 import type { ForecastNews } from "../../../src/protocol/forecast.js";
 import { decodeNews } from "../../../src/protocol/forecast-codec.js";
+import { isDamaged } from "../../runtime/checksum.js";
 import type { Connection } from "../../runtime/connection.js";
 
 export interface Listener {
@@ -33,7 +34,8 @@ export function openSubscriptions(connection: Connection, listener: Listener): S
 
   function hear(subject: string, take: (msg: Msg) => boolean): () => void {
     const subscription = connection.subscribe(subject, (msg) => {
-      if (!take(msg)) unreadable++;
+      // Only the subject of a lease renewal is used.
+      if ((subject !== subjects.leases && isDamaged(msg)) || !take(msg)) unreadable++;
     });
     return () => subscription.unsubscribe();
   }
