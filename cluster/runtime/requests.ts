@@ -8,6 +8,7 @@ import { Match, type Msg, type Subscription } from "nats";
 import { limits } from "../../src/config/limits.js";
 import type { ActorId, AskOutcome, OnBehalf, ReplyTo, Request } from "../../src/kernel/effect.js";
 import { type Fault, fault, isFaultCode, retryOf } from "../../src/kernel/fault.js";
+import { isFields } from "../../src/kernel/fields.js";
 import { withTextDates } from "../../src/query/text-dates.js";
 import {
   type BodyEncoding,
@@ -229,7 +230,13 @@ export function createRequests({ connection, inbox, request, onUndecodable, arri
     const bytes = written(body, form);
     if (bytes.length <= maxPayloadBytes()) return bytes;
     counts.tooLargeReplies++;
-    const why = `the reply of ${bytes.length} bytes does not fit into one message; reduce limit or select fewer fields`;
+    // A write that was applied must not look rejected.
+    if (isFields(body) && (("version" in body && "doc" in body) || "versions" in body)) {
+      const note =
+        "the write was applied, but its documents do not fit into one message; repeat it with the same requestId in msgpack, or without returnDoc";
+      return encodeBody({ fault: fault("UNKNOWN_OUTCOME", note) }, form);
+    }
+    const why = `the reply of ${bytes.length} bytes does not fit into one message; reduce limit, select fewer fields, or use msgpack instead of JSON`;
     return encodeBody({ fault: fault("TOO_LARGE", why) }, form);
   }
 
