@@ -84,7 +84,13 @@ export async function openEdgeWorld(connection: Connection): Promise<EdgeWorld> 
     if (typeof reply !== "number") return;
     const request = waiting.get(reply);
     waiting.delete(reply);
-    request?.settle(closed && faultIn(body)?.code === "UNAVAILABLE" ? { fault: closedFault } : body);
+    request?.settle(closed || !connection.isUp() ? withLocalCause(body) : body);
+  }
+  /** The router blames the cluster for whatever it could not send. */
+  function withLocalCause(body: unknown): unknown {
+    if (faultIn(body)?.code !== "UNAVAILABLE") return body;
+    const cause = closed ? closedFault : connection.rejection();
+    return cause === undefined ? body : { fault: fault("UNAVAILABLE", cause.message) };
   }
   function settleAll(why: ReturnType<typeof fault>, concerns = (_subject: string): boolean => true): void {
     for (const [reply, { subject }] of waiting.entries()) if (concerns(subject)) settle({ reply }, { fault: why });

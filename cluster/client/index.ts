@@ -7,6 +7,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { credentialOf } from "../../src/tenant/credential.js";
 import { FaultError } from "../platform/fault-error.js";
 import { openConnection } from "../runtime/connection.js";
+import type { NatsAddress } from "../runtime/nats-address.js";
 import { registeredProvider, tracingOf } from "../runtime/tracing/tracing.js";
 import { addressOf, type ConnectOptions } from "./address.js";
 import { createCall } from "./call.js";
@@ -150,6 +151,10 @@ export type {
 export type { UpdateFirstOptions, UpdateFirstRange } from "./update-first.js";
 
 const retryMs = 100;
+/** Every login of a tenant costs a supervisor work. */
+const loginRetryMs = 500;
+/** Allows a second attempt after a timeout, even without `waitMs`. */
+const secondAttemptMs = 5000;
 
 /**
  * Connects to a cluster. Throws a `FaultError` if no server is reachable or, with `waitMs`, if the cluster does not
@@ -159,16 +164,25 @@ export async function connect(options: string | ConnectOptions): Promise<Client>
   const { name = "foreshard-client", waitMs = 0 } = typeof options === "string" ? {} : (options ?? {});
   const endMs = performance.now() + waitMs;
   for (;;) {
+    const address = await addressOf(options);
     try {
-      const client = await connectOnce(options, name);
+      if (!address.ok) throw new FaultError(address.fault);
+      const client = await connectOnce(address.value, name, waitMs > 0 ? 0 : secondAttemptMs);
       if (waitMs > 0) await untilServed(client, endMs);
       return client;
     } catch (error) {
-      const isStarting = error instanceof FaultError && error.retry !== "no";
-      if (!isStarting || performance.now() + retryMs >= endMs) throw error;
-      await pause(retryMs);
+      if (!(error instanceof FaultError)) throw error;
+      const isLogin = error.code === "FORBIDDEN" && address.ok && mayBeAdmittedLater(address.value);
+      const pauseMs = isLogin ? loginRetryMs : retryMs;
+      if ((error.retry === "no" && !isLogin) || performance.now() + pauseMs >= endMs) throw error;
+      await pause(pauseMs);
     }
   }
+}
+
+/** The server rejects even a valid tenant credential while no supervisor answers. */
+function mayBeAdmittedLater({ user = "" }: NatsAddress): boolean {
+  return (credentialOf(user)?.expiresAtMs ?? 0) > Date.now();
 }
 
 /** The NATS servers accept connections before the routers are up. */
@@ -183,17 +197,15 @@ async function untilServed({ cluster, close }: Client, endMs: number): Promise<v
   }
 }
 
-async function connectOnce(options: string | ConnectOptions, name: string): Promise<Client> {
-  const address = await addressOf(options);
-  if (!address.ok) throw new FaultError(address.fault);
+async function connectOnce(address: NatsAddress, name: string, retryTimeoutsMs: number): Promise<Client> {
   const connection = await openConnection({
-    address: address.value,
+    address,
     name,
     waitOnFirstConnect: false,
-    retryTimeoutsMs: 0,
+    retryTimeoutsMs,
   });
   if (!connection.ok) throw new FaultError(connection.fault);
-  const { user = "" } = address.value;
+  const { user = "" } = address;
   const credential = credentialOf(user);
   const world: EdgeWorld =
     credential === undefined

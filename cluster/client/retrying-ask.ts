@@ -14,6 +14,8 @@ export interface Transport {
   send(subject: string, body: Fields, timeoutMs: number, done: (outcome: AskOutcome) => void): void;
   /** Why no further attempt can succeed, if that is so. */
   obstacle(): Fault | undefined;
+  /** Why nothing can be sent at present. It may pass, so it is reported only at the deadline. */
+  rejection?(): Fault | undefined;
 }
 
 /** Time for the reply of a router that used the whole deadline. */
@@ -22,7 +24,7 @@ const retryMs = 50;
 const noRouter = fault("UNAVAILABLE", "no router of the cluster answers; check that the cluster is running");
 const noReply = fault("DEADLINE_EXCEEDED", "the cluster did not reply in time; try again, or increase deadlineMs");
 
-export function retryingAsk({ send, obstacle }: Transport): Ask {
+export function retryingAsk({ send, obstacle, rejection }: Transport): Ask {
   return (subject, body, done) => {
     const waitMs = subject.endsWith(".watch") ? Number(body.waitMs ?? limits.watchDefaultWaitMs) || 0 : 0;
     const endMs = performance.now() + (timeoutOf(body) ?? limits.defaultDeadlineMs + waitMs);
@@ -50,7 +52,7 @@ export function retryingAsk({ send, obstacle }: Transport): Ask {
 
     function retry(why: Fault): void {
       const leftMs = Math.floor(endMs - performance.now() - retryMs);
-      if (leftMs < 1) return giveUp(obstacle() ?? why);
+      if (leftMs < 1) return giveUp(obstacle() ?? rejection?.() ?? why);
       setTimeout(() => attempt({ ...body, deadlineMs: Math.min(leftMs, limits.deadlineMs) }), retryMs);
     }
 

@@ -19,6 +19,7 @@ export function openTenantWorld(connection: Connection, user: string, credential
       requests.ask(subject.replace(/^foreshard\.query/, prefix), body, timeoutMs, done),
     // The server closes the connection of an expired credential, so no reply would say so.
     obstacle: () => (isClosed ? closedFault : connection.isUp() ? undefined : expiredFault(credential, Date.now())),
+    rejection: connection.rejection,
   });
   return {
     ask,

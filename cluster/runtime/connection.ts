@@ -9,6 +9,7 @@ import {
   type Authenticator,
   type ConnectionOptions,
   credsAuthenticator,
+  DebugEvents,
   ErrorCode,
   Events,
   type Msg,
@@ -18,6 +19,7 @@ import {
   type Subscription,
 } from "nats";
 import { type Fault, fault, ok, type Result } from "../../src/kernel/fault.js";
+import { isTenantUser } from "../../src/names/users.js";
 import { type Boundary, createBoundary } from "../platform/boundary.js";
 import { type DirectSocket, useDirectSocket } from "./direct-socket.js";
 import { pingPostponer, useAlignedPings, useFrameReader } from "./fast-paths.js";
@@ -60,6 +62,8 @@ export interface Connection {
   /** Reports that a request was answered, which proves as much as a ping. */
   noteReply(): void;
   isUp(): boolean;
+  /** Defined if the connection is down because a server rejected the last login. */
+  rejection(): Fault | undefined;
   /** Calls `listener` on every disconnect and reconnect. Returns an unsubscribe function. */
   onChange(listener: (up: boolean) => void): () => void;
   /** Reports asynchronous server errors, such as a denied publish or a slow consumer. */
@@ -76,6 +80,9 @@ const reconnectMs = 250;
 const maxBackoffMs = 5000;
 const connectTimeoutMs = 3000;
 const defaultRetryTimeoutsMs = 30_000;
+/** The server gives the same answer in both cases. */
+const tenantCauses =
+  "either it is wrong, expired or revoked, or no supervisor answered in time, as while the cluster starts; get a new credential, or try again (connect does so until waitMs)";
 
 export async function openConnection(options: OpenConnectionOptions): Promise<Result<Connection>> {
   try {
@@ -106,17 +113,25 @@ async function connectRetrying(options: ConnectionOptions, retryMs: number): Pro
 }
 
 /** Distinguishes an unreachable server, which may be transient, from a rejected connection. */
-function refusalOf(error: unknown, { servers, user, creds, tls }: NatsAddress): Fault {
+function refusalOf(error: unknown, address: NatsAddress): Fault {
+  const { servers, tls } = address;
   const where = servers.join(", ");
   const why = messageOf(error);
-  if (error instanceof NatsError && error.isAuthError()) {
-    const nobody = creds === undefined ? "an anonymous connection" : "these credentials";
-    const who = user === undefined ? nobody : `the user ${user} with this password`;
-    return fault("FORBIDDEN", `the NATS server at ${where} rejected ${who}: ${why}`);
-  }
+  if (error instanceof NatsError && error.isAuthError()) return rejectedLogin(address, why);
   if (tls !== undefined && error instanceof NatsError && error.code === ErrorCode.ServerOptionNotAvailable)
     return fault("CONFIG", `the NATS server at ${where} offers no TLS, but TLS is required: nothing was sent to it`);
   return fault("ENGINE", `no NATS server could be reached at ${where}: ${why}`, { retry: "yes" });
+}
+
+function rejectedLogin({ servers, user, creds }: NatsAddress, why: string): Fault {
+  const rejected = `the NATS server at ${servers.join(", ")} rejected`;
+  if (user !== undefined && isTenantUser(user))
+    return fault("FORBIDDEN", `${rejected} this tenant credential: ${tenantCauses}`);
+  const nobody = creds === undefined ? "an anonymous connection" : "these credentials";
+  return fault(
+    "FORBIDDEN",
+    `${rejected} ${user === undefined ? nobody : `the user ${user} with this password`}: ${why}`,
+  );
 }
 
 /** Computes the delay before the next reconnection attempt. */
@@ -173,6 +188,8 @@ function watch(
   backoff: Backoff,
 ): Connection {
   let up = true;
+  /** Includes the attempt in progress. */
+  let attemptsSinceRejection = Number.POSITIVE_INFINITY;
   const socket = useDirectSocket(
     nats,
     boundary.around("reading from NATS", (error: unknown) => {
@@ -190,8 +207,15 @@ function watch(
     for (const listener of [...changes]) listener(now);
   };
   const onStatus = (status: Status): void => {
-    if (status.type === Events.Reconnect) backoff.connected();
-    if (status.type === Events.Error && status.data === ErrorCode.AuthorizationViolation) backoff.refused();
+    if (status.type === Events.Reconnect) {
+      backoff.connected();
+      attemptsSinceRejection = Number.POSITIVE_INFINITY;
+    }
+    if (status.type === DebugEvents.Reconnecting) attemptsSinceRejection++;
+    if (status.type === Events.Error && status.data === ErrorCode.AuthorizationViolation) {
+      backoff.refused();
+      attemptsSinceRejection = 0;
+    }
     if (status.type === Events.Disconnect) turn(false);
     else if (status.type === Events.Reconnect) turn(true);
     else if (status.type === Events.Error)
@@ -228,6 +252,10 @@ function watch(
     rejections: socket?.rejections,
     noteReply: pingPostponer(nats),
     isUp: () => up && !nats.isClosed(),
+    rejection: () =>
+      !up && attemptsSinceRejection <= address.servers.length
+        ? rejectedLogin(address, "it was accepted earlier, so check whether it was removed or changed")
+        : undefined,
     onChange: (listener) => subscribe(changes, listener),
     onError: (listener) => subscribe(errors, listener),
     closed: nats.closed().then((error) => (error instanceof Error ? messageOf(error) : undefined)),
