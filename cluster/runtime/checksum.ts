@@ -24,6 +24,8 @@ const hexBytes = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padS
 /** Either half of the line is enough to show that it was sent. */
 const anyChecksum = /foreshard-checksum|: ?crc32=[0-9a-f]{8}\r/i;
 const declaredChecksum = /\r\nforeshard-checksum: *(\S+) *\r\n/i;
+/** A service import appends this header to whatever it finds, which hides a missing empty line. */
+const stampInsideLine = /[^\n]Nats-Request-Info: \{/;
 const uncheckedReply = /^(?:NATS\/1\.0\r\n(?:(?:Foreshard-Tag|Content-Type|Nats-[\w-]+): [ -~]*\r\n)*\r\n)?$/;
 const uncheckedRecord = /^(?:NATS\/1\.0\r\n(?:Nats-[\w-]+: [ -~]*\r\n)*\r\n)?$/;
 const leadingFence = new RegExp(`^${statusLine}${fenceHeader}: (\\d+)\r\n`);
@@ -57,7 +59,7 @@ export function isDamaged(msg: Msg): boolean {
   const headers = headerTextOf(msg);
   if (headers === "") return false;
   // Damage that covers both the checksum and the body also covers the empty line between them.
-  if (!anyChecksum.test(headers)) return !headers.endsWith("\r\n\r\n");
+  if (!anyChecksum.test(headers)) return !headers.endsWith("\r\n\r\n") || stampInsideLine.test(headers);
   const declared = declaredChecksum.exec(headers)?.[1]?.toLowerCase();
   return declared !== "reply" && declared !== checksumOf(data);
 }

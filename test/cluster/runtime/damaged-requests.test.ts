@@ -99,7 +99,9 @@ for (const streamImports of ["all", "none"] as const)
         proxy.damageNext(matches, ({ payload }) => other.copy(payload));
         assert.deepEqual(await ask("mine"), { kind: "timeout" });
       }
-      assert.deepEqual(executed, [{ text: "hers" }, { text: "hers" }, { text: "mine" }]);
+      // A service import replaces the reply subject, so there the host sees a duplicate of the other request.
+      const duplicates = streamImports === "none" ? [{ text: "hers" }] : [];
+      assert.deepEqual(executed, [...duplicates, { text: "hers" }, { text: "hers" }, { text: "mine" }]);
     });
 
     it("are rejected for a plain client that sends a checksum", async () => {
