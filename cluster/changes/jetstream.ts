@@ -3,8 +3,10 @@
 import { randomUUID } from "node:crypto";
 import { createInbox, headers, type JetStreamManager, type MsgRequest, NatsError, nanos, type StreamInfo } from "nats";
 import { changeStreamOf, changeSubjects } from "../../src/protocol/change-subjects.js";
+import { checksumHeader, checksumOf } from "../runtime/checksum.js";
 import type { Connection } from "../runtime/connection.js";
 import { type ChangeStream, labels, type Metadata, type StoredMessage, type StreamMessage } from "./change-stream.js";
+import { copiesOf, isIntact, readIntact } from "./checksums.js";
 import { compressCursor, expandCursor } from "./stored-cursor.js";
 
 export interface ChangesAccount {
@@ -34,6 +36,7 @@ export function streamConfigOf(table: string, metadata: Metadata, maxBytes: numb
     max_bytes: maxBytes,
     num_replicas: copies,
     allow_direct: true,
+    republish: copiesOf(table),
     ...(copies === 1 ? { persist_mode: "async" } : {}),
     // The publisher detects duplicates by key and version, so the server need not remember ids for long.
     duplicate_window: nanos(2_000),
@@ -57,6 +60,7 @@ export function publicationId({ config }: StreamInfo): string {
 
 export function openChangeStream({ connection, manager }: ChangesAccount, opened: StreamInfo): ChangeStream {
   const { name } = opened.config;
+  const republish = copiesOf(opened.config.metadata?.[labels.table] ?? name);
 
   async function info(): Promise<StreamInfo> {
     const found = await manager.streams.info(name);
@@ -64,9 +68,19 @@ export function openChangeStream({ connection, manager }: ChangesAccount, opened
     return found;
   }
 
-  async function get(query: MsgRequest & { readonly next_by_subj?: string }): Promise<StoredMessage | undefined> {
+  async function send(messages: readonly StreamMessage[], lastSeq: number): Promise<void> {
+    for (const at of await pipeline(connection, republish.dest, messages, lastSeq))
+      await get({ seq: lastSeq + at + 1 }, messages[at]?.id);
+  }
+
+  async function get(
+    query: MsgRequest & { readonly next_by_subj?: string },
+    id?: string,
+  ): Promise<StoredMessage | undefined> {
     try {
-      const message = await manager.streams.getMessage(name, query);
+      const remove = (seq: number) => manager.streams.deleteMessage(name, seq, false);
+      const message = await readIntact(() => manager.streams.getMessage(name, query), remove, id);
+      if (message === undefined) return undefined;
       return {
         seq: message.seq,
         subject: message.subject,
@@ -93,9 +107,10 @@ export function openChangeStream({ connection, manager }: ChangesAccount, opened
     },
     async updateMetadata(entries) {
       const { config } = await info();
-      await manager.streams.update(name, { ...config, metadata: { ...config.metadata, ...compressCursor(entries) } });
+      const metadata = { ...config.metadata, ...compressCursor(entries) };
+      await manager.streams.update(name, { republish, ...config, metadata });
     },
-    append: (messages, lastSeq) => append(connection, messages, lastSeq),
+    append: (messages, lastSeq) => append(send, messages, lastSeq),
     last: (subject) => get({ last_by_subj: subject }),
     next: (subject, afterSeq) => get({ seq: afterSeq + 1, next_by_subj: subject }),
   };
@@ -115,43 +130,60 @@ interface Ack {
  * Another writer can also take a later sequence. The replay then fills the gap, unless the stream already has a newer
  * version of that row. So a row's message is sent only after its previous one has been acknowledged.
  */
-async function append(connection: Connection, messages: readonly StreamMessage[], lastSeq: number): Promise<void> {
+async function append(
+  send: ChangeStream["append"],
+  messages: readonly StreamMessage[],
+  lastSeq: number,
+): Promise<void> {
   let start = 0;
   const subjects = new Set<string>();
   for (const [at, { subject }] of messages.entries()) {
     if (at === 1 || subjects.has(subject)) {
-      await pipeline(connection, messages.slice(start, at), lastSeq + start);
+      await send(messages.slice(start, at), lastSeq + start);
       start = at;
       subjects.clear();
     }
     subjects.add(subject);
   }
-  if (start < messages.length) await pipeline(connection, messages.slice(start), lastSeq + start);
+  if (start < messages.length) await send(messages.slice(start), lastSeq + start);
 }
 
-function pipeline(connection: Connection, messages: readonly StreamMessage[], lastSeq: number): Promise<void> {
+/** Returns the positions of the messages whose copies were damaged. */
+function pipeline(
+  connection: Connection,
+  copySubjects: string,
+  messages: readonly StreamMessage[],
+  lastSeq: number,
+): Promise<number[]> {
   let cleanUp = (): void => undefined;
-  return new Promise<void>((resolve, reject) => {
+  return new Promise<number[]>((resolve, reject) => {
     const fail = (why: string): void => reject(new Error(`JetStream did not store a change: ${why}`));
     const reply = createInbox(connection.inboxPrefix);
     let missing = messages.length;
     const timer = setTimeout(fail, ackTimeoutMs, `no answer within ${ackTimeoutMs} ms`);
+    const suspects: number[] = [];
+    const copies = connection.subscribe(copySubjects, (copy) => {
+      const at = messages.length - missing;
+      if (missing > 0 && !isIntact(copy.data, () => copy.headers, messages[at]?.id)) suspects.push(at);
+    });
     const subscription = connection.subscribe(reply, (answer) => {
       if (answer.data.length === 0) return fail("the stream is not available");
       const { error, duplicate } = answer.json<Ack>();
       if (error !== undefined || duplicate === true)
         return fail(error?.description ?? "its message id is still in the duplicate window");
       timer.refresh();
-      if (--missing === 0) resolve();
+      if (--missing === 0) resolve(suspects);
     });
     cleanUp = () => {
       clearTimeout(timer);
       subscription.unsubscribe();
+      copies.unsubscribe();
     };
     messages.forEach(({ subject, id, body }, at) => {
       const fields = headers();
       fields.set("Nats-Msg-Id", id);
       fields.set("Nats-Expected-Last-Sequence", String(lastSeq + at));
+      fields.set(checksumHeader, checksumOf(Buffer.from(body)));
       connection.nats.publish(subject, body, { headers: fields, reply });
     });
   }).finally(() => cleanUp());

@@ -1,7 +1,7 @@
 // Defines the cluster's streams, creates missing ones, and rejects existing ones with a different configuration.
 // - Streams are not expired or purged by subject, so a subject keeps its last record and its fence never regresses.
 // - A full stream rejects new messages instead of dropping old ones.
-// - An existing stream is never deleted; only its byte and age limits are updated.
+// - An existing stream is never deleted; only its byte and age limits and `republish` are updated.
 // - The load stream is an exception: it drops its oldest samples by age and size.
 // - The audit and history streams deny purges and deletes; they drop their oldest messages beyond a fixed count.
 
@@ -14,6 +14,7 @@ import { rollupsKept } from "../../src/load/rollup.js";
 import { streams, subjects } from "../../src/names/subjects.js";
 import type { Inbox } from "./inbox.js";
 import { type ApiError, callApiLater, jsErrors, nsPerMs } from "./jetstream.js";
+import { republishOf } from "./stored-copies.js";
 
 export interface StreamsOptions {
   readonly partitions: number;
@@ -280,8 +281,15 @@ function streamConfig(spec: StreamSpec, replicas: number): Fields {
     deny_purge: spec.keptMessages !== undefined,
     allow_rollup_hdrs: false,
     allow_direct: false,
+    ...republishing(spec),
     ...(spec.metadata === undefined ? {} : { metadata: spec.metadata }),
   };
+}
+
+/** Writers that fence their appends also confirm them (`stored-copies.ts`). */
+function republishing({ name, subjects: [subject] }: StreamSpec): Fields | undefined {
+  const isFenced = name !== streams.load && name !== streams.audit;
+  return isFenced && subject !== undefined ? { republish: republishOf(subject) } : undefined;
 }
 
 /** Settings that an existing stream must match. The replica count may differ, and the byte limit is updated. */
@@ -321,9 +329,12 @@ async function reconcile(inbox: Inbox, spec: StreamSpec, found: Fields): Promise
   const mismatch = configMismatch(spec, found);
   if (mismatch !== undefined) return { ok: false, fault: mismatch };
   const limits = changed(spec, found);
-  if (limits === undefined) return ok("found");
-  const updated = { ...found, ...limits };
+  const added = found.republish === undefined ? republishing(spec) : undefined;
+  if (limits === undefined && added === undefined) return ok("found");
+  const updated = { ...found, ...limits, ...added };
   const answer = await callApiLater(inbox, `STREAM.UPDATE.${spec.name}`, updated, callTimeoutMs);
+  // Appends work without `republish`, only more slowly.
+  if (limits === undefined) return ok("found");
   if (answer.kind === "error") return fail("ENGINE", failureMessage(spec.name, answer.error.words));
   return answer.kind === "ok" ? ok("found") : undefined;
 }
