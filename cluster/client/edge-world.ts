@@ -88,9 +88,11 @@ export async function openEdgeWorld(connection: Connection): Promise<EdgeWorld> 
   }
   /** The router blames the cluster for whatever it could not send. */
   function withLocalCause(body: unknown): unknown {
-    if (faultIn(body)?.code !== "UNAVAILABLE") return body;
-    const cause = closed ? closedFault : connection.rejection();
-    return cause === undefined ? body : { fault: fault("UNAVAILABLE", cause.message) };
+    const why = faultIn(body);
+    if (closed) return why?.code === "UNAVAILABLE" ? { fault: closedFault } : body;
+    const cause = connection.rejection();
+    if (cause === undefined || (why?.code !== "UNAVAILABLE" && why?.code !== "DEADLINE_EXCEEDED")) return body;
+    return { fault: { ...why, message: cause.message } };
   }
   function settleAll(why: ReturnType<typeof fault>, concerns = (_subject: string): boolean => true): void {
     for (const [reply, { subject }] of waiting.entries()) if (concerns(subject)) settle({ reply }, { fault: why });

@@ -45,7 +45,7 @@ describe("login with a tenant credential", () => {
     }
   });
 
-  it("of another user is named as the cause of UNAVAILABLE while reconnects are rejected", async () => {
+  it("shares with other logins that errors name a rejected reconnect", async () => {
     const db = await connect({ servers, user: "ann", pass: "secret" });
     server.rejects = Number.POSITIVE_INFINITY;
     server.open()[0]?.destroy();
