@@ -41,6 +41,9 @@ export const programs = {
     rolling: test("rolling", "a rolling restart under load", { FORESHARD_NATS_SERVERS: "3" }),
     scaling: lab("check/scaling", "throughput, traffic and placement as nodes are added"),
     soak: lab("check/soak", "resource use during an hour of load, scaling and faults"),
+    stalls: test("nats-stall", "connections and rows after NATS stalls of 5 to 60 s", {
+      FORESHARD_STALLS: "5,15,30,60",
+    }),
     upgrade: lab("check/upgrade", "a rolling upgrade from an earlier release under load"),
   },
 };
