@@ -24,6 +24,7 @@ import { pullPrefix } from "./pull-loop.js";
 import { headerTextOf } from "./received-message.js";
 import { readMessage, readStreamState } from "./stream-reads.js";
 import { isGone, isOtherRecord, minSilenceMs, TailConsumer } from "./tail-consumer.js";
+import { newTail, type Tail } from "./tail-state.js";
 
 export interface TailPorts {
   readonly connection: Connection;
@@ -62,30 +63,6 @@ const maxPauseMs = 1000;
 const restoreEveryMs = 1000;
 
 type News = Extract<WorldMessage, { kind: "followNews" }>["news"];
-
-interface Tail {
-  readonly actor: ActorId;
-  readonly stream: string;
-  subjects: readonly string[] | undefined;
-  readonly isRelaxed: boolean;
-  /** Stream sequence of the next record wanted. */
-  nextSeq: number;
-  /** Server timestamp of the last delivered record; undefined if there is none. */
-  lastTimeMs: number | undefined;
-  /** A different record has the last delivered sequence: the stream was truncated and reused it. */
-  replaced: boolean;
-  /** When the stream was created, once known. */
-  created: string;
-  consumer: TailConsumer | undefined;
-  phase: "making" | "queued" | "running" | "pausing" | "ended";
-  /** Numbers the attempts to create a consumer, so that stale replies can be ignored. */
-  attempt: number;
-  tries: number;
-  pause: NodeJS.Timeout | undefined;
-  checkedAtMs: number;
-  restoredAtMs: number;
-  toldGone: boolean;
-}
 
 export function createTails(ports: TailPorts): Tails {
   const { connection, inbox } = ports;
@@ -355,24 +332,7 @@ export function createTails(ports: TailPorts): Tails {
     follow(actor, stream, fromSeq, subjects, isRelaxed = false) {
       const key = keyOf(actor, stream);
       end(key);
-      const tail: Tail = {
-        actor,
-        stream,
-        subjects,
-        isRelaxed,
-        nextSeq: Math.max(1, fromSeq),
-        lastTimeMs: undefined,
-        replaced: false,
-        created: "",
-        consumer: undefined,
-        phase: "making",
-        attempt: 0,
-        tries: 0,
-        pause: undefined,
-        checkedAtMs: 0,
-        restoredAtMs: Number.NEGATIVE_INFINITY,
-        toldGone: false,
-      };
+      const tail = newTail({ actor, stream, subjects, isRelaxed }, fromSeq);
       tails.set(key, tail);
       if (watchdog === undefined) watch();
       make(tail);

@@ -26,7 +26,9 @@ describe("idle log tail, which checks its stream about twice a minute", () => {
     assert.ok(await until(() => delayed !== undefined, hangMs));
     await log.surely(1, "a", 0);
     assert.ok(await until(() => follower.records().length === 1, hangMs));
+    isRunning = false;
     delayed?.();
+    await log.stream();
     assert.ok(!follower.messages.some((message) => message.kind === "followNews" && message.news === "regressed"));
   });
 });
