@@ -8,25 +8,25 @@
 //   `release`, or for at most `holdMs`.
 
 import { existsSync, mkdirSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { limits } from "../../src/config/limits.js";
 import type { Space, Store } from "../../src/fragment/store.js";
 import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
 import { type Fault, fail, fault, ok, type Result } from "../../src/kernel/fault.js";
 import { InvariantViolation, invariant } from "../../src/kernel/invariant.js";
-import { syncFolder } from "../platform/durable-file.js";
+import { boot } from "./boot.js";
 import { discardInterruptedCopy } from "./compact-copy.js";
 import { type CompactionOptions, type CompactionStats, Compactor } from "./compactor.js";
 import { checkMark } from "./damage.js";
 import { type Disk, openDisk } from "./disk.js";
 import { freeSpaceOf, isOutOfSpace, minFreeBytes } from "./free-space.js";
-import { type Identity, readIdentity } from "./identity.js";
+import type { Identity } from "./identity.js";
 import { checkLmdbFile } from "./lmdb-file.js";
 import { Layer } from "./overlay.js";
 import { getIn, rangeIn, walkIn } from "./reads.js";
 import { salvageIn } from "./salvage.js";
 import { type FileStats, fileStatsOf } from "./stats.js";
-import { deadline, finishRedo, write, writeLayer } from "./transactions.js";
+import { deadline, writeLayer } from "./transactions.js";
 
 export interface NodeStore {
   readonly store: Store;
@@ -110,7 +110,7 @@ export async function openStore(
     // LMDB maps a new lock file without allocating it, which ends in SIGBUS on a full disk.
     if (!existsSync(join(dir, "lock.mdb")) && freeSpaceOf(dir)() < minBytesToCreate) return noSpaceToOpen(dir);
     disk = openDisk(dir);
-    const identity = await prepare(disk, dir, drawId);
+    const identity = await boot(disk, dir, drawId);
     return identity.ok ? ok(run(disk, dir, identity.value, { compaction, wasCompacting })) : identity;
   } catch (error) {
     await disk?.db.close();
@@ -121,22 +121,6 @@ export async function openStore(
 
 function noSpaceToOpen(dir: string): Result<never> {
   return fail("DATA_DIR", `the store in ${dir} cannot be opened: its disk is full; free space`, { diskFull: true });
-}
-
-async function prepare(disk: Disk, dir: string, drawId: () => string): Promise<Result<Identity>> {
-  const { db } = disk;
-  const identity = readIdentity((key) => db.get(key), dir, drawId);
-  if (!identity.ok) {
-    await db.close();
-    return identity;
-  }
-  await finishRedo(db);
-  await write(db, () => {
-    for (const [key, value] of identity.value.entries) db.put(key, value);
-  });
-  // LMDB syncs its file, but not the new names.
-  if (identity.value.bootCount === 1) for (const folder of [dir, dirname(dir)]) await syncFolder(folder);
-  return identity;
 }
 
 interface Startup {

@@ -1,7 +1,6 @@
 // The health checks of `foreshard doctor` and the dashboard: pure functions that return a finding and a remedy.
 // - A check without data reports `unknown`, never `well`.
 
-import { isOpen } from "../../../src/ledger/incidents.js";
 import type {
   ForecasterInfo,
   FragmentInfo,
@@ -14,16 +13,10 @@ import type {
   ScalingInfo,
   TableInfo,
 } from "../../client/index.js";
+import { type Check, check } from "./check.js";
+import { incidentCheck } from "./incidents.js";
 
-export interface Check {
-  readonly name: string;
-  /** `unknown` means that the data was unavailable. */
-  readonly state: "well" | "warning" | "wrong" | "unknown";
-  readonly found: string;
-  /** Empty if no action is needed. */
-  readonly remedy: string;
-  readonly evidence?: readonly string[];
-}
+export type { Check };
 
 type Node = Pick<NodeInfo, "id" | "state" | "draining" | "replicas">;
 type Fragment = Pick<FragmentInfo, "id" | "table" | "serving" | "replicas" | "wanted">;
@@ -57,9 +50,6 @@ export interface Findings {
 
 /** Locks are normally released within milliseconds, or by recovery within seconds. */
 export const longLockMs = 10_000;
-const recentMs = 24 * 3_600_000;
-/** These need no action once they are over. */
-const routineIncidents: readonly string[] = ["nodeLost", "parkedDiscarded"];
 const stalledMs = 10 * 60_000;
 const minFreeBytes = 2 * 1024 ** 3;
 const maxSkewMs = 2_000;
@@ -75,7 +65,7 @@ export function checksOf(findings: Findings): Check[] {
     ...numberOfNodes(findings),
     serving(findings),
     copies(findings),
-    incidents(findings),
+    incidentCheck(findings.incidents, findings.nowMs),
     moves(findings),
     ...transactions(findings),
     forecasters(findings),
@@ -83,10 +73,6 @@ export function checksOf(findings: Findings): Check[] {
     clock(findings),
     ...measured(findings),
   ];
-}
-
-function check(name: string, state: Check["state"], found: string, remedy = ""): Check {
-  return { name, state, found, remedy };
 }
 
 function leaders({ partitions }: Findings): Check {
@@ -176,41 +162,6 @@ function replicationRemedy(nodes: readonly Node[], wanted: number): string {
   const draining = nodes.filter((node) => node.state === "up" && node.draining).map(({ id }) => id);
   const undrain = draining.length === 0 ? "" : `cancel a drain (foreshard undrain ${draining[0]}), `;
   return `${places} ${places === 1 ? "node" : "nodes"} can hold replicas but ${wanted} are required: ${undrain}start another node, or restart a failed one`;
-}
-
-function incidents({ incidents: all, nowMs }: Findings): Check {
-  const open = all.filter(isOpen);
-  const refused = open.filter(({ outcome }) => outcome === "refused");
-  const recent = all.filter(
-    ({ atMs, what, endedMs }) => nowMs - atMs < recentMs && endedMs === undefined && !routineIncidents.includes(what),
-  );
-  const lost = all.filter(({ atMs, what }) => nowMs - atMs < recentMs && what === "nodeLost").map(({ node }) => node);
-  const loss = refused.find(({ what }) => what === "ledgerLost");
-  if (loss !== undefined)
-    return check("incidents", "wrong", loss.note, "Keep the nodes' folders, and run foreshard recover");
-  if (refused.length > 0)
-    return check(
-      "incidents",
-      "wrong",
-      `${refused.length} left fragments unavailable: ${[...new Set(refused.map(({ what }) => what))].join(", ")}`,
-      "See foreshard incidents, and restore the folder of the node that has the missing writes",
-    );
-  if (open.length > 0) {
-    const more = open.length > 1 ? ` (and ${open.length - 1} more)` : "";
-    return check("incidents", "warning", `${open[0]?.note}${more}`, "See foreshard incidents");
-  }
-  if (recent.length > 0)
-    return check(
-      "incidents",
-      "warning",
-      `${recent.length} in the last day: ${[...new Set(recent.map(({ what }) => what))].join(", ")}`,
-      "foreshard incidents",
-    );
-  // Past node failures do not fail this check; the node check reports whether those nodes are still down.
-  const hasEnded = all.some(({ endedMs }) => endedMs !== undefined && nowMs - endedMs < recentMs);
-  const none = hasEnded ? "those of the last day have ended" : "none in the last day";
-  const found = lost.length === 0 ? none : `nodes that failed in the last day: ${[...new Set(lost)].join(", ")}`;
-  return check("incidents", "well", found);
 }
 
 function moves({ moves: all, nowMs }: Findings): Check {
