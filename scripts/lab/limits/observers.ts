@@ -112,7 +112,9 @@ export class Observers {
   private untilCovered(folder: string, atMs: number): Promise<void> {
     return this.table.bed.until(async () => {
       const catalog = await readCatalog(folder);
-      const isCovered = catalog !== undefined && coverageOf(catalog).coveredUntilMs > atMs;
+      if (catalog === undefined) return "the continuous backup has not started";
+      const { oldestMs, coveredUntilMs } = coverageOf(catalog);
+      const isCovered = coveredUntilMs > Math.max(oldestMs, atMs);
       return isCovered ? undefined : "the continuous backup does not reach the present";
     });
   }
