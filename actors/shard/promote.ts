@@ -13,9 +13,9 @@ import { isSuperseded } from "../../src/fragment/superseded.js";
 import { sameBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { AskOutcome, Effect, Effects, LogRecord, ReadOutcome, Ticket } from "../../src/kernel/effect.js";
-import { segmentStart, streamSeqOf } from "../../src/names/log-segments.js";
+import { segmentStart } from "../../src/names/log-segments.js";
 import { type NodeId, subjects } from "../../src/names/subjects.js";
-import type { PeerRequest, ReplicaPosition } from "../../src/protocol/peer.js";
+import type { PeerRequest } from "../../src/protocol/peer.js";
 import { refuseAll } from "./answer.js";
 import { apply, readRecord } from "./apply.js";
 import { type CatchUpStep, onCatchUpRead, type StartedCatchUp, startCatchUp, startSearch } from "./catchup.js";
@@ -23,13 +23,20 @@ import { submitMark } from "./control-records.js";
 import { type CopyStep, startCopy } from "./copy.js";
 import { transition } from "./lifecycle.js";
 import { isRedirected, logIsMoving, noteOpeningFence } from "./log-move.js";
+import {
+  bestPeer,
+  isFreshChild,
+  mayHideRecords,
+  newestEpoch,
+  type Opening,
+  sparsePeerBeyond,
+} from "./opening-positions.js";
 import { readPeerAnswer } from "./peer-answer.js";
 import { isReady } from "./reshape.js";
-import type { Mode, ShardState, Tail } from "./state.js";
+import type { ShardState, Tail } from "./state.js";
 import { incident, publishStatus } from "./status.js";
 import { cancel, wake } from "./timers.js";
 
-export type Opening = Extract<Mode, { kind: "opening" }>;
 const retryMs = 100;
 
 /** Restarts promotion: reads the log's tail and queries the live peers. Queued requests are kept. */
@@ -207,29 +214,11 @@ function decide(state: ShardState, mode: Opening, context: Context): Effects {
   return openAt(state, mode, tail, best?.peer, context);
 }
 
-/** A last record that is not this replica's own may be a delayed append, stored after records with higher LSNs. */
-function mayHideRecords(state: ShardState, { seq, hash }: Tail): boolean {
-  const { replica } = state;
-  return streamSeqOf(seq) > 0 && !isRedirected(state) && (seq !== replica.seq || !sameBytes(hash, replica.hash));
-}
-
 /** The previous primary switched to shared log messages again after the log was read. Those must be fenced too. */
 function readFinal(state: ShardState, mode: Opening): Effects {
   mode.tail = undefined;
   mode.delivered = undefined;
   return readTail(state, mode);
-}
-
-/** A fragment that was just split off has never been served, so no peer can be ahead or needs fencing. */
-function isFreshChild({ assignment, replica }: ShardState, mode: Opening, tail: Tail): boolean {
-  const { base } = assignment;
-  return base !== undefined && mode.epoch === 1 && tail.seq === 0 && isConsistent(replica) && replica.lsn === base.lsn;
-}
-
-/** The highest epoch in the log, this replica, its promises and its peers. */
-function newestEpoch(state: ShardState, mode: Opening, tail: Tail): number {
-  const peers = [...mode.positions.values()].map(({ epoch }) => epoch);
-  return Math.max(tail.epoch, state.replica.epoch, state.promisedEpoch, ...peers);
 }
 
 /**
@@ -251,25 +240,11 @@ function askAgain(mode: Opening): Effects {
   return [];
 }
 
-/** Whether only a partially copied peer has records that the log lost. It must be complete before it can be copied. */
-function sparsePeerBeyond({ positions }: Opening, lsn: number): boolean {
-  return [...positions.values()].some((position) => position.sparse && position.lsn > lsn);
-}
-
 /** A replica is ahead of the tail. Reads the tail again, in case the read merely preceded the replica's reply. */
 function recheckTail(state: ShardState, mode: Opening): Effects {
   mode.rechecked = true;
   mode.tail = undefined;
   return readTail(state, mode);
-}
-
-function bestPeer(mode: Opening): { readonly peer: NodeId; readonly position: ReplicaPosition } | undefined {
-  let best: { readonly peer: NodeId; readonly position: ReplicaPosition } | undefined;
-  for (const [peer, position] of mode.positions) {
-    if (!position.known || position.partial) continue;
-    if (best === undefined || position.lsn > best.position.lsn) best = { peer, position };
-  }
-  return best;
 }
 
 /**

@@ -3,7 +3,6 @@
 
 import { limits } from "../config/limits.js";
 import { isFields } from "../kernel/fields.js";
-import type { LedgerPoint } from "../ledger/history.js";
 
 /** Operations that the sender rejected for overload, and that no node has seen. */
 export interface ShedDemand {
@@ -25,8 +24,8 @@ export interface ExecOptions {
   readonly shed?: readonly ShedDemand[] | undefined;
   /** The id of the router that reports `shed`. */
   readonly router?: string | undefined;
-  /** The view in which a client located the last part's fragment. */
-  readonly point?: LedgerPoint | undefined;
+  /** The `LedgerPoint` of the view in which a client located the last part's fragment. */
+  readonly point?: { readonly createdMs: number; readonly history: string; readonly seq: number } | undefined;
 }
 
 /** Bounds the load that a sender can report, relative to the load that it sends. */
