@@ -3,7 +3,6 @@
 // election before it can grow, so a history id and a sequence identify one view.
 
 import * as z from "zod";
-import type { ClusterView } from "./view.js";
 
 export const historyIdSchema = z.string().max(32);
 
@@ -25,7 +24,11 @@ export const ledgerPointSchema = z.object({
 export type LedgerPoint = Readonly<z.output<typeof ledgerPointSchema>>;
 
 /** The part of a view that says which views preceded it. */
-export type Ancestry = Readonly<Pick<ClusterView, "createdMs" | "seq" | "histories">>;
+export interface Ancestry {
+  readonly createdMs: number;
+  readonly seq: number;
+  histories: readonly History[];
+}
 
 export const historiesKept = 256;
 
@@ -54,7 +57,7 @@ export function relationOf(point: LedgerPoint, { createdMs, histories, seq }: An
   return histories.length >= historiesKept && point.seq <= (next?.after ?? 0) ? "included" : "forked";
 }
 
-export function beginHistory(view: ClusterView, id: string | undefined, after = view.seq - 1): void {
+export function beginHistory(view: Ancestry, id: string | undefined, after = view.seq - 1): void {
   if (id !== undefined) view.histories = [...view.histories, { id, after }].slice(-historiesKept);
 }
 
@@ -63,7 +66,7 @@ export function beginHistory(view: ClusterView, id: string | undefined, after = 
  * changes. For tables created below cluster version 4, it does not cover rollbacks.
  */
 export function tableIdentity(
-  { createdMs }: Pick<ClusterView, "createdMs">,
+  { createdMs }: Pick<Ancestry, "createdMs">,
   table: { readonly id: number; readonly history?: string | undefined },
 ): string {
   return `${table.history ?? createdMs}.${table.id}`;
