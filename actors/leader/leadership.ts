@@ -89,12 +89,13 @@ function onEndKnown(state: LeaderState, leadership: Entering, lastSeq: number, c
   if (tail.gapBefore === 0) leadership.sinceMs = context.nowMs;
   if (tail.gapBefore === 0 || context.nowMs - leadership.sinceMs < gapTimeoutMs)
     return [...tail.expect(lastSeq, context.nowMs), ...retrySoon];
-  // With histories, the later records are skipped too. Nodes that have read them then dispute the ledger.
-  const hasHistories = supports(tail.view, "histories");
-  const [from, to] = [tail.view.seq + 1, hasHistories ? lastSeq : tail.gapBefore - 1];
+  // With histories or without any view, the later records are skipped too.
+  // Nodes that have read them then dispute the ledger.
+  const skipsAll = supports(tail.view, "histories") || tail.view.seq === 0;
+  const [from, to] = [tail.view.seq + 1, skipsAll ? lastSeq : tail.gapBefore - 1];
   noteLoss(state, context, `records ${from} to ${to} of the cluster's ledger cannot be read and were skipped`);
   leadership.sinceMs = context.nowMs;
-  if (hasHistories) return replaceLedger(state, leadership, leap(tail.view, lastSeq, state.hash));
+  if (skipsAll) return replaceLedger(state, leadership, leap(tail.view, lastSeq, state.hash));
   return [...tail.skipTo({ ...tail.view, seq: Math.max(from, to) }), ...retrySoon];
 }
 

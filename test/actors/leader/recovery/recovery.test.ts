@@ -78,6 +78,17 @@ describe("a lost ledger", () => {
     cluster.assertRecovered();
   });
 
+  it("is rebuilt if its first records were trimmed and only the snapshots are lost", () => {
+    const cluster = withOrders();
+    for (const lost of [/./, /SNAPSHOT/]) {
+      for (let quota = 1; quota <= 10; quota++) cluster.admin("setQuota", { group: "reports", perSecond: quota });
+      cluster.stop("cleanly");
+      cluster.loseNats(lost);
+      cluster.start();
+      cluster.assertRecovered();
+    }
+  });
+
   it("waits for a missing node, serving and deleting nothing", () => {
     const cluster = withOrders();
     cluster.stop("cleanly");
