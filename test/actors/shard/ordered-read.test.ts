@@ -112,11 +112,12 @@ describe("shard: ordered reads", () => {
       return node;
     });
     const [from, to] = [100, 104].map((n) => time(n).toISOString());
+    const { order: _order, ...inKeyOrder } = top();
     for (const n of [from, { ge: from, lt: to }, { gt: from, le: to, ne: to }])
-      for (const options of [{ reverse: true }, { reverse: false }, { order: undefined }])
+      for (const options of [top(), top({ reverse: false }), inKeyOrder])
         for (const limit of [2, 5, 20]) {
           const filter = must(decodeFilter(fieldsOf(withTextDates("scan", { filter: { n } })).filter));
-          const read = (node = plain as Node) => resultOf(node, node.exec(top({ ...options, filter, limit })));
+          const read = (node = plain as Node) => resultOf(node, node.exec({ ...options, filter, limit }));
           for (const result of indexed.map(read)) {
             assert.deepEqual(keysOf(result), keysOf(read()));
             assert.ok(result.rows.length >= 2 && Number(result.examined?.rows) <= 10, JSON.stringify([n, options]));
