@@ -51,13 +51,13 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   ],
   export: ["foreshard export users users.csv", "foreshard export users | head"],
   backup: [
-    "foreshard backup --out monday",
-    "foreshard backup --out tuesday --incremental --since monday --rate 4",
+    "foreshard backup --out full",
+    "foreshard backup --out later --incremental --since full --rate 4",
     "foreshard backup --continuous --out history --retention 7d",
   ],
   restore: [
-    "foreshard restore --from tuesday --as users=users-of-tuesday",
-    "foreshard restore --from tuesday --check",
+    "foreshard restore --from later --as users=users-of-tuesday",
+    "foreshard restore --from later --check",
     "foreshard restore --from history --at 2026-03-01T09:30:00Z --tables users --as users=users-before",
   ],
   tenant: ["foreshard tenant list", "foreshard tenant usage acme"],
