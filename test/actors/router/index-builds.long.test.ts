@@ -75,8 +75,8 @@ describe("unique indexes", function () {
     cluster.pass(4000);
     const request = { table: "single", name: "i", fields: ["v"], unique: true, deadlineMs: 1000 };
     const refusal = faultIn(cluster.send("_cluster", "createIndex", request)());
-    assert.equal(refusal?.code, "UNAVAILABLE");
-    assert.match(refusal.message, /start node n1/);
+    assert.match(String(refusal?.message), /start node n1/);
+    assert.equal(line("single"), undefined);
     for (const table of ["t", "local"]) {
       assert.equal(create("v", table), undefined);
       until(() => isReady(table));

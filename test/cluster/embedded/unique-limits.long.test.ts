@@ -1,7 +1,11 @@
 // Rows with many unique values, at the production limits.
 
 import assert from "node:assert/strict";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { type Client, type EmbeddedCluster, startCluster } from "../../../cluster/index.js";
+import { root, runCommand } from "../../compat/releases/releases.js";
 
 const fields = ["a", "b", "c", "d", "e"];
 const patient = { deadlineMs: 60_000 };
@@ -23,6 +27,17 @@ describe("a row with many unique values", function () {
     await Promise.all(fields.map((name) => db.admin.createIndex({ table, name, fields: [name], unique: true })));
   }
 
+  async function backUpAndRestore(table: string): Promise<void> {
+    const folder = await mkdtemp(join(tmpdir(), "foreshard-unique-"));
+    try {
+      await runCommand(root, cluster.url, ["backup", "--tables", table, "--out", "saved"], folder);
+      await db.admin.dropTable(table);
+      await runCommand(root, cluster.url, ["restore", "--from", "saved"], folder);
+    } finally {
+      await rm(folder, { recursive: true, force: true });
+    }
+  }
+
   it("is refused before it is too large to delete or insert", async () => {
     await create("growing", 0);
     const rows = db.table("growing");
@@ -36,8 +51,9 @@ describe("a row with many unique values", function () {
   });
 
   for (const count of [50, 52])
-    it(`is deleted with ${count * fields.length} values that are older than the indexes`, async () => {
+    it(`is restored and deleted with ${count * fields.length} values that are older than the indexes`, async () => {
       await create(`t${count}`, count);
+      await backUpAndRestore(`t${count}`);
       const rows = db.table(`t${count}`);
       const last = Object.fromEntries(fields.map((field) => [field, valuesOf(count).slice(-1)]));
       await assert.rejects(rows.put("new", last, patient), { code: "EXISTS" });
