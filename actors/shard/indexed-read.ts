@@ -10,7 +10,7 @@ import type { StoreEntry } from "../../src/fragment/store.js";
 import { gatherSpans, nextPositions } from "../../src/indexes/lookup.js";
 import { planLookups } from "../../src/indexes/plan.js";
 import { afterBytes } from "../../src/kernel/bytes.js";
-import { findsAllBeforeRebuild } from "../../src/legacy/index-text.js";
+import { findsAllBeforeRebuild } from "../../src/query/former-spellings.js";
 import type { Filter } from "../../src/query/query.js";
 import type { IndexDef, Position, PositionRange } from "../../src/table/table.js";
 import type { IndexedRead, SliceJob } from "./jobs.js";

@@ -9,7 +9,7 @@ export interface Coverage {
   readonly index: number;
   /** The position up to which rows are indexed; undefined if all are. */
   readonly cursor: Bytes | undefined;
-  /** The rows from `cursor` on have the entries of an earlier release; see `legacy/index-text.ts`. */
+  /** The rows from `cursor` on have the entries of an earlier release; see `query/former-spellings.ts`. */
   readonly isRebuild?: true;
   /** How far this replica, as primary, has rechecked a unique index of an earlier release, and what it found. */
   readonly rechecked?: { readonly cursor: Bytes; readonly duplicates: readonly string[] };

@@ -6,9 +6,9 @@
 import { indexPrefixBytes } from "../fragment/layout.js";
 import { isLockEntry } from "../fragment/lock-entry.js";
 import { type Bytes, byteText, joinBytes } from "../kernel/bytes.js";
-import { type FieldValues, formerSpellings } from "../legacy/index-text.js";
 import { fieldValues } from "../query/claim-keys.js";
 import { FieldExtract } from "../query/extract.js";
+import { type FieldValues, formerSpellings } from "../query/former-spellings.js";
 import type { Document } from "../query/query.js";
 import type { IndexDef } from "../table/table.js";
 import { anyValue, endOfValueKey, noValue, valueKeys } from "./value-key.js";

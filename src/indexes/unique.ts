@@ -8,9 +8,9 @@ import { documentStart, indexKey, indexPrefixBytes, rowKey } from "../fragment/l
 import { contains } from "../fragment/range.js";
 import type { Store } from "../fragment/store.js";
 import { type Bytes, byteText, emptyBytes, joinBytes, sameBytes } from "../kernel/bytes.js";
-import { formerSpellings } from "../legacy/index-text.js";
 import { combinations, fieldValues, uniqueMembers } from "../query/claim-keys.js";
 import { comparedAs } from "../query/fold-case.js";
+import { formerSpellings } from "../query/former-spellings.js";
 import { valueAt } from "../query/path.js";
 import type { Document, Value } from "../query/query.js";
 import { compareValues } from "../query/value.js";

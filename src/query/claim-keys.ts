@@ -7,11 +7,11 @@
 
 import { type Bytes, byteText, sameBytes } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
-import { type FieldValues, formerSpellings } from "../legacy/index-text.js";
 import { nullKeyValue } from "../legacy/null-claims.js";
 import { decodeKey, encodeKey } from "../table/key.js";
 import type { IndexDef, KeyValue } from "../table/table.js";
 import { comparedAs } from "./fold-case.js";
+import { type FieldValues, formerSpellings } from "./former-spellings.js";
 import { pathText, valueAt } from "./path.js";
 import type { Document, Value } from "./query.js";
 

@@ -7,13 +7,13 @@ import { limits } from "../config/limits.js";
 import type { Bytes } from "../kernel/bytes.js";
 import { type Fault, fail, fault, ok, type Result } from "../kernel/fault.js";
 import { pack } from "../kernel/msgpack.js";
-import { formerSpellings } from "../legacy/index-text.js";
 import { type ClaimTable, isNullClaim } from "../legacy/null-claims.js";
 import { boundText, clientKey, keyOfPosition } from "../table/key.js";
 import type { IndexDef, KeySchema, Position, TableDef } from "../table/table.js";
 import { fromBase64, toBase64 } from "./base64.js";
 import { heldKeys, plainKey, storedKeys, withPlainKeys } from "./claim-keys.js";
 import { decodeFilter, encodeFilter } from "./filter.js";
+import { formerSpellings } from "./former-spellings.js";
 import { pathText, valueAt } from "./path.js";
 import type { Document, Filter, WriteStep } from "./query.js";
 

@@ -38,7 +38,7 @@ export interface IndexDef {
   readonly values?: string | undefined;
   /** Existing rows have been validated, and writes must now satisfy `unique`. */
   readonly enforced?: true | undefined;
-  /** The index was created or rebuilt at cluster version 4 or later. For the others, see `legacy/index-text.ts`. */
+  /** The index was created or rebuilt at cluster version 4 or later. For the others, see `query/former-spellings.ts`. */
   readonly unicode?: true | undefined;
   /** Describes the duplicate that made validation fail. The index is no longer maintained and should be dropped. */
   readonly refused?: string | undefined;

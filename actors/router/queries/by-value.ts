@@ -3,8 +3,8 @@
 
 import type { Context } from "../../../src/kernel/context.js";
 import type { Effects } from "../../../src/kernel/effect.js";
-import { needsRecheck } from "../../../src/legacy/index-text.js";
 import { claimsOf, isGlobalUnique, ownersIn } from "../../../src/query/claims.js";
+import { needsRecheck } from "../../../src/query/former-spellings.js";
 import { pathText } from "../../../src/query/path.js";
 import type { Document, FieldPath, Filter, Value } from "../../../src/query/query.js";
 import type { IndexDef, Position } from "../../../src/table/table.js";

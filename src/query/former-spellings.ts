@@ -3,10 +3,10 @@
 // Until an index is marked `unicode`, writes use these spellings besides the current one. A new row therefore conflicts
 // with rows that the rebuild has not reached, and processes of 0.3 still find it.
 
-import { foldLetters, mapStrings } from "../query/fold-case.js";
-import { valueAt } from "../query/path.js";
-import type { Document, Filter, Value } from "../query/query.js";
 import type { IndexDef } from "../table/table.js";
+import { foldLetters, mapStrings } from "./fold-case.js";
+import { valueAt } from "./path.js";
+import type { Document, Filter, Value } from "./query.js";
 
 /** A row's value for each field of an index, as that index compares it. */
 export type FieldValues = readonly (Value | undefined)[];
