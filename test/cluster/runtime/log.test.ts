@@ -136,6 +136,19 @@ describe("streams and log", () => {
     assert.equal((await log.append(5, "right", last)).kind, "stored");
   });
 
+  it("removes nothing in a trim below the first sequence", async () => {
+    const { log: fresh } = await bench.streams(await bench.engine());
+    for (let last = 0; last < 3; last++) await fresh.append(5, `r${last}`, last);
+    for (const belowSeq of [1, 2]) fresh.log.trim(streams.log(0), belowSeq);
+    assert.ok(
+      await until(async () => {
+        const outcome = await fresh.stream();
+        return outcome.kind === "state" && outcome.state.firstSeq > 1;
+      }, hangMs),
+    );
+    assert.deepEqual(await fresh.append(5, "next", 3), { kind: "stored", seq: 4 });
+  });
+
   it("advances the next sequence on a trim beyond the end, which lets a truncated ledger continue", async () => {
     const before = await log.stream();
     assert.ok(before.kind === "state");
