@@ -133,6 +133,8 @@ export function createLogStreams(inbox: Inbox, times: LogTimeouts, { copies, onD
     read: (request, done) => void reader.record(request).then(done),
     readStream,
     trim(stream, belowSeq) {
+      // The server takes a purge at sequence 0 or 1 for a purge of all messages.
+      if (belowSeq <= 1) return;
       callApi(inbox, `STREAM.PURGE.${stream}`, { seq: belowSeq }, times.readTimeoutMs, () => undefined);
     },
   };
