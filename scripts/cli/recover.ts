@@ -21,7 +21,7 @@ const diskTexts: Readonly<Record<RecoveryNode["state"], string>> = {
   complete: "complete",
   incomplete: "may lack its last writes",
   missing: "missing",
-  excluded: "of another cluster or history",
+  excluded: "holds replicas that this ledger does not know",
 };
 const exclusionRemedy =
   "A node with the disk of another cluster or history cannot join. If that disk holds the data that you want, stop " +
