@@ -56,7 +56,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     "foreshard backup --continuous --out history --retention 7d",
   ],
   restore: [
-    "foreshard restore --from later --as users=users-of-tuesday",
+    "foreshard restore --from later --as users=users-restored",
     "foreshard restore --from later --check",
     "foreshard restore --from history --at 2026-03-01T09:30:00Z --tables users --as users=users-before",
   ],

@@ -74,7 +74,7 @@ export const featureVersions = {
   histories: 4,
   /** Cursors and client views identify the history that they belong to. */
   cursorHistories: 4,
-  /** Every message between hosts carries a checksum. */
+  /** Streams of older releases republish their records, so that writers can verify them. */
   checksums: 4,
   /** Entries of the request window are bounded, and cached results are evicted before request ids. */
   boundedRequestWindow: 4,
