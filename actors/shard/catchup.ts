@@ -40,6 +40,15 @@ export function startSearch(state: ShardState, endSeq: number): StartedCatchUp {
   return { catchUp, effects: readNext(state, catchUp, 0) };
 }
 
+/**
+ * Like `startSearch`, for a log that ends with the replica's own last record. That may be a delayed duplicate, stored
+ * after a truncation and later records. It is not if the record at `previousSeq` has a lower LSN.
+ */
+export function startProbe(state: ShardState, previousSeq: number, endSeq: number): StartedCatchUp {
+  const catchUp: CatchUp = { ticket: 0, search: undefined, targetLsn: Number.POSITIVE_INFINITY, endSeq, isProbe: true };
+  return { catchUp, effects: readNext(state, catchUp, previousSeq - 1) };
+}
+
 function beforeOwnRecord({ replica }: ShardState): number {
   return Math.max(0, replica.seq - 1);
 }
@@ -66,6 +75,8 @@ function onNext(state: ShardState, catchUp: CatchUp, log: LogRecord): CatchUpSte
   const record = readRecord(state, log);
   if (record === undefined) return searchOrGap(state, catchUp);
   const { search } = catchUp;
+  if (catchUp.isProbe && search === undefined)
+    return record.lsn < state.replica.lsn ? { kind: "gap", effects: [] } : searchOrGap(state, catchUp);
   switch (classify(state.replica, record)) {
     case "apply":
       if (search?.isAdjacent === false) return searchOrGap(state, catchUp);

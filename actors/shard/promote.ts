@@ -13,12 +13,19 @@ import { isSuperseded } from "../../src/fragment/superseded.js";
 import { sameBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { AskOutcome, Effect, Effects, LogRecord, ReadOutcome, Ticket } from "../../src/kernel/effect.js";
-import { segmentStart } from "../../src/names/log-segments.js";
+import { segmentOf, segmentStart } from "../../src/names/log-segments.js";
 import { type NodeId, subjects } from "../../src/names/subjects.js";
 import type { PeerRequest } from "../../src/protocol/peer.js";
 import { refuseAll } from "./answer.js";
 import { apply, readRecord } from "./apply.js";
-import { type CatchUpStep, onCatchUpRead, type StartedCatchUp, startCatchUp, startSearch } from "./catchup.js";
+import {
+  type CatchUpStep,
+  onCatchUpRead,
+  type StartedCatchUp,
+  startCatchUp,
+  startProbe,
+  startSearch,
+} from "./catchup.js";
 import { submitMark } from "./control-records.js";
 import { type CopyStep, startCopy } from "./copy.js";
 import { transition } from "./lifecycle.js";
@@ -186,8 +193,9 @@ function extend(state: ShardState, mode: Opening, record: FragmentRecord, log: L
   return true;
 }
 
-function tailAt({ kind, lsn, epoch, hash }: FragmentRecord, { seq }: LogRecord): Tail {
-  return { kind, lsn, epoch, seq, hash };
+function tailAt({ kind, lsn, epoch, hash }: FragmentRecord, { seq, fence, isShared }: LogRecord): Tail {
+  const tail = { kind, lsn, epoch, seq, hash };
+  return fence === undefined || isShared ? tail : { ...tail, previousSeq: segmentStart(segmentOf(seq)) + fence };
 }
 
 function decide(state: ShardState, mode: Opening, context: Context): Effects {
@@ -210,7 +218,11 @@ function decide(state: ShardState, mode: Opening, context: Context): Effects {
   if (tail.lsn > state.replica.lsn && !state.replica.copying)
     return catchUp(mode, startCatchUp(state, tail.lsn, tail.seq));
   if (own < 0) return best === undefined ? waitForPeers(state, mode) : copyFrom(state, mode, best.peer);
-  if (mayHideRecords(state, tail) && mode.searchedSeq !== tail.seq) return catchUp(mode, startSearch(state, tail.seq));
+  if (mode.searchedSeq !== tail.seq) {
+    if (mayHideRecords(state, tail)) return catchUp(mode, startSearch(state, tail.seq));
+    if (tail.previousSeq !== undefined && !isRedirected(state))
+      return catchUp(mode, startProbe(state, tail.previousSeq, tail.seq));
+  }
   return openAt(state, mode, tail, best?.peer, context);
 }
 

@@ -199,6 +199,8 @@ export interface Tail {
    * More records may follow on the node's shared subject, which a conditional append to the fragment's own would miss.
    */
   readonly mayContinue?: boolean;
+  /** The sequence of the record before it, if known. */
+  readonly previousSeq?: number;
 }
 
 /** State of reading the log record by record until `targetLsn` is reached. */
@@ -208,6 +210,8 @@ export interface CatchUp {
   search?: SequenceSearch | undefined;
   /** The sequence of the log's last record, or infinity. */
   readonly endSeq: number;
+  /** The first read only decides whether a search is needed. */
+  readonly isProbe?: true;
   targetLsn: number;
 }
 

@@ -7,6 +7,7 @@
 import { emptyBytes } from "../../src/kernel/bytes.js";
 import type { LogSubject, ReadOutcome } from "../../src/kernel/effect.js";
 import { isLogStream } from "../../src/names/subjects.js";
+import { fenceIn } from "./checksum.js";
 import type { Inbox } from "./inbox.js";
 import { type MessageOutcome, readMessage, type StoredMessage } from "./stream-reads.js";
 
@@ -35,7 +36,8 @@ export class LogReader {
       while (isStoredDamaged(found)) found = await this.message({ ...request, seq: found.record.seq + 1 });
     if (found.kind !== "message") return found;
     const { record } = found;
-    if (found.integrity !== "damaged") return { kind: "record", record };
+    const fence = at === "last" && isLogStream(log.stream) ? fenceIn(found.headers) : undefined;
+    if (found.integrity !== "damaged") return { kind: "record", record: fence ? { ...record, fence } : record };
     if (!isLogStream(log.stream)) return { kind: "record", record: { ...record, bytes: emptyBytes } };
     return at === "last" ? this.recordBefore(log, record.seq) : { kind: "none" };
   }

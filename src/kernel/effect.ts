@@ -54,6 +54,8 @@ export interface LogRecord {
    * subject that points to the shared messages (see `log/fragment-reader.ts`).
    */
   readonly isShared?: true;
+  /** The stream sequence that its append expected, if any. Only set when the last record of a log is read. */
+  readonly fence?: number;
 }
 
 export type ReadOutcome =

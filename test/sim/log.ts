@@ -15,6 +15,7 @@ export interface Stored extends LogRecord {
   readonly subject: string;
   /** The sending host, visible only to checkers. */
   readonly writer: string;
+  readonly expectedSeq?: number;
 }
 
 interface Stream {
@@ -364,7 +365,7 @@ export class LogServer {
       return { kind: "full", why: "maximum bytes exceeded" };
     const seq = stream.lastSeq + 1;
     const timeMs = epochMs + Math.floor(this.clock.nowMs);
-    const record: Stored = { seq, bytes, timeMs, subject: log.subject, writer: host };
+    const record: Stored = { seq, bytes, timeMs, subject: log.subject, writer: host, expectedSeq };
     stream.records.push(record);
     stream.lastSeq = seq;
     stream.last.set(log.subject, seq);
@@ -397,7 +398,9 @@ export class LogServer {
     }
     const record = find(records, log.subject, at, seq);
     if (record === undefined) return { kind: "none" };
-    return { kind: "record", record: { seq: record.seq, bytes: record.bytes.slice(), timeMs: record.timeMs } };
+    const copy = { seq: record.seq, bytes: record.bytes.slice(), timeMs: record.timeMs };
+    const fence = at === "last" ? record.expectedSeq : undefined;
+    return { kind: "record", record: fence ? { ...copy, fence } : copy };
   }
 
   private dropHead(stream: Stream, belowSeq: number): void {

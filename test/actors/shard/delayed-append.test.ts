@@ -129,6 +129,23 @@ describe("shard: a delayed append that is stored several records after a rebase"
   });
 });
 
+describe("shard: a delayed duplicate that is stored at its old sequence after a rebase", () => {
+  it("does not hide acknowledged writes from a new primary whose last record is the original", () => {
+    const { log, n1, n2 } = servingAlone();
+    for (const n of [1, 2, 3]) n1.exec(put("a", n));
+    n2.tail();
+    const original = log.records.at(-1);
+    assert.ok(original !== undefined);
+    log.lose(3);
+    const job = n1.exec(put("b", 1));
+    n1.pass(100);
+    assert.ok(Array.isArray(n1.outcome(job)));
+    assert.deepEqual(log.append(original.bytes, original.seq - 1), { kind: "stored", seq: original.seq });
+    n2.assign(2, "n2", []);
+    assert.deepEqual([n2.state, n2.sees("a"), n2.sees("b")], ["serving", { n: 3 }, { n: 1 }]);
+  });
+});
+
 describe("shard: an acknowledged record that returns to the log in place of a newer epoch's first record", () => {
   it("keeps the fragment closed until the replica that has it is back, and is then served", () => {
     const { log, n1, n2 } = servingAlone();

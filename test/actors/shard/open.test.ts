@@ -35,7 +35,7 @@ describe("shard: opening", () => {
     assert.deepEqual(n2.trace, ["read the last record"]);
     n2.appendOutcomes.push("held");
     n2.letAnswer(n3);
-    assert.deepEqual(n2.trace.slice(1), ["append after 3: lsn 4 epoch 2 epoch"]);
+    assert.deepEqual(n2.trace.slice(1), ["read after 1", "append after 3: lsn 4 epoch 2 epoch"]);
     assert.deepEqual([n2.state, n2.outcome(read), n2.outcome(written)], ["opening", "waiting", "waiting"]);
     n2.release();
     assert.equal(n2.state, "serving");
@@ -76,6 +76,7 @@ describe("shard: opening", () => {
       "read after 2",
       "read after 3",
       "read after 4",
+      "read after 3",
       "append after 5: lsn 6 epoch 2 epoch",
     ]);
     assert.deepEqual(n2.sees("d"), { n: 4 });
@@ -100,6 +101,7 @@ describe("shard: opening", () => {
     n2.release();
     assert.deepEqual(n2.trace, [
       "read the last record",
+      "read after 1",
       "append after 3: lsn 4 epoch 2 epoch",
       "read after 3",
       "append after 4: lsn 5 epoch 2 epoch",
@@ -121,6 +123,7 @@ describe("shard: opening", () => {
       "read the last record",
       "read after 2",
       "read after 3",
+      "read after 2",
       "append after 4: lsn 5 epoch 2 epoch",
     ]);
     assert.deepEqual(n2.incidents, []);

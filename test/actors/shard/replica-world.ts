@@ -94,7 +94,9 @@ export class FakeLog {
       where === "last"
         ? this.kept.at(-1)
         : this.kept.find((one) => (where === "exact" ? one.seq === seq : one.seq >= seq));
-    return found === undefined ? { kind: "none" } : { kind: "record", record: found };
+    if (found === undefined) return { kind: "none" };
+    const fence = where === "last" ? this.kept.at(-2)?.seq : undefined;
+    return { kind: "record", record: fence === undefined ? found : { ...found, fence } };
   }
   /** Drops the newest `count` records and reuses their sequences, as after corruption and a crash. */
   lose(count: number): void {
