@@ -7,6 +7,7 @@ import { fieldsOf } from "../../src/kernel/fields.js";
 import { fenceIn, type Integrity, recordIntegrity } from "./checksum.js";
 import type { Inbox } from "./inbox.js";
 import { type ApiAnswer, callApiLater, jsErrors, numberOf, stringOf } from "./jetstream.js";
+import { createdOf } from "./stream-identity.js";
 
 export interface MessageQuery {
   readonly seq?: number;
@@ -125,7 +126,7 @@ function streamOutcome(answer: ApiAnswer): StreamOutcome {
     return answer.error.errCode === jsErrors.streamNotFound ? { kind: "gone" } : { kind: "unknown" };
   if (answer.kind !== "ok") return { kind: "unknown" };
   const state = fieldsOf(answer.body.state);
-  const created = stringOf(answer.body.created);
+  const created = createdOf(answer.body);
   if (created === "") return { kind: "unknown" };
   return {
     kind: "state",

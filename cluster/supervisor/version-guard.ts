@@ -3,7 +3,7 @@
 // second step, which also fences older control hosts that are still running.
 
 import * as z from "zod";
-import { baseClusterVersion, protocolVersion, tooOldMessage } from "../../src/config/versions.js";
+import { baseClusterVersion, protocolVersion, supports, tooOldMessage } from "../../src/config/versions.js";
 import type { ReadOutcome } from "../../src/kernel/effect.js";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { fieldsOf } from "../../src/kernel/fields.js";
@@ -17,6 +17,7 @@ import type { Inbox } from "../runtime/inbox.js";
 import { callApiLater } from "../runtime/jetstream.js";
 import { leaseFence } from "../runtime/lease-fence.js";
 import { createLogStreams } from "../runtime/log.js";
+import { upgradeStreams } from "../runtime/stream-upgrade.js";
 import { streamInfo } from "../runtime/streams.js";
 import { requiredVersionKey, requiredVersionOf } from "../runtime/versions.js";
 import { type DataDir, raiseFormat } from "./data-dir.js";
@@ -47,6 +48,7 @@ export async function openVersionGuard(inbox: Inbox, dataDir: DataDir, log: Log)
   if (required > protocolVersion) return fail("CONFIG", tooOldMessage("this machine", protocolVersion, required));
   let timer: NodeJS.Timeout | undefined;
   let isClosed = false;
+  let areStreamsUpgraded = false;
   let marking: Promise<unknown> = Promise.resolve();
 
   async function enforce(): Promise<void> {
@@ -58,6 +60,9 @@ export async function openVersionGuard(inbox: Inbox, dataDir: DataDir, log: Log)
     const marked = await folder;
     if (!marked.ok) return log("warn", "dataFormatNotRaised", { why: marked.fault.message });
     if (await markStream(inbox, dataDir, version)) required = version;
+    if (areStreamsUpgraded || !supports({ clusterVersion: required }, "checksums")) return;
+    const { controlPartitions: partitions, logGroups } = dataDir.facts;
+    areStreamsUpgraded = await upgradeStreams(inbox, { partitions, logGroups, replicas: 1 }, timeoutMs);
   }
   async function poll(): Promise<void> {
     await enforce();

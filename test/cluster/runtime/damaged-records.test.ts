@@ -6,12 +6,12 @@ import { headerLine } from "../../../cluster/runtime/header-lines.js";
 import type { Inbox } from "../../../cluster/runtime/inbox.js";
 import { createLogStreams } from "../../../cluster/runtime/log.js";
 import { StoredCopies } from "../../../cluster/runtime/stored-copies.js";
-import { ensureStreams } from "../../../cluster/runtime/streams.js";
+import { upgradeStreams } from "../../../cluster/runtime/stream-upgrade.js";
 import type { AppendOutcome, LogSubject, ReadOutcome } from "../../../src/kernel/effect.js";
 import { streams, subjects } from "../../../src/names/subjects.js";
 import { hangMs } from "../../hang.js";
 import { DamagingProxy, flipBit, type Passing } from "./damaging-proxy.js";
-import { Calls, group0, options, unwrap, WorldBench, wordsOf } from "./support.js";
+import { Calls, group0, options, WorldBench, wordsOf } from "./support.js";
 
 const ledger = { stream: streams.ledger(0), subject: subjects.ledger(0) };
 const lease = { stream: streams.lease, subject: subjects.lease(0) };
@@ -70,7 +70,7 @@ describe("damage between a host and JetStream", () => {
     await manager.streams.add(older);
     const inOlder = (fragment: number) => ({ stream: older.name, subject: subjects.log(1, fragment) });
     assert.deepEqual(await append(inOlder(1), "a", 0), { kind: "stored", seq: 1 });
-    unwrap(await ensureStreams(inbox, options));
+    assert.ok(await upgradeStreams(inbox, options, hangMs));
     const hasRead = proxy.damageNext(
       ({ subject }) => subject.includes("MSG.GET"),
       () => undefined,
