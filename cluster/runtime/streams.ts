@@ -15,6 +15,7 @@ import { streams, subjects } from "../../src/names/subjects.js";
 import type { Inbox } from "./inbox.js";
 import { type ApiError, callApiLater, jsErrors, nsPerMs } from "./jetstream.js";
 import { republishOf } from "./stored-copies.js";
+import { updatedConfig } from "./stream-identity.js";
 
 export interface StreamsOptions {
   readonly partitions: number;
@@ -211,7 +212,7 @@ export async function ensureStream(
     if (tries > 0) await pause(pauseMs);
     const info = await callApiLater(inbox, `STREAM.INFO.${spec.name}`, undefined, callTimeoutMs);
     if (info.kind === "ok") {
-      const reconciled = await reconcile(inbox, spec, fieldsOf(info.body.config));
+      const reconciled = await reconcile(inbox, spec, info.body);
       if (reconciled !== undefined) return reconciled;
       continue;
     }
@@ -287,7 +288,7 @@ function streamConfig(spec: StreamSpec, replicas: number): Fields {
 }
 
 /** Writers that fence their appends also confirm them (`stored-copies.ts`). */
-function republishing({ name, subjects: [subject] }: StreamSpec): Fields | undefined {
+export function republishing({ name, subjects: [subject] }: StreamSpec): Fields | undefined {
   const isFenced = name !== streams.load && name !== streams.audit;
   return isFenced && subject !== undefined ? { republish: republishOf(subject) } : undefined;
 }
@@ -325,13 +326,15 @@ function configMismatch(spec: StreamSpec, found: Fields): Fault | undefined {
 }
 
 /** Returns undefined if the update got no reply. */
-async function reconcile(inbox: Inbox, spec: StreamSpec, found: Fields): Promise<Result<"found"> | undefined> {
+async function reconcile(inbox: Inbox, spec: StreamSpec, info: Fields): Promise<Result<"found"> | undefined> {
+  const found = fieldsOf(info.config);
   const mismatch = configMismatch(spec, found);
   if (mismatch !== undefined) return { ok: false, fault: mismatch };
   const limits = changed(spec, found);
-  const added = found.republish === undefined ? republishing(spec) : undefined;
+  // A lease must not depend on reads, which fail while JetStream elects its leader. See also `stream-upgrade.ts`.
+  const added = spec.name === streams.lease && found.republish === undefined ? republishing(spec) : undefined;
   if (limits === undefined && added === undefined) return ok("found");
-  const updated = { ...found, ...limits, ...added };
+  const updated = updatedConfig(info, { ...limits, ...added });
   const answer = await callApiLater(inbox, `STREAM.UPDATE.${spec.name}`, updated, callTimeoutMs);
   // Appends work without `republish`, only more slowly.
   if (limits === undefined) return ok("found");
