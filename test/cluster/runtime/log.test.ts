@@ -86,6 +86,7 @@ describe("streams and log", () => {
     assert.equal(second.kind, "stored");
     const last = await log.read(1, "last");
     assert.equal(last.kind === "record" ? wordsOf(last.record.bytes) : last.kind, "b");
+    assert.equal(last.kind === "record" && last.record.fence, seq);
     const exact = await log.read(1, "exact", seq);
     assert.equal(exact.kind === "record" ? wordsOf(exact.record.bytes) : exact.kind, "a");
     assert.ok(exact.kind === "record" && Math.abs(exact.record.timeMs - Date.now()) < 60_000);
