@@ -46,7 +46,6 @@ export class Caller {
   async next(): Promise<void> {
     const { run, random, options } = this;
     const action = pick(random, options.actions);
-    if (options.kind === "plain" && actionFeatures[action] === "functions" && run.defers("plainFunctions")) return;
     if (fullTransactions.includes(action) && run.defers("fullTransactions")) return;
     const open = options.isElection
       ? run.tables.slice(0, 1)
@@ -57,17 +56,12 @@ export class Caller {
     const deadlineMs = startMs >= run.healthySinceMs ? longDeadlineMs : pick(random, [500, 3000, 3000, longDeadlineMs]);
     const label = `${options.name}-${++this.requests} ${action}`;
     const request: Request = { action, label, tables, startMs, deadlineMs, reads: [], steps: [] };
-    try {
-      await run.using(tables, () =>
-        this.perform(request).then(
-          () => this.succeeded(request),
-          (error: unknown) => this.failed(request, asFault(error)),
-        ),
-      );
-    } finally {
-      request.isOver = true;
-      request.endTurn?.();
-    }
+    await run.using(tables, () =>
+      this.perform(request).then(
+        () => this.succeeded(request),
+        (error: unknown) => this.failed(request, asFault(error)),
+      ),
+    );
     const exitShare = request.steps.length > 1 ? 0.15 : 0.02;
     if (run.has("clientExit") && options.kind === "library" && random.next() < exitShare) await this.restart(request);
   }
@@ -149,7 +143,6 @@ export class Caller {
   private async write(request: Request, steps: readonly Step[]): Promise<void> {
     const { run } = this;
     request.steps = steps;
-    if (run.defers("racingWrites")) await this.takeTurn(request);
     for (let isUnknown = false; ; await sleep(200)) {
       const sentMs = run.now();
       const error = await this.send(
@@ -169,26 +162,6 @@ export class Caller {
       }
       this.checkError({ ...request, startMs: sentMs }, error);
     }
-  }
-
-  /**
-   * Waits for exclusive access to the rows that the request writes. A transaction is acknowledged before its commit is
-   * logged, so access is released only after reading the rows, which waits for their locks.
-   */
-  private async takeTurn(request: Request): Promise<void> {
-    const { run } = this;
-    // A transaction function keeps running after its deadline, but can no longer commit.
-    if (request.isOver) return;
-    const writes = request.steps.filter(({ op }) => op !== "check");
-    const reads = writes.map((step) => {
-      const table = tableOf(request, step);
-      return () => run.db.table(table.name).get(table.key(step.key));
-    });
-    // A transaction function may run again, so release the rows held by its previous run.
-    request.endTurn?.();
-    const turn = run.turns.take(writes);
-    request.endTurn = () => void turn.then((end) => Promise.allSettled(reads.map((read) => run.retry(read))).then(end));
-    await turn;
   }
 
   private send(request: Request): Promise<unknown> {
@@ -236,7 +209,6 @@ export class Caller {
           if (ending === "throw") throw declined;
           if (ending === "return" || writable.length === 0) return;
           request.steps = source.several(writable).slice(1);
-          if (this.run.defers("racingWrites")) await this.takeTurn(request);
           for (const step of librarySteps(request)) {
             await sendStep(tx.table(step.table), step, {});
             // Sometimes modify the document after the call, as applications that reuse their objects do.

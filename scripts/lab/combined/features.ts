@@ -35,18 +35,11 @@ export const allFeatures = [
 ] as const;
 export type Feature = (typeof allFeatures)[number];
 
-/** The features and request shapes that an environment can postpone. */
+/** The features and request shapes that are postponed while the cluster version is held. */
 export type Deferrable =
-  | Extract<Feature, "ttl" | "unique" | "bulk" | "rateQuota" | "drop" | "split" | "merge" | "move">
-  | Extract<Feature, "tenants" | "calendar" | "alter" | "pitr" | "ordered">
+  | Extract<Feature, "tenants" | "calendar" | "alter" | "ordered">
   | "spanningBatches"
-  | "startingRouters"
-  | "plainFunctions"
   | "fullTransactions"
-  | "repeatedKeys"
-  | "racingWrites"
-  | "expiringCommits"
-  | "tightQuotas"
   | "uniqueNulls";
 
 /** A random subset (swarm testing, Groce et al. 2012): a feature that is always on can hide the bugs of another. */

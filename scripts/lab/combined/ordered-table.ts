@@ -47,7 +47,7 @@ export class OrderedTable {
     await this.create();
     const operators = (["split", "merge", "move"] as const)
       .filter((kind) => run.has(kind))
-      .map((kind) => run.whenAllowed(kind, () => changePlacement(run, kind, [this.table])));
+      .map((kind) => changePlacement(run, kind, [this.table]));
     const work = async (): Promise<void> => {
       while (await run.pause(random, run.env.thinkMs * 4)) await this.round();
     };

@@ -43,7 +43,6 @@ const changes: Readonly<Record<"split" | "merge" | "move", Change>> = {
   async move(run, { name: table }, random) {
     const { id, replicas } = pick(random, await run.db.cluster.fragments(table));
     const { nodes } = await run.db.cluster.nodes();
-    if (nodes.length === 0 && run.defers("startingRouters")) return false;
     const to = pick(random, nodes).id;
     const hasReplica = replicas.some(({ node }) => node === to);
     const strategy = hasReplica ? "leader-only" : pick(random, ["log-shipping", "copy-on-write"] as const);

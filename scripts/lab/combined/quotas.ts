@@ -12,7 +12,7 @@ const freeRows = 3;
 export async function setRowQuota(run: Run, tenant: Tenant): Promise<void> {
   const random = run.random.fork(`quota ${tenant.name}`);
   await run.pause(random, run.env.operatorMs * pick(random, [0, 2]));
-  const share = run.defers("tightQuotas") ? 10 : pick(random, [0.5, 0.8, 10]);
+  const share = pick(random, [0.5, 0.8, 10]);
   const maxRows = Math.ceil(tenant.keys.length * run.tables.length * share);
   const names = run.tables.map(({ name }) => name);
   const possible = { startMs: run.now(), endMs: never };

@@ -59,8 +59,6 @@ export interface Request {
   readonly deadlineMs: number;
   reads: readonly Read[];
   steps: readonly Step[];
-  isOver?: true;
-  endTurn?: () => void;
 }
 
 /** The function conflicted with other writers until its deadline. */

@@ -8,7 +8,6 @@ import type { Environment } from "./environment.js";
 import { type Deferrable, type Feature, Overlaps } from "./features.js";
 import type { Doc, Filter, Interval, Operation, Read, UniqueRule } from "./model.js";
 import { drawTables, drawTenants, keyText, type Tenant, type TestTable } from "./scenario.js";
-import { WriteTurns } from "./write-turns.js";
 
 export type Check =
   | "model"
@@ -31,7 +30,6 @@ export class Run {
   readonly unique: UniqueRule[] = [];
   readonly defaultTtlMs = new Map<string, number>();
   readonly overlaps = new Overlaps();
-  readonly turns = new WriteTurns();
   /** Requests by outcome. */
   readonly outcomes = new Map<string, number>();
   /** Maps the `stamp` (unique id) of each write that was reported as not applied to its error. */
@@ -52,7 +50,7 @@ export class Run {
     this.tenants = drawTenants(random.fork("tenants"), features, env.batchBytes);
     const initial = features
       .map((feature) => (feature === "credentials" ? "tenants" : feature))
-      .filter((feature) => (feature !== "ttl" && feature !== "tenants") || !this.defers(feature));
+      .filter((feature) => feature !== "tenants" || !this.defers(feature));
     this.tables = drawTables(random.fork("tables"), initial, this.tenants);
   }
 

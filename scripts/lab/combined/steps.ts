@@ -2,7 +2,7 @@
 
 import type { TransactionStep } from "../../../cluster/client/index.js";
 import type { Random } from "../../../src/kernel/random.js";
-import { type Doc, type Filter, rowId, type Step } from "./model.js";
+import type { Doc, Filter, Step } from "./model.js";
 import { never, type Run } from "./run.js";
 import { pick, type Tenant, type TestTable } from "./scenario.js";
 
@@ -52,11 +52,9 @@ export class StepSource {
   /** Two to four steps, of which at least one writes; a key may occur more than once. */
   several(tables: readonly TestTable[], checkShare = 0): Step[] {
     const { random } = this;
-    const steps = Array.from({ length: 2 + random.below(3) }, (_, at) =>
+    return Array.from({ length: 2 + random.below(3) }, (_, at) =>
       this.step(pick(random, tables), at !== 1 && random.next() < checkShare ? "check" : undefined),
     );
-    const repeatsKey = new Set(steps.map(rowId)).size < steps.length;
-    return repeatsKey && this.run.defers("repeatedKeys") ? this.several(tables, checkShare) : this.forCommit(steps);
   }
 
   batch(table: TestTable): Step[] {
@@ -66,10 +64,9 @@ export class StepSource {
   /** Sets `flag` on exactly one row. Few states are valid afterwards, so a torn read cannot pass for one of them. */
   elect(table: TestTable): Step[] {
     const winner = pick(this.random, this.tenant.keys);
-    const steps = this.tenant.keys.map((key): Step => {
+    return this.tenant.keys.map((key): Step => {
       return { table: table.id, key, op: "update", upsert: true, doc: { ...this.identity(), flag: key === winner } };
     });
-    return this.forCommit(steps);
   }
 
   /** Writes that come close to the size limit, one of them to `other`. Updates make rows larger than the request. */
@@ -98,17 +95,6 @@ export class StepSource {
     return { ...pick<Filter>(random, filters), tenant: tenant.name };
   }
 
-  /**
-   * Removes the expiry from a transaction's writes while `expiringCommits` is deferred. This needs an explicit null, or
-   * the row's or table's TTL would apply.
-   */
-  private forCommit(steps: Step[]): Step[] {
-    if (!this.run.defers("expiringCommits")) return steps;
-    return steps.map(({ ttlMs: _, ...step }) =>
-      step.op === "delete" || step.op === "check" ? step : { ...step, expiresAtMs: null },
-    );
-  }
-
   identity(): { readonly tenant: string; readonly stamp: string } {
     return { tenant: this.tenant.name, stamp: `${this.tenant.name}.${++this.stamps}` };
   }
@@ -122,7 +108,7 @@ export class StepSource {
 
   private expiry(): Pick<Step, "ttlMs" | "expiresAtMs"> {
     const { random } = this;
-    if (random.next() >= this.ttlShare || this.run.defers("ttl")) return {};
+    if (random.next() >= this.ttlShare) return {};
     const ttlMs = 50 + Math.floor(random.next() ** 3 * (maxTtlMs - expiryGridMs - 50));
     const expiresAtMs = Math.ceil((this.run.now() + ttlMs) / expiryGridMs) * expiryGridMs;
     return pick(random, [{ ttlMs }, { ttlMs }, { ttlMs }, { expiresAtMs }, { expiresAtMs }, { expiresAtMs: null }]);

@@ -93,22 +93,18 @@ export class CombinedWorkload {
     const spawn = (task: Promise<void>): void => void this.tasks.push(this.guard(task));
     if (!run.has("faults")) run.healthySinceMs = run.now();
     for (const caller of this.callers) spawn(this.drive(caller));
-    for (const kind of ["split", "merge", "move"] as const)
-      if (run.has(kind)) spawn(run.whenAllowed(kind, () => changePlacement(run, kind)));
-    if (run.has("park")) spawn(run.whenAllowed("move", () => drainRepeatedly(run)));
+    for (const kind of ["split", "merge", "move"] as const) if (run.has(kind)) spawn(changePlacement(run, kind));
+    if (run.has("park")) spawn(drainRepeatedly(run));
     for (const table of run.tables) {
       if (run.has("index")) for (const field of ["flag", "n"]) spawn(maintainIndex(run, table, field, false));
-      if (run.has("unique"))
-        for (const field of uniqueFields)
-          spawn(run.whenAllowed("unique", () => maintainIndex(run, table, field, true)));
-      if (table.name === droppedTable)
-        spawn(run.whenAllowed("drop", () => recreateRepeatedly(run, table, () => this.watch(table))));
+      if (run.has("unique")) for (const field of uniqueFields) spawn(maintainIndex(run, table, field, true));
+      if (table.name === droppedTable) spawn(recreateRepeatedly(run, table, () => this.watch(table)));
     }
     if (run.has("rowQuota")) for (const tenant of run.tenants.slice(1)) spawn(setRowQuota(run, tenant));
     if (run.has("alter")) spawn(run.whenAllowed("alter", () => this.alterations.alterRepeatedly()));
     if (run.has("ordered")) spawn(run.whenAllowed("ordered", () => this.ordered.drive()));
     if (run.has("calendar")) spawn(run.whenAllowed("calendar", () => this.calendar.changeRepeatedly()));
-    if (run.has("deleteRange")) spawn(run.whenAllowed("plainFunctions", () => this.rangeDeletes.deleteRepeatedly()));
+    if (run.has("deleteRange")) spawn(this.rangeDeletes.deleteRepeatedly());
     if (tenantTables(run).length > 0) spawn(new Intruder(run).tryRepeatedly());
     if (run.has("backup")) spawn(this.backups.takeRepeatedly());
     if (run.has("pitr")) spawn(this.pointInTime.recordWithInterruptions());
@@ -172,11 +168,7 @@ export class CombinedWorkload {
     await run.env.addUser({ user: "restricted", role: "writer", tables, reads: [readOnlyTable] });
     await run.env.addUser({ user: "throttled", role: "operator" });
     const perSecond = Math.ceil(pick(run.random, [2000, 6000]) / run.env.thinkMs);
-    if (run.has("rateQuota")) {
-      const throttle = () => run.retry(() => run.db.admin.setQuota({ group: "throttled", perSecond }));
-      if (run.defers("rateQuota")) this.tasks.push(this.guard(run.whenAllowed("rateQuota", throttle)));
-      else await throttle();
-    }
+    if (run.has("rateQuota")) await run.retry(() => run.db.admin.setQuota({ group: "throttled", perSecond }));
     if (run.has("rateQuota") && run.has("tenants") && !run.defers("tenants"))
       await run.retry(() => run.db.admin.setQuota({ group: tenantGroup(throttledTenant), perSecond }));
     for (const options of run.tenants.flatMap((tenant) => this.callersOf(tenant))) {
@@ -206,8 +198,7 @@ export class CombinedWorkload {
     const common = { tenant, source, isElection, actions: isElection ? (["elect", "snapshot"] as const) : usual };
     const restricted = run.has("roles") && !tenant.isBulk ? "restricted" : undefined;
     const throttled = run.has("rateQuota") && !tenant.isBulk ? "throttled" : undefined;
-    // Routers of release 0.2 accept plain transactions only from operators.
-    const plainUser = run.defers("plainFunctions") ? throttled : pick(random, [throttled, restricted] as const);
+    const plainUser = pick(random, [throttled, restricted] as const);
     const callers: CallerOptions[] = [
       { ...common, name: `${tenant.name}-lib`, kind: "library", user: restricted },
       { ...common, name: `${tenant.name}-plain`, kind: "plain", user: plainUser },
@@ -229,7 +220,6 @@ export class CombinedWorkload {
     const random = run.random.fork(`pace ${name}`);
     const periodMs = run.env.thinkMs * (4 + run.tenants.indexOf(tenant));
     while (await run.pause(random, tenant.isBulk ? run.env.operatorMs : run.env.thinkMs)) {
-      if (tenant.isBulk && run.defers("bulk")) continue;
       const isBurst = !tenant.isBulk && random.next() < 0.5;
       if (isBurst) await sleep(periodMs - (run.now() % periodMs));
       for (let left = isBurst ? burstRequests : 1; left > 0 && !run.isStopping; left--) await caller.next();
