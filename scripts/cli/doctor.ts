@@ -102,7 +102,7 @@ async function findingsOf(
     cluster.fragments(),
     cluster.incidents(),
     cluster.moves(),
-    fetchMetrics(await pageOf(options)),
+    pageOf(options).then(fetchMetrics),
     cluster.plan().catch(() => []),
     cluster.transactions({ heldMs: longLockMs }).catch(() => undefined),
   ]);
