@@ -61,7 +61,12 @@ function awaitRaise(sim: Sim): void {
 function settingsOf(view: ClusterView): object {
   const { tables, nextIndex, quotas } = must(decodeSnapshot(encodeSnapshot(view)));
   assert.deepEqual([tables.size, nextIndex.get(1), [...quotas.keys()]], [2, 3, ["acme"]]);
-  return { tables: [...tables.values()].map(({ history: _, ...settings }) => settings), nextIndex, quotas };
+  // The cluster version itself adds these two fields.
+  const definitions = [...tables.values()].map(({ history: _, indexes, ...table }) => ({
+    ...table,
+    indexes: indexes?.map(({ unicode: _, ...index }) => index),
+  }));
+  return { definitions, nextIndex, quotas };
 }
 
 function appendToLedger(sim: Sim, ...events: Parameters<typeof encodeLedgerRecord>[0]["events"]): void {
