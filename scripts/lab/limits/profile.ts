@@ -15,6 +15,9 @@ import { TrackedTable } from "./tracked-table.js";
 import { Verdicts } from "./verdicts.js";
 import { exclusiveWorkloads, workloads } from "./workloads.js";
 
+/** An exclusive workload is slow, so it starts only if this much time is left. */
+const exclusiveRoundMs = 45_000;
+
 export async function runLimitsProfile(options: LimitsOptions, cleanup: Cleanup): Promise<boolean> {
   const run = new LimitsRun(options, cleanup);
   const done = await run.play();
@@ -27,6 +30,10 @@ export async function runLimitsProfile(options: LimitsOptions, cleanup: Cleanup)
   const hasPassed = verdicts.length > 0 && verdicts.every(passed);
   printProgress(`${hasPassed ? "passed" : "FAILED"}: ${done.size} workloads and faults (seed ${seed})`);
   return hasPassed;
+}
+
+function isExclusive(round: Round): boolean {
+  return round.workloads.some((name) => name in exclusiveWorkloads);
 }
 
 class LimitsRun {
@@ -46,9 +53,11 @@ class LimitsRun {
   async play(): Promise<ReadonlySet<string>> {
     const { seed, parts, durationMs } = this.options;
     const done = new Set<string>();
+    const hasShortRounds = !planRounds(seed, parts).every(isExclusive);
     for (let pass = 0; pass === 0 || durationMs !== undefined; pass++)
       for (const round of planRounds(seed + pass, parts)) {
         if (this.leftMs() <= 0) return done;
+        if (isExclusive(round) && hasShortRounds && this.leftMs() < exclusiveRoundMs) continue;
         const names = [...round.workloads, round.fault ?? []].flat();
         this.log(`round: ${names.join()}`);
         await this.playRound(round, seededRandom(seed + pass));
@@ -58,7 +67,7 @@ class LimitsRun {
   }
 
   private async playRound({ workloads: names, fault }: Round, random: Random): Promise<void> {
-    if (names.some((name) => name in exclusiveWorkloads)) await this.discardBed();
+    if (isExclusive({ workloads: names })) await this.discardBed();
     let bed = await this.intactBed();
     let tables = (await Promise.all(names.map((name) => this.fill(bed, name, random.fork(name))))).flat();
     if (fault === undefined || this.isSuspect()) {
