@@ -10,6 +10,9 @@ import { until } from "../nats-server/until.js";
 import { askCluster, missingNode, nodesAnswer } from "../runtime/ask-cluster.js";
 import type { Inbox } from "../runtime/inbox.js";
 
+/** Stands for the closed tables while the cluster awaits recovery. It is not a valid table name. */
+export const allTables = "all tables";
+
 const tablesAnswer = z.object({
   tables: z.array(z.object({ name: z.string(), fragments: z.number(), serving: z.number() })),
 });
@@ -55,7 +58,7 @@ export async function waitUntilReady(
     return closed.length === 0 || expected.isCancelled() || ((await needsOperator()) && obstacle?.stopsAll === true);
   }, limits.fragmentsMs);
   if (obstacle !== undefined) expected.notice?.(obstacle.text);
-  return ok(obstacle?.stopsAll === true ? ["all tables"] : closed);
+  return ok(obstacle?.stopsAll === true ? [allTables] : closed);
 }
 
 interface Obstacle {

@@ -8,6 +8,7 @@ import { packageVersion } from "../../cluster/platform/version.js";
 import { startCluster } from "../../cluster/supervisor/cluster.js";
 import { namedAsOptions } from "../../cluster/supervisor/option-names.js";
 import { decodeOptions, type StartOptions } from "../../cluster/supervisor/options.js";
+import { allTables } from "../../cluster/supervisor/readiness.js";
 import type { RunningCluster } from "../../cluster/supervisor/running.js";
 import { type Fault, fail, type Result } from "../../src/kernel/fault.js";
 import { localPathError } from "../../src/text/local-path.js";
@@ -198,6 +199,10 @@ function welcome(cluster: RunningCluster, options: StartOptions): void {
   const near = relative(process.cwd(), cluster.dataDir) || ".";
   const where = near.startsWith("..") ? cluster.dataDir : near;
   const flag = where === "data" ? "" : ` --data-dir ${where}`;
+  if (cluster.closedTables.includes(allTables)) {
+    say(`Foreshard is running, but serves no queries yet. In another terminal, run: npx foreshard${flag} recover`);
+    return;
+  }
   say(`
 Foreshard ${packageVersion()} serves queries (ready in ${(cluster.startedInMs / 1000).toFixed(1)} s).
 
