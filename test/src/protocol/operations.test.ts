@@ -31,7 +31,7 @@ describe("declared operations", () => {
     fc.assert(fc.property(fc.constantFrom(...operationNames), fields, (op, body) => void decodeBody(op, body)));
     const direct = operationNames.filter((op) => isAt("leaders", op) && !("asks" in operations[op]));
     assert.ok(direct.length > 0);
-    const body = { node: "n1", name: "nightly", move: 4, table: "users", group: "acme" };
+    const body = { node: "n1", name: "nightly", move: 4, table: "users", group: "acme", from: "nodes" };
     for (const kind of direct) assert.equal(must(decodeAdminRequest({ ...body, kind, by: "ops" })).kind, kind);
   });
 
