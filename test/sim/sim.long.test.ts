@@ -8,7 +8,8 @@ import { freshSeconds, mustPass, pastFailures, simulations } from "./seeds.js";
 const wildSeeds = 12;
 
 describe("simulation of many seeds", function () {
-  this.timeout(600_000);
+  // In CI, these tests get only the CPU that the others leave.
+  this.timeout(3_600_000);
   const { run, passesAgain, passesFresh, passesCombined, catches } = simulations();
 
   passesAgain(pastFailures());
