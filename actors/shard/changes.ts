@@ -33,6 +33,8 @@ const watchersLimit = 1024;
 const answerBytes = 256 * 1024;
 /** Time budget for log reads. A poll queries all fragments, and would time out if each one read a full page. */
 const readingMs = 50;
+/** Each poll first finds its position in the log again. A backup that is catching up must spend little time on that. */
+const journalReadingMs = 250;
 const maxMisses = 8;
 
 const stillOpening = fault("UNAVAILABLE", "the primary of this fragment is still opening; try again");
@@ -257,7 +259,8 @@ export function onWatcherRead(state: ShardState, ticket: Ticket, outcome: ReadOu
   if (!collect(watcher, asApplied(state, watcher, record.value), outcome.record.seq, new Map()))
     return stopBefore(state, watcher, record.value);
   // A long run of records without a match must be answered before the router times out, or its progress is lost.
-  const budgetMs = hasFound(watcher) ? readingMs : state.config.timing.askTimeoutMs / 2;
+  const pageMs = watcher.journal === undefined ? readingMs : journalReadingMs;
+  const budgetMs = hasFound(watcher) ? pageMs : state.config.timing.askTimeoutMs / 2;
   const isFull = watcher.journal?.isFull ?? watcher.found.length >= watcher.limit;
   if (isFull || state.stepAtMs - watcher.sinceMs > budgetMs) return finish(state, watcher);
   return serveOne(state, watcher, new Map());

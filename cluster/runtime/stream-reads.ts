@@ -40,11 +40,15 @@ export async function readMessage(
 ): Promise<MessageOutcome> {
   let candidate: MessageOutcome = unknown;
   let votes = 0;
+  const read = async (asked: MessageQuery): Promise<MessageOutcome> =>
+    messageOutcome(await callApiLater(inbox, `STREAM.MSG.GET.${stream}`, asked, timeoutMs));
+  // Both replies are requested at once, or a reader that is catching up would be slower than the log's writer.
+  const requested = trustsPosition || query.last_by_subj !== undefined ? [] : [read(query), read(query)];
   for (let reads = 0; reads < maxReads; reads++) {
     // The last message of a busy subject changes between two reads.
     const asked: MessageQuery =
       query.last_by_subj !== undefined && candidate.kind === "message" ? { seq: candidate.record.seq } : query;
-    const found = messageOutcome(await callApiLater(inbox, `STREAM.MSG.GET.${stream}`, asked, timeoutMs));
+    const found = await (requested.shift() ?? read(asked));
     if (found.kind === "unknown") return found;
     if (trustsPosition && found.kind === "message" && isProved(found, query)) return found;
     const agrees = isSame(candidate, found);
