@@ -21,6 +21,7 @@ import type { ExecRequest, FragmentOps, Op, OpResult } from "../../src/query/exe
 import { isRangePhase } from "../../src/query/phase.js";
 import { admit, isQueued } from "./admission.js";
 import { deniedResults, type Restricted, restrictBatch } from "./credentials.js";
+import { formerFoldingFault } from "./former-folding.js";
 import { finish, holdFor, onDone } from "./jobs.js";
 import { refuseBeyondQuota } from "./quotas.js";
 import { historyFault } from "./sender-history.js";
@@ -51,6 +52,7 @@ export function onExec(state: NodeState, request: Request, access: Access | unde
   const refused =
     historyFault(state, decoded.value) ??
     accessFault(state, exec, access) ??
+    (access && formerFoldingFault(state, decoded.value)) ??
     full ??
     shareFault(state, exec, user, settles ? 1 / 2 : isLight(state, divided, caller) ? 1 / 4 : 0) ??
     rateFault(state, exec, limited, context);

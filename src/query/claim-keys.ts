@@ -11,7 +11,7 @@ import { nullKeyValue } from "../legacy/null-claims.js";
 import { decodeKey, encodeKey } from "../table/key.js";
 import type { IndexDef, KeyValue } from "../table/table.js";
 import { comparedAs } from "./fold-case.js";
-import { type FieldValues, formerSpellings } from "./former-spellings.js";
+import { type FieldValues, formerSpellings, lastingSpellings } from "./former-spellings.js";
 import { pathText, valueAt } from "./path.js";
 import type { Document, Value } from "./query.js";
 
@@ -57,7 +57,7 @@ function withFormerKeys(
   keys: readonly Bytes[],
   withNulls: boolean,
 ): readonly Bytes[] {
-  const former = index.unicode ? [] : formerSpellings(index, document);
+  const former = index.unicode ? lastingSpellings(index, document) : formerSpellings(index, document);
   const all = [...keys, ...former.flatMap((values) => encodeKeys(values, withNulls).keys)];
   return all.length < 2 ? all : [...new Map(all.map((key) => [byteText(key), key])).values()];
 }

@@ -31,8 +31,13 @@ export function formerSpellings(index: IndexDef, document: Document): readonly F
 }
 
 /** The spelling that a library of 0.3 looks up while its view predates the upgrade. */
-export function librarySpelling({ fields, caseInsensitive }: IndexDef, document: Document): FieldValues {
-  return fields.map((field) => mapStrings(valueAt(document, field), caseInsensitive ? foldLetters : String));
+function librarySpelling({ fields }: IndexDef, document: Document): FieldValues {
+  return fields.map((field) => mapStrings(valueAt(document, field), foldLetters));
+}
+
+/** The former spellings that a row claims even after the rebuild, because libraries of 0.3 may still be connected. */
+export function lastingSpellings(index: IndexDef, document: Document): readonly FieldValues[] {
+  return index.caseInsensitive && hasString(index, document, isNonAscii) ? [librarySpelling(index, document)] : [];
 }
 
 /** Whether a row with these values may lack its claims, or have a duplicate, until the index is rebuilt. */

@@ -9,9 +9,8 @@ import type { Context } from "../../../src/kernel/context.js";
 import type { Effects } from "../../../src/kernel/effect.js";
 import { fault } from "../../../src/kernel/fault.js";
 import { isFields } from "../../../src/kernel/fields.js";
-import { encodeKeys, heldKeys, plainKey, storedKeys, withPlainKeys } from "../../../src/query/claim-keys.js";
+import { heldKeys, plainKey, storedKeys, withPlainKeys } from "../../../src/query/claim-keys.js";
 import { type ClaimChange, duplicateRows, hasValues, without } from "../../../src/query/claims.js";
-import { librarySpelling } from "../../../src/query/former-spellings.js";
 import type { Document, WriteStep } from "../../../src/query/query.js";
 import { boundText } from "../../../src/table/key.js";
 import type { IndexDef, Position } from "../../../src/table/table.js";
@@ -146,7 +145,7 @@ class IndexBackfill {
   private plan(position: Position, document: Document, then: Callback<Work>, context: Context): Effects {
     const { services, pending, index, values } = this;
     const needed = withPlainKeys(heldKeys(index, document, claimsNulls(services)));
-    const keys = [...needed, ...without(this.obsoleteKeys(document), needed)];
+    const keys = [...needed, ...without(this.formerKeys(document), needed)];
     const claims = keys
       .flatMap((key) => claimPosition(services, values, key) ?? [])
       .map((place) => ({ values, place }));
@@ -168,11 +167,9 @@ class IndexBackfill {
     return readOwners(services, pending, claims, onOwners, context);
   }
 
-  /** The keys that an earlier release may have claimed for the row, except those that its library may still look up. */
-  private obsoleteKeys(document: Document): readonly Bytes[] {
-    if (!this.isRebuild) return [];
-    const former = heldKeys({ ...this.index, unicode: undefined }, document);
-    return withPlainKeys(without(former, encodeKeys(librarySpelling(this.index, document)).keys));
+  /** The keys that an earlier release may have claimed for the row. */
+  private formerKeys(document: Document): readonly Bytes[] {
+    return this.isRebuild ? withPlainKeys(heldKeys({ ...this.index, unicode: undefined }, document)) : [];
   }
 
   /** Reports success, and the rows that have the same value as another owner of their claims. */
