@@ -114,7 +114,10 @@ export function createTail({ partition, tickets, isRelaxed }: TailConfig): Tail 
       case "none":
         return follow(undefined);
       case "gone":
+        return waitThenLoad(retryMs);
       case "unknown":
+        // A snapshot may still close the gap, so it must not count as lost records.
+        holeBefore = 0;
         return waitThenLoad(retryMs);
     }
   }

@@ -121,6 +121,16 @@ describe("ledger tail", () => {
     assert.deepEqual(follows, [1, 2, 8]);
   });
 
+  it("reports no gap while the snapshots cannot be read", () => {
+    const { tail, followed, send } = rig([]);
+    followed(3);
+    assert.equal(tail.gapBefore, 3);
+    const [read] = tail.on({ kind: "woke", name: "tail/0" })?.effects ?? [];
+    assert.ok(read?.kind === "readLog");
+    send({ kind: "logRead", ticket: read.ticket, outcome: { kind: "unknown" } });
+    assert.equal(tail.gapBefore, 0);
+  });
+
   it("detects records that exist but are not delivered", () => {
     const { tail, followed, send, waits } = rig([]);
     followed(1);
