@@ -92,7 +92,7 @@ function peersOf({ sessions }: LeaderState, { power }: Heartbeat): PeerCapacity 
 }
 
 function answer(
-  { term, tail, flight }: LeaderState,
+  { term, tail, flight, clock: { pendingJumpMs } }: LeaderState,
   what: {
     timeMs: number;
     leaseMs: number;
@@ -112,6 +112,7 @@ function answer(
     verify: what.verify ?? [],
     drained: false,
     timeMs: what.timeMs,
+    ...(pendingJumpMs !== undefined && { pendingJumpMs }),
   };
 }
 

@@ -189,8 +189,11 @@ export function onBeatAnswer(
     const at = state.shared.incidents.indexOf(incident);
     if (at >= 0) state.shared.incidents.splice(at, 1);
   }
-  if (answer.value.timeMs !== undefined)
-    clockOf(state, sent.partition).synchronize(answer.value.timeMs, context.nowMs, sent.askedAtMs);
+  if (answer.value.timeMs !== undefined) {
+    const clock = clockOf(state, sent.partition);
+    clock.synchronize(answer.value.timeMs, context.nowMs, sent.askedAtMs);
+    clock.pendingJumpMs = answer.value.pendingJumpMs ?? 0;
+  }
   const effects = [...logged, ...take(state, sent, answer.value, context)];
   effects.push(...(state.partitions[sent.partition]?.tail.expect(answer.value.viewSeq, context.nowMs) ?? []));
   if (maySkipHeartbeat(state, sent, context.nowMs)) effects.push(nextBeat(2 * state.config.timing.heartbeatMs));

@@ -36,5 +36,7 @@ export function recordTimeMs(state: ShardState, nowMs: number, wallMs: number): 
 
 /** The time and default TTL with which a write checks and sets expiry. */
 export function rowTime(state: ShardState, nowMs: number): RowTime {
-  return { timeMs: timeMs(state, nowMs), ttlMs: state.config.table.ttlMs ?? Number.POSITIVE_INFINITY };
+  const { fragment, table } = state.config;
+  const pendingJumpMs = state.wiring.shared.clocks[partitionOfFragment(fragment)]?.pendingJumpMs ?? 0;
+  return { timeMs: timeMs(state, nowMs), ttlMs: table.ttlMs ?? Number.POSITIVE_INFINITY, pendingJumpMs };
 }

@@ -27,6 +27,8 @@ export interface RowTime {
   readonly timeMs: number;
   /** The table's default TTL, or Infinity if it has none. */
   readonly ttlMs: number;
+  /** New lifetimes count from after this jump of the time, which would otherwise end them early. */
+  readonly pendingJumpMs?: number;
 }
 
 interface Row {
@@ -85,10 +87,11 @@ function documentAfter({ act, document, change, upsert }: WriteStep, before: Byt
 }
 
 /** Unless the step sets an expiry, a new document gets the table's TTL and an updated one keeps its expiry time. */
-function expiryAfter({ act, expiry }: WriteStep, row: Row | undefined, { timeMs, ttlMs }: RowTime): number {
-  if (expiry !== undefined) return "atMs" in expiry ? expiry.atMs : timeMs + expiry.afterMs;
+function expiryAfter({ act, expiry }: WriteStep, row: Row | undefined, time: RowTime): number {
+  const startMs = time.timeMs + (time.pendingJumpMs ?? 0);
+  if (expiry !== undefined) return "atMs" in expiry ? expiry.atMs : startMs + expiry.afterMs;
   const isNew = row === undefined || act === "put" || act === "insert";
-  return isNew ? timeMs + ttlMs : row.expiresMs;
+  return isNew ? startMs + time.ttlMs : row.expiresMs;
 }
 
 function conditionFault(step: WriteStep, row: Row | undefined): Fault | undefined {

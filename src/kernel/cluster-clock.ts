@@ -7,6 +7,8 @@ export const clockJumpMs = 5000;
 const slowSpeed = 0.5;
 
 export class ClusterClock {
+  /** The size of a forward jump that the leader has seen but not yet followed. */
+  pendingJumpMs = 0;
   /** The time at `synchronizedAtMs`; undefined until the first reference time arrives. */
   private timeMs: number | undefined;
   private synchronizedAtMs = 0;

@@ -23,7 +23,7 @@ export class ReferenceClock {
   private readonly clock = new ClusterClock();
   private takeover: { readonly term: number; readonly untilMs: number } | undefined;
   /** The wall clock directly after a jump that has not been followed yet. */
-  private ignored: Reading | undefined;
+  private ignored: (Reading & { readonly clusterMs: number }) | undefined;
   /** This clock directly before the last jump that it followed. */
   private beforeJump: (Reading & { readonly wasCorrection: boolean }) | undefined;
 
@@ -38,6 +38,13 @@ export class ReferenceClock {
     return this.at(times.nowMs, times.wallMs);
   }
 
+  /** How far the time will jump forward if the wall clock stays as it is; undefined if no such jump is pending. */
+  get pendingJumpMs(): number | undefined {
+    const { ignored } = this;
+    const jumpMs = ignored === undefined ? 0 : ignored.timeMs - ignored.clusterMs;
+    return jumpMs > 0 ? jumpMs : undefined;
+  }
+
   /** Whether a deadline may have been set before the clock was last set back, so that it cannot be compared. */
   predatesJump(deadlineMs: number, nowMs: number): boolean {
     const before = this.beforeJump;
@@ -50,17 +57,20 @@ export class ReferenceClock {
     const isFirst = this.takeover?.term !== term;
     if (isFirst) this.takeover = { term, untilMs: nowMs + takeoverMs };
     const isEarly = nowMs <= (this.takeover?.untilMs ?? nowMs);
-    // The first heartbeat may have been delayed for long, which makes a correct wall clock look like a jump.
+    // The first heartbeat may have been delayed or outdated, which makes a correct wall clock look like a jump.
     const confirmsWallClock = this.ignored !== undefined && continues({ timeMs: nodeMs, nowMs }, times);
-    if (isFirst || ((isEarly || confirmsWallClock) && nodeMs > this.at(nowMs, wallMs)))
-      this.clock.synchronize(nodeMs, nowMs);
+    const ownMs = this.at(nowMs, wallMs);
+    // A node that was cut off may still have a time that the cluster has corrected since.
+    const isSlightlyAhead = ownMs < nodeMs && nodeMs <= Math.max(ownMs, wallMs) + clockJumpMs;
+    if (isFirst || confirmsWallClock || (isEarly && isSlightlyAhead)) this.clock.synchronize(nodeMs, nowMs);
   }
 
   private followWallClock(times: Times): void {
     const { nowMs, wallMs } = times;
     const current = { timeMs: this.at(nowMs, wallMs), nowMs };
     if (!continues(current, times)) {
-      if (this.ignored === undefined || !continues(this.ignored, times)) this.ignored = { timeMs: wallMs, nowMs };
+      if (this.ignored === undefined || !continues(this.ignored, times))
+        this.ignored = { timeMs: wallMs, nowMs, clusterMs: current.timeMs };
       const wasCorrection = this.beforeJump?.wasCorrection === false && continues(this.beforeJump, times);
       if (!wasCorrection && nowMs < this.ignored.nowMs + jumpDelayMs) return;
       this.beforeJump = { ...current, wasCorrection };

@@ -169,6 +169,8 @@ const heartbeatAnswer = z.object({
   peers: peerCapacitySchema.optional(),
   /** Cluster time, by which rows expire. Absent in earlier versions. */
   timeMs: amount.optional(),
+  /** How far that time may soon jump forward. */
+  pendingJumpMs: amount.optional(),
   /** Sent only by the first control partition's leader. Absent in release 0.1. */
   quotas: quotaShares.optional(),
 });

@@ -54,6 +54,17 @@ describe("the cluster time after the leader's clock jumps", () => {
     assert.equal(hosts.run(500, 0), 0);
   });
 
+  it("gives a node that missed a correction no say over the others, whichever reports first", () => {
+    for (const errors of [
+      [hourMs, 0],
+      [0, hourMs, 0],
+    ]) {
+      const leader = new ReferenceClock();
+      const replies = errors.map((errorMs) => leader.advance(1, epochMs + errorMs, { nowMs: 0, wallMs: epochMs }));
+      assert.equal(replies.at(-1), epochMs);
+    }
+  });
+
   it("slows down until a small error is gone", () => {
     assert.deepEqual([hosts.run(5000, 0), hosts.run(500, 4000), hosts.run(10_000, 0)], [0, 4000, 0]);
   });

@@ -29,6 +29,19 @@ function restartWithJump(site: Site, byMs: number): Promise<void> {
   return jump(site, byMs, 8000);
 }
 
+describe("a TTL that is set before the cluster has followed a clock jump", () => {
+  it("lasts for its whole length", () =>
+    simulate(async (site) => {
+      await site.db.admin.createTable({ name: "t", fragments: 1 });
+      await jump(site, 8 * hourMs, 2000);
+      await site.db.table("t").put("a", {}, { ttlMs: 2 * jumpDelayMs });
+      await sleep(jumpDelayMs + 4000);
+      assert.notEqual(await site.db.table("t").get("a"), null);
+      await sleep(jumpDelayMs);
+      assert.equal(await site.db.table("t").get("a"), null);
+    }));
+});
+
 describe("a continuous backup across a clock jump", () => {
   for (const byMs of [192 * hourMs, -hourMs]) {
     it(`is unaffected by five seconds with an error of ${byMs} ms, as is expiry`, () =>
