@@ -6,6 +6,7 @@ import { type Client, connect, type NatsLoad } from "../../../cluster/client/ind
 import { findBinary } from "../../../cluster/nats-server/binary.js";
 import { movesStreamsSafely } from "../../../cluster/nats-server/server-version.js";
 import { until } from "../../../cluster/nats-server/until.js";
+import { republishOf } from "../../../cluster/runtime/stored-copies.js";
 import type { RunningCluster } from "../../../cluster/supervisor/running.js";
 import { forEachOf } from "../../../scripts/lab/live/loops.js";
 import { fieldsOf } from "../../../src/kernel/fields.js";
@@ -103,8 +104,10 @@ describe("balancing of NATS servers", () => {
     const db = await clientOf(unwrap(await startSmall(bench, { ...options, nats: group.url, streamCopies: 3 })));
     const manager = await (await operatorOf(group)).jetstreamManager();
     const { config } = await manager.streams.info(streams.log(0));
-    for (const [at, name] of logs.entries())
-      await manager.streams.add({ ...config, name, subjects: [subjects.logs(at)] });
+    for (const [at, name] of logs.entries()) {
+      const subject = subjects.logs(at);
+      await manager.streams.add({ ...config, name, subjects: [subject], republish: republishOf(subject) });
+    }
     return db;
   }
 
