@@ -13,7 +13,7 @@ import type {
   ScalingInfo,
   TableInfo,
 } from "../../client/index.js";
-import { type Check, check } from "./check.js";
+import { type Check, check } from "./check-result.js";
 import { incidentCheck } from "./incidents.js";
 
 export type { Check };

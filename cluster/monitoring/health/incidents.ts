@@ -2,7 +2,7 @@
 
 import { isOpen } from "../../../src/ledger/incidents.js";
 import type { IncidentInfo } from "../../client/index.js";
-import { type Check, check } from "./check.js";
+import { type Check, check } from "./check-result.js";
 
 const recentMs = 24 * 3_600_000;
 /** These need no action once they are over. */
