@@ -18,7 +18,7 @@ import {
 } from "../../src/fragment/layout.js";
 import { intersect } from "../../src/fragment/range.js";
 import { decodeReplicaMetadata, emptyReplica, metadataWrite, type Replica } from "../../src/fragment/replica.js";
-import { clearsOf, readReplica, replicasWithPrefix } from "../../src/fragment/reshape.js";
+import { clearsAmong, clearsOf, readReplica, replicasWithPrefix } from "../../src/fragment/reshape.js";
 import { isSuperseded } from "../../src/fragment/superseded.js";
 import { prepareIndexes } from "../../src/indexes/entries.js";
 import type { Effect, Effects, Level } from "../../src/kernel/effect.js";
@@ -248,6 +248,7 @@ function removeOthers(
   const removed = new Set<FragmentId>();
   const prefixes = new Set<number>();
   const kept = new Set<FragmentId>();
+  const stored = localPrefixes(state, new Set());
   for (const { key, value } of state.wiring.store.range(metadataRange.from, metadataRange.to, false)) {
     const fragment = fragmentOfKey(key);
     if (partitionOfFragment(fragment) !== view.partition || wanted.has(fragment)) continue;
@@ -260,7 +261,7 @@ function removeOthers(
     removed.add(fragment);
     const replica = decodeReplicaMetadata(fragment, value);
     if (replica !== undefined) prefixes.add(replica.prefix);
-    effects.push(...remove(state, view, fragment, replica));
+    effects.push(...remove(state, view, fragment, replica, stored));
   }
   effects.push(...removeEntries(state, removed, prefixes));
   for (const fragment of [...state.shards.keys()]) {
@@ -318,7 +319,13 @@ function first<T>(values: Iterable<T>): T | undefined {
   return undefined;
 }
 
-function remove(state: NodeState, view: ClusterView, fragment: FragmentId, replica: Replica | undefined): Effects {
+function remove(
+  state: NodeState,
+  view: ClusterView,
+  fragment: FragmentId,
+  replica: Replica | undefined,
+  stored: Prefixes,
+): Effects {
   invariant(
     state.partitions[view.partition]?.stored.marks?.point.seq === view.seq,
     "a replica is deleted only under the stored view",
@@ -327,8 +334,8 @@ function remove(state: NodeState, view: ClusterView, fragment: FragmentId, repli
     replicaOn(view.fragments.get(fragment), state.config.id) === undefined,
     "an assigned replica is not deleted",
   );
-  const { store } = state.wiring;
-  const clears = replica === undefined ? [windowRange(fragment)] : clearsOf(store, replica, replica.range);
+  const clears =
+    replica === undefined ? [windowRange(fragment)] : clearsAmong(stored(replica.prefix), replica, replica.range);
   return [
     ...stopShard(state, fragment),
     parkRows(state, view, replica, {

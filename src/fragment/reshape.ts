@@ -223,8 +223,19 @@ export function hasOthers(store: Store, { fragment, prefix }: Replica): boolean 
 }
 
 /** The key ranges to delete with a replica: its request ids and the rows that no other replica owns. */
-export function clearsOf(store: Store, { fragment, prefix }: Replica, range: PositionRange): StoreClear[] {
-  const others = overlapping(store, fragment, prefix, range).map((other) => other.range);
+export function clearsOf(store: Store, replica: Replica, range: PositionRange): StoreClear[] {
+  return clearsAmong(replicasWithPrefix(store, replica.prefix), replica, range);
+}
+
+/** Like `clearsOf`, given all stored replicas of the table. */
+export function clearsAmong(
+  stored: readonly Replica[],
+  { fragment, prefix }: Replica,
+  range: PositionRange,
+): StoreClear[] {
+  const others = stored
+    .filter((other) => other.fragment !== fragment && intersect(other.range, range) !== undefined)
+    .map((other) => other.range);
   const own = others.reduce<readonly PositionRange[]>(withoutRange, [range]);
   const ranges = own.flatMap((part) => [rowRange(prefix, part), markRange(prefix, part), lockIndexRange(prefix, part)]);
   return [...ranges, windowRange(fragment)];

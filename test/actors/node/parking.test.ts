@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createNode, type NodeMessage } from "../../../actors/node.js";
 import { defaultTiming, limits } from "../../../src/config/limits.js";
-import { rowKey, rowValue, tablePrefix } from "../../../src/fragment/layout.js";
+import { metadataRange, rowKey, rowValue, tablePrefix } from "../../../src/fragment/layout.js";
 import { readParked } from "../../../src/fragment/parked.js";
 import { emptyReplica, metadataWrite } from "../../../src/fragment/replica.js";
 import { readReplica } from "../../../src/fragment/reshape.js";
@@ -121,6 +121,33 @@ function parked(): Process {
   assert.ok(n1.hasRow);
   return n1;
 }
+
+describe("dropping a table", () => {
+  it("scans the store equally often for few and for many replicas", () => {
+    const [few, many] = [2, 100].map((count) => {
+      const n1 = holding();
+      const fragments = Array.from({ length: count }, (_, at) => {
+        return { id: 16 * (at + 1), from: Uint8Array.of(at), to: Uint8Array.of(at + 1), group: 0, replicas: ["n1"] };
+      });
+      const table = { id: 2, name: "u", partitioning: "hash", key: { partition: "string" }, replicas: 1 } as const;
+      n1.fold({ kind: "tableCreated", table, fragments });
+      const writes = fragments.map(({ id, from, to }) =>
+        metadataWrite(emptyReplica(id, tablePrefix(0, 2), { from, to })),
+      );
+      n1.disk.commit({ writes });
+      let scans = 0;
+      const range = n1.disk.range.bind(n1.disk);
+      n1.disk.range = (from, to) => {
+        if (from === metadataRange.from) scans++;
+        return range(from, to);
+      };
+      n1.fold({ kind: "tableDropped", table: 2 });
+      assert.ok(scans > 0 && writes.every(({ key }) => n1.disk.get(key) === undefined));
+      return scans;
+    });
+    assert.equal(many, few);
+  });
+});
 
 describe("parked rows", () => {
   it("stay after a drain, and are reported as parked but not as a replica", () => {
