@@ -90,12 +90,10 @@ export class ClockTracker {
   private jumpTo(timeMs: number, { sentMs, receivedMs }: RoundTrip): number {
     const { last, passMs } = this;
     if (last === undefined) return timeMs < passMs - clockJumpMs ? timeMs - passMs : 0;
-    const [leastMs, mostMs] = [sentMs - last.receivedMs, receivedMs - last.sentMs];
-    const marginMs = clockJumpMs + maxDrift * mostMs;
+    const [minMs, maxMs] = [sentMs - last.receivedMs, receivedMs - last.sentMs];
+    const marginMs = clockJumpMs + maxDrift * maxMs;
     const passedMs = timeMs - last.timeMs;
-    return leastMs - marginMs <= passedMs && passedMs <= mostMs + marginMs
-      ? 0
-      : passedMs - (receivedMs - last.receivedMs);
+    return minMs - marginMs <= passedMs && passedMs <= maxMs + marginMs ? 0 : passedMs - (receivedMs - last.receivedMs);
   }
 
   /** Records reveal a jump that was corrected before the backup could see it. */
