@@ -1,4 +1,4 @@
-# Prometheus alert rules. See docs/MONITORING.md for causes and remedies.
+# Prometheus alert rules. See docs/operate/monitoring.md for causes and remedies.
 # Every machine exports the metrics of the whole cluster, so `max by` removes duplicates.
 groups:
   - name: foreshard

@@ -32,7 +32,7 @@ function blocksOf(markdown: string): Block[] {
 
 /** Runs the commands of the tutorial and the README verbatim, in a folder that resembles a clone after `npm ci`. */
 describe("tutorial", () => {
-  const tutorial = blocksOf(pageText("docs/TUTORIAL.md"));
+  const tutorial = blocksOf(pageText("docs/start/tutorial.md"));
   const readme = blocksOf(pageText("README.md"));
   let folder: string;
   let cluster: ChildProcess;

@@ -17,7 +17,7 @@ nats:
   # Lets only the servers of the NATS chart connect to their route port, which has no authentication.
   networkPolicy: true
 
-# More start options for all pods, as in docs/OPTIONS.md but in camelCase.
+# More start options for all pods, as in docs/reference/options.md but in camelCase.
 options:
   isolation: processes
 

@@ -1,4 +1,4 @@
-// Generates the marked sections of docs/BENCHMARKS.md from the files in docs/benchmarks.
+// Generates the marked sections of docs/reference/benchmarks.md from the files in docs/benchmarks.
 // Invariant: every section has a file, and every file has a section.
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
@@ -14,7 +14,7 @@ import { type SoakResults, soakReportOf, soakSchema } from "./soak.js";
 
 type Saved = Results | Backtests | SoakResults | SavedRuns | Forecasts | Recorded;
 
-export const pageFile = join(currentBuild, "docs", "BENCHMARKS.md");
+export const pageFile = join(currentBuild, "docs", "reference", "benchmarks.md");
 const resultsFolder = join(currentBuild, "docs", "benchmarks");
 const endMarker = "<!-- end of results -->";
 const startMarker = (file: string): string => `<!-- results: ${file} -->`;

@@ -21,7 +21,7 @@ function expressions(): readonly string[] {
 
 /** Labels by metric, as the manual lists them. */
 function listed(): ReadonlyMap<string, readonly string[]> {
-  const cells = rowsUnder(pageText("docs/MONITORING.md"), "Metrics").map(([cell]) => codeIn(cell)[0] ?? "");
+  const cells = rowsUnder(pageText("docs/operate/monitoring.md"), "Metrics").map(([cell]) => codeIn(cell)[0] ?? "");
   return new Map(cells.map((cell) => [cell.replace(/\{.*/, ""), /\{(.*)\}/.exec(cell)?.[1]?.split(",") ?? []]));
 }
 

@@ -59,7 +59,7 @@ describe("manual", () => {
     const alerts = pageText("docs/observability/alerts.yaml").matchAll(/alert: Foreshard(\w+)/g);
     const names = [...alerts].map(([, name = ""]) => name).sort();
     assert.ok(names.length > 10, "alerts to judge");
-    const explained = rowsUnder(pageText("docs/MONITORING.md"), "Alerts").flatMap(([cell]) => codeIn(cell));
+    const explained = rowsUnder(pageText("docs/operate/monitoring.md"), "Alerts").flatMap(([cell]) => codeIn(cell));
     assert.deepEqual(explained.sort(), names);
   });
 

@@ -32,11 +32,11 @@ describe("reference table", () => {
     const options = [...stdout.matchAll(/^ {2}(?:-\w, )?(--[a-z-]+)/gm)].map(([, name = ""]) => name);
     const own = options.filter((name) => name !== "--help" && name !== "--version");
     assert.ok(own.length > 30, "options to judge");
-    assert.deepEqual(firstCodes("docs/OPTIONS.md", "Start options").sort(), own.sort());
+    assert.deepEqual(firstCodes("docs/reference/options.md", "Start options").sort(), own.sort());
   });
 
   it("of commands, in the groups of `foreshard --help`", () => {
-    const part = pageText("docs/OPTIONS.md").split("\n## Commands\n")[1]?.split("\n**Keys**")[0] ?? "";
+    const part = pageText("docs/reference/options.md").split("\n## Commands\n")[1]?.split("\n**Keys**")[0] ?? "";
     const rows = part.split("\n").filter((line) => /^\| [a-z]/.test(line));
     assert.deepEqual(
       rows.slice(1).map((line) => codeIn(line)),
@@ -61,7 +61,7 @@ describe("reference table", () => {
       Object.keys(policySchema().shape).map(currentPolicyName).sort(),
       "a setting without a default",
     );
-    const rows = rowsUnder(pageText("docs/PLANNER.md"), "Settings");
+    const rows = rowsUnder(pageText("docs/operate/scaling.md"), "Settings");
     const listed = rows.map(([name, value]) => [codeIn(name)[0] ?? "", value] as const);
     const expected = [...known].map(([name, value]) => [name, String(value)] as const);
     assert.deepEqual(new Map(listed), new Map(expected));
@@ -71,13 +71,13 @@ describe("reference table", () => {
   it("of metrics", () => {
     const names = new Set(textOf("dist/cluster", ".js").match(/(?<=")foreshard_[a-z0-9_]+(?=")/g));
     assert.ok(names.size > 50, "metrics to judge");
-    const listed = firstCodes("docs/MONITORING.md", "Metrics").map((name) => name.replace(/\{.*/, ""));
+    const listed = firstCodes("docs/operate/monitoring.md", "Metrics").map((name) => name.replace(/\{.*/, ""));
     assert.deepEqual(listed.sort(), [...names].sort());
   });
 
   it("of constants", () => {
     const code = ["src", "actors", "cluster"].map((folder) => textOf(folder, ".ts")).join("\n");
-    const part = pageText("docs/ARCHITECTURE.md").split("\n## Constants\n")[1] ?? "";
+    const part = pageText("docs/internals/architecture.md").split("\n## Constants\n")[1] ?? "";
     const quoted = part.split("\n").flatMap((line) => (line.startsWith("| ") ? codeIn(line) : []));
     assert.ok(quoted.length > 10, "constants to judge");
     for (const words of quoted) assert.ok(code.includes(words), `${words} stands nowhere in the code`);

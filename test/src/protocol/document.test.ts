@@ -5,11 +5,11 @@ import { faultCodes } from "../../../src/kernel/fault.js";
 import { dataOperationNames } from "../../../src/protocol/data-operations.js";
 import { operationNames } from "../../../src/protocol/operations.js";
 
-/** docs/PROTOCOL.md is the contract with other languages: it must say what the code does. */
+/** docs/reference/protocol.md is the contract with other languages: it must say what the code does. */
 describe("the protocol's document", () => {
   let text = "";
   before(async () => {
-    text = await readFile(new URL("../../../../docs/PROTOCOL.md", import.meta.url), "utf8");
+    text = await readFile(new URL("../../../../docs/reference/protocol.md", import.meta.url), "utf8");
   });
 
   function rowsUnder(heading: string): string[][] {
