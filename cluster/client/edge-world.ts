@@ -240,7 +240,7 @@ function needsView(subject: string): boolean {
 }
 const viewDenied = fault(
   "FORBIDDEN",
-  `this user may not publish on ${subjects.cluster("view")}, which the client library needs to locate rows; grant it, with the table's read.* and write.* (docs/PROTOCOL.md)`,
+  `this user may not publish on ${subjects.cluster("view")}, which the client library needs to locate rows; grant it, with the table's read.* and write.* (docs/reference/protocol.md)`,
 );
 export const closedFault = fault(
   "UNAVAILABLE",

@@ -7,7 +7,7 @@ import type { Fields } from "./call.js";
 export type Key = KeyValue;
 /** Consistency level of a read. */
 export type Level = "strong" | "bounded" | "any";
-/** As in `docs/PROTOCOL.md`: `{age: {ge: 18}, "address.city": "Oslo"}`, with `$and`, `$or`, `$not`, `$tenant`. */
+/** As in `docs/reference/protocol.md`: `{age: {ge: 18}, "address.city": "Oslo"}`, with `$and`, `$or`, `$not`, `$tenant`. */
 export type Filter = Readonly<Record<string, unknown>>;
 
 /** A row. Its version increases with every write. */

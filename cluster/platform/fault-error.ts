@@ -2,7 +2,7 @@
 
 import { type Detail, type Fault, type FaultCode, retryOf } from "../../src/kernel/fault.js";
 
-/** The error thrown by all calls. Test `code` (see `docs/PROTOCOL.md`) and `retry`, not the message. */
+/** The error thrown by all calls. Test `code` (see `docs/reference/protocol.md`) and `retry`, not the message. */
 export class FaultError extends Error {
   override readonly name = "FaultError";
   readonly code: FaultCode;

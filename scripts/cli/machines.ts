@@ -37,7 +37,7 @@ const gib = 2 ** 30;
 const example = `
 Examples:
   $ foreshard machines --servers east=10.0.0.1,west=10.0.0.2,north=10.0.0.3 --out machines
-Copy each folder to its machine (see docs/DEPLOY.md). Every run without --keep-passwords generates new passwords.`;
+Copy each folder to its machine (see docs/operate/deployment.md). Every run without --keep-passwords generates new passwords.`;
 
 export function addMachinesCommand(program: Command): void {
   program

@@ -22,7 +22,7 @@ Examples:
   $ npx foreshard-start --nats nats://10.0.0.5:4222 --creds core.json
                                                      on an existing NATS cluster
   $ npx foreshard-start --nats nats://10.0.0.5:4222 --creds core.json --machine east
-                                                     one machine of several: see docs/DEPLOY.md
+                                                     one machine of several: see docs/operate/deployment.md
   $ npx foreshard-start --config cluster.yaml        the same options from a file
 
 In a clone of the repository: npm start -- OPTIONS

@@ -26,7 +26,7 @@ interface AddOptions extends OutOptions {
 
 const roles = `
 A reader reads, a writer reads and writes its tables, an operator may do everything, a follower gets the published
-changes of its tables. See docs/SECURITY.md.`;
+changes of its tables. See docs/operate/security.md.`;
 
 export function addUserCommands(program: Command): void {
   const user = program.command("user").description("manage users and roles");

@@ -11,7 +11,7 @@ import { printProgress } from "./live/figures.js";
 const shown = 5;
 const command = new Command("judge")
   .description("Checks a history written by `npm run chaos -- --history FILE` or `npm run simulate -- --history FILE`.")
-  .argument("<file>", "the history file; see docs/TESTING.md for its format")
+  .argument("<file>", "the history file; see docs/internals/testing.md for its format")
   .option(
     "--late",
     "allow a rejected write to be applied later, as the simulated network can duplicate requests",

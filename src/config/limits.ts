@@ -1,4 +1,4 @@
-// System limits. User-facing limits are quoted in their faults and in docs/PROTOCOL.md. The sizes of internal messages
+// System limits. User-facing limits are quoted in their faults and in docs/reference/limits.md. The sizes of internal messages
 // follow from them: see `src/fragment/message-sizes.ts`.
 
 export const limits = {

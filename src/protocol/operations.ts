@@ -1,6 +1,6 @@
 // Declares the cluster operations, `foreshard.query._cluster.<name>`. Routing, auditing, discovery, permissions, the
 // client library, the dashboard and the command line all use these declarations.
-// - A new operation needs an entry here, a row in docs/PROTOCOL.md, and a handler in `actors/router/cluster-ops.ts`,
+// - A new operation needs an entry here, a row in docs/reference/protocol.md, and a handler in `actors/router/cluster-ops.ts`,
 //   `actors/leader/admin.ts` or `cluster/supervisor/api/handlers.ts`.
 // - A leader receives `{kind: <name>, by: <client group>, …body}`, unless the declaration builds another request.
 // Long because it is the single list of operations.

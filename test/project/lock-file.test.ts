@@ -29,7 +29,7 @@ describe("package-lock.json", () => {
     assert.equal(
       locked.engines,
       undefined,
-      "write the entry without its engines (see docs/DECISIONS.md, Dependencies)",
+      "write the entry without its engines (see docs/internals/decisions.md, Dependencies)",
     );
     assert.equal(locked.optional, true);
     assert.deepEqual([locked.os, locked.cpu], [["linux"], ["x64"]]);

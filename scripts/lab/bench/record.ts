@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Runs a benchmark or check, and saves the tables that it prints for docs/BENCHMARKS.md.
+// Runs a benchmark or check, and saves the tables that it prints for docs/reference/benchmarks.md.
 // Invariant: a run that prints no table leaves the saved result unchanged. A run that fails is saved as failed.
 
 import { spawn } from "node:child_process";

@@ -8,7 +8,7 @@ import { runTrial } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
 
 new Command("bench tables")
-  .description("Fills the marked sections of docs/BENCHMARKS.md from the JSON files in docs/benchmarks.")
+  .description("Fills the marked sections of docs/reference/benchmarks.md from the JSON files in docs/benchmarks.")
   .parse();
 
 await runTrial(async () => {

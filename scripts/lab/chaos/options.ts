@@ -118,7 +118,7 @@ export function readOptions(
     .option("--faults <kinds>", "faults to inject, from the list below", defaultFaults)
     .option("--moves", "move fragments between nodes continuously")
     .option("--features <names>", "features of the combined workload, or all (default: drawn from the seed)")
-    .option("--history <file>", "write all operations to this file as JSON lines (docs/TESTING.md)")
+    .option("--history <file>", "write all operations to this file as JSON lines (docs/internals/testing.md)")
     .option("--build <folder>", "limits: test the servers, command line and library of this built clone")
     .option("--parts <names>", "limits: run only these workloads and faults, from the list below")
     .option("--json", "print the results as JSON")

@@ -1,4 +1,4 @@
-// Reference model of the semantics in docs/DATA-MODEL.md, as operations on one in-memory map.
+// Reference model of the semantics in docs/develop, as operations on one in-memory map.
 // It imports nothing, so that a bug in the engine cannot also be a bug in the model.
 
 export type Doc = Readonly<Record<string, unknown>>;

@@ -1,4 +1,4 @@
-// Reference model of ordering, case-insensitive uniqueness and time buckets, as docs/DATA-MODEL.md describes them.
+// Reference model of ordering, case-insensitive uniqueness and time buckets, as docs/develop describes them.
 // It imports nothing, so that a bug in the engine cannot also be a bug in the model.
 
 export type Doc = Readonly<Record<string, unknown>>;

@@ -1,4 +1,4 @@
-// Sends requests as a plain NATS client does: once each, with missing replies treated as docs/PROTOCOL.md advises.
+// Sends requests as a plain NATS client does: once each, with missing replies treated as docs/reference/protocol.md advises.
 
 import { faultIn } from "../../../actors/router/faults.js";
 import type { Call, Fields } from "../../../cluster/client/call.js";

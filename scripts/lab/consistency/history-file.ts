@@ -1,4 +1,4 @@
-// Serialises a history as one JSON entry per line, in the format described in docs/TESTING.md. Histories round-trip
+// Serialises a history as one JSON entry per line, in the format described in docs/internals/testing.md. Histories round-trip
 // exactly, and invalid lines are rejected with their line number.
 
 import * as z from "zod";

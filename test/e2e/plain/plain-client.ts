@@ -1,4 +1,4 @@
-// A client written from docs/PROTOCOL.md with the official NATS library. It shares no encoding code with the cluster,
+// A client written from docs/reference/protocol.md with the official NATS library. It shares no encoding code with the cluster,
 // and validates every JSON message against the published schemas.
 
 import assert from "node:assert/strict";

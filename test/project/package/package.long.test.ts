@@ -94,7 +94,7 @@ describe("package", function () {
   });
 
   it("runs the manual's example from ES modules", async () => {
-    const page = await readFile(join(root, "docs", "CLIENT.md"), "utf8");
+    const page = await readFile(join(root, "docs", "develop", "client.md"), "utf8");
     const [, example] = /^```js\n(\/\/ orders\.test\.mjs\n[\s\S]*?)^```$/m.exec(page) ?? [];
     assert.ok(example !== undefined, "the page shows an embedded cluster");
     await project.write("orders.test.mjs", example);

@@ -124,7 +124,7 @@ describe("forecast messages", () => {
 
 describe("incident messages", () => {
   it("appear in the manual's table", () => {
-    const rows = readFileSync("docs/MONITORING.md", "utf8").split("\n");
+    const rows = readFileSync("docs/operate/monitoring.md", "utf8").split("\n");
     for (const [kind, { is, cure }] of Object.entries(incidentMeanings))
       assert.ok(rows.includes(`| \`${kind}\` | ${is} | ${cure === "" ? "nothing" : cure} |`), kind);
   });
