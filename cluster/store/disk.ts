@@ -13,6 +13,9 @@ export type Bounds = NonNullable<Parameters<Database["getRange"]>[0]>;
 /** Whether a buffered commit replaces the key's value, so that damage to it does not matter. */
 export type IsReplaced = (key: Bytes) => boolean;
 
+/** Keys are read in random order, so readahead would only evict pages in use. The package's types omit the option. */
+const randomAccess = { noReadAhead: true };
+
 /** Opens the store of `dir`, or a copy in `path` that is to replace it. */
 export function openDisk(dir: string, path: string = dir): Disk {
   const blocks = new Blocks();
@@ -26,6 +29,7 @@ export function openDisk(dir: string, path: string = dir): Disk {
     // The promise of an automatic batch is inaccessible, and its rejection would terminate the process.
     eventTurnBatching: false,
     cache: false,
+    ...randomAccess,
   });
   return new Disk(db, dir, blocks);
 }
