@@ -1,10 +1,11 @@
 // The interface through which actors read a node's store. Reads are synchronous; writes are `commit` effects.
 // - A read sees all commits of earlier steps, including those not yet on disk.
+// - A read is correct whether or not it is cached, but an uncached one blocks the host. Actors `prefetch` those first.
 // - Returned bytes are immutable, so they may be retained or sent in replies.
 // - Entries from `range` may share a buffer. Callers that retain only a few should copy them.
 
 import { type Bytes, joinBytes } from "../kernel/bytes.js";
-import type { StoreClear } from "../kernel/effect.js";
+import type { StoreClear, StoreRead } from "../kernel/effect.js";
 
 export interface StoreEntry {
   readonly key: Bytes;
@@ -28,6 +29,8 @@ export interface Store {
   get(key: Bytes): Bytes | undefined;
   /** Lazily yields the entries with from <= key < to, in ascending or descending key order. */
   range(from: Bytes, to: Bytes, reverse: boolean): Iterable<StoreEntry>;
+  /** Whether `read` would not wait for the disk. It never waits itself, and may answer false when it cannot tell. */
+  isCached?(read: StoreRead): boolean;
   /** An optional faster forward scan that allocates no object per entry. */
   walk?(from: Bytes, to: Bytes, visit: Visit): void;
   /** A forward scan in which a damaged value is empty. Other reads stop the node at such a value. */

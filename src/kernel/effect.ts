@@ -98,6 +98,16 @@ export interface StoreClear {
   readonly to: Uint8Array;
 }
 
+/** The first entries of a key range, up to and including the one that reaches either limit. */
+export interface StoreSpan extends StoreClear {
+  readonly reverse: boolean;
+  readonly maxEntries: number;
+  /** Counts the uncompressed values. */
+  readonly maxBytes: number;
+}
+/** A read that an actor is about to make: one key, or a span. */
+export type StoreRead = Uint8Array | StoreSpan;
+
 export type Level = "debug" | "info" | "warn" | "error";
 
 export type Effect =
@@ -170,6 +180,16 @@ export type Effect =
       readonly ticket?: Ticket;
       /** The actor is waiting for this commit, so the flush should not be delayed for batching. */
       readonly soon?: boolean;
+    }
+  /**
+   * Loads `reads` into the store's cache, concurrently and off the event loop. Answer: `prefetched`, even if a read
+   * fails. `background` reads share the host's I/O budget and yield to the others.
+   */
+  | {
+      readonly kind: "prefetch";
+      readonly reads: readonly StoreRead[];
+      readonly background: boolean;
+      readonly ticket: Ticket;
     }
   /**
    * Runs a job on another thread. Answer: `computed`. With `onStore`, the job reads a snapshot containing exactly this
@@ -245,6 +265,12 @@ export type WorldMessage =
   | { readonly kind: "woke"; readonly name: string }
   /** A child actor threw and was stopped. Its parent decides how to recover. */
   | { readonly kind: "childFailed"; readonly id: ActorId; readonly error: string };
+
+/** The answer to `prefetch`, which only a node receives. */
+export interface Prefetched {
+  readonly kind: "prefetched";
+  readonly ticket: Ticket;
+}
 
 export type AskOutcome =
   | { readonly kind: "answer"; readonly body: unknown }
