@@ -2,7 +2,7 @@
 // - The items of one tenant stay in order. Without tenants, this is a FIFO queue.
 // - A tenant takes memory only while it has queued items.
 
-import { Fifo } from "./fifo.js";
+import { Fifo } from "../flow/fifo.js";
 import type { TenantGroup } from "./tenant-group.js";
 
 interface Lane<T> {

@@ -6,10 +6,10 @@
 // - A query is shed as a whole and before it has any effect.
 
 import { limits } from "../../../src/config/limits.js";
+import { Fifo } from "../../../src/flow/fifo.js";
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effect, type Effects, none, type Request } from "../../../src/kernel/effect.js";
 import type { Fault } from "../../../src/kernel/fault.js";
-import { Fifo } from "../../../src/load/fifo.js";
 import { groupOf } from "../../../src/load/group.js";
 import { noTenant, type TenantGroup } from "../../../src/load/tenant-group.js";
 import { TenantQueue } from "../../../src/load/tenant-queue.js";
@@ -32,7 +32,7 @@ export interface EarlyShedding {
   /** False if `shedEarly` would reject nothing for any user. */
   mayShed(subject: string, nowMs: number): boolean;
   /** If the result is undefined, the request must be passed to the router. */
-  shedEarly(user: string, nowMs: number): Rejection | undefined;
+  shedEarly(user: string, nowMs: number, subject?: string, body?: unknown): Rejection | undefined;
 }
 
 export interface AdmissionPorts extends TargetSources {

@@ -5,7 +5,7 @@
 //   already hold locks on other nodes.
 
 import { limits } from "../../../src/config/limits.js";
-import { Fifo } from "../../../src/load/fifo.js";
+import { Fifo } from "../../../src/flow/fifo.js";
 import { noTenant, type TenantGroup } from "../../../src/load/tenant-group.js";
 import { TenantQueue } from "../../../src/load/tenant-queue.js";
 import type { NodeId } from "../../../src/names/subjects.js";

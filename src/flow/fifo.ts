@@ -22,6 +22,11 @@ export class Fifo<T> {
     this.items.push(item);
   }
 
+  /** Inserts the item behind the first `ahead` items. */
+  insert(ahead: number, item: T): void {
+    this.items.splice(this.head + ahead, 0, item);
+  }
+
   shift(): T | undefined {
     if (this.length === 0) return undefined;
     const item = this.items[this.head];
