@@ -130,6 +130,7 @@ const opEncoders: Encoders<Op> = {
     op.groupBy.map(encodeGroupTerm),
     op.aggregates.map(encodeAggregate),
     encodeLevel(op.read),
+    ...(op.isResumable ? [true] : []),
   ],
   changes: (op) => [
     opCode.changes,
@@ -188,7 +189,7 @@ const resultEncoders: Encoders<OpResult> = {
     return documents === undefined ? [opCode.write, versions] : [opCode.write, versions, documents];
   },
   scan: (result) => [opCode.scan, result.rows.map(encodeScanRow), result.next ?? null, ...encodeScanExtras(result)],
-  aggregate: ({ groups, rowsSeen }) => [opCode.aggregate, groups, rowsSeen],
+  aggregate: ({ groups, rowsSeen, next }) => [opCode.aggregate, groups, rowsSeen, ...(next ? [next] : [])],
   changes: ({ changes, lastLsn, lastSeq, more, child, page, lastHash }) => [
     opCode.changes,
     changes.map(({ lsn, position, version, document }) => [lsn, position, version, document ?? null]),
@@ -238,7 +239,7 @@ function readGroupNames(given: unknown): readonly string[] | undefined {
 }
 
 /** Maximum number of elements of an operation, by operation code. */
-const longestOps: readonly number[] = [3, 6, 10, 7, 11];
+const longestOps: readonly number[] = [3, 6, 10, 8, 11];
 const longestStep = 5;
 
 function readOp(given: unknown): Op | undefined {
@@ -307,7 +308,7 @@ function readScan([, from, to, reverse, limit, maxBytes, filter, fields, level, 
   return options && { op: "scan", ...range, reverse, limit, maxBytes, fields: paths.paths, ...rest, ...options };
 }
 
-function readAggregate([, from, to, filter, groupBy, aggregates, level]: Wire): Op | undefined {
+function readAggregate([, from, to, filter, groupBy, aggregates, level, isResumable]: Wire): Op | undefined {
   const range = readRange(from, to);
   const rest = readFiltered(filter, level);
   const groups =
@@ -315,7 +316,9 @@ function readAggregate([, from, to, filter, groupBy, aggregates, level]: Wire): 
   if (range === undefined || rest === undefined || groups === undefined) return undefined;
   if (!Array.isArray(aggregates) || aggregates.length > limits.aggregates) return undefined;
   const read = decodeAggregates(aggregates);
-  return read.ok ? { op: "aggregate", ...range, groupBy: groups, aggregates: read.value, ...rest } : undefined;
+  if (!read.ok || (isResumable !== undefined && isResumable !== true)) return undefined;
+  const op = { op: "aggregate", ...range, groupBy: groups, aggregates: read.value, ...rest } as const;
+  return isResumable ? { ...op, isResumable } : op;
 }
 
 function readChanges(wire: Wire): Op | undefined {
@@ -431,8 +434,10 @@ function readScanRow(given: unknown): ScanRow | undefined {
   return isBytes(sortKey, sortKeyBytes) ? { position, version, document, sortKey } : undefined;
 }
 
-function readGroups([, groups, rowsSeen]: Wire): OpResult | undefined {
-  return isBytes(groups, limits.replyBytes) && isCount(rowsSeen) ? { op: "aggregate", groups, rowsSeen } : undefined;
+function readGroups([, groups, rowsSeen, next]: Wire): OpResult | undefined {
+  if (!isBytes(groups, limits.replyBytes) || !isCount(rowsSeen)) return undefined;
+  if (!(next instanceof Uint8Array)) return { op: "aggregate", groups, rowsSeen };
+  return isPosition(next) ? { op: "aggregate", groups, rowsSeen, next } : undefined;
 }
 
 function readChanged([, given, lastLsn, lastSeq, more, child, page, lastHash]: Wire): OpResult | undefined {

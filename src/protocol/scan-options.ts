@@ -6,11 +6,10 @@ import type { Examined, ScanOp, ScanResult } from "../query/exec.js";
 import { decodePlace, encodePlace } from "../query/order.js";
 import { parsePath, pathText } from "../query/path.js";
 
-type Options = Pick<ScanOp, "order" | "maxEntries" | "isProbe" | "explain">;
-type Extras = Pick<ScanResult, "frontier" | "examined">;
+type Options = Pick<ScanOp, "order" | "maxEntries" | "isProbe" | "explain" | "isResumable">;
+type Extras = Pick<ScanResult, "frontier" | "walked" | "examined">;
 
-/** Returns no element for a scan that release 0.2 can decode. */
-export function encodeScanOptions({ order, maxEntries, isProbe, explain }: Options): readonly unknown[] {
+export function encodeScanOptions({ order, maxEntries, isProbe, explain, isResumable }: Options): readonly unknown[] {
   if (order === undefined) return explain ? [{ explain }] : [];
   const after = order.after === undefined ? null : encodePlace(order.after);
   return [
@@ -19,6 +18,7 @@ export function encodeScanOptions({ order, maxEntries, isProbe, explain }: Optio
       ...(maxEntries !== undefined && { maxEntries }),
       ...(isProbe && { isProbe }),
       ...(explain && { explain }),
+      ...(isResumable && { isResumable }),
     },
   ];
 }
@@ -26,7 +26,7 @@ export function encodeScanOptions({ order, maxEntries, isProbe, explain }: Optio
 export function decodeScanOptions(given: unknown): Options | undefined {
   if (given === undefined) return {};
   if (!isFields(given)) return undefined;
-  const { order: givenOrder, maxEntries, isProbe, explain, ...unknown } = given;
+  const { order: givenOrder, maxEntries, isProbe, explain, isResumable, ...unknown } = given;
   const order = decodeOrder(givenOrder);
   if (Object.keys(unknown).length > 0 || (givenOrder !== undefined && order === undefined)) return undefined;
   if (maxEntries !== undefined && !isCount(maxEntries)) return undefined;
@@ -35,6 +35,7 @@ export function decodeScanOptions(given: unknown): Options | undefined {
     ...(maxEntries !== undefined && { maxEntries }),
     ...(isProbe === true && { isProbe }),
     ...(explain === true && { explain }),
+    ...(isResumable === true && { isResumable }),
   };
 }
 
@@ -47,11 +48,12 @@ function decodeOrder(given: unknown): Options["order"] {
   return after === undefined && givenAfter !== null ? undefined : { field: parsed.path, caseInsensitive, after };
 }
 
-export function encodeScanExtras({ frontier, examined }: Extras): readonly unknown[] {
-  if (frontier === undefined && examined === undefined) return [];
+export function encodeScanExtras({ frontier, walked, examined }: Extras): readonly unknown[] {
+  if ((frontier ?? walked ?? examined) === undefined) return [];
   return [
     {
       ...(frontier && { frontier: encodePlace(frontier) }),
+      ...(walked && { walked: encodePlace(walked) }),
       ...(examined && { examined: [examined.rows, examined.entries, examined.indexes] }),
     },
   ];
@@ -61,9 +63,10 @@ export function encodeScanExtras({ frontier, examined }: Extras): readonly unkno
 export function decodeScanExtras(given: unknown): Extras | undefined {
   if (!isFields(given)) return {};
   const frontier = decodePlace(given.frontier);
+  const walked = decodePlace(given.walked);
   const examined = decodeExamined(given.examined);
   if (given.frontier !== undefined && frontier === undefined) return undefined;
-  return { ...(frontier && { frontier }), ...(examined && { examined }) };
+  return { ...(frontier && { frontier }), ...(walked && { walked }), ...(examined && { examined }) };
 }
 
 function decodeExamined(given: unknown): Examined | undefined {

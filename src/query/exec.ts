@@ -39,6 +39,8 @@ export type Op =
       /** With `order`: read one slice of an index, and reply without waiting, if need be with no rows. */
       readonly isProbe?: true;
       readonly explain?: true | undefined;
+      /** With `order`: a slow search may reply with the rows found so far and `next`. In key order, it always may. */
+      readonly isResumable?: true;
     }
   | {
       readonly op: "aggregate";
@@ -48,6 +50,8 @@ export type Op =
       readonly groupBy: readonly GroupTerm[];
       readonly aggregates: readonly Aggregate[];
       readonly read: ReadLevel;
+      /** A slow aggregate may reply with the groups of the rows before `next`. */
+      readonly isResumable?: true;
     }
   /** Changes after `afterLsn`; waits up to `waitMs` for the first. `afterLsn` -1 = from now on. */
   | {
@@ -143,13 +147,15 @@ export type OpResult =
   | {
       readonly op: "scan";
       readonly rows: readonly ScanRow[];
-      /** In key order: where to resume (the exclusive end if reversed); undefined when this fragment is done. */
+      /** Where to resume in key order (the exclusive end if reversed); undefined when this fragment is done. */
       readonly next: Position | undefined;
       /** With `order`: `rows` are complete up to this place. Absent if there are no further rows. */
       readonly frontier?: Place;
+      /** With `order` and `next`: an index has shown that the unread range has no other rows up to this place. */
+      readonly walked?: Place;
       readonly examined?: Examined;
     }
-  | { readonly op: "aggregate"; readonly groups: PartialGroups; readonly rowsSeen: number }
+  | { readonly op: "aggregate"; readonly groups: PartialGroups; readonly rowsSeen: number; readonly next?: Position }
   | {
       readonly op: "changes";
       readonly changes: readonly Change[];
