@@ -21,6 +21,7 @@ const prices = {
   appliedRow: 0.55,
   appliedKiB: 1.1,
   indexEntry: 1.3,
+  diskRead: 2,
 } as const;
 
 const kib = 1024;
@@ -48,6 +49,11 @@ export function examineWork(rows: number, bytes: number, isIndexed = false): num
 /** Work of applying a log record on one replica. Lock entries count as rows. */
 export function applyWork(rows: number, bytes: number, indexEntries: number): number {
   return prices.appliedRow * rows + (prices.appliedKiB * bytes) / kib + prices.indexEntry * indexEntries;
+}
+
+/** Work of reads that miss the cache, in addition to that of their operations. */
+export function diskReadWork(reads: number): number {
+  return prices.diskRead * reads;
 }
 
 /** Expected work on the serving node, judged from the request alone. */
