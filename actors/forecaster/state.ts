@@ -14,6 +14,7 @@ import type { Tail } from "../../src/ledger/tail.js";
 import type { LoadAggregator, SeriesKey, Slot } from "../../src/load/aggregator.js";
 import type { Past, PastStretch } from "../../src/load/past.js";
 import type { FragmentId } from "../../src/names/subjects.js";
+import type { HostSettings } from "../../src/options/derived.js";
 import type { SeriesNews, TotalNews } from "../../src/protocol/forecast.js";
 import type { BlockPool } from "./block-pool.js";
 import type { Calendar } from "./calendar.js";
@@ -23,7 +24,7 @@ import type { Replayed } from "./replay.js";
 import type { RolledUp } from "./rollup-writer.js";
 import type { SampleQueue } from "./sample-queue.js";
 
-export interface ForecasterConfig {
+export interface ForecasterConfig extends HostSettings {
   /** A validated name, unique among the forecasters. */
   readonly id: string;
   readonly incarnation: string;

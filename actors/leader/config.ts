@@ -3,6 +3,7 @@
 import { limits, type Timing, timingError } from "../../src/config/limits.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import type { MemberId } from "../../src/names/subjects.js";
+import type { HostSettings } from "../../src/options/derived.js";
 
 export interface LogMovePace {
   /** How long a fragment must have had its primary before its log first moves. */
@@ -11,7 +12,7 @@ export interface LogMovePace {
   readonly minRecords: number;
 }
 
-export interface LeaderConfig {
+export interface LeaderConfig extends Omit<HostSettings, "holdVersion"> {
   readonly member: MemberId;
   /** Identifies this run of the process, as in `hostDied`. If absent, its exit does not end the lease early. */
   readonly incarnation?: string;
@@ -31,8 +32,6 @@ export interface LeaderConfig {
   readonly logMovePace?: LogMovePace | undefined;
   /** Holds the cluster version back. A new cluster then starts at the base version. */
   readonly holdVersion?: boolean | undefined;
-  /** The interval at which nodes report their load and capacity. */
-  readonly sampleIntervalMs?: number | undefined;
 }
 
 /** Returns a message if `config` is invalid. */

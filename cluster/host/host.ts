@@ -75,7 +75,7 @@ const threadAccounts = new ThreadAccounts();
 export async function startHost(spec: HostSpec, compose: Compose = roles[spec.role]): Promise<Result<Host>> {
   if (spec.bufferBytes !== undefined) setBufferLimits(spec.bufferBytes);
   const log = openLog(
-    { level: spec.logLevel, ...(spec.logToFile ? { file: join(spec.dataDir, "host.log") } : {}) },
+    { level: spec.logLevel ?? "info", ...(spec.logToFile ? { file: join(spec.dataDir, "host.log") } : {}) },
     { host: spec.id, role: spec.role },
   );
   const started = await openAndRun(spec, compose, log);
@@ -180,12 +180,11 @@ async function portsOf({ store, gauges, account }: Open, { counts }: HostWorld):
 }
 
 function streamsOf(spec: HostSpec): StreamsOptions {
-  const { role, partitions, logGroups, streamReplicas, maxLogBytes, loadHistoryDays } = spec;
+  const { role, partitions, logGroups, streamReplicas, loadHistoryDays } = spec;
   return {
     partitions,
     logGroups,
     replicas: streamReplicas,
-    ...(maxLogBytes === undefined ? {} : { maxLogBytes }),
     ...(loadHistoryDays === undefined ? {} : { loadHistoryDays }),
     restoresMetadata: role === "control",
   };

@@ -1,7 +1,7 @@
 // The actors and endpoints of each role: node, router, control host and forecaster. A role loads only its own code.
+// Actors get the whole configuration of their host, so a new setting needs no change here.
 
 import { limits } from "../../src/config/limits.js";
-import { defaultCopyBounds } from "../../src/fragment/copy-rate.js";
 import { violatedSizeRelations } from "../../src/fragment/message-sizes.js";
 import type { Store } from "../../src/fragment/store.js";
 import type { Actor, ActorId, ReplyTo } from "../../src/kernel/effect.js";
@@ -67,31 +67,8 @@ async function composeNode(
   const [violated] = violatedSizeRelations();
   if (violated !== undefined) throw new Error(`the limits leave no room for ${violated}`);
   const { createNode } = await import("../../actors/node.js");
-  const {
-    id,
-    zone,
-    weight,
-    incarnation,
-    partitions,
-    logGroups,
-    timing,
-    sampleIntervalMs = 0,
-    clientGroups = {},
-    copyBounds = defaultCopyBounds,
-    verify,
-    capacityLimit,
-    userPerSecond,
-  } = spec;
-  const own = { id, zone, weight, incarnation, storeId, bootCount };
-  const common = { ...own, partitions, logGroups, timing, sampleIntervalMs, clientGroups, copyBounds };
-  const config = {
-    ...common,
-    latencyObjectiveMs: spec.latencyObjectiveMs,
-    parkedHours: spec.parkedHours,
-    ...(capacityLimit === undefined ? {} : { capacityLimit }),
-    ...(verify === undefined ? {} : { verify }),
-    ...(userPerSecond === undefined ? {} : { userPerSecond }),
-  };
+  const { id } = spec;
+  const config = { ...spec, storeId, bootCount };
   return {
     actors: [{ id: "node", actor: createNode(config, { store, hash, gauges, resources }) }],
     doors: [
@@ -107,18 +84,8 @@ async function composeNode(
 async function composeRouter(spec: HostSpec, { hash }: RolePorts): Promise<Composition> {
   const { createRouter } = await import("../../actors/router.js");
   const { openService } = await import("./api/service.js");
-  const { id, partitions, timing, version, tableReplicas = 0, clientGroups = {}, userPerSecond } = spec;
-  const common = {
-    confirmsLedger: true,
-    id,
-    partitions,
-    timing,
-    reach: "core",
-    tableReplicas,
-    clientGroups,
-  } as const;
-  const config = userPerSecond === undefined ? common : { ...common, userPerSecond };
-  const router = createRouter(config, { hash });
+  const { id, version } = spec;
+  const router = createRouter({ ...spec, reach: "core", confirmsLedger: true }, { hash });
   return {
     actors: [{ id: "router", actor: router }],
     doors: [],
@@ -128,23 +95,11 @@ async function composeRouter(spec: HostSpec, { hash }: RolePorts): Promise<Compo
 
 async function composeControl(spec: HostSpec, { hash }: RolePorts): Promise<Composition> {
   const { createLeader, leaderActorId } = await import("../../actors/leader.js");
-  const { id, incarnation, partitions, logGroups, timing, snapshotEvery, logRetainBytes } = spec;
+  const { id, partitions } = spec;
   const every = Array.from({ length: partitions }, (_, partition) => partition);
   return {
     actors: every.map((partition) => {
-      const config = {
-        member: id,
-        incarnation,
-        partition,
-        partitions,
-        logGroups,
-        initialLogGroups: spec.initialLogGroups,
-        timing,
-        snapshotEvery,
-        logRetainBytes,
-        holdVersion: spec.holdVersion,
-        sampleIntervalMs: spec.sampleIntervalMs,
-      };
+      const config = { ...spec, member: id, partition };
       return { id: leaderActorId(partition), actor: createLeader(config, { hash }) };
     }),
     doors: every.flatMap((partition): Endpoint[] => [
@@ -159,11 +114,8 @@ async function composeControl(spec: HostSpec, { hash }: RolePorts): Promise<Comp
 
 async function composeForecaster(spec: HostSpec, { hash }: RolePorts): Promise<Composition> {
   const { createForecaster, forecasterActorId: actor } = await import("../../actors/forecaster.js");
-  const { id, incarnation, partitions, timing, sampleIntervalMs = defaultSampleMs } = spec;
   return {
-    actors: [
-      { id: actor, actor: createForecaster({ id, incarnation, partitions, timing, sampleIntervalMs }, { hash }) },
-    ],
+    actors: [{ id: actor, actor: createForecaster({ sampleIntervalMs: defaultSampleMs, ...spec }, { hash }) }],
     doors: [
       { subject: subjects.forecasterAlive, actor, oneWay: true },
       { subject: subjects.forecasts, actor, oneWay: true, maxBytes: innerBytes },

@@ -11,10 +11,11 @@ import * as z from "zod";
 import { baseClusterVersion, protocolVersion } from "../../src/config/versions.js";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { valueOfJson } from "../../src/kernel/json-text.js";
+import { fixedByFolder } from "../../src/options/declarations.js";
 import { writePrivate } from "../nats-server/credentials.js";
 import { lockFolder } from "./lock.js";
 import { type Migration, migrate } from "./migration.js";
-import { fixedByFolder, type StartOptions } from "./options.js";
+import type { StartOptions } from "./options.js";
 
 /** Releases 0.1 and 0.2 can open this format, so a folder keeps it until the cluster version is raised. */
 const baseFormat = 1;

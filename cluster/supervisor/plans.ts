@@ -5,6 +5,7 @@ import { defaultVerifyRate } from "../../actors/node/verify.js";
 import { defaultTiming } from "../../src/config/limits.js";
 import { protocolVersion } from "../../src/config/versions.js";
 import { defaultCopyBounds } from "../../src/fragment/copy-rate.js";
+import { hostSettingsOf } from "../../src/options/derived.js";
 import type { HostSpec, Role } from "../host/spec.js";
 import { severalServers } from "../nats-server/access.js";
 import type { NatsAddress } from "../runtime/nats-address.js";
@@ -103,10 +104,10 @@ type Named = Pick<HostSpec, "role" | "id" | "zone" | "incarnation" | "capacityLi
 
 function specOf(options: StartOptions, { dataDir, inner, copies, version }: HostEnvironment, named: Named): HostSpec {
   return {
+    ...hostSettingsOf(options),
     ...named,
     version,
     supervisorVersion: protocolVersion,
-    holdVersion: options.holdVersion === true,
     weight: 1,
     nats: inner[named.role],
     dataDir: folderOf(dataDir.path, named.role, named.id),
@@ -114,27 +115,18 @@ function specOf(options: StartOptions, { dataDir, inner, copies, version }: Host
     logGroups: dataDir.facts.logGroups,
     initialLogGroups: initialLogGroups(options, dataDir.facts),
     streamReplicas: copies,
-    tableReplicas: options.replicas,
-    sampleIntervalMs: options.sampleInterval,
-    latencyObjectiveMs: options.latencyObjective,
     copyBounds: {
       floorBytesPerS: options.copyFloor * MiB,
       ceilingBytesPerS: options.copyCeiling * MiB,
       chunkBytes: defaultCopyBounds.chunkBytes,
     },
-    parkedHours: options.parkedHours,
-    loadHistoryDays: options.loadHistoryDays,
     verify: { ...defaultVerifyRate, bytesPerSecond: options.scrubRate * MiB },
-    compaction: options.compaction,
     clientGroups: clientGroupsOf(options),
-    ...(options.userRate === 0 ? {} : { userPerSecond: options.userRate }),
     snapshotEvery: 512,
     logRetainBytes,
     bufferBytes: memoryPlanOf(options).bufferBytes,
     timing: defaultTiming,
-    ...(options.traces === undefined ? {} : { traces: options.traces }),
     leaveLimitMs: 20_000,
-    logLevel: options.logLevel,
     logToFile: options.logTo === "files",
   };
 }

@@ -10,6 +10,7 @@ import { faultIn } from "../../actors/router/faults.js";
 import { fixedNodes } from "../../src/config/policy.js";
 import { fail, type Result } from "../../src/kernel/fault.js";
 import { subjects } from "../../src/names/subjects.js";
+import { maxLocalNodes } from "../../src/options/declarations.js";
 import type { Log } from "../platform/log.js";
 import { askCluster } from "../runtime/ask-cluster.js";
 import type { Inbox } from "../runtime/inbox.js";
@@ -18,7 +19,7 @@ import { scaleByCommand } from "../scaling/command.js";
 import { type OwnNodes, scaleOwnNodes } from "../scaling/own-nodes.js";
 import { ParkedFolders } from "../scaling/parked-folders.js";
 import { followLeader, type Scaler } from "../scaling/scaler.js";
-import { maxLocalNodes, type StartOptions } from "./options.js";
+import type { StartOptions } from "./options.js";
 import { folderOf, type HostEnvironment, idOf, planOf } from "./plans.js";
 import type { HostPlan, HostStatus, Supervisor } from "./processes/supervisor.js";
 

@@ -50,10 +50,10 @@ export async function openServers(
     ...(options.natsServer === undefined ? {} : { binary: options.natsServer }),
     seats: registry?.seats() ?? [],
     // Hosts of 0.2 may join until the cluster version is raised.
-    streamImports: isUpgrading || options.holdVersion === true ? "none" : "all",
+    streamImports: isUpgrading || options.holdVersion ? "none" : "all",
     ...(tls.value === undefined ? {} : { tls: tls.value }),
-    ...(options.natsAdvertise === undefined ? {} : { advertise: options.natsAdvertise }),
-    ...(options.routeAdvertise === undefined ? {} : { routeAdvertise: options.routeAdvertise }),
+    ...(options.natsAdvertise.length === 0 ? {} : { advertise: options.natsAdvertise }),
+    ...(options.routeAdvertise.length === 0 ? {} : { routeAdvertise: options.routeAdvertise }),
     log(level, event, fields) {
       log(level, event, fields);
       const notice = engineNotice(event, fields);

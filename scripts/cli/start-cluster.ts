@@ -6,11 +6,12 @@ import { Command } from "commander";
 import { readSettings } from "../../cluster/platform/settings-file.js";
 import { packageVersion } from "../../cluster/platform/version.js";
 import { startCluster } from "../../cluster/supervisor/cluster.js";
-import { namedAsOptions } from "../../cluster/supervisor/option-names.js";
 import { decodeOptions, type StartOptions } from "../../cluster/supervisor/options.js";
 import { allTables } from "../../cluster/supervisor/readiness.js";
 import type { RunningCluster } from "../../cluster/supervisor/running.js";
 import { type Fault, fail, type Result } from "../../src/kernel/fault.js";
+import { optionGroups } from "../../src/options/declarations.js";
+import { describeOption, flagOf, namedAsOptions } from "../../src/options/derived.js";
 import { localPathError } from "../../src/text/local-path.js";
 
 const examples = `
@@ -31,102 +32,17 @@ A file holds options by their names, as JSON or YAML: {"nodes": 5, "zones": ["a"
 const command = new Command("foreshard-start")
   .description("Starts a Foreshard cluster on this machine and serves until Ctrl-C.")
   .option("--config <file>", "read options from a JSON or YAML file, using the names listed here")
-  .option("--nodes <count>", "number of data nodes; a range such as 2..6 scales with the load forecast (default: 3)")
-  .option(
-    "--scale-command <command>",
-    "with --nodes 2..6: a command or http(s) URL that starts and stops additional nodes on other machines",
-  )
-  .option(
-    "--replicas <count>",
-    "replicas per fragment unless set by the table (default: 3, at most the number of nodes)",
-  )
-  .option("--zones <names>", "zones to spread the nodes over, e.g. a,b,c")
-  .option("--data-dir <folder>", "data folder (default: ./data)")
-  .option("--port <port>", "port of NATS (default: 4222 if it is free, else any free one)")
-  .option(
-    "--page <address>",
-    "address of the dashboard and metrics: HOST:PORT or off (default: 127.0.0.1:8220, or another port if that is taken)",
-  )
-  .option("--page-actions", "enable dashboard actions, authorised by the token in operator.json in the data folder")
-  .option(
-    "--latency-objective <time>",
-    "p99 latency that defines the capacity of a node and when it sheds load (default: 1s)",
-  )
-  .option(
-    "--capacity <limit>",
-    "capacity limit per node: queries per second, e.g. 500, or a share of a core, e.g. 50%; a comma-separated list sets one per node (default: no limit)",
-  )
-  .option(
-    "--user-rate <count>",
-    "maximum requests per second per user at each router, and at each node for direct requests (default: no limit)",
-  )
-  .option(
-    "--durability <when>",
-    "always: acknowledged writes survive power loss; interval: faster, a power loss may cost the last second (default: always)",
-  )
-  .option("--restart <when>", "whether to restart after a crash: always or never (default: always)")
-  .option("--hold-version", "keep an upgrade reversible until you run: foreshard upgrade release")
-  .option("--isolation <how>", "threads or processes (default: threads)")
   .version(packageVersion())
-  .optionsGroup("Hosts and streams:")
-  .option("--node-threads <count>", "threads that the nodes share (default: one each if there are enough cores)")
-  .option("--routers <count>", "routers that answer queries (default: 1)")
-  .option("--control <count>", "control hosts; one leads, the others stand by (default: 2)")
-  .option("--forecasters <count>", "hosts that forecast the load; 0: none (default: 1)")
-  .option("--control-partitions <count>", "metadata partitions, each with its own leader (default: 1)")
-  .option("--log-groups <count>", "streams that hold the data's log (default: 16)")
-  .optionsGroup("External NATS servers and multiple machines:")
-  .option("--nats <url>", "an existing NATS cluster with JetStream, instead of one started here")
-  .option("--creds <file>", 'credentials for --nats: JSON {"user", "pass"} or a NATS credentials file')
-  .option(
-    "--machine <name>",
-    "this machine's name among several on one NATS cluster (--nats); it is also the zone of its nodes",
-  )
-  .option(
-    "--stream-copies <count>",
-    "copies of each stream on the servers of --nats (default: 3 where there are three servers, else 1)",
-  )
-  .optionsGroup("Managed nats-server:")
-  .option("--nats-server <path>", "the nats-server to start (default: the newest installed one, else the bundled one)")
-  .option("--nats-servers <count>", "1, or 3 for a JetStream cluster on this machine (default: 1)")
-  .option(
-    "--nats-advertise <addresses>",
-    "addresses to advertise for nats-servers behind a proxy or tunnel: host:port for each",
-  )
-  .option("--route-advertise <addresses>", "like --nats-advertise, for routes between three nats-servers")
-  .option("--tls-cert <file>", "PEM certificate of the nats-servers, also presented by the hosts (default: no TLS)")
-  .option("--tls-key <file>", "private key for --tls-cert")
-  .option("--tls-ca <file>", "PEM CA certificate; every client must present a certificate signed by it (mutual TLS)")
-  .optionsGroup("Background work:")
-  .option("--copy-floor <MiB/s>", "minimum rate of fragment copies to one node, regardless of load (default: 2)")
-  .option("--copy-ceiling <MiB/s>", "maximum rate of fragment copies to one node (default: 256)")
-  .option("--scrub-rate <MiB/s>", "rate of background replica verification per node; 0 disables it (default: 4)")
-  .option("--compaction <on|off>", "return the disk space of deleted data to the file system (default: on)")
-  .option(
-    "--nats-balancing <mode>",
-    "on: balance stream leaders and move streams to added NATS servers; leaders; off (default: on)",
-  )
-  .option(
-    "--parked-hours <count>",
-    "how long a drained node keeps its rows for its return; 0 disables it (default: 72)",
-  )
-  .option("--sample-interval <time>", "time between two load samples of a node, e.g. 10s or 500ms (default: 10s)")
-  .option("--load-history-days <count>", "how long load samples are kept (default: 30)")
-  .option(
-    "--calendar <file>",
-    "special days for forecasts: an iCalendar file or a list of dates (default: the stored one)",
-  )
-  .option("--time-zone <name>", "time zone of --calendar, such as Europe/Oslo (default: that of the file, or UTC)")
-  .optionsGroup("Logging and tracing:")
-  .option("--ready-file <file>", "write addresses and pids to this JSON file once the cluster is ready")
-  .option("--log-level <level>", "debug, info, warn or error (default: info)")
-  .option("--log-to <where>", "files in the data folder, or stderr (default: files)")
-  .option(
-    "--traces <url>",
-    "export query traces by OTLP over HTTP, e.g. http://127.0.0.1:4318; requires the OpenTelemetry packages (default: none)",
-  )
   .allowExcessArguments(false)
   .addHelpText("after", examples);
+
+for (const [heading, options] of Object.entries(optionGroups)) {
+  command.optionsGroup(`${heading}:`);
+  for (const [name, option] of Object.entries(options)) {
+    const value = option.type.placeholder === "" ? "" : ` <${option.type.placeholder}>`;
+    if (!option.isFileOnly) command.option(`${flagOf(name)}${value}`, describeOption(option));
+  }
+}
 
 async function main(): Promise<void> {
   command.parse();

@@ -2,8 +2,8 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert";
 import { readFile } from "node:fs/promises";
 import * as fc from "fast-check";
 import { nodeVersionError } from "../../../cluster/platform/version.js";
-import { namedAsOptions } from "../../../cluster/supervisor/option-names.js";
 import { decodeOptions } from "../../../cluster/supervisor/options.js";
+import { hostSettingsOf, namedAsOptions } from "../../../src/options/derived.js";
 import { faultOf, unwrap } from "../nats-server/support.js";
 
 const bob = { user: "bob", pass: "long enough", publish: ["foreshard.query.>"] };
@@ -69,6 +69,20 @@ describe("start options", () => {
       (sampleInterval) => unwrap(decodeOptions({ sampleInterval })).sampleInterval,
     );
     deepStrictEqual(intervals, [1000, 500, 250, 2000]);
+  });
+
+  it("passes settings to hosts under the names that release 0.3 uses", () => {
+    const given = { replicas: "2", userRate: "5", latencyObjective: "1s", parkedHours: "0", compaction: "off" };
+    const settings = hostSettingsOf(unwrap(decodeOptions(given)));
+    const expected = {
+      tableReplicas: 2,
+      userPerSecond: 5,
+      latencyObjectiveMs: 1000,
+      parkedHours: 0,
+      compaction: false,
+    };
+    deepStrictEqual(settings, { ...settings, ...expected, sampleIntervalMs: 10_000, loadHistoryDays: 30 });
+    ok(!("userPerSecond" in hostSettingsOf(unwrap(decodeOptions({ userRate: 0 })))));
   });
 
   const wrong: readonly (readonly [Record<string, unknown>, RegExp])[] = [

@@ -1,9 +1,9 @@
 // Schema and validation messages for the client users in the start options.
 
 import * as z from "zod";
-import { otherGroup } from "../../src/load/group.js";
-import { isName } from "../../src/names/subjects.js";
-import { reservedUsers } from "../../src/names/users.js";
+import { otherGroup } from "../load/group.js";
+import { isName } from "../names/subjects.js";
+import { reservedUsers } from "../names/users.js";
 
 const nameRule = "must be a name (a letter, then letters, digits, _ or -)";
 /** `missing` is the message for an absent field, `rule` for a value that is not a string. */
@@ -39,7 +39,7 @@ const user = z.strictObject({
 });
 
 export const userOptions = z.array(z.preprocess(asCommonlyNamed, user), {
-  error: "users must be a list of {user, pass, publish, group?}",
+  error: "must be a list of {user, pass, publish, group?}",
 });
 
 /** Accepts `username` and `password` as aliases. */
@@ -53,12 +53,12 @@ function asCommonlyNamed(given: unknown): unknown {
   };
 }
 
-/** Describes a validation issue in `users`; undefined if the issue concerns another option. */
+/** Describes a validation issue in an entry of `users`; undefined for any other issue. */
 export function userOptionError({ path, code, message, ...issue }: z.core.$ZodIssue): string | undefined {
-  const [option, at] = path;
-  if (option !== "users" || typeof at !== "number") return undefined;
+  const [at] = path;
+  if (typeof at !== "number") return undefined;
   const known = Object.keys(user.shape).join(", ");
   if (code === "unrecognized_keys" && "keys" in issue)
     return `users: entry ${at + 1} has unknown fields: ${issue.keys.join(", ")}; valid fields are ${known}`;
-  return `users: entry ${at + 1}: ${path.length === 2 ? `expected an object with ${known}` : message}`;
+  return `users: entry ${at + 1}: ${path.length === 1 ? `expected an object with ${known}` : message}`;
 }
