@@ -10,7 +10,6 @@ import type { Fields } from "../../src/kernel/fields.js";
 import { rejected } from "../../src/kernel/rejected.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
 import { partitionOfMove } from "../../src/ledger/move.js";
-import { isUnknownToLeader } from "../../src/legacy/processes.js";
 import { subjects } from "../../src/names/subjects.js";
 import type { Done } from "../../src/protocol/admin.js";
 import { type AdminRequest, decodeAdminAnswer } from "../../src/protocol/admin-codec.js";
@@ -145,7 +144,7 @@ export function createLeaders(
     if (retry === "ask") attempt.maybeDone = true;
     if (retry !== "no") return pause(attempt, why.message);
     if (attempt.maybeDone && wasDone?.(why) === true) return done(doneBefore(why), context);
-    return tracker.reject(pending, isUnknownToLeader(why) ? outdatedLeader(attempt.call.partition) : why);
+    return tracker.reject(pending, why);
   }
 
   function partitionsOf({ leaders }: LeadersOperation, { table, move }: Fields): readonly number[] {

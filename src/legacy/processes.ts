@@ -1,7 +1,6 @@
 // Recognises processes of releases 0.1 and 0.2, which report no protocol version, and presents newer ones to them.
 
 import { releaseOf } from "../config/versions.js";
-import type { Fault } from "../kernel/fault.js";
 
 /** Release 0.2 appends this to its hexadecimal process ids, and treats nodes without it as 0.1. */
 const suffix = "sv";
@@ -18,11 +17,6 @@ export function versionOfIncarnation(incarnation: string): number {
 export function readerOfConsumer(consumer: string): { readonly name: string; readonly version: number } {
   const [, name = consumer, incarnation = ""] = /^(.+)-([^-]+)-[^-]+$/.exec(consumer) ?? [];
   return { name, version: versionOfIncarnation(incarnation) };
-}
-
-/** Leaders of 0.1 and 0.2 have no error code for a request that they do not implement. */
-export function isUnknownToLeader({ code, message }: Fault): boolean {
-  return code === "BAD_REQUEST" && message.startsWith("not a request of administration: kind");
 }
 
 /**

@@ -200,8 +200,8 @@ function read(watch: Watch, log: WatchedLog, waitMs: number, share: Share, conte
     table,
     {
       access: "read",
-      // Reads that do not wait are batched per node. A 0.2 node would reject a whole batch for `merged`.
-      lane: waitMs === 0 && successor === mark.fragment ? "prompt" : "waiting",
+      // Reads that do not wait are batched per node.
+      lane: waitMs === 0 ? "prompt" : "waiting",
       read: undefined,
       bytes: 256,
       attemptTimeoutMs: waitMs + services.config.timing.askTimeoutMs,
@@ -242,8 +242,6 @@ function onRead(
   watch.immediate.delete(log.mark.fragment);
   watch.cutShort.delete(log.mark.fragment);
   if ("fault" in outcome) {
-    if (outcome.fault.code === "UNDECODABLE" && log.successor !== log.mark.fragment)
-      return services.tracker.reject(pending, nodeTooOld);
     if (services.locations.fragment(table, log.successor) !== undefined)
       return rejectForFragment(services, pending, outcome);
   } else if (outcome.result.op === "changes") {
@@ -329,11 +327,6 @@ function eventOf({ table, query: { filter, unmatched } }: Watch, change: Change)
 }
 
 const fragmentGone = fault("UNKNOWN_FRAGMENT", "the fragment was merged or dropped");
-
-const nodeTooOld = fault(
-  "TRIMMED",
-  "a node of version 0.2 or older cannot read the changes of a merged fragment; upgrade all nodes and use the same cursor, or scan the table and watch from now",
-);
 
 const noRoom = fault("OVERLOADED", "the router's reply buffers are full; try again later", {
   retryAfterMs: 50,

@@ -18,7 +18,7 @@ import { type Part, partsOf } from "../transactions/parts.js";
 import { routeOf } from "../transactions/prepare.js";
 import type { Commit } from "../transactions/request.js";
 import { routingFault } from "../transactions/send-phase.js";
-import { needsVerification, verifyVersions, wasReshaped } from "./verify-versions.js";
+import { verifyVersions } from "./verify-versions.js";
 
 export interface Write {
   readonly services: Services;
@@ -39,11 +39,8 @@ export function opOf({ requestId, query: { steps, returnDoc } }: Write): Extract
 
 /** Replies with a primary's result, which for a retry may be the one remembered under the request id. */
 export function replyVerified(write: Write, result: Result, context: Context): Effects {
-  const isSuspect = hasVersions(result, write.query.steps.length) && needsVerification(write, result);
-  return isSuspect ? replyFromRows(write, result, context) : reply(write, result);
-}
-
-function replyFromRows(write: Write, result: Written, context: Context): Effects {
+  const count = write.query.steps.length;
+  if (count < 2 || !hasVersions(result, count) || !result.isUnverified) return reply(write, result);
   const { services, pending, requestId } = write;
   pending.inDoubt = true;
   return verifyVersions(
@@ -80,7 +77,7 @@ function replyUnknown({ services, pending }: Write, why: Fault): Effects {
 }
 
 /** Resends the write to the fragment of its first row, which returns the result remembered under the request id. */
-export function replyFromRequestId(write: Write, { isRepeat, documents }: Commit, context: Context): Effects {
+export function replyFromRequestId(write: Write, context: Context): Effects {
   const { services, pending, table, query } = write;
   pending.inDoubt = true;
   const spec: OperationSpec = {
@@ -92,15 +89,9 @@ export function replyFromRequestId(write: Write, { isRepeat, documents }: Commit
     done(outcome, later) {
       if ("fault" in outcome)
         return isInReceipts(outcome.fault)
-          ? replyFromReceipts(write, documents, later)
+          ? replyFromReceipts(write, new Map(), later)
           : replyUnknown(write, outcome.fault);
-      const { result } = outcome;
-      if (isRepeat || !hasVersions(result, query.steps.length)) return replyVerified(write, result, later);
-      // These versions are correct only if all rows were written in one log record, which a split may prevent.
-      if (query.steps.length > 1 && wasReshaped(write, result.versions[0] ?? 0))
-        return replyFromRows(write, result, later);
-      const rows = new Set(query.steps.map(({ position }) => byteText(position)));
-      return replyByRow(write, new Map(rowsIn([...rows], result)), documents);
+      return replyVerified(write, outcome.result, later);
     },
   };
   return send(services, pending, table, spec, context);
@@ -139,9 +130,6 @@ export function replyFromReceipts(write: Write, documents: Commit["documents"], 
         phase: { kind: "result", id, receipts: { ...receipts, rows } },
       }),
       done(outcome, later) {
-        // A node of version 0.2 has taken over. It remembers the version of a single row with the request id.
-        if ("fault" in outcome && outcome.fault.code === "UNDECODABLE" && query.steps.length === 1)
-          return replyFromRequestId(write, { isRepeat: false, documents }, later);
         if ("fault" in outcome)
           return outcome.fault.code === "SPANS_FRAGMENTS" ? fetchAll(steps, later) : replyUnknown(write, outcome.fault);
         if (!hasVersions(outcome.result, steps.length)) return replyUnknown(write, malformed);

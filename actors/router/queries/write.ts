@@ -1,8 +1,8 @@
 // Put, insert, update, change, delete and batch: one atomic write to one table, applied once per request id (I5). A
 // write to a single fragment is one operation. A transaction carries a batch that spans fragments, and a write that
-// changes values of a unique index. Until the cluster version is raised, a retry may reach a 0.2 node, which cannot
-// read receipts (the row versions that a transaction records). A batch must then stay within one fragment, and its
-// returned documents are cached with the request id instead of with the receipts.
+// changes values of a unique index. Below cluster version 3, the data must stay readable for release 0.2, which has no
+// receipts (the row versions that a transaction records). A batch must then stay within one fragment, and its returned
+// documents are cached with the request id instead of with the receipts.
 
 import { limits } from "../../../src/config/limits.js";
 import { supports } from "../../../src/config/versions.js";
@@ -26,7 +26,6 @@ import {
   recordClaimChanges,
 } from "../transactions/claims.js";
 import type { TransactionSpec, Transactions } from "../transactions/coordinator.js";
-import { olderNode } from "../transactions/older-node.js";
 import { bytesOf } from "../transactions/parts.js";
 import { opOf, replyFromReceipts, replyFromRequestId, replyVerified, type Write } from "./write-reply.js";
 
@@ -44,7 +43,7 @@ export function writer(transactions: Coordinator): QueryHandler<"write"> {
     const takesValues = table.def.indexes?.some(isGlobalUnique) === true && steps.every(({ act }) => act === "insert");
     // Ask a primary before rejecting a batch that spans fragments: it may have applied the batch already, or know that
     // the cluster version was raised.
-    const isDirect = spans(write) ? !hasReceipts(write) && olderNode(services) === undefined : !takesValues;
+    const isDirect = spans(write) ? !hasReceipts(write) : !takesValues;
     if (isDirect) return sendDirect(transactions, write, context);
     const maintenance = createMaintenance();
     predictInsertClaims(maintenance, stepsOf(write));
@@ -108,27 +107,19 @@ function transact(
   const { services, pending, requestId } = write;
   const { steps, returnDoc } = write.query;
   const once = { requestId, digest: digestOf(requestId, steps), writes: steps.length, ...(returnDoc && { returnDoc }) };
-  const plain: TransactionSpec = {
-    ...{ pending, steps: stepsOf(write), maintenance, once },
-    direct: (later) => sendDirect(transactions, write, later),
-    committed: (commit, later) => replyFromRequestId(write, commit, later),
-  };
-  const withoutReceipts = (now: Context): Effects =>
-    spans(write) ? services.tracker.reject(pending, needsUpgrade(write)) : transactions.execute(plain, now);
-  if (olderNode(services) !== undefined) return withoutReceipts(context);
   if (!isUpgraded && spans(write))
     return services.barrier.wait(pending, write.table.partition, (later) =>
       hasReceipts(write) || !spans(write)
         ? transact(transactions, write, maintenance, hasReceipts(write), later)
-        : withoutReceipts(later),
+        : services.tracker.reject(pending, needsUpgrade(write)),
     );
   const batch: TransactionSpec = {
-    ...plain,
+    ...{ pending, steps: stepsOf(write), maintenance, once },
+    direct: (later) => sendDirect(transactions, write, later),
     receipts: receiptsFor(isUpgraded ? opOf(write) : { requestId, steps }),
-    unsupported: withoutReceipts,
     // The first execution of a repeated batch need not have been a transaction.
     committed: (commit, later) =>
-      commit.isRepeat ? replyFromRequestId(write, commit, later) : replyFromReceipts(write, commit.documents, later),
+      commit.isRepeat ? replyFromRequestId(write, later) : replyFromReceipts(write, commit.documents, later),
   };
   return transactions.execute(batch, context);
 }

@@ -304,7 +304,6 @@ export class Transactions {
       case "rejected":
         return this.onRejected(attempt, cause.step, cause.why, context);
       case "failed":
-        if (cause.why.code === "UNDECODABLE" && request.unsupported !== undefined) return request.unsupported(context);
         return isPermanent(cause.why)
           ? this.fail(request, cause.why, context)
           : this.pause(request, cause.why, context);

@@ -29,8 +29,6 @@ export interface TransactionSpec {
   readonly isMaintenance?: true;
   /** For a write to one table: makes the fragments remember the versions of its rows. */
   readonly receipts?: Receipts | undefined;
-  /** Called if a node is too old to support `receipts`. Nothing was written. */
-  readonly unsupported?: (context: Context) => Effects;
   /** Sends a single-table write directly if it turns out to need no transaction. */
   readonly direct?: (context: Context) => Effects;
   /** Replaces the default reply. It must set `pending.inDoubt` if the caller's own steps were committed. */
