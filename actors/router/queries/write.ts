@@ -25,8 +25,9 @@ import {
   predictInsertClaims,
   recordClaimChanges,
 } from "../transactions/claims.js";
-import type { TransactionSpec, Transactions } from "../transactions/coordinator.js";
+import type { Transactions } from "../transactions/coordinator.js";
 import { bytesOf } from "../transactions/parts.js";
+import type { TransactionOutcome } from "../transactions/request.js";
 import { opOf, replyFromReceipts, replyFromRequestId, replyVerified, type Write } from "./write-reply.js";
 
 type Coordinator = Pick<Transactions, "execute">;
@@ -113,15 +114,15 @@ function transact(
         ? transact(transactions, write, maintenance, hasReceipts(write), later)
         : services.tracker.reject(pending, needsUpgrade(write)),
     );
-  const batch: TransactionSpec = {
-    ...{ pending, steps: stepsOf(write), maintenance, once },
-    direct: (later) => sendDirect(transactions, write, later),
-    receipts: receiptsFor(isUpgraded ? opOf(write) : { requestId, steps }),
+  const receipts = receiptsFor(isUpgraded ? opOf(write) : { requestId, steps });
+  const spec = { purpose: "write", pending, steps: stepsOf(write), maintenance, once, receipts } as const;
+  const done = (outcome: TransactionOutcome, later: Context): Effects => {
+    if (outcome.kind === "unnecessary") return sendDirect(transactions, write, later);
+    if (outcome.kind !== "committed") return services.tracker.reject(pending, outcome.why);
     // The first execution of a repeated batch need not have been a transaction.
-    committed: (commit, later) =>
-      commit.isRepeat ? replyFromRequestId(write, later) : replyFromReceipts(write, commit.documents, later),
+    return outcome.isRepeat ? replyFromRequestId(write, later) : replyFromReceipts(write, outcome.documents, later);
   };
-  return transactions.execute(batch, context);
+  return transactions.execute(spec, done, context);
 }
 
 function stepsOf({ table, query }: Write): readonly TableStep<Located>[] {

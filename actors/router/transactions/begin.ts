@@ -44,7 +44,8 @@ export function beginTransaction(
   const once = { requestId, digest: digestOf(requestId, all), writes };
   const maintenance = createMaintenance();
   predictInsertClaims(maintenance, steps);
-  const execute = (now: Context) => run({ pending, steps, opIndexes, ranges, age, once, maintenance }, now);
+  const execute = (now: Context) =>
+    run({ purpose: "steps", pending, steps, opIndexes, ranges, age, once, maintenance }, now);
   const table = ranges[0]?.table;
   if (table === undefined) return execute(context);
   return whenUpgraded(services, { pending, table, what: "a transaction that scans and writes" }, execute, context);

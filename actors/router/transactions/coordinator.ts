@@ -43,6 +43,8 @@ import {
   moveTo,
   type Request,
   releaseRanges,
+  replyWithOutcome,
+  type TransactionOutcome,
   type TransactionSpec,
   tablesOf,
 } from "./request.js";
@@ -52,13 +54,13 @@ import { createRowQueues, type LockModes } from "./row-queues.js";
 import { dropped, routingFault } from "./send-phase.js";
 
 export { transactionsTimer } from "./pauses.js";
-export type { TransactionSpec } from "./request.js";
 
 const triesWithoutPause = 8;
 const fragmentsUnknown = fault("UNAVAILABLE", "the fragments of some rows are not known yet");
 const nodeLags = fault("UNAVAILABLE", "a node has not learned of the raised cluster version yet");
 const homeDropped = fault("UNKNOWN_TABLE", "a table was dropped during the transaction");
 const overtaken: AbortCause = { kind: "busy", why: fault("UNAVAILABLE", "the commit took too long and was aborted") };
+const repeated: Commit = { kind: "committed", isRepeat: true, documents: new Map() };
 
 export class Transactions {
   readonly pauses = new Pauses();
@@ -74,12 +76,13 @@ export class Transactions {
 
   /** All tables that the body names must be known. */
   begin(pending: PendingRequest, body: unknown, context: Context): Effects {
-    return beginTransaction(this.services, pending, body, (spec, now) => this.execute(spec, now), context);
+    const reply: Request["done"] = (outcome) => replyWithOutcome(this.services, pending, outcome);
+    return beginTransaction(this.services, pending, body, (spec, now) => this.execute(spec, reply, now), context);
   }
 
   /** Runs a transaction whose steps are already decoded. */
-  execute(spec: TransactionSpec, context: Context): Effects {
-    return this.attempt({ ...spec, firstId: spec.age, tries: 0, isStaged: false }, context);
+  execute(spec: TransactionSpec, done: Request["done"], context: Context): Effects {
+    return this.attempt({ ...spec, done, firstId: spec.age, tries: 0, isStaged: false }, context);
   }
 
   /** Resumes the requests whose backoff has elapsed. */
@@ -108,7 +111,7 @@ export class Transactions {
     const plan = planSteps(services, request.steps, maintenance);
     // An index was just created or dropped, so the primaries must report the changed unique values again.
     if (plan === undefined) maintenance.exchanges.clear();
-    if (plan === undefined && request.obsolete !== undefined) return request.obsolete(context);
+    if (plan === undefined && request.purpose === "release") return this.fail(request, tableGone, context);
     const reading = plan && findListClaims(services, request, plan, (later) => this.attempt(request, later), context);
     if (reading !== undefined) return reading;
     const parts = plan === undefined ? undefined : partsOf(services.locations, plan.steps);
@@ -118,7 +121,9 @@ export class Transactions {
     // It also carries the id that lets a transaction pass its own reservations.
     const { ranges = [], age, anchor } = request;
     if (parts.length === 1 && only !== undefined && plan.given.size === 0 && ranges.length === 0 && age === undefined)
-      return request.direct?.(context) ?? this.writeOne(request, only, context);
+      return request.purpose === "write"
+        ? request.done({ kind: "unnecessary" }, context)
+        : this.writeOne(request, only, context);
     const id = newTransactionId(context.wallMs, (bytes) => context.random.hex(bytes), request.firstId);
     request.firstId ??= id;
     const { participants, wanted } = participantsOf(id, plan.steps, commitsInKeyOrder(request, parts), anchor);
@@ -162,7 +167,7 @@ export class Transactions {
       { pending, once, table: home.table, position: home.step.position },
       (applied, later) =>
         applied.ok && applied.value !== undefined
-          ? this.succeed(request, { isRepeat: true, documents: new Map() }, later)
+          ? request.done(repeated, later)
           : this.fail(request, applied.ok ? why : applied.fault, later),
       context,
     );
@@ -178,7 +183,8 @@ export class Transactions {
       return call.attempts === 0 || isOpen ? undefined : routingFault(services, table, steps);
     };
     const done = (outcome: Outcome, later: Context): Effects => {
-      if (!("fault" in outcome)) return this.succeed(request, { isRepeat: false, documents: new Map() }, later);
+      if (!("fault" in outcome))
+        return request.done({ kind: "committed", isRepeat: false, documents: new Map() }, later);
       const wanted = requiredClaimChanges(outcome.fault);
       if (wanted !== undefined) {
         recordClaimChanges(request.maintenance, table, steps, wanted);
@@ -251,7 +257,7 @@ export class Transactions {
     const { request, participants, documents, ranges } = attempt;
     if (ranges !== undefined) return ranges.confirm((why, later) => this.onConfirmed(attempt, why, later), context);
     moveTo(attempt, "committed");
-    const reply = this.succeed(request, { isRepeat: false, documents }, context);
+    const reply = request.done({ kind: "committed", isRepeat: false, documents }, context);
     return [...reply, ...finish(this.services, participants, true, this.releaseOf(attempt), context)];
   }
 
@@ -283,7 +289,7 @@ export class Transactions {
       moveTo(attempt, verdict);
       pending.inDoubt = false;
       if (verdict === "aborted") return this.onAborted(attempt, cause, later);
-      return this.succeed(request, { isRepeat: false, documents }, later);
+      return request.done({ kind: "committed", isRepeat: false, documents }, later);
     };
     const decided = (verdict: Verdict, later: Context): Effects => [
       ...releaseRanges(attempt, later),
@@ -296,7 +302,7 @@ export class Transactions {
     const { request } = attempt;
     switch (cause.kind) {
       case "repeated":
-        return this.succeed(request, { isRepeat: true, documents: new Map() }, context);
+        return request.done(repeated, context);
       case "stale":
         return this.again(request, context);
       case "busy":
@@ -329,48 +335,40 @@ export class Transactions {
       retry: (later) => this.again(request, later),
       release: ({ steps, maintenance, resume }, later) => {
         const once = { requestId: this.services.requestId(later), digest: "", writes: 0 };
-        const committed = (_: Commit, last: Context): Effects => resume(last);
-        const spec = { pending: request.pending, steps, once, maintenance, committed, obsolete: resume };
-        return this.execute({ ...spec, age: request.age, isMaintenance: true }, later);
+        const { pending, age } = request;
+        const done: Request["done"] = (outcome, last) =>
+          isReleased(outcome) ? resume(last) : replyWithOutcome(this.services, pending, outcome);
+        return this.execute({ purpose: "release", pending, steps, once, maintenance, age }, done, later);
       },
     };
     return resolveClaimConflict(this.services, request, plan, handlers, context);
   }
 
-  /**
-   * Handles a duplicate null, which is a violation only until the cluster version is raised. A `request.taken` callback
-   * checks the rows again by itself.
-   */
+  /** A duplicate null is a violation only until the cluster version is raised. A backfill checks the rows again. */
   private nullTaken(request: Request, wanted: ClaimStep, owner: Position): Effects {
     return this.services.barrier.wait(request.pending, wanted.table.partition, (later) =>
-      claimsNulls(this.services) || request.taken !== undefined
+      claimsNulls(this.services) || request.purpose === "backfill"
         ? this.taken(request, wanted, owner, later)
         : this.pause(request, nodeLags, later),
     );
   }
 
   private taken(request: Request, wanted: ClaimStep, owner: Position, context: Context): Effects {
-    if (request.taken !== undefined) return request.taken(wanted, owner, context);
     const step = request.steps.findIndex(
       ({ table, step }) =>
         table.def.id === wanted.table.def.id &&
         sameBytes(step.position, wanted.claimChange.position) &&
         step.act !== "check",
     );
-    return this.fail(request, inStep(request, step, uniqueViolationOf(this.services, wanted, owner)), context);
-  }
-
-  private succeed({ pending, committed }: Request, commit: Commit, context: Context): Effects {
-    return committed?.(commit, context) ?? this.services.tracker.reply(pending, { committed: true });
+    const why = inStep(request, step, uniqueViolationOf(this.services, wanted, owner));
+    return request.done({ kind: "duplicate", why, wanted, owner }, context);
   }
 
   private fail(request: Request, why: Fault, context: Context): Effects {
-    const { pending, obsolete, failed } = request;
-    if (obsolete !== undefined && (why.code === "CONFLICT" || why.code === "UNKNOWN_TABLE")) return obsolete(context);
     // If the table was recreated, the request is decoded again with the new definition.
     const exists = ({ def }: Located): boolean => userTable(this.services, def.name) !== undefined;
     const startsOver = why.code === "UNKNOWN_TABLE" && tablesOf(request).every(exists);
-    return failed?.(why, context) ?? this.services.tracker.reject(pending, startsOver ? tableGone : why);
+    return request.done({ kind: "failed", why: startsOver ? tableGone : why }, context);
   }
 
   /** Retries with the corrected unique index changes. */
@@ -383,4 +381,10 @@ export class Transactions {
   private pause(request: Request, why: Fault, context: Context): Effects {
     return this.pauses.pause(request, why, (later) => this.attempt(request, later), context);
   }
+}
+
+/** A release is also over if its row has changed, or its table or index was dropped. */
+function isReleased(outcome: TransactionOutcome): boolean {
+  if (outcome.kind !== "failed") return outcome.kind === "committed";
+  return outcome.why.code === "CONFLICT" || outcome.why.code === "UNKNOWN_TABLE";
 }

@@ -18,8 +18,9 @@ import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import type { Services } from "../services.js";
 import { type ClaimStep, claimPosition, claimsNulls, createMaintenance } from "./claims.js";
-import type { TransactionSpec, Transactions } from "./coordinator.js";
+import type { Transactions } from "./coordinator.js";
 import { type Callback, mapConcurrently, type Owners, type ReadRow, readOwners, readRow } from "./read-rows.js";
+import { replyWithOutcome, type TransactionOutcome } from "./request.js";
 
 /** With `index`, a request to backfill that index from these rows. Otherwise, a request to delete them as expired. */
 export interface MaintenanceRequest {
@@ -68,7 +69,8 @@ export function maintainIndex(
       table,
       step: { act: "delete", position, document: emptyBytes, ifVersion: 0 } as const,
     }));
-    return transactions.execute({ pending, steps, once, maintenance: createMaintenance() }, context);
+    const spec = { purpose: "steps", pending, steps, once, maintenance: createMaintenance() } as const;
+    return transactions.execute(spec, (outcome) => replyWithOutcome(services, pending, outcome), context);
   }
   if (index === undefined || values === undefined) return tracker.reject(pending, notKnown);
   const { rows, isRebuild } = requested;
@@ -80,18 +82,20 @@ export function maintainIndex(
     values,
     isRebuild,
   );
+  const onOutcome: Callback<TransactionOutcome> = (outcome, later) => {
+    if (outcome.kind === "duplicate" && !isRebuild) return run.compare(outcome.wanted, outcome.owner, later);
+    if (outcome.kind !== "committed" || !isRebuild) return replyWithOutcome(services, pending, outcome);
+    // The owners are read again, because another fragment may have shared the same claims meanwhile.
+    return run.readAll(rows, (done, last) => run.reply(done, last), later);
+  };
   const write: Callback<readonly Work[]> = (work, later) => {
     const steps = work.flatMap(({ check }) => (check === undefined ? [] : [{ table, step: check }]));
     if (steps.length === 0) return run.reply(work, later);
     const explicit = work.flatMap(({ claimChange }) =>
       claimChange ? [{ table, claimChange, isShared: isRebuild }] : [],
     );
-    const taken: TransactionSpec["taken"] = (wanted, owner, last) => run.compare(wanted, owner, last);
-    // The owners are read again, because another fragment may have shared the same claims meanwhile.
-    const committed: TransactionSpec["committed"] = (_, next) =>
-      run.readAll(rows, (done, last) => run.reply(done, last), next);
     const spec = { pending, steps, once, maintenance: createMaintenance(explicit) };
-    return transactions.execute(isRebuild ? { ...spec, committed } : { ...spec, taken }, later);
+    return transactions.execute({ ...spec, purpose: isRebuild ? "steps" : "backfill" }, onOutcome, later);
   };
   return run.readAll(rows, write, context);
 }

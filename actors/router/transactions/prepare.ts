@@ -55,7 +55,7 @@ export function prepare(
       lane: "waiting",
       onlyChecks: steps.every(({ act }) => act === "check"),
       cannotCommit: participants.needsDecision,
-      isMaintenance: request.isMaintenance,
+      isMaintenance: request.purpose === "release",
       abandonReason: (call) => giveUp(services, part, call, request.isStaged),
       ...(request.isStaged && { attemptTimeoutMs: request.pending.timeoutMs / 2 }),
       opFor: () => ({ op: "write", requestId: participants.id, steps, phase }),

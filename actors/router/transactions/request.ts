@@ -10,10 +10,17 @@ import type { IdempotencyKey, Receipts, TransactionId } from "../../../src/query
 import type { Position } from "../../../src/table/table.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
+import type { Services } from "../services.js";
 import type { ClaimStep, IndexMaintenance, StepPlan } from "./claims.js";
 import type { Part, Participants } from "./parts.js";
+import type { Callback } from "./read-rows.js";
 
 export interface TransactionSpec {
+  /**
+   * `steps`: the caller listed the steps. `write`: a write or batch on one table. `backfill`: adds rows to a new unique
+   * index. `release`: deletes stale index entries on behalf of another transaction, whose tenant need not own the rows.
+   */
+  readonly purpose: "steps" | "write" | "backfill" | "release";
   readonly pending: PendingRequest;
   readonly steps: readonly TableStep<Located>[];
   readonly once: IdempotencyKey;
@@ -25,30 +32,38 @@ export interface TransactionSpec {
   readonly age?: TransactionId | undefined;
   /** The index of the step that takes the primary lock, instead of the first write. */
   readonly anchor?: number;
-  /** The router chose the rows to maintain a unique index. */
-  readonly isMaintenance?: true;
   /** For a write to one table: makes the fragments remember the versions of its rows. */
   readonly receipts?: Receipts | undefined;
-  /** Sends a single-table write directly if it turns out to need no transaction. */
-  readonly direct?: (context: Context) => Effects;
-  /** Replaces the default reply. It must set `pending.inDoubt` if the caller's own steps were committed. */
-  readonly committed?: (commit: Commit, context: Context) => Effects;
-  /** Called on a unique violation. By default the request fails. */
-  readonly taken?: (wanted: ClaimStep, owner: Position, context: Context) => Effects;
-  /** For a transaction inside another request: called instead of failing it when a row has changed or is dropped. */
-  readonly obsolete?: (context: Context) => Effects;
-  /** Called when the transaction has failed for good. The request fails too, unless this returns effects. */
-  readonly failed?: (why: Fault, context: Context) => Effects | undefined;
 }
 
+/** How a transaction ends. There is no outcome if its request ends first, as at its deadline. */
+export type TransactionOutcome =
+  | Commit
+  /** Only for a `write`: it needs no transaction, and nothing was written. */
+  | { readonly kind: "unnecessary" }
+  /** The row `owner` already has a unique value that the transaction needs. */
+  | { readonly kind: "duplicate"; readonly why: Fault; readonly wanted: ClaimStep; readonly owner: Position }
+  | { readonly kind: "failed"; readonly why: Fault };
+
+/** A caller that does not reply at once must set `pending.inDoubt` if its client's own steps were committed. */
 export interface Commit {
+  readonly kind: "committed";
   /** The transaction was already committed by an earlier request with the same id. */
   readonly isRepeat: boolean;
   /** With `returnDoc`: the rows as they were prepared, by position, as far as they are known. */
   readonly documents: ReadonlyMap<string, Bytes | null>;
 }
 
+/** The reply of `transact`, and the error of any other request whose transaction did not commit. */
+export function replyWithOutcome({ tracker }: Services, pending: PendingRequest, outcome: TransactionOutcome): Effects {
+  invariant(outcome.kind !== "unnecessary", "a write that needs no transaction is sent by its caller");
+  return outcome.kind === "committed"
+    ? tracker.reply(pending, { committed: true })
+    : tracker.reject(pending, outcome.why);
+}
+
 export interface Request extends TransactionSpec {
+  readonly done: Callback<TransactionOutcome>;
   firstId: TransactionId | undefined;
   tries: number;
   /** The locks did not fit into one log record, so each prepare may use several. */
@@ -71,7 +86,7 @@ type AttemptState = keyof typeof transitions;
 
 /** See `range-checks.ts`. */
 export interface HeldRanges {
-  confirm(then: (why: Fault | undefined, context: Context) => Effects, context: Context): Effects;
+  confirm(then: Callback<Fault | undefined>, context: Context): Effects;
   release(context: Context): Effects;
 }
 

@@ -28,10 +28,10 @@ export function atRow(def: TableDef, position: Position, { code, message, detail
 }
 
 /** Adds the failed step to the message, as `ops[i]` for a transaction or `step i of n` for a batch. */
-export function inStep({ steps, direct, opIndexes, anchor }: Request, step: number, why: Fault): Fault {
+export function inStep({ steps, purpose, opIndexes, anchor }: Request, step: number, why: Fault): Fault {
   const { step: _inPart, ...rest } = why.detail ?? {};
   const plain = fault(why.code, why.message, rest);
-  if (direct !== undefined) {
+  if (purpose === "write") {
     if (steps.length === 1 || step >= steps.length) return plain;
     return fault(why.code, `step ${step + 1} of ${steps.length}: ${why.message}`, { ...rest, step });
   }

@@ -34,7 +34,7 @@ import { bytesOf } from "./parts.js";
 import { routeOf } from "./prepare.js";
 import { readStored } from "./read-rows.js";
 import { recall } from "./recall.js";
-import type { TransactionSpec } from "./request.js";
+import { replyWithOutcome, type TransactionOutcome, type TransactionSpec } from "./request.js";
 import { namedRow } from "./row-faults.js";
 import { keysOnly, type ScannedPage, type ScannedRow, scanPage } from "./scan-page.js";
 import { whenUpgraded } from "./upgraded.js";
@@ -137,17 +137,19 @@ class Search {
     const { transactions, pending, table, request } = this;
     const write = { ...request.write, ...candidateConditions(request, row), position: chosen };
     const spec: TransactionSpec = {
+      purpose: "steps",
       ...{ pending, maintenance: createMaintenance(), once: { ...this.once, chosen }, age: this.id, anchor: 1 },
       steps: [write, request.anchor].map((step) => ({ table, step })),
       receipts: this.receiptsOf(chosen),
-      committed: ({ isRepeat, documents }, later) => {
-        pending.inDoubt = true;
-        if (isRepeat) return this.repeatReply(() => this.fail(notRemembered), later);
-        return this.replyWith(chosen, documents.get(byteText(chosen)), later);
-      },
-      failed: (why, later) => (isNoMatch(why) ? this.retry(why, later) : undefined),
     };
-    return transactions.execute(spec, context);
+    const done = (outcome: TransactionOutcome, later: Context): Effects => {
+      if (outcome.kind === "failed" && isNoMatch(outcome.why)) return this.retry(outcome.why, later);
+      if (outcome.kind !== "committed") return replyWithOutcome(transactions.services, pending, outcome);
+      pending.inDoubt = true;
+      if (outcome.isRepeat) return this.repeatReply(() => this.fail(notRemembered), later);
+      return this.replyWith(chosen, outcome.documents.get(byteText(chosen)), later);
+    };
+    return transactions.execute(spec, done, context);
   }
 
   private repeatReply(orElse: () => Effects, context: Context): Effects {
