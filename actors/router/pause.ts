@@ -5,7 +5,7 @@ import type { BodyOf } from "../../src/protocol/operations.js";
 import type { NodeSurvey } from "./node-survey.js";
 import type { PendingRequest } from "./request-tracker.js";
 import type { Services } from "./services.js";
-import { olderNode } from "./transactions/older-node.js";
+import { olderNode } from "./transactions/begin.js";
 
 export function requestPause(
   services: Services & { readonly survey: NodeSurvey },

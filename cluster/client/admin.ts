@@ -32,6 +32,7 @@ import type { QuotaInfo, QuotaOptions } from "./quotas.js";
 import { allTables } from "./table-pages.js";
 import type { Deadline } from "./table-types.js";
 import type { TenantCredentialOptions, TenantLogin } from "./tenant-credentials.js";
+import { adminTuning } from "./tuning.js";
 
 /** The state of an upgrade. Version 3 corresponds to release 0.3. */
 export interface ClusterVersionInfo {
@@ -95,7 +96,7 @@ export class Admin {
         );
       }
       progress(made);
-      await pause(pollIntervalMs);
+      await pause(adminTuning.pollIntervalMs);
     }
   }
   /** Drops an index without affecting rows. Throws `NOT_FOUND` if it does not exist. */
@@ -170,14 +171,14 @@ export class Admin {
   async setQuota(request: QuotaOptions): Promise<QuotaInfo> {
     const { group } = request;
     await this.ask("setQuota", request);
-    const endMs = performance.now() + countTimeoutMs;
+    const endMs = performance.now() + adminTuning.countTimeoutMs;
     for (;;) {
       const { quotas } = await this.askAfter("the quota was set", "quotas", {});
       const made = (quotas as readonly QuotaInfo[]).find((quota) => quota.group === group);
       if (made === undefined)
         throw new FaultError(fault("NOT_FOUND", `the quota of group ${group} was removed meanwhile`));
       if (made.isCounted || performance.now() > endMs) return made;
-      await pause(pollIntervalMs);
+      await pause(adminTuning.pollIntervalMs);
     }
   }
   /** Removes a client group's quota. Throws `NOT_FOUND` if it has none. */
@@ -234,10 +235,10 @@ export class Admin {
    * is restarted.
    */
   async rollingRestart(waiting: (missing: string) => void = () => undefined): Promise<void> {
-    const endMs = performance.now() + restartTimeoutMs;
+    const endMs = performance.now() + adminTuning.restartTimeoutMs;
     for (;;) {
       try {
-        await this.ask("rollingRestart", { deadlineMs: restartAskMs });
+        await this.ask("rollingRestart", { deadlineMs: adminTuning.restartAskMs });
         return;
       } catch (error) {
         const missing = error instanceof FaultError ? error.detail?.missing : undefined;
@@ -273,7 +274,7 @@ export class Admin {
    */
   async releaseVersion(options: { readonly force?: boolean } = {}): Promise<ClusterVersionInfo> {
     await this.ask("releaseVersion", options);
-    const endMs = performance.now() + adminDeadlineMs;
+    const endMs = performance.now() + adminTuning.deadlineMs;
     for (;;) {
       const info = (await this.askAfter(
         "the hold was released",
@@ -282,7 +283,7 @@ export class Admin {
       )) as unknown as ClusterVersionInfo;
       const isBlocked = info.held || info.waitingFor.length > 0;
       if (info.version >= info.latest || isBlocked || performance.now() > endMs) return info;
-      await pause(pollIntervalMs);
+      await pause(adminTuning.pollIntervalMs);
     }
   }
 
@@ -316,7 +317,7 @@ export class Admin {
     // Profiles have a decoder of their own, which answers BAD_PROFILE.
     if (op === "putProfile") names.push(...Object.keys({ ...body }));
     const checked = checkOptions(op, body, { names, guards: guards[op] ?? [] });
-    return this.call(subjects.cluster(op), { deadlineMs: adminDeadlineMs, ...withOldNames(checked, renamed) });
+    return this.call(subjects.cluster(op), { deadlineMs: adminTuning.deadlineMs, ...withOldNames(checked, renamed) });
   }
 
   private askAfter(done: string, op: OperationName, body: object): Promise<Fields> {
@@ -330,10 +331,3 @@ const guards: { readonly [Op in OperationName]?: readonly string[] } = {
   addTenantCredential: ["role", "tables", "ttlMs"],
   revokeTenantCredentials: ["id"],
 };
-
-const adminDeadlineMs = 15_000;
-const pollIntervalMs = 100;
-const countTimeoutMs = 5_000;
-const restartTimeoutMs = 60_000;
-/** Deadline of one restart request. Kept short, because it may still take effect after the caller has exited. */
-const restartAskMs = 5_000;

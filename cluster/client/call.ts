@@ -11,6 +11,7 @@ import { type Fault, fault, retryOf } from "../../src/kernel/fault.js";
 import { isFields } from "../../src/kernel/fields.js";
 import { errorWithoutStack, FaultError } from "../platform/fault-error.js";
 import { snapshot } from "./snapshot.js";
+import { callTuning } from "./tuning.js";
 
 export type Fields = Readonly<Record<string, unknown>>;
 /** Returns the reply body or throws a `FaultError`. */
@@ -19,12 +20,6 @@ export type Call = (subject: string, body: Fields) => Promise<Fields>;
 /** One attempt. `done` is called once, within the request's deadline, with the reply body or `{fault}`. */
 export type Ask = (subject: string, body: Fields, done: (answer: unknown) => void, trace?: string) => void;
 
-const defaultRetryMs = 20;
-const maxRetryMs = 500;
-
-/** Early rejections are delayed, because a caller that retries at once would otherwise starve the event loop. */
-const rejectionDelayMs = 2;
-
 /** `shed` may reject a request before its body is copied. Requests shed at the same moment share one error. */
 export function createCall(ask: Ask, shed?: (subject: string) => Fault | undefined): Call {
   const rejections = new Map<Fault, Promise<never>>();
@@ -32,7 +27,7 @@ export function createCall(ask: Ask, shed?: (subject: string) => Fault | undefin
   function rejectSoon(why: Fault): Promise<never> {
     let rejection = rejections.get(why);
     if (rejection === undefined) {
-      rejection = pause(rejectionDelayMs).then(() => {
+      rejection = pause(callTuning.rejectionDelayMs).then(() => {
         rejections.delete(why);
         throw errorWithoutStack(why);
       });
@@ -92,8 +87,8 @@ async function tryAgain(ask: Ask, { subject, body, askedMs }: Asked, first: Faul
   const endMs = askedMs + grantedMs;
   for (let tries = 0, refused = first; ; tries++) {
     const asked = refused.detail?.retryAfterMs;
-    const baseDelayMs = typeof asked === "number" ? asked : defaultRetryMs;
-    const waitMs = Math.min(maxRetryMs, baseDelayMs * 2 ** Math.min(tries, 5)) * (0.5 + Math.random());
+    const baseDelayMs = typeof asked === "number" ? asked : callTuning.defaultRetryMs;
+    const waitMs = Math.min(callTuning.maxRetryMs, baseDelayMs * 2 ** Math.min(tries, 5)) * (0.5 + Math.random());
     if (performance.now() + waitMs >= endMs) throw new FaultError(refused);
     await pause(waitMs);
     const leftMs = Math.max(1, Math.round(endMs - performance.now()));

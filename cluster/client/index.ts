@@ -15,6 +15,7 @@ import { type Client, createClient } from "./client.js";
 import { type EdgeWorld, openEdgeWorld } from "./edge-world.js";
 import { openTenantWorld } from "./tenant-world.js";
 import { createTracedCall } from "./traced-call.js";
+import { connectTuning } from "./tuning.js";
 
 export type { Bottleneck, HealthReport, HealthVerdict, NodeHealth } from "../../src/health/report.js";
 export type { Fault, FaultCode } from "../../src/kernel/fault.js";
@@ -150,12 +151,6 @@ export type {
 } from "./typed-table.js";
 export type { UpdateFirstOptions, UpdateFirstRange } from "./update-first.js";
 
-const retryMs = 100;
-/** Every login of a tenant costs a supervisor work. */
-const loginRetryMs = 500;
-/** Allows a second attempt after a timeout, even without `waitMs`. */
-const secondAttemptMs = 5000;
-
 /**
  * Connects to a cluster. Throws a `FaultError` if no server is reachable or, with `waitMs`, if the cluster does not
  * respond within that time.
@@ -167,13 +162,13 @@ export async function connect(options: string | ConnectOptions): Promise<Client>
     const address = await addressOf(options);
     try {
       if (!address.ok) throw new FaultError(address.fault);
-      const client = await connectOnce(address.value, name, waitMs > 0 ? 0 : secondAttemptMs);
+      const client = await connectOnce(address.value, name, waitMs > 0 ? 0 : connectTuning.secondAttemptMs);
       if (waitMs > 0) await untilServed(client, endMs);
       return client;
     } catch (error) {
       if (!(error instanceof FaultError)) throw error;
       const isLogin = error.code === "FORBIDDEN" && address.ok && mayBeAdmittedLater(address.value);
-      const pauseMs = isLogin ? loginRetryMs : retryMs;
+      const pauseMs = isLogin ? connectTuning.loginRetryMs : connectTuning.retryMs;
       if ((error.retry === "no" && !isLogin) || performance.now() + pauseMs >= endMs) throw error;
       await pause(pauseMs);
     }

@@ -9,14 +9,13 @@ import { FaultError } from "../platform/fault-error.js";
 import type { Call, Fields } from "./call.js";
 import { keyText } from "./key-text.js";
 import type { Key } from "./table-types.js";
+import { conflictTuning } from "./tuning.js";
 
 export type Wanted = {
   readonly table: string;
   /** The function is expected to write there. */
   readonly exclusive: boolean;
 } & ({ readonly key: Key } | { readonly range: object });
-
-const releaseDeadlineMs = 250;
 
 export class Priority {
   /** Some reservation was granted, so the commit must name it. */
@@ -47,7 +46,7 @@ export class Priority {
 
   async release(): Promise<void> {
     this.isReleased = true;
-    const release = { holdMs: 0, deadlineMs: releaseDeadlineMs };
+    const release = { holdMs: 0, deadlineMs: conflictTuning.releaseDeadlineMs };
     await Promise.allSettled(this.sent.map(({ table, body }) => this.ask(table, { ...body, ...release })));
   }
 

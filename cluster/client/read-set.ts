@@ -15,6 +15,7 @@ import { type Call, type Fields, withoutUndefined } from "./call.js";
 import { keyText } from "./key-text.js";
 import { Table } from "./table.js";
 import type { Key, PageOptions } from "./table-types.js";
+import { conflictTuning } from "./tuning.js";
 
 export interface RowVersion {
   readonly key: Key;
@@ -57,8 +58,6 @@ export class RangeRead {
 
 /** A projection that leaves the documents out. */
 const keysOnly = ["_"];
-/** Up to this many scanned rows are listed in a commit, so that its error can name the one that changed. */
-const maxListedRows = 64;
 
 export class ReadSet {
   readonly ranges: RangeRead[] = [];
@@ -87,7 +86,7 @@ export class ReadSet {
 
   /** The operations with which a commit checks the reads. */
   conditions(): readonly Fields[] {
-    const isListed = this.ranges.reduce((sum, { rows }) => sum + rows.size, 0) <= maxListedRows;
+    const isListed = this.ranges.reduce((sum, { rows }) => sum + rows.size, 0) <= conflictTuning.maxListedRows;
     const ranges = this.ranges.map(({ table, query, rows, hasMore }) => {
       const seen = [...rows.values()];
       const expected = isListed ? { rows: seen } : { digest: new RowsDigest().add(seen).text };

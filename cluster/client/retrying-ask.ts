@@ -9,6 +9,7 @@ import { limits } from "../../src/config/limits.js";
 import type { AskOutcome } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
 import type { Ask, Fields } from "./call.js";
+import { callTuning } from "./tuning.js";
 
 export interface Transport {
   send(subject: string, body: Fields, timeoutMs: number, done: (outcome: AskOutcome) => void): void;
@@ -18,9 +19,6 @@ export interface Transport {
   rejection?(): Fault | undefined;
 }
 
-/** Time for the reply of a router that used the whole deadline. */
-const replyMarginMs = 1000;
-const retryMs = 50;
 const noRouter = fault("UNAVAILABLE", "no router of the cluster answers; check that the cluster is running");
 const noReply = fault("DEADLINE_EXCEEDED", "the cluster did not reply in time; try again, or increase deadlineMs");
 
@@ -36,7 +34,7 @@ export function retryingAsk({ send, obstacle, rejection }: Transport): Ask {
     function attempt(fields: Fields): void {
       const why = obstacle();
       if (why !== undefined) return giveUp(why);
-      send(subject, fields, Math.max(1, endMs - performance.now()) + replyMarginMs, onOutcome);
+      send(subject, fields, Math.max(1, endMs - performance.now()) + callTuning.replyMarginMs, onOutcome);
     }
 
     function onOutcome(outcome: AskOutcome): void {
@@ -51,9 +49,12 @@ export function retryingAsk({ send, obstacle, rejection }: Transport): Ask {
     }
 
     function retry(why: Fault): void {
-      const leftMs = Math.floor(endMs - performance.now() - retryMs);
+      const leftMs = Math.floor(endMs - performance.now() - callTuning.noRouterRetryMs);
       if (leftMs < 1) return giveUp(obstacle() ?? rejection?.() ?? why);
-      setTimeout(() => attempt({ ...body, deadlineMs: Math.min(leftMs, limits.deadlineMs) }), retryMs);
+      setTimeout(
+        () => attempt({ ...body, deadlineMs: Math.min(leftMs, limits.deadlineMs) }),
+        callTuning.noRouterRetryMs,
+      );
     }
 
     queueMicrotask(() => attempt(body));

@@ -34,10 +34,8 @@ import type {
   WatchOptions,
   WriteOptions,
 } from "./table-types.js";
+import { conflictTuning } from "./tuning.js";
 import { type UpdateFirstOptions, updateFirst } from "./update-first.js";
-
-/** Maximum backoff between conflicting attempts of `modify`. */
-const maxBackoffMs = 100;
 
 /**
  * A handle for one table. Invalid requests throw `BAD_KEY`, `BAD_DOCUMENT`, `UNKNOWN_TABLE` and similar codes; any call
@@ -140,7 +138,7 @@ export class Table<Doc extends object = Fields> {
         const { version } = await this.put(rowKey, doc, { ...ends, ...unchanged });
         return { key: rowKey, version, doc, ...(ends.expiresAt ? { expiresAt: ends.expiresAt } : {}) };
       } catch (error) {
-        const waitMs = Math.random() * Math.min(maxBackoffMs, 2 ** tries);
+        const waitMs = Math.random() * Math.min(conflictTuning.maxBackoffMs, 2 ** tries);
         const isConflict = error instanceof FaultError && error.code === "CONFLICT";
         if (!isConflict || performance.now() + waitMs >= endMs) throw notRepeatable(error);
         await pause(waitMs);

@@ -21,6 +21,7 @@ import { createRowTurns, type RowTurns } from "./row-turns.js";
 import type { BatchStep, Deadline, Key, PageOptions, WriteOptions } from "./table-types.js";
 import { Attempt } from "./transaction-attempt.js";
 import { Transaction } from "./transaction-table.js";
+import { conflictTuning } from "./tuning.js";
 
 export type { Transaction, TransactionScan, TransactionTable } from "./transaction-table.js";
 
@@ -55,15 +56,6 @@ export async function transact(
   for (const step of ops) if (step.op === "update") noteOperators(step.patch);
   await call(subjects.cluster("transact"), { requestId: newRequestId(), ...body });
 }
-
-const maxBackoffMs = 100;
-/** A function gets priority after this many conflicts, or after one if its run took this share of its deadline. */
-const optimisticRuns = 2;
-const optimisticShare = 0.1;
-/** Reservations last this long plus three times the previous run, and twice as long after each further conflict. */
-const baseHoldMs = 300;
-/** A timeout with less time left than this is due to the transaction's own deadline. */
-const lateMs = 50;
 
 const noRequestId =
   "a transaction function takes no requestId, because a second run may write other rows; pass a list of operations, " +
@@ -129,12 +121,13 @@ class Runs<T> {
   }
 
   async retry(last: Run<T>, conflict: Conflict, turns: RowTurns): Promise<Run<T>> {
-    const waitMs = Math.random() * Math.min(maxBackoffMs, 2 ** (this.count - 1));
+    const waitMs = Math.random() * Math.min(conflictTuning.maxBackoffMs, 2 ** (this.count - 1));
     if (waitMs >= this.leftMs() - 1) throw this.exhausted(conflict);
     await pause(waitMs);
     const rerun = (): Promise<Run<T>> => {
       if (this.leftMs() <= 1) throw this.exhausted(conflict);
-      const isLosing = this.count >= optimisticRuns || last.tookMs > optimisticShare * this.deadlineMs;
+      const isLosing =
+        this.count >= conflictTuning.optimisticRuns || last.tookMs > conflictTuning.optimisticShare * this.deadlineMs;
       return isLosing ? this.runWithPriority(last) : this.run(undefined);
     };
     try {
@@ -148,7 +141,7 @@ class Runs<T> {
 
   private async runWithPriority({ attempt, tookMs }: Run<T>): Promise<Run<T>> {
     this.reservation ??= newTransactionId(this.startedAtMs, (bytes) => randomBytes(bytes).toString("hex"));
-    const holdMs = Math.min(maxHoldMs, Math.ceil((baseHoldMs + 3 * tookMs) * 2 ** this.prioritised++));
+    const holdMs = Math.min(maxHoldMs, Math.ceil((conflictTuning.baseHoldMs + 3 * tookMs) * 2 ** this.prioritised++));
     const priority = new Priority(this.call, this.leftMs, this.reservation, holdMs);
     try {
       await priority.reserve(attempt.wanted);
@@ -159,7 +152,7 @@ class Runs<T> {
   }
 
   private isTimeout(error: unknown): error is FaultError {
-    return error instanceof FaultError && error.code === "DEADLINE_EXCEEDED" && this.leftMs() < lateMs;
+    return error instanceof FaultError && error.code === "DEADLINE_EXCEEDED" && this.leftMs() < conflictTuning.lateMs;
   }
 
   private exhausted({ table, key }: Conflict): FaultError {

@@ -19,26 +19,10 @@ import { faultIn } from "../faults.js";
 import type { PendingRequest, RequestTracker } from "../request-tracker.js";
 import type { Row } from "../rows.js";
 import type { StartSubrequest, Subrequest } from "../subrequests.js";
+import { keysOnly } from "../transactions/scan-page.js";
+import { deleteTuning } from "./tuning.js";
 
 export const rangeDeletesTimer = "router/range-deletes";
-
-/** Deletes in flight for one step, and for all steps together. */
-const maxWindow = 128;
-const sharedWindow = 512;
-/** The parts of the timeout after which a step begins no further scan, and no further delete. */
-const scanShare = 0.4;
-const deleteShare = 0.8;
-/**
- * A delete that releases unique values can cost as much as hundreds of others, so a full window of them might all time
- * out. Their window starts small, and grows only while each takes less than this part of the timeout.
- */
-const quickShare = 0.1;
-const initialWindow = 2;
-const overloadPauseMs = 20;
-/** Subrequests end at the deadline. The step outlives them, so that it can report their results. */
-const reportMs = 1000;
-/** A projection that leaves the documents out. */
-const keysOnly = ["_"];
 
 interface Candidate extends Pick<Row, "key" | "version"> {
   readonly position: Position;
@@ -75,12 +59,14 @@ export class RangeDeletes {
   ) {}
 
   begin(pending: PendingRequest, table: string, request: RangeDelete, context: Context): Effects {
-    this.tracker.setDeadline(pending, request.deadlineMs + reportMs, context);
+    this.tracker.setDeadline(pending, request.deadlineMs + deleteTuning.reportMs, context);
     const step: Step = {
       ...{ pending, table, request, startedMs: pending.deadlineMs - pending.timeoutMs },
       ...{ cursor: request.scanCursor, page: undefined, scanned: 0, deleted: 0, hasTriedDelete: false },
       ...{ inFlight: 0, overload: undefined, failure: undefined },
-      pace: request.target.table.indexes?.some(isGlobalUnique) ? { window: initialWindow, slowestShare: 0 } : undefined,
+      pace: request.target.table.indexes?.some(isGlobalUnique)
+        ? { window: deleteTuning.initialWindow, slowestShare: 0 }
+        : undefined,
       progress: new DeleteProgress(request.target.hash, request.mark),
     };
     this.steps.add(step);
@@ -92,7 +78,7 @@ export class RangeDeletes {
     this.isArmed = false;
     return [...this.steps].flatMap((step) => {
       if (step.overload === undefined) return none;
-      if (usedShare(step, context) >= deleteShare) step.failure ??= step.overload;
+      if (usedShare(step, context) >= deleteTuning.deleteShare) step.failure ??= step.overload;
       step.overload = undefined;
       return this.advance(step, context);
     });
@@ -111,7 +97,7 @@ export class RangeDeletes {
     if (page.next === null) return this.end(step, { deleted: step.deleted, cursor: null });
     step.cursor = page.next;
     step.page = undefined;
-    const isOver = step.scanned >= step.request.limit || usedShare(step, context) >= scanShare;
+    const isOver = step.scanned >= step.request.limit || usedShare(step, context) >= deleteTuning.scanShare;
     return isOver ? this.endEarly(step) : this.scan(step, context);
   }
 
@@ -128,7 +114,10 @@ export class RangeDeletes {
   }
 
   private deleteRows(step: Step, rows: Candidate[], context: Context): Effects {
-    const window = Math.min(step.pace?.window ?? maxWindow, Math.ceil(sharedWindow / this.steps.size));
+    const window = Math.min(
+      step.pace?.window ?? deleteTuning.maxWindow,
+      Math.ceil(deleteTuning.sharedWindow / this.steps.size),
+    );
     const effects: Effect[] = [];
     step.hasTriedDelete = true;
     // If the router stops now, the caller must not be told that nothing was done.
@@ -171,7 +160,7 @@ export class RangeDeletes {
   private arm({ overload }: Step): Effects {
     if (overload === undefined || this.isArmed) return none;
     this.isArmed = true;
-    return [{ kind: "wake", name: rangeDeletesTimer, afterMs: overloadPauseMs }];
+    return [{ kind: "wake", name: rangeDeletesTimer, afterMs: deleteTuning.overloadPauseMs }];
   }
 
   /** A temporary failure after some progress only ends the step. The next step reports it if it persists. */
@@ -205,14 +194,15 @@ function usedShare({ startedMs, request }: Step, { nowMs }: Context): number {
 }
 
 function hasTimeToDelete(step: Step, context: Context): boolean {
-  return usedShare(step, context) + 2 * (step.pace?.slowestShare ?? 0) < deleteShare;
+  return usedShare(step, context) + 2 * (step.pace?.slowestShare ?? 0) < deleteTuning.deleteShare;
 }
 
 function adaptWindow({ pace, request }: Step, elapsedMs: number): void {
   if (pace === undefined) return;
   const share = elapsedMs / request.deadlineMs;
   pace.slowestShare = Math.max(pace.slowestShare, share);
-  pace.window = share < quickShare ? Math.min(maxWindow, pace.window + 1) : Math.max(1, pace.window - 1);
+  pace.window =
+    share < deleteTuning.quickShare ? Math.min(deleteTuning.maxWindow, pace.window + 1) : Math.max(1, pace.window - 1);
 }
 
 /** An unknown outcome takes precedence, because it makes the count uncertain. */

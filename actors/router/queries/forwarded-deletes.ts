@@ -7,9 +7,7 @@ import { isFields } from "../../../src/kernel/fields.js";
 import type { Tickets } from "../../../src/kernel/tickets.js";
 import { subjects } from "../../../src/names/subjects.js";
 import type { PendingRequest, RequestTracker } from "../request-tracker.js";
-
-/** A router replies shortly after the deadline at the latest. */
-const replyMarginMs = 500;
+import { deleteTuning } from "./tuning.js";
 
 export class ForwardedDeletes {
   private readonly waiting = new Map<Ticket, PendingRequest>();
@@ -21,7 +19,7 @@ export class ForwardedDeletes {
 
   forward(pending: PendingRequest, table: string, body: unknown, deadlineMs: number, context: Context): Effects {
     const ticket = this.tickets.next();
-    const timeoutMs = deadlineMs + replyMarginMs;
+    const timeoutMs = deadlineMs + deleteTuning.replyMarginMs;
     this.waiting.set(ticket, pending);
     this.tracker.setDeadline(pending, timeoutMs, context);
     pending.adminChanges = 1;

@@ -22,17 +22,8 @@ import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import { rowOf } from "../rows.js";
 import { type QueryOf, rejectForFragment, type Services, send } from "../services.js";
-import { maxReplyBytes, noRoom, pageBytesOf } from "./scan-limits.js";
-import { addExamined, type ExaminedByFragment, planField } from "./scan-plan.js";
-
-const budgetGrowth = 8;
-/** A filter rejects some rows, so the first round reads this many times more entries. */
-const filteredFactor = 4;
-/** In the first round, the fragments together may return this many pages, and each at least `minShareBytes`. */
-const firstRoundPages = 4;
-const minShareBytes = 4096;
-/** Several probes share a message, so each may return only this much. */
-const probeBytes = 32 * 1024;
+import { addExamined, type ExaminedByFragment, maxReplyBytes, noRoom, pageBytesOf, planField } from "./page.js";
+import { orderTuning } from "./tuning.js";
 
 type Budget = Pick<ScanOp, "maxBytes" | "maxEntries" | "isProbe">;
 
@@ -80,13 +71,13 @@ function unreadPart(range: PositionRange, budget: Budget, descending: boolean): 
 
 function firstBudget({ services, table, query, order }: OrderedRequest, parts: number): Budget {
   if (parts <= 1) return { maxBytes: maxReplyBytes };
-  const share = Math.ceil((firstRoundPages * pageBytesOf(services.config)) / parts);
-  const maxBytes = Math.min(maxReplyBytes, Math.max(minShareBytes, share));
+  const share = Math.ceil((orderTuning.firstRoundPages * pageBytesOf(services.config)) / parts);
+  const maxBytes = Math.min(maxReplyBytes, Math.max(orderTuning.minShareBytes, share));
   const isPastValues = order.after !== undefined && !hasValue(order.after);
   if (isPastValues || planOrder(order, query.filter, table.def.indexes ?? []) === undefined) return { maxBytes };
-  const maxEntries = (query.limit + 1) * (query.filter === undefined ? 1 : filteredFactor);
+  const maxEntries = (query.limit + 1) * (query.filter === undefined ? 1 : orderTuning.filteredFactor);
   if (maxEntries > limits.sliceRows) return { maxBytes, maxEntries };
-  return { maxBytes: Math.min(maxBytes, probeBytes), maxEntries, isProbe: true };
+  return { maxBytes: Math.min(maxBytes, orderTuning.probeBytes), maxEntries, isProbe: true };
 }
 
 function readAll(scan: Scan, parts: readonly Part[], context: Context): Effects {
@@ -168,7 +159,7 @@ function advance(scan: Scan, context: Context): Effects {
   for (const part of again) {
     const { maxEntries } = part.budget;
     const isLimited = withValues.length > 0 && maxEntries !== undefined && maxEntries < 2 ** 32;
-    part.budget = { maxBytes: maxReplyBytes, ...(isLimited && { maxEntries: maxEntries * budgetGrowth }) };
+    part.budget = { maxBytes: maxReplyBytes, ...(isLimited && { maxEntries: maxEntries * orderTuning.budgetGrowth }) };
   }
   return readAll(scan, again, context);
 }

@@ -24,8 +24,8 @@ import type { Call, Outcome } from "../call.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import { rejectForFragment, type Services, send } from "../services.js";
-import { ownScan } from "../transactions/own-ranges.js";
 import { namedRow } from "../transactions/row-faults.js";
+import { ownScan } from "../transactions/scan-page.js";
 import { type CursorWindow, decodeCursorWindow } from "./cursor-window.js";
 
 export const phantomsOp = "phantoms";

@@ -21,16 +21,8 @@ import { rowOf } from "../rows.js";
 import { type QueryHandler, type QueryOf, rejectForFragment, type Services, send } from "../services.js";
 import { findByValue } from "./by-value.js";
 import { scanInOrder } from "./ordered-scan.js";
-import { maxReplyBytes, noRoom, pageBytesOf } from "./scan-limits.js";
-import { addExamined, type ExaminedByFragment, planField } from "./scan-plan.js";
-
-/** Maximum number of fragments read concurrently. */
-const fragmentsAhead = 4;
-/** Index lookups are cheap, so more fragments are read concurrently, the later ones for only a few rows each. */
-const indexedAhead = 64;
-const indexedRows = 32;
-/** The part of its timeout after which a `partial` scan begins no further read. */
-const partialShare = 0.2;
+import { addExamined, type ExaminedByFragment, maxReplyBytes, noRoom, pageBytesOf, planField } from "./page.js";
+import { scanTuning } from "./tuning.js";
 
 /** The subrange that one fragment covered when the scan began. It shrinks as rows are read. */
 interface Part {
@@ -99,7 +91,8 @@ function scanAll(
   const parts = fragments.map((fragment) => partOf(fragment, query.from, query.to));
   if (query.reverse) parts.reverse();
   const pageBytes = pageBytesOf(services.config);
-  const indexedPrefetch = planLookups(query.filter, table.def.indexes ?? []) === undefined ? 0 : indexedAhead;
+  const indexedPrefetch =
+    planLookups(query.filter, table.def.indexes ?? []) === undefined ? 0 : scanTuning.indexedAhead;
   const examined: ExaminedByFragment = new Map();
   return advance({ services, pending, table, query, parts, pageBytes, examined, indexedPrefetch, orElse }, context);
 }
@@ -149,7 +142,9 @@ function advance(scan: Scan, context: Context): Effects {
     if (part.done || part.isReading) continue;
     if (index >= ahead) {
       if (part.rows.length === 0)
-        effects.push(...read(scan, part, { rows: Math.min(indexedRows, left.rows), bytes: maxReplyBytes }, context));
+        effects.push(
+          ...read(scan, part, { rows: Math.min(scanTuning.indexedRows, left.rows), bytes: maxReplyBytes }, context),
+        );
       continue;
     }
     const budget =
@@ -163,7 +158,8 @@ function advance(scan: Scan, context: Context): Effects {
 
 function endsEarly(scan: Scan, next: Part, { nowMs }: Context): boolean {
   const { query, pending } = scan;
-  if (query.partial !== true || pending.deadlineMs - nowMs > pending.timeoutMs * (1 - partialShare)) return false;
+  if (query.partial !== true || pending.deadlineMs - nowMs > pending.timeoutMs * (1 - scanTuning.partialShare))
+    return false;
   return next.hasAdvanced || next !== scan.parts[0];
 }
 
@@ -178,10 +174,13 @@ interface PageBudget {
  * work. The selectivity of a filter is unknown, so filtered scans use the maximum.
  */
 function prefetchCount({ query, parts }: Scan, first: number, rows: number): number {
-  if (query.filter !== undefined) return fragmentsAhead;
+  if (query.filter !== undefined) return scanTuning.fragmentsAhead;
   if (first === 0) return 1;
   const read = parts.slice(0, first).reduce((sum, part) => sum + part.rows.length, 0);
-  return Math.min(fragmentsAhead, Math.max(1, Math.ceil(((query.limit - rows) * first) / Math.max(1, read))));
+  return Math.min(
+    scanTuning.fragmentsAhead,
+    Math.max(1, Math.ceil(((query.limit - rows) * first) / Math.max(1, read))),
+  );
 }
 
 function read(scan: Scan, part: Part, left: PageBudget, context: Context): Effects {

@@ -29,15 +29,10 @@ import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import { changeOf } from "../rows.js";
 import { type QueryHandler, type QueryOf, rejectForFragment, type Services, send } from "../services.js";
+import { noRoom } from "./page.js";
+import { watchTuning } from "./tuning.js";
 
-const minWaitMs = 5;
-const firstWaitMs = 100;
-const maxWaitMs = 1000;
 const maxAnswerBytes = limits.replyBytes / 2;
-/** The part of the free bytes that is shared out. A page may exceed its share by one record. */
-const sharedPart = 0.75;
-/** How often a poll that has changes reads on, to give the unused shares to busy logs. */
-const maxRefills = 3;
 
 /** With `journal`, the poll returns pages of the journal instead of changes. */
 type Poll = Pick<QueryOf<"watch">, "after" | "fingerprint" | "waitMs" | "limit" | "filter" | "unmatched"> & {
@@ -147,15 +142,17 @@ function advance(watch: Watch, lastWaitMs: number, context: Context): Effects {
   const idle = logs.filter(({ mark, isBlocked }) => !isBlocked && !watch.reading.has(mark.fragment));
   if (watch.changes.length > 0) {
     const busy = idle.filter(({ mark }) => watch.cutShort.has(mark.fragment));
-    return busy.length > 0 && watch.refills++ < maxRefills ? readAll(watch, busy, 0, context) : answer(watch, more);
+    return busy.length > 0 && watch.refills++ < watchTuning.maxRefills
+      ? readAll(watch, busy, 0, context)
+      : answer(watch, more);
   }
   const unread = idle.filter((log) => hasMore(watch, log));
   const ready = unread.filter(({ mark, ended }) => watch.stalled.get(mark.fragment) !== ended.length);
   if (ready.length > 0) return readAll(watch, ready, 0, context);
   const leftMs = Math.ceil(watch.waitUntilMs - context.nowMs);
-  const waitMs = Math.min(leftMs, maxWaitMs, Math.max(firstWaitMs, 2 * lastWaitMs));
-  if (waitMs > minWaitMs) return readAll(watch, idle, waitMs, context);
-  if (unread.length > 0) return readAll(watch, unread, firstWaitMs, context);
+  const waitMs = Math.min(leftMs, watchTuning.maxWaitMs, Math.max(watchTuning.firstWaitMs, 2 * lastWaitMs));
+  if (waitMs > watchTuning.minWaitMs) return readAll(watch, idle, waitMs, context);
+  if (unread.length > 0) return readAll(watch, unread, watchTuning.firstWaitMs, context);
   return watch.reading.size === 0 ? answer(watch, more) : none;
 }
 
@@ -183,7 +180,7 @@ function readAll(watch: Watch, logs: readonly WatchedLog[], waitMs: number, cont
   const readers = waitMs === 0 ? logs.length : 1;
   const share = {
     limit: Math.max(1, Math.floor((watch.query.limit - watch.changes.length) / readers)),
-    pageBytes: Math.ceil((sharedPart * (maxAnswerBytes - watch.newBytes)) / readers),
+    pageBytes: Math.ceil((watchTuning.sharedPart * (maxAnswerBytes - watch.newBytes)) / readers),
     isWhole: readers === 1,
   };
   return logs.flatMap((log) => read(watch, log, waitMs, share, context));
@@ -327,7 +324,3 @@ function eventOf({ table, query: { filter, unmatched } }: Watch, change: Change)
 }
 
 const fragmentGone = fault("UNKNOWN_FRAGMENT", "the fragment was merged or dropped");
-
-const noRoom = fault("OVERLOADED", "the router's reply buffers are full; try again later", {
-  retryAfterMs: 50,
-});

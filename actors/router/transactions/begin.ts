@@ -1,19 +1,22 @@
-// Decodes and admits a `transact` request.
+// Admits transactions: decodes a `transact` request, and checks that the cluster is new enough.
 
+import { featureVersions, supports } from "../../../src/config/versions.js";
 import { digestOf } from "../../../src/fragment/request-digest.js";
 import type { Context } from "../../../src/kernel/context.js";
 import type { Effects } from "../../../src/kernel/effect.js";
+import type { Fault } from "../../../src/kernel/fault.js";
+import { fault } from "../../../src/kernel/fault.js";
+import { unsupportedByNodes } from "../../../src/ledger/node-versions.js";
 import { decodeTransaction } from "../../../src/query/decode-transaction.js";
 import type { Located } from "../locations.js";
 import { memoryLimitReached, type PendingRequest } from "../request-tracker.js";
 import type { Services } from "../services.js";
 import { createMaintenance, predictInsertClaims } from "./claims.js";
-import { olderNode } from "./older-node.js";
-import { withOwnRanges } from "./own-ranges.js";
 import { bytesOf } from "./parts.js";
+import type { Resume } from "./pauses.js";
 import type { Callback } from "./read-rows.js";
 import type { TransactionSpec } from "./request.js";
-import { whenUpgraded } from "./upgraded.js";
+import { withOwnRanges } from "./scan-page.js";
 
 export function beginTransaction(
   services: Services,
@@ -54,4 +57,24 @@ export function beginTransaction(
 export function userTable({ locations }: Services, name: string): Located | undefined {
   const located = locations.table(name);
   return located?.def.valuesOf === undefined ? located : undefined;
+}
+
+/** Rejects reservations and `updateFirst` until the cluster version is raised. `what` names the feature. */
+export function whenUpgraded(
+  { locations, barrier, tracker }: Services,
+  { pending, table, what }: { readonly pending: PendingRequest; readonly table: Located; readonly what: string },
+  resume: Resume,
+  context: Context,
+): Effects {
+  const isUpgraded = (): boolean => locations.views().some((view) => supports(view, "fullTransactions"));
+  if (isUpgraded()) return resume(context);
+  const note = `${what} needs cluster version ${featureVersions.fullTransactions}; finish the upgrade of all processes`;
+  return barrier.wait(pending, table.partition, (later) =>
+    isUpgraded() ? resume(later) : tracker.reject(pending, fault("NOT_POSSIBLE", note)),
+  );
+}
+
+/** A node of release 0.1 would ignore locks. */
+export function olderNode({ locations }: Services): Fault | undefined {
+  return unsupportedByNodes(locations.views(), "transactions", "transactions");
 }

@@ -7,7 +7,9 @@
 
 import { supports } from "../../../src/config/versions.js";
 import { type Bytes, byteText, emptyBytes, sameBytes } from "../../../src/kernel/bytes.js";
-import { withPlainKeys } from "../../../src/query/claim-keys.js";
+import type { Context } from "../../../src/kernel/context.js";
+import type { Effects } from "../../../src/kernel/effect.js";
+import { listVariants, plainKey, withPlainKeys } from "../../../src/query/claim-keys.js";
 import { type ClaimChange, claimChangesOf, freeFor, isGlobalUnique, valueDocument } from "../../../src/query/claims.js";
 import type { TableStep } from "../../../src/query/decode-transaction.js";
 import { checkDocument, decodeDocument, encodeDocument } from "../../../src/query/document.js";
@@ -16,7 +18,9 @@ import { sharingDocument } from "../../../src/query/shared-claims.js";
 import { decodeKey, positionOf } from "../../../src/table/key.js";
 import type { Position } from "../../../src/table/table.js";
 import type { Located } from "../locations.js";
+import type { PendingRequest } from "../request-tracker.js";
 import type { Services } from "../services.js";
+import { type Owners, readOwners } from "./read-rows.js";
 
 /** A change to one row's unique values, and the row's table. */
 export interface RowClaimChange {
@@ -33,7 +37,7 @@ export interface IndexMaintenance {
   readonly explicit: readonly RowClaimChange[];
   /** Index entries, by `claimName`, that a row would delete but that belong to another row. */
   readonly notOwned: Set<string>;
-  /** For each index key being added, the existing entries for the same value as a list member; see `list-claims.ts`. */
+  /** For each index key being added, the existing entries for the same value as a list member; see `findListClaims`. */
   readonly variants: Map<string, Bytes[]>;
 }
 
@@ -189,4 +193,35 @@ function writeStep({ kind, place: position, claimChange: { position: owner } }: 
 
 export function claimName({ values, place }: ClaimStep, owner: Position): string {
   return `${rowName(values, place)} ${byteText(owner)}`;
+}
+
+/**
+ * Reads the index entries that release 0.2 wrote for list members, then calls `retry`. They exist only under a tagged
+ * key (`src/query/claim-keys.ts`), so claiming the plain key would not conflict with them. Reading them is much cheaper
+ * than locking every variant. Returns undefined if all were read before.
+ */
+export function findListClaims(
+  services: Services,
+  { pending, maintenance }: { readonly pending: PendingRequest; readonly maintenance: IndexMaintenance },
+  plan: StepPlan,
+  retry: (context: Context) => Effects,
+  context: Context,
+): Effects | undefined {
+  const takes = plan.indexSteps.filter(({ kind }) => kind === "take");
+  const unread = takes.flatMap(({ values, key: wanted }) => {
+    const name = rowName(values, wanted);
+    if (maintenance.variants.has(name) || !sameBytes(plainKey(wanted), wanted)) return [];
+    maintenance.variants.set(name, []);
+    return listVariants(wanted).flatMap((key) => {
+      const place = claimPosition(services, values, key);
+      return place === undefined ? [] : [{ name, values, key, place }];
+    });
+  });
+  if (unread.length === 0) return undefined;
+  const onOwners = (owners: readonly Owners[], later: Context): Effects => {
+    for (const [at, { name, key }] of unread.entries())
+      if (owners[at]?.length !== 0) maintenance.variants.get(name)?.push(key);
+    return retry(later);
+  };
+  return readOwners(services, pending, unread, onOwners, context);
 }

@@ -27,15 +27,12 @@ import { type Services, send } from "../services.js";
 import type { StartSubrequest } from "../subrequests.js";
 import { beginTransaction, userTable } from "./begin.js";
 import { type ConflictHandlers, resolveClaimConflict, uniqueViolationOf } from "./claim-conflicts.js";
-import { type ClaimStep, claimsNulls, planSteps, recordClaimChanges, type StepPlan } from "./claims.js";
+import { type ClaimStep, claimsNulls, findListClaims, planSteps, recordClaimChanges, type StepPlan } from "./claims.js";
 import { type AbortCause, isPermanent } from "./decision.js";
-import { findListClaims } from "./list-claims.js";
 import { type Part, participantsOf, partsOf, rowName } from "./parts.js";
 import { Pauses } from "./pauses.js";
-import { noAnswer, prepare, routeOf, valuesChanged } from "./prepare.js";
-import { RangeChecks } from "./range-checks.js";
-import { RangeTurns } from "./range-turns.js";
-import { recall } from "./recall.js";
+import { noAnswer, prepare, recall, routeOf, valuesChanged } from "./prepare.js";
+import { RangeChecks, RangeTurns } from "./range-checks.js";
 import {
   type Attempt,
   type Commit,
@@ -52,10 +49,10 @@ import { abortAll, finish, type Release, type Verdict } from "./resolve.js";
 import { inBatch, inStep } from "./row-faults.js";
 import { createRowQueues, type LockModes } from "./row-queues.js";
 import { dropped, routingFault } from "./send-phase.js";
+import { commitTuning } from "./tuning.js";
 
 export { transactionsTimer } from "./pauses.js";
 
-const triesWithoutPause = 8;
 const fragmentsUnknown = fault("UNAVAILABLE", "the fragments of some rows are not known yet");
 const nodeLags = fault("UNAVAILABLE", "a node has not learned of the raised cluster version yet");
 const homeDropped = fault("UNKNOWN_TABLE", "a table was dropped during the transaction");
@@ -373,7 +370,7 @@ export class Transactions {
 
   /** Retries with the corrected unique index changes. */
   private again(request: Request, context: Context): Effects {
-    return request.tries < triesWithoutPause
+    return request.tries < commitTuning.triesWithoutPause
       ? this.attempt(request, context)
       : this.pause(request, valuesChanged, context);
   }

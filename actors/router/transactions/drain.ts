@@ -16,6 +16,7 @@ import type { AdminRequest } from "../../../src/protocol/admin-codec.js";
 import type { NodeReply, NodeSurvey } from "../node-survey.js";
 import type { PendingRequest } from "../request-tracker.js";
 import type { Services } from "../services.js";
+import { drainTuning } from "./tuning.js";
 
 export interface Drained {
   readonly fence: DropFence;
@@ -47,14 +48,6 @@ interface Drain {
 }
 
 export const drainTimer = "router/drain";
-const pollMs = 20;
-const pauseMs = 2500;
-/** How long unreachable fragments of the table are waited for. Longer than a prepare is resent. */
-const graceMs = 5000;
-/** The longest wait for continuous backups. */
-const backupWaitMs = 5000;
-/** The time of a log record may be this far ahead of the cluster time. */
-const recordLeadMs = 100;
 
 export function createDrains(services: Services, survey: NodeSurvey): Drains {
   const { locations } = services;
@@ -67,11 +60,12 @@ export function createDrains(services: Services, survey: NodeSurvey): Drains {
     const view = locations.views().find(({ partition }) => partition === locations.partitionOf(table.name));
     const fenceFrom = view && fenceBuilder(view, table.id);
     pending.obstacle = undecided(table.name);
-    return survey.ask(pending, { kind: "pause", token, forMs: pauseMs, table }, (answers) => {
+    return survey.ask(pending, { kind: "pause", token, forMs: drainTuning.pauseMs, table }, (answers) => {
       drain.fence = fenceFrom?.(answers);
-      if (drain.fence !== undefined) drain.requestedMs ??= drain.fence.untilMs - pauseMs + recordLeadMs;
+      if (drain.fence !== undefined)
+        drain.requestedMs ??= drain.fence.untilMs - drainTuning.pauseMs + drainTuning.recordLeadMs;
       drain.quiet = new Set(answers.flatMap(({ reply }) => ("paused" in reply ? reply.paused.quiet : [])));
-      return surveyed.push(drain) > 1 ? none : [{ kind: "wake", name: drainTimer, afterMs: pollMs }];
+      return surveyed.push(drain) > 1 ? none : [{ kind: "wake", name: drainTimer, afterMs: drainTuning.pollMs }];
     });
   }
 
@@ -137,7 +131,9 @@ function isDrained(views: readonly ClusterView[], { table, quiet, startedMs }: D
       .flatMap((fragment) => view.tables.get(fragment.table) ?? []),
   );
   if (busyTables.every(({ name }) => name !== table.name)) return true;
-  return nowMs - startedMs >= graceMs && busyTables.every(({ name, valuesOf = name }) => valuesOf === table.name);
+  return (
+    nowMs - startedMs >= drainTuning.graceMs && busyTables.every(({ name, valuesOf = name }) => valuesOf === table.name)
+  );
 }
 
 function awaitsBackup(
@@ -145,7 +141,8 @@ function awaitsBackup(
   { pending, startedMs, requestedMs = 0 }: Drain,
   nowMs: number,
 ): boolean {
-  if (view === undefined || nowMs - startedMs >= Math.min(backupWaitMs, pending.timeoutMs / 2)) return false;
+  if (view === undefined || nowMs - startedMs >= Math.min(drainTuning.backupWaitMs, pending.timeoutMs / 2))
+    return false;
   return [...view.backups.values()].some((report) => isCatchingUp(report, requestedMs));
 }
 

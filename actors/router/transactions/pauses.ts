@@ -4,10 +4,9 @@ import type { Context } from "../../../src/kernel/context.js";
 import { type Effects, none } from "../../../src/kernel/effect.js";
 import type { Fault } from "../../../src/kernel/fault.js";
 import { isWorthReporting, type PendingRequest } from "../request-tracker.js";
+import { commitTuning } from "./tuning.js";
 
 export const transactionsTimer = "router/transactions";
-const firstPauseMs = 2;
-const maxPauseMs = 64;
 
 export type Resume = (context: Context) => Effects;
 
@@ -24,7 +23,7 @@ export class Pauses {
     const { pending, tries } = request;
     pending.waitingFor = why.message;
     pending.obstacle = isWorthReporting(why) ? why : timeoutAtRow(pending, why);
-    const backoffMs = Math.min(maxPauseMs, firstPauseMs * 2 ** (tries - 1));
+    const backoffMs = Math.min(commitTuning.maxPauseMs, commitTuning.firstPauseMs * 2 ** (tries - 1));
     const retryAfterMs = typeof why.detail?.retryAfterMs === "number" ? why.detail.retryAfterMs : 0;
     const pauseMs = Math.max(backoffMs, retryAfterMs) * (0.5 + context.random.next());
     this.paused.set(request, { dueMs: context.nowMs + pauseMs, resume });

@@ -1,24 +1,28 @@
 // The first phase of an attempt: sends each part to its fragment and turns the answers into votes.
 
 import { limits } from "../../../src/config/limits.js";
-import { type Bytes, byteText, sameBytes } from "../../../src/kernel/bytes.js";
+import { type Bytes, byteText, emptyBytes, sameBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effects, none } from "../../../src/kernel/effect.js";
-import { type Fault, fault } from "../../../src/kernel/fault.js";
+import { type Fault, fault, ok, type Result } from "../../../src/kernel/fault.js";
 import { invariant } from "../../../src/kernel/invariant.js";
 import { requiredClaimChanges } from "../../../src/query/claims.js";
 import type { Phase, PhaseReply } from "../../../src/query/phase.js";
+import { type IdempotencyKey, newTransactionId } from "../../../src/query/phase.js";
+import type { Position } from "../../../src/table/table.js";
 import type { Call, Outcome } from "../call.js";
+import type { Located } from "../locations.js";
+import type { PendingRequest } from "../request-tracker.js";
 import { type OperationSpec, type Services, send } from "../services.js";
 import { claimChangesFor, recordClaimChanges } from "./claims.js";
 import { type Ballot, type Decision, decide, isPermanent, type Vote } from "./decision.js";
 import { bytesOf, type Part } from "./parts.js";
+import type { Callback } from "./read-rows.js";
 import type { Attempt } from "./request.js";
 import { namedRow } from "./row-faults.js";
 import { routingFault } from "./send-phase.js";
+import { commitTuning } from "./tuning.js";
 
-/** Maximum sends of one prepare. A stuck attempt must be abandoned long before its participants forget its outcome. */
-const triesPerPart = 4;
 export const noAnswer = fault("UNAVAILABLE", "a participating fragment is not responding");
 export const valuesChanged = fault("UNAVAILABLE", "values of a unique index were changed concurrently");
 const locked = fault("UNAVAILABLE", "some rows are locked by other transactions");
@@ -112,7 +116,8 @@ function giveUp(
   if (attempts === 0) return undefined;
   // A prepare that spans several log records is not resent: a 0.2 primary would report a partly logged one as prepared.
   return (
-    routingFault(services, table, steps) ?? (isStaged || attempts >= triesPerPart ? (lastFault ?? noAnswer) : undefined)
+    routingFault(services, table, steps) ??
+    (isStaged || attempts >= commitTuning.triesPerPart ? (lastFault ?? noAnswer) : undefined)
   );
 }
 
@@ -174,4 +179,39 @@ function keepDocuments(
   return fault("TOO_LARGE", `the rows to return take more than ${limit} bytes; write fewer, or omit returnDoc`, {
     limit,
   });
+}
+
+interface Recall {
+  readonly pending: PendingRequest;
+  readonly once: IdempotencyKey;
+  /** The row of the transaction's primary lock. */
+  readonly table: Located;
+  readonly position: Position;
+}
+
+/**
+ * Asks whether a request was applied before, which may be why it finds nothing to prepare. Nothing is locked or logged.
+ * `then` gets undefined if it was not.
+ */
+export function recall(
+  services: Services,
+  { pending, once, table, position }: Recall,
+  then: Callback<Result<Pick<IdempotencyKey, "chosen"> | undefined>>,
+  context: Context,
+): Effects {
+  const id = newTransactionId(context.wallMs, (bytes) => context.random.hex(bytes));
+  const steps = [{ act: "check", position, document: emptyBytes }] as const;
+  const spec: OperationSpec = {
+    ...routeOf(services, { table, steps }),
+    lane: "prompt",
+    cannotCommit: true,
+    opFor: () => ({ op: "write", requestId: id, steps, phase: { kind: "recall", id, once } }),
+    done(outcome, later) {
+      if ("fault" in outcome)
+        return then(outcome.fault.code === "NOT_FOUND" ? ok(undefined) : { ok: false, fault: outcome.fault }, later);
+      const chosen = outcome.result.op === "write" ? outcome.result.documents?.[0] : undefined;
+      return then(ok(chosen ? { chosen } : {}), later);
+    },
+  };
+  return send(services, pending, table, spec, context);
 }

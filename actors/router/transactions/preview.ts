@@ -8,27 +8,35 @@ import { expiryOf } from "../../../src/fragment/expiry.js";
 import { contains } from "../../../src/fragment/range.js";
 import type { RowVersion } from "../../../src/fragment/rows-digest.js";
 import { executeStep, type Stored, uncommittedVersion } from "../../../src/fragment/step.js";
-import { byteText, sameBytes } from "../../../src/kernel/bytes.js";
+import { sortKeyOf } from "../../../src/indexes/sort-key.js";
+import { afterBytes, byteText, emptyBytes, sameBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import type { Effects } from "../../../src/kernel/effect.js";
 import { type Fault, fault, ok, type Result } from "../../../src/kernel/fault.js";
 import { fieldsOf } from "../../../src/kernel/fields.js";
+import { encodeOrderCursor, encodeScanCursor } from "../../../src/query/cursor.js";
+import type { Target } from "../../../src/query/decode-parts.js";
 import { each, positionAt } from "../../../src/query/decode-parts.js";
 import { decodeTransactionStep } from "../../../src/query/decode-write.js";
-import type { WriteStep } from "../../../src/query/query.js";
+import { matches } from "../../../src/query/filter.js";
+import { comparePlaces } from "../../../src/query/order.js";
+import { createProjection, project } from "../../../src/query/projection.js";
+import type { Place, WriteStep } from "../../../src/query/query.js";
+import type { ScanQuery } from "../../../src/query/range-check.js";
 import { decodeScanBody } from "../../../src/query/range-check.js";
 import { readFields, shapes } from "../../../src/query/request.js";
+import { tenantTest } from "../../../src/query/tenant-filter.js";
 import type { Position } from "../../../src/table/table.js";
 import { withLatestTable } from "../latest-table.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
+import type { Row } from "../rows.js";
 import { rowOf } from "../rows.js";
 import type { Transactions } from "./coordinator.js";
-import { mergePage } from "./merge-page.js";
-import { ownScan } from "./own-ranges.js";
 import { type Callback, mapConcurrently, readStored } from "./read-rows.js";
 import { atRow, namedRow } from "./row-faults.js";
-import { type ScannedRow, scanPage } from "./scan-page.js";
+import type { ScannedPage } from "./scan-page.js";
+import { ownScan, type ScannedRow, scanPage } from "./scan-page.js";
 
 export const previewShape = z.strictObject({
   ...shapes.batch.pick({ ops: true, deadlineMs: true }).shape,
@@ -159,4 +167,50 @@ function evaluate({ def }: Located, steps: readonly WriteStep[], stored: Stored,
     if (step.act !== "check") row = { version: uncommittedVersion, document: after.value };
   }
   return ok(row);
+}
+
+interface Uncommitted {
+  /** All rows of the scan's range that were written or deleted. */
+  readonly positions: readonly Position[];
+  /** Those that still exist. */
+  readonly rows: readonly ScannedRow[];
+}
+
+/** Merges uncommitted rows into a page. The cursor is an ordinary one, so any scan can continue from it. */
+function mergePage(
+  target: Target,
+  query: ScanQuery,
+  stored: ScannedPage,
+  uncommitted: Uncommitted,
+): { readonly rows: readonly Row[]; readonly cursor: string | null } {
+  const { order, reverse, filter, limit, fields } = query;
+  const placed = (one: ScannedRow): ScannedRow & Place => ({
+    ...one,
+    sortKey: order === undefined ? emptyBytes : sortKeyOf(order, one.row.doc),
+  });
+  const compare = (a: Place, b: Place): number => comparePlaces(a, b, reverse);
+  const storedRows = stored.rows.map(placed);
+  const end = stored.cursor === null ? undefined : storedRows.at(-1);
+  const isOnPage = (row: Place): boolean =>
+    (order?.after === undefined || compare(row, order.after) > 0) && (end === undefined || compare(row, end) <= 0);
+  const isTenants = tenantTest(target.table, filter);
+  const added = uncommitted.rows
+    .filter(
+      ({ position, row }) => isTenants?.(position) !== false && (filter === undefined || matches(filter, row.doc)),
+    )
+    .map(placed)
+    .filter(isOnPage);
+  const replaced = new Set(uncommitted.positions.map((position) => byteText(position)));
+  const all = [...storedRows.filter(({ position }) => !replaced.has(byteText(position))), ...added].sort(compare);
+  const last = all.length > limit ? all[limit - 1] : undefined;
+  const projection = fields && createProjection(fields);
+  return {
+    rows: all.slice(0, limit).map(({ row }) => (projection ? { ...row, doc: project(projection, row.doc) } : row)),
+    cursor: last === undefined ? stored.cursor : cursorAfter(target, query, last),
+  };
+}
+
+function cursorAfter({ hash }: Target, { order, reverse, fingerprint }: ScanQuery, last: Place): string {
+  if (order !== undefined) return encodeOrderCursor(fingerprint, last, hash);
+  return encodeScanCursor(fingerprint, reverse ? last.position : afterBytes(last.position), hash);
 }

@@ -6,28 +6,29 @@
 //   5. The coordinator proposes the commit. Recovery cannot repeat step 4, so it aborts the attempt if it comes first.
 
 import { limits } from "../../../src/config/limits.js";
+import { contains } from "../../../src/fragment/range.js";
 import { RowsDigest } from "../../../src/fragment/rows-digest.js";
-import { sameBytes } from "../../../src/kernel/bytes.js";
+import { byteText, sameBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
-import { type Effects, none } from "../../../src/kernel/effect.js";
+import { type Effect, type Effects, none } from "../../../src/kernel/effect.js";
 import { type Fault, fault } from "../../../src/kernel/fault.js";
 import { invariant } from "../../../src/kernel/invariant.js";
+import { pack } from "../../../src/kernel/msgpack.js";
 import type { TableRange } from "../../../src/query/decode-transaction.js";
 import type { TransactionId } from "../../../src/query/phase.js";
 import type { RangeCheck } from "../../../src/query/range-check.js";
-import { maxHoldMs } from "../../../src/query/reservation-phase.js";
+import { encodeRange, maxHoldMs } from "../../../src/query/reservation-phase.js";
 import type { Position } from "../../../src/table/table.js";
 import type { Located } from "../locations.js";
 import type { Resume } from "./pauses.js";
-import type { RangeTurns } from "./range-turns.js";
 import { type Callback, mapConcurrently } from "./read-rows.js";
 import type { Request } from "./request.js";
 import { ReservedRanges } from "./reserved-ranges.js";
 import { inOp, namedRow } from "./row-faults.js";
+import { createRowQueues, type LockModes } from "./row-queues.js";
 import { keysOnly, type ScannedRow, type Scanner, scanPage } from "./scan-page.js";
+import { rangeTuning } from "./tuning.js";
 
-/** Each further attempt may hold the ranges for this much longer. */
-const holdStepMs = 1000;
 /**
  * A scan waits for a lost reply for more than half of its timeout. Waiting much longer than a reservation lasts is
  * useless, and delays the transactions that are queued for the same range.
@@ -65,7 +66,7 @@ export class RangeChecks {
     this.turn = (now) => {
       // Rivals that expect the same rows all fail once one of them commits, so they need not wait for each other.
       const wanted = ranges.map(({ table, check: { range } }) => ({ table, range, isExclusive: false }));
-      const holdMs = Math.min(maxHoldMs, holdStepMs * request.tries);
+      const holdMs = Math.min(maxHoldMs, rangeTuning.holdStepMs * request.tries);
       this.reserved = new ReservedRanges(coordinator.services, request.pending, this.id, wanted);
       return this.reserved.reserve(holdMs, (why, later) => (why ? then(why, later) : compareAll(later)), now);
     };
@@ -146,4 +147,40 @@ function changed({ def }: Located, position: Position | undefined): Fault {
   const what = row?.text ?? `a row of table ${def.name}`;
   const note = `the range no longer has the expected rows: ${what} was added, changed or removed`;
   return fault("CONFLICT", note, row?.detail ?? { table: def.name });
+}
+
+/**
+ * Lets a router's transactions on the same range verify it one at a time. Of those that write into a range that they
+ * have all read, only one can commit, and running hundreds at once would delay that one beyond its reservation.
+ */
+export class RangeTurns {
+  private readonly queues = createRowQueues<Resume>();
+  private readonly due: Resume[] = [];
+
+  /** A request with priority does not queue, because those ahead of it may be waiting for its reservations. */
+  enter(request: Request, start: Resume, context: Context): Effects {
+    return request.age !== undefined || this.queues.enter(start, modesOf(request)) ? start(context) : none;
+  }
+
+  leave(start: Resume, context: Context): Effects {
+    // A turn may end at once; recursing for each would overflow the stack.
+    const isNested = this.due.length > 0;
+    this.due.push(...this.queues.leave(start));
+    if (isNested) return none;
+    const effects: Effect[] = [];
+    for (const next of this.due) effects.push(...next(context));
+    this.due.length = 0;
+    return effects;
+  }
+}
+
+function modesOf({ ranges = [], steps }: Request): LockModes {
+  return new Map(
+    ranges.map(({ table: { def }, check: { range } }) => [
+      `${def.name} ${byteText(pack(encodeRange(range)))}`,
+      steps.some(
+        ({ table, step }) => table.def.id === def.id && step.act !== "check" && contains(range, step.position),
+      ),
+    ]),
+  );
 }

@@ -12,6 +12,7 @@ import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import { documentOf } from "../rows.js";
 import { type OperationSpec, type Services, send } from "../services.js";
+import { commitTuning } from "./tuning.js";
 
 export interface ReadRow {
   readonly version: number;
@@ -23,8 +24,6 @@ type StoredRow = Extract<OpResult, { op: "get" }>["row"];
 export type Owners = readonly Position[];
 
 export type Callback<T> = (result: T, context: Context) => Effects;
-
-const maxConcurrent = 64;
 
 /** Runs `task` for each item, a bounded number at a time, and passes on the results in the items' order. */
 export function mapConcurrently<T, R>(
@@ -41,7 +40,7 @@ export function mapConcurrently<T, R>(
     const effects: Effect[] = [];
     // A task may finish at once; recursing for each would overflow the stack.
     isStarting = true;
-    while (running < maxConcurrent) {
+    while (running < commitTuning.concurrentReads) {
       const next = queue.next();
       if (next.done === true) break;
       const [at, item] = next.value;

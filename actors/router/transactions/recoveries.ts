@@ -19,8 +19,7 @@ import type { Services } from "../services.js";
 import { type Participants, rowName } from "./parts.js";
 import { broadcastOutcome, finish, type Release, verdictOf } from "./resolve.js";
 import { sendPhase, sendPhaseToFragment } from "./send-phase.js";
-
-const maxUndecided = 1024;
+import { commitTuning } from "./tuning.js";
 
 /** The request of a primary whose locks have waited too long for an outcome. */
 interface Overdue {
@@ -40,7 +39,11 @@ export class Recoveries {
   request(body: unknown, context: Context): Effects {
     const overdue = decodeOverdue(body);
     if (overdue === undefined) return [rejected("settle request", "the transaction id or the rows are missing")];
-    if (this.undecided.has(overdue.id) || this.undecided.size >= maxUndecided || this.isDelivering(overdue))
+    if (
+      this.undecided.has(overdue.id) ||
+      this.undecided.size >= commitTuning.maxRecoveries ||
+      this.isDelivering(overdue)
+    )
       return none;
     return this.recover(overdue, context);
   }

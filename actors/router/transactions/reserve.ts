@@ -14,12 +14,12 @@ import { type Fields, once, readFields } from "../../../src/query/request.js";
 import { type FilteredRange, maxHoldMs, maxReservedRanges } from "../../../src/query/reservation-phase.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
+import { whenUpgraded } from "./begin.js";
 import type { Transactions } from "./coordinator.js";
-import { ownScan } from "./own-ranges.js";
 import { ReservedRanges } from "./reserved-ranges.js";
-import { whenUpgraded } from "./upgraded.js";
+import { ownScan } from "./scan-page.js";
+import { rangeTuning } from "./tuning.js";
 
-const defaultHoldMs = 1000;
 const holdRule = { error: `must be a whole number of milliseconds from 0 to ${maxHoldMs}` };
 
 export const reserveShape = z.strictObject({
@@ -27,7 +27,7 @@ export const reserveShape = z.strictObject({
   ranges: z.array(rangeShape, { error: "must be an array of ranges" }).default([]),
   reservation: reservationShape,
   exclusive: z.boolean({ error: "must be true or false" }).default(false),
-  holdMs: z.int(holdRule).min(0, holdRule).max(maxHoldMs, holdRule).default(defaultHoldMs),
+  holdMs: z.int(holdRule).min(0, holdRule).max(maxHoldMs, holdRule).default(rangeTuning.defaultHoldMs),
   deadlineMs: once.deadlineMs,
 });
 

@@ -15,6 +15,7 @@ import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import { type OperationSpec, type Services, send } from "../services.js";
 import type { Callback } from "./read-rows.js";
+import { rangeTuning } from "./tuning.js";
 
 export interface WantedRange {
   readonly table: Located;
@@ -31,9 +32,6 @@ interface Share {
   isExclusive: boolean;
   grant?: Grant;
 }
-
-const releaseTimeoutMs = 1000;
-const releaseTries = 3;
 
 export class ReservedRanges {
   private readonly shares: readonly Share[];
@@ -72,9 +70,13 @@ export class ReservedRanges {
     return this.shares.flatMap(({ table, fragment }) => {
       const operation: Operation = {
         ...{ table, access: "write", onlyChecks: true, group: unnamedGroup, lane: "prompt", anyReplica: false },
-        ...{ deadlineMs: context.nowMs + releaseTimeoutMs, attemptTimeoutMs: releaseTimeoutMs, bytes: 64 },
+        ...{
+          deadlineMs: context.nowMs + rangeTuning.releaseTimeoutMs,
+          attemptTimeoutMs: rangeTuning.releaseTimeoutMs,
+          bytes: 64,
+        },
         find: () => locations.fragment(table, fragment),
-        abandonReason: ({ attempts }) => (attempts >= releaseTries ? interrupted(table) : undefined),
+        abandonReason: ({ attempts }) => (attempts >= rangeTuning.releaseTries ? interrupted(table) : undefined),
         opFor: () => ({ op: "write", requestId: this.id, steps: [], phase: { kind: "release", id: this.id } }),
         done: () => none,
       };

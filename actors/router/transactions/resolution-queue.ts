@@ -3,6 +3,7 @@
 
 import type { Context } from "../../../src/kernel/context.js";
 import { type Effects, none } from "../../../src/kernel/effect.js";
+import { commitTuning } from "./tuning.js";
 
 export interface ResolutionQueue {
   /** The number of messages in flight or deferred. */
@@ -18,8 +19,6 @@ export interface ResolutionQueue {
 type Work = (context: Context) => Effects;
 
 export const resolutionTimer = "router/telling";
-/** Well below the lock age at which primaries start recovery (`shard/locks.ts`). */
-const deferMs = 500;
 
 export function createResolutionQueue(): ResolutionQueue {
   let waiting: Work[] = [];
@@ -30,7 +29,9 @@ export function createResolutionQueue(): ResolutionQueue {
       if (isDraining) return work(context);
       telling.open++;
       waiting.push(work);
-      return waiting.length > 1 ? none : [{ kind: "wake", name: resolutionTimer, afterMs: deferMs }];
+      return waiting.length > 1
+        ? none
+        : [{ kind: "wake", name: resolutionTimer, afterMs: commitTuning.cleanupDelayMs }];
     },
     flush(context) {
       const due = waiting;

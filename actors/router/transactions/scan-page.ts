@@ -4,15 +4,18 @@ import type { Context } from "../../../src/kernel/context.js";
 import { type Effects, none } from "../../../src/kernel/effect.js";
 import { ok, type Result } from "../../../src/kernel/fault.js";
 import type { Fields } from "../../../src/kernel/fields.js";
+import { fieldsOf } from "../../../src/kernel/fields.js";
 import { each, positionAt } from "../../../src/query/decode-parts.js";
+import { checkRangeOp } from "../../../src/query/range-check.js";
 import type { Position } from "../../../src/table/table.js";
 import { tableGone } from "../errors.js";
 import { faultIn } from "../faults.js";
-import type { Located } from "../locations.js";
+import type { Located, Locations } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import type { Row } from "../rows.js";
 import type { Services } from "../services.js";
 import type { StartSubrequest } from "../subrequests.js";
+import { narrowToTenant } from "../tenant-requests.js";
 import type { Callback } from "./read-rows.js";
 
 /** A projection that leaves the documents out. */
@@ -65,4 +68,21 @@ export function scanPage(
   const scan = { ...body, deadlineMs, partial: false };
   const subrequest = { parent: pending, table: def.name, op: "scan", body: scan, isOnly, done };
   return startSubrequest(subrequest, context);
+}
+
+/** Restricts a scan inside a tenant's request like its ordinary scans, so that both use the same cursors. */
+export function ownScan({ isTenant, user }: PendingRequest, { def }: Located, scan: unknown): Result<unknown> {
+  return isTenant ? narrowToTenant(user, def, "scan", scan) : ok(scan);
+}
+
+/** Applies `ownScan` to the range conditions in the body of a transaction. */
+export function withOwnRanges(locations: Locations, pending: PendingRequest, body: unknown): Result<unknown> {
+  const fields = fieldsOf(body);
+  if (!pending.isTenant || !Array.isArray(fields.ops)) return ok(body);
+  const ops = each<unknown, unknown>(fields.ops, "ops", (given) => {
+    const { op, table: name } = fieldsOf(given);
+    const table = op === checkRangeOp && typeof name === "string" ? locations.table(name) : undefined;
+    return table === undefined ? ok(given) : ownScan(pending, table, given);
+  });
+  return ops.ok ? ok({ ...fields, ops: ops.value }) : ops;
 }

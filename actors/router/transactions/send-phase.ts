@@ -12,8 +12,7 @@ import type { Phase, PhaseReply, RowRef } from "../../../src/query/phase.js";
 import type { Operation, Outcome } from "../call.js";
 import type { Located } from "../locations.js";
 import type { Services } from "../services.js";
-
-const timeoutMs = 10_000;
+import { commitTuning } from "./tuning.js";
 
 /** `divide`: the rows are too many for one operation, or no longer share a fragment. */
 export type Answer = PhaseReply | "dropped" | "unreachable" | "divide";
@@ -76,7 +75,7 @@ export function sendPhaseToFragment(
     group: unnamedGroup,
     lane: "prompt",
     anyReplica: false,
-    deadlineMs: context.nowMs + timeoutMs,
+    deadlineMs: context.nowMs + commitTuning.phaseTimeoutMs,
     attemptTimeoutMs: services.config.timing.askTimeoutMs,
     bytes: places.reduce((sum, { position }) => sum + position.length + 32, 64),
     find: () => services.locations.fragmentAt(table, first.position),

@@ -28,22 +28,16 @@ import type { Located } from "../locations.js";
 import { memoryLimitReached, type PendingRequest } from "../request-tracker.js";
 import { rowOf } from "../rows.js";
 import { type OperationSpec, send } from "../services.js";
+import { whenUpgraded } from "./begin.js";
 import { createMaintenance } from "./claims.js";
 import type { Transactions } from "./coordinator.js";
 import { bytesOf } from "./parts.js";
-import { routeOf } from "./prepare.js";
+import { recall, routeOf } from "./prepare.js";
 import { readStored } from "./read-rows.js";
-import { recall } from "./recall.js";
 import { replyWithOutcome, type TransactionOutcome, type TransactionSpec } from "./request.js";
 import { namedRow } from "./row-faults.js";
 import { keysOnly, type ScannedPage, type ScannedRow, scanPage } from "./scan-page.js";
-import { whenUpgraded } from "./upgraded.js";
-
-/** The first page is small, because a scan examines rows until it is full. Each further page is larger. */
-const firstPageRows = 8;
-const maxPageRows = 256;
-/** Each offered candidate carries the filter, so a large filter allows only a few at a time. */
-const offeredFilterBytes = 32 * 1024;
+import { updateFirstTuning } from "./tuning.js";
 
 const notRemembered = fault("INTERNAL", "the result of the update is no longer remembered");
 
@@ -85,7 +79,7 @@ class Search {
     if (this.pending.finished) return none;
     this.tries++;
     this.skipped = undefined;
-    return this.scan(null, firstPageRows, context);
+    return this.scan(null, updateFirstTuning.firstPageRows, context);
   }
 
   private scan(cursor: string | null, limit: number, context: Context): Effects {
@@ -100,13 +94,17 @@ class Search {
   /** Offers the candidates from index `first` on, as far as they share a fragment. */
   private pick(page: ScannedPage, first: number, context: Context): Effects {
     const { table, request, id } = this;
-    const maxOffered = Math.ceil(offeredFilterBytes / pack(request.write.condition ?? null).length);
+    const maxOffered = Math.ceil(updateFirstTuning.offeredFilterBytes / pack(request.write.condition ?? null).length);
     const rest = page.rows.slice(first, first + maxOffered);
     this.skipped ??= rest[0]?.position;
     if (rest.length === 0)
       return page.cursor === null
         ? this.onExhausted(context)
-        : this.scan(page.cursor, Math.min(maxPageRows, 4 * Math.max(page.rows.length, firstPageRows)), context);
+        : this.scan(
+            page.cursor,
+            Math.min(updateFirstTuning.maxPageRows, 4 * Math.max(page.rows.length, updateFirstTuning.firstPageRows)),
+            context,
+          );
     const fragments = rest.map(({ position }) => this.transactions.services.locations.fragmentAt(table, position)?.id);
     const other = fragments.findIndex((fragment) => fragment !== fragments[0]);
     const steps = (other < 0 ? rest : rest.slice(0, other)).map(

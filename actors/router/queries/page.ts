@@ -1,10 +1,28 @@
-// Collects what each fragment examined for a scan with `explain`, and describes the plan.
+// What all pages of a scan have in common: their size limits, and the plan that `explain` adds.
 
+import { maxPageBytes } from "../../../src/fragment/message-sizes.js";
 import { explainPlan } from "../../../src/indexes/explain.js";
+import { fault } from "../../../src/kernel/fault.js";
 import type { FragmentId } from "../../../src/names/subjects.js";
 import type { Examined } from "../../../src/query/exec.js";
 import type { TableDef } from "../../../src/table/table.js";
+import type { RouterConfig } from "../config.js";
 import type { QueryOf } from "../services.js";
+import { scanTuning } from "./tuning.js";
+
+/**
+ * Maximum row bytes in a node's reply or in a page sent over NATS. It leaves room for one more row of the maximum size,
+ * and for JSON, which is larger than msgpack.
+ */
+export const maxReplyBytes = maxPageBytes();
+
+export function pageBytesOf({ reach }: RouterConfig): number {
+  return reach === "edge" ? scanTuning.edgePageBytes : maxReplyBytes;
+}
+
+export const noRoom = fault("OVERLOADED", "the router's reply buffers are full; try again later", {
+  retryAfterMs: 50,
+});
 
 export type ExaminedByFragment = Map<FragmentId, Examined>;
 
