@@ -24,7 +24,7 @@ import { printProgress, secondsText } from "./live/figures.js";
 import { type Fixture, openFixture, readBack } from "./live/fixture.js";
 import { readIncidents } from "./live/locations.js";
 import { type MoveCount, Mover } from "./live/mover.js";
-import { nodeCpuOf } from "./live/node-cpu.js";
+import { nodeLimitsOf } from "./live/node-limits.js";
 import { Receipts, receiptKey } from "./live/receipts.js";
 
 const fragmentsPerTable = 6;
@@ -38,7 +38,7 @@ async function chaos(options: ChaosOptions, cleanup: Cleanup): Promise<boolean> 
   const settings = {
     nodes,
     natsServers,
-    ...nodeCpuOf(options),
+    ...nodeLimitsOf(options),
     isolation: "processes",
     restart: "always",
     isWired: needs.has("wires"),

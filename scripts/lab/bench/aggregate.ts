@@ -6,7 +6,7 @@
 import * as z from "zod";
 import type { Cleanup } from "../live/cleanup.js";
 import { loadAverage, printProgress, printResults, spreadText } from "../live/figures.js";
-import { nodeCpuOf } from "../live/node-cpu.js";
+import { nodeLimitsOf } from "../live/node-limits.js";
 import { TrialCluster } from "../live/trial-cluster.js";
 import { postgresMissing, startPostgres } from "../load/peers/postgres.js";
 import { fill, splitsOf } from "./fill.js";
@@ -83,7 +83,7 @@ async function measureForeshard(
     nodes,
     restart: "never",
     more: ["--durability", "interval"],
-    ...nodeCpuOf(choice),
+    ...nodeLimitsOf(choice),
   });
   const client = await cluster.client(cleanup);
   const filling = { rows, fragments, keyOf, docOf: saleOf, rowBytes: 100 };

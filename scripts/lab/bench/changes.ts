@@ -3,36 +3,33 @@
 // Benchmarks change publication: the delay from a write's acknowledgement to its delivery, and the overhead on writes.
 // Two identical tables, one of them published, are written alternately so that background load affects both.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectNats } from "nats";
 import type { Client } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { loadAverage, median, printProgress, printResults, quantile } from "../live/figures.js";
-import { nodeCpuOf } from "../live/node-cpu.js";
+import { nodeLimitsOf } from "../live/node-limits.js";
 import { TrialCluster } from "../live/trial-cluster.js";
+import { Generator, type Pace } from "../load/generator.js";
+import { tableCaller } from "../load/peers/library.js";
+import type { Caller } from "../load/peers/peer.js";
+import { summarize } from "../load/statistics.js";
+import { puts } from "../load/workloads.js";
 import { type BenchOptions, runBench } from "./options.js";
 
 const fragments = 16;
 const rows = 2_000;
-const value = "x".repeat(500);
+const valueBytes = 500;
 const [published, unpublished] = ["told", "untold"];
 const allThereMs = 30_000;
-const warmMs = 4_000;
-const turnMs = 2_000;
+const warmSeconds = 4;
+const turnSeconds = 2;
 
-interface Pace {
-  readonly name: string;
-  readonly callers: number;
-  /** Think time between a caller's writes. */
-  readonly restMs: number;
-}
-
-const paces: readonly Pace[] = [
-  { name: "one writer, 20 writes a second", callers: 1, restMs: 50 },
-  { name: "50 writers, 1,000 writes a second", callers: 50, restMs: 50 },
-  { name: "128 writers, unthrottled", callers: 128, restMs: 0 },
-];
+const paces = [
+  { name: "20 writes a second", rate: 20, isPaced: true },
+  { name: "1,000 writes a second", rate: 1000, isPaced: true },
+  { name: "128 writers, unthrottled", callers: 128 },
+] as const;
 
 interface Turn {
   readonly perSecond: number;
@@ -40,7 +37,7 @@ interface Turn {
 }
 
 interface Measured {
-  readonly pace: Pace;
+  readonly pace: (typeof paces)[number];
   readonly told: readonly Turn[];
   readonly untold: readonly Turn[];
   readonly delaysMs: readonly number[];
@@ -50,22 +47,21 @@ async function changes({ tries, isJson, ...choice }: BenchOptions, cleanup: Clea
   const cluster = await TrialCluster.run(cleanup, {
     nodes: 3,
     restart: "never",
-    ...nodeCpuOf(choice),
+    ...nodeLimitsOf(choice),
   });
   const client = await cluster.client(cleanup);
   for (const name of [published, unpublished]) await client.admin.createTable({ name, fragments });
   const { stream } = await client.admin.publishChanges({ table: published });
   const arrivals = await readStream(cluster, stream, cleanup);
   const answers = new Map<string, number>();
-  for (const table of [published, unpublished])
-    await write(client, table, { name: "", callers: 128, restMs: 0 }, warmMs, answers);
+  for (const table of [published, unpublished]) await write(client, table, { callers: 128 }, warmSeconds, answers);
   const measured: Measured[] = [];
   for (const pace of paces) {
     const turns: { readonly [table: string]: Turn[] } = { told: [], untold: [] };
     answers.clear();
     for (let at = 0; at < tries; at++)
       for (const table of at % 2 === 0 ? [published, unpublished] : [unpublished, published])
-        turns[table]?.push(await write(client, table, pace, turnMs, answers));
+        turns[table]?.push(await write(client, table, pace, turnSeconds, answers));
     await until(() => [...answers.keys()].every((id) => arrivals.has(id)), allThereMs, 50);
     const delaysMs = [...answers].map(
       ([id, answeredMs]) => (arrivals.get(id) ?? Number.POSITIVE_INFINITY) - answeredMs,
@@ -108,28 +104,18 @@ async function readStream(cluster: TrialCluster, stream: string, cleanup: Cleanu
 async function write(
   client: Client,
   table: string,
-  { callers, restMs }: Pace,
-  forMs: number,
+  pace: Pace,
+  seconds: number,
   answers: Map<string, number>,
 ): Promise<Turn> {
-  const tookMs: number[] = [];
-  const begunMs = performance.now();
-  const endMs = begunMs + forMs;
-  const caller = async (at: number): Promise<void> => {
-    if (restMs > 0) await sleep((restMs * at) / callers);
-    for (let n = at; performance.now() < endMs; n += callers) {
-      const key = `k${n % rows}`;
-      const sentMs = performance.now();
-      const { version } = await client.table(table).put(key, { value });
-      const answeredMs = performance.now();
-      tookMs.push(answeredMs - sentMs);
-      if (table === published) answers.set(`${version}.${key}`, answeredMs);
-      if (restMs > 0) await sleep(restMs);
-    }
+  const put: Caller["put"] = async (key, doc) => {
+    const { version } = await client.table(table).put(key, doc);
+    if (table === published) answers.set(`${version}.${key}`, performance.now());
   };
-  await Promise.all(Array.from({ length: callers }, (_, at) => caller(at)));
-  const perSecond = (tookMs.length / (performance.now() - begunMs)) * 1000;
-  return { perSecond, medianMs: median(tookMs) ?? Number.NaN };
+  const generator = new Generator([{ ...tableCaller(client, table), put }], { rows, documents: valueBytes });
+  const { goodput, p50Ms, firstError } = summarize(await generator.run(puts, { ...pace, seconds }));
+  if (firstError !== undefined) throw new Error(`a write failed: ${firstError}`);
+  return { perSecond: goodput, medianMs: p50Ms };
 }
 
 function ms(value: number | undefined): string {

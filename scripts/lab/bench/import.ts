@@ -12,7 +12,7 @@ import * as z from "zod";
 import type { Client } from "../../../cluster/client/index.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { printProgress, printResults } from "../live/figures.js";
-import { nodeCpuOf } from "../live/node-cpu.js";
+import { nodeLimitsOf } from "../live/node-limits.js";
 import { TrialCluster } from "../live/trial-cluster.js";
 import { type BenchOptions, runBench } from "./options.js";
 import { readSeriesFile, type SeriesFile, type SeriesSums, sumsOf } from "./series-file.js";
@@ -36,7 +36,7 @@ const differencesShown = 5;
 const imported = z.object({ rows: z.number(), rowsPerSecond: z.number() });
 
 async function importFiles({ arguments: files, isJson, ...choice }: BenchOptions, cleanup: Cleanup): Promise<boolean> {
-  const cluster = await TrialCluster.run(cleanup, { nodes: 3, ...nodeCpuOf(choice) });
+  const cluster = await TrialCluster.run(cleanup, { nodes: 3, ...nodeLimitsOf(choice) });
   const client = await cluster.client(cleanup);
   const results: Imported[] = [];
   for (const [at, path] of files.entries())

@@ -4,20 +4,21 @@
 // with an equally long baseline taken just before. Each host is a separate process and every write is synced.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { Command, InvalidArgumentError, Option } from "commander";
+import { Command, Option } from "commander";
 import type { Client, MoveInfo } from "../../../cluster/client/index.js";
 import { type Strategy, strategies } from "../../../src/ledger/move.js";
 import { type Cleanup, runTrial } from "../live/cleanup.js";
 import { loadAverage, median, printProgress, printResults } from "../live/figures.js";
-import { type NodeCpuOptions, nodeCpuOf, withNodeCpuOptions } from "../live/node-cpu.js";
+import { type NodeLimits, nodeLimitsOf, positiveNumber, withNodeLimitOptions } from "../live/node-limits.js";
 import { TrialCluster } from "../live/trial-cluster.js";
-import { type Answer, Generator } from "../load/generator.js";
-import { foreshardCaller } from "../load/peers/foreshard.js";
+import { Generator } from "../load/generator.js";
+import { libraryCaller } from "../load/peers/library.js";
+import type { Answer } from "../load/statistics.js";
 import type { Workload } from "../load/workloads.js";
 import { type IntervalStats, intervalStatsOf } from "./moves/interval-stats.js";
 import { endOf, type Phase, phasesOf } from "./moves/phases.js";
 
-interface Choice extends NodeCpuOptions {
+interface Choice extends NodeLimits {
   readonly json?: true;
   readonly rounds: number;
   readonly seconds: number;
@@ -48,31 +49,24 @@ interface Round {
 }
 
 const table = "moving";
-const workload: Workload = {
-  name: "writers",
-  says: "75 % writes, 25 % strong reads, uniform",
-  mix: { put: 0.75, get: 0.25 },
-  distribution: "uniform",
-};
+const workload: Workload = { name: "writers", mix: { put: 0.75, get: 0.25 }, distribution: "uniform" };
 
 async function moves(choice: Choice, cleanup: Cleanup): Promise<boolean> {
-  const cluster = await TrialCluster.run(cleanup, { nodes: 4, isolation: "processes", ...nodeCpuOf(choice) });
+  const cluster = await TrialCluster.run(cleanup, { nodes: 4, isolation: "processes", ...nodeLimitsOf(choice) });
   const operator = await cluster.client(cleanup);
   await operator.admin.createTable({ name: table, fragments: 1, replicas: 2 });
-  const address = { kind: "foreshard", url: cluster.ready.natsUrl, table } as const;
-  const callers = await Promise.all(Array.from({ length: choice.connections }, () => foreshardCaller(address)));
+  const address = { kind: "library", login: cluster.login, table } as const;
+  const callers = await Promise.all(Array.from({ length: choice.connections }, () => libraryCaller(address)));
   for (const caller of callers) cleanup.later(() => caller.close());
-  const generator = new Generator(callers, choice.bytes);
-  await generator.load(0, choice.rows, true);
   const answers: Answer[] = [];
-  let isOver = false;
-  const pace = choice.rate === undefined ? { thinkMs: choice.think } : { perSecond: choice.rate };
-  const running = generator.run(
-    { workload, callers: choice.clients, ...pace, rows: choice.rows, seed: 1 },
-    () => !isOver,
+  const generator = new Generator(callers, { rows: choice.rows, documents: choice.bytes, isVerified: true }, (answer) =>
     // An open loop numbers every request, so gaps are measured between the writes of all clients together.
-    (answer) => answers.push(choice.rate === undefined ? answer : { ...answer, client: 0 }),
+    answers.push(choice.rate === undefined ? answer : { ...answer, client: 0 }),
   );
+  await generator.load(64);
+  answers.length = 0;
+  const pace = choice.rate === undefined ? { callers: choice.clients, thinkMs: choice.think } : { rate: choice.rate };
+  const running = generator.run(workload, { ...pace, seconds: Number.POSITIVE_INFINITY });
   await sleep(1000);
   const rounds: Round[] = [];
   for (let round = 1; round <= choice.rounds; round++)
@@ -82,12 +76,12 @@ async function moves(choice: Choice, cleanup: Cleanup): Promise<boolean> {
       rounds.push(one);
       printRound(one);
     }
-  isOver = true;
+  generator.stop();
   await running;
   const { acknowledged, lost: wrong, unread } = await generator.readBack();
   const lost = wrong + unread;
   await cluster.stop();
-  const failures = answers.filter(({ ending }) => ending !== "ok");
+  const failures = answers.filter(({ code }) => code !== undefined);
   for (const { why } of failures.slice(0, 5)) printProgress(`failed: ${why}`);
   report(choice, rounds, acknowledged, lost);
   return lost === 0 && failures.length === 0 && acknowledged > 0 && rounds.every(({ outcome }) => outcome === "done");
@@ -221,26 +215,20 @@ function whole(number: number): string {
   return number.toFixed(0);
 }
 
-function positive(text: string): number {
-  const number = Number(text);
-  if (!Number.isFinite(number) || number <= 0) throw new InvalidArgumentError("Expected a positive number.");
-  return number;
-}
-
 function notNegative(text: string): number {
-  return text === "0" ? 0 : positive(text);
+  return text === "0" ? 0 : positiveNumber(text);
 }
 
-const command = withNodeCpuOptions(new Command("bench moves"))
+const command = withNodeLimitOptions(new Command("bench moves"))
   .description("Moves one fragment with each strategy under load, and reports latency and write pauses.")
   .option("--json", "print the results as JSON")
-  .option("--rounds <count>", "measurements per strategy", positive, 5)
-  .option("--seconds <seconds>", "how long each measurement lasts, without a move and with one", positive, 3)
-  .option("--clients <count>", "number of closed-loop clients", positive, 8)
-  .option("--rate <requests/s>", "send requests on a fixed schedule instead, and count latency from it", positive)
-  .option("--connections <count>", "number of connections that the clients share", positive, 4)
-  .option("--rows <count>", "rows of the fragment", positive, 20_000)
-  .option("--bytes <count>", "bytes of each row's value", positive, 200)
+  .option("--rounds <count>", "measurements per strategy", positiveNumber, 5)
+  .option("--seconds <seconds>", "how long each measurement lasts, without a move and with one", positiveNumber, 3)
+  .option("--clients <count>", "number of closed-loop clients", positiveNumber, 8)
+  .option("--rate <requests/s>", "send requests on a fixed schedule instead, and count latency from it", positiveNumber)
+  .option("--connections <count>", "number of connections that the clients share", positiveNumber, 4)
+  .option("--rows <count>", "rows of the fragment", positiveNumber, 20_000)
+  .option("--bytes <count>", "bytes of each row's value", positiveNumber, 200)
   .option("--think <ms>", "think time between a client's operations", notNegative, 2)
   .addOption(new Option("--only <strategy>", "one strategy only").choices([...strategies]))
   .allowExcessArguments(false)

@@ -3,9 +3,9 @@
 import { Command, InvalidArgumentError } from "commander";
 import { readDuration } from "../../../src/text/duration.js";
 import { type Cleanup, runTrial } from "../live/cleanup.js";
-import { type NodeCpuOptions, nodeCpuOf, withNodeCpuOptions } from "../live/node-cpu.js";
+import { type NodeLimits, nodeLimitsOf, withNodeLimitOptions } from "../live/node-limits.js";
 
-export interface BenchOptions extends NodeCpuOptions {
+export interface BenchOptions extends NodeLimits {
   readonly isJson: boolean;
   readonly seed: number;
   readonly tries: number;
@@ -34,7 +34,7 @@ export async function runBench(
     .option("--tries <count>", "repetitions of each measurement", String(about.tries));
   if (about.argument === undefined) command.allowExcessArguments(false);
   else command.argument(about.argument.name, about.argument.description);
-  if (about.hasNodes) withNodeCpuOptions(command);
+  if (about.hasNodes) withNodeLimitOptions(command);
   command.parse();
   const { json, seed, tries } = command.opts<{ json?: true; seed: string; tries: string }>();
   if (!isWhole(seed, 0) || !isWhole(tries, 1)) {
@@ -42,7 +42,7 @@ export async function runBench(
     process.exit(1);
   }
   const choice = { isJson: json === true, seed: Number(seed), tries: Number(tries), arguments: command.args };
-  await runTrial((cleanup) => bench({ ...choice, ...nodeCpuOf(command.opts()) }, cleanup));
+  await runTrial((cleanup) => bench({ ...choice, ...nodeLimitsOf(command.opts()) }, cleanup));
 }
 
 /** Commander parser for a positive integer. */

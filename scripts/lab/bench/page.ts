@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+
 // Benchmarks monitoring on a cluster of 1,000 fragments: page size, time to first paint in a real browser, CPU cost of
 // an open page, and the size and scrape time of `/metrics`.
 // Each host is a separate process, so the supervisor's CPU time covers only the page, metrics and supervision.
@@ -9,12 +10,15 @@ import { chromiumPath, noChromium, openWindow, type Window } from "../live/chrom
 import type { Cleanup } from "../live/cleanup.js";
 import { loadAverage, median, printProgress, printResults, spreadText } from "../live/figures.js";
 import { TrialCluster } from "../live/trial-cluster.js";
+import { Clients } from "../load/processes.js";
+import { summarize } from "../load/statistics.js";
+import { gets } from "../load/workloads.js";
 import { type BenchOptions, runBench } from "./options.js";
-import { fill, startBackgroundLoad } from "./page/background-load.js";
 import { coresUsed, cpuMsOf, type Opened, openBaseline, openPage, updateSizesOf } from "./page/watch.js";
 
 const fragments = 1_000;
 const table = "many";
+const getsPerSecond = 2000;
 const watchedMs = 20_000;
 const scrapes = 30;
 const forecastsLimitMs = 120_000;
@@ -30,9 +34,11 @@ async function page({ tries, isJson, seed }: BenchOptions, cleanup: Cleanup): Pr
   if (url === undefined) throw new Error("the dashboard is disabled");
   const client = await cluster.client(cleanup);
   await client.admin.createTable({ name: table, fragments });
-  await fill(client, table, fragments);
-  const crowd = startBackgroundLoad(cleanup, client, table, fragments, seed);
-  printProgress(`${fragments} fragments with 3 replicas on 4 nodes, ${crowd.getsPerSecond} gets/s`);
+  const address = { kind: "library", login: cluster.login, table } as const;
+  const clients = await Clients.start(cleanup, address, { rows: 8 * fragments, documents: 10, seed });
+  await clients.load();
+  const running = clients.run(gets, { rate: getsPerSecond, seconds: Number.POSITIVE_INFINITY });
+  printProgress(`${fragments} fragments with 3 replicas on 4 nodes, ${getsPerSecond} gets/s`);
   if (!(await until(async () => (await forecast(url)) >= fragments, forecastsLimitMs, 1_000)))
     printProgress(`only ${await forecast(url)} fragments have a forecast; continuing`);
 
@@ -44,7 +50,8 @@ async function page({ tries, isJson, seed }: BenchOptions, cleanup: Cleanup): Pr
   const path = chromiumPath();
   const window = path === undefined ? undefined : await openWindow(cleanup, path);
   const seen = window === undefined ? undefined : await look(window, url, tries, server);
-  await crowd.stop();
+  await clients.stop();
+  const { succeeded, failed } = summarize(await running);
   const still = window === undefined ? undefined : await picturesOf(window, url, tries);
   await cluster.stop();
 
@@ -94,12 +101,12 @@ async function page({ tries, isJson, seed }: BenchOptions, cleanup: Cleanup): Pr
         "100 ms",
         `median ${median(scraped.tookMs)?.toFixed(1)} ms, slowest of ${scrapes} ${Math.max(...scraped.tookMs).toFixed(1)} ms; CPU time ${scraped.cpuMs.toFixed(1)} ms each`,
       ],
-      ["gets succeeded, failed", "-", `${crowd.answered()}, ${crowd.failed()}`],
+      ["gets succeeded, failed", "-", `${succeeded}, ${failed}`],
       ["load average", "-", loadAverage().toFixed(1)],
     ],
-    { fragments, seen, still, news, alone, ...scraped, answered: crowd.answered(), failed: crowd.failed() },
+    { fragments, seen, still, news, alone, ...scraped, answered: succeeded, failed },
   );
-  return crowd.failed() === 0 && crowd.answered() > 0 && (seen?.foreign.length ?? 0) === 0;
+  return failed === 0 && succeeded > 0 && (seen?.foreign.length ?? 0) === 0;
 }
 
 /** Time to first paint and browser CPU time, measured alternately for the dashboard and a one-line baseline page. */

@@ -30,7 +30,7 @@ Systems:
   foreshard          three NATS servers, client library
   foreshard-plain    three NATS servers, plain NATS requests
   foreshard-1        one NATS server, so one durable copy; also foreshard-1-plain
-  NAME@COMMIT        one of the above, built from git: foreshard@da610df is release 0.2
+  NAME@COMMIT        one of the above, built from git: foreshard@2d56c26f is release 0.3
   postgres           PostgreSQL with two standbys, one of which must confirm each commit
   etcd               three members
   kv                 a JetStream key-value bucket on three servers`;
@@ -42,16 +42,14 @@ const command = new Command("bench peers")
   .option("--rounds <count>", "repetitions of each measurement", wholeNumber, 3)
   .option("--seconds <count>", "length of each measurement under load", wholeNumber, 3)
   .option("--warm <seconds>", "warm-up after the rows are loaded", wholeNumber, 10)
-  .option("--settle <seconds>", "first period without load, which is measured separately", wholeNumber, 15)
-  .option("--idle <seconds>", "length of the measurement of idle CPU", wholeNumber, 10)
+  .option("--settle <seconds>", "first period without load, which is measured separately", wholeNumber, 0)
+  .option("--idle <seconds>", "length of the measurement of idle CPU", wholeNumber, 0)
   .option("--rates <numbers>", "fixed rates, in requests/s", (text) => text.split(",").map(wholeNumber), [200, 1000])
   .option("--callers <count>", "concurrent callers for the peaks", wholeNumber, 128)
   .option("--rows <count>", "rows in the table", wholeNumber, 10_000)
   .option("--fragments <count>", "fragments of the Foreshard table", wholeNumber, 16)
   .option("--json <file>", "also save every measurement, with the commit and the hardware")
-  .addOption(
-    new Option("--smoke", "one short round").implies({ rounds: 1, seconds: 1, warm: 1, settle: 1, idle: 1, rows: 500 }),
-  )
+  .addOption(new Option("--smoke", "one short round").implies({ rounds: 1, seconds: 1, warm: 1, rows: 500 }))
   .addHelpText("after", systemsHelp)
   .parse();
 

@@ -10,7 +10,7 @@ import { printProgress, printResults, secondsText, spreadText } from "../live/fi
 import { type Fixture, isIntact, openFixture, readBack } from "../live/fixture.js";
 import { leaderNames, readViews, underReplicated } from "../live/locations.js";
 import { busiestServer, handOver } from "../live/nats-admin.js";
-import { nodeCpuOf } from "../live/node-cpu.js";
+import { nodeLimitsOf } from "../live/node-limits.js";
 import type { Recovery } from "../live/prober.js";
 import { type BenchOptions, runBench } from "./options.js";
 
@@ -68,7 +68,7 @@ async function inFixture(
   const done = outer.later(() => cleanup.all());
   const fixture = await openFixture(
     cleanup,
-    { ...options, isolation: "processes", ...nodeCpuOf(choice) },
+    { ...options, isolation: "processes", ...nodeLimitsOf(choice) },
     { seed, clients, fragmentsPerTable },
   );
   fixture.start();

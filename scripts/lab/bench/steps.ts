@@ -1,19 +1,21 @@
 #!/usr/bin/env node
+
 // Offers a fresh cluster a sequence of request rates and prints goodput, latency, CPU and reported capacity for each.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { limits } from "../../../src/config/limits.js";
 import type { NodeCapacity } from "../../../src/load/capacity-report.js";
-import type { Step } from "../capacity/messages.js";
-import { type Mix, mixes, type Path, paths } from "../capacity/requests.js";
-import { sum, summarize, summaryText } from "../capacity/statistics.js";
 import { Testbed } from "../capacity/testbed.js";
 import { type Cleanup, runTrial } from "../live/cleanup.js";
 import { mebibytes, printProgress } from "../live/figures.js";
-import { type NodeCpuOptions, positiveNumber, withNodeCpuOptions } from "../live/node-cpu.js";
+import { type NodeLimits, positiveNumber, withNodeLimitOptions } from "../live/node-limits.js";
+import type { Step } from "../load/generator.js";
+import { type Path, paths } from "../load/peers/peer.js";
+import { sum, summarize, summaryText } from "../load/statistics.js";
+import { type Mix, mixes } from "../load/workloads.js";
 
-interface Options extends NodeCpuOptions {
+interface Options extends NodeLimits {
   readonly mix: Mix;
   readonly via: Path;
   readonly nodes: string;
@@ -31,7 +33,7 @@ interface Observation {
   readonly reports: Readonly<Record<string, NodeCapacity>>;
 }
 
-const command = withNodeCpuOptions(new Command("bench steps"))
+const command = withNodeLimitOptions(new Command("bench steps"))
   .description("Offers open-loop load in steps and reports goodput, latency, CPU and each node's capacity estimate.")
   .argument("<steps...>", "RATE:SECONDS, e.g. 2000:10 8000:10", (text, all: Step[] = []) => [...all, parseStep(text)])
   .addOption(new Option("--mix <name>", "request mix").choices(Object.keys(mixes)).default("mixed"))
@@ -58,10 +60,10 @@ async function bench(cleanup: Cleanup): Promise<boolean> {
   const testbed = await Testbed.start(cleanup, { nodes, nodeCpu, cpuPeriod, more });
   printProgress(`data folder: ${testbed.cluster.dataDir}`);
   const generator = await testbed.generator({ via, deadlineMs: options.deadline });
-  await generator.run(mix, options.warmUp);
+  await generator.run(mixes[mix], options.warmUp);
   await testbed.cluster.limitNodes();
   if (options.verbose) printReports(cleanup, testbed);
-  const [[...seconds], observations] = await Promise.all([generator.run(mix, ...steps), observe(testbed)]);
+  const [[...seconds], observations] = await Promise.all([generator.run(mixes[mix], ...steps), observe(testbed)]);
   if (options.verbose)
     for (const [at, second] of seconds.entries()) printProgress(`${at} s ${summaryText(summarize([second]))}`);
   const results = observations.map((observation, index) => ({

@@ -4,23 +4,21 @@
 // - One system runs at a time. Rounds are interleaved, and ratios are computed within a round.
 // - Systems that are not installed are reported as missing.
 
-import { setTimeout as pause } from "node:timers/promises";
 import { Command, InvalidArgumentError, Option } from "commander";
-import { type Cleanup, runTrial } from "../live/cleanup.js";
+import { type Cleanup, runTrial, withCleanup } from "../live/cleanup.js";
 import { median, printProgress, printResults } from "../live/figures.js";
-import { type NodeCpuOptions, nodeCpuOf, withNodeCpuOptions } from "../live/node-cpu.js";
-import type { ProcessInfo } from "../live/processes.js";
-import type { Outcome } from "../load/messages.js";
+import { type NodeLimits, nodeLimitsOf, withNodeLimitOptions } from "../live/node-limits.js";
 import { foreshardPeer } from "../load/peers/foreshard.js";
-import { echoPeer, jetstreamPeer } from "../load/peers/nats.js";
+import { answerEchoes, echoPeer, jetstreamPeer } from "../load/peers/nats.js";
 import type { Peer } from "../load/peers/peer.js";
 import { redisPeer } from "../load/peers/redis.js";
-import { Callers } from "../load/processes.js";
-import { addUp, quantileMs } from "../load/second.js";
+import { measurePhase } from "../load/phase.js";
+import { Clients } from "../load/processes.js";
+import { sum } from "../load/statistics.js";
 import { type Workload, workloads } from "../load/workloads.js";
 import { wholeNumber } from "./options.js";
 
-interface Choice extends NodeCpuOptions {
+interface Choice extends NodeLimits {
   readonly json?: true;
   readonly rounds: number;
   readonly seconds: number;
@@ -69,7 +67,7 @@ const ratios: readonly { readonly ours: string; readonly peers: readonly string[
 const growing = { system: "foreshard-3-interval", workload: "put" } as const;
 
 function peersOf(choice: Choice, fragments: number): readonly Peer[] {
-  const ours = { rows: choice.rows, fragments, ...nodeCpuOf(choice) };
+  const ours = { rows: choice.rows, fragments, ...nodeLimitsOf(choice) };
   return [
     foreshardPeer("foreshard-3-interval", { ...ours, nodes: 3, durability: "interval" }),
     redisPeer("redis-2-replicas", "everysec", 2),
@@ -108,10 +106,10 @@ async function bench(choice: Choice, cleanup: Cleanup): Promise<boolean> {
   for (let round = 1; round <= choice.rounds; round++)
     for (const valueBytes of choice.values)
       for (const processes of choice.processes)
-        for (const { peer, fragments, only = chosen } of runs)
-          lines.push(
-            ...(await measure(peer, { chosen: only, choice, round, fragments, valueBytes, processes, cleanup })),
-          );
+        for (const { peer, fragments, only = chosen } of runs) {
+          const setting = { chosen: only, choice, round, fragments, valueBytes, processes };
+          lines.push(...(await withCleanup(cleanup, (own) => measure(own, peer, setting))));
+        }
   report(lines, missing, choice);
   return lines.every(({ failed }) => failed === 0);
 }
@@ -130,12 +128,12 @@ interface Setting {
   readonly fragments: number;
   readonly valueBytes: number;
   readonly processes: number;
-  readonly cleanup: Cleanup;
 }
 
 async function measure(
+  cleanup: Cleanup,
   peer: Peer,
-  { chosen, choice, round, fragments, valueBytes, processes, cleanup }: Setting,
+  { chosen, choice, round, fragments, valueBytes, processes }: Setting,
 ): Promise<Line[]> {
   const possible = chosen.filter(({ mix }) =>
     Object.keys(mix).every((operation) => peer.offers.some((one) => one === operation)),
@@ -143,39 +141,27 @@ async function measure(
   if (possible.length === 0) return [];
   const running = await peer.start(cleanup);
   const { address } = running;
-  const echo = address.kind === "echo" ? Callers.start(cleanup, 1) : undefined;
-  if (address.kind === "echo") await echo?.broadcast(() => ({ kind: "echo", url: address.url, valueBytes }));
-  const callers = Callers.start(cleanup, processes);
-  await callers.broadcast(() => ({ kind: "connect", address, valueBytes }));
-  const share = Math.ceil(choice.rows / processes);
-  if (address.kind !== "echo")
-    await callers.broadcast((at) => ({ kind: "load", from: at * share, to: Math.min(choice.rows, (at + 1) * share) }));
+  const options = { rows: choice.rows, documents: valueBytes, seed: round };
+  const clients = await Clients.start(cleanup, address, options, processes);
+  await (address.kind === "echo" ? answerEchoes(cleanup, address.url, valueBytes) : clients.load());
   const lines: Line[] = [];
   /** Runs at `perSecond` if given, otherwise in a closed loop. */
   const run = async (workload: Workload, count: number, name: string, perSecond?: number): Promise<Line> => {
-    const warm = pause(choice.warm * 1000).then(() => running.family());
-    const outcomes = await callers.run({
-      kind: "run",
-      workload,
-      callers: count,
-      rows: choice.rows,
-      warmMs: choice.warm * 1000,
-      runMs: choice.seconds * 1000,
-      seed: round,
-      ...(perSecond === undefined ? {} : { perSecond }),
-    });
-    const after = await running.family();
-    const before = await warm;
+    const step = { ...(perSecond === undefined ? { callers: count } : { rate: perSecond }), seconds: choice.seconds };
+    const phase = await measurePhase(running, clients, workload, step, choice.warm);
     const line: Line = {
       ...{ system: peer.name, fragments, workload: name, callers: count, processes, valueBytes, round },
-      rssBytes: after.reduce((sum, process) => sum + process.rssBytes, 0),
-      ...lineOf(outcomes, cpuOf(after) - cpuOf(before), choice.seconds),
+      perSecond: phase.goodput,
+      p50Us: Math.round(1000 * phase.p50Ms),
+      p99Us: Math.round(1000 * phase.p99Ms),
+      p999Us: Math.round(1000 * phase.p999Ms),
+      cpuSeconds: (1e6 * (phase.serverCores + phase.clientCores)) / phase.goodput,
+      rssBytes: sum((await running.family()).map(({ rssBytes }) => rssBytes)),
+      failed: phase.failed,
     };
     printProgress(
       `round ${round}: ${peer.name} ${name}, ${count} callers: ${Math.round(line.perSecond)}/s, p50 ${line.p50Us} us, p99 ${line.p99Us} us`,
     );
-    const failure = outcomes.find(({ firstFailure }) => firstFailure !== undefined)?.firstFailure;
-    if (failure !== undefined) printProgress(`  ${line.failed} failed; first error: ${failure}`);
     return line;
   };
   for (const workload of possible)
@@ -185,32 +171,7 @@ async function measure(
       if (choice.at === undefined) continue;
       lines.push(await run(workload, count, `${workload.name} at ${choice.at * 100} %`, line.perSecond * choice.at));
     }
-  await callers.end();
-  await echo?.end();
-  await running.stop();
   return lines;
-}
-
-function lineOf(outcomes: readonly Outcome[], serverCpuMs: number, seconds: number) {
-  const { ok, latencies } = addUp(outcomes.flatMap((outcome) => outcome.seconds));
-  const at = (share: number): number => Math.round((quantileMs(latencies, share) ?? 0) * 1000);
-  const cpuMs = serverCpuMs + sum(outcomes, (outcome) => outcome.cpuMs);
-  return {
-    perSecond: ok / seconds,
-    p50Us: at(0.5),
-    p99Us: at(0.99),
-    p999Us: at(0.999),
-    cpuSeconds: ok === 0 ? 0 : (cpuMs / 1000 / ok) * 1e6,
-    failed: sum(outcomes, (outcome) => outcome.failed),
-  };
-}
-
-function cpuOf(family: readonly ProcessInfo[]): number {
-  return sum(family, ({ cpuMs }) => cpuMs);
-}
-
-function sum<T>(all: readonly T[], of: (one: T) => number): number {
-  return all.reduce((total, one) => total + of(one), 0);
 }
 
 function report(lines: readonly Line[], missing: readonly string[], { json }: Choice): void {
@@ -235,7 +196,7 @@ function report(lines: readonly Line[], missing: readonly string[], { json }: Ch
         ),
         mid((line) => line.cpuSeconds).toFixed(0),
         `${Math.round(mid((line) => line.rssBytes) / 1048576)}`,
-        ratioText(here, own),
+        ratioText(here, own, "perSecond"),
         cpuRatioText(here, own),
       ];
     });
@@ -260,21 +221,12 @@ function settingOf({ workload, callers, processes, valueBytes }: Line): string {
   return `${workload}, ${callers} callers${processes === 1 ? "" : ` in ${processes} processes`}, ${valueBytes} B`;
 }
 
-function peersBeside(own: readonly Line[]): readonly string[] {
-  return ratios.find(({ ours }) => ours === own[0]?.system)?.peers ?? [];
-}
+type Figure = "perSecond" | "cpuSeconds";
 
-function ratioText(lines: readonly Line[], own: readonly Line[]): string {
-  return peersBeside(own)
-    .flatMap((peer) =>
-      ratioTo(
-        peer,
-        own,
-        lines.filter(({ system }) => system === peer),
-        "perSecond",
-      ),
-    )
-    .join(", ");
+function ratioText(lines: readonly Line[], own: readonly Line[], figure: Figure, prefix = ""): string {
+  const linesOf = (peer: string): Line[] => lines.filter(({ system }) => system === peer);
+  const peers = ratios.find(({ ours }) => ours === own[0]?.system)?.peers.filter((peer) => peer.startsWith(prefix));
+  return peers?.flatMap((peer) => ratioTo(peer, own, linesOf(peer), figure)).join(", ") ?? "";
 }
 
 /** CPU cost relative to the key-value buckets or, for additional fragment counts, to the first count. */
@@ -282,26 +234,11 @@ function cpuRatioText(lines: readonly Line[], own: readonly Line[]): string {
   const same = lines.filter(({ system }) => system === own[0]?.system);
   const base = same.filter(({ fragments }) => fragments === same[0]?.fragments);
   if (base[0] !== own[0]) return ratioTo(`${base[0]?.fragments} fragments`, own, base, "cpuSeconds").join();
-  return peersBeside(own)
-    .filter((peer) => peer.startsWith("kv"))
-    .flatMap((peer) =>
-      ratioTo(
-        peer,
-        own,
-        lines.filter(({ system }) => system === peer),
-        "cpuSeconds",
-      ),
-    )
-    .join(", ");
+  return ratioText(lines, own, "cpuSeconds", "kv");
 }
 
 /** The median of the per-round ratios. Empty if the other system was not measured. */
-function ratioTo(
-  name: string,
-  own: readonly Line[],
-  others: readonly Line[],
-  figure: "perSecond" | "cpuSeconds",
-): string[] {
+function ratioTo(name: string, own: readonly Line[], others: readonly Line[], figure: Figure): string[] {
   const all = own.flatMap((line) => {
     const other = others.find(({ round }) => round === line.round)?.[figure] ?? 0;
     return other > 0 ? [line[figure] / other] : [];
@@ -318,7 +255,7 @@ function share(text: string): number {
 const list = (text: string): number[] => text.split(",").map(wholeNumber);
 const names = (text: string): string[] => text.split(",");
 
-const command = withNodeCpuOptions(new Command("bench"))
+const command = withNodeLimitOptions(new Command("bench"))
   .description("Measures gets, puts and YCSB A to F on Foreshard, Redis, a JetStream key-value bucket and plain NATS.")
   .option("--json", "print every measurement as JSON")
   .addOption(new Option("--rounds <count>", "repetitions of each measurement").argParser(wholeNumber).default(3))

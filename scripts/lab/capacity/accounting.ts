@@ -5,9 +5,11 @@
 import { readdir, readFile } from "node:fs/promises";
 import type { Profiler } from "node:inspector";
 import { join } from "node:path";
+import { type Finding, target } from "../live/findings.js";
 import { temporaryFolder } from "../live/trial-cluster.js";
-import { sum } from "./statistics.js";
-import type { Finding, Scenario, Suite } from "./suite.js";
+import { sum } from "../load/statistics.js";
+import { mixes } from "../load/workloads.js";
+import type { Scenario, Suite } from "./suite.js";
 
 const accountingModules = /\/src\/load\/(?!admission)|\/actors\/node\/(sampling|mixes)\.js/;
 const maxShare = 0.03;
@@ -21,7 +23,7 @@ export async function checkAccounting(suite: Suite, scenario: Scenario): Promise
     scenario,
     { warmUpRate: rate, nodeOptions, sampleInterval: 10 },
     async (testbed, generator) => {
-      await generator.run(scenario.mix, { rate, seconds: suite.seconds(20) });
+      await generator.run(mixes[scenario.mix], { rate, seconds: suite.seconds(20) });
       await testbed.cluster.stop();
     },
   );
@@ -34,13 +36,12 @@ export async function checkAccounting(suite: Suite, scenario: Scenario): Promise
   const busy = sum(counts.map((count) => count.busy));
   const share = sum(counts.map((count) => count.accounting)) / busy;
   return [
-    {
-      kind: "target",
-      criterion: "accounting takes at most 3 % of the nodes' time",
-      measured: `${(100 * share).toFixed(1)} % of ${busy} profile samples`,
-      passed: share > 0 && share <= maxShare,
-      figures: { share, counts },
-    },
+    target(
+      "accounting takes at most 3 % of the nodes' time",
+      `${(100 * share).toFixed(1)} % of ${busy} profile samples`,
+      share > 0 && share <= maxShare,
+      { share, counts },
+    ),
   ];
 }
 

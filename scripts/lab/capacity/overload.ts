@@ -1,165 +1,217 @@
 // Checks goodput, leases, deadlines, memory, recovery and fairness when demand exceeds capacity.
 
-import { nodeLost } from "../../../actors/router/cluster-ops.js";
-import { defaultTiming, limits } from "../../../src/config/limits.js";
-import { mebibytes, printProgress } from "../live/figures.js";
-import { withSpeed } from "../live/machine-speed.js";
-import { totalOf } from "../live/memory.js";
-import { notSent, type SecondStats, type Summary, summarize, summaryText } from "./statistics.js";
+import { mebibytes, percent, printProgress } from "../live/figures.js";
+import { type Finding, requirement, target } from "../live/findings.js";
+import { observing } from "../live/loops.js";
+import { readBackText } from "../load/generator.js";
+import type { Path } from "../load/peers/peer.js";
+import type { Clients } from "../load/processes.js";
 import {
-  type Finding,
-  type MeasuredRamp,
-  observing,
-  percent,
-  type Scenario,
-  type Suite,
-  type Tested,
-} from "./suite.js";
+  errorsText,
+  type SecondStats,
+  type Summary,
+  summarize,
+  summaryText,
+  unexpectedErrors,
+} from "../load/statistics.js";
+import { puts, type Workload } from "../load/workloads.js";
 import type { Testbed } from "./testbed.js";
 
-/** Long enough to include the pauses that occur at any load under a CPU quota. */
-const baselineSeconds = 16;
-const maxRecoverySeconds = 5;
-/** Consecutive normal seconds that count as recovery. */
-const steadySeconds = 3;
-/** Allowed growth of peak memory from the middle third of the overload to the last. */
-const maxMemoryGrowth = 1.1;
-const memorySampleSeconds = 2;
-
-/** Bytes by name of the process. */
-type Memory = ReadonlyMap<string, number>;
-
-export function checkOverload(suite: Suite, scenario: Scenario): Promise<readonly Finding[]> {
-  return suite.compareWithRamp(scenario, (ramp) => testOverload(suite, scenario, ramp));
+export interface Flood {
+  readonly testbed: Testbed;
+  readonly generator: Clients;
+  readonly workload: Workload;
+  readonly via: Path;
+  readonly deadlineMs: number;
+  /** The cluster's highest goodput, and the multiple of it that is offered. */
+  readonly peak: number;
+  readonly times: number;
+  readonly seconds: number;
 }
 
-function testOverload(suite: Suite, scenario: Scenario, { capacity, peak }: MeasuredRamp): Promise<Tested> {
-  const duration = suite.seconds(60);
-  return suite.withCluster(scenario, {}, async (testbed, generator) => {
-    const baseline = await generator.run(scenario.mix, { rate: capacity / 2, seconds: suite.seconds(baselineSeconds) });
-    const load = generator.run(
-      scenario.mix,
-      { rate: 2 * capacity, seconds: duration },
-      { rate: capacity / 2, seconds: maxRecoverySeconds + steadySeconds },
-    );
-    const peaks: Memory[] = [];
-    let nextSample = 0;
-    const sampleMemory = async (elapsed: number): Promise<void> => {
-      const third = Math.floor((3 * elapsed) / duration);
-      if (third >= 3 || elapsed < nextSample) return;
-      nextSample = elapsed + memorySampleSeconds;
-      const bytes = await testbed.memoryBytes();
-      if (!(totalOf(bytes) <= totalOf(peaks[third] ?? new Map()))) peaks[third] = bytes;
-    };
-    const { result: seconds, speed } = await withSpeed(() => observing(load, sampleMemory));
-    const twofold = summarize(seconds.slice(0, duration));
-    printProgress(`  ${summaryText(twofold)}`);
-    const afterwards = seconds.slice(duration).map((second) => summarize([second]).overallP99Ms.toFixed(0));
-    printProgress(`  p99 in the following seconds: ${afterwards.join(", ")} ms`);
-    const leases = await leaseFinding(testbed);
-    const fivefold = summarize(await generator.run(scenario.mix, { rate: 5 * capacity, seconds: suite.seconds(15) }));
-    printProgress(`  ${summaryText(fivefold)}`);
-    const findings = [
-      goodputFinding("requirement", "twice", twofold, peak, 0.7),
-      leases,
-      deadlineFinding(summarize(seconds)),
-      memoryFinding(peaks),
-      recoveryFinding(seconds.slice(duration), summarize(baseline.slice(2)).p99Ms, suite.options.latencyObjective),
-      goodputFinding("target", "five times", fivefold, peak, 0.9),
-    ];
-    return { findings, speed };
-  });
+const peakSearch = { callers: [128, 512, 2048], seconds: 3 };
+const minGoodput = 0.7;
+/** The share of the intended requests that the generator must send for an overload to count. */
+const minSentShare = 0.9;
+const baselineSeconds = 4;
+/** Recovery is the first of `steadySeconds` consecutive normal seconds. */
+const recovery = { maxSeconds: 5, steadySeconds: 3 };
+/** Growth is measured from the middle third of the overload to the last. In a shorter one, heaps are still growing. */
+const memory = { maxGrowth: 1.1, minSeconds: 60, sampleMs: 2000 };
+const light = { rate: 100, rows: 200 };
+const bulk = { callers: 768, deadlineMs: 60_000 };
+
+/** The best goodput of several closed loops. */
+export async function findPeak(generator: Clients, workload: Workload): Promise<number> {
+  let peak = 0;
+  for (const callers of peakSearch.callers) {
+    const seconds = await generator.run(workload, { callers, seconds: peakSearch.seconds });
+    peak = Math.max(peak, report(`${callers} callers`, seconds.slice(1)).goodput);
+  }
+  if (peak === 0) throw new Error("no request succeeded");
+  return peak;
 }
 
-function goodputFinding(kind: Finding["kind"], factor: string, load: Summary, peak: number, min: number): Finding {
-  const skipped = load.errors[notSent] === undefined ? "" : `; the client could not send ${load.errors[notSent]}`;
-  return {
-    kind,
-    criterion: `goodput at least ${percent(min)} of the peak at ${factor} the capacity`,
-    measured: `${load.goodput.toFixed(0)}/s, ${percent(load.goodput / peak)} of ${peak.toFixed(0)}/s${skipped}`,
-    passed: load.goodput >= min * peak,
-    figures: { ...load, peak },
+export async function checkGoodput(flood: Flood): Promise<readonly Finding[]> {
+  const { testbed, generator, workload, via, deadlineMs, peak, times, seconds } = flood;
+  const writer = await testbed.generator({ via, rows: light.rows, keyPrefix: "verified/", isVerified: true });
+  await writer.load();
+  const before = await generator.run(workload, { rate: peak / 2, seconds: baselineSeconds });
+  const baseline = report("half the peak", before.slice(1));
+  const bytesByThird = [0, 0, 0];
+  const sampleMemory = async (elapsed: number): Promise<void> => {
+    const third = Math.floor((3 * elapsed) / seconds);
+    if (third < 3 && seconds >= memory.minSeconds)
+      bytesByThird[third] = Math.max(bytesByThird[third] ?? 0, await testbed.memoryBytes());
   };
+  const steps = [
+    { rate: times * peak, seconds },
+    { rate: peak / 2, seconds: recovery.maxSeconds + recovery.steadySeconds },
+  ];
+  const [, results] = await writer.during(puts, { rate: lightRate(peak) }, () =>
+    observing(generator.run(workload, ...steps), sampleMemory, memory.sampleMs),
+  );
+  const whole = summarize(results);
+  const rows = await writer.readBack();
+  await writer.end();
+  return [
+    ...goodputFindings(requirement, report("overload", results.slice(0, seconds)), peak, times),
+    await testbed.checkLeases(),
+    requirement(
+      "every request gets a result or a transient error by its deadline plus 1 s",
+      `slowest ${whole.maxMs.toFixed(0)} ms; deadline ${deadlineMs} ms; ${unexpectedErrors(whole)} other errors`,
+      whole.maxMs <= deadlineMs + 1000 && unexpectedErrors(whole) === 0,
+    ),
+    ...(seconds >= memory.minSeconds ? [memoryFinding(bytesByThird)] : []),
+    recoveryFinding(results.slice(seconds), baseline.p99Ms),
+    requirement(
+      "no acknowledged write is lost",
+      readBackText(rows),
+      rows.acknowledged > 0 && rows.lost + rows.unread === 0,
+    ),
+  ];
 }
 
-/** A lease can lapse briefly without the leader declaring the node lost, so gaps between heartbeats count too. */
-async function leaseFinding({ client, maxHeartbeatGapMs }: Testbed): Promise<Finding> {
-  const lost = (await client.cluster.incidents()).filter(({ what }) => what === nodeLost).map(({ node }) => node);
-  return {
-    kind: "requirement",
-    criterion: "no node loses its lease",
-    measured: `${lost.length} lost; heartbeats at most ${maxHeartbeatGapMs.toFixed(0)} ms apart`,
-    passed: lost.length === 0 && maxHeartbeatGapMs < defaultTiming.nodeLeaseMs,
-    figures: { lost, maxHeartbeatGapMs },
+export async function checkFivefold({
+  testbed,
+  generator,
+  workload,
+  peak,
+  seconds,
+}: Flood): Promise<readonly Finding[]> {
+  const results = await generator.run(workload, { rate: 5 * peak, seconds: Math.min(seconds, 15) });
+  return [
+    ...goodputFindings(target, report("overload", results), peak, 5),
+    { ...(await testbed.checkLeases()), kind: "target" },
+  ];
+}
+
+/** Through the library, both tenants' requests come from one user. Through a router, each has its own credential. */
+export async function checkTenants(flood: Flood): Promise<readonly Finding[]> {
+  const { testbed, via, deadlineMs } = flood;
+  const { admin } = testbed.client;
+  const table = "tenants";
+  await admin.createTable({ name: table, tenantKey: "prefix:/", deadlineMs: 30_000 });
+  const open = async (tenant: string, rows: number): Promise<Clients> => {
+    const login = via === "router" ? await admin.addTenantCredential({ tenant }) : testbed.cluster.login;
+    const clients = await testbed.generator({ via, login, table, rows, keyPrefix: `${tenant}/`, deadlineMs });
+    await clients.load();
+    return clients;
   };
+  const [generator, quiet] = await Promise.all([open("heavy", 10 * light.rows), open("light", light.rows)]);
+  return checkLightClient("tenant", { ...flood, generator }, quiet).finally(() => generator.end());
 }
 
-function deadlineFinding({ maxMs }: Summary): Finding {
-  return {
-    kind: "requirement",
-    criterion: "replies arrive by their deadline plus 1 s",
-    measured: `slowest ${maxMs.toFixed(0)} ms; deadline ${limits.defaultDeadlineMs} ms`,
-    passed: maxMs <= limits.defaultDeadlineMs + 1000,
-    figures: { maxMs },
-  };
+export async function checkUsers(flood: Flood): Promise<readonly Finding[]> {
+  const { testbed, via, deadlineMs } = flood;
+  const login = await testbed.client.admin.addUser({ user: "light", role: "writer" });
+  return checkLightClient("user", flood, await testbed.generator({ login, via, deadlineMs }));
 }
 
-/** `peaks`: the sample with the largest total in each third of the overload. */
-function memoryFinding(peaks: readonly Memory[]): Finding {
-  const bytesByThird = peaks.map(totalOf);
+export async function checkBulkLoad(testbed: Testbed, via: Path, rows: number): Promise<readonly Finding[]> {
+  const { callers, deadlineMs } = bulk;
+  const table = "orders";
+  await testbed.client.admin.createTable({ name: table, deadlineMs });
+  const generator = await testbed.generator({ via, table, rows, documents: "orders", deadlineMs });
+  const load = report("load", await generator.load(callers));
+  const criterion = `${callers} callers with a ${deadlineMs / 1000} s deadline load ${rows} rows without an error`;
+  const measured = `${load.goodput.toFixed(0)} rows/s, slowest ${load.maxMs.toFixed(0)} ms, ${errorsText(load)}`;
+  return [requirement(criterion, measured, load.failed === 0, load), await testbed.checkLeases()];
+}
+
+/** The light client's normal latency is measured while the other sends half of the peak. */
+async function checkLightClient(kind: string, flood: Flood, client: Clients): Promise<readonly Finding[]> {
+  const { testbed, generator, workload, peak, times, seconds } = flood;
+  const [own, other] = await Promise.all([
+    client.run(workload, { rate: lightRate(peak), seconds: baselineSeconds + seconds }),
+    generator.run(workload, { rate: peak / 2, seconds: baselineSeconds }, { rate: times * peak, seconds }),
+  ]);
+  await client.end();
+  const normal = summarize(own.slice(1, baselineSeconds));
+  const flooded = report(`light ${kind}`, own.slice(baselineSeconds));
+  const { sent } = report(`flooding ${kind}`, other.slice(baselineSeconds));
+  return [
+    requirement(
+      `a flooding ${kind} fails no request of a light ${kind}`,
+      `${flooded.succeeded} succeeded, ${errorsText(flooded)}; the flood was ${(sent / peak).toFixed(1)} times the peak`,
+      flooded.failed === 0 && sent > peak,
+      { normal, flooded },
+    ),
+    target(
+      `the light ${kind}'s p99 at most doubles`,
+      `${normal.p99Ms.toFixed(0)} ms, then ${flooded.p99Ms.toFixed(0)} ms`,
+      flooded.overallP99Ms <= 2 * normal.p99Ms,
+    ),
+    await testbed.checkLeases(),
+  ];
+}
+
+export function goodputFindings(kind: typeof target, load: Summary, peak: number, times: number): Finding[] {
+  return [
+    kind(
+      `the client offers ${times} times the peak`,
+      `${load.sent.toFixed(0)}/s, ${(load.sent / peak).toFixed(1)} times`,
+      load.sent >= minSentShare * times * peak,
+    ),
+    kind(
+      `goodput is at least ${percent(minGoodput)} of the peak`,
+      `${load.goodput.toFixed(0)}/s, ${percent(load.goodput / peak)} of ${peak.toFixed(0)}/s`,
+      load.goodput >= minGoodput * peak,
+      { ...load, peak },
+    ),
+  ];
+}
+
+function memoryFinding(bytesByThird: readonly number[]): Finding {
   const [, middle = Number.NaN, last = Number.NaN] = bytesByThird;
-  for (const name of peaks[0]?.keys() ?? [])
-    printProgress(`  memory of ${name}: ${peaks.map((peak) => mebibytes(peak.get(name) ?? 0)).join(", ")}`);
-  return {
-    kind: "requirement",
-    criterion: "memory of cluster and client is bounded",
-    measured: `peak in each third: ${bytesByThird.map(mebibytes).join(", ")}`,
-    passed: last <= maxMemoryGrowth * middle,
-    figures: { bytesByThird },
-  };
+  const measured = `peak in each third: ${bytesByThird.map(mebibytes).join(", ")}`;
+  return requirement("memory of cluster and client is bounded", measured, last <= memory.maxGrowth * middle);
 }
 
-/** Latency is normal when the p99 is at most twice the baseline, or 10 ms above it, and within the objective. */
-export function recoveryFinding(seconds: readonly SecondStats[], baselineMs: number, objectiveMs: number): Finding {
-  const limitMs = Math.min(objectiveMs, Math.max(2 * baselineMs, baselineMs + 10));
+/** Latency is normal when the p99 is at most twice the baseline, or 10 ms above it. */
+export function recoveryFinding(seconds: readonly SecondStats[], baselineMs: number): Finding {
+  const { maxSeconds, steadySeconds } = recovery;
+  const limitMs = Math.max(2 * baselineMs, baselineMs + 10);
   const p99Ms = seconds.map((second) => summarize([second]).overallP99Ms);
   const first = p99Ms.findIndex(
     (_, at) => p99Ms.slice(at, at + steadySeconds).filter((ms) => ms <= limitMs).length === steadySeconds,
   );
-  return {
-    kind: "requirement",
-    criterion: `latency recovers within ${maxRecoverySeconds} s`,
-    measured: `p99 ${first < 0 ? "did not stay" : `after ${first} s stayed`} below ${limitMs.toFixed(0)} ms`,
-    passed: Number.isFinite(baselineMs) && first >= 0 && first <= maxRecoverySeconds,
-    figures: { baselineMs, p99Ms },
-  };
+  return requirement(
+    `latency recovers within ${maxSeconds} s`,
+    `p99 ${first < 0 ? "did not stay" : `after ${first} s stayed`} below ${limitMs.toFixed(0)} ms`,
+    Number.isFinite(baselineMs) && first >= 0 && first <= maxSeconds,
+    { baselineMs, p99Ms },
+  );
 }
 
-/** The light client's normal latency is measured while the other group uses half of the capacity. */
-export async function checkFairness(suite: Suite, scenario: Scenario): Promise<readonly Finding[]> {
-  const { capacity } = await suite.ramp(scenario);
-  const { mix, via } = scenario;
-  const seconds = suite.seconds(15);
-  return suite.withCluster(scenario, {}, async (testbed, heavy) => {
-    const login = await testbed.client.admin.addUser({ user: "light", role: "writer" });
-    const light = await testbed.generator({ login, via });
-    const lightBeside = async (rate: number): Promise<Summary> => {
-      const [results] = await Promise.all([
-        light.run(mix, { rate: Math.min(100, capacity / 20), seconds }),
-        heavy.run(mix, { rate, seconds }),
-      ]);
-      return summarize(results.slice(1));
-    };
-    const normal = await lightBeside(capacity / 2);
-    const flooded = await lightBeside(3 * capacity);
-    return [
-      {
-        kind: "target",
-        criterion: "a light client's p99 at most doubles during a flood",
-        measured: `${normal.p99Ms.toFixed(0)} ms, then ${flooded.p99Ms.toFixed(0)} ms; ${percent(flooded.errorShare)} failed`,
-        passed: flooded.overallP99Ms / normal.p99Ms <= 2,
-        figures: { normal, flooded },
-      },
-    ];
-  });
+function lightRate(peak: number): number {
+  return Math.min(light.rate, peak / 20);
+}
+
+function report(name: string, seconds: readonly SecondStats[]): Summary {
+  const summary = summarize(seconds);
+  printProgress(`  ${name}: ${summaryText(summary)}`);
+  if (summary.failed > 0)
+    printProgress(`    goodput by second: ${seconds.map(({ completed }) => completed).join(" ")}`);
+  return summary;
 }

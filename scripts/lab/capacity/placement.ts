@@ -1,8 +1,11 @@
 // Checks that a saturated cluster adds a node, and that work is distributed in proportion to CPU.
 
-import { printProgress } from "../live/figures.js";
-import { sum, summarize, summaryText } from "./statistics.js";
-import { type Finding, observing, percent, type Scenario, type Suite } from "./suite.js";
+import { percent, printProgress } from "../live/figures.js";
+import { type Finding, requirement } from "../live/findings.js";
+import { observing } from "../live/loops.js";
+import { sum, summarize, summaryText } from "../load/statistics.js";
+import { mixes } from "../load/workloads.js";
+import type { Scenario, Suite } from "./suite.js";
 
 const scaleOutSeconds = 60;
 const reliefSeconds = 90;
@@ -19,7 +22,7 @@ export async function checkScaleOut(suite: Suite, scenario: Scenario): Promise<r
   return suite.withCluster(scenario, options, async ({ client, reports }, generator) => {
     if (reports.size > 3) throw new Error("the cluster added a node before it was saturated");
     const figures = { warnedSeconds: Number.NaN, joinedSeconds: Number.NaN, servingSeconds: Number.NaN, warning: "" };
-    const load = generator.run(scenario.mix, {
+    const load = generator.run(mixes[scenario.mix], {
       rate: 2 * capacity,
       seconds: suite.options.short ? 60 : reliefSeconds,
     });
@@ -39,25 +42,22 @@ export async function checkScaleOut(suite: Suite, scenario: Scenario): Promise<r
     ]);
     const after = (seconds: number): string => (Number.isNaN(seconds) ? "never" : `after ${seconds.toFixed(1)} s`);
     return [
-      {
-        kind: "requirement",
-        criterion: `a saturated cluster warns within three samples of ${sampleInterval} s`,
-        measured: after(figures.warnedSeconds),
-        passed: figures.warnedSeconds <= 3 * sampleInterval + reportingDelaySeconds,
+      requirement(
+        `a saturated cluster warns within three samples of ${sampleInterval} s`,
+        after(figures.warnedSeconds),
+        figures.warnedSeconds <= 3 * sampleInterval + reportingDelaySeconds,
         figures,
-      },
-      {
-        kind: "requirement",
-        criterion: "another node runs within a minute",
-        measured: after(figures.joinedSeconds),
-        passed: figures.joinedSeconds <= scaleOutSeconds,
-      },
-      {
-        kind: "requirement",
-        criterion: "a new node takes load while the overload lasts",
-        measured: after(figures.servingSeconds),
-        passed: figures.servingSeconds <= reliefSeconds,
-      },
+      ),
+      requirement(
+        "another node runs within a minute",
+        after(figures.joinedSeconds),
+        figures.joinedSeconds <= scaleOutSeconds,
+      ),
+      requirement(
+        "a new node takes load while the overload lasts",
+        after(figures.servingSeconds),
+        figures.servingSeconds <= reliefSeconds,
+      ),
     ];
   });
 }
@@ -70,7 +70,7 @@ export async function checkUnevenNodes(suite: Suite, scenario: Scenario): Promis
   const options = { nodes: 4, nodeCpu: [cores / 2, cores] };
   return suite.withCluster(scenario, options, async ({ client, reports }, generator) => {
     const ratios: number[] = [];
-    const load = await observing(generator.run(mix, { rate, seconds }), (elapsed) => {
+    const load = await observing(generator.run(mixes[mix], { rate, seconds }), (elapsed) => {
       const [small = 0, ...others] = ["n1", "n2", "n3", "n4"].map((node) => reports.get(node)?.work ?? Number.NaN);
       if (elapsed > 0.85 * seconds && elapsed <= seconds) ratios.push((small * others.length) / sum(others));
     });
@@ -78,13 +78,12 @@ export async function checkUnevenNodes(suite: Suite, scenario: Scenario): Promis
     const ratio = sum(ratios) / ratios.length;
     const { nodes } = await client.cluster.nodes();
     return [
-      {
-        kind: "requirement",
-        criterion: "a node with half the CPU gets 35 to 65 % of a peer's work",
-        measured: `${percent(ratio)} after ${seconds} s; primaries ${nodes.map(({ primaries }) => primaries).join(", ")}`,
-        passed: Math.abs(ratio - 0.5) <= 0.15,
-        figures: { ratio, nodes, reports: Object.fromEntries(reports) },
-      },
+      requirement(
+        "a node with half the CPU gets 35 to 65 % of a peer's work",
+        `${percent(ratio)} after ${seconds} s; primaries ${nodes.map(({ primaries }) => primaries).join(", ")}`,
+        Math.abs(ratio - 0.5) <= 0.15,
+        { ratio, nodes, reports: Object.fromEntries(reports) },
+      ),
     ];
   });
 }

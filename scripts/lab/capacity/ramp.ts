@@ -1,16 +1,16 @@
 // Finds the highest request rate that a cluster sustains within a latency objective. It uses only what clients observe,
 // never the cluster's own estimate.
 
-import { type Summary, sum } from "./statistics.js";
+import { type Summary, sum } from "../load/statistics.js";
 
-export interface Ramp<Step extends Summary> {
+export interface Ramp {
   /** Requests per second. */
   readonly capacity: number;
   /** The highest goodput of any step, whatever its latency. */
   readonly peak: number;
-  readonly steps: readonly Step[];
+  readonly steps: readonly Summary[];
   /** The steps that determine the capacity. */
-  readonly sustained: readonly Step[];
+  readonly sustained: readonly Summary[];
 }
 
 export interface RampOptions {
@@ -32,11 +32,8 @@ const growth = Math.SQRT2;
  * Raises the rate until the cluster is overloaded twice in a row, and then refines the result. A single pause can exceed
  * the objective at any rate, so the tail latency alone does not end the ascent.
  */
-export async function findCapacity<Step extends Summary>(
-  measure: (rate: number) => Promise<Step>,
-  options: RampOptions,
-): Promise<Ramp<Step>> {
-  const steps: Step[] = [];
+export async function findCapacity(measure: (rate: number) => Promise<Summary>, options: RampOptions): Promise<Ramp> {
+  const steps: Summary[] = [];
   const isOverloaded = async (rate: number) => (await runStep(measure, rate, options, steps)) === "overloaded";
   let rate = options.startRate;
   while (!(await isOverloaded(rate)) || !(await isOverloaded(rate))) rate *= growth;
@@ -47,11 +44,11 @@ export async function findCapacity<Step extends Summary>(
  * Finds a capacity near `startRate`. The rate goes down after each step that misses the objective and up after each step
  * that meets it. The capacity is the geometric mean of the rates that met it, so no single step decides the result.
  */
-export async function refineCapacity<Step extends Summary>(
-  measure: (rate: number) => Promise<Step>,
+export async function refineCapacity(
+  measure: (rate: number) => Promise<Summary>,
   options: RampOptions,
-  earlier: readonly Step[] = [],
-): Promise<Ramp<Step>> {
+  earlier: readonly Summary[] = [],
+): Promise<Ramp> {
   const { resolution, finalSteps } = options;
   const steps = [...earlier];
   const meets = async (rate: number) => (await runStep(measure, rate, options, steps)) === "met";
@@ -72,11 +69,11 @@ export async function refineCapacity<Step extends Summary>(
 }
 
 /** Measures one rate and appends the result to `steps`. */
-async function runStep<Step extends Summary>(
-  measure: (rate: number) => Promise<Step>,
+async function runStep(
+  measure: (rate: number) => Promise<Summary>,
   rate: number,
   { objectiveMs }: RampOptions,
-  steps: Step[],
+  steps: Summary[],
 ): Promise<"met" | "slowTail" | "overloaded"> {
   if (rate < minRate)
     throw new Error(`p99 exceeds ${objectiveMs} ms even at ${Math.round(rate)} requests/s; raise --node-cpu`);

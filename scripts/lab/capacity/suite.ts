@@ -3,12 +3,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Cleanup, withCleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
-import { atEqualSpeed, type Comparison, withSpeed } from "../live/machine-speed.js";
 import { reportingSteal } from "../live/steal.js";
-import type { OpenLoopGenerator } from "./generator.js";
+import type { Path } from "../load/peers/peer.js";
+import type { Clients } from "../load/processes.js";
+import { type Summary, summarize, summaryText } from "../load/statistics.js";
+import { type Mix, mixes } from "../load/workloads.js";
 import { findCapacity, type Ramp, type RampOptions, refineCapacity } from "./ramp.js";
-import type { Mix, Path } from "./requests.js";
-import { type Summary, sum, summarize, summaryText } from "./statistics.js";
 import { Testbed, type TestbedOptions } from "./testbed.js";
 
 export interface SuiteOptions {
@@ -26,25 +26,6 @@ export interface Scenario {
   readonly via: Path;
 }
 
-export interface Finding {
-  /** A missed target is reported, but does not fail the check. */
-  readonly kind: "requirement" | "target";
-  readonly criterion: string;
-  readonly measured: string;
-  readonly passed: boolean;
-  readonly figures?: object;
-}
-
-/** A step of a ramp, with the machine's speed at the time. */
-type RampStep = Summary & { readonly speed: number };
-export type MeasuredRamp = Ramp<RampStep>;
-
-/** The findings of a test, and the machine's speed while they were measured. */
-export interface Tested {
-  readonly findings: readonly Finding[];
-  readonly speed: number;
-}
-
 /** Rates at which a ramp starts, and which a cluster without quotas handles easily. */
 const startRates: Readonly<Record<Mix, number>> = { read: 6000, write: 1500, mixed: 4000, scan: 750 };
 /** Throughput rises for about this long, until V8 has compiled the hot code of every process. */
@@ -55,12 +36,8 @@ export function scenarioText({ cores, mix, via }: Scenario): string {
   return `${cores === undefined ? "no limit" : `${cores} core`}, ${mix}, ${via}`;
 }
 
-export function percent(share: number): string {
-  return `${(100 * share).toFixed(0)} %`;
-}
-
 export class Suite {
-  readonly ramps = new Map<string, MeasuredRamp>();
+  readonly ramps = new Map<string, Ramp>();
 
   constructor(
     readonly cleanup: Cleanup,
@@ -76,7 +53,7 @@ export class Suite {
   withCluster<T>(
     { cores, mix, via }: Scenario,
     options: Partial<TestbedOptions> & { readonly warmUpRate?: number; readonly sampleInterval?: number },
-    work: (testbed: Testbed, generator: OpenLoopGenerator) => Promise<T>,
+    work: (testbed: Testbed, generator: Clients) => Promise<T>,
   ): Promise<T> {
     const { cpuPeriod, latencyObjective, sampleInterval = options.sampleInterval ?? 2 } = this.options;
     const more = ["--sample-interval", `${sampleInterval}s`, "--latency-objective", `${latencyObjective}ms`];
@@ -85,7 +62,7 @@ export class Suite {
       const testbed = await Testbed.start(cleanup, { nodes: 3, nodeCpu, cpuPeriod, more, ...options });
       const generator = await testbed.generator({ via });
       const rate = options.warmUpRate ?? 2 * startRates[mix];
-      await generator.run(mix, { rate, seconds: this.seconds(warmUpSeconds) });
+      await generator.run(mixes[mix], { rate, seconds: this.seconds(warmUpSeconds) });
       await testbed.cluster.limitNodes();
       const result = await reportingSteal(() => work(testbed, generator));
       if (!testbed.cluster.hasEnded()) for (const line of await testbed.events()) printProgress(`  ${line}`);
@@ -94,7 +71,7 @@ export class Suite {
   }
 
   /** Measures each scenario once, on a separate cluster, so that no cluster under test learns from the ramp. */
-  async ramp(scenario: Scenario): Promise<MeasuredRamp> {
+  async ramp(scenario: Scenario): Promise<Ramp> {
     const name = scenarioText(scenario);
     const ramp = this.ramps.get(name) ?? (await this.measureRamp(scenario));
     this.ramps.set(name, ramp);
@@ -107,29 +84,16 @@ export class Suite {
   }
 
   /** Finds the capacity of a cluster that handles `startRate` easily. */
-  findCapacity(startRate: number, generator: OpenLoopGenerator, mix: Mix, finalSteps?: number): Promise<MeasuredRamp> {
+  findCapacity(startRate: number, generator: Clients, mix: Mix, finalSteps?: number): Promise<Ramp> {
     return findCapacity((rate) => this.measureStep(generator, mix, rate), this.rampOptions(startRate, finalSteps));
   }
 
   /** Finds the capacity of a cluster that is already running at about that load. */
-  rampFrom(startRate: number, generator: OpenLoopGenerator, mix: Mix): Promise<MeasuredRamp> {
+  rampFrom(startRate: number, generator: Clients, mix: Mix): Promise<Ramp> {
     return refineCapacity((rate) => this.measureStep(generator, mix, rate), this.rampOptions(startRate));
   }
 
-  /** Runs a test that is judged against the scenario's ramp. Both are repeated if the machine's speed differed. */
-  async compareWithRamp(
-    scenario: Scenario,
-    test: (ramp: MeasuredRamp) => Promise<Tested>,
-  ): Promise<readonly Finding[]> {
-    const { result } = await atEqualSpeed(async (isRepeat) => {
-      if (isRepeat) this.ramps.delete(scenarioText(scenario));
-      const ramp = await this.ramp(scenario);
-      return compareSpeeds(await test(ramp), ramp);
-    });
-    return result;
-  }
-
-  private measureRamp(scenario: Scenario, finalSteps?: number): Promise<MeasuredRamp> {
+  private measureRamp(scenario: Scenario, finalSteps?: number): Promise<Ramp> {
     const startRate = startRates[scenario.mix] * (scenario.cores === undefined ? 2 : 1);
     return this.withCluster(scenario, {}, (_, generator) =>
       this.findCapacity(startRate, generator, scenario.mix, finalSteps),
@@ -141,33 +105,13 @@ export class Suite {
     return { startRate, objectiveMs: this.options.latencyObjective, ...search };
   }
 
-  private async measureStep(generator: OpenLoopGenerator, mix: Mix, rate: number): Promise<RampStep> {
-    const { result, speed } = await withSpeed(() => generator.run(mix, { rate, seconds: this.options.short ? 3 : 5 }));
+  private async measureStep(generator: Clients, mix: Mix, rate: number): Promise<Summary> {
+    const seconds = await generator.run(mixes[mix], { rate, seconds: this.options.short ? 3 : 5 });
     // The first second is a transient.
-    const step = { ...summarize(result.slice(1)), speed };
+    const step = summarize(seconds.slice(1));
     printProgress(`  ramp: ${summaryText(step)}`);
     // Let followers catch up after an overload.
     if (step.overallP99Ms > this.options.latencyObjective) await sleep(1000);
     return step;
   }
-}
-
-/** Prints the outcome of one attempt, including those that will not count. */
-export function compareSpeeds(
-  { findings, speed }: Tested,
-  { sustained }: MeasuredRamp,
-): Comparison<readonly Finding[]> {
-  const speedRatio = (speed * sustained.length) / sum(sustained.map((step) => step.speed));
-  const missed = findings.filter(({ kind, passed }) => kind === "requirement" && !passed);
-  const notes = missed.map(({ criterion, measured }) => `; missed "${criterion}": ${measured}`);
-  printProgress(`  the machine ran at ${percent(speedRatio)} of its speed during the ramp${notes.join("")}`);
-  return { result: findings, speedRatio };
-}
-
-/** Calls `observe` twice a second until `work` has finished, and returns the result of `work`. */
-export async function observing<T>(work: Promise<T>, observe: (elapsedSeconds: number) => unknown): Promise<T> {
-  const startMs = performance.now();
-  const finished = work.then(() => true);
-  while (!(await Promise.race([finished, sleep(500, false)]))) await observe((performance.now() - startMs) / 1000);
-  return work;
 }

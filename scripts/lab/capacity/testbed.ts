@@ -1,21 +1,20 @@
 // A fresh cluster with a loaded table for capacity measurements, and the capacity that its nodes report.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Msg } from "nats";
 import type { Client } from "../../../cluster/client/index.js";
 import { limits } from "../../../src/config/limits.js";
-import { unpack } from "../../../src/kernel/msgpack.js";
-import type { NodeCapacity } from "../../../src/load/capacity-report.js";
-import { subjects } from "../../../src/names/subjects.js";
-import { decodeHeartbeat, type Heartbeat, isRenewal } from "../../../src/protocol/control.js";
 import type { Cleanup } from "../live/cleanup.js";
-import { connectCore } from "../live/nats-admin.js";
+import type { Finding } from "../live/findings.js";
+import { Heartbeats } from "../live/heartbeats.js";
 import { namedProcessesOf, type ProcessInfo, processTreeOf, proportionalBytesOf } from "../live/processes.js";
+import type { Login } from "../live/query-client.js";
 import { TrialCluster, type TrialClusterOptions } from "../live/trial-cluster.js";
+import { textDocument } from "../load/dataset.js";
+import type { GeneratorOptions } from "../load/generator.js";
 import { keyOf } from "../load/keys.js";
-import { OpenLoopGenerator } from "./generator.js";
-import type { GeneratorOptions } from "./messages.js";
-import { document, tableName } from "./requests.js";
+import type { Path } from "../load/peers/peer.js";
+import { Clients } from "../load/processes.js";
+import { sum } from "../load/statistics.js";
 
 export interface TestbedOptions extends TrialClusterOptions {
   /** Rows per second at which the table is loaded. Default: as fast as one caller can. */
@@ -29,39 +28,56 @@ export interface Usage {
   readonly rssBytes: number;
 }
 
+interface ClientOptions extends Partial<GeneratorOptions> {
+  readonly via?: Path;
+  readonly login?: Login;
+  readonly table?: string;
+  readonly processes?: number;
+}
+
+export const tableName = "rows";
+export const document = textDocument(980);
 export const fragments = 36;
 export const rowsPerFragment = 100;
 const rowsPerBatch = 20;
 export const rows = fragments * rowsPerFragment;
 
 export class Testbed {
-  /** The load and capacity in each node's latest heartbeat. */
-  readonly reports = new Map<string, NodeCapacity>();
-  /** Nodes that have based an estimate on observed saturation. */
-  readonly saturatedNodes = new Set<string>();
-  maxHeartbeatGapMs = 0;
-  private readonly lastHeartbeatMs = new Map<string, number>();
-  private readonly generators: OpenLoopGenerator[] = [];
+  private readonly generators: Clients[] = [];
 
   private constructor(
     private readonly cleanup: Cleanup,
     readonly cluster: TrialCluster,
     readonly client: Client,
+    readonly heartbeats: Heartbeats,
   ) {}
 
   /** CPU quotas take effect only with `cluster.limitNodes()`, so that the caller can warm up the nodes first. */
   static async start(cleanup: Cleanup, options: TestbedOptions): Promise<Testbed> {
     const cluster = await TrialCluster.run(cleanup, { ...options, defersCpuLimit: true });
-    const testbed = new Testbed(cleanup, cluster, await cluster.client(cleanup));
-    await testbed.watchHeartbeats();
+    const testbed = new Testbed(
+      cleanup,
+      cluster,
+      await cluster.client(cleanup),
+      await Heartbeats.watch(cleanup, cluster),
+    );
     for (const node of options.drained ?? []) await testbed.client.admin.drain(node);
     await testbed.preload(options.preloadRate ?? Number.POSITIVE_INFINITY);
     return testbed;
   }
 
-  async generator(options: Partial<GeneratorOptions> = {}): Promise<OpenLoopGenerator> {
-    const defaults = { login: this.cluster.login, via: "library", deadlineMs: limits.defaultDeadlineMs, rows } as const;
-    const generator = await OpenLoopGenerator.start(this.cleanup, { ...defaults, ...options });
+  get reports(): Heartbeats["reports"] {
+    return this.heartbeats.reports;
+  }
+
+  checkLeases(): Promise<Finding> {
+    return this.heartbeats.checkLeases(this.client);
+  }
+
+  async generator(options: ClientOptions = {}): Promise<Clients> {
+    const { via: kind = "library", login = this.cluster.login, table = tableName, processes, ...rest } = options;
+    const load = { rows, documents: document.value.length, deadlineMs: limits.defaultDeadlineMs, ...rest };
+    const generator = await Clients.start(this.cleanup, { kind, login, table }, load, processes);
     this.generators.push(generator);
     return generator;
   }
@@ -80,16 +96,10 @@ export class Testbed {
     return usage;
   }
 
-  /** Memory of the cluster's processes and the generators, by name. */
-  async memoryBytes(): Promise<ReadonlyMap<string, number>> {
-    const family = await this.cluster.family();
-    const names = this.namesOf(family);
-    const bytes = new Map<string, number>();
-    for (const { pid } of [...family, ...this.generators]) {
-      const name = names.get(pid) ?? "other";
-      bytes.set(name, (bytes.get(name) ?? 0) + proportionalBytesOf(pid));
-    }
-    return bytes;
+  /** Memory of the cluster's processes and the generators. */
+  async memoryBytes(): Promise<number> {
+    const families = await Promise.all([this.cluster, ...this.generators].map((one) => one.family()));
+    return sum(families.flat().map(({ pid }) => proportionalBytesOf(pid) || 0));
   }
 
   /** Incidents and moves, either of which can explain an unusual result. */
@@ -105,29 +115,8 @@ export class Testbed {
   private namesOf(processes: readonly ProcessInfo[]): ReadonlyMap<number, string> {
     const names = new Map(namedProcessesOf(processes).map(({ pid, name }) => [pid, name]));
     names.set(this.cluster.pid, "supervisor");
-    for (const { pid } of this.generators) names.set(pid, "client");
+    for (const pid of this.generators.flatMap(({ pids }) => pids)) names.set(pid, "client");
     return names;
-  }
-
-  private async watchHeartbeats(): Promise<void> {
-    const nats = await connectCore(this.cluster);
-    this.cleanup.later(() => nats.close());
-    const callback = (error: Error | null, message: Msg): void => {
-      if (error !== null) throw error;
-      const body = unpack(message.data);
-      if (body.ok && isRenewal(body.value)) return this.onHeartbeat(body.value);
-      const heartbeat = body.ok ? decodeHeartbeat(body.value) : body;
-      if (heartbeat.ok) this.onHeartbeat(heartbeat.value);
-    };
-    for (const subject of [subjects.heartbeats, subjects.heartbeatsTo]) nats.subscribe(subject, { callback });
-  }
-
-  private onHeartbeat({ node, power }: Pick<Heartbeat, "node" | "power">): void {
-    const nowMs = performance.now();
-    this.maxHeartbeatGapMs = Math.max(this.maxHeartbeatGapMs, nowMs - (this.lastHeartbeatMs.get(node) ?? nowMs));
-    this.lastHeartbeatMs.set(node, nowMs);
-    if (power !== undefined) this.reports.set(node, power);
-    if (power?.source === "saturation") this.saturatedNodes.add(node);
   }
 
   /** Sends one small batch at a time, which cannot saturate a node. */

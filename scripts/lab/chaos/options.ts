@@ -5,12 +5,12 @@ import { resolve } from "node:path";
 import { Command } from "commander";
 import * as z from "zod";
 import { allFeatures, type Feature, featuresOf } from "../combined/features.js";
-import { type NodeCpuOptions, nodeCpuOf, withNodeCpuOptions } from "../live/node-cpu.js";
+import { type NodeLimits, nodeLimitsOf, withNodeLimitOptions } from "../live/node-limits.js";
 import { currentBuild, scriptOf } from "../upgrade/release.js";
 import { catalogue, defaultFaults, faultNames, kindsOf, needsOf } from "./catalogue.js";
 import type { FaultKind } from "./fault.js";
 
-export interface ChaosOptions extends NodeCpuOptions {
+export interface ChaosOptions extends NodeLimits {
   readonly durationMs: number;
   readonly seed: number;
   readonly nodes: number;
@@ -103,7 +103,7 @@ export function readOptions(
   argv: readonly string[],
   partNames: readonly string[],
 ): ChaosOptions | LimitsOptions | { readonly mistake: string } {
-  const command = withNodeCpuOptions(new Command("chaos"))
+  const command = withNodeLimitOptions(new Command("chaos"))
     .description("Starts a cluster, injects seeded faults under load, and checks every reply.")
     .option("--profile <name>", "features, or limits for extreme values, long outages and lost folders", "features")
     .option(
@@ -162,7 +162,7 @@ export function readOptions(
   }
   return {
     ...rest,
-    ...nodeCpuOf(command.opts()),
+    ...nodeLimitsOf(command.opts()),
     natsServers: natsServers ?? (needsOf(faults.kinds).has("threeServers") ? 3 : 1),
     durationMs: duration,
     faults: faults.kinds,

@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+
 // Measures client p99 latency before, during and after a large backup, and verifies a restore. Exits with 0 only if p99
 // during the backup is at most 1.5 times the baseline, digests match, all requests succeed and no acknowledged write is
 // lost.
@@ -16,9 +17,11 @@ import { type Cleanup, runTrial } from "../live/cleanup.js";
 import { type CheckedLine, printChecked, printProgress, secondsText } from "../live/figures.js";
 import { forEachOf } from "../live/loops.js";
 import { TrialCluster } from "../live/trial-cluster.js";
-import { FixedRateLoad, type Phase } from "../load/fixed-rate.js";
 import type { ReadBack } from "../load/generator.js";
-import { addUp, quantileMs, type Second } from "../load/second.js";
+import { readBackText } from "../load/generator.js";
+import { Clients } from "../load/processes.js";
+import { type SecondStats, type Summary, summarize } from "../load/statistics.js";
+import { mixed } from "../load/workloads.js";
 
 const units = { MB: 1_000_000, GB: 1_000_000_000 } as const;
 
@@ -58,7 +61,8 @@ const fillers = 128;
 const deadlineMs = 5_000;
 const maxRatio = 1.5;
 
-interface Window extends Phase {
+interface Window {
+  readonly seconds: readonly SecondStats[];
   readonly name: string;
 }
 
@@ -69,14 +73,16 @@ async function check(cleanup: Cleanup): Promise<boolean> {
   await client.admin.createTable({ name: table, fragments: 12 });
   await fill(client);
   const url = cluster.ready.natsUrl;
-  const load = await FixedRateLoad.start(cleanup, cluster.login, { table, processes: 1, deadlineMs });
+  const address = { kind: "router", login: cluster.login, table } as const;
+  const load = await Clients.start(cleanup, address, { rows: 1000, documents: 200, deadlineMs, isVerified: true });
+  await load.load();
   const during = async (name: string, work: () => Promise<unknown>): Promise<Window> => {
-    const phase = await load.during(options.load, work);
-    printProgress(`${name}: ${secondsText(phase.toMs - phase.fromMs)}`);
-    return { name, ...phase };
+    const [seconds] = await load.during(mixed, { rate: options.load }, work);
+    printProgress(`${name}: ${seconds.length} s`);
+    return { name, seconds };
   };
   const idle = (name: string): Promise<Window> => during(name, () => sleep(options.seconds * 1000));
-  await load.during(options.load, () => sleep(5_000));
+  await load.run(mixed, { rate: options.load, seconds: 5 });
   const windows: Window[] = [await idle("before")];
   const folders: string[] = [];
   for (let round = 0; round < options.rounds; round++) {
@@ -128,19 +134,15 @@ async function digests(client: Client): Promise<Digests> {
 }
 
 async function judge(windows: readonly Window[], rows: ReadBack, folder: string, again: Digests): Promise<boolean> {
-  const of = async (...names: readonly string[]): Promise<Second> =>
-    addUp((await Promise.all(windows.flatMap((one) => (names.includes(one.name) ? [one.seconds()] : [])))).flat());
-  const [without, backup, restore] = [await of("before", "after"), await of("backup"), await of("restore")];
-  const p99 = (second: Second): number => quantileMs(second.latencies, 0.99) ?? Number.NaN;
-  const ratio = p99(backup) / p99(without);
+  const of = (...names: readonly string[]): Summary =>
+    summarize(windows.flatMap(({ name, seconds }) => (names.includes(name) ? seconds : [])));
+  const [without, backup, restore] = [of("before", "after"), of("backup"), of("restore")];
+  const ratio = backup.p99Ms / without.p99Ms;
   const manifest = (await checkBackup(folder, [table])).at(0);
-  const unanswered = [without, backup, restore].reduce(
-    (sum, { silent, wrong, late, refused }) => sum + silent + wrong + late + refused,
-    0,
-  );
-  const line = (name: string, second: Second): readonly [string, string, boolean] => [
+  const unanswered = without.failed + backup.failed + restore.failed;
+  const line = (name: string, { p50Ms, p99Ms, succeeded, writeP99Ms }: Summary): CheckedLine => [
     name,
-    `p50 ${(quantileMs(second.latencies, 0.5) ?? Number.NaN).toFixed(1)} ms, p99 ${p99(second).toFixed(1)} ms of ${second.ok} queries; writes only: ${(quantileMs(second.writeLatencies, 0.99) ?? Number.NaN).toFixed(1)} ms`,
+    `p50 ${p50Ms.toFixed(1)} ms, p99 ${p99Ms.toFixed(1)} ms of ${succeeded} queries; writes only: ${writeP99Ms.toFixed(1)} ms`,
     true,
   ];
   const lines: readonly CheckedLine[] = [
@@ -154,13 +156,9 @@ async function judge(windows: readonly Window[], rows: ReadBack, folder: string,
       `${again.rows} rows, ${manifest?.rows} in the backup; the restore compared digests (${manifest?.digest})`,
       again.rows === manifest?.rows,
     ],
-    [
-      "written rows read back",
-      `${rows.rows} rows, ${rows.acknowledged} acknowledged writes; ${rows.lost} wrong, ${rows.unread} not read`,
-      rows.lost + rows.unread === 0,
-    ],
+    ["written rows read back", readBackText(rows), rows.lost + rows.unread === 0],
   ];
-  return printChecked(options.json === true, lines, { windows, without, backup, restore, ratio, rows, again });
+  return printChecked(options.json === true, lines, { without, backup, restore, ratio, rows, again });
 }
 
 await runTrial(check);

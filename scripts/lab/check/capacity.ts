@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+
 // Checks capacity estimates and behaviour under overload on real processes with kernel CPU quotas. Exits with 0 only if
 // every requirement of the selected parts is met.
 
@@ -6,13 +7,29 @@ import { Command, Option } from "commander";
 import { limits } from "../../../src/config/limits.js";
 import { checkAccounting } from "../capacity/accounting.js";
 import { checkEstimate } from "../capacity/estimate.js";
-import { checkFairness, checkOverload } from "../capacity/overload.js";
+import { checkFivefold, checkGoodput, checkUsers, type Flood, findPeak } from "../capacity/overload.js";
 import { checkScaleOut, checkUnevenNodes } from "../capacity/placement.js";
-import { type Mix, mixes, type Path, paths } from "../capacity/requests.js";
-import { type Finding, type Scenario, Suite, type SuiteOptions, scenarioText } from "../capacity/suite.js";
+import { type Scenario, Suite, type SuiteOptions, scenarioText } from "../capacity/suite.js";
 import { type Cleanup, runTrial } from "../live/cleanup.js";
-import { printProgress, printResults } from "../live/figures.js";
-import { positiveNumber, positiveNumbers } from "../live/node-cpu.js";
+import { type Finding, Findings } from "../live/findings.js";
+import { positiveNumber, positiveNumbers } from "../live/node-limits.js";
+import { type Path, paths } from "../load/peers/peer.js";
+import { type Mix, mixes } from "../load/workloads.js";
+
+/** Runs parts of `check overload` in a scenario. */
+function flooding(times: number, seconds: number, check: (flood: Flood) => Promise<readonly Finding[]>) {
+  return (suite: Suite, scenario: Scenario): Promise<readonly Finding[]> =>
+    suite.withCluster(scenario, {}, async (testbed, generator) => {
+      const workload = mixes[scenario.mix];
+      const load = { peak: await findPeak(generator, workload), times, seconds: suite.seconds(seconds) };
+      return check({ testbed, generator, workload, via: scenario.via, deadlineMs: limits.defaultDeadlineMs, ...load });
+    });
+}
+
+const checkOverload = flooding(2, 60, async (flood) => [
+  ...(await checkGoodput(flood)),
+  ...(await checkFivefold(flood)),
+]);
 
 const parts = {
   estimate: checkEstimate,
@@ -20,7 +37,7 @@ const parts = {
   unlimited: checkOverload,
   scale: checkScaleOut,
   uneven: checkUnevenNodes,
-  fairness: checkFairness,
+  fairness: flooding(3, 15, checkUsers),
   accounting: checkAccounting,
 };
 type Part = keyof typeof parts;
@@ -68,36 +85,13 @@ function scenariosOf(part: Part): readonly Scenario[] {
   return quotas[part].flatMap((cores) => usedMixes.flatMap((mix) => usedPaths.map((via) => ({ cores, mix, via }))));
 }
 
-function verdictOf({ kind, passed }: Finding): string {
-  if (kind === "target") return passed ? "target met" : "target missed";
-  return passed ? "pass" : "FAIL";
-}
-
 async function check(cleanup: Cleanup): Promise<boolean> {
   const suite = new Suite(cleanup, options);
-  const results: (Finding & Scenario & { readonly part: Part })[] = [];
+  const findings = new Findings();
   for (const part of options.parts)
-    for (const scenario of scenariosOf(part)) {
-      printProgress(`${part}: ${scenarioText(scenario)}`);
-      const findings = await parts[part](suite, scenario).catch((error: unknown): Finding[] => [
-        { kind: "requirement", criterion: `${part} can be measured`, measured: String(error), passed: false },
-      ]);
-      for (const finding of findings) {
-        printProgress(`  ${verdictOf(finding)}: ${finding.criterion}: ${finding.measured}`);
-        results.push({ part, ...scenario, ...finding });
-      }
-    }
-  const passed = results.every((result) => result.passed || result.kind === "target");
-  printResults(
-    options.json === true,
-    ["scenario", "criterion", "measured", "result"],
-    results.map((result) => [scenarioText(result), result.criterion, result.measured, verdictOf(result)]),
-    { passed, options, results, ramps: Object.fromEntries(suite.ramps) },
-  );
-  printProgress(
-    `${options.short ? "short run " : ""}${passed ? "passed" : "FAILED"} in ${process.uptime().toFixed(0)} s`,
-  );
-  return passed;
+    for (const scenario of scenariosOf(part))
+      await findings.collect(`${part}: ${scenarioText(scenario)}`, () => parts[part](suite, scenario));
+  return findings.print(options.json === true, { options, ramps: Object.fromEntries(suite.ramps) });
 }
 
 await runTrial(check);

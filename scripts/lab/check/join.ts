@@ -1,14 +1,16 @@
 #!/usr/bin/env node
+
 // Measures how fast an empty node joins a loaded cluster, and how much a drained node receives when it returns. Exits
 // with 0 only if both requirements are met.
 
 import { Command } from "commander";
-import { type Summary, summarize } from "../capacity/statistics.js";
+import { wholeNumber } from "../bench/options.js";
 import { JoinTrial, type Share } from "../join/trial.js";
 import { type Cleanup, runTrial } from "../live/cleanup.js";
 import { type CheckedLine, printChecked, printProgress } from "../live/figures.js";
-import { positiveNumber } from "../live/node-cpu.js";
 import { reportingSteal } from "../live/steal.js";
+import { summarize } from "../load/statistics.js";
+import { mixed } from "../load/workloads.js";
 
 interface Options {
   readonly rows: number;
@@ -33,33 +35,17 @@ const targetMBPerSecond = 50;
 const warmUpSeconds = 8;
 const steadySeconds = 8;
 
-function wholeNumber(text: string): number {
-  return Math.ceil(positiveNumber(text));
-}
-
 function shareText({ replicas, primaries }: Share): string {
   return `${replicas} replicas and ${primaries} primaries`;
 }
 
-function errorsIn({ errors }: Summary): number {
-  return Object.values(errors).reduce((sum, count) => sum + count, 0);
-}
-
 async function checkJoin(trial: JoinTrial): Promise<{ readonly line: CheckedLine; readonly facts: object }> {
   const load = await trial.generator();
-  const run = (seconds: number) => load.run("mixed", { rate: options.rate, seconds });
+  const run = (seconds: number) => load.run(mixed, { rate: options.rate, seconds });
   await run(warmUpSeconds);
   const before = summarize(await run(steadySeconds));
-  let isJoining = true;
-  const joining = trial.join().finally(() => {
-    isJoining = false;
-  });
-  const loaded = (async () => {
-    const seconds = [];
-    while (isJoining) seconds.push(...(await run(2)));
-    return summarize(seconds);
-  })();
-  const [joined, during] = await reportingSteal(() => Promise.all([joining, loaded]));
+  const [seconds, joined] = await load.during(mixed, { rate: options.rate }, () => reportingSteal(() => trial.join()));
+  const during = summarize(seconds);
   const rate = joined.heldBytes / 1e6 / joined.seconds;
   const verdict = (isMet: boolean): string => (isMet ? "met" : "missed");
   printProgress(`median seconds per phase: ${await trial.phaseTimes()}`);
@@ -68,8 +54,8 @@ async function checkJoin(trial: JoinTrial): Promise<{ readonly line: CheckedLine
   const measured =
     `${shareText(joined.held)} (share: ${shareText(trial.share)}) in ${joined.seconds.toFixed(1)} s, ` +
     `${rate.toFixed(1)} MB/s\np99 ${before.p99Ms.toFixed(0)} ms before and ${during.p99Ms.toFixed(0)} ms during, ` +
-    `${errorsIn(during)} failed requests`;
-  const passed = joined.hasShare && joined.seconds <= maxJoinSeconds && errorsIn(during) === 0;
+    `${during.failed} failed requests`;
+  const passed = joined.hasShare && joined.seconds <= maxJoinSeconds && during.failed === 0;
   return {
     line: [`a fourth node has its share within ${maxJoinSeconds} s`, measured, passed],
     facts: { ...joined, before, during },

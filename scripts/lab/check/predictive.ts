@@ -8,7 +8,6 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import { limits } from "../../../src/config/limits.js";
 import { reactiveTarget } from "../../../src/scaling/settings.js";
 import { readTraces } from "../../cli/trace-file.js";
-import { sum } from "../capacity/statistics.js";
 import { Suite } from "../capacity/suite.js";
 import { provenance } from "../comparison/provenance.js";
 import { loadRuns, saveRuns } from "../comparison/saved-runs.js";
@@ -29,7 +28,8 @@ import { minNodes, runPolicy, startLimited, type TrialOptions } from "../experim
 import { checkLength, type Workload, workloadOf } from "../experiment/workload.js";
 import { type Cleanup, runTrial, withCleanup } from "../live/cleanup.js";
 import { printChecked, printProgress, printTable } from "../live/figures.js";
-import { positiveNumber } from "../live/node-cpu.js";
+import { positiveNumber } from "../live/node-limits.js";
+import { sum } from "../load/statistics.js";
 import type { Recorded } from "../replay/demand.js";
 import { onGrid } from "../replay/recorded.js";
 

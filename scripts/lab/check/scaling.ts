@@ -2,11 +2,10 @@
 // Checks that throughput grows with the number of CPU-limited nodes, that a write reaches only its replicas, and that
 // replicas are spread evenly. Exits with 0 only if every requirement is met.
 
-import { setFlagsFromString } from "node:v8";
 import { Command, InvalidArgumentError } from "commander";
 import { type Cleanup, runTrial, withCleanup } from "../live/cleanup.js";
 import { printChecked, printProgress, printTable } from "../live/figures.js";
-import { positiveNumber } from "../live/node-cpu.js";
+import { positiveNumber } from "../live/node-limits.js";
 import { initialNodes, type Measurement, measure, type ScalingOptions } from "../scaling/measure.js";
 import { figureRows, verdicts } from "../scaling/report.js";
 
@@ -34,8 +33,6 @@ const options = new Command("check scaling")
   .opts<ScalingOptions & { readonly nodes: readonly number[]; readonly json?: true }>();
 
 async function check(cleanup: Cleanup): Promise<boolean> {
-  // This process generates the load. Rarer garbage collections leave more of the machine to the cluster.
-  for (const flag of ["--heap-growing-percent=300", "--semi-space-growth-factor=16"]) setFlagsFromString(flag);
   const measurements: Measurement[] = [];
   for (const nodes of options.nodes) {
     printProgress(`${nodes} nodes`);

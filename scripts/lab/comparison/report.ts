@@ -9,7 +9,8 @@ type Figure = readonly [label: string, phase: string, field: keyof Phase];
 
 export function reportOf(results: Results): string {
   const { systems, settings } = results;
-  const figures = figuresOf(settings);
+  const skipped = [settings.settleSeconds === 0 && "settling", settings.idleSeconds === 0 && "idle"];
+  const figures = figuresOf(settings).filter(([, phase]) => !skipped.includes(phase));
   const setups = systems.map(({ name, setup, syncedCopies, reads }) => [name, setup, String(syncedCopies), reads]);
   const values = figures.map((figure) => [figure[0], ...systems.map((system) => summary(valuesOf(system, figure)))]);
   const failures = ["failed requests", ...systems.map((system) => String(failedRequests(system)))];

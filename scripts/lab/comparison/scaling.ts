@@ -1,9 +1,8 @@
 // The results of `check predictive`, as saved by `--results`, and their table.
 
 import * as z from "zod";
-import { percent } from "../capacity/suite.js";
 import { backtestVerdicts, policies, type Score, verdicts } from "../experiment/score.js";
-import { mebibytes } from "../live/figures.js";
+import { mebibytes, percent } from "../live/figures.js";
 import { count, originSchema, originText, table } from "./markdown.js";
 
 const subject = { trace: z.string(), policy: z.enum(policies) };

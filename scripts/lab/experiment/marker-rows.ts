@@ -1,8 +1,7 @@
 // Rows that the load never touches. They give moves something to copy, and show whether a write was lost.
 
 import { type Client, FaultError } from "../../../cluster/client/index.js";
-import { document, tableName } from "../capacity/requests.js";
-import { rows } from "../capacity/testbed.js";
+import { document, rows, tableName } from "../capacity/testbed.js";
 import { keyOf } from "../load/keys.js";
 
 const rowsPerBatch = 100;
@@ -42,7 +41,7 @@ export class MarkerRows {
   async countLost(): Promise<number> {
     const missing = new Set(this.acknowledged);
     for await (const { key, doc } of this.client.table(tableName).scan({ deadlineMs }))
-      if (doc.text === document.text) missing.delete(String(key));
+      if (doc.value === document.value) missing.delete(String(key));
     return missing.size;
   }
 

@@ -2,8 +2,8 @@
 
 import type { MoveInfo } from "../../../cluster/client/index.js";
 import { capacityUncertainty } from "../../../src/plan/capacities.js";
-import { sum } from "../capacity/statistics.js";
 import type { Testbed } from "../capacity/testbed.js";
+import { sum } from "../load/statistics.js";
 import type { Calibration } from "./score.js";
 
 export class ResizeLog {

@@ -1,7 +1,7 @@
 // Scores the runs of the scaling experiment, and compares the policies.
 
-import { type SecondStats, sum, summarize } from "../capacity/statistics.js";
 import type { CheckedLine } from "../live/figures.js";
+import { type SecondStats, sum, summarize } from "../load/statistics.js";
 
 export const policies = ["static", "reactive", "predictive"] as const;
 export type Policy = (typeof policies)[number];

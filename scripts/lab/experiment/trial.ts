@@ -4,14 +4,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cluster/nats-server/until.js";
 import { groupOf } from "../../../src/load/group.js";
 import { streams } from "../../../src/names/subjects.js";
-import type { OpenLoopGenerator } from "../capacity/generator.js";
-import { document, tableName } from "../capacity/requests.js";
-import { observing } from "../capacity/suite.js";
-import { fragments, rows, Testbed } from "../capacity/testbed.js";
+import { document, fragments, rows, Testbed, tableName } from "../capacity/testbed.js";
 import type { Cleanup } from "../live/cleanup.js";
+import { observing } from "../live/loops.js";
 import { withSpeed } from "../live/machine-speed.js";
 import { withStreams } from "../live/nats-admin.js";
 import { reportingSteal } from "../live/steal.js";
+import type { Clients } from "../load/processes.js";
+import { mixed } from "../load/workloads.js";
 import { backfill } from "../replay/backfill.js";
 import { policyAt, sampleMsAt, scalingHorizon } from "../replay/options.js";
 import { samplesUntilReported, slotSamples } from "../replay/trial.js";
@@ -55,7 +55,7 @@ export async function startLimited(
   cleanup: Cleanup,
   nodes: number | string,
   options: Omit<TrialOptions, "nodeCapacity">,
-): Promise<{ testbed: Testbed; markers: MarkerRows; generator: OpenLoopGenerator }> {
+): Promise<{ testbed: Testbed; markers: MarkerRows; generator: Clients }> {
   const { nodeCpu, latencyObjective, speed, optimize, reactiveTarget: targetShare } = options;
   const sampleMs = sampleMsAt(speed);
   const testbed = await Testbed.start(cleanup, {
@@ -68,7 +68,7 @@ export async function startLimited(
   const markers = new MarkerRows(testbed.client);
   await markers.preload(options.rows);
   const generator = await testbed.generator();
-  await generator.run("mixed", optimize ? compilation : baselineCompilation);
+  await generator.run(mixed, optimize ? compilation : baselineCompilation);
   await testbed.cluster.limitNodes();
   return { testbed, markers, generator };
 }
@@ -84,7 +84,7 @@ export async function runPolicy(
   const range = policy === "static" ? nodes : `${nodes}..${nodes + options.extraNodes}`;
   const { testbed, markers, generator } = await startLimited(cleanup, range, options);
   const { cluster, client } = testbed;
-  await generator.run("mixed", { rate: Math.round(nodes * nodeCapacity * fill), seconds: busySeconds });
+  await generator.run(mixed, { rate: Math.round(nodes * nodeCapacity * fill), seconds: busySeconds });
 
   await sleep(samplesUntilReported * sampleMs);
   await replaceLeader(testbed);
@@ -94,7 +94,7 @@ export async function runPolicy(
   // A partial step of the forecast would under-report the load.
   await sleep(slotMs - (Date.now() % slotMs));
   const beginsAtMs = Date.now();
-  const load = generator.run("mixed", ...workload.steps);
+  const load = generator.run(mixed, ...workload.steps);
   const history = { beginsAtMs, slotMs, speed, lengthMs: (pastDays * 86_400_000) / speed, seed: 1 };
   await backfill({ ...workload, ...history, cluster, fragments: ids, group: groupOf(cluster.login.user, {}) });
   // The forecaster reads the history when it starts. That saturates a small machine, which must not cause a scale-out.
@@ -110,7 +110,7 @@ export async function runPolicy(
   const { result: seconds, speed: machineSpeed } = await withSpeed(() => reportingSteal(() => observing(load, poll)));
   await Promise.all(writes);
   await cluster.limitNodes([1]);
-  const replicaBytes = ((rows + options.rows) * document.text.length) / fragments;
+  const replicaBytes = ((rows + options.rows) * document.value.length) / fragments;
   return {
     seconds: seconds.slice(workload.warmSeconds),
     nodes: workload.steps.map((_, second) => log.nodes[second] ?? log.nodes.at(-1) ?? 0).slice(workload.warmSeconds),

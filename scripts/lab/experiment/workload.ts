@@ -1,6 +1,5 @@
 // Turns a recorded series into the load of an experiment: some days of history, a warm-up, and the measured days.
 
-import type { Step } from "../capacity/messages.js";
 import { fragments } from "../capacity/testbed.js";
 import { createDemand, type Demand, type Recorded } from "../replay/demand.js";
 
@@ -19,7 +18,7 @@ export interface Workload {
   /** The time in the trace at which the requests begin. */
   readonly fromMs: number;
   /** One step for each second, including the warm-up. */
-  readonly steps: readonly Step[];
+  readonly steps: readonly { readonly rate: number; readonly seconds: number }[];
   readonly warmSeconds: number;
 }
 

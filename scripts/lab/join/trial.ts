@@ -10,13 +10,13 @@ import { compareBytes } from "../../../src/kernel/bytes.js";
 import { seededRandom } from "../../../src/kernel/random.js";
 import { positionOf } from "../../../src/table/key.js";
 import { fill } from "../bench/fill.js";
-import { OpenLoopGenerator } from "../capacity/generator.js";
-import { document, tableName } from "../capacity/requests.js";
+import { document, tableName } from "../capacity/testbed.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { median } from "../live/figures.js";
 import { forEachOf } from "../live/loops.js";
 import { TrialCluster } from "../live/trial-cluster.js";
 import { keyOf } from "../load/keys.js";
+import { Clients } from "../load/processes.js";
 
 export interface TableSize {
   readonly rows: number;
@@ -73,9 +73,10 @@ export class JoinTrial {
     return { replicas: Math.floor((fragments * replicas) / nodes), primaries: Math.floor(fragments / nodes) };
   }
 
-  generator(): Promise<OpenLoopGenerator> {
+  generator(): Promise<Clients> {
     const { login } = this.cluster;
-    return OpenLoopGenerator.start(this.cleanup, { login, via: "library", deadlineMs: 5000, rows: this.size.rows });
+    const options = { rows: this.size.rows, documents: document.value.length, deadlineMs: 5000 };
+    return Clients.start(this.cleanup, { kind: "library", login, table: tableName }, options);
   }
 
   /** Undrains the fourth node and waits until it has its share. */
@@ -118,7 +119,7 @@ export class JoinTrial {
     const keys = [...chosen].map(keyOf);
     const table = this.client.table(tableName);
     await forEachOf(keys.length, writers, async (at) => {
-      await table.put(keys[at] ?? "", { ...document, amount: 2 }, { deadlineMs });
+      await table.put(keys[at] ?? "", { ...document, revision: 1 }, { deadlineMs });
     });
   }
 

@@ -29,6 +29,10 @@ export function spreadText(numbersMs: readonly (number | undefined)[]): string {
   return `median ${secondsText(median(known))} (${all})`;
 }
 
+export function percent(share: number): string {
+  return `${(100 * share).toFixed(0)} %`;
+}
+
 export function mebibytes(bytes: number): string {
   return `${(bytes / 1024 / 1024).toFixed(0)} MiB`;
 }

@@ -1,9 +1,12 @@
-// Closed-loop and open-loop drivers. A closed loop waits for each reply; an open loop sends at a fixed rate. The
+// Closed-loop and open-loop drivers. A closed loop waits for each reply; an open loop sends on a schedule. The
 // request callback must record failures rather than throw.
 
-import { setTimeout as pause } from "node:timers/promises";
+import { setTimeout as sleep, setImmediate as yieldToIo } from "node:timers/promises";
 
-const tickMs = 1;
+/** An open loop that is behind its schedule reads replies after this many requests. */
+const maxBurst = 2048;
+/** An open loop notices within this time that it should stop. */
+const maxSleepMs = 100;
 
 export async function closedLoop(
   clients: number,
@@ -30,24 +33,41 @@ export async function forEachOf(
   );
 }
 
-/** Resolves once the loop has stopped and all requests have completed. `dueMs` is the intended send time. */
+/** Calls `send` at each of the `times`, in milliseconds after `startMs`. `dueMs` is the intended send time. */
 export async function openLoop(
-  perSecond: number,
-  shouldContinue: () => boolean,
-  ask: (dueMs: number) => Promise<unknown>,
+  startMs: number,
+  times: Iterable<number>,
+  shouldContinue: (dueMs: number) => boolean,
+  send: (dueMs: number, nowMs: number) => void,
 ): Promise<void> {
-  const inFlight = new Set<Promise<unknown>>();
-  let due = 0;
-  for (let lastMs = performance.now(); shouldContinue(); await pause(tickMs)) {
-    const nowMs = performance.now();
-    // Catch up on requests missed while this process was descheduled, up to one second's worth.
-    due = Math.min(due + ((nowMs - lastMs) * perSecond) / 1000, Math.max(1, perSecond));
-    lastMs = nowMs;
-    for (; due >= 1; due--) {
-      const asking = ask(nowMs - ((due - 1) * 1000) / perSecond);
-      inFlight.add(asking);
-      void asking.then(() => inFlight.delete(asking));
+  let nowMs = performance.now();
+  let burst = 0;
+  for (const time of times) {
+    const dueMs = startMs + time;
+    for (; shouldContinue(dueMs) && (nowMs < dueMs || burst >= maxBurst); nowMs = performance.now()) {
+      burst = 0;
+      const aheadMs = dueMs - performance.now();
+      await (aheadMs > 0 ? sleep(Math.min(maxSleepMs, Math.max(1, aheadMs))) : yieldToIo());
     }
+    if (!shouldContinue(dueMs)) return;
+    burst++;
+    send(dueMs, nowMs);
   }
-  await Promise.all(inFlight);
+}
+
+export function* evenlySpaced(perSecond: number): Iterable<number> {
+  for (let index = 0.5; perSecond > 0; index++) yield (index * 1000) / perSecond;
+}
+
+/** Calls `observe` at intervals until `work` has finished, and returns the result of `work`. */
+export async function observing<T>(
+  work: Promise<T>,
+  observe: (elapsedSeconds: number) => unknown,
+  intervalMs = 500,
+): Promise<T> {
+  const startMs = performance.now();
+  const finished = work.then(() => true);
+  while (!(await Promise.race([finished, sleep(intervalMs, false, { ref: false })])))
+    await observe((performance.now() - startMs) / 1000);
+  return work;
 }

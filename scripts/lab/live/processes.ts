@@ -136,7 +136,7 @@ function allProcesses(): readonly Omit<ProcessInfo, "args">[] {
   return allProcessIds().flatMap((name) => readProcess(name) ?? []);
 }
 
-export function allProcessIds(): readonly string[] {
+function allProcessIds(): readonly string[] {
   if (!existsSync("/proc")) throw new Error("this command requires Linux because it reads /proc");
   return readdirSync("/proc").filter((name) => /^\d+$/.test(name));
 }

@@ -14,7 +14,7 @@ export interface ServerConditions {
 }
 
 const serverConfig = z.object({ listen: z.string(), cluster: z.object({ listen: z.string() }).optional() });
-/** Clients identify themselves in CONNECT, and connecting servers in INFO. */
+/** Clients identify themselves in CONNECT, and connecting servers in INFO. A router also connects as ID-clients. */
 const clientName = /^CONNECT \{.*"name":"([^"]+)"/m;
 const serverName = /^INFO \{.*"server_name":"([^"]+)"/m;
 
@@ -35,7 +35,7 @@ export class ProxyNetwork {
       openProxy({
         host: loopback,
         target: async () => portOf((await configOf(at)).listen),
-        nameOf: (handshake) => clientName.exec(handshake)?.[1],
+        nameOf: (handshake) => clientName.exec(handshake)?.[1]?.replace(/-clients$/, ""),
       });
     const route = (at: number): Promise<LinkProxy> =>
       openProxy({

@@ -14,6 +14,9 @@ export interface Login {
   readonly servers: readonly string[];
   readonly user: string;
   readonly pass: string;
+  readonly inboxPrefix?: string;
+  /** Replaces `foreshard.query` for a tenant credential. */
+  readonly subjectPrefix?: string;
 }
 
 export interface QueryClient {

@@ -10,23 +10,13 @@ interface Measured<T> {
 }
 
 const minReportedShare = 0.02;
-const maxAcceptedShare = 0.08;
-const maxAttempts = 4;
 /** The columns of /proc/stat up to `steal`. Later ones are included in these. */
 const columns = 8;
 
 export async function reportingSteal<T>(work: () => Promise<T>): Promise<T> {
-  return reported(await withSteal(work)).result;
-}
-
-/** Repeats a disturbed measurement, and returns the one with the smallest stolen share, whatever its result. */
-export async function undisturbed<T>(measure: () => Promise<T>): Promise<T> {
-  let best = reported(await withSteal(measure));
-  for (let attempt = 1; attempt < maxAttempts && best.share > maxAcceptedShare; attempt++) {
-    const next = reported(await withSteal(measure));
-    if (next.share < best.share) best = next;
-  }
-  return best.result;
+  const { result, share } = await withSteal(work);
+  if (share >= minReportedShare) printProgress(`  the hypervisor took ${(100 * share).toFixed(0)} % of the CPU time`);
+  return result;
 }
 
 export async function withSteal<T>(work: () => Promise<T>): Promise<Measured<T>> {
@@ -35,12 +25,6 @@ export async function withSteal<T>(work: () => Promise<T>): Promise<Measured<T>>
   const ticks = (await readTicks()).map((count, at) => count - (before[at] ?? 0));
   const share = (ticks[columns - 1] ?? 0) / ticks.reduce((sum, count) => sum + count, 1);
   return { result, share };
-}
-
-function reported<T>(measured: Measured<T>): Measured<T> {
-  const { share } = measured;
-  if (share >= minReportedShare) printProgress(`  the hypervisor took ${(100 * share).toFixed(0)} % of the CPU time`);
-  return measured;
 }
 
 /** Empty without /proc. */

@@ -16,7 +16,7 @@ import { type Client, connect } from "../../../cluster/client/index.js";
 import { freePorts } from "../../../cluster/nats-server/ports.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import type { Cleanup } from "./cleanup.js";
-import { NodeCpuLimiter, type NodeCpuOptions } from "./node-cpu.js";
+import { limitedResources, NodeLimiter, type NodeLimits } from "./node-limits.js";
 import {
   hasEnded,
   killProcessTree,
@@ -31,12 +31,12 @@ import { ProxyNetwork } from "./proxies.js";
 import type { Login } from "./query-client.js";
 import { SmallDisk } from "./small-disk.js";
 
-export interface TrialClusterOptions extends NodeCpuOptions {
+export interface TrialClusterOptions extends NodeLimits {
   /** A count, or an autoscaling range such as `2..6`. */
   readonly nodes: number | string;
   /** Default: 1. */
   readonly natsServers?: 1 | 3;
-  /** Default: threads. `nodeCpu` implies processes. */
+  /** Default: threads. Any limit of the nodes implies processes. */
   readonly isolation?: "threads" | "processes";
   /** Default: always. */
   readonly restart?: "always" | "never";
@@ -75,7 +75,8 @@ export class TrialCluster {
   private child: ChildProcess | undefined;
   private facts: ReadyInfo | undefined;
   private network: ProxyNetwork | undefined;
-  private limiter: NodeCpuLimiter | undefined;
+  /** Present if the nodes have limits. */
+  limiter: NodeLimiter | undefined;
   private ownDisk: SmallDisk | string = "no separate disk was requested";
   /** Time from process start until queries are served. */
   readyMs = 0;
@@ -98,10 +99,9 @@ export class TrialCluster {
       cluster.network = wires;
       cleanup.later(() => wires.close());
     }
-    if (options.nodeCpu !== undefined) {
-      const supervisorPid = (): number | undefined => (cluster.hasEnded() ? undefined : cluster.pid);
-      cluster.limiter = await NodeCpuLimiter.open(cleanup, supervisorPid, options);
-    }
+    // A new node can get a number above the maximum count while another one is leaving.
+    const nodeNames = 2 * Number(String(options.nodes).split("..").at(-1));
+    if (limitedResources(options).length > 0) cluster.limiter = new NodeLimiter(cleanup, nodeNames, options);
     cleanup.later(() => cluster.killAll());
     return cluster;
   }
@@ -165,13 +165,12 @@ export class TrialCluster {
     await rm(readyFile, { force: true });
     const begunMs = performance.now();
     const { nodeOptions = [], startScript = ownStartScript, preloadedModule } = this.options;
-    const inherited = preloadedModule && {
-      NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ""} --import=${preloadedModule}`,
-    };
+    const launch = await this.limiter?.launchOption(this.folder);
+    const inherited = [process.env.NODE_OPTIONS, launch, preloadedModule && `--import=${preloadedModule}`];
     const child = spawn(process.execPath, [...nodeOptions, startScript, ...this.commandLine(readyFile)], {
       stdio: ["ignore", "pipe", "pipe"],
       detached: true,
-      env: { ...process.env, ...inherited },
+      env: { ...process.env, NODE_OPTIONS: inherited.join(" ").trim() },
     });
     const log = createWriteStream(this.logFile, { flags: "a" });
     child.stdout.pipe(log, { end: false });
@@ -185,7 +184,7 @@ export class TrialCluster {
 
   /** Applies or changes the CPU quotas of a cluster that was prepared with `nodeCpu`. */
   async limitNodes(nodeCpu = this.options.nodeCpu ?? []): Promise<void> {
-    await this.limiter?.set(nodeCpu);
+    this.limiter?.limitCpu(nodeCpu);
   }
 
   /** Shuts down gracefully and returns the duration in ms. On timeout, kills the cluster and throws. */

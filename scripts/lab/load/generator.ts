@@ -1,45 +1,36 @@
-// Generates load for any benchmarked system and reports each outcome. If the generator has exclusive rows, it keeps at
-// most one write per row in flight, so that the final values can be verified.
+// The load generator of all benchmarks and checks: closed or open loops of a workload against any system.
+// - In an open loop, latency counts from the intended send time.
+// - It shares the machine with the system, so it does little per request.
 
-import { setTimeout as pause } from "node:timers/promises";
-import type { FaultError } from "../../../cluster/client/index.js";
-import { seededRandom } from "../../../src/kernel/random.js";
-import { closedLoop, forEachOf, openLoop } from "../live/loops.js";
-import { keyDraw, keyOf } from "./keys.js";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Random, seededRandom } from "../../../src/kernel/random.js";
+import { closedLoop, evenlySpaced, forEachOf, openLoop } from "../live/loops.js";
+import { type Dataset, type DatasetOptions, type Doc, datasetOf } from "./dataset.js";
+import { type KeyDraw, keyDraw } from "./keys.js";
 import { pacedLoop } from "./paced-loop.js";
-import { type Caller, NoAnswer } from "./peers/peer.js";
-import { type Operation, scanRows, type Workload, wideRows } from "./workloads.js";
+import { type Caller, RequestFailure } from "./peers/peer.js";
+import { type Answer, isTransient, notSent, Recorder, type SecondStats } from "./statistics.js";
+import { type Operation, operationDraw, rangeRows, scanRows, type Workload, wideRows, writes } from "./workloads.js";
 
-export interface RunOptions {
-  readonly workload: Workload;
-  /** Number of closed-loop clients. */
-  readonly callers: number;
-  /** Open-loop request rate. If absent, the generator runs a closed loop. */
-  readonly perSecond?: number;
-  /** Spaces open-loop requests evenly instead of sending them on a 1 ms timer. For a few thousand per second. */
-  readonly isPaced?: boolean;
-  /** Pause of a caller between two operations. */
-  readonly thinkMs?: number;
-  /** Row count of the table. A generator with exclusive rows uses only those. */
-  readonly rows: number;
-  readonly seed: number;
-  /** This process's index and the process count, which keep inserted keys distinct. */
-  readonly process?: number;
-  readonly processes?: number;
+export interface GeneratorOptions extends DatasetOptions {
+  /** Slower replies count as failed. */
+  readonly deadlineMs?: number;
+  /** Numbers each row's puts for `readBack`. A put becomes a get while another put of its row is in flight. */
+  readonly isVerified?: boolean;
+  readonly seed?: number;
+  /** This generator's index, and the number that share the table. They load and insert different rows. */
+  readonly share?: readonly [index: number, count: number];
 }
 
-/** `refused`: not executed. `late`: unknown outcome or missed deadline. `silent`: no reply. `wrong`: other faults. */
-export type Ending = "ok" | "refused" | "late" | "silent" | "wrong";
+export type Pace =
+  | { readonly callers: number; readonly thinkMs?: number }
+  /** Requests per second. `isPaced` sends them on time instead of on a 1 ms timer, for up to a few thousand. */
+  | { readonly rate: number; readonly isPaced?: boolean }
+  /** Ascending send times, in milliseconds from the start of the step. */
+  | { readonly arrivals: Iterable<number> };
 
-export interface Answer {
-  readonly client: number;
-  readonly isWrite: boolean;
-  /** The intended send time, on the monotonic clock. */
-  readonly askedMs: number;
-  readonly endedMs: number;
-  readonly ending: Ending;
-  readonly why?: string;
-}
+/** `seconds` is an integer, or infinite to run until `stop`. */
+export type Step = Pace & { readonly seconds: number };
 
 export interface ReadBack {
   readonly rows: number;
@@ -50,190 +41,219 @@ export interface ReadBack {
   readonly acknowledged: number;
 }
 
-/** Sequence numbers of a row's last submitted and last acknowledged writes. */
-interface OwnRow {
-  readonly key: string;
-  asked: number;
+interface Revisions {
+  sent: number;
   acknowledged: number;
   isBusy: boolean;
 }
 
-const loaders = 64;
+/** Requests that are further overdue are not sent, which bounds the generator's own backlog. */
+const maxLagMs = 1000;
 const readers = 8;
 const maxTries = 100;
+const aggregates = [{ fn: "sum", field: "revision" }] as const;
 
 export class Generator {
-  private readonly own: OwnRow[] = [];
-  private readonly filler: string;
+  private readonly dataset: Dataset;
+  private readonly random: Random;
+  private readonly revisions: readonly Revisions[];
+  private recorder = new Recorder(0);
+  private isStopped = false;
+  private inFlight = 0;
+  private inserted = 0;
   private acknowledged = 0;
 
-  /** `callers`: connections that the clients share. */
   constructor(
-    private readonly callers: readonly Caller[],
-    private readonly valueBytes: number,
-    private readonly deadlineMs = Number.POSITIVE_INFINITY,
+    private readonly connections: readonly Caller[],
+    private readonly options: GeneratorOptions,
+    private readonly onAnswer?: (answer: Answer) => void,
   ) {
-    this.filler = ".".padEnd(valueBytes, "abcdefghijklmnopqrstuvwxyz0123456789");
+    const { rows, isVerified, seed = 1, share } = options;
+    this.dataset = datasetOf(options);
+    this.random = seededRandom(seed).fork(String(share));
+    this.revisions = Array.from({ length: isVerified ? rows : 0 }, () => ({ sent: 0, acknowledged: 0, isBusy: false }));
   }
 
-  /** Inserts rows `from` to `to` - 1. `isOwn` marks them as exclusive to this generator. */
-  async load(from: number, to: number, isOwn: boolean): Promise<void> {
-    await forEachOf(to - from, loaders, async (at) => {
-      const key = keyOf(from + at);
-      await withRetries(() => this.caller(at).insert(key, this.textOf(0)));
-      if (isOwn) this.own[at] = { key, asked: 0, acknowledged: 0, isBusy: false };
-    });
+  /** Inserts the rows. Every failed attempt is recorded, and then repeated. */
+  async load(callers: number): Promise<readonly SecondStats[]> {
+    const { rows, deadlineMs, share: [index, count] = [0, 1] } = this.options;
+    this.recorder = new Recorder(performance.now(), deadlineMs);
+    await forEachOf(Math.ceil((rows - index) / count), callers, (at) =>
+      withRetries(() => {
+        const nowMs = performance.now();
+        return this.track(this.insert(this.connection(at), at * count + index), 0, true, nowMs, nowMs);
+      }),
+    );
+    return this.recorder.until(performance.now());
   }
 
-  /** Runs until `shouldContinue` returns false and all requests have completed. */
-  async run(options: RunOptions, shouldContinue: () => boolean, onAnswer: (answer: Answer) => void): Promise<void> {
-    const { workload, callers, perSecond, thinkMs = 0, process = 0, processes = 1 } = options;
-    const random = seededRandom(options.seed);
-    const keys = keyDraw(workload.distribution, random.fork("keys"), this.own.length || options.rows);
-    const choices = random.fork("choices");
-    const shares = Object.entries(workload.mix) as [Operation, number][];
-    let inserted = 0;
-    const choose = (): Operation => {
-      let left = choices.next();
-      for (const [operation, share] of shares) {
-        left -= share;
-        if (left < 0) return operation;
-      }
-      return shares[0]?.[0] ?? "get";
+  /** Runs the steps without pausing between them, then waits for the remaining replies. Runs must not overlap. */
+  async run(workload: Workload, ...steps: readonly Step[]): Promise<readonly SecondStats[]> {
+    const keys = keyDraw(workload.distribution, this.random, this.options.rows);
+    const nextOperation = operationDraw(workload, this.random);
+    const request = (client: number, dueMs: number, nowMs: number): Promise<Error | undefined> => {
+      const row = keys.next(this.options.rows);
+      const operation = this.revisions[row]?.isBusy ? "get" : nextOperation();
+      const reply = this.send(this.connection(client), operation, row, keys);
+      return this.track(reply, client, writes.has(operation), dueMs, nowMs);
     };
-    const ask = (caller: Caller, operation: Operation): Promise<unknown> => {
-      if (operation === "insert") {
-        const key = keyOf(options.rows + inserted++ * processes + process);
-        return caller.insert(key, this.textOf(options.seed));
-      }
-      const index = keys.next(options.rows);
-      if (operation === "rows") return wide(caller, index, options.rows);
-      const key = keyOf(index);
-      if (operation === "putTwo") {
-        const other = keys.next(options.rows);
-        const both = [key, keyOf(other === index ? (index + 1) % options.rows : other)] as const;
-        return (
-          caller.putTwo?.(both, this.textOf(options.seed)) ??
-          Promise.reject(new Error("this system does not support transactions"))
-        );
-      }
-      if (operation === "put") return caller.put(key, this.textOf(options.seed));
-      if (operation === "scan") return scan(caller, key);
-      return this.get(caller, key, operation === "readModifyWrite" ? this.textOf(options.seed) : undefined);
-    };
-    const one = async (client: number, askedMs = performance.now()): Promise<void> => {
-      const operation = choose();
-      const caller = this.caller(client);
-      const row = this.own[this.own.length === 0 ? 0 : keys.next(this.own.length)];
-      const isWrite = operation !== "get" && operation !== "scan" && operation !== "rows" && row?.isBusy !== true;
-      const end = (ending: Ending, why?: string): void =>
-        onAnswer({
-          client,
-          isWrite,
-          askedMs,
-          endedMs: performance.now(),
-          ending,
-          ...(why === undefined ? {} : { why }),
-        });
-      try {
-        if (row === undefined) await ask(caller, operation);
-        else await (isWrite ? this.write(caller, row) : this.get(caller, row.key));
-        end(performance.now() - askedMs > this.deadlineMs ? "late" : "ok");
-      } catch (error) {
-        end(endingOf(error), isFault(error) ? `${error.code}: ${error.message}` : String(error));
-      }
-      if (thinkMs > 0) await pause(thinkMs);
-    };
-    if (perSecond === undefined) await closedLoop(callers, shouldContinue, one);
-    else {
-      let asked = 0;
-      const loop = options.isPaced === true ? pacedLoop : openLoop;
-      await loop(perSecond, shouldContinue, (dueMs) => one(asked++, dueMs));
+    let startMs = performance.now();
+    this.recorder = new Recorder(startMs, this.options.deadlineMs);
+    this.isStopped = false;
+    for (const step of steps) {
+      await this.runStep(step, startMs, request);
+      startMs += step.seconds * 1000;
     }
+    while (!this.isStopped && performance.now() < startMs) await sleep(5);
+    const endMs = Math.min(startMs, performance.now());
+    while (this.inFlight > 0) await sleep(5);
+    return this.recorder.until(endMs);
   }
 
-  /** Verifies all exclusive rows. */
+  stop(): void {
+    this.isStopped = true;
+  }
+
+  /** The requests that have succeeded in the current or last run. */
+  succeeded(): number {
+    return this.recorder.succeeded;
+  }
+
+  /** Compares the rows with the acknowledged writes. Requires `isVerified`. */
   async readBack(): Promise<ReadBack> {
-    const sum = { rows: this.own.length, lost: 0, unread: 0, acknowledged: this.acknowledged };
-    await forEachOf(this.own.length, readers, async (at) => {
-      const row = this.own[at];
-      if (row === undefined) return;
-      try {
-        const text = await withRetries(() => this.caller(at).get(row.key));
-        const held = text === undefined ? -1 : Number.parseInt(text, 36);
-        if (!(held >= row.acknowledged && held <= row.asked)) sum.lost++;
-      } catch {
-        sum.unread++;
-      }
+    const result = { rows: this.revisions.length, lost: 0, unread: 0, acknowledged: this.acknowledged };
+    await forEachOf(result.rows, readers, async (row) => {
+      const { sent = 0, acknowledged = 0 } = this.revisions[row] ?? {};
+      const compare = (doc: Doc | undefined): undefined => {
+        if (!(Number(doc?.revision) >= acknowledged && Number(doc?.revision) <= sent)) result.lost++;
+      };
+      const read = () => this.connection(row).get(this.dataset.keyOf(row));
+      await withRetries(() => read().then(compare, (error: Error) => error)).catch(() => result.unread++);
     });
-    return sum;
+    return result;
   }
 
-  private async write(caller: Caller, row: OwnRow): Promise<void> {
-    row.isBusy = true;
-    const n = ++row.asked;
-    try {
-      await caller.put(row.key, this.textOf(n));
-      row.acknowledged = n;
-      this.acknowledged++;
-    } finally {
-      row.isBusy = false;
+  private runStep(
+    step: Step,
+    startMs: number,
+    request: (client: number, dueMs: number, nowMs: number) => Promise<Error | undefined>,
+  ): Promise<void> {
+    const endMs = startMs + step.seconds * 1000;
+    const isRunning = (atMs = performance.now()): boolean => !this.isStopped && atMs < endMs;
+    if ("callers" in step)
+      return closedLoop(step.callers, isRunning, async (client) => {
+        const nowMs = performance.now();
+        // A request can fail without I/O, and a loop of those would starve the timers.
+        if ((await request(client, nowMs, nowMs)) || step.thinkMs) await sleep(step.thinkMs);
+      });
+    let client = 0;
+    const send = (dueMs: number, nowMs: number): void => {
+      if (nowMs - dueMs <= maxLagMs) void request(client++, dueMs, nowMs);
+      else this.record({ client, isWrite: false, dueMs, sentMs: nowMs, endedMs: nowMs, code: notSent });
+    };
+    if ("rate" in step && step.isPaced) return pacedLoop(step.rate, isRunning, send);
+    return openLoop(startMs, "rate" in step ? evenlySpaced(step.rate) : step.arrivals, isRunning, send);
+  }
+
+  /** Records the outcome of a request, and resolves with its error, if any. */
+  private track(reply: Promise<unknown>, client: number, isWrite: boolean, dueMs: number, sentMs: number) {
+    this.inFlight++;
+    const finish = (error?: Error): Error | undefined => {
+      this.inFlight--;
+      const code = error && codeOf(error);
+      this.record({ client, isWrite, dueMs, sentMs, endedMs: performance.now(), code, why: error?.message });
+      return error;
+    };
+    return reply.then(() => finish(), finish);
+  }
+
+  private record(answer: Answer): void {
+    this.recorder.record(answer);
+    this.onAnswer?.(answer);
+  }
+
+  private send(caller: Caller, operation: Operation, row: number, keys: KeyDraw): Promise<unknown> {
+    const { keyOf, docOf } = this.dataset;
+    const { rows, share } = this.options;
+    switch (operation) {
+      case "get":
+        return this.get(caller, row);
+      case "put":
+        return this.put(caller, row);
+      case "insert":
+        return this.insert(caller, rows + this.inserted++ * (share?.[1] ?? 1) + (share?.[0] ?? 0));
+      case "readModifyWrite":
+        return this.get(caller, row).then(() => this.put(caller, row));
+      case "putTwo": {
+        const other = keys.next(rows);
+        return supported(caller.putTwo?.([keyOf(row), keyOf(other === row ? (row + 1) % rows : other)], docOf(row)));
+      }
+      case "scan":
+        return supported(caller.scan?.(keyOf(row), scanRows)).then((found) => expectRows(found > 0));
+      case "rows": {
+        const length = Math.min(wideRows, rows);
+        const wanted = Array.from({ length }, (_, at) => keyOf(Math.min(row, rows - length) + at));
+        return supported(caller.rows?.(wanted)).then((found) => expectRows(found === length));
+      }
+      case "range":
+        return supported(caller.range?.({ from: keyOf(row), to: keyOf(row + rangeRows), limit: rangeRows }));
+      case "aggregate":
+        return supported(caller.aggregate?.({ from: keyOf(row), to: keyOf(row + rangeRows), aggregates }));
     }
   }
 
-  private async get(caller: Caller, key: string, next?: string): Promise<void> {
-    const found = await caller.get(key);
-    mustBe(found?.length === this.valueBytes, `${key} has ${found?.length ?? "no"} bytes`);
-    if (next !== undefined) await caller.put(key, next);
+  private get(caller: Caller, row: number): Promise<void> {
+    const { keyOf, matches } = this.dataset;
+    return caller.get(keyOf(row)).then((doc) => expectRows(doc !== undefined && matches(row, doc)));
   }
 
-  private caller(client: number): Caller {
-    const caller = this.callers[client % this.callers.length];
-    if (caller === undefined) throw new Error("not connected");
+  private insert(caller: Caller, row: number): Promise<unknown> {
+    return (caller.insert ?? caller.put)(this.dataset.keyOf(row), this.dataset.docOf(row));
+  }
+
+  private put(caller: Caller, row: number): Promise<unknown> {
+    const { keyOf, docOf } = this.dataset;
+    const revisions = this.revisions[row];
+    if (revisions === undefined) return caller.put(keyOf(row), docOf(row));
+    revisions.isBusy = true;
+    return caller
+      .put(keyOf(row), docOf(row, ++revisions.sent))
+      .then(() => {
+        revisions.acknowledged = revisions.sent;
+        this.acknowledged++;
+      })
+      .finally(() => {
+        revisions.isBusy = false;
+      });
+  }
+
+  private connection(client: number): Caller {
+    const caller = this.connections[client % this.connections.length];
+    if (caller === undefined) throw new Error("a generator needs at least one connection");
     return caller;
   }
+}
 
-  /** A fixed-length ASCII value that starts with `n` in base 36. */
-  private textOf(n: number): string {
-    return (n.toString(36) + this.filler).slice(0, this.valueBytes);
+export function readBackText({ rows, acknowledged, lost, unread }: ReadBack): string {
+  return `${rows} rows, ${acknowledged} acknowledged writes; ${lost} wrong, ${unread} not read`;
+}
+
+function codeOf(error: Error): string {
+  return "code" in error ? String(error.code) : "ERROR";
+}
+
+/** `attempt` resolves with its error. Retries with backoff, because a busy cluster may reject requests. */
+async function withRetries(attempt: () => Promise<Error | undefined>): Promise<void> {
+  for (let tries = 1, error = await attempt(); error !== undefined; error = await attempt()) {
+    if (tries === maxTries || !isTransient(codeOf(error))) throw error;
+    await sleep(Math.min(20 * tries++, 500));
   }
 }
 
-/** Compares the name, because the library of another build has its own class. */
-function isFault(error: unknown): error is FaultError {
-  return error instanceof Error && error.name === "FaultError";
+function supported<T>(reply: Promise<T> | undefined): Promise<T> {
+  return reply ?? Promise.reject(new RequestFailure("UNSUPPORTED", "this system does not have the operation"));
 }
 
-function endingOf(error: unknown): Ending {
-  if (error instanceof NoAnswer) return "silent";
-  if (!isFault(error)) return "wrong";
-  if (error.code === "OVERLOADED" || error.code === "UNAVAILABLE") return "refused";
-  return error.code === "DEADLINE_EXCEEDED" || error.code === "UNKNOWN_OUTCOME" ? "late" : "wrong";
-}
-
-/** Retries with backoff, because a busy cluster may reject requests. */
-async function withRetries<T>(work: () => Promise<T>): Promise<T> {
-  for (let tries = 1; ; tries++)
-    try {
-      return await work();
-    } catch (error) {
-      if (tries === maxTries || endingOf(error) === "wrong") throw error;
-      await pause(Math.min(20 * tries, 500));
-    }
-}
-
-async function scan(caller: Caller, key: string): Promise<void> {
-  mustBe((await caller.scan(key, scanRows)) > 0, `a scan from ${key} found nothing`);
-}
-
-/** Reads a run of consecutive rows, moving the start back if too few rows follow. */
-async function wide(caller: Caller, drawn: number, rows: number): Promise<void> {
-  const count = Math.min(wideRows, rows);
-  const from = Math.min(drawn, rows - count);
-  const received = await caller.rows(Array.from({ length: count }, (_, at) => keyOf(from + at)));
-  mustBe(received === count, `received ${received} of ${count} rows`);
-}
-
-function mustBe(is: boolean, what: string): void {
-  if (!is) throw new Error(what);
+function expectRows(areFound: boolean): void {
+  if (!areFound) throw new RequestFailure("MISSING_ROW", "a row is missing or has the wrong contents");
 }

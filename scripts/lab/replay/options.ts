@@ -5,12 +5,12 @@ import { Command } from "commander";
 import type { PolicyMode } from "../../../src/config/policy.js";
 import { policyModes } from "../../../src/config/policy.js";
 import { readTraces, repeatsHelp, repeatsOf, repeatsOption } from "../../cli/trace-file.js";
-import { type NodeCpuOptions, nodeCpuOf, withNodeCpuOptions } from "../live/node-cpu.js";
+import { type NodeLimits, nodeLimitsOf, withNodeLimitOptions } from "../live/node-limits.js";
 import { createDemand, type Demand } from "./demand.js";
 import { type OnGrid, onGrid, shuffled } from "./recorded.js";
 import type { TrialOptions } from "./trial.js";
 
-export interface ReplayOptions extends NodeCpuOptions {
+export interface ReplayOptions extends NodeLimits {
   readonly traces: readonly string[];
   readonly series: number;
   readonly repeats: string | undefined;
@@ -55,7 +55,7 @@ const samplesPerDay = 720;
 const minSampleMs = 100;
 
 export function parseOptions(): ReplayOptions {
-  const command = withNodeCpuOptions(new Command("replay"))
+  const command = withNodeLimitOptions(new Command("replay"))
     .description(
       "Replays recorded load at high speed against one real cluster per policy, and compares client latency and errors.",
     )
@@ -113,7 +113,7 @@ export function parseOptions(): ReplayOptions {
   if (replicas > (minNodes ?? nodes))
     refuse(`--replicas ${replicas} exceeds --nodes ${given.nodes}; use fewer replicas or more nodes`);
   return {
-    ...nodeCpuOf(command.opts()),
+    ...nodeLimitsOf(command.opts()),
     traces: given.trace,
     repeats: given.repeats,
     series: number("series", 1, 32, true),
@@ -192,7 +192,7 @@ function optionsOf(choice: ReplayOptions, demand: Demand, fromMs: number): Trial
   const { speed, nodes, minNodes, replicas, ceiling, seed } = choice;
   const sampleMs = sampleMsAt(speed);
   return {
-    ...nodeCpuOf(choice),
+    ...nodeLimitsOf(choice),
     demand,
     nodes,
     minNodes,

@@ -18,14 +18,14 @@ import type { PolicyMode } from "../../../src/config/policy.js";
 import { streams } from "../../../src/names/subjects.js";
 import { type Cleanup, createCleanup } from "../live/cleanup.js";
 import { withStreams } from "../live/nats-admin.js";
-import { type NodeCpuOptions, nodeCpuOf } from "../live/node-cpu.js";
+import { type NodeLimits, nodeLimitsOf } from "../live/node-limits.js";
 import { TrialCluster } from "../live/trial-cluster.js";
 import { backfill } from "./backfill.js";
 import { Callers, keysPerFragment, regionsOf, replayTable, rowOf, userOf } from "./callers.js";
 import type { Demand } from "./demand.js";
 import { Meter, windowMs } from "./meter.js";
 
-export interface TrialOptions extends NodeCpuOptions {
+export interface TrialOptions extends NodeLimits {
   readonly demand: Demand;
   /** The node count, or the maximum with autoscaling. */
   readonly nodes: number;
@@ -212,7 +212,7 @@ async function start(mode: PolicyMode, trial: TrialOptions, cleanup: Cleanup): P
   const { minNodes, replicas, ceiling, sampleMs, demand, page } = trial;
   // The static policy cannot scale, so it always runs the maximum.
   const nodes = minNodes === undefined || mode === "static" ? trial.nodes : `${minNodes}..${trial.nodes}`;
-  const cluster = await TrialCluster.prepare(cleanup, { nodes, isolation: "processes", ...nodeCpuOf(trial) });
+  const cluster = await TrialCluster.prepare(cleanup, { nodes, isolation: "processes", ...nodeLimitsOf(trial) });
   const users = regionsOf(demand).map(({ user, pass }) => ({
     user,
     pass,

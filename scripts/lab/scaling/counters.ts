@@ -3,10 +3,11 @@
 import { readFileSync } from "node:fs";
 import * as z from "zod";
 import { loopback } from "../../../cluster/nats-server/config.js";
-import { sum } from "../capacity/statistics.js";
 import { specOf } from "../live/nats-admin.js";
 import { namedProcessesOf } from "../live/processes.js";
 import type { TrialCluster } from "../live/trial-cluster.js";
+import type { Clients } from "../load/processes.js";
+import { sum } from "../load/statistics.js";
 
 export interface Counters {
   readonly atMs: number;
@@ -15,6 +16,8 @@ export interface Counters {
   readonly nodesCpuMs: number;
   readonly natsCpuMs: number;
   readonly clientCpuMs: number;
+  /** Requests of the current run. */
+  readonly succeeded: number;
   /** Bytes that the nodes have read, nearly all from sockets: stores are mapped into memory. */
   readonly receivedBytes: number;
   /** Messages that NATS has received and delivered. */
@@ -25,7 +28,7 @@ const tickMs = 10;
 const serverCounters = z.object({ in_msgs: z.number(), out_msgs: z.number() });
 
 /** Requires one NATS server, and a process for each node. */
-export async function readCounters(cluster: TrialCluster): Promise<Counters> {
+export async function readCounters(cluster: TrialCluster, load: Clients): Promise<Counters> {
   const { monitorPort } = await specOf(cluster, "nats-0");
   const server = serverCounters.parse(await (await fetch(`http://${loopback}:${monitorPort}/varz`)).json());
   const family = await cluster.family();
@@ -34,13 +37,13 @@ export async function readCounters(cluster: TrialCluster): Promise<Counters> {
   const cpuMsOf = (pids: readonly number[]): number => sum(family.map((p) => (pids.includes(p.pid) ? p.cpuMs : 0)));
   const nodes = pidsOf(/^n\d+$/);
   const [idle = 0, ioWait = 0] = readFileSync("/proc/stat", "utf8").split(/\s+/, 6).slice(4).map(Number);
-  const { user, system } = process.cpuUsage();
   return {
     atMs: performance.now(),
     idleMs: (idle + ioWait) * tickMs,
     nodesCpuMs: cpuMsOf(nodes),
     natsCpuMs: cpuMsOf(pidsOf(/^nats-/)),
-    clientCpuMs: (user + system) / 1000,
+    clientCpuMs: sum((await load.family()).map(({ cpuMs }) => cpuMs)),
+    succeeded: await load.succeeded(),
     receivedBytes: sum(nodes.map((pid) => Number(/rchar: (\d+)/.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]))),
     messages: server.in_msgs + server.out_msgs,
   };

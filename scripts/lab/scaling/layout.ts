@@ -2,7 +2,7 @@
 
 import type { Client } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
-import { tableName } from "../capacity/requests.js";
+import { tableName } from "../capacity/testbed.js";
 
 export interface Layout {
   /** Counts per node. */

@@ -1,16 +1,13 @@
 // Measures the throughput, traffic and placement of one cluster size on a fresh cluster.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect } from "nats";
 import { until } from "../../../cluster/nats-server/until.js";
-import { tableName } from "../capacity/requests.js";
 import { Testbed } from "../capacity/testbed.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
-import { undisturbed } from "../live/steal.js";
-import type { TrialCluster } from "../live/trial-cluster.js";
-import { BatchedGets } from "./batched-gets.js";
-import { ClosedLoop, type Operation, Tally } from "./closed-loop.js";
+import { reportingSteal } from "../live/steal.js";
+import { type SecondStats, summarize } from "../load/statistics.js";
+import { mixes, type Workload } from "../load/workloads.js";
 import { type Counters, readCounters } from "./counters.js";
 import { type Layout, readLayout, settle } from "./layout.js";
 
@@ -36,7 +33,6 @@ export interface Measurement {
   readonly nodes: number;
   /** Absent if only traffic is measured. */
   readonly gets: Throughput | undefined;
-  readonly batchedGets: Throughput | undefined;
   readonly puts: Throughput;
   /** Includes the warm-up. */
   readonly errors: Readonly<Record<string, number>>;
@@ -59,38 +55,37 @@ export async function measure(cleanup: Cleanup, nodes: number, options: ScalingO
   const { grown, trafficOnly, nodeCpu, cpuPeriod, callers, seconds, warmUp } = options;
   const added = grown ? Array.from({ length: nodes - initialNodes }, (_, at) => `n${initialNodes + at + 1}`) : [];
   const quota = trafficOnly ? {} : { nodeCpu: [nodeCpu], cpuPeriod, isWeighted: true };
-  const { cluster, client } = await Testbed.start(cleanup, { nodes, isolation: "processes", drained: added, ...quota });
+  const testbed = await Testbed.start(cleanup, { nodes, isolation: "processes", drained: added, ...quota });
+  const { cluster, client } = testbed;
   await client.admin.setPolicy({ mode: "static" });
   for (const node of added) await client.admin.undrain(node);
   printProgress(`  placement settled after ${((await settle(client)) / 1000).toFixed(1)} s`);
 
-  const tally = new Tally();
-  const load = new ClosedLoop(client, callers * nodes, tally);
-  const run = (operation: Operation): Promise<Throughput> =>
-    load.during(operation, () => throughputOf(cluster, tally, seconds));
+  const load = await testbed.generator();
+  const read = (): Promise<Counters> => readCounters(cluster, load);
+  const results: SecondStats[] = [];
+  const run = async <T>(workload: Workload, work: () => Promise<T>): Promise<T> => {
+    const [stats, result] = await load.during(workload, { callers: callers * nodes }, work);
+    results.push(...stats);
+    return result;
+  };
   let gets: Throughput | undefined;
-  let batchedGets: Throughput | undefined;
   if (!trafficOnly) {
     // Without quotas the machine limits the total rate, so each node gets the same number of requests at every size.
-    await load.during("put", () => sleep(600 * warmUp * nodes));
-    await load.during("get", () => sleep(400 * warmUp * nodes));
+    await run(mixes.write, () => sleep(600 * warmUp * nodes));
+    await run(mixes.read, () => sleep(400 * warmUp * nodes));
     await cluster.limitNodes();
-    gets = await run("get");
-    const nats = await connect({ ...cluster.login, servers: [...cluster.login.servers] });
-    cleanup.later(() => nats.close());
-    const batched = new BatchedGets(nats, await client.cluster.fragments(tableName), callers * nodes, tally);
-    batchedGets = await batched.during(() => throughputOf(cluster, tally, seconds));
+    gets = await run(mixes.read, () => throughputOf(read, seconds));
   }
-  const [before, succeededBefore] = [await readCounters(cluster), tally.succeeded];
-  const puts = await run("put");
-  const writes = tally.succeeded - succeededBefore;
-  const after = await countersAtRest(cluster, before);
+  const before = await read();
+  const puts = await run(mixes.write, () => throughputOf(read, seconds));
+  const after = await countersAtRest(read, before);
+  const writes = after.succeeded;
   return {
     nodes,
     gets,
-    batchedGets,
     puts,
-    errors: tally.errors,
+    errors: summarize(results).errors,
     amplification: (after.receivedBytes - before.receivedBytes) / (writes * rowBytes),
     messagesPerWrite: (after.messages - before.messages) / writes,
     layout: await readLayout(client),
@@ -98,30 +93,26 @@ export async function measure(cleanup: Cleanup, nodes: number, options: ScalingO
   };
 }
 
-async function throughputOf(cluster: TrialCluster, tally: Tally, seconds: number): Promise<Throughput> {
+async function throughputOf(read: () => Promise<Counters>, seconds: number): Promise<Throughput> {
   await sleep(transientMs);
-  return undisturbed(() => sampleThroughput(cluster, tally, seconds));
-}
-
-async function sampleThroughput(cluster: TrialCluster, tally: Tally, seconds: number): Promise<Throughput> {
-  const [before, succeededBefore] = [await readCounters(cluster), tally.succeeded];
-  await sleep(1000 * seconds);
-  const after = await readCounters(cluster);
+  const before = await read();
+  await reportingSteal(() => sleep(1000 * seconds));
+  const after = await read();
   const elapsedMs = after.atMs - before.atMs;
   const rate = (name: keyof Counters): number => (after[name] - before[name]) / elapsedMs;
   return {
-    perSecond: (1000 * (tally.succeeded - succeededBefore)) / elapsedMs,
+    perSecond: 1000 * rate("succeeded"),
     cores: { nodes: rate("nodesCpuMs"), nats: rate("natsCpuMs"), client: rate("clientCpuMs"), idle: rate("idleMs") },
   };
 }
 
 /** Waits for followers to catch up, so that all the traffic of the writes since `start` is counted. */
-async function countersAtRest(cluster: TrialCluster, start: Counters): Promise<Counters> {
-  let last = await readCounters(cluster);
+async function countersAtRest(read: () => Promise<Counters>, start: Counters): Promise<Counters> {
+  let last = await read();
   const isQuiet = async (): Promise<boolean> => {
     const previous = last.receivedBytes;
     await sleep(300);
-    last = await readCounters(cluster);
+    last = await read();
     return last.receivedBytes - previous <= quietShare * (last.receivedBytes - start.receivedBytes);
   };
   if (!(await until(isQuiet, 20_000, 0))) printProgress("  the nodes were still receiving data 20 s after the load");

@@ -1,7 +1,7 @@
 // Formats the measurements of the scaling check, and compares them with its requirements.
 
-import { sum } from "../capacity/statistics.js";
 import type { CheckedLine } from "../live/figures.js";
+import { errorsText, sum } from "../load/statistics.js";
 import type { Measurement, Throughput } from "./measure.js";
 
 /** The request and three replicas make 4. */
@@ -21,14 +21,8 @@ function coresText(throughput: Throughput | undefined): string {
   return [nodes, nats, client, idle].map((cores) => cores.toFixed(2)).join(", ");
 }
 
-function errorsText({ errors }: Measurement): string {
-  const counts = Object.entries(errors).map(([code, count]) => `${count} ${code}`);
-  return counts.join(", ") || "0";
-}
-
 const figures: Readonly<Record<string, (measurement: Measurement) => string>> = {
   "gets/s": ({ gets }) => rateText(gets),
-  "gets/s in prepared batches": ({ batchedGets }) => rateText(batchedGets),
   "puts/s": ({ puts }) => rateText(puts),
   "failed requests": errorsText,
   "bytes received per byte written": ({ amplification }) => amplification.toFixed(2),
@@ -38,7 +32,6 @@ const figures: Readonly<Record<string, (measurement: Measurement) => string>> = 
   "replica sets": ({ layout }) => String(layout.sets),
   "replica sets per primary": ({ layout }) => rangeText(layout.setsLed),
   "cores for gets: nodes, NATS, client, idle": ({ gets }) => coresText(gets),
-  "cores for prepared batches": ({ batchedGets }) => coresText(batchedGets),
   "cores for puts: nodes, NATS, client, idle": ({ puts }) => coresText(puts),
 };
 
@@ -74,16 +67,16 @@ function sizeVerdicts(measurement: Measurement): CheckedLine[] {
   ];
 }
 
-type Load = "gets" | "batchedGets" | "puts";
+type Load = "gets" | "puts";
 
 function speedUps(base: Measurement, larger: Measurement): CheckedLine[] {
   const required = (minEfficiency * larger.nodes) / base.nodes;
   const ratioOf = (load: Load): number => (larger[load]?.perSecond ?? 0) / (base[load]?.perSecond ?? 0);
   const isMachineFull = (load: Load): boolean => (larger[load]?.cores.idle ?? 0) < minIdleCores;
-  const line = (load: Load, name: string): CheckedLine => [
-    `${larger.nodes} nodes serve at least ${required.toFixed(1)} times the ${name} of ${base.nodes}`,
+  const line = (load: Load): CheckedLine => [
+    `${larger.nodes} nodes serve at least ${required.toFixed(1)} times the ${load} of ${base.nodes}`,
     `${ratioOf(load).toFixed(2)}${isMachineFull(load) ? " (the machine was full)" : ""}`,
     Number.isFinite(ratioOf(load)) && ratioOf(load) >= required,
   ];
-  return [line("gets", "gets"), line("batchedGets", "batched gets"), line("puts", "puts")];
+  return [line("gets"), line("puts")];
 }

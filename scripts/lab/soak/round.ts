@@ -15,7 +15,7 @@ import { type CheckResult, passed } from "../consistency/history.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
 import { temporaryFolder } from "../live/trial-cluster.js";
-import { addUp } from "../load/second.js";
+import { summarize, unexpectedErrors } from "../load/statistics.js";
 import { mixed } from "../load/workloads.js";
 import { type Fault, injectFaults } from "./faults.js";
 import { reset } from "./reset.js";
@@ -32,16 +32,14 @@ const recoveryMs = 15_000;
 
 export async function runRound(cleanup: Cleanup, testbed: Testbed, seed: number, loadMs: number): Promise<RoundResult> {
   const { steadyClient } = testbed;
-  const { rows, perSecond } = steady;
-  const [result, outcomes] = await Promise.all([
-    runCombined(cleanup, testbed, seed, loadMs).finally(() => steadyClient.broadcast(() => ({ kind: "stop" }))),
-    steadyClient.run({ kind: "run", workload: mixed, callers: 1, perSecond, isPaced: true, rows, seed, warmMs: 0 }),
-  ]);
-  const { ok, wrong } = addUp(outcomes.flatMap(({ seconds }) => seconds));
+  const pace = { rate: steady.perSecond };
+  const [seconds, result] = await steadyClient.during(mixed, pace, () => runCombined(cleanup, testbed, seed, loadMs));
+  const summary = summarize(seconds);
+  const wrong = unexpectedErrors(summary);
   const { lost, unread } = await steadyClient.readBack();
   const violations =
     lost + unread + wrong === 0 ? [] : [`${lost} rows lost, ${unread} unreadable, ${wrong} unexpected replies`];
-  const verdict = { checker: "steady table", unit: "requests", judged: ok, needed: 1, violations };
+  const verdict = { checker: "steady table", unit: "requests", judged: summary.succeeded, needed: 1, violations };
   return { ...result, verdicts: [...result.verdicts, verdict] };
 }
 

@@ -7,13 +7,13 @@ import { leaderNames } from "../live/locations.js";
 import type { NamedProcess } from "../live/processes.js";
 import { openQueryClient, type QueryClient } from "../live/query-client.js";
 import { TrialCluster } from "../live/trial-cluster.js";
-import { Callers } from "../load/processes.js";
+import { Clients } from "../load/processes.js";
 
 export interface Testbed {
   readonly cluster: TrialCluster;
   readonly db: Client;
   readonly queryClient: QueryClient;
-  readonly steadyClient: Callers;
+  readonly steadyClient: Clients;
   /** One process of each kind, which is never killed, so that restarts cannot hide its leaks. */
   readonly survivors: readonly NamedProcess[];
 }
@@ -35,10 +35,13 @@ export async function openTestbed(cleanup: Cleanup): Promise<Testbed> {
   const queryClient = await openQueryClient(cluster.login);
   cleanup.later(() => queryClient.close());
   await db.admin.createTable({ name: steady.table, fragments: 8, deadlineMs: startMs });
-  const steadyClient = Callers.start(cleanup, 1);
-  const address = { kind: "foreshard", url: cluster.ready.natsUrl, table: steady.table } as const;
-  await steadyClient.broadcast(() => ({ kind: "connect", address, valueBytes: steady.valueBytes }));
-  await steadyClient.broadcast(() => ({ kind: "load", from: 0, to: steady.rows, isOwn: true }));
+  const address = { kind: "library", login: cluster.login, table: steady.table } as const;
+  const steadyClient = await Clients.start(cleanup, address, {
+    rows: steady.rows,
+    documents: steady.valueBytes,
+    isVerified: true,
+  });
+  await steadyClient.load();
   const survivors = [
     { name: "supervisor", pid: cluster.pid },
     ...(await awaitProcesses(cluster, ["nats-0", "n1", "r1", "f1", ...(await leaderNames(queryClient))])),

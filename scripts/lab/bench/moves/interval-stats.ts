@@ -1,7 +1,7 @@
 // Summarises latency, failures and gaps between successful writes over a time interval.
 
 import { quantile } from "../../live/figures.js";
-import type { Answer } from "../../load/generator.js";
+import type { Answer } from "../../load/statistics.js";
 
 export interface Gap {
   readonly ms: number;
@@ -21,7 +21,7 @@ export interface IntervalStats {
 /** Covers the operations that completed in the interval, and the gaps that overlap it. */
 export function intervalStatsOf(answers: readonly Answer[], fromMs: number, toMs: number): IntervalStats {
   const inside = answers.filter(({ endedMs }) => endedMs >= fromMs && endedMs < toMs);
-  const times = inside.flatMap(({ ending, askedMs, endedMs }) => (ending === "ok" ? [endedMs - askedMs] : []));
+  const times = inside.flatMap(({ code, dueMs, endedMs }) => (code === undefined ? [endedMs - dueMs] : []));
   return {
     operations: times.length,
     failed: inside.length - times.length,
@@ -34,8 +34,8 @@ export function intervalStatsOf(answers: readonly Answer[], fromMs: number, toMs
 function longestGap(answers: readonly Answer[], fromMs: number, toMs: number): Gap {
   const last = new Map<number, number>();
   let longest: Gap = { ms: 0, atMs: fromMs };
-  for (const { client, isWrite, ending, endedMs } of answers) {
-    if (!isWrite || ending !== "ok") continue;
+  for (const { client, isWrite, code, endedMs } of answers) {
+    if (!isWrite || code !== undefined) continue;
     const since = last.get(client);
     if (since !== undefined && since < toMs && endedMs > fromMs && endedMs - since > longest.ms)
       longest = { ms: endedMs - since, atMs: since };

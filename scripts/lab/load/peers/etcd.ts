@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import { until } from "../../../../cluster/nats-server/until.js";
 import type { Cleanup } from "../../live/cleanup.js";
 import { openEtcd } from "./etcd-client.js";
-import { type Caller, type Peer, type PeerAddress, pointCaller, pointwise, type RunningPeer } from "./peer.js";
+import { type Caller, type Peer, type PeerAddress, pointwise, type RunningPeer, textCaller } from "./peer.js";
 import { type Place, startServers } from "./server.js";
 
 const electionMs = 30_000;
@@ -16,7 +16,7 @@ export function etcdPeer(name: string): Peer {
 }
 
 export function etcdCaller({ port }: Extract<PeerAddress, { kind: "etcd" }>): Caller {
-  return pointCaller(openEtcd(port));
+  return textCaller(openEtcd(port));
 }
 
 function missing(): Promise<string | undefined> {

@@ -1,32 +1,18 @@
 // Benchmark adapter for Foreshard: a complete cluster, accessed through the client library or a router.
 
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
-import * as z from "zod";
-import { type Client, connect, FaultError } from "../../../../cluster/client/index.js";
 import { findBinary } from "../../../../cluster/nats-server/binary.js";
 import { until } from "../../../../cluster/nats-server/until.js";
-import { type FaultCode, faultCodes } from "../../../../src/kernel/fault.js";
-import { type NodeCpuOptions, nodeCpuOf } from "../../live/node-cpu.js";
-import { openQueryClient } from "../../live/query-client.js";
+import { type NodeLimits, nodeLimitsOf } from "../../live/node-limits.js";
 import { TrialCluster, type TrialClusterOptions } from "../../live/trial-cluster.js";
 import { scriptOf } from "../../upgrade/release.js";
 import { keyOf } from "../keys.js";
-import {
-  type Caller,
-  everything,
-  NoAnswer,
-  type Peer,
-  type PeerAddress,
-  pointCaller,
-  pointwise,
-  type RawAccess,
-} from "./peer.js";
+import { connectLibrary } from "./library.js";
+import { everything, type Peer, pointwise } from "./peer.js";
 
 const table = "rows";
 const readyMs = 60_000;
 
-export interface ForeshardOptions extends NodeCpuOptions, Pick<TrialClusterOptions, "natsServers" | "isolation"> {
+export interface ForeshardOptions extends NodeLimits, Pick<TrialClusterOptions, "natsServers" | "isolation"> {
   /** The folder of another build, which provides both the cluster and the library. */
   readonly build?: string | undefined;
   readonly nodes: number;
@@ -60,9 +46,10 @@ export function foreshardPeer(name: string, options: ForeshardOptions): Peer {
         restart: "never",
         more: ["--durability", durability, "--nats-server", server.value.path],
         nodeOptions,
-        ...nodeCpuOf(options),
+        ...nodeLimitsOf(options),
       });
-      const client = await connectWith(build, cluster.ready.natsUrl);
+      const address = { kind: raw ? "router" : "library", login: cluster.login, table, build } as const;
+      const client = await connectLibrary(address);
       const step = rows / fragments;
       const splitAt = Array.from(
         { length: fragments - 1 },
@@ -74,82 +61,7 @@ export function foreshardPeer(name: string, options: ForeshardOptions): Peer {
       if (!(await until(serves, readyMs, 200)))
         throw new Error(`not all of the ${fragments} fragments became available`);
       await client.close();
-      return {
-        address: {
-          kind: "foreshard",
-          url: cluster.ready.natsUrl,
-          table,
-          build,
-          ...(raw === true ? { raw: { ...cluster.login, deadlineMs: 15_000 } } : {}),
-        },
-        family: () => cluster.family(),
-        stop: () => cluster.stop(),
-      };
+      return { address, family: () => cluster.family(), stop: () => cluster.stop() };
     },
   };
-}
-
-export function foreshardCaller(address: Extract<PeerAddress, { kind: "foreshard" }>): Promise<Caller> {
-  return address.raw === undefined ? libraryCaller(address) : rawCaller(address.table, address.raw);
-}
-
-async function connectWith(build: string | undefined, url: string): Promise<Client> {
-  if (build === undefined) return connect(url);
-  const library: { connect: typeof connect } = await import(pathToFileURL(join(build, "dist/cluster/index.js")).href);
-  return library.connect(url);
-}
-
-async function libraryCaller(address: Extract<PeerAddress, { kind: "foreshard" }>): Promise<Caller> {
-  const client = await connectWith(address.build, address.url);
-  const rows = client.table<{ value: string }>(address.table);
-  return {
-    get: async (key) => (await rows.get(key))?.doc.value,
-    put: (key, value) => rows.put(key, { value }),
-    insert: (key, value) => rows.put(key, { value }),
-    scan: async (key, limit) => (await rows.page({ from: key, limit })).rows.length,
-    async rows(keys) {
-      let received = 0;
-      let cursor: string | null | undefined;
-      // A page is limited to the size of one message.
-      while (received < keys.length && cursor !== null) {
-        const at = cursor === undefined ? {} : { cursor };
-        const page = await rows.page({ from: keys[0] ?? "", limit: keys.length - received, ...at });
-        received += page.rows.length;
-        cursor = page.cursor;
-      }
-      return received;
-    },
-    putTwo: (keys, value) =>
-      client.transact(keys.map((key) => ({ table: address.table, op: "put", key, doc: { value } }))),
-    close: () => client.close(),
-  };
-}
-
-const rawAnswer = z.object({
-  fault: z
-    .object({
-      code: z.custom<FaultCode>((code) => typeof code === "string" && code in faultCodes),
-      message: z.string(),
-    })
-    .optional(),
-  row: z.object({ doc: z.object({ value: z.string() }) }).nullish(),
-});
-/** How long after the deadline to keep waiting for a reply. */
-const replyGraceMs = 4_000;
-
-/** One request and one reply of NATS for each operation, as a client in any language would send them. */
-async function rawCaller(table: string, { deadlineMs, ...login }: RawAccess): Promise<Caller> {
-  const queryClient = await openQueryClient(login);
-  const ask = async (op: string, body: object): Promise<z.infer<typeof rawAnswer>> => {
-    const outcome = await queryClient.query(table, op, { ...body, deadlineMs }, deadlineMs + replyGraceMs);
-    if (outcome.kind !== "answer") throw new NoAnswer(`${op} was not answered: ${outcome.kind}`);
-    const answer = rawAnswer.parse(outcome.body);
-    if (answer.fault !== undefined) throw new FaultError(answer.fault);
-    return answer;
-  };
-  return pointCaller({
-    get: async (key) => (await ask("get", { key })).row?.doc.value,
-    put: (key, value) => ask("put", { key, doc: { value } }),
-    close: () => queryClient.close(),
-  });
 }

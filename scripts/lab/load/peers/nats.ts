@@ -6,7 +6,7 @@ import { connect, StringCodec } from "nats";
 import { findBinary } from "../../../../cluster/nats-server/binary.js";
 import { until } from "../../../../cluster/nats-server/until.js";
 import type { Cleanup } from "../../live/cleanup.js";
-import { type Caller, type Peer, type PeerAddress, pointwise, type RunningPeer } from "./peer.js";
+import { type Caller, type Peer, type PeerAddress, pointwise, type RunningPeer, textCaller } from "./peer.js";
 import { startServers } from "./server.js";
 
 const text = StringCodec();
@@ -100,36 +100,31 @@ export function echoPeer(name: string): Peer {
 export async function jetstreamCaller({ url }: Extract<PeerAddress, { kind: "jetstream" }>): Promise<Caller> {
   const nats = await connect({ servers: url, noAsyncTraces: true });
   const kv = await nats.jetstream({ timeout: timeoutMs }).views.kv(bucket, { bindOnly: true, timeout: timeoutMs });
-  return {
+  return textCaller({
     async get(key) {
       const entry = await kv.get(key);
       return entry === null ? undefined : text.decode(entry.value);
     },
     put: (key, value) => kv.put(key, text.encode(value)),
-    insert: (key, value) => kv.put(key, text.encode(value)),
-    scan: () => Promise.reject(new Error("a bucket has no scans in key order")),
-    rows: () => Promise.reject(new Error("a bucket has no scans in key order")),
     close: () => nats.close(),
-  };
+  });
 }
 
-/** The echo client. Like a real store, the responder has its own process and connection. */
+/** The echo client. Like a real store, the responder is in another process. */
 export async function echoCaller({ url }: Extract<PeerAddress, { kind: "echo" }>): Promise<Caller> {
   const nats = await connect({ servers: url });
-  return {
+  return textCaller({
     get: async (key) =>
       text.decode((await nats.request(`${echoSubject}.get`, text.encode(key), { timeout: timeoutMs })).data),
     put: (_key, value) => nats.request(`${echoSubject}.put`, text.encode(value), { timeout: timeoutMs }),
-    insert: (_key, value) => nats.request(`${echoSubject}.put`, text.encode(value), { timeout: timeoutMs }),
-    scan: () => Promise.reject(new Error("the echo service stores no rows")),
-    rows: () => Promise.reject(new Error("the echo service stores no rows")),
     close: () => nats.close(),
-  };
+  });
 }
 
-/** The echo responder, which runs in a separate process. It returns a value for a get and a few bytes for a put. */
-export async function answerEchoes(url: string, valueBytes: number): Promise<void> {
+/** The echo responder, which returns a value for a get and a few bytes for a put. */
+export async function answerEchoes(cleanup: Cleanup, url: string, valueBytes: number): Promise<void> {
   const nats = await connect({ servers: url });
+  cleanup.later(() => nats.close());
   const value = text.encode("x".repeat(valueBytes));
   const short = text.encode("ok");
   nats.subscribe(`${echoSubject}.get`, { callback: (_error, msg) => void msg.respond(value) });

@@ -4,32 +4,43 @@
 import type { Cleanup } from "../../live/cleanup.js";
 import type { ProcessInfo } from "../../live/processes.js";
 import type { Login } from "../../live/query-client.js";
+import type { Doc } from "../dataset.js";
 import type { Operation } from "../workloads.js";
 
 /** Connection details of a benchmarked system, sent to client processes as JSON. */
 export type PeerAddress =
-  /** `raw`: without the client library, through a router of the cluster. `build`: whose library to use. */
-  | {
-      readonly kind: "foreshard";
-      readonly url: string;
-      readonly table: string;
-      readonly raw?: RawAccess;
-      readonly build?: string | undefined;
-    }
+  | ForeshardAddress
   /** `replicas`: how many replicas must acknowledge each write. */
   | { readonly kind: "redis"; readonly port: number; readonly replicas?: number }
-  | { readonly kind: "postgres"; readonly port: number; readonly password: string }
+  | { readonly kind: "postgres"; readonly port: number; readonly password: string; readonly table: string }
   | { readonly kind: "etcd"; readonly port: number }
   | { readonly kind: "jetstream"; readonly url: string }
   | { readonly kind: "echo"; readonly url: string };
 
-export interface RawAccess extends Login {
-  /** Deadline of each request. */
-  readonly deadlineMs: number;
+export const paths = ["library", "router"] as const;
+export type Path = (typeof paths)[number];
+
+export interface ForeshardAddress {
+  readonly kind: Path;
+  readonly login: Login;
+  readonly table: string;
+  /** The folder of the build whose library is used. Default: this build. */
+  readonly build?: string | undefined;
 }
 
-/** The request received no reply. */
-export class NoAnswer extends Error {}
+/** Has no stack trace, which would cost more than the request. */
+export class RequestFailure implements Error {
+  readonly name = "RequestFailure";
+
+  constructor(
+    readonly code: string,
+    readonly message: string,
+  ) {}
+
+  toString(): string {
+    return `${this.code}: ${this.message}`;
+  }
+}
 
 export interface RunningPeer {
   readonly address: PeerAddress;
@@ -47,24 +58,35 @@ export interface Peer {
   start(cleanup: Cleanup): Promise<RunningPeer>;
 }
 
-/** One connection of a caller process. Values are ASCII text of one length. */
-export interface Caller {
-  get(key: string): Promise<string | undefined>;
-  put(key: string, value: string): Promise<unknown>;
-  insert(key: string, value: string): Promise<unknown>;
+/** One connection of the generator. Operations that a system lacks are absent. */
+export interface Caller<Value = Doc> {
+  get(key: string): Promise<Value | undefined>;
+  put(key: string, value: Value): Promise<unknown>;
+  /** Default: `put`. */
+  insert?(key: string, value: Value): Promise<unknown>;
   /** Scans from `key` and returns the number of rows received. */
-  scan(key: string, rows: number): Promise<number>;
+  scan?(key: string, rows: number): Promise<number>;
   /** Reads a run of consecutive keys and returns the number of rows received. */
-  rows(keys: readonly string[]): Promise<number>;
-  /** Writes two rows atomically. Absent if unsupported. */
-  putTwo?(keys: readonly [string, string], value: string): Promise<unknown>;
+  rows?(keys: readonly string[]): Promise<number>;
+  range?(query: { from: string; to: string; limit: number }): Promise<unknown>;
+  aggregate?(query: {
+    from: string;
+    to: string;
+    aggregates: readonly { fn: "sum"; field: string }[];
+  }): Promise<unknown>;
+  /** Writes two rows atomically. */
+  putTwo?(keys: readonly [string, string], doc: Doc): Promise<unknown>;
   close(): Promise<unknown>;
 }
 
-/** Completes an adapter that has only gets and puts. */
-export function pointCaller(caller: Pick<Caller, "get" | "put" | "close">): Caller {
-  const unsupported = (): Promise<never> => Promise.reject(new Error("this adapter supports only gets and puts"));
-  return { ...caller, insert: caller.put, scan: unsupported, rows: unsupported };
+/** Adapts a store of strings, which keeps only the text field of each document. */
+export function textCaller(store: Caller<string>): Caller {
+  return {
+    ...store,
+    get: (key) => store.get(key).then((value) => (value === undefined ? undefined : { value })),
+    put: (key, { value }) => store.put(key, String(value)),
+    insert: (key, { value }) => (store.insert ?? store.put)(key, String(value)),
+  };
 }
 
 export const pointwise: readonly Operation[] = ["get", "put", "insert", "readModifyWrite"];

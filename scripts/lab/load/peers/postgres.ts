@@ -2,6 +2,7 @@
 // the `postgres` user is used in that case. The socket is in a private folder, and TCP connections need a password.
 
 import { execFile, spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { chown, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -11,10 +12,13 @@ import { freePorts } from "../../../../cluster/nats-server/ports.js";
 import { until } from "../../../../cluster/nats-server/until.js";
 import type { Cleanup } from "../../live/cleanup.js";
 import { endChild, hasEnded } from "../../live/processes.js";
+import type { PeerAddress } from "./peer.js";
 
 const run = promisify(execFile);
 const debianFolder = "/usr/lib/postgresql";
 const readyMs = 30_000;
+export const postgresHost = "127.0.0.1";
+const password = randomUUID();
 export const postgresUser = "bench";
 
 export interface Postgres {
@@ -83,6 +87,13 @@ export async function startPostgres(
   );
   if (!isUp || hasEnded(child) || child.pid === undefined) throw new Error(`PostgreSQL did not start:\n${log}`);
   return { pid: child.pid, port, connection, ask };
+}
+
+/** Creates a table for the load generator, unless it exists. The server must listen on `postgresHost`. */
+export async function documentTable({ ask, port }: Postgres, table: string): Promise<PeerAddress> {
+  await ask(`alter role ${postgresUser} password '${password}'`);
+  await ask(`create table if not exists ${table} (key text primary key, doc jsonb not null)`);
+  return { kind: "postgres", port, password, table };
 }
 
 function creationCommand(primary: Postgres | undefined): readonly [program: string, args: readonly string[]] {

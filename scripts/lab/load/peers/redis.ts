@@ -4,7 +4,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { Redis } from "ioredis";
-import { type Caller, everything, type Peer, type PeerAddress } from "./peer.js";
+import { type Caller, everything, type Peer, type PeerAddress, textCaller } from "./peer.js";
 import { startServers } from "./server.js";
 
 const run = promisify(execFile);
@@ -48,7 +48,7 @@ export async function redisCaller(address: Extract<PeerAddress, { kind: "redis" 
   const redis = new Redis({ port, host: "127.0.0.1", enableAutoPipelining: true, lazyConnect: true });
   await redis.connect();
   const writer = replicas === undefined ? undefined : new ReplicatedWriter(port, replicas);
-  return {
+  return textCaller({
     get: async (key) => (await redis.get(key)) ?? undefined,
     put: (key, value) => writer?.set(key, value) ?? redis.set(key, value),
     insert: (key, value) => writer?.set(key, value) ?? Promise.all([redis.set(key, value), redis.zadd(index, 0, key)]),
@@ -66,7 +66,7 @@ export async function redisCaller(address: Extract<PeerAddress, { kind: "redis" 
       await writer?.close();
       await redis.quit();
     },
-  };
+  });
 }
 
 interface Waiting {

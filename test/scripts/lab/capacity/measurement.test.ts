@@ -1,21 +1,23 @@
 import assert from "node:assert/strict";
-import { recoveryFinding } from "../../../../scripts/lab/capacity/overload.js";
+import { goodputFindings, recoveryFinding } from "../../../../scripts/lab/capacity/overload.js";
 import { findCapacity, refineCapacity } from "../../../../scripts/lab/capacity/ramp.js";
-import { Recorder, type Summary, summarize } from "../../../../scripts/lab/capacity/statistics.js";
+import { requirement } from "../../../../scripts/lab/live/findings.js";
+import { type Summary, summarize } from "../../../../scripts/lab/load/statistics.js";
+import { type Outcome, secondsOf } from "../load/answers.js";
 
 /** One second of load on a server that rejects everything above its capacity. */
 function stepAt(rate: number, capacity: number, latencyMs = 5): Summary {
-  const recorder = new Recorder(1, 5000);
-  for (let index = 0; index < rate; index++) recorder.record(0, latencyMs, index < capacity ? undefined : "OVERLOADED");
-  return summarize(recorder.seconds);
+  const outcome = (_: unknown, index: number): Outcome => [0, latencyMs, index < capacity ? undefined : "OVERLOADED"];
+  return summarize(secondsOf(1, Array.from({ length: rate }, outcome)));
 }
 
 describe("open-loop statistics", () => {
   it("counts goodput when a reply arrives, and only within the deadline", () => {
-    const recorder = new Recorder(2, 1000);
-    recorder.record(900, 1100, undefined);
-    recorder.record(0, 1500, undefined);
-    const [first, second] = recorder.seconds.map((each) => summarize([each]));
+    const outcomes: Outcome[] = [
+      [900, 1100],
+      [0, 1500],
+    ];
+    const [first, second] = secondsOf(2, outcomes, 1000).map((each) => summarize([each]));
     assert.deepEqual([first?.goodput, first?.errors, first?.maxMs, second?.goodput], [0, { LATE: 1 }, 1500, 1]);
   });
 
@@ -24,11 +26,20 @@ describe("open-loop statistics", () => {
     for (const capacity of [980, 0]) assert.equal(stepAt(1000, capacity).overallP99Ms, Number.POSITIVE_INFINITY);
   });
 
+  it("does not accept an overload that the client failed to send", () => {
+    const verdicts = (served: number, code: string): boolean[] => {
+      const outcomes = Array.from({ length: 200 }, (_, at): Outcome => [at, at + 1, at < served ? undefined : code]);
+      return goodputFindings(requirement, summarize(secondsOf(1, outcomes)), 100, 2).map(({ passed }) => passed);
+    };
+    assert.deepEqual(verdicts(70, "OVERLOADED"), [true, true]);
+    assert.deepEqual(verdicts(69, "OVERLOADED"), [true, false]);
+    assert.deepEqual(verdicts(100, "NOT_SENT"), [false, true]);
+  });
+
   it("requires three consecutive normal seconds for recovery", () => {
     const recovers = (...latenciesMs: number[]): boolean => {
-      const recorder = new Recorder(latenciesMs.length, 5000);
-      for (const [second, ms] of latenciesMs.entries()) recorder.record(second * 1000, second * 1000 + ms, undefined);
-      return recoveryFinding(recorder.seconds, 10, 1000).passed;
+      const outcomes = latenciesMs.map((ms, second): Outcome => [second * 1000, second * 1000 + ms]);
+      return recoveryFinding(secondsOf(outcomes.length, outcomes), 10).passed;
     };
     assert.equal(recovers(99, 99, 99, 99, 99, 9, 9, 9), true);
     assert.equal(recovers(9, 9, 99, 9, 9, 99, 9, 9), false);

@@ -1,7 +1,6 @@
 // Tests the parts of the scaling experiment that need no cluster.
 
 import assert from "node:assert/strict";
-import { Recorder } from "../../../../scripts/lab/capacity/statistics.js";
 import {
   backtestVerdicts,
   calibrationsOf,
@@ -11,6 +10,7 @@ import {
   verdicts,
 } from "../../../../scripts/lab/experiment/score.js";
 import { workloadOf } from "../../../../scripts/lab/experiment/workload.js";
+import { secondsOf } from "../load/answers.js";
 
 const hourMs = 3_600_000;
 const calibration = { estimatedQps: 1000, uncertainty: 1, startMs: undefined, copyMs: undefined };
@@ -53,13 +53,13 @@ describe("scaling experiment", () => {
   });
 
   it("counts slow seconds, rejections, missing rows and node-hours", () => {
-    const recorder = new Recorder(5, 5000);
-    recorder.record(0, 10, undefined);
-    recorder.record(1000, 2500, undefined);
-    recorder.record(2000, 2001, "OVERLOADED");
-    recorder.record(3000, 3001, "MISSING_ROW");
     const observed = {
-      seconds: recorder.seconds,
+      seconds: secondsOf(5, [
+        [0, 10],
+        [1000, 2500],
+        [2000, 2001, "OVERLOADED"],
+        [3000, 3001, "MISSING_ROW"],
+      ]),
       nodes: [3, 3, 4, 5, 5],
       movedBytes: 0,
       lost: 2,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { createCleanup } from "../../../../scripts/lab/live/cleanup.js";
-import { Callers } from "../../../../scripts/lab/load/processes.js";
+import { Clients } from "../../../../scripts/lab/load/processes.js";
 
 const cleanup = new URL("../../../../scripts/lab/live/cleanup.js", import.meta.url).href;
 /** A program that prints continuously and registers a cleanup action. */
@@ -52,7 +52,9 @@ describe("a trial", () => {
     });
 
   it("rejects a command to a client process that has exited", async () => {
-    const callers = Callers.start(createCleanup(), 1);
+    // The pool connects only for its first query.
+    const address = { kind: "postgres", port: 1, password: "", table: "none" } as const;
+    const callers = await Clients.start(createCleanup(), address, { rows: 1, documents: 1 });
     await callers.end();
     await assert.rejects(callers.readBack(), /a client process exited/);
   });

@@ -1,0 +1,44 @@
+// Sends the generator's requests through the client library of this or another build.
+
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { type Client, connect } from "../../../../cluster/client/index.js";
+import type { Doc } from "../dataset.js";
+import type { Caller, ForeshardAddress } from "./peer.js";
+
+export async function connectLibrary({ login, build }: ForeshardAddress): Promise<Client> {
+  const library: { connect: typeof connect } =
+    build === undefined ? { connect } : await import(pathToFileURL(join(build, "dist/cluster/index.js")).href);
+  const credentials = `${encodeURIComponent(login.user)}:${encodeURIComponent(login.pass)}`;
+  return library.connect({ servers: login.servers.map((server) => `nats://${credentials}@${server}`) });
+}
+
+export async function libraryCaller(address: ForeshardAddress, deadlineMs?: number): Promise<Caller> {
+  return tableCaller(await connectLibrary(address), address.table, deadlineMs);
+}
+
+export function tableCaller(client: Client, name: string, deadlineMs?: number): Caller {
+  const table = client.table<Doc>(name);
+  const options = deadlineMs === undefined ? {} : { deadlineMs };
+  return {
+    get: (key) => table.get(key, options).then((row) => row?.doc),
+    put: (key, doc) => table.put(key, doc, options),
+    scan: async (from, limit) => (await table.page({ from, limit, ...options })).rows.length,
+    async rows(keys) {
+      let received = 0;
+      let cursor: string | null | undefined;
+      // A page is limited to the size of one message.
+      while (received < keys.length && cursor !== null) {
+        const at = cursor === undefined ? {} : { cursor };
+        const page = await table.page({ from: keys[0] ?? "", limit: keys.length - received, ...at, ...options });
+        received += page.rows.length;
+        cursor = page.cursor;
+      }
+      return received;
+    },
+    range: (query) => table.page({ ...query, ...options }),
+    aggregate: (query) => table.aggregate({ ...query, ...options }),
+    putTwo: (keys, doc) => client.transact(keys.map((key) => ({ table: name, op: "put", key, doc }))),
+    close: () => client.close(),
+  };
+}
