@@ -28,6 +28,9 @@ const MiB = 1024 * 1024;
 const fallbackMiB = 4096;
 /** A host with this much memory gets full-sized buffers. */
 const ampleMiB = 512;
+const shares = { hosts: 0.25, nats: 0.15 };
+/** Memory for the supervisor and control host, and for each node, router and NATS server. */
+const minimum = { baseMiB: 128, eachMiB: 32 };
 
 /** The smallest of FORESHARD_MEMORY_MIB, the control group's limit and physical memory, as far as they are known. */
 export function memoryLimitMiB(
@@ -38,23 +41,30 @@ export function memoryLimitMiB(
   return known.length === 0 ? fallbackMiB : Math.floor(Math.min(...known));
 }
 
-/**
- * NATS gets a quarter of the limit. Another quarter is left for code, control hosts, forecasters and the page cache.
- * Nodes and routers, whose memory grows with load, share the rest.
- */
+/** Why the processes cannot run within the limit, if so. */
+export function memoryError(limitMiB: number, { nodes, routers, natsServers }: ProcessCounts): string | undefined {
+  const neededMiB = minimum.baseMiB + minimum.eachMiB * (nodes + routers + natsServers);
+  if (limitMiB >= neededMiB) return undefined;
+  return (
+    `the memory limit of ${limitMiB} MiB is too small: this configuration needs at least ${neededMiB} MiB; ` +
+    "raise the container's limit or FORESHARD_MEMORY_MIB, or run fewer nodes and routers on this machine"
+  );
+}
+
+/** Nodes, routers and NATS share two fifths of the limit. The rest is left to the page cache, which holds the rows. */
 export function planMemory(limitMiB: number, { nodes, routers, natsServers }: ProcessCounts): MemoryPlan {
-  const hostMiB = (limitMiB * (natsServers === 0 ? 0.75 : 0.5)) / Math.max(1, nodes + routers);
+  const hostMiB = (limitMiB * (shares.hosts + (natsServers === 0 ? shares.nats : 0))) / Math.max(1, nodes + routers);
   const heap = {
     // Exceeding this limit terminates the host, so it is generous: it only keeps one host from exhausting the memory of
     // the others.
     oldMiB: clamp(limitMiB / 2, 256, 4096),
-    youngMiB: hostMiB >= 256 ? 48 : hostMiB >= 128 ? 24 : 12,
+    youngMiB: hostMiB >= 256 ? 48 : hostMiB >= 64 ? 24 : 12,
   };
   return {
     heap: hostMiB >= ampleMiB ? undefined : heap,
     routerHeap: hostMiB >= ampleMiB ? { ...heap, youngMiB: 192 } : heap,
     bufferBytes: clamp(hostMiB / 8, 16, ampleMiB / 8) * MiB,
-    natsMiB: clamp(limitMiB / 4 / Math.max(1, natsServers), 128, Number.POSITIVE_INFINITY),
+    natsMiB: clamp((limitMiB * shares.nats) / Math.max(1, natsServers), 128, Number.POSITIVE_INFINITY),
   };
 }
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { memoryLimitMiB, planMemory } from "../../../cluster/platform/memory.js";
+import { memoryError, memoryLimitMiB, planMemory } from "../../../cluster/platform/memory.js";
 import { openProcess } from "../../../cluster/supervisor/processes/process-handle.js";
 import { openThread } from "../../../cluster/supervisor/processes/thread-handle.js";
 import { limits } from "../../../src/config/limits.js";
@@ -25,14 +25,19 @@ describe("memory sizing", () => {
       heap: undefined,
       routerHeap,
       bufferBytes: limits.nodeBytes,
-      natsMiB: 2048,
+      natsMiB: 1228,
     });
   });
 
   it("divides a small limit among the processes", () => {
     const heap = { oldMiB: 512, youngMiB: 24 };
-    assert.deepEqual(planMemory(1024, counts), { heap, routerHeap: heap, bufferBytes: 16 * MiB, natsMiB: 256 });
-    assert.equal(planMemory(1024, { nodes: 1, routers: 1, natsServers: 0 }).bufferBytes, 48 * MiB);
+    assert.deepEqual(planMemory(1024, counts), { heap, routerHeap: heap, bufferBytes: 16 * MiB, natsMiB: 153 });
+    assert.equal(planMemory(1024, { nodes: 1, routers: 1, natsServers: 0 }).bufferBytes, 25 * MiB);
+  });
+
+  it("rejects a limit that the processes cannot run in", () => {
+    assert.match(memoryError(200, counts) ?? "", /200 MiB is too small.*at least 288 MiB; raise/);
+    assert.equal(memoryError(288, counts), undefined);
   });
 
   it("never goes below working sizes", () => {
