@@ -15,7 +15,6 @@ import { type Durability, loopback, type ServerSpec } from "./config.js";
 import { type Credentials, loadCredentials } from "./credentials.js";
 import { type WatchedDisk, watchDisks } from "./disk-watch.js";
 import { type StoreDisk, storeDisks } from "./disks.js";
-import { pinWhileIdle } from "./idle-pinning.js";
 import { transferLeadership } from "./leadership.js";
 import { freePorts, isFree, portError } from "./ports.js";
 import { ServerProcess } from "./server-process.js";
@@ -89,8 +88,7 @@ export async function startEngine(options: EngineOptions): Promise<Result<Engine
     if (started.ok) {
       const disks = await disksOf(dataDir, stores.value, started.value);
       const disk = watchDisks(disks, options.log, readyMs);
-      const pinning = pinWhileIdle(() => started.value.map(({ pid }) => pid));
-      return ok(engineOf(started.value, credentials.value, binary.value, [disk, pinning]));
+      return ok(engineOf(started.value, credentials.value, binary.value, disk));
     }
     if (tries === 3 || !(await somePortTaken(specs.value))) return started;
     options.log("warn", "portTaken", { tries });
@@ -202,7 +200,7 @@ function engineOf(
   processes: readonly ServerProcess[],
   credentials: Credentials,
   binary: NatsBinary,
-  monitors: readonly { readonly stop: () => void }[],
+  diskWatch: { readonly stop: () => void },
 ): Engine {
   const own = processes.map(({ spec }) => `${loopback}:${spec.port}`);
   const coreServers = processes.map(({ spec }, at) => spec.advertise ?? own[at] ?? "");
@@ -234,7 +232,7 @@ function engineOf(
       return ok(undefined);
     },
     async stop() {
-      for (const monitor of monitors) monitor.stop();
+      diskWatch.stop();
       await Promise.all(processes.map((server) => server.stop()));
     },
   };

@@ -12,7 +12,6 @@ import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { withoutStores } from "../platform/child-stdio.js";
 import type { Log } from "../platform/log.js";
 import { RestartBudget, restartRules } from "../platform/restart-budget.js";
-import { withTimerSlack } from "../platform/timer-slack.js";
 import type { NatsBinary } from "./binary.js";
 import { configText, type ServerSpec } from "./config.js";
 import { writePrivate } from "./credentials.js";
@@ -23,11 +22,6 @@ import { until } from "./until.js";
 
 const stopMs = 8_000;
 const reloadMs = 5_000;
-/**
- * Go's monitor thread polls whenever the server has work, and the slack spaces out its wake-ups. That thread also
- * reassigns work during a slow fsync, so a larger slack would delay other messages for longer.
- */
-const timerSlackMs = 2;
 
 interface Run {
   readonly child: ChildProcess;
@@ -129,14 +123,12 @@ export class ServerProcess {
 
   private begin(): Result<Run> {
     // Use a separate process group, so that Ctrl-C reaches the supervisor without stopping the server first.
-    const child = withTimerSlack(timerSlackMs, () =>
-      withoutStores(["ignore", "ignore", "pipe"], (stdio) =>
-        spawn(this.binary.path, ["-c", this.configFile], {
-          stdio,
-          detached: true,
-          env: { ...this.environment, ...process.env },
-        }),
-      ),
+    const child = withoutStores(["ignore", "ignore", "pipe"], (stdio) =>
+      spawn(this.binary.path, ["-c", this.configFile], {
+        stdio,
+        detached: true,
+        env: { ...this.environment, ...process.env },
+      }),
     );
     let failure = "";
     const words: string[] = [];

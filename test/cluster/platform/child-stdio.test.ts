@@ -3,7 +3,6 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { open } from "lmdb";
-import { openAffinity } from "../../../cluster/platform/cpu-affinity.js";
 import { scaleByCommand } from "../../../cluster/scaling/command.js";
 import { openProcess } from "../../../cluster/supervisor/processes/process-handle.js";
 import { processTreeOf } from "../../../scripts/lab/live/processes.js";
@@ -42,13 +41,6 @@ describe("an open store", () => {
     const pid = Number((await bench.engine()).servers()[0]?.pid);
     assertNoStore(filesOf(pid));
     assertNoStore(filesOf(await childWith("foreshard-guard", String(pid))));
-  });
-
-  it("is not inherited by the shell that sets CPU affinities", async () => {
-    const affinity = openAffinity();
-    bench.last(async () => affinity.close());
-    await affinity.set(process.pid, affinity.listsOf(process.pid).join());
-    assertNoStore(filesOf(await childWith("foreshard-affinity")));
   });
 
   it("is not inherited by a host process", () => {
