@@ -3,7 +3,7 @@
 // The `foreshard-start` executable.
 
 import { run } from "../cluster/platform/entry-file.js";
-import { tuneV8 } from "../cluster/platform/v8-options.js";
+import { trimMallocPeriodically } from "../cluster/platform/malloc-trim.js";
 
-tuneV8();
+trimMallocPeriodically();
 await run("scripts/cli/start-cluster.js");

@@ -1,6 +1,7 @@
 // Runs a bundled program with a V8 code cache stored beside it, because compilation dominates start-up time.
 // - The cache file is named after the source digest and Node's version and flags, so a stale cache is never used.
 // - Writes are atomic, even from concurrent processes. If the folder is read-only, every run compiles.
+// - FORESHARD_CODE_CACHE=off neither reads nor writes a cache.
 
 import { closeSync, fsyncSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -38,12 +39,13 @@ export function runCompiled(program: URL, part: string): unknown {
   // The build writes a digest of the text into the first line.
   const digest = /^\/\*(\w+)\*\//.exec(source)?.[1] ?? "";
   const cache = `${file}.${part}-${digest}-${cachedDataVersionTag().toString(36)}.cache`;
-  const cached = readCache(cache);
+  const isEnabled = digest !== "" && process.env.FORESHARD_CODE_CACHE !== "off";
+  const cached = isEnabled ? readCache(cache) : undefined;
   const script = new Script(source, {
     filename: file,
     ...(cached === undefined ? {} : { cachedData: cached.code }),
   });
-  if (digest !== "") scheduleWrite(script, cache, cached?.size ?? 0);
+  if (isEnabled) scheduleWrite(script, cache, cached?.size ?? 0);
   const module = { exports: {} };
   const body: Body = script.runInThisContext();
   body(module.exports, createRequire(file), module, file, dirname(file), Buffer, performance);
@@ -69,12 +71,9 @@ function readCache(cache: string): CodeCache | undefined {
 
 /** Writes the cache after a delay or at exit, because it covers only functions that have been called. */
 function scheduleWrite(script: Script, cache: string, known: number): void {
-  const tag = cachedDataVersionTag();
   const keep = (): void => {
     clearTimeout(timer);
     process.off("exit", keep);
-    // V8's flags have changed (`v8-options.ts`), so the next start would reject the cache.
-    if (cachedDataVersionTag() !== tag) return;
     const size = Math.ceil(getHeapCodeStatistics().bytecode_and_metadata_size / 1024);
     const hasGrown = size > known * growth && size > (readCache(cache)?.size ?? 0) * growth;
     if (hasGrown || script.cachedDataRejected === true) write(cache, script.createCachedData(), size);

@@ -7,10 +7,25 @@ interface Ffi {
   load(library: string): { func(signature: string): (pad: number) => number };
 }
 
+const trimEveryMs = 12_000;
+/** A busier process would need the memory again at once. */
+const maxCores = 0.25;
+
 let trim: ((pad: number) => number) | undefined;
 
+/** For Foreshard's own processes, not for embedding applications. FORESHARD_MALLOC_TRIM=off disables it. */
+export function trimMallocPeriodically(): void {
+  if (process.env.FORESHARD_MALLOC_TRIM === "off") return;
+  let since = process.cpuUsage();
+  setInterval(() => {
+    const { user, system } = process.cpuUsage(since);
+    since = process.cpuUsage();
+    if ((user + system) / 1000 < maxCores * trimEveryMs) trimMalloc();
+  }, trimEveryMs).unref();
+}
+
 /** Does nothing without glibc or the optional package `koffi`. */
-export function trimMalloc(): void {
+function trimMalloc(): void {
   trim ??= loadTrim();
   trim(0);
 }

@@ -1,11 +1,10 @@
 // Entry point of a child process that runs one host.
 // - The process does not outlive its parent: when the channel closes, it stops the host and exits within `orphanMs`.
 
-import { tuneV8 } from "../../platform/v8-options.js";
+import { trimMallocPeriodically } from "../../platform/malloc-trim.js";
 import { serveHost } from "./inside.js";
 
 const orphanMs = 5_000;
-const controlOrForecasterId = /(?:^|-)[cf]\d+$/;
 
 const { stop } = serveHost({
   post: (message) => {
@@ -26,4 +25,4 @@ process.once("disconnect", shutDown);
 process.once("SIGTERM", shutDown);
 // Ctrl-C reaches the whole process group, but the supervisor decides the shutdown order.
 process.on("SIGINT", () => undefined);
-tuneV8({ isHost: true, isBursty: controlOrForecasterId.test(process.argv[2] ?? "") });
+trimMallocPeriodically();

@@ -26,11 +26,11 @@ describe("code caches", () => {
     );
     return program;
   }
-  async function answerOf(program: string, part = "all"): Promise<string> {
+  async function answerOf(program: string, part = "all", env = process.env): Promise<string> {
     const call = `import { runCompiled } from ${JSON.stringify(loader)};
       import { pathToFileURL } from "node:url";
       console.log(runCompiled(pathToFileURL(${JSON.stringify(program)}), ${JSON.stringify(part)}).answer);`;
-    return (await run(process.execPath, ["--input-type=module", "--eval", call])).stdout.trim();
+    return (await run(process.execPath, ["--input-type=module", "--eval", call], { env })).stdout.trim();
   }
   const kept = async (): Promise<readonly string[]> =>
     (await readdir(folder)).filter((name) => name !== "a.program").sort();
@@ -46,6 +46,11 @@ describe("code caches", () => {
     );
     assert.equal(await answerOf(program, "one"), "42");
     assert.deepEqual(await kept(), names);
+  });
+
+  it("can be switched off", async () => {
+    assert.equal(await answerOf(await write("00a1", "42"), "all", { FORESHARD_CODE_CACHE: "off" }), "42");
+    assert.deepEqual(await kept(), []);
   });
 
   it("are not used for a different program of the same length", async () => {
