@@ -119,15 +119,35 @@ export async function bundle(root, dist) {
       else writeFileSync(path, text);
     for (const input of Object.keys(metafile.inputs)) inputs.add(input);
   };
-  const page = bundlePage(build, root, dist).then(({ metafile }) => {
-    for (const input of Object.keys(metafile.inputs)) inputs.add(input);
+  const modules = [bundlePage, bundleClient].map(async (bundleOne) => {
+    for (const input of Object.keys((await bundleOne(build, root, dist)).metafile.inputs)) inputs.add(input);
   });
   await Promise.all([
-    page,
+    ...modules,
     ...entries.map((entry) => make(entry, false)),
     ...programs.map((program) => make(program, true)),
   ]);
   writeFileSync(join(folder, "LICENSES.txt"), licences([...inputs]).join("\n---\n\n"));
+}
+
+/**
+ * The form of `foreshard/client` that an application's bundler reads. The NATS library is CommonJS, and its calls of
+ * `require` would fail inside an ES module.
+ */
+function bundleClient(build, root, dist) {
+  return build({
+    absWorkingDir: root,
+    entryPoints: { client: join(dist, "cluster/client/index.js") },
+    outdir: join(dist, "bundle"),
+    bundle: true,
+    platform: "node",
+    format: "esm",
+    target: "node20.19",
+    banner: { js: "const require = process.getBuiltinModule;" },
+    legalComments: "none",
+    metafile: true,
+    logLevel: "warning",
+  });
 }
 
 /** Bundles the page's scripts into one file, because browsers limit concurrent requests. */

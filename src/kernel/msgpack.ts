@@ -1,10 +1,14 @@
 // Msgpack settings for all messages and stored data. Input may be untrusted, so records and shared structures are off
 // and buffers are copied. The result of `unpack` must be validated by a decoder.
 
-import { isNativeAccelerationEnabled, type Options, Packr, Unpackr } from "msgpackr";
+import type { Options, Unpackr } from "msgpackr";
+import * as withoutAddon from "msgpackr/pack";
 import type { Bytes } from "./bytes.js";
 import { containsByteOrderMark, unpackExactly } from "./exact-strings.js";
 import { fail, ok, type Result } from "./fault.js";
+
+// This entry point does not load the native addon, but uses it if the process also imports "msgpackr", as hosts do.
+const msgpackr = withoutAddon as typeof import("msgpackr");
 
 // `int64AsType: "auto"` (a number where it is exact, else a bigint) is documented and missing from the package's types.
 const settings = {
@@ -14,9 +18,9 @@ const settings = {
   copyBuffers: true,
   variableMapSize: true,
 } as unknown as Options;
-const packr = new Packr(settings);
-const unpackr = new Unpackr(settings);
-const viewer = new Unpackr({ ...settings, copyBuffers: false });
+const packr = new msgpackr.Packr(settings);
+const unpackr = new msgpackr.Unpackr(settings);
+const viewer = new msgpackr.Unpackr({ ...settings, copyBuffers: false });
 
 /** Encoded bytes; a private copy that nothing else writes to. */
 export function pack(value: unknown): Bytes {
@@ -50,7 +54,7 @@ function unpackBy(decoder: Unpackr, bytes: Bytes): Result<unknown> {
   try {
     const value: unknown = decoder.unpack(bytes);
     // The addon does not read shared memory.
-    const isNative = isNativeAccelerationEnabled && bytes.buffer instanceof ArrayBuffer;
+    const isNative = msgpackr.isNativeAccelerationEnabled && bytes.buffer instanceof ArrayBuffer;
     if (isNative || !containsByteOrderMark(bytes)) return ok(value);
     return ok(unpackExactly(bytes, (scalar) => decoder.unpack(scalar)));
   } catch (error) {

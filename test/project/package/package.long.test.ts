@@ -46,7 +46,7 @@ main();
 const clientOnly = `
 import { connect } from "foreshard/client";
 connect(process.argv[2]).then(async (db) => {
-  await db.admin.createTable({ name: "users", fragments: 1 });
+  await db.admin.createTable({ name: "users", fragments: 1, ifAbsent: true });
   await db.table("users").put("ada", { born: 1815 });
   const addons = process.report.getReport().sharedObjects.filter((file) => file.endsWith(".node"));
   console.log((await db.table("users").get("ada")).doc.born, addons);
@@ -135,14 +135,24 @@ describe("package", function () {
     assert.doesNotMatch(said, /Warning/);
   });
 
-  it("has a client that bundles into one file and then loads no native module", async () => {
+  it("has a client that loads no native module, and bundles into one file of either format", async () => {
     await project.write("client.mjs", clientOnly);
-    const outfile = join(project.folder, "bundled.cjs");
     const entryPoints = [join(project.folder, "client.mjs")];
-    assert.deepEqual((await build({ entryPoints, outfile, bundle: true, platform: "node" })).warnings, []);
+    const bundles = { cjs: join(project.folder, "bundled.cjs"), esm: join(project.folder, "bundled.mjs") };
+    for (const format of ["cjs", "esm"] as const) {
+      const { warnings } = await build({
+        entryPoints,
+        outfile: bundles[format],
+        format,
+        bundle: true,
+        platform: "node",
+      });
+      assert.deepEqual(warnings, []);
+    }
     const cluster = await startCluster({});
     try {
-      assert.equal((await project.run(process.execPath, [outfile, cluster.url])).trim(), "1815 []");
+      for (const file of [...entryPoints, ...Object.values(bundles)])
+        assert.equal((await project.run(process.execPath, [file, cluster.url])).trim(), "1815 []", file);
     } finally {
       await cluster.stop();
     }

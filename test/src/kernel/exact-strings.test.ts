@@ -22,6 +22,7 @@ describe("a leading U+FEFF", () => {
     it(`is kept in field names and values ${isDisabled ? "without" : "with"} the native addon`, () => {
       const module = JSON.stringify(new URL("../../../src/kernel/msgpack.js", import.meta.url).href);
       const script = `import { readFileSync } from "node:fs";
+        import "msgpackr";
         import { pack, unpack, unpackInPlace } from ${module};
         const bytes = readFileSync(0);
         const shared = new Uint8Array(new SharedArrayBuffer(bytes.length));
