@@ -18,10 +18,11 @@ import { seededRandom } from "../../src/kernel/random.js";
 import { rejectedEvent } from "../../src/kernel/rejected.js";
 import { subjects } from "../../src/names/subjects.js";
 import { loadHash } from "../platform/hash.js";
-import type { Connection, Denied } from "../runtime/connection.js";
+import type { Connection } from "../runtime/connection.js";
 import { openInbox } from "../runtime/inbox.js";
 import { createRequests } from "../runtime/requests.js";
 import { createTimers } from "../runtime/timers.js";
+import type { Denied } from "../runtime/transport.js";
 
 export interface EdgeWorld {
   /** `done` is called once, within the request's deadline, with the reply body or `{fault}`. */
@@ -104,7 +105,7 @@ export async function openEdgeWorld(connection: Connection): Promise<EdgeWorld> 
   function scheduled(): void {
     if (due) return;
     due = true;
-    connection.afterReading(turn);
+    setImmediate(turn);
   }
   function begin(): void {
     const router = createRouter({ id: `client-${id}`, partitions: 0, timing: defaultTiming, reach: "edge" }, { hash });

@@ -5,7 +5,6 @@
 // - Every disk that holds a store is watched.
 
 import { statfs } from "node:fs/promises";
-import { repeatAligned } from "../platform/aligned-timer.js";
 import type { Log } from "../platform/log.js";
 import { fetchHealth } from "./monitor.js";
 import type { ServerProcess } from "./server-process.js";
@@ -14,7 +13,6 @@ const MiB = 1024 * 1024;
 /** Below this much free space writes may fail any moment. */
 const shortBytes = 64 * MiB;
 const roomBytes = 2 * shortBytes;
-/** Coincides with heartbeats. */
 const everyMs = 800;
 
 /** A disk, identified by a folder on it, and the servers that store data there. */
@@ -51,13 +49,13 @@ export function watchDisks(disks: readonly WatchedDisk[], log: Log, readyMs: num
     return back.ok;
   }
 
-  const stop = repeatAligned(everyMs, () => {
+  const timer = setInterval(() => {
     if (isChecking) return;
     isChecking = true;
     // A failed check is ignored until the next interval.
     void Promise.all(disks.map((disk) => check(disk).catch(() => undefined))).finally(() => {
       isChecking = false;
     });
-  });
-  return { stop };
+  }, everyMs).unref();
+  return { stop: () => clearInterval(timer) };
 }

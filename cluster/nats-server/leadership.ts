@@ -3,7 +3,7 @@
 
 import type { NatsConnection } from "nats";
 import { tlsOptionsOf } from "../runtime/nats-address.js";
-import { connectNats } from "../runtime/transport.js";
+import { connectNats } from "../runtime/nats-client.js";
 import type { ServerSpec } from "./config.js";
 import type { Credentials } from "./credentials.js";
 import { fetchMetaLeader } from "./monitor.js";

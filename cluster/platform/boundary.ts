@@ -8,6 +8,8 @@ import { type Log, silentLog } from "./log.js";
 export interface Boundary {
   /** Wraps a callback for use by a library. `place` identifies it in the log. */
   around<A extends readonly unknown[]>(place: string, callback: (...args: A) => unknown): (...args: A) => void;
+  /** Counts and logs an error that the caller has caught. */
+  report(place: string, error: unknown): void;
   /** Errors since the start. */
   caught(): number;
 }
@@ -47,6 +49,7 @@ export function createBoundary(log: Log = silentLog): Boundary {
           note(place, error);
         }
       },
+    report: note,
     caught: () => count,
   };
 }

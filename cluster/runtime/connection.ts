@@ -12,23 +12,19 @@ import {
   DebugEvents,
   ErrorCode,
   Events,
-  type Msg,
   type NatsConnection,
   NatsError,
   type Status,
-  type Subscription,
 } from "nats";
 import { type Fault, fault, ok, type Result } from "../../src/kernel/fault.js";
 import { isTenantUser } from "../../src/names/users.js";
 import { type Boundary, createBoundary } from "../platform/boundary.js";
-import { type DirectSocket, useDirectSocket } from "./direct-socket.js";
-import { pingPostponer, useAlignedPings, useFrameReader } from "./fast-paths.js";
-import { type HeaderLines, headerBlockOf, headerOptionsOf } from "./header-lines.js";
+import { headerOptionsOf } from "./header-lines.js";
 import { type NatsAddress, tlsOptionsOf } from "./nats-address.js";
-import { Receivers } from "./receivers.js";
-import { connectNats } from "./transport.js";
+import { connectNats, type ReadOptions } from "./nats-client.js";
+import type { Denied, Transport } from "./transport.js";
 
-export interface OpenConnectionOptions {
+export interface OpenConnectionOptions extends Pick<ReadOptions, "bytesPerTurn"> {
   readonly address: NatsAddress;
   /** Shown by the server in its list of connections. */
   readonly name: string;
@@ -40,34 +36,10 @@ export interface OpenConnectionOptions {
   readonly boundary?: Boundary;
 }
 
-/** A permission violation reported by the server. */
-export interface Denied {
-  /** `publish` or `subscription`. */
-  readonly operation: string;
-  readonly subject: string;
-}
-
-export interface Connection {
+export interface Connection extends Transport {
   readonly nats: Omit<NatsConnection, "subscribe">;
-  readonly boundary: Boundary;
-  readonly inboxPrefix: string;
-  /** Members of one `queue` share the messages. */
-  subscribe(subject: string, take: (msg: Msg) => void, queue?: string): Subscription;
-  /** A faster `nats.publish`, which throws in the same cases. `reply` may be empty. */
-  publish(subject: string, payload: Uint8Array, reply: string, headers: HeaderLines): void;
-  /** Runs `work` once the messages that have already arrived are delivered, and never synchronously. */
-  afterReading(work: () => void): void;
-  /** Defined while received messages are delivered. */
-  rejections?: DirectSocket["rejections"] | undefined;
-  /** Reports that a request was answered, which proves as much as a ping. */
-  noteReply(): void;
-  isUp(): boolean;
   /** Defined if the connection is down because a server rejected the last login. */
   rejection(): Fault | undefined;
-  /** Calls `listener` on every disconnect and reconnect. Returns an unsubscribe function. */
-  onChange(listener: (up: boolean) => void): () => void;
-  /** Reports asynchronous server errors, such as a denied publish or a slow consumer. */
-  onError(listener: (what: string, denied: Denied | undefined) => void): () => void;
   /** Resolves when the connection is permanently closed, with the reason if that was unintended. */
   readonly closed: Promise<string | undefined>;
   close(): Promise<void>;
@@ -78,6 +50,9 @@ const pingsMissed = 2;
 const reconnectMs = 250;
 /** Maximum backoff after authentication failures; every attempt costs the server work. */
 const maxBackoffMs = 5000;
+/** A few thousand small requests, which a router can reject in about 10 ms. */
+const clientBytesPerTurn = 256 * 1024;
+const headerRoomBytes = 1024;
 const connectTimeoutMs = 3000;
 const defaultRetryTimeoutsMs = 30_000;
 /** The server gives the same answer in both cases. */
@@ -86,25 +61,51 @@ const tenantCauses =
 
 export async function openConnection(options: OpenConnectionOptions): Promise<Result<Connection>> {
   try {
+    const { address, boundary = createBoundary(), bytesPerTurn } = options;
     const backoff = createBackoff();
+    const onMalformed = (error: unknown): void => boundary.report("reading from NATS", error);
     const nats = await connectRetrying(
       natsOptionsOf(options, backoff),
+      { bytesPerTurn, onMalformed },
       options.retryTimeoutsMs ?? defaultRetryTimeoutsMs,
     );
     // From now on, keep retrying: the server may reject the user only temporarily.
     Object.assign((nats as { options?: object }).options ?? {}, { ignoreAuthErrorAbort: true });
-    useAlignedPings(nats);
-    return ok(watch(nats, options, backoff));
+    return ok(watch(nats, address, boundary, backoff));
   } catch (error) {
     return { ok: false, fault: refusalOf(error, options.address) };
   }
 }
 
-async function connectRetrying(options: ConnectionOptions, retryMs: number): Promise<NatsConnection> {
+/**
+ * Opens a router's second connection, for the requests of clients. A flood then fills only that connection's buffer in
+ * the server, so it cannot hold up or drop the replies of nodes. It prefers the server of the first connection, because
+ * the router needs both.
+ */
+export function openClientsConnection(
+  first: Connection,
+  address: NatsAddress,
+  id: string,
+): Promise<Result<Connection>> {
+  const rank = (server: string): number => (server.endsWith(first.nats.getServer()) ? 0 : 1);
+  return openConnection({
+    address: { ...address, servers: address.servers.toSorted((a, b) => rank(a) - rank(b)), isNearestFirst: true },
+    name: `${id}-clients`,
+    waitOnFirstConnect: false,
+    boundary: first.boundary,
+    bytesPerTurn: clientBytesPerTurn,
+  });
+}
+
+async function connectRetrying(
+  options: ConnectionOptions,
+  reading: ReadOptions,
+  retryMs: number,
+): Promise<NatsConnection> {
   const endMs = performance.now() + retryMs;
   for (;;) {
     try {
-      return await connectNats(options);
+      return await connectNats(options, reading);
     } catch (error) {
       const isTimeout = error instanceof NatsError && (error.code === ErrorCode.Timeout || error.isAuthTimeout());
       if (!isTimeout || performance.now() >= endMs) throw error;
@@ -182,28 +183,15 @@ function identity(address: NatsAddress): { authenticator?: Authenticator; user?:
   };
 }
 
-function watch(
-  nats: NatsConnection,
-  { address, boundary = createBoundary() }: OpenConnectionOptions,
-  backoff: Backoff,
-): Connection {
+function watch(nats: NatsConnection, address: NatsAddress, boundary: Boundary, backoff: Backoff): Connection {
   let up = true;
   /** Includes the attempt in progress. */
   let attemptsSinceRejection = Number.POSITIVE_INFINITY;
-  const socket = useDirectSocket(
-    nats,
-    boundary.around("reading from NATS", (error: unknown) => {
-      throw error;
-    }),
-  );
-  const receivers = new Receivers(nats);
-  useFrameReader(nats, (frame) => socket?.rejections()?.reject(frame) === true || receivers.deliver(frame));
   const changes = new Set<(up: boolean) => void>();
   const errors = new Set<(what: string, denied: Denied | undefined) => void>();
   const turn = (now: boolean): void => {
     if (up === now) return;
     up = now;
-    if (up) socket?.attach();
     for (const listener of [...changes]) listener(now);
   };
   const onStatus = (status: Status): void => {
@@ -228,29 +216,16 @@ function watch(
     inboxPrefix: address.inboxPrefix,
     subscribe(subject, take, queue) {
       const heard = boundary.around(`a message on ${subject.split(".", 2).join(".")}`, take);
-      const subscription = nats.subscribe(subject, {
+      return nats.subscribe(subject, {
         ...(queue === undefined ? {} : { queue }),
         callback: (error, msg) => {
           if (error === null) heard(msg);
         },
       });
-      receivers.add(subscription, heard);
-      return subscription;
     },
-    publish(subject, payload, reply, headers) {
-      const block = headerBlockOf(headers);
-      const size = block.length + payload.length;
-      if (socket === undefined || !up || subject === "" || size > (nats.info?.max_payload ?? 0))
-        return nats.publish(subject, payload, { reply, ...headerOptionsOf(headers) });
-      const route = reply === "" ? subject : `${subject} ${reply}`;
-      socket.send(
-        block === "" ? `PUB ${route} ${size}\r\n` : `HPUB ${route} ${block.length} ${size}\r\n${block}`,
-        payload,
-      );
-    },
-    afterReading: socket?.afterReading ?? setImmediate,
-    rejections: socket?.rejections,
-    noteReply: pingPostponer(nats),
+    publish: (subject, payload, reply = "", headers = "") =>
+      nats.publish(subject, payload, { reply, ...headerOptionsOf(headers) }),
+    maxBodyBytes: () => (nats.info?.max_payload ?? 1024 * 1024) - headerRoomBytes,
     isUp: () => up && !nats.isClosed(),
     rejection: () =>
       !up && attemptsSinceRejection <= address.servers.length

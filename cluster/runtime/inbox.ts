@@ -8,12 +8,11 @@ import { randomBytes } from "node:crypto";
 import { createInbox, ErrorCode, type Msg, NatsError } from "nats";
 import { IdMap } from "../../src/kernel/id-map.js";
 import { subjects } from "../../src/names/subjects.js";
-import { cancelTimer } from "../platform/cancel-timer.js";
 import { checksumHeader, checksumOf, replyIntegrity, replyToken } from "./checksum.js";
-import type { Connection } from "./connection.js";
 import { type HeaderLines, headerLine } from "./header-lines.js";
 import { headerTextOf } from "./received-message.js";
 import { prependTag, tagIn } from "./reply-tag.js";
+import type { Transport } from "./transport.js";
 
 export type Answer =
   | { readonly kind: "message"; readonly msg: Msg; readonly isVerified?: true }
@@ -48,8 +47,7 @@ const radix = 36;
 const queryPrefix = subjects.queries.slice(0, subjects.queries.indexOf("*"));
 
 /** The requests of an internal host stay within one account, so they need no headers. */
-export function openInbox(connection: Connection, { isInternal = false } = {}): Inbox {
-  const { nats } = connection;
+export function openInbox(connection: Transport, { isInternal = false } = {}): Inbox {
   const base = `${createInbox(connection.inboxPrefix)}.`;
   const tagPrefix = randomBytes(6).toString("base64url");
   const waiting = new IdMap<Waiting>();
@@ -59,7 +57,7 @@ export function openInbox(connection: Connection, { isInternal = false } = {}): 
     const request = waiting.get(token);
     if (request === undefined) return;
     waiting.delete(token);
-    cancelTimer(request.timer);
+    clearTimeout(request.timer);
     request.done(answer);
   }
   function refuse(done: (answer: Answer) => void, why: string, isTooLarge = false): void {
@@ -74,7 +72,6 @@ export function openInbox(connection: Connection, { isInternal = false } = {}): 
 
   const subscription = connection.subscribe(`${base}*`, (msg) => {
     const token = Number.parseInt(msg.subject.slice(base.length + tagPrefix.length), radix);
-    if (isInternal) connection.noteReply();
     const request = waiting.get(token);
     if (request !== undefined) settle(token, answerOf(msg, request.tag));
   });
@@ -104,7 +101,7 @@ export function openInbox(connection: Connection, { isInternal = false } = {}): 
     close() {
       stopWatching();
       for (const [token] of waiting.entries()) settle(token, { kind: "cut" });
-      if (!nats.isClosed()) subscription.unsubscribe();
+      subscription.unsubscribe();
     },
   };
 }

@@ -5,8 +5,8 @@
 import { type Msg, nuid, type Subscription } from "nats";
 import { tenantSubjects } from "../../src/tenant/credential.js";
 import { clientSubjects, maxInboxLength, seatUser, tenantAccount } from "./client-subjects.js";
-import type { Connection } from "./connection.js";
 import { openSeatUsers } from "./seat-users.js";
+import type { Transport } from "./transport.js";
 
 export interface Origin {
   readonly account: string;
@@ -51,13 +51,7 @@ export function incomingOf(msg: Msg): Incoming {
   return { msg, subject: msg.subject, reply: internalSubject.test(reply) ? undefined : reply, origin: undefined };
 }
 
-/** What precedes the client's inbox in `reply`. Undefined if the reply subject is built in another way. */
-export function replyPrefixOf({ origin }: Incoming): string | undefined {
-  if (origin === undefined || origin.account === tenantAccount) return undefined;
-  return `${clientSubjects.replyPrefix(origin.account, origin.user)}.`;
-}
-
-export function openClientImports(connection: Connection): ClientImports {
+export function openClientImports(connection: Transport): ClientImports {
   const seats = openSeatUsers(connection);
   /** Later lookups by subject and user are much faster if all requests share the same strings. */
   const routes = new Map<string, Route>();

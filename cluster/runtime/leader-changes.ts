@@ -4,8 +4,8 @@
 
 import type { AppendOutcome } from "../../src/kernel/effect.js";
 import { isLogStream } from "../../src/names/subjects.js";
-import type { Connection } from "./connection.js";
 import type { LogStreams } from "./log.js";
+import type { Transport } from "./transport.js";
 
 const prefix = "$JS.EVENT.ADVISORY.STREAM.LEADER_ELECTED.";
 export const leaderElected = `${prefix}*`;
@@ -13,7 +13,7 @@ export const leaderElected = `${prefix}*`;
 type Done = (outcome: AppendOutcome) => void;
 
 /** Subscribes at the first append to a log stream, so only nodes need the permission. */
-export function withLeaderChanges(streams: LogStreams, connection: Pick<Connection, "subscribe">): LogStreams {
+export function withLeaderChanges(streams: LogStreams, connection: Pick<Transport, "subscribe">): LogStreams {
   const waiting = new Map<string, Set<Done>>();
 
   function waitingFor(stream: string): Set<Done> {

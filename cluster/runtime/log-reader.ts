@@ -46,7 +46,7 @@ export class LogReader {
   async message({ log: { stream, subject }, at, seq, trustsPosition }: ReadRequest): Promise<MessageOutcome> {
     const query = at === "last" ? { last_by_subj: subject } : at === "exact" ? { seq } : { seq, next_by_subj: subject };
     const found = await readMessage(this.inbox, stream, query, this.timeoutMs, trustsPosition);
-    return found.kind === "message" && found.subject !== subject ? { kind: "none" } : found;
+    return found.kind === "message" && subject !== ">" && found.subject !== subject ? { kind: "none" } : found;
   }
 
   /** The last undamaged record before the subject's message at `seq`. */

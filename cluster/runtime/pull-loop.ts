@@ -1,7 +1,6 @@
 // Requests the records of a pull consumer, at the pace of `src/log/pull-pace.ts`. One pull is outstanding at a time.
 
-import { batchPeriodMs, firstPull, type NextPull, nextPull, type Pull } from "../../src/log/pull-pace.js";
-import { alignedAfterMs } from "../platform/aligned-timer.js";
+import { firstPull, nextPull, type Pull } from "../../src/log/pull-pace.js";
 import { nsPerMs } from "./jetstream.js";
 
 export interface PullPorts {
@@ -78,17 +77,12 @@ export class PullLoop {
     this.pull = next.pull;
     this.phase = "pausing";
     if (next.pauseMs === 0) this.resume();
-    else this.resumeAfter(delayOf(next));
+    else this.resumeAfter(next.pauseMs);
   }
 
   private resumeAfter(delayMs: number): void {
     this.pause = setTimeout(() => this.resume(), delayMs);
   }
-}
-
-/** Full periods are aligned, so that a node wakes once for all its streams. */
-function delayOf({ pauseMs }: NextPull): number {
-  return pauseMs < batchPeriodMs ? pauseMs : alignedAfterMs(0, batchPeriodMs);
 }
 
 function requestOf({ maxRecords, endsWhenDrained, timeoutMs, heartbeatMs }: Pull): string {

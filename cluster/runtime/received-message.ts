@@ -16,6 +16,7 @@ import type { Frame } from "./frame-reader.js";
 
 export class ReceivedMessage implements Msg {
   readonly sid: number;
+  readonly subject: string;
   readonly reply: string;
   readonly data: Buffer;
   readonly chunk: Buffer;
@@ -27,10 +28,10 @@ export class ReceivedMessage implements Msg {
 
   constructor(
     private readonly nats: Pick<NatsConnection, "publish">,
-    readonly subject: string,
     { bytes, sid, subjectStart, subjectEnd, replyStart, replyEnd, headerBytes, start, end }: Readonly<Frame>,
   ) {
     this.sid = sid;
+    this.subject = bytes.toString(undefined, subjectStart, subjectEnd);
     this.reply = replyEnd > replyStart ? bytes.toString(undefined, replyStart, replyEnd) : "";
     this.chunk = bytes;
     this.headersStart = start;

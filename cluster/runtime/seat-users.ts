@@ -5,7 +5,7 @@
 
 import type { Msg, Subscription } from "nats";
 import { clientSubjects } from "./client-subjects.js";
-import type { Connection } from "./connection.js";
+import type { Transport } from "./transport.js";
 
 export interface SeatUsers {
   /** Calls `use` at once if the name is cached. It is never called if the seat is free or the connection is lost. */
@@ -17,7 +17,7 @@ const ttlMs = 10_000;
 /** The answer to a lookup follows the messages that the server has already queued for this host. */
 const maxWaiting = 65_536;
 
-export function openSeatUsers(connection: Connection): SeatUsers {
+export function openSeatUsers(connection: Transport): SeatUsers {
   const users = new Map<string, string>();
   const waiting = new Map<string, ((user: string) => void)[]>();
   let subscription: Subscription | undefined;
@@ -25,7 +25,7 @@ export function openSeatUsers(connection: Connection): SeatUsers {
   function lookUp(account: string): void {
     if (!connection.isUp()) return;
     subscription ??= connection.subscribe(clientSubjects.seats, onAnswer);
-    connection.nats.publish(clientSubjects.seat(account));
+    connection.publish(clientSubjects.seat(account));
   }
 
   function onAnswer({ subject }: Msg): void {
@@ -61,7 +61,7 @@ export function openSeatUsers(connection: Connection): SeatUsers {
     close() {
       clearInterval(timer);
       stopWatching();
-      if (!connection.nats.isClosed()) subscription?.unsubscribe();
+      subscription?.unsubscribe();
     },
   };
 }

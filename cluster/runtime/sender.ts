@@ -70,11 +70,6 @@ function skipChecksum({ chunk, headersEnd }: ReceivedMessage, from: number): num
   return end;
 }
 
-/** The encoded headers, which are empty if there are none. Undefined for a message of the library's own. */
-export function headerBytesOf(msg: Msg): Uint8Array | undefined {
-  return msg instanceof ReceivedMessage ? msg.chunk.subarray(msg.headersStart, msg.headersEnd) : undefined;
-}
-
 function parseSender(msg: Msg): Result<Sender> {
   const headers = headersIn(msg);
   if (!headers.ok) return headers;

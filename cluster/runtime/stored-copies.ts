@@ -3,9 +3,9 @@
 // with what it sent. Without a matching copy, for whatever reason, it reads the record back.
 
 import type { Msg, Subscription } from "nats";
-import type { Connection } from "./connection.js";
 import { type HeaderLines, statusLine } from "./header-lines.js";
 import { headerTextOf } from "./received-message.js";
+import type { Transport } from "./transport.js";
 
 const suffix = ".stored";
 const maxIdleSubjects = 1024;
@@ -41,7 +41,7 @@ interface Watch {
 export class StoredCopies {
   private readonly watches = new Map<string, Watch>();
 
-  constructor(private readonly connection: Pick<Connection, "subscribe" | "isUp">) {}
+  constructor(private readonly connection: Pick<Transport, "subscribe" | "isUp">) {}
 
   /** Call before an append, and call `take` once it has ended. */
   expect(subject: string): void {

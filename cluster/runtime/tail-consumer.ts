@@ -4,18 +4,16 @@
 import type { Msg, Subscription } from "nats";
 import { fieldsOf } from "../../src/kernel/fields.js";
 import { heartbeatMs, relaxedHeartbeatMs } from "../../src/log/pull-pace.js";
-import type { Connection } from "./connection.js";
 import { type ApiAnswer, jsErrors, nsPerMs, type Place, placeOf } from "./jetstream.js";
 import { PullLoop, pressedPauseMs, pullPrefix } from "./pull-loop.js";
 import { headerTextOf } from "./received-message.js";
 import type { MessageOutcome } from "./stream-reads.js";
+import type { Transport } from "./transport.js";
 
 const inactiveMs = 30_000;
 const graceMs = 600;
 const endOfPull = /^\S+ (404|408|409 Batch Completed|409 Message Size Exceeds MaxBytes)/;
 const rejectedPull = /^\S+ (400|409 Exceeded Max)/;
-/** The shortest silence after which a consumer is replaced. */
-export const minSilenceMs = 2 * heartbeatMs + graceMs;
 
 export interface ConsumerSpec {
   readonly stream: string;
@@ -30,7 +28,7 @@ export interface ConsumerSpec {
 }
 
 export interface ConsumerPorts {
-  readonly connection: Connection;
+  readonly connection: Transport;
   isExpedited(): boolean;
   isPressed(): boolean;
   onRecord(msg: Msg, place: Place): void;
@@ -64,7 +62,7 @@ export class TailConsumer {
     this.subscription = connection.subscribe(spec.isPulled ? `${this.inbox}.*` : this.inbox, (msg) => this.take(msg));
     const send = (id: string, request: string): void => {
       this.heardAtMs = performance.now();
-      if (!connection.nats.isClosed())
+      if (connection.isUp())
         connection.publish(`${pullPrefix}${spec.stream}.${spec.name}`, Buffer.from(request), `${this.inbox}.${id}`, "");
     };
     this.pulls = spec.isPulled ? new PullLoop({ send, isExpedited, isPressed }) : undefined;
@@ -120,7 +118,7 @@ export class TailConsumer {
   close(): void {
     this.isClosed = true;
     this.pulls?.stop();
-    if (!this.ports.connection.nats.isClosed()) this.subscription.unsubscribe();
+    this.subscription.unsubscribe();
   }
 
   private take(msg: Msg): void {
@@ -154,9 +152,9 @@ export class TailConsumer {
   /** The server goes on pushing once this is answered. */
   private allowFlow(subject: string): void {
     const { connection, isPressed } = this.ports;
-    if (this.isClosed || connection.nats.isClosed()) return;
+    if (this.isClosed || !connection.isUp()) return;
     if (isPressed()) setTimeout(() => this.allowFlow(subject), pressedPauseMs);
-    else connection.nats.publish(subject);
+    else connection.publish(subject);
   }
 }
 

@@ -1,4 +1,4 @@
-// Tails streams, with one consumer per actor and stream, and replaces consumers that fail.
+// One actor's position in one stream. It reads through one consumer at a time, and replaces consumers that fail.
 // - Records arrive in stream order, without duplicates; none that is in the stream and matches the filter is skipped.
 // - A consumer is trusted only after a check of its stream. If the stream was recreated, or ends before the last
 //   delivered record, the actor is notified (`followNews`) and the tail restarts at the first record.
@@ -12,22 +12,18 @@
 import type { Msg } from "nats";
 import { emptyBytes, sameBytes } from "../../src/kernel/bytes.js";
 import type { ActorId, StreamOutcome, StreamState, WorldMessage } from "../../src/kernel/effect.js";
-import { expeditedForMs } from "../../src/log/pull-pace.js";
 import { isLogStream } from "../../src/names/subjects.js";
-import { alignedAfterMs, alignedBeforeMs } from "../platform/aligned-timer.js";
-import { BacklogTurns, caughtUpRecords, hasLargeBacklog } from "./backlog-turns.js";
+import { type BacklogTurns, caughtUpRecords, hasLargeBacklog } from "./backlog-turns.js";
 import { recordIntegrity } from "./checksum.js";
-import type { Connection } from "./connection.js";
 import type { Inbox } from "./inbox.js";
 import { callApi, type Place, placeOf } from "./jetstream.js";
-import { pullPrefix } from "./pull-loop.js";
 import { headerTextOf } from "./received-message.js";
 import { readMessage, readStreamState } from "./stream-reads.js";
-import { isGone, isOtherRecord, minSilenceMs, TailConsumer } from "./tail-consumer.js";
-import { newTail, type Tail } from "./tail-state.js";
+import { isGone, isOtherRecord, TailConsumer } from "./tail-consumer.js";
+import type { Transport } from "./transport.js";
 
 export interface TailPorts {
-  readonly connection: Connection;
+  readonly connection: Transport;
   readonly inbox: Inbox;
   /** Unique in the cluster: consumers carry it in their names. */
   readonly hostName: string;
@@ -41,21 +37,23 @@ export interface TailPorts {
   freshName(): string;
 }
 
-export interface Tails {
-  follow(actor: ActorId, stream: string, fromSeq: number, subjects?: readonly string[], isRelaxed?: boolean): void;
-  refilter(actor: ActorId, stream: string, subjects: readonly string[] | undefined): void;
-  unfollow(actor: ActorId, stream: string): void;
-  /** Delivers log records without batching for a while. */
-  expedite(): void;
-  forget(actor: ActorId): void;
-  count(): number;
-  /** Total number of consumers created, including the initial ones. */
-  made(): number;
-  close(): void;
+/** What the tails of one host share. */
+export interface TailGroup {
+  readonly turns: BacklogTurns<Tail>;
+  readonly mayPull: boolean;
+  stopPulling(): void;
+  isExpedited(): boolean;
+  countConsumer(): void;
 }
 
-/** The watchdog fires at multiples of this, together with heartbeats; preferably with those of an idle node. */
-const watchGridMs = 400;
+export interface TailSpec {
+  readonly actor: ActorId;
+  readonly stream: string;
+  readonly fromSeq: number;
+  readonly subjects: readonly string[] | undefined;
+  readonly isRelaxed: boolean;
+}
+
 const heartbeatsPerCheck = 8;
 const callTimeoutMs = 800;
 const firstPauseMs = 100;
@@ -64,68 +62,114 @@ const restoreEveryMs = 1000;
 
 type News = Extract<WorldMessage, { kind: "followNews" }>["news"];
 
-export function createTails(ports: TailPorts): Tails {
-  const { connection, inbox } = ports;
-  const tails = new Map<string, Tail>();
-  const turns = new BacklogTurns(make);
-  let mayPull = true;
-  let expeditedUntilMs = 0;
-  let made = 0;
-  let watchdog: NodeJS.Timeout | undefined;
-  const nowMs = (): number => performance.now();
+export class Tail {
+  readonly actor: ActorId;
+  private readonly stream: string;
+  private readonly isRelaxed: boolean;
+  private subjects: readonly string[] | undefined;
+  /** Stream sequence of the next record wanted. */
+  private nextSeq: number;
+  /** Server timestamp of the last delivered record; undefined if there is none. */
+  private lastTimeMs: number | undefined;
+  /** A different record has the last delivered sequence. */
+  private isTruncated = false;
+  /** When the stream was created, once known. */
+  private created = "";
+  private consumer: TailConsumer | undefined;
+  private phase: "making" | "queued" | "running" | "pausing" | "ended" = "making";
+  /** Numbers the attempts to create a consumer, so that stale replies can be ignored. */
+  private attempt = 0;
+  private tries = 0;
+  private pause: NodeJS.Timeout | undefined;
+  private checkedAtMs = 0;
+  private restoredAtMs = Number.NEGATIVE_INFINITY;
+  private hasReportedGone = false;
 
-  const stopWatching = connection.onChange((up) => {
-    if (up) for (const tail of tails.values()) restart(tail, true);
-  });
-
-  const stopListening = connection.onError((_what, denied) => {
-    if (denied?.subject.startsWith(pullPrefix) === true) stopPulling();
-  });
-
-  function stopPulling(): void {
-    mayPull = false;
-    for (const tail of tails.values()) if (tail.consumer?.spec.isPulled === true) restart(tail, true);
+  constructor(
+    spec: TailSpec,
+    private readonly ports: TailPorts,
+    private readonly group: TailGroup,
+  ) {
+    this.actor = spec.actor;
+    this.stream = spec.stream;
+    this.isRelaxed = spec.isRelaxed;
+    this.subjects = spec.subjects;
+    this.nextSeq = Math.max(1, spec.fromSeq);
   }
 
-  function notify(tail: Tail, news: News, state: { lastSeq: number; created: string }): void {
-    ports.deliver(tail.actor, { kind: "followNews", stream: tail.stream, news, ...state });
+  get isPulled(): boolean {
+    return this.consumer?.spec.isPulled === true;
+  }
+
+  refilter(subjects: readonly string[] | undefined): void {
+    this.subjects = subjects;
+    // Otherwise the next consumer has not been created yet, and will have the new filter.
+    if (this.consumer !== undefined) this.restart(true);
+  }
+
+  expedite(): void {
+    this.consumer?.expedite();
+  }
+
+  /** Call periodically. Replaces a silent consumer, and occasionally checks the stream. */
+  review(nowMs: number): void {
+    const { consumer } = this;
+    if (this.phase !== "running" || consumer === undefined) return;
+    if (nowMs > consumer.stalledAtMs) this.restart(true);
+    else if (nowMs - this.checkedAtMs > heartbeatsPerCheck * consumer.heartbeatMs) this.checkStream(() => undefined);
+  }
+
+  end(): void {
+    this.endAttempt("ended");
+  }
+
+  private endAttempt(phase: "pausing" | "ended"): void {
+    this.attempt++;
+    this.group.turns.end(this);
+    this.dismiss();
+    clearTimeout(this.pause);
+    this.phase = phase;
+  }
+
+  private notify(news: News, state: { lastSeq: number; created: string }): void {
+    this.ports.deliver(this.actor, { kind: "followNews", stream: this.stream, news, ...state });
   }
 
   // Creates a consumer. The stream is checked before and after, and records are delivered only after the second check.
   // With a large backlog, creation waits until no other reader is catching up.
-  function make(tail: Tail): void {
-    tail.phase = "making";
-    tail.pause = undefined;
-    tail.attempt++;
-    checkStream(tail, (state) => {
-      if (!hasLargeBacklog(tail.nextSeq, state) || turns.take(tail)) create(tail);
-      else tail.phase = "queued";
+  make(): void {
+    this.phase = "making";
+    this.pause = undefined;
+    this.attempt++;
+    this.checkStream((state) => {
+      if (!hasLargeBacklog(this.nextSeq, state) || this.group.turns.take(this)) this.create();
+      else this.phase = "queued";
     });
   }
 
-  function create(tail: Tail): void {
-    const consumer = subscribe(tail);
-    const { attempt } = tail;
-    tail.consumer = consumer;
-    made++;
-    const call = `CONSUMER.CREATE.${tail.stream}.${consumer.spec.name}`;
+  private create(): void {
+    const consumer = this.subscribe();
+    const { attempt } = this;
+    this.consumer = consumer;
+    this.group.countConsumer();
+    const call = `CONSUMER.CREATE.${this.stream}.${consumer.spec.name}`;
     callApi(
-      inbox,
+      this.ports.inbox,
       call,
-      { stream_name: tail.stream, config: consumer.config, action: "create" },
+      { stream_name: this.stream, config: consumer.config, action: "create" },
       callTimeoutMs,
       (answer) => {
-        if (tail.attempt !== attempt) return;
-        if (answer.kind !== "ok") return isGone(answer) ? onGone(tail) : restart(tail, false);
-        if (!consumer.isConfiguredAs(answer.body.config)) return restart(tail, false);
-        checkStream(tail, (state) =>
-          checkLastRecord(tail, consumer, state, () => {
-            tail.phase = "running";
-            tail.tries = 0;
+        if (this.attempt !== attempt) return;
+        if (answer.kind !== "ok") return isGone(answer) ? this.onGone() : this.restart(false);
+        if (!consumer.isConfiguredAs(answer.body.config)) return this.restart(false);
+        this.checkStream((state) =>
+          this.checkLastRecord(consumer, state, () => {
+            this.phase = "running";
+            this.tries = 0;
             consumer.trust();
-            const isAtEnd = state.lastSeq === tail.nextSeq - 1;
-            if (isAtEnd || answer.body.num_pending === 0) turns.end(tail);
-            if (isAtEnd) notify(tail, "idle", state);
+            const isAtEnd = state.lastSeq === this.nextSeq - 1;
+            if (isAtEnd || answer.body.num_pending === 0) this.group.turns.end(this);
+            if (isAtEnd) this.notify("idle", state);
           }),
         );
       },
@@ -133,138 +177,135 @@ export function createTails(ports: TailPorts): Tails {
   }
 
   /** Calls `then` unless a record that the consumer does not deliver has replaced the last delivered one. */
-  function checkLastRecord(tail: Tail, { early: [first] }: TailConsumer, state: StreamState, then: () => void): void {
-    const { lastTimeMs } = tail;
-    const seq = tail.nextSeq - 1;
+  private checkLastRecord({ early: [first] }: TailConsumer, state: StreamState, then: () => void): void {
+    const { lastTimeMs } = this;
+    const seq = this.nextSeq - 1;
     if (lastTimeMs === undefined || seq < state.firstSeq || placeOf(first?.reply ?? "")?.streamSeq === seq)
       return then();
-    afterRead(tail, readMessage(inbox, tail.stream, { seq }, callTimeoutMs), (answer) => {
-      if (answer.kind === "unknown") return restart(tail, false);
-      if (isOtherRecord(answer, lastTimeMs)) startOver(tail, "regressed", state);
+    this.afterRead(readMessage(this.ports.inbox, this.stream, { seq }, callTimeoutMs), (answer) => {
+      if (answer.kind === "unknown") return this.restart(false);
+      if (isOtherRecord(answer, lastTimeMs)) this.startOver("regressed", state);
       else then();
     });
   }
 
   /** Fetches the stream's state and calls `then` unless the stream was recreated or truncated. */
-  function checkStream(tail: Tail, then: (state: StreamState) => void): void {
-    tail.checkedAtMs = nowMs();
+  private checkStream(then: (state: StreamState) => void): void {
+    this.checkedAtMs = performance.now();
     // Records appended after the server read the stream's state can arrive before the reply with that state.
-    const deliveredSeq = tail.nextSeq - 1;
+    const deliveredSeq = this.nextSeq - 1;
     const isExpected = (read: StreamOutcome): boolean =>
       read.kind === "state" &&
-      read.state.created === tail.created &&
+      read.state.created === this.created &&
       read.state.lastSeq >= deliveredSeq &&
-      !tail.replaced;
-    afterRead(tail, readStreamState(inbox, tail.stream, callTimeoutMs, isExpected), (outcome) => {
-      if (outcome.kind === "gone") return onGone(tail);
-      if (outcome.kind === "unknown") return tail.phase === "running" ? undefined : restart(tail, false);
+      !this.isTruncated;
+    this.afterRead(readStreamState(this.ports.inbox, this.stream, callTimeoutMs, isExpected), (outcome) => {
+      if (outcome.kind === "gone") return this.onGone();
+      if (outcome.kind === "unknown") return this.phase === "running" ? undefined : this.restart(false);
       const { state } = outcome;
-      const known = tail.created;
-      tail.created = state.created;
-      tail.toldGone = false;
-      if (known !== "" && known !== state.created) return startOver(tail, "recreated", state);
-      if (tail.replaced || state.lastSeq < deliveredSeq) return startOver(tail, "regressed", state);
+      const known = this.created;
+      this.created = state.created;
+      this.hasReportedGone = false;
+      if (known !== "" && known !== state.created) return this.startOver("recreated", state);
+      if (this.isTruncated || state.lastSeq < deliveredSeq) return this.startOver("regressed", state);
       then(state);
     });
   }
 
   /** Calls `then` unless the consumer is replaced in the meantime. */
-  function afterRead<T>(tail: Tail, read: Promise<T>, then: (result: T) => void): void {
-    const { attempt } = tail;
+  private afterRead<T>(read: Promise<T>, then: (result: T) => void): void {
+    const { attempt } = this;
     void read.then(
-      connection.boundary.around("a stream check", (result: T) => {
-        if (tail.attempt === attempt) then(result);
+      this.ports.connection.boundary.around("a stream check", (result: T) => {
+        if (this.attempt === attempt) then(result);
       }),
     );
   }
 
-  function startOver(tail: Tail, news: News, state: StreamState): void {
-    tail.nextSeq = Math.max(1, state.firstSeq);
-    tail.lastTimeMs = undefined;
-    tail.replaced = false;
-    notify(tail, news, state);
-    restart(tail, true);
+  private startOver(news: News, state: StreamState): void {
+    this.nextSeq = Math.max(1, state.firstSeq);
+    this.lastTimeMs = undefined;
+    this.isTruncated = false;
+    this.notify(news, state);
+    this.restart(true);
   }
 
-  function onGone(tail: Tail): void {
-    if (!tail.toldGone) notify(tail, "gone", { lastSeq: 0, created: tail.created });
-    tail.toldGone = true;
-    const due = nowMs() - tail.restoredAtMs >= restoreEveryMs;
-    restart(tail, false);
+  private onGone(): void {
+    if (!this.hasReportedGone) this.notify("gone", { lastSeq: 0, created: this.created });
+    this.hasReportedGone = true;
+    const due = performance.now() - this.restoredAtMs >= restoreEveryMs;
+    this.restart(false);
     if (!due) return;
-    tail.restoredAtMs = nowMs();
-    void ports.restore(tail.stream);
+    this.restoredAtMs = performance.now();
+    void this.ports.restore(this.stream);
   }
 
   /** Replaces the consumer, immediately or after a backoff. */
-  function restart(tail: Tail, atOnce: boolean): void {
-    if (tail.phase === "ended") return;
-    tail.attempt++;
-    turns.end(tail);
-    dismiss(tail);
-    clearTimeout(tail.pause);
-    tail.phase = "pausing";
-    const pauseMs = atOnce ? 0 : Math.min(maxPauseMs, firstPauseMs * 2 ** Math.min(tail.tries++, 4));
-    tail.pause = setTimeout(make, pauseMs, tail);
+  restart(atOnce: boolean): void {
+    if (this.phase === "ended") return;
+    this.endAttempt("pausing");
+    const pauseMs = atOnce ? 0 : Math.min(maxPauseMs, firstPauseMs * 2 ** Math.min(this.tries++, 4));
+    this.pause = setTimeout(() => this.make(), pauseMs);
   }
 
-  function dismiss(tail: Tail): void {
-    const { consumer } = tail;
+  private dismiss(): void {
+    const { consumer } = this;
     if (consumer === undefined) return;
-    tail.consumer = undefined;
+    this.consumer = undefined;
     consumer.close();
-    if (consumer.isTrusted && !connection.nats.isClosed())
-      callApi(inbox, `CONSUMER.DELETE.${tail.stream}.${consumer.spec.name}`, undefined, callTimeoutMs, () => undefined);
+    if (consumer.isTrusted)
+      callApi(
+        this.ports.inbox,
+        `CONSUMER.DELETE.${this.stream}.${consumer.spec.name}`,
+        undefined,
+        callTimeoutMs,
+        () => undefined,
+      );
   }
 
-  function subscribe(tail: Tail): TailConsumer {
-    const { stream, subjects, nextSeq, isRelaxed } = tail;
-    const name = `${ports.hostName}-${ports.freshName()}`;
+  private subscribe(): TailConsumer {
+    const { stream, subjects, nextSeq, isRelaxed } = this;
+    const name = `${this.ports.hostName}-${this.ports.freshName()}`;
     // Fetch the last delivered record again to detect truncation.
-    const fromSeq = tail.lastTimeMs === undefined ? nextSeq : nextSeq - 1;
-    const isPulled = mayPull && isLogStream(stream);
+    const fromSeq = this.lastTimeMs === undefined ? nextSeq : nextSeq - 1;
+    const isPulled = this.group.mayPull && isLogStream(stream);
     return new TailConsumer(
-      { stream, name, fromSeq, subjects, metadata: ports.consumerMetadata, isPulled, isRelaxed },
+      { stream, name, fromSeq, subjects, metadata: this.ports.consumerMetadata, isPulled, isRelaxed },
       {
-        connection,
-        isExpedited: () => nowMs() < expeditedUntilMs,
-        isPressed: () => ports.pressed(stream),
-        onRecord: (msg, place) => onRecord(tail, msg, place),
-        onIdle: (lastSeq) => onIdle(tail, lastSeq),
-        onGap: () => restart(tail, true),
-        onEnded: () => restart(tail, false),
-        onPullRejected: stopPulling,
+        connection: this.ports.connection,
+        isExpedited: () => this.group.isExpedited(),
+        isPressed: () => this.ports.pressed(stream),
+        onRecord: (msg, place) => this.onRecord(msg, place),
+        onIdle: (lastSeq) => this.onIdle(lastSeq),
+        onGap: () => this.restart(true),
+        onEnded: () => this.restart(false),
+        onPullRejected: () => this.group.stopPulling(),
       },
     );
   }
 
-  function onRecord(tail: Tail, msg: Msg, place: Place): void {
-    if (place.pending < caughtUpRecords) turns.end(tail);
-    if (place.consumerSeq === 1 && place.streamSeq === tail.nextSeq - 1 && tail.lastTimeMs !== undefined) {
-      if (place.timeMs === tail.lastTimeMs) return;
-      tail.replaced = true;
-      return restart(tail, true);
+  private onRecord(msg: Msg, place: Place): void {
+    if (place.pending < caughtUpRecords) this.group.turns.end(this);
+    if (place.consumerSeq === 1 && place.streamSeq === this.nextSeq - 1 && this.lastTimeMs !== undefined) {
+      if (place.timeMs === this.lastTimeMs) return;
+      this.isTruncated = true;
+      return this.restart(true);
     }
-    if (place.streamSeq < tail.nextSeq) return restart(tail, true);
-    if (recordIntegrity(msg.subject, headerTextOf(msg), msg.data) === "damaged") return onDamaged(tail, msg, place);
+    if (place.streamSeq < this.nextSeq) return this.restart(true);
+    if (recordIntegrity(msg.subject, headerTextOf(msg), msg.data) === "damaged") return this.onDamaged(msg, place);
     // Deliver a Uint8Array, whose `slice` copies, rather than a Buffer.
     const { buffer, byteOffset, length } = msg.data;
-    advance(tail, msg.subject, place, new Uint8Array(buffer, byteOffset, length));
+    this.advance(msg.subject, place, new Uint8Array(buffer, byteOffset, length));
   }
 
   /** Without `bytes`, the message is skipped. */
-  function advance(
-    tail: Tail,
-    subject: string,
-    { streamSeq: seq, timeMs, pending }: Place,
-    bytes: Uint8Array | undefined,
-  ): void {
-    tail.nextSeq = seq + 1;
-    tail.lastTimeMs = timeMs;
+  private advance(subject: string, { streamSeq: seq, timeMs, pending }: Place, bytes: Uint8Array | undefined): void {
+    this.nextSeq = seq + 1;
+    this.lastTimeMs = timeMs;
     if (bytes !== undefined)
-      ports.deliver(tail.actor, {
+      this.ports.deliver(this.actor, {
         kind: "followed",
-        stream: tail.stream,
+        stream: this.stream,
         subject,
         record: { seq, bytes, timeMs },
         pending,
@@ -272,96 +313,26 @@ export function createTails(ports: TailPorts): Tails {
   }
 
   /** Reads the message, to tell a damaged delivery from a message that is stored damaged. */
-  function onDamaged(tail: Tail, { subject, data }: Msg, place: Place): void {
-    tail.attempt++;
-    tail.phase = "making";
-    dismiss(tail);
-    afterRead(tail, readMessage(inbox, tail.stream, { seq: place.streamSeq }, callTimeoutMs), (found) => {
-      if (found.kind !== "message" || isOtherRecord(found, place.timeMs)) return restart(tail, false);
-      if (found.integrity !== "damaged") advance(tail, subject, place, found.record.bytes);
-      else if (!sameBytes(found.record.bytes, data)) return restart(tail, false);
-      else advance(tail, subject, place, isLogStream(tail.stream) ? undefined : emptyBytes);
-      restart(tail, true);
+  private onDamaged({ subject, data }: Msg, place: Place): void {
+    this.attempt++;
+    this.phase = "making";
+    this.dismiss();
+    this.afterRead(readMessage(this.ports.inbox, this.stream, { seq: place.streamSeq }, callTimeoutMs), (found) => {
+      if (found.kind !== "message" || isOtherRecord(found, place.timeMs)) return this.restart(false);
+      if (found.integrity !== "damaged") this.advance(subject, place, found.record.bytes);
+      else if (!sameBytes(found.record.bytes, data)) return this.restart(false);
+      else this.advance(subject, place, isLogStream(this.stream) ? undefined : emptyBytes);
+      this.restart(true);
     });
   }
 
   /** The server's position may be ahead although no delivery is missing: it has skipped unreadable or filtered records. */
-  function onIdle(tail: Tail, lastSeq: number): void {
-    turns.end(tail);
+  private onIdle(lastSeq: number): void {
+    this.group.turns.end(this);
     const report = (seq: number): void =>
-      notify(tail, "idle", { lastSeq: Math.max(seq, tail.nextSeq - 1), created: tail.created });
-    if (lastSeq < tail.nextSeq || tail.subjects !== undefined) return report(lastSeq);
+      this.notify("idle", { lastSeq: Math.max(seq, this.nextSeq - 1), created: this.created });
+    if (lastSeq < this.nextSeq || this.subjects !== undefined) return report(lastSeq);
     // A damaged heartbeat must not look like lost records.
-    checkStream(tail, (state) => report(Math.min(lastSeq, state.lastSeq)));
+    this.checkStream((state) => report(Math.min(lastSeq, state.lastSeq)));
   }
-
-  // Checks all stream readers for stalls, using a single timer that fires before the next one could have stalled.
-  function watch(): void {
-    const now = nowMs();
-    let dueMs = now + minSilenceMs;
-    for (const tail of connection.isUp() ? tails.values() : []) {
-      const { consumer } = tail;
-      if (tail.phase !== "running" || consumer === undefined) continue;
-      if (now > consumer.stalledAtMs) {
-        restart(tail, true);
-        continue;
-      }
-      dueMs = Math.min(dueMs, consumer.stalledAtMs);
-      if (now - tail.checkedAtMs > heartbeatsPerCheck * consumer.heartbeatMs) checkStream(tail, () => undefined);
-    }
-    const delayMs = alignedBeforeMs(dueMs - now, 2 * watchGridMs) ?? alignedAfterMs(dueMs - now, watchGridMs);
-    watchdog = setTimeout(watch, delayMs).unref();
-  }
-
-  function end(key: string): void {
-    const tail = tails.get(key);
-    if (tail === undefined) return;
-    tails.delete(key);
-    clearTimeout(tail.pause);
-    tail.attempt++;
-    turns.end(tail);
-    dismiss(tail);
-    tail.phase = "ended";
-    if (tails.size === 0) {
-      clearTimeout(watchdog);
-      watchdog = undefined;
-    }
-  }
-
-  return {
-    follow(actor, stream, fromSeq, subjects, isRelaxed = false) {
-      const key = keyOf(actor, stream);
-      end(key);
-      const tail = newTail({ actor, stream, subjects, isRelaxed }, fromSeq);
-      tails.set(key, tail);
-      if (watchdog === undefined) watch();
-      make(tail);
-    },
-    refilter(actor, stream, subjects) {
-      const tail = tails.get(keyOf(actor, stream));
-      if (tail === undefined) return;
-      tail.subjects = subjects;
-      // Otherwise the next consumer has not been created yet, and will have the new filter.
-      if (tail.consumer !== undefined) restart(tail, true);
-    },
-    unfollow: (actor, stream) => end(keyOf(actor, stream)),
-    expedite() {
-      expeditedUntilMs = nowMs() + expeditedForMs;
-      for (const { consumer } of tails.values()) consumer?.expedite();
-    },
-    forget(actor) {
-      for (const [key, tail] of [...tails]) if (tail.actor === actor) end(key);
-    },
-    count: () => tails.size,
-    made: () => made,
-    close() {
-      stopWatching();
-      stopListening();
-      for (const key of [...tails.keys()]) end(key);
-    },
-  };
-}
-
-function keyOf(actor: ActorId, stream: string): string {
-  return `${actor} ${stream}`;
 }

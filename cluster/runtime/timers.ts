@@ -2,7 +2,6 @@
 // A 0 ms timer fires after the messages already queued, which lets an actor batch them.
 
 import type { ActorId } from "../../src/kernel/effect.js";
-import { cancelTimer } from "../platform/cancel-timer.js";
 
 export interface Timers {
   wake(actor: ActorId, name: string, afterMs: number, urgent?: boolean): void;
@@ -33,7 +32,7 @@ export function createTimers(woke: (actor: ActorId, name: string, urgent: boolea
       return () => clearImmediate(immediate);
     }
     const timer = setTimeout(fire, Math.min(maxDelayMs, afterMs), actor, name, urgent);
-    return () => cancelTimer(timer);
+    return () => clearTimeout(timer);
   }
   function ofActor(actor: ActorId): Map<string, () => void> {
     const found = armed.get(actor);

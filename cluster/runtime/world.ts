@@ -4,18 +4,18 @@
 // - Messages are processed in short time slices, so that I/O and timers are not starved.
 // - Heartbeats overtake other messages. Log records get up to `logTurnMs` of each time slice; the rest stay queued.
 
-import type { ActorId, Request, WorldMessage } from "../../src/kernel/effect.js";
+// Loads the native string decoder, which `src/kernel/msgpack.ts` then uses.
+import "msgpackr";
+import type { ActorId, Prefetched, Request, WorldMessage } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
 import { Kernel, type Outward, type World } from "../../src/kernel/kernel.js";
 import type { Random } from "../../src/kernel/random.js";
 import { rejected } from "../../src/kernel/rejected.js";
 import { isLogStream } from "../../src/names/subjects.js";
-import { alignedDelayMs } from "../platform/aligned-timer.js";
 import type { Log } from "../platform/log.js";
 import type { NodeStore } from "../store/store.js";
 import { BackgroundPacer } from "./background-pacer.js";
 import { isClientSubject } from "./client-subjects.js";
-import type { Connection } from "./connection.js";
 import { type Inbox, openInbox } from "./inbox.js";
 import { withLeaderChanges } from "./leader-changes.js";
 import { createLogStreams, type LogStreams, type LogTimeouts } from "./log.js";
@@ -24,9 +24,10 @@ import { createRequests, damagedRequest, type Requests } from "./requests.js";
 import { type RuntimeCounts, zeroCounts } from "./resource-gauge.js";
 import { isCopySubject, StoredCopies } from "./stored-copies.js";
 import { ensureStream, restorableStream, type StreamsOptions } from "./streams.js";
-import { createTails, type Tails } from "./tail.js";
+import { Tails } from "./tails.js";
 import { createTimers, type Timers } from "./timers.js";
 import type { Arrivals } from "./tracing/arrivals.js";
+import type { Denied, Transport } from "./transport.js";
 import { surveyVersions } from "./versions.js";
 import { type Compute, type ComputeOutcome, createCompute } from "./workers/pool.js";
 
@@ -34,7 +35,9 @@ export interface WorldSpec {
   /** Unique in the cluster, also over restarts of the host. */
   readonly hostName: string;
   readonly consumerMetadata?: Readonly<Record<string, string>> | undefined;
-  readonly connection: Connection;
+  readonly connection: Transport;
+  /** A router's separate connection for the requests of clients. */
+  readonly clients?: Transport | undefined;
   /** Absent on hosts without a store. */
   readonly store: NodeStore | undefined;
   readonly streams: StreamsOptions;
@@ -71,7 +74,7 @@ interface Parts {
   readonly compute: Compute;
   readonly pacer: BackgroundPacer;
   readonly counts: RuntimeCounts;
-  answer(actor: ActorId, message: WorldMessage, urgent?: boolean): void;
+  answer(actor: ActorId, message: WorldMessage | Prefetched, urgent?: boolean): void;
   /** Called when an append finds that its stream does not exist. */
   lost(stream: string): void;
 }
@@ -126,14 +129,14 @@ export function createWorld(spec: WorldSpec): HostWorld {
   function scheduled(): void {
     if (due) return;
     due = true;
-    connection.afterReading(turn);
+    setImmediate(turn);
   }
   /** Delivers the result of a NATS, LMDB, timer or worker thread operation to an actor. */
   const answer = connection.boundary.around(
     "an I/O result",
-    (actor: ActorId, message: WorldMessage, urgent?: boolean) => {
+    (actor: ActorId, message: WorldMessage | Prefetched, urgent?: boolean) => {
       if (closed) return;
-      if (urgent === true) kernel.deliverUrgent(actor, message);
+      if (urgent === true && message.kind !== "prefetched") kernel.deliverUrgent(actor, message);
       else kernel.deliver(actor, message);
     },
   );
@@ -149,6 +152,7 @@ export function createWorld(spec: WorldSpec): HostWorld {
   if (store !== undefined) compute.warmAfter(warmAfterMs);
   const requests = createRequests({
     connection,
+    clients: spec.clients,
     inbox,
     request: (actor, request) => take(actor, request),
     onUndecodable: (actor, why) =>
@@ -156,7 +160,7 @@ export function createWorld(spec: WorldSpec): HostWorld {
     arrivals: spec.arrivals,
   });
   const names = random.fork("consumer names");
-  const tails = createTails({
+  const tails = new Tails({
     connection,
     inbox,
     hostName: spec.hostName,
@@ -205,7 +209,7 @@ export function createWorld(spec: WorldSpec): HostWorld {
       const perform = performers[effect.kind] as (actor: ActorId, effect: Outward) => void;
       perform(actor, effect);
     },
-    reply: requests.reply,
+    reply: (to, body) => requests.reply(to, body),
     forget(actor) {
       timers.forget(actor);
       tails.forget(actor);
@@ -214,10 +218,11 @@ export function createWorld(spec: WorldSpec): HostWorld {
     scheduled,
   };
   const kernel = new Kernel(world, random.fork("actors"));
-  const stopListening = connection.onError((what, denied) => {
+  function onNatsError(what: string, denied: Denied | undefined): void {
     if (denied === undefined || !(isClientSubject(denied.subject) || isCopySubject(denied.subject)))
       log("warn", "natsError", { what });
-  });
+  }
+  const unsubscribers = [connection.onError(onNatsError), spec.clients?.onError(onNatsError)];
 
   return {
     kernel,
@@ -228,7 +233,7 @@ export function createWorld(spec: WorldSpec): HostWorld {
     async close() {
       if (closed) return;
       closed = true;
-      stopListening();
+      for (const unsubscribe of unsubscribers) unsubscribe?.();
       requests.close();
       tails.close();
       timers.close();
@@ -306,6 +311,7 @@ function performersOf({
               answer(actor, { kind: "committed", ticket, ...(why === undefined ? {} : { fault: why }) });
       spec.store.commit(writes, clears ?? [], done, soon);
     },
+    prefetch: (actor, { ticket }) => answer(actor, { kind: "prefetched", ticket }),
     compute(actor, { job, input, ticket, onStore = false }) {
       const done = (outcome: ComputeOutcome): void => answer(actor, { kind: "computed", ticket, outcome });
       if (!onStore) return compute.run(job, input, done);
@@ -314,8 +320,7 @@ function performersOf({
         "code" in snapshot ? done({ ok: false, fault: snapshot }) : compute.runOn(snapshot, job, input, done),
       );
     },
-    wake: (actor, { name, afterMs, urgent, periodic }) =>
-      timers.wake(actor, name, periodic === true ? alignedDelayMs(afterMs) : afterMs, urgent),
+    wake: (actor, { name, afterMs, urgent }) => timers.wake(actor, name, afterMs, urgent),
     unwake: (actor, { name }) => timers.unwake(actor, name),
     log: (actor, { level, event, fields }) => spec.log(level, event, { actor, ...fields }),
   };

@@ -10,7 +10,6 @@ import { setTimeout as pause } from "node:timers/promises";
 import { type BatchStep, FaultError, type Table } from "../../cluster/client/index.js";
 import { limits } from "../../src/config/limits.js";
 import { fault } from "../../src/kernel/fault.js";
-import { isLegacyPastExpiry } from "../../src/legacy/messages.js";
 import type { FragmentMap } from "./fragment-map.js";
 import type { CheckedRow } from "./row-check.js";
 
@@ -238,7 +237,7 @@ function expiryMs({ expiresAt }: CheckedRow): number {
 }
 
 function isPastExpiry(error: FaultError): boolean {
-  return error.detail.expired === true || isLegacyPastExpiry(error);
+  return error.detail.expired === true;
 }
 
 /** Adds the input row number to an error that concerns a single row. */

@@ -8,7 +8,7 @@ import { faultIn } from "../../actors/router/faults.js";
 import { FaultError } from "../../cluster/client/index.js";
 import { loadCredentials } from "../../cluster/nats-server/credentials.js";
 import { until } from "../../cluster/nats-server/until.js";
-import { connectNats } from "../../cluster/runtime/transport.js";
+import { connectNats } from "../../cluster/runtime/nats-client.js";
 import { pack, unpack } from "../../src/kernel/msgpack.js";
 import { unwrap } from "../cluster/nats-server/support.js";
 import { hangMs } from "../hang.js";

@@ -16,13 +16,13 @@ describe("the client library's router", () => {
       inboxPrefix: "_INBOX",
       isUp: () => true,
       onChange: () => () => undefined,
-      afterReading: setImmediate,
       onError: () => () => undefined,
-      subscribe(_subject: string, listener: typeof deliver): void {
+      subscribe(_subject: string, listener: typeof deliver): object {
         deliver = listener;
+        return { unsubscribe: () => undefined };
       },
       boundary: createBoundary(),
-      nats: { isClosed: () => true },
+      maxBodyBytes: () => 1024,
       publish(_subject: string, _data: Uint8Array, reply: string): void {
         if (++requests === 3) onRepeated();
         setImmediate(deliver, { subject: reply, data: pack(17) });

@@ -74,19 +74,15 @@ describe("NATS connection", () => {
     assert.match(faultOf(await open({ ca: drawn.foreignCa })).message, /certificate/);
   });
 
-  it("keeps messages of any size in order and runs deferred work, also after a reconnect", async () => {
+  it("keeps messages of any size in order, also after a reconnect", async () => {
     const address = { servers: engine.coreServers, ...engine.credentials.core };
     const connection = unwrap(await openConnection({ address, name: "test", waitOnFirstConnect: false }));
     const sizes = [0, 1, 900_000, 2, 65_536, 3];
     const received: number[] = [];
-    let deferred = 0;
-    connection.subscribe("foreshard.sizes", ({ data }) => {
-      received.push(data.length);
-      connection.afterReading(() => void deferred++);
-    });
-    for (const round of [1, 2, 3]) {
+    connection.subscribe("foreshard.sizes", ({ data }) => void received.push(data.length));
+    for (let round = 0; round < 3; round++) {
       for (const size of sizes) connection.nats.publish("foreshard.sizes", new Uint8Array(size));
-      assert.ok(await until(() => deferred === round * sizes.length, hangMs));
+      assert.ok(await until(() => received.length === sizes.length, hangMs));
       assert.deepEqual(received.splice(0), sizes);
       const back = new Promise((resolve) => connection.onChange((up) => up && resolve(up)));
       await connection.nats.reconnect();

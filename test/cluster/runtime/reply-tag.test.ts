@@ -9,7 +9,7 @@ import { until } from "../../../cluster/nats-server/until.js";
 import { type Connection, openConnection } from "../../../cluster/runtime/connection.js";
 import { tagHeader } from "../../../cluster/runtime/reply-tag.js";
 import { createRequests, type Requests } from "../../../cluster/runtime/requests.js";
-import { SocketClient } from "../../../scripts/lab/capacity/socket-client.js";
+import { SocketClient } from "../../../scripts/lab/load/socket-client.js";
 import type { AskOutcome, Request } from "../../../src/kernel/effect.js";
 import { fieldsOf } from "../../../src/kernel/fields.js";
 import { pack, unpack } from "../../../src/kernel/msgpack.js";

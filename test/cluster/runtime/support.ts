@@ -11,7 +11,7 @@ import {
   restorableStream,
   type StreamsOptions,
 } from "../../../cluster/runtime/streams.js";
-import { createTails, type Tails } from "../../../cluster/runtime/tail.js";
+import { Tails } from "../../../cluster/runtime/tails.js";
 import type { AppendOutcome, ReadOutcome, StreamOutcome, WorldMessage } from "../../../src/kernel/effect.js";
 import { streams, subjects } from "../../../src/names/subjects.js";
 import { Bench, unwrap } from "../nats-server/support.js";
@@ -103,7 +103,7 @@ export class Follower {
 
   constructor(connection: Connection, inbox: Inbox, from: number, stream: string) {
     let names = 0;
-    this.tails = createTails({
+    this.tails = new Tails({
       connection,
       inbox,
       hostName: `host-${Math.random().toString(36).slice(2)}`,

@@ -157,7 +157,7 @@ describe("log tail", () => {
   it("follows a steady flow of records through every kind of pull with one consumer", async () => {
     const { connection, inbox, log } = await bench.streams(await bench.engine({ durability: "interval" }));
     const kinds = new Set<string>();
-    const publish: Connection["publish"] = (subject, payload, reply, headers) => {
+    const publish: Connection["publish"] = (subject, payload = new Uint8Array(), reply = "", headers = "") => {
       const { batch, no_wait: isDrained } = fieldsOf(JSON.parse(wordsOf(payload)));
       kinds.add(`${batch} ${isDrained}`);
       connection.publish(subject, payload, reply, headers);

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { type ConnectionOptions, connect, type NatsConnection } from "nats";
+import { getResolveFn, newTransport, setTransportFactory } from "nats/lib/nats-base-client/transport.js";
 import { NodeTransport } from "nats/lib/src/node_transport.js";
 import { until } from "../../../cluster/nats-server/until.js";
-import { type Connection, openConnection } from "../../../cluster/runtime/connection.js";
-import { connectNats } from "../../../cluster/runtime/transport.js";
+import { type Connection, openClientsConnection, openConnection } from "../../../cluster/runtime/connection.js";
+import { connectNats } from "../../../cluster/runtime/nats-client.js";
 import { hangMs } from "../../hang.js";
 import { unwrap } from "../nats-server/support.js";
 import { ScriptedServer } from "./scripted-server.js";
@@ -66,6 +67,35 @@ describe("NATS transport", () => {
     await theirs.reconnect();
     assert.ok(await until(() => server.sockets.length === 3, hangMs));
     assert.equal(Reflect.get(theirs, "protocol").transport.constructor, NodeTransport);
+  });
+
+  it("neither uses nor replaces a transport factory that the application has set", async () => {
+    let made = 0;
+    class TheirTransport extends NodeTransport {
+      readonly number = ++made;
+    }
+    const dnsResolveFn = async (): Promise<string[]> => [];
+    setTransportFactory({ factory: () => new TheirTransport(), dnsResolveFn });
+    await (await dial({})).reconnect();
+    assert.ok(await hasOneSocketAfter(2));
+    assert.equal(made, 0);
+    assert.ok(newTransport() instanceof TheirTransport);
+    assert.equal(getResolveFn(), dnsResolveFn);
+  });
+
+  it("returns to the event loop while a router's clients flood it", async () => {
+    const clients = unwrap(await openClientsConnection(await open(), { servers, inboxPrefix: "_INBOX" }, "r1"));
+    opened.push(clients);
+    const seen = { all: 0, inTurn: 0, maxInTurn: 0 };
+    clients.subscribe("a", () => {
+      if (seen.inTurn++ === 0) setImmediate(() => Object.assign(seen, { inTurn: 0 }));
+      seen.maxInTurn = Math.max(seen.maxInTurn, seen.inTurn);
+      seen.all++;
+    });
+    await clients.nats.flush();
+    server.sockets.at(-1)?.write(`MSG a 1 1024\r\n${"x".repeat(1024)}\r\n`.repeat(8000));
+    assert.ok(await until(() => seen.all === 8000, hangMs));
+    assert.ok(seen.maxInTurn <= 640, `${seen.maxInTurn} KiB in one turn`);
   });
 
   for (const [what, bytes] of [
