@@ -277,7 +277,7 @@ function asApplied(state: ShardState, { merged }: Watcher, record: FragmentRecor
 function onMissing(state: ShardState, watcher: Watcher): Effects {
   if (hasFound(watcher)) return finish(state, watcher);
   watcher.search = new SequenceSearch(watcher.afterSeq);
-  const skip = (watcher.merged ?? watcher.journal) ? undefined : idleSkip(state.replica, watcher.afterLsn);
+  const skip = watcher.journal ? undefined : idleSkip(state.replica, watcher.afterLsn, watcher.merged?.right);
   if (skip !== undefined && !differs(watcher.afterHash, skip.fromHash)) {
     watcher.afterLsn = skip.toLsn;
     watcher.afterHash = skip.toHash;

@@ -3,11 +3,15 @@
 // A run links two hashes, so it stays true whatever happens to the replica. Runs are local, and are not copied.
 
 import type { Bytes } from "../kernel/bytes.js";
+import type { FragmentId } from "../names/subjects.js";
 import type { FragmentRecord } from "./record.js";
 import { type ShortHash, shortHash } from "./short-hash.js";
 
-/** The hashes of consecutive records up to `lsn`. All but the first are control records that leave the range as it is. */
-export type IdleRun = readonly [lsn: number, hashes: readonly ShortHash[]];
+/**
+ * The hashes of consecutive records up to `lsn`. All but the first are control records that leave the range as it is.
+ * With `merged`, they are in the log of that fragment, which became part of this one at `mergeLsn`.
+ */
+export type IdleRun = readonly [lsn: number, hashes: readonly ShortHash[], merged?: FragmentId, mergeLsn?: number];
 
 interface LogEnd {
   readonly lsn: number;
@@ -24,11 +28,23 @@ const keptForRecords = 1000;
 export function idleRunsAfter({ lsn, hash, idleRuns }: LogEnd, record: FragmentRecord): LogEnd["idleRuns"] {
   const last = idleRuns?.at(-1);
   if (record.kind === "data" || record.mark !== undefined || lsn === 0)
-    return last !== undefined && record.lsn - last[0] <= keptForRecords ? idleRuns : undefined;
+    return last !== undefined && record.lsn - (last[3] ?? last[0]) <= keptForRecords ? idleRuns : undefined;
   const continues = last?.[0] === lsn && last[1].at(-1) === shortHash(hash);
   const hashes = [...(continues ? last[1] : [shortHash(hash)]), shortHash(record.hash)].slice(-maxHashes);
   const earlier = (continues ? idleRuns?.slice(0, -1) : idleRuns) ?? [];
   return [...earlier, [record.lsn, hashes] as const].slice(-maxRuns);
+}
+
+/** The runs after a merge. A watcher follows its hash to the end of the merged log, which may be trimmed by then. */
+export function mergedIdleRuns(
+  left: LogEnd,
+  right: LogEnd & { readonly fragment: FragmentId },
+  mergeLsn: number,
+): readonly IdleRun[] {
+  const taken = (right.idleRuns ?? [])
+    .slice(-maxRuns / 2)
+    .map(([lsn, hashes, merged = right.fragment]): IdleRun => [lsn, hashes, merged, mergeLsn]);
+  return [...(left.idleRuns ?? []), ...taken].slice(-maxRuns);
 }
 
 export interface IdleSkip {
@@ -38,9 +54,9 @@ export interface IdleSkip {
 }
 
 /** Where a watcher at `fromLsn` can continue without missing anything, if that is further on. */
-export function idleSkip({ idleRuns }: LogEnd, fromLsn: number): IdleSkip | undefined {
+export function idleSkip({ idleRuns }: LogEnd, fromLsn: number, merged?: FragmentId): IdleSkip | undefined {
   const [toLsn = 0, hashes = []] =
-    idleRuns?.findLast(([lsn, { length }]) => fromLsn < lsn && fromLsn > lsn - length) ?? [];
+    idleRuns?.findLast(([lsn, { length }, log]) => log === merged && fromLsn < lsn && fromLsn > lsn - length) ?? [];
   const [fromHash, toHash] = [hashes.at(fromLsn - toLsn - 1), hashes.at(-1)];
   return fromHash === undefined || toHash === undefined ? undefined : { fromHash, toLsn, toHash };
 }

@@ -8,6 +8,7 @@ import { type Bytes, sameBytes } from "../kernel/bytes.js";
 import type { StoreClear, StoreWrite } from "../kernel/effect.js";
 import type { FragmentId } from "../names/subjects.js";
 import type { PositionRange } from "../table/table.js";
+import { mergedIdleRuns } from "./idle-runs.js";
 import { coverageWithin, joinCoverage } from "./index-coverage.js";
 import {
   fragmentOfKey,
@@ -92,6 +93,7 @@ export function absorbReplica(
   replica.indexes = joinCoverage(replica.indexes, right.indexes, right.range.from);
   replica.range = { from: replica.range.from, to: right.range.to };
   replica.changedLsn = record.lsn;
+  replica.idleRuns = mergedIdleRuns(replica, right, record.lsn);
   replica.cut = undefined;
   replica.joined = {
     right: right.fragment,
