@@ -1,12 +1,14 @@
 // Delays a request until the router's view contains all ledger records that were stored before the wait began.
 // Routers and nodes can both lag, so a permanent error that depends on the latest metadata must pass this barrier.
 // A router of the cluster reads the end of the ledger from its stream; a client asks such a router to do so.
+// A NATS server can lag too, so only the leader can confirm that the ledger ends before a record that someone has seen.
 
 import type { Context } from "../../src/kernel/context.js";
 import { type Effect, type Effects, none, type Ticket, type WorldMessage } from "../../src/kernel/effect.js";
 import { fieldsOf } from "../../src/kernel/fields.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
 import { streams, subjects } from "../../src/names/subjects.js";
+import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import type { RouterConfig } from "./config.js";
 import { pointIn, type ViewSource } from "./locations.js";
 import type { PendingRequest } from "./request-tracker.js";
@@ -14,6 +16,7 @@ import type { PendingRequest } from "./request-tracker.js";
 interface Waiter {
   readonly pending: PendingRequest;
   readonly partition: number;
+  readonly seenSeq: number;
   readonly resume: (context: Context) => Effects;
   /** Set while the end of the ledger is being read. */
   ticket?: Ticket | undefined;
@@ -32,9 +35,12 @@ export class ViewBarrier {
     private readonly tickets: Tickets,
   ) {}
 
-  /** Calls `resume` once the view is current, unless the request reaches its deadline first. */
-  wait(pending: PendingRequest, partition: number, resume: Waiter["resume"]): Effects {
-    const waiter: Waiter = { pending, partition, resume };
+  /**
+   * Calls `resume` once the view is current, unless the request reaches its deadline first. `seenSeq` is a record that
+   * the request claims to have seen.
+   */
+  wait(pending: PendingRequest, partition: number, resume: Waiter["resume"], seenSeq = 0): Effects {
+    const waiter: Waiter = { pending, partition, seenSeq, resume };
     pending.waitingFor = "the latest cluster metadata could not be read yet";
     this.waiters.add(waiter);
     return [this.readEnd(waiter), ...(this.waiters.size === 1 ? this.arm() : none)];
@@ -48,6 +54,8 @@ export class ViewBarrier {
       // The client's view is from another history, so its sequence means nothing. The next poll asks again.
       if (reply.outcome.kind === "answer" && fieldsOf(reply.outcome.body).replaces === true)
         return this.source.hint(waiter.partition, 0);
+      if (reply.outcome.kind === "state" && reply.outcome.state.lastSeq < waiter.seenSeq)
+        return [this.askLeader(waiter)];
       waiter.lastSeq = lastSeqIn(reply);
       return waiter.lastSeq === undefined ? none : this.advance(waiter, context);
     }
@@ -72,22 +80,29 @@ export class ViewBarrier {
   }
 
   private readEnd(waiter: Waiter): Effect {
-    const { partition } = waiter;
+    const { partition, seenSeq } = waiter;
     const ticket = this.tickets.next();
     waiter.ticket = ticket;
     if (this.config.reach === "core") return { kind: "readStream", stream: streams.ledger(partition), ticket };
     const timeoutMs = this.config.timing.askTimeoutMs;
-    // No view is newer than this `seq`, so the reply holds only a sequence. A 0.2 router ignores `latest`, but the
-    // cluster version is not raised while one runs.
+    // No view is newer than this `seq`, so the reply holds only a sequence.
     const body = { partition, seq: Number.MAX_SAFE_INTEGER, skip: 0, latest: true, deadlineMs: timeoutMs };
     const held = pointIn(this.source.view(partition));
     return {
       kind: "ask",
       subject: subjects.cluster("view"),
-      body: { ...body, ...(held && { held }) },
+      body: { ...body, ...(held && { held }), ...(seenSeq > 0 && { seenSeq }) },
       timeoutMs,
       ticket,
     };
+  }
+
+  /** Any question would do, because every answer names the leader's sequence. */
+  private askLeader(waiter: Waiter): Effect {
+    waiter.ticket = this.tickets.next();
+    const body: AdminRequest = { kind: "listBackups" };
+    const timeoutMs = this.config.timing.askTimeoutMs;
+    return { kind: "ask", subject: subjects.admin(waiter.partition), body, timeoutMs, ticket: waiter.ticket };
   }
 
   private arm(): Effects {
@@ -99,6 +114,7 @@ type Reply = Extract<WorldMessage, { kind: "answered" | "streamRead" }>;
 
 function lastSeqIn({ outcome }: Reply): number | undefined {
   if (outcome.kind === "state") return outcome.state.lastSeq;
-  const seq = outcome.kind === "answer" ? fieldsOf(outcome.body).seq : undefined;
+  if (outcome.kind !== "answer") return undefined;
+  const { viewSeq, seq = viewSeq } = fieldsOf(outcome.body);
   return typeof seq === "number" ? seq : undefined;
 }

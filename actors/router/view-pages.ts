@@ -24,7 +24,7 @@ function serve(services: Services, pending: PendingRequest, body: BodyOf<"view">
     );
   const replaces = held !== undefined && relationOf(held, view) !== "included";
   if ((latest === true || replaces) && !isCurrent)
-    return barrier.wait(pending, partition, () => serve(services, pending, body, true));
+    return barrier.wait(pending, partition, () => serve(services, pending, body, true), body.seenSeq);
   if (seq > 0 && view.seq <= seq && !replaces) return tracker.reply(pending, { unchanged: true, seq: view.seq });
   return tracker.reply(pending, { view: encodeLocations(view, skip), ...(replaces && { replaces }) });
 }

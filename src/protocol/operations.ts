@@ -86,6 +86,7 @@ export const operations = {
       seq: whole,
       skip: whole,
       latest: z.boolean().optional(),
+      seenSeq: whole.optional(),
       held: ledgerPointSchema.optional(),
     }),
     answer: "{view} | {unchanged, seq}",

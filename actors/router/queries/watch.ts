@@ -92,9 +92,9 @@ export function startPoll(
   const isKnown = ({ fragment }: WatchMark): boolean =>
     services.locations.fragment(table, fragment) !== undefined || merged.has(fragment);
   if (!isBehind() && query.after.marks.every(isKnown)) return begin(services, pending, table, query, context);
-  return services.barrier.wait(pending, table.partition, (later) =>
-    isBehind() ? services.tracker.reject(pending, otherHistory) : begin(services, pending, table, query, later),
-  );
+  const resume = (later: Context): Effects =>
+    isBehind() ? services.tracker.reject(pending, otherHistory) : begin(services, pending, table, query, later);
+  return services.barrier.wait(pending, table.partition, resume, query.after.viewSeq);
 }
 
 function begin(services: Services, pending: PendingRequest, table: Located, query: Poll, context: Context): Effects {

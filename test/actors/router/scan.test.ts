@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { limits } from "../../../src/config/limits.js";
 import { compareBytes } from "../../../src/kernel/bytes.js";
 import { fault } from "../../../src/kernel/fault.js";
+import { subjects } from "../../../src/names/subjects.js";
 import { encodeDocument } from "../../../src/query/document.js";
 import type { ExecRequest, OpResult, ScanRow } from "../../../src/query/exec.js";
 import { positionOf } from "../../../src/table/key.js";
@@ -242,7 +243,7 @@ describe("router: watches", () => {
     assert.deepEqual(pollBacklogs([100, 60, 15, 15], 200), { read: 190, returned: 190 });
   });
 
-  it("waits for the view of a newer cursor, and rejects it if the ledger ends earlier", () => {
+  it("waits for the view of a newer cursor, and rejects it only if the leader confirms that the ledger ends earlier", () => {
     const newer = watching();
     newer.table({ name: "more" });
     const id = newer.ask("foreshard.query.line.watch", { waitMs: 0 });
@@ -250,9 +251,15 @@ describe("router: watches", () => {
     const { cursor } = newer.body(id);
     const older = watching();
     const refused = older.ask("foreshard.query.line.watch", { cursor, waitMs: 0 });
+    const answerAsLeader = (viewSeq: number): void => {
+      assert.equal(older.onlyAsk.subject, subjects.admin(0));
+      older.answer(older.onlyAsk, { kind: "answer", body: { done: true, viewSeq } });
+    };
+    answerAsLeader(3);
     assert.equal(older.fault(refused).code, "BAD_CURSOR");
-    older.undelivered = 2;
+    // The NATS server lags, and still reports the same end.
     const again = older.ask("foreshard.query.line.watch", { cursor, waitMs: 0 });
+    answerAsLeader(5);
     assert.deepEqual([older.answered(again), older.asks.length], [false, 0]);
     older.table({ name: "more" });
     older.pass(100);
