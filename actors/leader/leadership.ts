@@ -2,6 +2,8 @@
 // - A term begins with `leaderElected`, appended after reading the ledger to its end. It fences out older leaders (I8).
 // - If the ledger lost records that this member has seen, a snapshot is written and the sequence skips past every
 //   number used so far.
+// - Storing that snapshot commits the repair. No member acts on the new view before, and a successor completes the
+//   repair after. Otherwise a member would ignore a successor's records, and undo them when it is next elected.
 
 import { protocolVersion, supports } from "../../src/config/versions.js";
 import type { Context } from "../../src/kernel/context.js";
@@ -27,14 +29,16 @@ const gapTimeoutMs = 3000;
 
 type Entering = Extract<Leadership, { kind: "entering" }>;
 
-export function enter(state: LeaderState, context: Context): Effects {
+export function enter(state: LeaderState, context: Context, replacement?: ClusterView): Effects {
   const leadership: Entering = {
     kind: "entering",
     step: "looking",
     ticket: 0,
     sinceMs: context.nowMs,
     lastSeq: -1,
+    replacement,
     isRepaired: false,
+    hasReloaded: false,
   };
   state.leadership = leadership;
   state.dirty = false;
@@ -83,7 +87,10 @@ export function onEntering(
 
 function onEndKnown(state: LeaderState, leadership: Entering, lastSeq: number, context: Context): Effects {
   const { tail } = state;
-  if (lastSeq === tail.view.seq) return elect(state, leadership, context);
+  const { replacement } = leadership;
+  if (replacement !== undefined && replacement.seq > Math.max(lastSeq, tail.view.seq))
+    return replaceLedger(state, leadership, replacement);
+  if (lastSeq === tail.view.seq) return awaitSnapshot(state, leadership) ?? elect(state, leadership, context);
   if (lastSeq < tail.view.seq) return repair(state, leadership, context);
   // The view is behind. If a gap persists, its records are lost.
   if (tail.gapBefore === 0) leadership.sinceMs = context.nowMs;
@@ -97,6 +104,14 @@ function onEndKnown(state: LeaderState, leadership: Entering, lastSeq: number, c
   leadership.sinceMs = context.nowMs;
   if (skipsAll) return replaceLedger(state, leadership, leap(tail.view, lastSeq, state.hash));
   return [...tail.skipTo({ ...tail.view, seq: Math.max(from, to) }), ...retrySoon];
+}
+
+/** A predecessor that held the lease but appended nothing may have stored the snapshot of a repair. */
+function awaitSnapshot({ lease, tail }: LeaderState, leadership: Entering): Effects | undefined {
+  if (lease.term <= tail.view.term + 1 || leadership.isRepaired) return undefined;
+  if (leadership.hasReloaded) return tail.isFollowing ? undefined : retrySoon;
+  leadership.hasReloaded = true;
+  return [...tail.reload(), ...retrySoon];
 }
 
 function repair(state: LeaderState, leadership: Entering, context: Context): Effects {
@@ -113,9 +128,10 @@ function repair(state: LeaderState, leadership: Entering, context: Context): Eff
   return replaceLedger(state, leadership, leap(view, view.seq, state.hash));
 }
 
-function replaceLedger({ tail, snapshots }: LeaderState, leadership: Entering, view: ClusterView): Effects {
+function replaceLedger({ snapshots }: LeaderState, leadership: Entering, view: ClusterView): Effects {
   leadership.step = "snapshot";
-  return [...snapshots.abandon(), ...tail.skipTo(view), ...snapshots.write(view)];
+  leadership.replacement = view;
+  return [...snapshots.abandon(), ...snapshots.write(view)];
 }
 
 /** Begins a new term with a recovered view. The ledger ends before that view, so it is repaired like a truncated one. */
@@ -126,12 +142,7 @@ export function resumeFrom(state: LeaderState, view: ClusterView, context: Conte
   for (const { node, state: disk } of running)
     if (disk === "complete" || disk === "incomplete") state.sessions.expect(node, context.nowMs + rejoinMs);
   const fields = { partition: view.partition, seq: view.seq };
-  return [
-    ...left,
-    { kind: "log", level: "warn", event: "ledgerRecovered", fields },
-    ...state.tail.skipTo(view),
-    ...enter(state, context),
-  ];
+  return [...left, { kind: "log", level: "warn", event: "ledgerRecovered", fields }, ...enter(state, context, view)];
 }
 
 /** Handles the outcome of the snapshot that repairs the ledger. */
@@ -139,7 +150,12 @@ export function onRepaired(state: LeaderState, leadership: Entering, written: bo
   if (leadership.step !== "snapshot") return none;
   leadership.step = "looking";
   leadership.isRepaired = written;
-  return [...(written ? [trimToView(state)] : none), ...retrySoon];
+  if (!written) return retrySoon;
+  const { replacement } = leadership;
+  invariant(replacement !== undefined && replacement.seq === state.snapshots.seq, "a repaired view is stored first");
+  // The tail may have found the snapshot already.
+  const skipped = replacement.seq > state.tail.view.seq ? state.tail.skipTo(replacement) : none;
+  return [...skipped, trimToView(state), ...retrySoon];
 }
 
 /** A purge beyond the end of a stream advances its next sequence. */

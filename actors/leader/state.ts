@@ -10,6 +10,7 @@ import type { ReferenceClock } from "../../src/kernel/reference-clock.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
 import type { Incident, LedgerRecord } from "../../src/ledger/event.js";
 import type { Tail } from "../../src/ledger/tail.js";
+import type { ClusterView } from "../../src/ledger/view.js";
 import type { LoadCurves } from "../../src/load/curves.js";
 import type { MeanPrice } from "../../src/load/demand.js";
 import type { Mix } from "../../src/load/mix.js";
@@ -63,13 +64,16 @@ export type Leadership =
   /** Holds the lease and is reading the ledger to its end. `sinceMs` is the time of the last progress. */
   | {
       readonly kind: "entering";
-
       step: "looking" | "snapshot" | "electing";
       ticket: Ticket;
       sinceMs: number;
       lastSeq: number;
       /** A snapshot with a sequence beyond the lost records has been stored. */
       isRepaired: boolean;
+      /** The view for that snapshot. */
+      replacement: ClusterView | undefined;
+      /** The newest snapshot was requested again in this term. */
+      hasReloaded: boolean;
     }
   | { readonly kind: "leading"; readonly sinceMs: number };
 

@@ -44,7 +44,11 @@ export interface Tail {
   readonly loaded: boolean;
   /** The first sequence after a gap in the ledger; 0 if no gap is known. */
   readonly gapBefore: number;
+  /** False while a snapshot is being read or awaited. */
+  readonly isFollowing: boolean;
   start(): Effects;
+  /** Continues from the newest snapshot if that is ahead of the view. */
+  reload(): Effects;
   /** Returns undefined for messages that belong to another component. */
   on(message: WorldMessage): TailStep | undefined;
   /** Reports that the ledger has reached `seq`. Replaces the consumer if the view then stays behind without progress. */
@@ -197,7 +201,11 @@ export function createTail({ partition, tickets, isRelaxed }: TailConfig): Tail 
     get gapBefore() {
       return holeBefore;
     },
+    get isFollowing() {
+      return phase.kind === "following";
+    },
     start: load,
+    reload: () => [{ kind: "unfollow", stream }, ...load()],
     expect(seq, nowMs) {
       if (seq <= view.seq || phase.kind !== "following") behind = undefined;
       else if (behind?.viewSeq !== view.seq) behind = { viewSeq: view.seq, sinceMs: nowMs };

@@ -234,6 +234,50 @@ describe("leader election", () => {
     assert.ok("fault" in later && later.fault.code === "TABLE_EXISTS", JSON.stringify(later));
   });
 
+  for (const isStored of [false, true])
+    it(`keeps a successor's records after a repair whose snapshot was ${isStored ? "stored" : "lost"}`, () => {
+      const sim = new Sim();
+      const complete = sim.startMember("c1");
+      const node = sim.startNode("n1");
+      sim.until("a lease", () => node.holdsLease());
+      assert.ok("done" in sim.admin(createTable()));
+      sim.pass(1000);
+      const ledger = sim.streams.at(streams.ledger(0));
+      ledger.records.splice(-2, 1);
+      const snapshots = sim.streams.at(streams.snapshot(0));
+      snapshots.records = [];
+      complete.paused = true;
+
+      const repairer = sim.startMember("c2");
+      const append = sim.streams.append.bind(sim.streams);
+      sim.streams.append = (stream, ...rest) => {
+        if (stream !== streams.snapshot(0)) return append(stream, ...rest);
+        sim.streams.append = append;
+        repairer.cut = true;
+        if (isStored) append(stream, ...rest);
+        return { kind: "unknown" };
+      };
+      sim.until("the repair is interrupted", () => repairer.cut);
+      const leaders = () => sim.lines.filter(({ event }) => event === "leaderElected").map(({ member }) => member);
+      sim.pass(2000);
+      repairer.cut = false;
+      repairer.paused = true;
+      // A member that starts now finds the snapshot, if there is one.
+      const next = isStored ? sim.startMember("c3") : repairer;
+      sim.pass(20);
+      next.paused = true;
+      complete.resume();
+      sim.until("the first leads again", () => leaders().length === 2);
+      sim.pass(2000);
+      assert.ok("done" in sim.admin(createTable("later")));
+      next.resume();
+      sim.pass(2000);
+      sim.kill("c1");
+      sim.until("another leads", () => leaders().at(-1) === next.member);
+      const again = sim.admin(createTable("later"));
+      assert.ok("fault" in again && again.fault.code === "TABLE_EXISTS", JSON.stringify(again));
+    });
+
   it("skips an unreadable record and reports an incident", () => {
     const sim = new Sim();
     sim.startMember("c1");
