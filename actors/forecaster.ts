@@ -28,13 +28,14 @@ import { onComputed, pump, rebuildOutdated } from "./forecaster/fits.js";
 import { createForecastCache } from "./forecaster/forecast-cache.js";
 import { closeSlots, forgetOld, onReplayed, onSample, reassignSeries } from "./forecaster/ingest.js";
 import { inheritMerge, inheritSplit } from "./forecaster/inheritance.js";
-import { aliveAloneEveryMs, aliveEveryMs, createMembers } from "./forecaster/members.js";
+import { createMembers } from "./forecaster/members.js";
 import { declare } from "./forecaster/profiles.js";
 import { armRollups, isRollupWriter, rollupTimer, startRollups } from "./forecaster/rollups.js";
 import { createSampleQueue } from "./forecaster/sample-queue.js";
 import { refreshCalendar } from "./forecaster/special-days.js";
 import type { ForecasterConfig, ForecasterMessage, ForecasterState } from "./forecaster/state.js";
 import { createTotal, onTotalFitted, refitTotal } from "./forecaster/total.js";
+import { fitTuning, memberTuning } from "./forecaster/tuning.js";
 import { armTurn, onTurn, turnTimer } from "./forecaster/work-loop.js";
 
 export type { ForecasterConfig, ForecasterMessage } from "./forecaster/state.js";
@@ -47,11 +48,9 @@ const settleTimer = "settle";
 const streamTimer = "stream";
 const sweepTimer = "sweep";
 /** Long enough to receive one or two heartbeats from each peer. */
-const settleMs = 2 * aliveEveryMs + 250;
+const settleMs = 2 * memberTuning.aliveEveryMs + 250;
 const streamRetryMs = 500;
 const sweepMs = 60_000;
-/** Sample intervals between two fits of a series: an hour at 10 s. */
-const samplesPerFit = 360;
 
 interface Own {
   readonly state: ForecasterState;
@@ -72,7 +71,7 @@ function initialState(config: ForecasterConfig, hash: Hash): ForecasterState {
   return {
     config,
     horizons,
-    refitEveryMs: samplesPerFit * config.sampleIntervalMs,
+    refitEveryMs: fitTuning.samplesPerFit * config.sampleIntervalMs,
     tickets,
     tails: Array.from({ length: config.partitions }, (_, partition) =>
       createTail({ partition, tickets, isRelaxed: true }),
@@ -219,7 +218,7 @@ function sendHeartbeat(state: ForecasterState, leaving: boolean): Effects {
   const { id, incarnation } = state.config;
   const body: ForecasterAlive = { id, incarnation, leaving };
   const heartbeat: Effect = { kind: "publish", subject: subjects.forecasterAlive, body };
-  const afterMs = state.settled && state.members.isAlone() ? aliveAloneEveryMs : aliveEveryMs;
+  const afterMs = state.settled && state.members.isAlone() ? memberTuning.aliveAloneEveryMs : memberTuning.aliveEveryMs;
   return leaving ? [heartbeat] : [heartbeat, { kind: "wake", name: aliveTimer, afterMs, periodic: true }];
 }
 

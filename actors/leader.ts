@@ -44,17 +44,13 @@ import { announceScaling } from "./leader/scaling.js";
 import { createSessions } from "./leader/sessions.js";
 import { createSnapshotWriter } from "./leader/snapshots.js";
 import type { LeaderMessage, LeaderState } from "./leader/state.js";
-import { isClusterIdle, isTickDue, nextTick, tickMs, tickTimer } from "./leader/tick.js";
+import { isClusterIdle, isTickDue, nextTick, tickTimer } from "./leader/tick.js";
 import { createTrimmer } from "./leader/trim.js";
+import { leaderTuning } from "./leader/tuning.js";
 import { isVersionRequest, Upgrade } from "./leader/upgrade.js";
 
 export { type LeaderConfig, leaderConfigError } from "./leader/config.js";
 export type { LeaderMessage } from "./leader/state.js";
-
-const maxQueuedCommands = 256;
-/** Maximum delay before a change is in a snapshot, which is the ledger's second copy. */
-const snapshotPauseMs = 10_000;
-const firstSnapshotMs = 500;
 
 /** The name of a partition's leader within its host. */
 export function leaderActorId(partition: number): ActorId {
@@ -193,7 +189,7 @@ function onAdmin(state: LeaderState, { body, from }: Request, context: Context):
   if (answer !== undefined)
     return [{ kind: "reply", to: from, body: { done: true, viewSeq: state.tail.view.seq, ...answer.value } }];
   if (state.recovery.isStopped) return [refuse(from, awaitingRecovery)];
-  if (state.commands.length >= maxQueuedCommands)
+  if (state.commands.length >= leaderTuning.maxQueuedCommands)
     return [refuse(from, fault("OVERLOADED", "too many changes are waiting; try again later", { retryAfterMs: 200 }))];
   state.commands.push({ request: request.value, from });
   state.dirty = true;
@@ -294,7 +290,7 @@ function onNotStored(state: LeaderState, result: AppendResult, context: Context)
 function takeLeadership(state: LeaderState, { nowMs }: Context): Effects {
   state.leadership = { kind: "leading", sinceMs: nowMs };
   // Take an early snapshot of the state with which this term begins.
-  state.snapshotAtMs = nowMs - snapshotPauseMs + firstSnapshotMs;
+  state.snapshotAtMs = nowMs - leaderTuning.snapshotPauseMs + leaderTuning.firstSnapshotMs;
   state.balanceAtMs = nowMs + state.config.timing.nodeLeaseMs;
   const fields = { partition: state.config.partition, term: state.term };
   return [
@@ -322,8 +318,8 @@ function onTick(state: LeaderState, context: Context): Effects {
 function snapshotDue({ snapshots, tail, config, snapshotAtMs }: LeaderState, { nowMs }: Context): boolean {
   if (snapshots.busy || tail.view.seq === snapshots.seq) return false;
   return tail.view.seq - snapshots.seq >= config.snapshotEvery
-    ? nowMs - snapshotAtMs >= tickMs
-    : nowMs - snapshotAtMs >= snapshotPauseMs;
+    ? nowMs - snapshotAtMs >= leaderTuning.tickMs
+    : nowMs - snapshotAtMs >= leaderTuning.snapshotPauseMs;
 }
 
 function writeSnapshot(state: LeaderState, { nowMs }: Context): Effects {

@@ -12,7 +12,7 @@ import { rebalance } from "../../src/placement/rebalance.js";
 import { swapPrimaries } from "../../src/placement/swaps.js";
 import { placesAfter } from "../../src/plan/load-model.js";
 import type { Ring } from "../../src/ring/ring.js";
-import { perCluster, perNode } from "../leader/moves/pace.js";
+import { moveTuning } from "../leader/tuning.js";
 import type { CountMove, SimulatedCluster, StartedAction } from "./simulated-cluster.js";
 
 export interface JoinedNode {
@@ -22,7 +22,7 @@ export interface JoinedNode {
 }
 
 /** The leader plans further ahead, which is too slow for weeks of resizes. */
-const plannedMoves = 2 * perCluster;
+const plannedMoves = 2 * moveTuning.perCluster;
 
 export interface CountMoveOptions {
   /** The nodes that are not draining. */
@@ -36,7 +36,7 @@ export interface CountMoveOptions {
 export function startCountMoves(
   cluster: SimulatedCluster,
   nodes: readonly JoinedNode[],
-  { ring, loadOf, maxMovesOn = () => perNode }: CountMoveOptions,
+  { ring, loadOf, maxMovesOn = () => moveTuning.perNode }: CountMoveOptions,
   nowMs: number,
 ): StartedAction[] {
   const view = viewOf(cluster, nodes);
@@ -49,7 +49,7 @@ export function startCountMoves(
   const isBusy = (node: string): boolean => {
     const moves = cluster.moves();
     return (
-      moves.length >= perCluster ||
+      moves.length >= moveTuning.perCluster ||
       moves.filter(({ from, to }) => from === node || to === node).length >= maxMovesOn(node)
     );
   };

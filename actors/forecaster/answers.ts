@@ -17,9 +17,9 @@ import type { ForecastQuery, RecordNews } from "../../src/protocol/forecast.js";
 import { decodeForecastQuery } from "../../src/protocol/forecast-codec.js";
 import { type CachedForecast, pathsOf } from "./forecast-cache.js";
 import type { ForecasterState } from "./state.js";
+import { turnTuning } from "./tuning.js";
 
 export const sumTimer = "sums";
-const drawingsPerTurn = 12;
 
 /** A query whose total is being computed. */
 export interface SumJob {
@@ -57,7 +57,7 @@ export function drawSums(state: ForecasterState, jobs: SumJob[], context: Contex
   const [job] = jobs;
   if (job === undefined) return none;
   const effects: Effect[] = [];
-  for (let drawn = 0; drawn < drawingsPerTurn && job.next < job.largest.length; drawn++) {
+  for (let drawn = 0; drawn < turnTuning.drawings && job.next < job.largest.length; drawn++) {
     const posted = job.largest[job.next++];
     if (posted !== undefined) addPaths(job.sum, pathsOf(posted));
   }

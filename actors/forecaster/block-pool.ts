@@ -3,10 +3,7 @@
 
 import { type SeriesShape, seriesBytes } from "../../src/forecast/series.js";
 import type { SeriesState } from "../../src/forecast/series-state.js";
-
-/** Series per worker job. Each needs a spare block, so this many never expire. */
-export const fitBatchSize = 8;
-const spareTtlMs = 60_000;
+import { fitTuning } from "./tuning.js";
 
 export class BlockPool {
   /** By size, oldest first. */
@@ -35,7 +32,7 @@ export class BlockPool {
   sweep(nowMs: number): void {
     for (const [bytes, spare] of this.spare) {
       const recent = spare.filter(
-        ({ sinceMs }, at) => nowMs - sinceMs < spareTtlMs || at >= spare.length - fitBatchSize,
+        ({ sinceMs }, at) => nowMs - sinceMs < fitTuning.spareTtlMs || at >= spare.length - fitTuning.batchSize,
       );
       this.spare.set(bytes, recent);
     }

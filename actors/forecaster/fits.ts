@@ -20,13 +20,13 @@ import type { Context } from "../../src/kernel/context.js";
 import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import type { PastStretch } from "../../src/load/past.js";
-import { fitBatchSize } from "./block-pool.js";
 import { onPooled, priorFor, pumpPools, type TableRef } from "./priors.js";
 import { declaredIn, profilesOf } from "./profiles.js";
 import { publish, publishForecast } from "./publish.js";
 import { hasOldCalendar, observedHistory, specialDaysFor, usualValue } from "./special-days.js";
 import type { Entry, FitBatch, FitJob, ForecasterState, Lane } from "./state.js";
 import { storedHistory } from "./stored-history.js";
+import { fitTuning } from "./tuning.js";
 
 export interface RefitInput {
   readonly series: readonly PackedSeries[];
@@ -53,10 +53,6 @@ export interface Fitted {
   readonly ranks: RankRing | undefined;
 }
 
-const batchTimeoutMs = 60_000;
-/** After this many failed rebuilds, a series starts without history. */
-const maxRebuildAttempts = 3;
-
 export function enqueue(
   state: ForecasterState,
   kind: FitBatch["kind"],
@@ -82,11 +78,12 @@ export function rebuildOutdated(state: ForecasterState, context: Context): void 
 export function pump(state: ForecasterState, context: Context): Effects {
   const { fits } = state;
   for (const [ticket, batch] of fits.running) {
-    if (context.nowMs - batch.sentAtMs <= batchTimeoutMs) return none;
+    if (context.nowMs - batch.sentAtMs <= fitTuning.batchTimeoutMs) return none;
     fits.running.delete(ticket);
     giveUp(state, batch, context);
   }
-  if (state.pools.running !== undefined && context.nowMs - state.pools.running.sentAtMs <= batchTimeoutMs) return none;
+  if (state.pools.running !== undefined && context.nowMs - state.pools.running.sentAtMs <= fitTuning.batchTimeoutMs)
+    return none;
   state.pools.running = undefined;
   const pooling = pumpPools(state, context);
   if (pooling.length > 0) return pooling;
@@ -105,7 +102,7 @@ function take(state: ForecasterState, kind: FitBatch["kind"]): FitJob[] {
   const queue = kind === "refit" ? fits.refits : fits.rebuilds;
   const jobs: FitJob[] = [];
   let looked = 0;
-  while (looked < queue.length && jobs.length < fitBatchSize) {
+  while (looked < queue.length && jobs.length < fitTuning.batchSize) {
     const next = queue[looked++];
     if (next !== undefined && state.entries.get(next.entry.key) === next.entry) jobs.push(next);
   }
@@ -224,7 +221,8 @@ function settle(
   if (fitted === undefined) {
     state.fits.failed++;
     lane.failures++;
-    if (kind === "rebuild" && lane.failures < maxRebuildAttempts) enqueue(state, "rebuild", entry, lane, context);
+    if (kind === "rebuild" && lane.failures < fitTuning.maxRebuildAttempts)
+      enqueue(state, "rebuild", entry, lane, context);
     else if (kind === "rebuild") {
       const kept = lane.past === undefined ? lane.series : undefined;
       lane.past = undefined;
@@ -256,13 +254,10 @@ function begin(state: ForecasterState, entry: Entry, lane: Lane, series: SeriesS
   publishForecast(state, entry, lane, series);
 }
 
-/** A fitted series that lags by more slots than this is discarded. */
-const maxLagSlots = 12;
-
 function caughtUp(fitted: SeriesState, present: SeriesState): SeriesState {
   const from = lastSlot(fitted.history) + 1;
   const last = lastSlot(present.history);
-  if (last - from >= maxLagSlots) return present;
+  if (last - from >= fitTuning.maxLagSlots) return present;
   for (let slot = from; slot <= last; slot++)
     observe(fitted, slot, isSeen(present.history, slot) ? valueAt(present.history, slot) : Number.NaN);
   return fitted;

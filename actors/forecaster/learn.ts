@@ -14,6 +14,7 @@ import { declaredIn, profilesOf } from "./profiles.js";
 import { publishForecast } from "./publish.js";
 import { usualValue } from "./special-days.js";
 import type { Entry, ForecasterState, Lane, Observation } from "./state.js";
+import { fitTuning } from "./tuning.js";
 
 /** The next pending observation; late corrections come first. */
 export function nextObservation(state: ForecasterState): Observation | undefined {
@@ -37,8 +38,6 @@ export function rateOf(state: ForecasterState, entry: Entry, lane: Lane, slot: S
 }
 
 const takenKept = 64;
-/** A series with fewer slots is refitted whenever due, because its seasons have yet to be detected. */
-const coldStartSlots = 240;
 
 /** Returns the observed value minus the demand declared in load profiles. The models are trained on the remainder. */
 export function undeclaredLoad(state: ForecasterState, entry: Entry, lane: Lane, slot: number, value: number): number {
@@ -63,7 +62,7 @@ export function learn(state: ForecasterState, { entry, lane, slot, value }: Obse
   const undeclared = slot > known ? undeclaredLoad(state, entry, lane, slot, value) : value;
   if (observe(lane.series, slot, usualValue(lane, lane.series, slot, undeclared)) !== "learnt") return;
   publishForecast(state, entry, lane, lane.series);
-  const isYoung = slotsPushed(lane.series.history) < coldStartSlots;
+  const isYoung = slotsPushed(lane.series.history) < fitTuning.coldStartSlots;
   const hasWaited = isYoung || context.nowMs - lane.fittedAtMs >= state.refitEveryMs;
   if (lane.fit === "none" && isRefitDue(lane.series) && hasWaited) enqueue(state, "refit", entry, lane, context);
 }

@@ -5,15 +5,8 @@
 import type { Hash } from "../../src/kernel/hash.js";
 import type { SeriesKey } from "../../src/load/aggregator.js";
 import type { ForecasterAlive } from "../../src/protocol/forecast.js";
+import { memberTuning } from "./tuning.js";
 
-export const aliveEveryMs = 1000;
-/** A forecaster without peers only needs to be found by one whose heartbeats it has missed. */
-export const aliveAloneEveryMs = 4000;
-/** A forecaster is considered down after three missed heartbeats plus a margin. */
-const memberTimeoutMs = 3500;
-const maxMembers = 64;
-/** Series come and go, so the cache of their owners is cleared periodically. */
-const ownersTtlMs = 60_000;
 const utf8 = new TextEncoder();
 
 export interface Members {
@@ -48,15 +41,15 @@ export function createMembers(self: string, hash: Hash): Members {
     hear({ id, leaving }, nowMs) {
       if (id === self) return;
       if (leaving) heardAtMs.delete(id);
-      else if (heardAtMs.has(id) || heardAtMs.size < maxMembers) heardAtMs.set(id, nowMs);
+      else if (heardAtMs.has(id) || heardAtMs.size < memberTuning.maxMembers) heardAtMs.set(id, nowMs);
     },
     isAlone: () => heardAtMs.size === 0,
     changed(nowMs) {
-      for (const [id, atMs] of heardAtMs) if (nowMs - atMs > memberTimeoutMs) heardAtMs.delete(id);
+      for (const [id, atMs] of heardAtMs) if (nowMs - atMs > memberTuning.timeoutMs) heardAtMs.delete(id);
       const now = [self, ...heardAtMs.keys()].sort();
       const hasChanged = now.join(" ") !== members.join(" ");
       members = now;
-      if (hasChanged || nowMs - clearedAtMs >= ownersTtlMs) {
+      if (hasChanged || nowMs - clearedAtMs >= memberTuning.ownersTtlMs) {
         owners.clear();
         clearedAtMs = nowMs;
       }

@@ -12,6 +12,7 @@ import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
 import type { Entry, ForecasterState, Lane } from "./state.js";
+import { priorTuning } from "./tuning.js";
 
 export interface PoolInput {
   readonly shape: SeriesShape;
@@ -25,24 +26,10 @@ export interface PoolOutput {
 /** Identifies a table. Its id is unique only within the control partition, which the fragment gives. */
 export type TableRef = Pick<Entry, "fragment" | "table">;
 
-/** Minimum history of a series from which a prior is learned. */
-const matureSlots = 120;
-const maxDonors = 8;
-/** If a table has fewer established series than this, its prior also uses those of other tables. */
-const minDonors = 3;
-const stretchesEach = 3;
-/** Length of a replayed segment. A prior matters only in the first slots of a series. */
-const stretchSlots = 36;
-/** A series with fewer slots is rebuilt when a prior arrives. */
-const newbornSlots = 12;
-/** Lifetime of a prior, in refit intervals. */
-const fitsPerPool = 24;
-const maxPools = 256;
-
 /** Returns the table's cached prior, if any, and requests that it be computed or refreshed. */
 export function priorFor({ pools }: ForecasterState, { index }: Lane, table: TableRef): PooledPrior | undefined {
   const name = poolName(index, table);
-  if (pools.wanted.size < maxPools) pools.wanted.add(name);
+  if (pools.wanted.size < priorTuning.maxPools) pools.wanted.add(name);
   return pools.made.get(name)?.prior;
 }
 
@@ -56,7 +43,7 @@ export function pumpPools(state: ForecasterState, { nowMs }: Context): Effects {
   for (const name of pools.wanted) {
     pools.wanted.delete(name);
     const known = pools.made.get(name);
-    const keptMs = (known?.prior === undefined ? 1 : fitsPerPool) * state.refitEveryMs;
+    const keptMs = (known?.prior === undefined ? 1 : priorTuning.fitsPerPool) * state.refitEveryMs;
     if (known !== undefined && nowMs - known.madeAtMs < keptMs) continue;
     const [index = 0, partition = 0, table = 0] = name.split("/").map(Number);
     const donors = donorsOf(state, index, partition, table);
@@ -98,13 +85,13 @@ export function onPooled(
 }
 
 function isNewborn(series: SeriesState | undefined): boolean {
-  return series !== undefined && slotsPushed(series.history) < newbornSlots;
+  return series !== undefined && slotsPushed(series.history) < priorTuning.newbornSlots;
 }
 
 function put({ pools }: ForecasterState, name: string, prior: PooledPrior | undefined, madeAtMs: number): void {
   pools.made.delete(name);
   pools.made.set(name, { prior, madeAtMs });
-  if (pools.made.size > maxPools) pools.made.delete(pools.made.keys().next().value ?? "");
+  if (pools.made.size > priorTuning.maxPools) pools.made.delete(pools.made.keys().next().value ?? "");
 }
 
 /** Mature series of the table, or of all tables if it has too few, oldest first. */
@@ -113,20 +100,20 @@ function donorsOf(state: ForecasterState, index: number, partition: number, tabl
   const others: SeriesState[] = [];
   for (const entry of state.entries.values()) {
     const series = entry.lanes[index]?.series;
-    if (series === undefined || slotsPushed(series.history) < matureSlots) continue;
+    if (series === undefined || slotsPushed(series.history) < priorTuning.matureSlots) continue;
     if (entry.table === table && partitionOfFragment(entry.fragment) === partition) own.push(series);
-    else if (others.length < maxDonors) others.push(series);
-    if (own.length >= maxDonors) break;
+    else if (others.length < priorTuning.maxDonors) others.push(series);
+    if (own.length >= priorTuning.maxDonors) break;
   }
-  return own.length >= minDonors ? own : [...own, ...others].slice(0, maxDonors);
+  return own.length >= priorTuning.minDonors ? own : [...own, ...others].slice(0, priorTuning.maxDonors);
 }
 
 /** Segments at one third, two thirds and the end of the history. */
 function stretchesOf({ history }: SeriesState): ArrayBuffer[] {
-  const span = historyCount(history) - stretchSlots;
-  return Array.from({ length: stretchesEach }, (_, at) => {
-    const from = firstSlot(history) + Math.floor((span * (at + 1)) / stretchesEach);
-    const length = Math.min(stretchSlots, lastSlot(history) - from + 1);
+  const span = historyCount(history) - priorTuning.stretchSlots;
+  return Array.from({ length: priorTuning.stretchesEach }, (_, at) => {
+    const from = firstSlot(history) + Math.floor((span * (at + 1)) / priorTuning.stretchesEach);
+    const length = Math.min(priorTuning.stretchSlots, lastSlot(history) - from + 1);
     return Float32Array.from({ length }, (_, slot) =>
       isSeen(history, from + slot) ? valueAt(history, from + slot) : Number.NaN,
     ).buffer;

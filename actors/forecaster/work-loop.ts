@@ -10,16 +10,14 @@ import { readSample } from "./ingest.js";
 import { learn, nextObservation } from "./learn.js";
 import { newsPerMessage, publish } from "./publish.js";
 import type { ForecasterState } from "./state.js";
+import { turnTuning } from "./tuning.js";
 
 export const turnTimer = "turn";
-const adoptionsPerTurn = 12;
-const observationsPerTurn = 3;
-const pauseMs = 1;
 
 export function armTurn(state: ForecasterState): Effects {
   if (state.turnArmed || isIdle(state)) return none;
   state.turnArmed = true;
-  return [{ kind: "wake", name: turnTimer, afterMs: pauseMs }];
+  return [{ kind: "wake", name: turnTimer, afterMs: turnTuning.pauseMs }];
 }
 
 function isIdle({ sampleQueue, pendingWork }: ForecasterState): boolean {
@@ -36,11 +34,11 @@ export function onTurn(state: ForecasterState, context: Context): Effects {
   if (!state.sampleQueue.isEmpty())
     for (const record of state.sampleQueue.due()) effects.push(...readSample(state, record, context));
   else if (state.pendingWork.adoptions.length > 0) {
-    for (const adoption of state.pendingWork.adoptions.splice(0, adoptionsPerTurn))
+    for (const adoption of state.pendingWork.adoptions.splice(0, turnTuning.adoptions))
       adoptSeries(state, adoption, context);
     effects.push(...pump(state, context));
   } else
-    for (let taken = 0; taken < observationsPerTurn; taken++) {
+    for (let taken = 0; taken < turnTuning.observations; taken++) {
       const observation = nextObservation(state);
       if (observation === undefined) break;
       learn(state, observation, context);

@@ -26,12 +26,7 @@ import { recordReshapes } from "./reshape.js";
 import { scaleNodes } from "./scaling.js";
 import type { LeaderState } from "./state.js";
 import { tasksOf } from "./tasks.js";
-
-/** No further command is added to a record once its commands reach this size. */
-const commandsBytes = 64 * 1024;
-const incidentsAtOnce = 4;
-/** Deduplication window for incidents, which nodes resend until they are acknowledged. */
-const sameIncidentMs = 60_000;
+import { leaderTuning } from "./tuning.js";
 
 /** Appends the next record if there are changes and none is in flight. */
 export function writeNextRecord(state: LeaderState, context: Context): Effects {
@@ -83,7 +78,7 @@ function carryOutCommands(state: LeaderState, draft: Draft, context: Context): C
   const held: HeldReply[] = [];
   const viewSeq = state.tail.view.seq;
   let bytes = 0;
-  while (state.commands.length > 0 && bytes < commandsBytes) {
+  while (state.commands.length > 0 && bytes < leaderTuning.commandsBytes) {
     const command = state.commands.shift();
     if (command === undefined) break;
     const result = evaluate(state, draft, command.request, context);
@@ -99,7 +94,8 @@ function carryOutCommands(state: LeaderState, draft: Draft, context: Context): C
     const move = started === undefined ? {} : { move: moveNumber(started.move.id, state.config) };
     held.push({ to: command.from, body: { done: true, viewSeq: changed ? viewSeq + 1 : viewSeq, ...move } });
   }
-  if (draft.events.length > 0) return { answers, held, full: state.commands.length > 0 || bytes >= commandsBytes };
+  if (draft.events.length > 0)
+    return { answers, held, full: state.commands.length > 0 || bytes >= leaderTuning.commandsBytes };
   for (const { to, body } of held) answers.push({ kind: "reply", to, body });
   return { answers, held: [], full: false };
 }
@@ -116,7 +112,7 @@ function recordSightings({ trimmer }: LeaderState, draft: Draft, { wallMs }: Con
 function recordUnreadable(draft: Draft, { wallMs: atMs }: Context): void {
   const kind = { what: "recordCorrupt", subtype: "settingsUnreadable", outcome: "refused" } as const;
   const { leader: node, incidents } = draft.view;
-  for (const note of unreadableSettings(draft.view).slice(0, incidentsAtOnce))
+  for (const note of unreadableSettings(draft.view).slice(0, leaderTuning.incidentsAtOnce))
     if (!incidents.some((known) => known.note === note && known.endedMs === undefined))
       draft.emit({ kind: "incidentReported", incident: { ...kind, atMs, node, fragments: [], note } });
 }
@@ -134,7 +130,7 @@ function recreated(view: ClusterView, group: number, atMs: number): Incident {
 }
 
 function recordIncidents(state: LeaderState, draft: Draft): boolean {
-  for (const incident of state.incidents.splice(0, incidentsAtOnce))
+  for (const incident of state.incidents.splice(0, leaderTuning.incidentsAtOnce))
     if (!draft.view.incidents.some((known) => isSame(known, incident)))
       draft.emit({ kind: "incidentReported", incident });
   return state.incidents.length > 0;
@@ -149,6 +145,6 @@ function isSame(a: Incident, b: Incident): boolean {
     a.note === b.note &&
     a.fragments.length === b.fragments.length &&
     a.fragments[0] === b.fragments[0] &&
-    Math.abs(a.atMs - b.atMs) < sameIncidentMs
+    Math.abs(a.atMs - b.atMs) < leaderTuning.sameIncidentMs
   );
 }

@@ -14,8 +14,7 @@ import { isOutdated } from "./members.js";
 import { answerQuotas } from "./quotas.js";
 import type { Session } from "./sessions.js";
 import type { LeaderState } from "./state.js";
-
-const maxQueuedIncidents = 1000;
+import { leaderTuning } from "./tuning.js";
 
 /** Rejects a node that is older than the cluster version. Old nodes ignore the reply, so an incident reports it too. */
 export function rejectOutdated(state: LeaderState, heartbeat: Heartbeat, context: Context): Fault | undefined {
@@ -123,7 +122,7 @@ function isUp({ tail, flight }: LeaderState, { node, incarnation }: Heartbeat | 
 
 function noteIncidents(state: LeaderState, { incidents }: Heartbeat, { wallMs }: Context): void {
   for (const incident of incidents) {
-    if (state.incidents.length >= maxQueuedIncidents) return;
+    if (state.incidents.length >= leaderTuning.maxQueuedIncidents) return;
     state.incidents.push({ ...incident, atMs: wallMs });
     state.dirty = true;
   }

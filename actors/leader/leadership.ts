@@ -20,12 +20,7 @@ import type { AdminAnswer } from "../../src/protocol/admin.js";
 import { leap } from "./recovery/rebuild.js";
 import type { LeaderState, Leadership } from "./state.js";
 import { tickTimer } from "./tick.js";
-
-/** How long the nodes of a recovered view may take to request a lease. */
-const rejoinMs = 10_000;
-const retryMs = 100;
-/** How long a gap in the ledger is attributed to slow delivery. */
-const gapTimeoutMs = 3000;
+import { leaderTuning, leaseTuning } from "./tuning.js";
 
 type Entering = Extract<Leadership, { kind: "entering" }>;
 
@@ -57,7 +52,7 @@ function look(state: LeaderState, leadership: Entering): Effects {
   ];
 }
 
-const retrySoon: Effects = [{ kind: "wake", name: "office", afterMs: retryMs }];
+const retrySoon: Effects = [{ kind: "wake", name: "office", afterMs: leaderTuning.electionRetryMs }];
 
 /** Returns undefined for messages that are not part of taking leadership. */
 export function onEntering(
@@ -94,7 +89,7 @@ function onEndKnown(state: LeaderState, leadership: Entering, lastSeq: number, c
   if (lastSeq < tail.view.seq) return repair(state, leadership, context);
   // The view is behind. If a gap persists, its records are lost.
   if (tail.gapBefore === 0) leadership.sinceMs = context.nowMs;
-  if (tail.gapBefore === 0 || context.nowMs - leadership.sinceMs < gapTimeoutMs)
+  if (tail.gapBefore === 0 || context.nowMs - leadership.sinceMs < leaderTuning.gapTimeoutMs)
     return [...tail.expect(lastSeq, context.nowMs), ...retrySoon];
   // With histories or without any view, the later records are skipped too.
   // Nodes that have read them then dispute the ledger.
@@ -140,7 +135,7 @@ export function resumeFrom(state: LeaderState, view: ClusterView, context: Conte
   const running = state.recovery.status(context.nowMs).nodes.filter(({ isRunning }) => isRunning);
   state.sessions.begin(context.nowMs);
   for (const { node, state: disk } of running)
-    if (disk === "complete" || disk === "incomplete") state.sessions.expect(node, context.nowMs + rejoinMs);
+    if (disk === "complete" || disk === "incomplete") state.sessions.expect(node, context.nowMs + leaseTuning.rejoinMs);
   const fields = { partition: view.partition, seq: view.seq };
   return [...left, { kind: "log", level: "warn", event: "ledgerRecovered", fields }, ...enter(state, context, view)];
 }

@@ -14,9 +14,7 @@ import type { Heartbeat } from "../../src/protocol/control.js";
 import type { Draft } from "./draft.js";
 import type { Arrival } from "./sessions.js";
 import type { LeaderState } from "./state.js";
-
-/** How many further lease periods a node with a small CPU quota can stay silent. */
-const stallLeases = 2;
+import { leaseTuning } from "./tuning.js";
 
 export interface Returns {
   /** Fragments whose primary restarted: they need a new epoch wherever they go. */
@@ -75,7 +73,9 @@ function isLoss({ sessions }: LeaderState, view: ClusterView, { id, incarnation,
  * last load sample is irrelevant: load can rise or the quota can drop before the next one.
  */
 export function goneAtMs({ sessions, config }: LeaderState, id: NodeId): number {
-  const graceMs = isSmallQuota(sessions.get(id)?.power?.cpuLimit) ? stallLeases * config.timing.nodeLeaseMs : 0;
+  const graceMs = isSmallQuota(sessions.get(id)?.power?.cpuLimit)
+    ? leaseTuning.stallLeases * config.timing.nodeLeaseMs
+    : 0;
   return sessions.leaseUntilMs(id) + graceMs;
 }
 

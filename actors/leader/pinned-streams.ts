@@ -4,9 +4,7 @@
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
 import type { FragmentId } from "../../src/names/subjects.js";
 import type { Sessions } from "./sessions.js";
-
-/** Longer than an ordinary failover. */
-const pinnedAfterMs = 3000;
+import { logTuning } from "./tuning.js";
 
 export class PinnedStreams {
   readonly groups = new Set<number>();
@@ -18,7 +16,7 @@ export class PinnedStreams {
     const known = this.sinceMs.get(group);
     const sinceMs = new Map(unavailable.map((id) => [id, known?.get(id) ?? nowMs]));
     this.sinceMs.set(group, sinceMs);
-    if ([...sinceMs.values()].some((atMs) => nowMs - atMs >= pinnedAfterMs)) this.groups.add(group);
+    if ([...sinceMs.values()].some((atMs) => nowMs - atMs >= logTuning.pinnedAfterMs)) this.groups.add(group);
     else this.groups.delete(group);
   }
 }

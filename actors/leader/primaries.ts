@@ -19,12 +19,7 @@ import { balancesByCount, policyOf } from "./planner.js";
 import { furthestEpoch, loadsOf } from "./replicas.js";
 import { scalerName } from "./scaling/absent-nodes.js";
 import type { LeaderState } from "./state.js";
-
-/** Maximum changes per record. Restarts are exempt, because this record may let their node get a lease. */
-const changesAtOnce = 2000;
-const balancePauseMs = 1000;
-/** Minimum uptime before a node receives primaries for balance, which excludes flapping nodes. */
-const settledMs = 3000;
+import { leaderTuning } from "./tuning.js";
 
 interface Change {
   readonly fragment: FragmentId;
@@ -47,7 +42,7 @@ type Cause =
 export function movePrimaries(state: LeaderState, draft: Draft, returns: Returns): boolean {
   const counts = countsOf(draft.view);
   const causes = new Map<Cause, Change[]>();
-  let left = changesAtOnce;
+  let left = leaderTuning.primaryChangesAtOnce;
   for (const fragment of draft.view.fragments.values()) {
     const cause = causeToMove(state, draft, returns, fragment);
     if (cause === undefined || (left <= 0 && cause !== "restarted" && cause !== "storeReplaced")) continue;
@@ -166,7 +161,7 @@ function refill({ sessions }: LeaderState, draft: Draft, { replaced }: Returns):
 /** Moves primaries to caught-up replicas on nodes that have too few, at a limited rate. */
 export function balance(state: LeaderState, draft: Draft, { nowMs, wallMs }: Context): void {
   if (nowMs < state.balanceAtMs) return;
-  state.balanceAtMs = nowMs + balancePauseMs;
+  state.balanceAtMs = nowMs + leaderTuning.balancePauseMs;
   const { consolidation, horizonMs } = policyOf(draft.view);
   const hasResized = !consolidation.act && isSettling(state.moves, draft.view, wallMs, horizonMs);
   const isForAll = hasResized || balancesByCount(state, draft.view, wallMs);
@@ -176,7 +171,7 @@ export function balance(state: LeaderState, draft: Draft, { nowMs, wallMs }: Con
   const able = suitabilityOf(state, draft.view.nodes, new Set()).able;
   const settled = (node: NodeId): boolean => {
     const session = state.sessions.get(node);
-    return session !== undefined && !session.diskFull && nowMs - session.sinceMs >= settledMs;
+    return session !== undefined && !session.diskFull && nowMs - session.sinceMs >= leaderTuning.minUptimeMs;
   };
   const movable = (fragment: FragmentView, to: NodeId): boolean =>
     fragment.activatedEpoch === fragment.epoch &&

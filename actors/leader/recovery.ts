@@ -18,9 +18,8 @@ import type { LeaderConfig } from "./config.js";
 import { assess, isNeeded, type NodeReport, newestOf, nodeLines } from "./recovery/assessment.js";
 import { rebuiltView } from "./recovery/rebuild.js";
 import { ViewDownload } from "./recovery/view-download.js";
+import { leaderTuning } from "./tuning.js";
 
-/** Longer than the interval between the full heartbeats of an idle node. */
-const reportValidMs = 8000;
 const noCopy =
   "no running node has a copy of the lost metadata; releases before 0.4 kept none. Keep the nodes' folders. " +
   "Start the other nodes, put the original NATS data back, or restore a backup into a new data folder";
@@ -151,7 +150,8 @@ export class Recovery {
   }
 
   private running(nowMs: number): NodeReport[] {
-    for (const [node, { atMs }] of this.reports) if (nowMs - atMs > reportValidMs) this.reports.delete(node);
+    for (const [node, { atMs }] of this.reports)
+      if (nowMs - atMs > leaderTuning.reportValidMs) this.reports.delete(node);
     return [...this.reports.values()];
   }
 

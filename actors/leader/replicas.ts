@@ -12,11 +12,7 @@ import { createRing, type Ring } from "../../src/ring/ring.js";
 import { isFull } from "./capacity.js";
 import type { Draft } from "./draft.js";
 import type { LeaderState } from "./state.js";
-
-const reportsAtOnce = 2000;
-const repairsAtOnce = 256;
-const repairPauseMs = 500;
-const fillingOnOneNode = 8;
+import { leaderTuning } from "./tuning.js";
 
 /** Records activated epochs and replicas that caught up. Returns true if more remain. */
 export function recordReports(state: LeaderState, draft: Draft): boolean {
@@ -26,7 +22,7 @@ export function recordReports(state: LeaderState, draft: Draft): boolean {
   for (const [node, { statuses, incarnation }] of state.sessions.entries()) {
     if (draft.view.nodes.get(node)?.incarnation !== incarnation) continue;
     for (const status of statuses.values()) {
-      if (activations.length + ready.length >= reportsAtOnce) break;
+      if (activations.length + ready.length >= leaderTuning.reportsAtOnce) break;
       const fragment = draft.view.fragments.get(status.fragment);
       if (fragment === undefined) continue;
       const isOfNewTable = fragment.activatedEpoch === 0 && fragment.base === undefined;
@@ -37,7 +33,7 @@ export function recordReports(state: LeaderState, draft: Draft): boolean {
   }
   if (activations.length > 0) draft.emit({ kind: "fragmentsActivated", activations });
   if (ready.length > 0) draft.emit({ kind: "replicasReady", replicas: ready });
-  return activations.length + ready.length >= reportsAtOnce;
+  return activations.length + ready.length >= leaderTuning.reportsAtOnce;
 }
 
 /**
@@ -70,7 +66,7 @@ function hasCaughtUp({ state, sparse }: ReplicaStatus, replica: ReplicaView | un
 /** Adds missing replicas and removes surplus ones, a bounded number at a time. */
 export function repairReplicas(state: LeaderState, draft: Draft, { nowMs, wallMs }: Context): void {
   if (nowMs < state.repairAtMs) return;
-  state.repairAtMs = nowMs + repairPauseMs;
+  state.repairAtMs = nowMs + leaderTuning.repairPauseMs;
   const { rebuildAfterMs } = state.config.timing;
   const { add, remove } = repair(draft.view, countsOf(draft.view), {
     ring: ringOf(state, draft),
@@ -78,8 +74,8 @@ export function repairReplicas(state: LeaderState, draft: Draft, { nowMs, wallMs
       const known = draft.view.nodes.get(node);
       return known === undefined || (known.state === "down" && wallMs - known.downSinceMs > rebuildAfterMs);
     },
-    inFlight: fillingOnOneNode,
-    limit: repairsAtOnce,
+    inFlight: leaderTuning.rebuildsPerNode,
+    limit: leaderTuning.repairsAtOnce,
     isFull: (node) => isFull(state, node, 0),
     loadOf: loadsOf(state),
   });

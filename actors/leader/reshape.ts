@@ -23,9 +23,9 @@ import { splitRestriction } from "./indexes.js";
 import { fragmentIn } from "./moves/commands.js";
 import { primaryStatus } from "./primary-status.js";
 import type { LeaderState } from "./state.js";
+import { leaderTuning } from "./tuning.js";
 
 type Of<K extends AdminRequest["kind"]> = Extract<AdminRequest, { kind: K }>;
-const maxConcurrentSplits = 64;
 const hashBytes = 4;
 /** How long a client may retry after a lost reply. */
 const sameSplitMs = 5_000;
@@ -135,8 +135,10 @@ function tooMany(view: ClusterView, { id, name }: TableDef): Fault | undefined {
       "NOT_POSSIBLE",
       `table ${name} has ${limits.fragmentsPerTable} fragments, which is the maximum; merge some first`,
     );
-  return view.splits.size >= maxConcurrentSplits
-    ? fault("OVERLOADED", `${maxConcurrentSplits} splits are in progress; try again later`, { retryAfterMs: 200 })
+  return view.splits.size >= leaderTuning.maxConcurrentSplits
+    ? fault("OVERLOADED", `${leaderTuning.maxConcurrentSplits} splits are in progress; try again later`, {
+        retryAfterMs: 200,
+      })
     : capacityFault(view, []);
 }
 

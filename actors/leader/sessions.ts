@@ -7,6 +7,7 @@ import type { Timing } from "../../src/config/limits.js";
 import type { NodeCapacity } from "../../src/load/capacity.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import type { Heartbeat, HostDied, ReplicaStatus } from "../../src/protocol/control.js";
+import { leaseTuning } from "./tuning.js";
 
 export interface Session {
   readonly incarnation: string;
@@ -60,8 +61,6 @@ export interface Sessions {
   isDead(node: NodeId, incarnation: string): boolean;
 }
 
-const maxDeadProcesses = 1000;
-
 export function createSessions({ nodeLeaseMs, leaseMarginMs }: Timing): Sessions {
   const sessions = new Map<NodeId, Session>();
   const arrivals = new Map<NodeId, Arrival>();
@@ -113,7 +112,7 @@ export function createSessions({ nodeLeaseMs, leaseMarginMs }: Timing): Sessions
     markDead({ node, incarnation }) {
       dead.add(nameOf(node, incarnation));
       for (const oldest of dead) {
-        if (dead.size <= maxDeadProcesses) break;
+        if (dead.size <= leaseTuning.maxDeadProcesses) break;
         dead.delete(oldest);
       }
     },

@@ -11,6 +11,7 @@ import { snapshotPartsKept } from "../../src/ledger/capacity.js";
 import { cutSnapshot } from "../../src/ledger/snapshot.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import { streams, subjects } from "../../src/names/subjects.js";
+import { leaderTuning } from "./tuning.js";
 
 export interface SnapshotStep {
   readonly effects: Effects;
@@ -26,8 +27,6 @@ export interface SnapshotWriter {
   on(message: WorldMessage): SnapshotStep | undefined;
   abandon(): Effects;
 }
-
-const ledgerKept = 1000;
 
 interface Writing {
   readonly seq: number;
@@ -63,8 +62,8 @@ export function createSnapshotWriter(partition: number, tickets: Tickets): Snaps
   }
   function trims(seq: number): Effects {
     const effects: Effect[] = [];
-    if (seq > ledgerKept)
-      effects.push({ kind: "trimStream", stream: streams.ledger(partition), belowSeq: seq - ledgerKept });
+    if (seq > leaderTuning.ledgerKept)
+      effects.push({ kind: "trimStream", stream: streams.ledger(partition), belowSeq: seq - leaderTuning.ledgerKept });
     const [older, newer] = begins;
     if (older !== undefined && newer !== undefined)
       effects.push({ kind: "trimStream", stream: log.stream, belowSeq: older });

@@ -4,20 +4,12 @@
 import type { StreamOutcome } from "../../src/kernel/effect.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import { createdGroups, type LeaderConfig, ownGroups } from "./config.js";
+import { logTuning } from "./tuning.js";
 
 export interface StreamPoll {
   readonly group: number;
   readonly create: boolean;
 }
-
-const pollIntervalMs = 250;
-/** Polling interval of a stream, multiplied by the number of log groups. */
-const usedPauseMs = 300;
-const emptyPauseMs = 900;
-/** Streams that this leader has not created are still polled, because an older release creates all of them. */
-const absentPauseMs = 60_000;
-const firstRetryMs = 5000;
-const maxRetryMs = 300_000;
 
 export class StreamPolls {
   readonly groups: readonly number[];
@@ -33,17 +25,17 @@ export class StreamPolls {
     if (nowMs < this.nextAtMs) return undefined;
     const poll = this.nextCreation(view, nowMs, pinned) ?? this.nextRead(nowMs);
     if (poll === undefined) return undefined;
-    this.nextAtMs = nowMs + pollIntervalMs;
+    this.nextAtMs = nowMs + logTuning.pollIntervalMs;
     this.dueAtMs.set(poll.group, nowMs);
     return poll;
   }
 
   answered(group: number, outcome: StreamOutcome, view: ClusterView, nowMs: number): void {
     if (outcome.kind === "state") {
-      const pauseMs = outcome.state.lastSeq === 0 ? emptyPauseMs : usedPauseMs;
+      const pauseMs = outcome.state.lastSeq === 0 ? logTuning.emptyPauseMs : logTuning.usedPauseMs;
       this.dueAtMs.set(group, nowMs + this.groups.length * pauseMs);
     } else if (outcome.kind === "gone" && !createdGroups(this.config, view).includes(group))
-      this.dueAtMs.set(group, nowMs + absentPauseMs);
+      this.dueAtMs.set(group, nowMs + logTuning.absentPauseMs);
   }
 
   private nextCreation(view: ClusterView, nowMs: number, pinned: ReadonlySet<number>): StreamPoll | undefined {
@@ -52,7 +44,11 @@ export class StreamPolls {
     const group = this.groups.find((own) => !created.includes(own));
     const failed = this.attempt?.group === group ? this.attempt : undefined;
     if (group === undefined || (failed !== undefined && nowMs - failed.atMs < failed.retryMs)) return undefined;
-    this.attempt = { group, atMs: nowMs, retryMs: failed ? Math.min(maxRetryMs, 2 * failed.retryMs) : firstRetryMs };
+    this.attempt = {
+      group,
+      atMs: nowMs,
+      retryMs: failed ? Math.min(logTuning.maxRetryMs, 2 * failed.retryMs) : logTuning.firstRetryMs,
+    };
     return { group, create: true };
   }
 

@@ -3,15 +3,9 @@
 import type { Effect } from "../../src/kernel/effect.js";
 import { goneAtMs } from "./members.js";
 import type { LeaderState } from "./state.js";
+import { leaderTuning } from "./tuning.js";
 
 export const tickTimer = "tick";
-export const tickMs = 200;
-const settledTickMs = 400;
-const idleTickMs = 800;
-/** In an idle cluster, the other ticks only check the leases. */
-const idleWorkEveryMs = 2000;
-/** How long after the last ledger record a cluster counts as settled. */
-const settledAfterMs = 2000;
 
 export function nextTick(state: LeaderState, nowMs: number): Effect {
   const periodMs = periodOf(state, nowMs);
@@ -24,7 +18,7 @@ export function nextTick(state: LeaderState, nowMs: number): Effect {
 }
 
 export function isTickDue(state: LeaderState, nowMs: number): boolean {
-  const everyMs = Math.min(idleWorkEveryMs, state.config.sampleIntervalMs ?? 0);
+  const everyMs = Math.min(leaderTuning.idleWorkEveryMs, state.config.sampleIntervalMs ?? 0);
   if (nowMs - state.tickedAtMs >= everyMs || !isClusterIdle(state, nowMs)) return true;
   for (const { id, state: liveness } of state.tail.view.nodes.values())
     if (liveness !== "up" || goneAtMs(state, id) <= nowMs) return true;
@@ -38,10 +32,10 @@ export function isClusterIdle(state: LeaderState, nowMs: number): boolean {
 }
 
 function isSettled({ tail, appendedAtMs }: LeaderState, nowMs: number): boolean {
-  return nowMs - appendedAtMs >= settledAfterMs && tail.view.moves.size === 0;
+  return nowMs - appendedAtMs >= leaderTuning.settledAfterMs && tail.view.moves.size === 0;
 }
 
 function periodOf(state: LeaderState, nowMs: number): number {
-  if (!isSettled(state, nowMs)) return tickMs;
-  return isClusterIdle(state, nowMs) ? idleTickMs : settledTickMs;
+  if (!isSettled(state, nowMs)) return leaderTuning.tickMs;
+  return isClusterIdle(state, nowMs) ? leaderTuning.idleTickMs : leaderTuning.settledTickMs;
 }

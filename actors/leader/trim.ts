@@ -23,6 +23,7 @@ import { LogRetention } from "./log-retention.js";
 import { isUnavailable, PinnedStreams } from "./pinned-streams.js";
 import type { Sessions } from "./sessions.js";
 import { StreamPolls } from "./stream-polls.js";
+import { logTuning } from "./tuning.js";
 import { createUnusedStreams } from "./unused-streams.js";
 
 export interface Trimmer {
@@ -34,15 +35,6 @@ export interface Trimmer {
   poll(view: ClusterView, context: Context): Effects;
   on(message: WorldMessage, view: ClusterView, sessions: Sessions, context: Context): Effects | undefined;
 }
-
-const defaultTailKept = 1000;
-/** A stream is trimmed to this share of its limit, so that it is not trimmed at every poll. */
-const keptShare = 0.75;
-/** Stream size, in multiples of the limit, beyond which lagging replicas are ignored. */
-const maxLagFactor = 4;
-/** Replaces `maxLagFactor` if ignoring the lagging replicas would leave only one replica. */
-const lastReplicaLagFactor = 16;
-const checkpointsAtOnce = 64;
 
 export function createTrimmer(config: LeaderConfig, tickets: Tickets): Trimmer {
   const sightings = new Map<number, string>();
@@ -91,14 +83,20 @@ function trim(config: LeaderConfig, look: TrimContext, shares: number): Effects 
   const retainBytes = shares * config.logRetainBytes;
   const wantSeq = wantedSeq(look.stream, retainBytes, config.logTailKept);
   if (wantSeq <= look.stream.firstSeq) return none;
-  const crowded = look.stream.bytes > maxLagFactor * retainBytes;
+  const crowded = look.stream.bytes > logTuning.maxLagFactor * retainBytes;
   if (!crowded && look.view.taken.some((taken) => taken.group === look.group && isAwaited(look, taken))) return none;
   let belowSeq = wantSeq;
   let checkpoints = 0;
   for (const fragment of look.view.fragments.values()) {
     const start = segmentStartIn(look, fragment);
     if (start === undefined) continue;
-    const held = heldSeq(config, look, fragment, crowded, look.stream.bytes > lastReplicaLagFactor * retainBytes);
+    const held = heldSeq(
+      config,
+      look,
+      fragment,
+      crowded,
+      look.stream.bytes > logTuning.lastReplicaLagFactor * retainBytes,
+    );
     const isCurrent = fragment.group === look.group;
     // The last record of a segment fences it until the ledger has recorded the move. Until that record is stored,
     // trimming must go on, because a full stream would reject it.
@@ -107,7 +105,8 @@ function trim(config: LeaderConfig, look: TrimContext, shares: number): Effects 
     if (held - start >= wantSeq) continue;
     belowSeq = Math.min(belowSeq, held - start);
     if (!isCurrent || isEnding) continue;
-    if (checkpoints < shares * checkpointsAtOnce && askCheckpoint(look, fragment, start + wantSeq)) checkpoints++;
+    if (checkpoints < shares * logTuning.checkpointsAtOnce && askCheckpoint(look, fragment, start + wantSeq))
+      checkpoints++;
   }
   if (belowSeq <= look.stream.firstSeq) return none;
   const effects: Effect[] = [{ kind: "trimStream", stream: streams.log(look.group), belowSeq }];
@@ -141,10 +140,10 @@ function isAwaited({ view, sessions }: TrimContext, { left, lsn }: AbsorbedFragm
 export function wantedSeq(
   { firstSeq, lastSeq, messages, bytes }: StreamState,
   retainBytes: number,
-  tailKept: number = defaultTailKept,
+  tailKept: number = logTuning.tailKept,
 ): number {
   if (bytes <= retainBytes) return 0;
-  const surplus = Math.ceil(messages * (1 - (keptShare * retainBytes) / bytes));
+  const surplus = Math.ceil(messages * (1 - (logTuning.keptShare * retainBytes) / bytes));
   return Math.min(firstSeq + surplus, lastSeq - tailKept);
 }
 

@@ -1,5 +1,6 @@
 // Compares the limits of an external NATS account with what the cluster needs, before any stream is created.
 
+import { logTuning } from "../../actors/leader/tuning.js";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { fieldsOf } from "../../src/kernel/fields.js";
 import { streams } from "../../src/names/subjects.js";
@@ -8,7 +9,6 @@ import type { Inbox } from "../runtime/inbox.js";
 import { numberOf } from "../runtime/jetstream.js";
 import { initialStreams, loadBytes, type StreamsOptions, streamInfo } from "../runtime/streams.js";
 import type { StartOptions } from "./options.js";
-import { logRetainBytes } from "./plans.js";
 
 interface Needs {
   readonly missingStreams: number;
@@ -37,7 +37,7 @@ export async function checkAccount(
     hosts: options.nodes + options.routers + options.control + options.forecasters,
     otherConsumers: ledger?.ok === true ? numberOf(fieldsOf(ledger.value?.state).consumer_count) : 0,
     // Trimming lags behind the writes, so the log needs more than it retains.
-    storageBytes: loadBytes + 2 * layout.logGroups * logRetainBytes,
+    storageBytes: loadBytes + 2 * layout.logGroups * logTuning.retainBytes,
   };
   const errors = errorsOf(account, needs);
   if (errors.length > 0) return fail("ENGINE", `the NATS account is too limited: ${errors.join("; ")}`);

@@ -16,9 +16,9 @@ import { callApiLater, numberOf } from "../runtime/jetstream.js";
 import type { NatsAddress } from "../runtime/nats-address.js";
 import { clusterIdKey, streamInfo } from "../runtime/streams.js";
 import type { DataDir } from "./data-dir.js";
+import { supervisorTuning } from "./tuning.js";
 
 const updateTimeoutMs = 5_000;
-const probeTimeoutMs = 2_000;
 
 /**
  * Checks that this data folder owns the cluster. Used when starting without `--machine`; the lease stream must exist.
@@ -81,6 +81,8 @@ export async function checkNamesFree(router: NatsAddress, nodes: readonly string
 function isRunning(inbox: Inbox, node: string): Promise<boolean> {
   const probe = pack({ kind: "held" } satisfies PeerRequest);
   return new Promise((resolve) => {
-    inbox.ask(subjects.peer(node), probe, { timeoutMs: probeTimeoutMs }, ({ kind }) => resolve(kind === "message"));
+    inbox.ask(subjects.peer(node), probe, { timeoutMs: supervisorTuning.nameProbeMs }, ({ kind }) =>
+      resolve(kind === "message"),
+    );
   });
 }

@@ -39,11 +39,11 @@ import type { RunningCluster } from "./running.js";
 import { heldNodes, openScaling } from "./scaling.js";
 import { type ClusterWatcher, openServers } from "./servers.js";
 import { readStartCalendar, storeCalendar } from "./start-calendar.js";
+import { supervisorTuning } from "./tuning.js";
 import { openVersionGuard, type VersionGuard } from "./version-guard.js";
 
 export type { ClusterWatcher };
 
-const servedLimits = { nodesMs: 60_000, fragmentsMs: 20_000 } as const;
 const hostModule = programFile("cluster/host/host.js").href;
 
 /** Clean-up functions of the resources opened so far; run in reverse order. */
@@ -306,7 +306,7 @@ async function checkServed(
     const nodes = () => new Map(linesOf(supervisor, "node").map(({ id, incarnation }) => [id, incarnation]));
     const isCancelled = (): boolean => watcher.isCancelled?.() ?? false;
     const notice = (text: string): void => watcher.onNotice?.(text);
-    return await waitUntilReady(inbox, { partitions, nodes, isCancelled, notice }, servedLimits);
+    return await waitUntilReady(inbox, { partitions, nodes, isCancelled, notice }, supervisorTuning.ready);
   } finally {
     inbox.close();
     await client.value.close();

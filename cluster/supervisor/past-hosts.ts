@@ -9,6 +9,7 @@ import { writePrivate } from "../nats-server/credentials.js";
 import { until } from "../nats-server/until.js";
 import { processMark } from "./process-mark.js";
 import type { HostStatus } from "./processes/supervisor.js";
+import { supervisorTuning } from "./tuning.js";
 
 const line = z.object({
   id: z.string(),
@@ -22,8 +23,6 @@ const line = z.object({
 const schema = z.array(line);
 
 export type PastHost = Readonly<z.infer<typeof line>>;
-
-const endMs = 5_000;
 
 export interface HostRecord {
   /** Records the current hosts; the last call wins. */
@@ -61,7 +60,7 @@ async function isEnded(host: PastHost, folder: string): Promise<boolean> {
   } catch {
     // The process has just exited.
   }
-  return until(async () => !(await runs()), endMs);
+  return until(async () => !(await runs()), supervisorTuning.pastHostExitMs);
 }
 
 export function hostRecord(dataDir: string): HostRecord {

@@ -1,6 +1,7 @@
 // Derives a cluster's hosts from the start options: names, zones, folders and configuration.
 
 import { join } from "node:path";
+import { logTuning } from "../../actors/leader/tuning.js";
 import { defaultVerifyRate } from "../../actors/node/verify.js";
 import { defaultTiming } from "../../src/config/limits.js";
 import { protocolVersion } from "../../src/config/versions.js";
@@ -13,10 +14,9 @@ import type { DataDir } from "./data-dir.js";
 import type { StartOptions } from "./options.js";
 import type { HostPlan } from "./processes/supervisor.js";
 import { memoryPlanOf } from "./resource-plan.js";
+import { supervisorTuning } from "./tuning.js";
 
 const MiB = 1024 * 1024;
-/** Bytes retained in each log stream after all replicas have applied them. */
-export const logRetainBytes = 32 * MiB;
 const defaultZone = "zone1";
 const initials = { node: "n", router: "r", control: "c", forecaster: "f" } as const satisfies Record<Role, string>;
 const folders = {
@@ -122,11 +122,11 @@ function specOf(options: StartOptions, { dataDir, inner, copies, version }: Host
     },
     verify: { ...defaultVerifyRate, bytesPerSecond: options.scrubRate * MiB },
     clientGroups: clientGroupsOf(options),
-    snapshotEvery: 512,
-    logRetainBytes,
+    snapshotEvery: supervisorTuning.snapshotEvery,
+    logRetainBytes: logTuning.retainBytes,
     bufferBytes: memoryPlanOf(options).bufferBytes,
     timing: defaultTiming,
-    leaveLimitMs: 20_000,
+    leaveLimitMs: supervisorTuning.leaveLimitMs,
     logToFile: options.logTo === "files",
   };
 }

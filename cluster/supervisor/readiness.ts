@@ -9,6 +9,7 @@ import { recoveryAnswer } from "../../src/protocol/recovery-status.js";
 import { until } from "../nats-server/until.js";
 import { askCluster, missingNode, nodesAnswer } from "../runtime/ask-cluster.js";
 import type { Inbox } from "../runtime/inbox.js";
+import { supervisorTuning } from "./tuning.js";
 
 /** Stands for the closed tables while the cluster awaits recovery. It is not a valid table name. */
 export const allTables = "all tables";
@@ -16,9 +17,6 @@ export const allTables = "all tables";
 const tablesAnswer = z.object({
   tables: z.array(z.object({ name: z.string(), fragments: z.number(), serving: z.number() })),
 });
-
-/** A start that takes longer may be held up by a lost ledger. */
-const suspectAfterMs = 3000;
 
 export interface Expected {
   readonly partitions: number;
@@ -36,7 +34,7 @@ export async function waitUntilReady(
   limits: { readonly nodesMs: number; readonly fragmentsMs: number },
 ): Promise<Result<readonly string[]>> {
   let missing = "no router answers";
-  const suspectAtMs = performance.now() + suspectAfterMs;
+  const suspectAtMs = performance.now() + supervisorTuning.suspectAfterMs;
   let obstacle: Obstacle | undefined;
   async function needsOperator(): Promise<boolean> {
     if (performance.now() >= suspectAtMs) obstacle = await obstacleOf(inbox, expected);

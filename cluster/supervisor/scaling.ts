@@ -22,6 +22,7 @@ import { followLeader, type Scaler } from "../scaling/scaler.js";
 import type { StartOptions } from "./options.js";
 import { folderOf, type HostEnvironment, idOf, planOf } from "./plans.js";
 import type { HostPlan, HostStatus, Supervisor } from "./processes/supervisor.js";
+import { supervisorTuning } from "./tuning.js";
 
 export interface ScalingPorts {
   readonly options: StartOptions;
@@ -56,8 +57,6 @@ const plansAnswer = z.object({
 });
 const maxNoteLength = 2048;
 const maxAttempts = 5;
-const maxPollMs = 2_000;
-const minPollMs = 250;
 
 /** Returns a stop function. */
 export async function openScaling(ports: ScalingPorts): Promise<() => Promise<void>> {
@@ -89,7 +88,10 @@ async function startScaling(ports: Parts): Promise<() => Promise<void>> {
     scaleCommand === undefined
       ? scaleOwnNodes(own)
       : scaleByCommand(scaleCommand, { ...own, nowMs: () => performance.now() });
-  const everyMs = Math.max(minPollMs, Math.min(maxPollMs, options.sampleInterval));
+  const everyMs = Math.max(
+    supervisorTuning.minScalingPollMs,
+    Math.min(supervisorTuning.maxScalingPollMs, options.sampleInterval),
+  );
   log("info", "nodesFollow", { least: options.nodes, most: options.mostNodes, nodes: nodesOf(supervisor) });
   const follow: Scaler["follow"] = async (figures, end) => {
     await scaler.follow(figures, end);

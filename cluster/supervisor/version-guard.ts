@@ -21,6 +21,7 @@ import { upgradeStreams } from "../runtime/stream-upgrade.js";
 import { streamInfo } from "../runtime/streams.js";
 import { requiredVersionKey, requiredVersionOf } from "../runtime/versions.js";
 import { type DataDir, raiseFormat } from "./data-dir.js";
+import { supervisorTuning } from "./tuning.js";
 
 export interface VersionGuard {
   /** Builds the id of a new run of a host, in a format that every release allowed in the cluster understands. */
@@ -31,12 +32,6 @@ export interface VersionGuard {
 }
 
 const timeoutMs = 2000;
-const pollIntervalMs = 400;
-/**
- * Poll interval after the version is raised. Polling then only restores the required version if its stream was lost.
- */
-const slowPollIntervalMs = 10_000;
-const raiseTimeoutMs = 10_000;
 
 const statusSchema = z.object({ version: z.number(), held: z.boolean(), waitingFor: z.array(z.string()) });
 
@@ -66,7 +61,11 @@ export async function openVersionGuard(inbox: Inbox, dataDir: DataDir, log: Log)
   }
   async function poll(): Promise<void> {
     await enforce();
-    if (!isClosed) timer = setTimeout(poll, required < protocolVersion ? pollIntervalMs : slowPollIntervalMs);
+    if (!isClosed)
+      timer = setTimeout(
+        poll,
+        required < protocolVersion ? supervisorTuning.versionPollMs : supervisorTuning.slowVersionPollMs,
+      );
   }
 
   return ok({
@@ -113,5 +112,5 @@ async function awaitRaise(inbox: Inbox, notice: (text: string) => void): Promise
     const reason = status.held ? "it is held; to continue, run: foreshard upgrade release" : status.waitingFor[0];
     if (reason !== undefined) notice(`the cluster version is still ${status.version}: ${reason}`);
     return reason !== undefined;
-  }, raiseTimeoutMs);
+  }, supervisorTuning.raiseTimeoutMs);
 }

@@ -4,9 +4,10 @@ import type { Command } from "commander";
 import { addressOf } from "../../cluster/client/address.js";
 import { type Client, connect, FaultError, type HealthReport } from "../../cluster/client/index.js";
 import { backupChecks } from "../../cluster/monitoring/health/backups.js";
-import { type Check, checksOf, type Findings, longLockMs } from "../../cluster/monitoring/health/checks.js";
+import { type Check, checksOf, type Findings } from "../../cluster/monitoring/health/checks.js";
 import { natsChecks } from "../../cluster/monitoring/health/nats-checks.js";
 import { publicationChecks } from "../../cluster/monitoring/health/publications.js";
+import { thresholds } from "../../cluster/monitoring/tuning.js";
 import { natsStatusSchema } from "../../cluster/nats-server/status.js";
 import { packageVersion } from "../../cluster/platform/version.js";
 import { askCluster } from "../../cluster/runtime/ask-cluster.js";
@@ -104,7 +105,7 @@ async function findingsOf(
     cluster.moves(),
     pageOf(options).then(fetchMetrics),
     cluster.plan().catch(() => []),
-    cluster.transactions({ heldMs: longLockMs }).catch(() => undefined),
+    cluster.transactions({ heldMs: thresholds.longLockMs }).catch(() => undefined),
   ]);
   const [first] = tables;
   const forecast =

@@ -2,6 +2,7 @@
 // Only a comparison made after the phase began counts. The request is repeated until there is one.
 
 import type { Verified } from "../../../src/protocol/fields.js";
+import { moveTuning } from "../tuning.js";
 import { type MoveContext, statusOf } from "./context.js";
 
 export type Digests =
@@ -13,12 +14,6 @@ export type Digests =
       /** The majority agrees with the destination, so the source is the damaged replica. */
       readonly sourceAlone: boolean;
     };
-
-/**
- * Interval between comparison requests. It is short, so that an incomplete comparison is soon repeated; the primary
- * ignores requests while one is running.
- */
-const askPauseMs = 500;
 
 /** Compares `from` and `to`. A source that no longer has a replica is skipped. */
 export function digestsOf(moveContext: MoveContext, sourceCounts: boolean): Digests {
@@ -51,7 +46,7 @@ function ask({ state, fragment, move, context }: MoveContext): void {
   const name = `${move.id}/${move.phases.length}/${fragment.epoch}`;
   const asked = moves.asked.get(move.id);
   const session = sessions.get(fragment.primary);
-  if (session === undefined || (asked?.name === name && context.nowMs - asked.atMs < askPauseMs)) return;
+  if (session === undefined || (asked?.name === name && context.nowMs - asked.atMs < moveTuning.comparePauseMs)) return;
   moves.asked.set(move.id, { name, atMs: context.nowMs });
   session.verify.add(fragment.id);
 }

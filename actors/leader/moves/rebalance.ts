@@ -15,19 +15,14 @@ import type { Draft } from "../draft.js";
 import { policyOf } from "../planner.js";
 import { loadsOf, ringOf } from "../replicas.js";
 import type { LeaderState } from "../state.js";
+import { moveTuning } from "../tuning.js";
 import { startOf } from "./commands.js";
-import { concurrentMovesOf, perCluster } from "./pace.js";
+import { concurrentMovesOf } from "./pace.js";
 import { fillingNodes, isSettling, rememberDrained } from "./settling.js";
-
-const planPauseMs = 250;
-/** Minimum uptime before a node receives balancing moves, which excludes flapping nodes. */
-export const settledMs = 3000;
-/** How many balancing moves are planned ahead. The most useful of them start first. */
-const plannedMoves = 128;
 
 export function planMoves(state: LeaderState, draft: Draft, context: Context): void {
   if (context.nowMs < state.moves.planAtMs) return;
-  state.moves.planAtMs = context.nowMs + planPauseMs;
+  state.moves.planAtMs = context.nowMs + moveTuning.planPauseMs;
   rememberDrained(state.moves, draft.view);
   const budget = createBudget(state, draft.view);
   const counts = countsOf(draft.view);
@@ -46,7 +41,7 @@ function createBudget({ sessions, config: { partitions } }: LeaderState, view: C
   const maxOn = (node: NodeId): number =>
     Math.max(1, Math.floor(concurrentMovesOf(sessions.get(node)?.power, copyShare) / partitions));
   const busy = new Map<NodeId, number>();
-  let left = Math.max(1, Math.floor(perCluster / partitions));
+  let left = Math.max(1, Math.floor(moveTuning.perCluster / partitions));
   const spend = (from: NodeId, to: NodeId): void => {
     left--;
     for (const node of [from, to]) busy.set(node, (busy.get(node) ?? 0) + 1);
@@ -79,7 +74,7 @@ function fillNodes(state: LeaderState, draft: Draft, context: Context, budget: B
   if (budget.left() <= 0 || consolidation.act) return;
   const settled = (node: NodeId): boolean => {
     const session = state.sessions.get(node);
-    return session?.hasFullReport === true && context.nowMs - session.sinceMs >= settledMs;
+    return session?.hasFullReport === true && context.nowMs - session.sinceMs >= moveTuning.minUptimeMs;
   };
   const ring = ringOf(state, draft);
   const open = new Set(ring.nodes.map(({ id }) => id));
@@ -88,7 +83,7 @@ function fillNodes(state: LeaderState, draft: Draft, context: Context, budget: B
   const parked = new Set(ring.nodes.flatMap(({ id }) => state.sessions.get(id)?.parked ?? []));
   const transfers = rebalance(view, counts, {
     ring,
-    limit: plannedMoves,
+    limit: moveTuning.plannedMoves,
     mayTake: (node) => settled(node) && !isFull(state, node, 0),
     // A parked fragment is worth waiting for, for example while its primary changes.
     mayGive: (_, fragment) => view.moving.has(fragment.id) || parked.has(fragment.id) || isMovable(draft, fragment),

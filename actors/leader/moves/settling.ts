@@ -5,9 +5,8 @@ import type { Move } from "../../../src/ledger/move.js";
 import type { ClusterView } from "../../../src/ledger/view.js";
 import type { NodeId } from "../../../src/names/subjects.js";
 import type { MovesMemory } from "../state.js";
+import { moveTuning } from "../tuning.js";
 
-/** How long placement continues to be evened out after the last move or rebuild. */
-const settlingMs = 30_000;
 const maxDrainedNodes = 256;
 
 const isByCount = ({ cause }: Move): boolean => cause === "join" || cause === "drain";
@@ -22,7 +21,7 @@ function movesSince({ moves, pastMoves }: ClusterView, sinceMs: number): Move[] 
  */
 export function fillingNodes(view: ClusterView, wallMs: number, what: "replicas" | "primaries"): ReadonlySet<NodeId> {
   const filling = new Set<NodeId>();
-  const recent = movesSince(view, wallMs - settlingMs);
+  const recent = movesSince(view, wallMs - moveTuning.settlingMs);
   for (const { cause, from, to } of recent.filter(isByCount)) filling.add(cause === "join" ? to : from);
   for (const move of recent)
     if (!isByCount(move) && (what === "primaries" || move.strategy !== "leader-only")) filling.delete(move.from);
@@ -38,7 +37,8 @@ export function isResizing({ moves, nodes, held }: ClusterView, hasJustJoined: (
 
 /** Whether all nodes are to be evened out. Other moves prevent that for `respectMs`. */
 export function isSettling({ rebuiltMs }: MovesMemory, view: ClusterView, wallMs: number, respectMs: number): boolean {
-  const hasChanged = wallMs - rebuiltMs < settlingMs || movesSince(view, wallMs - settlingMs).some(isByCount);
+  const hasChanged =
+    wallMs - rebuiltMs < moveTuning.settlingMs || movesSince(view, wallMs - moveTuning.settlingMs).some(isByCount);
   return hasChanged && movesSince(view, wallMs - respectMs).every(isByCount);
 }
 

@@ -2,6 +2,7 @@
 
 import { limits } from "../../../src/config/limits.js";
 import type { LedgerEvent } from "../../../src/ledger/event.js";
+import { moveTuning } from "../tuning.js";
 
 import type { MoveContext, PhaseDecision } from "./context.js";
 import {
@@ -22,7 +23,7 @@ import {
 export function handOver(moveContext: MoveContext, note: string): PhaseDecision {
   const { move } = moveContext;
   const tries = move.phases.filter(({ phase }) => phase === "handingOver").length;
-  if (tries >= handOversAtMost) return fail(moveContext, `the handover to ${move.to} failed ${tries} times`);
+  if (tries >= moveTuning.maxHandovers) return fail(moveContext, `the handover to ${move.to} failed ${tries} times`);
   if (!isAble(moveContext, move.to)) return wait(`${move.to} to follow`);
   return advance("handingOver", 0, note, handOverTo(moveContext, move.to));
 }
@@ -74,6 +75,3 @@ export function withoutDestination(moveContext: MoveContext): readonly LedgerEve
     ? [letGo(moveContext, move.to)]
     : [];
 }
-
-/** Maximum handover attempts per move. */
-export const handOversAtMost = 4;

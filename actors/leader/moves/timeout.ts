@@ -4,6 +4,7 @@
 
 import type { LedgerEvent } from "../../../src/ledger/event.js";
 import { policyOf } from "../planner.js";
+import { moveTuning } from "../tuning.js";
 import {
   advance,
   end,
@@ -18,13 +19,6 @@ import {
 } from "./context.js";
 import { fail, isAble } from "./steps.js";
 
-/** Factor on the expected copy time, which allows for restarts. */
-const slack = 8;
-/** A throttled copy may be this many times slower than the policy's rate. A stalled copy is timed at that rate. */
-const slowest = 100;
-/** Minimum timeout of a phase, in multiples of `rebuildAfterMs`. */
-const minRebuildPeriods = 20;
-
 /** Timeout of the current phase. */
 export function phaseLimitMs(moveContext: MoveContext): number {
   const { state, draft, fragment, move } = moveContext;
@@ -34,9 +28,9 @@ export function phaseLimitMs(moveContext: MoveContext): number {
   );
   const usual = policyOf(draft.view).prices.copyBytesPerSecond;
   const measured = statusOf(moveContext, move.to)?.progress?.bytesPerSecond ?? 0;
-  const pace = measured > 0 ? Math.min(usual, Math.max(measured, usual / slowest)) : usual;
+  const pace = measured > 0 ? Math.min(usual, Math.max(measured, usual / moveTuning.maxSlowdown)) : usual;
   const copyMs = (1000 * bytes) / pace;
-  return minRebuildPeriods * state.config.timing.rebuildAfterMs + slack * copyMs;
+  return moveTuning.minRebuildPeriods * state.config.timing.rebuildAfterMs + moveTuning.timeoutFactor * copyMs;
 }
 
 /** Returns `waited`, or the decision that replaces it after the timeout. */

@@ -4,8 +4,7 @@ import type { Policy } from "../../../src/config/policy.js";
 import type { PastMove } from "../../../src/ledger/move.js";
 import type { NodeId } from "../../../src/names/subjects.js";
 import { priceOf } from "../../../src/plan/price.js";
-import { perCluster, perNode } from "../moves/pace.js";
-import { settledMs } from "../moves/rebalance.js";
+import { moveTuning } from "../tuning.js";
 
 export interface FillTime {
   /** Time to fill or drain one node. */
@@ -33,15 +32,15 @@ export function measuredFillTime(
   const perReplicaMs =
     elapsedPerMove(byCount.slice(-maxSamples)) ??
     expectedPerMove(copied.slice(-maxSamples)) ??
-    priceOf("log-shipping", bytes / Math.max(1, copies), policy).lastsMs / perNode;
-  const moveMs = settledMs + perReplicaMs * Math.ceil(copies / Math.max(1, nodes));
-  return { moveMs, movedAtOnce: perCluster / perNode };
+    priceOf("log-shipping", bytes / Math.max(1, copies), policy).lastsMs / moveTuning.perNode;
+  const moveMs = moveTuning.minUptimeMs + perReplicaMs * Math.ceil(copies / Math.max(1, nodes));
+  return { moveMs, movedAtOnce: moveTuning.perCluster / moveTuning.perNode };
 }
 
 /** The time that nodes spent being filled or drained, per move. It includes pauses and the actual concurrency. */
 function elapsedPerMove(moves: readonly TimedMove[]): number | undefined {
   // Fewer moves do not show how many run at once.
-  if (moves.length < perNode) return undefined;
+  if (moves.length < moveTuning.perNode) return undefined;
   const busyUntilMs = new Map<NodeId, number>();
   let elapsedMs = 0;
   for (const { cause, from, to, startedMs, endedMs } of [...moves].sort((a, b) => a.startedMs - b.startedMs)) {
@@ -56,5 +55,5 @@ function elapsedPerMove(moves: readonly TimedMove[]): number | undefined {
 /** The same for separate moves, assuming that as many as allowed would run at once. */
 function expectedPerMove(moves: readonly TimedMove[]): number | undefined {
   const durations = moves.map(({ startedMs, endedMs }) => endedMs - startedMs).sort((a, b) => a - b);
-  return durations.length < minSamples ? undefined : (durations[durations.length >> 1] ?? 0) / perNode;
+  return durations.length < minSamples ? undefined : (durations[durations.length >> 1] ?? 0) / moveTuning.perNode;
 }

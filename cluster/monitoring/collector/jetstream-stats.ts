@@ -1,10 +1,11 @@
 // Polls JetStream statistics: the account's storage and API calls, and the size of each stream.
-// - Polls at most once per `freshMs`, through `$JS.API`, which works with any NATS deployment.
+// - Polls at most once per `jetStreamFreshMs`, through `$JS.API`, which works with any NATS deployment.
 // - If there is no reply, the previous values are kept.
 
 import { type Fields, fieldsOf } from "../../../src/kernel/fields.js";
 import type { Inbox } from "../../runtime/inbox.js";
 import { callApiLater, numberOf, stringOf } from "../../runtime/jetstream.js";
+import { collectorTuning } from "../tuning.js";
 
 export interface StreamStats {
   readonly name: string;
@@ -23,8 +24,6 @@ export interface JetStreamStats {
   readonly apiErrors: number;
 }
 
-const freshMs = 5_000;
-const requestTimeoutMs = 1_500;
 const maxPages = 16;
 
 export interface JetStreamPoller {
@@ -39,7 +38,7 @@ export function pollJetStream(inbox: Inbox): JetStreamPoller {
   let round: Promise<void> | undefined;
 
   async function call(name: string, body: object | undefined): Promise<Fields | undefined> {
-    const answer = await callApiLater(inbox, name, body, requestTimeoutMs);
+    const answer = await callApiLater(inbox, name, body, collectorTuning.requestTimeoutMs);
     return answer.kind === "ok" ? answer.body : undefined;
   }
   async function streams(): Promise<StreamStats[]> {
@@ -69,7 +68,7 @@ export function pollJetStream(inbox: Inbox): JetStreamPoller {
 
   return {
     refresh() {
-      if (round === undefined && performance.now() - atMs < freshMs) return Promise.resolve();
+      if (round === undefined && performance.now() - atMs < collectorTuning.jetStreamFreshMs) return Promise.resolve();
       round ??= run().finally(() => {
         round = undefined;
       });

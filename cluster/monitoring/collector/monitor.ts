@@ -14,6 +14,7 @@ import { askCluster } from "../../runtime/ask-cluster.js";
 import { type Connection, openConnection } from "../../runtime/connection.js";
 import { openInbox } from "../../runtime/inbox.js";
 import type { NatsAddress } from "../../runtime/nats-address.js";
+import { collectorTuning } from "../tuning.js";
 import { type CapacityHistory, createCapacityHistory } from "./capacity-history.js";
 import { createEventLog, type EventLog } from "./event-log.js";
 import { type HostStatistics, hostStatistics, type RouterCount, routerCounts } from "./host-stats.js";
@@ -68,19 +69,6 @@ export interface ClusterMonitor {
   ask(op: OperationName, body?: object): Promise<unknown>;
   close(): Promise<void>;
 }
-
-/** A node without a heartbeat for this long is left out of the health verdict. */
-const maxHeartbeatAgeMs = 3_000;
-const statsTimeoutMs = 500;
-const hostsFreshMs = 900;
-/**
- * Minimum interval between forecast aggregations. Each one reads every series, and with a thousand series some forecast
- * changes every second.
- */
-const aggregateIntervalMs = 5_000;
-/** The pause after an aggregation is this multiple of its duration, up to half a minute. */
-const pauseFactor = 50;
-const maxPauseMs = 30_000;
 
 export async function openClusterMonitor(ports: MonitorPorts): Promise<Result<ClusterMonitor>> {
   const connection = await openConnection({
@@ -138,7 +126,7 @@ function createMonitor(connection: Connection, ports: MonitorPorts): ClusterMoni
     const known = poller.views().get(0)?.nodes;
     return assessHealth(
       [...replicas.nodes()].flatMap(([id, { heardAtMs, power, signals, diskFull = false }]) =>
-        power === undefined || performance.now() - heardAtMs > maxHeartbeatAgeMs
+        power === undefined || performance.now() - heardAtMs > collectorTuning.maxHeartbeatAgeMs
           ? []
           : { ...power, ...signals, id, diskFull, draining: known?.get(id)?.draining === true },
       ),
@@ -157,11 +145,11 @@ function createMonitor(connection: Connection, ports: MonitorPorts): ClusterMoni
   }
 
   async function pollHosts(): Promise<void> {
-    if (performance.now() - hostsAtMs < hostsFreshMs) return;
+    if (performance.now() - hostsAtMs < collectorTuning.hostsFreshMs) return;
     hostsAtMs = performance.now();
     const own = ports.hosts().filter(({ role }) => role === "router");
     const [stats, counts] = await Promise.all([
-      ports.stats(statsTimeoutMs),
+      ports.stats(collectorTuning.statsTimeoutMs),
       routerCounts(
         connection,
         own.map(({ id }) => id),
@@ -182,7 +170,12 @@ function createMonitor(connection: Connection, ports: MonitorPorts): ClusterMoni
     for (const horizon of ["short", "long"] as const)
       bands.set(horizon, await nodeForecasts.draw(horizon, led, replicas.capacityOf));
     const tookMs = performance.now() - startedMs;
-    nextAggregateMs = performance.now() + Math.min(maxPauseMs, Math.max(aggregateIntervalMs, pauseFactor * tookMs));
+    nextAggregateMs =
+      performance.now() +
+      Math.min(
+        collectorTuning.maxPauseMs,
+        Math.max(collectorTuning.aggregateIntervalMs, collectorTuning.pauseFactor * tookMs),
+      );
   }
 
   async function run(): Promise<void> {

@@ -17,6 +17,7 @@ import {
 import { highIndex, lowIndex, medianIndex, quantileCount, quantileLevels } from "../../../src/forecast/quantiles.js";
 import { type FragmentId, type NodeId, partitionOfFragment } from "../../../src/names/subjects.js";
 import type { DayNews, ForecasterState, ForecastNews, RecordNews, TotalNews } from "../../../src/protocol/forecast.js";
+import { collectorTuning } from "../tuning.js";
 
 /** Median and 90 % interval of each step, and quantiles of the peak. */
 export interface Band {
@@ -72,8 +73,6 @@ export interface NodeForecasts {
 }
 
 const drawnPerTurn = 12;
-/** Forecasts expire after this many forecast steps without an update. */
-const staleSlots = 6;
 
 export function createNodeForecasts(): NodeForecasts {
   const forecastCache = createForecastCache(limits.forecastsKnown);
@@ -92,7 +91,7 @@ export function createNodeForecasts(): NodeForecasts {
       news.slotMs.forEach((ms, at) => {
         slotMs[at] = ms;
       });
-      forecastCache.sweep(nowMs, staleSlots * Math.max(...slotMs));
+      forecastCache.sweep(nowMs, collectorTuning.staleSlots * Math.max(...slotMs));
       day = news.day ?? day;
       total = news.total ?? total;
       if (news.series.length > 0 || news.total !== undefined) version++;

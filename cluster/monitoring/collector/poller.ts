@@ -12,8 +12,8 @@ import { type NatsStatus, natsStatusSchema } from "../../nats-server/status.js";
 import { askCluster, nodesAnswer } from "../../runtime/ask-cluster.js";
 import type { Inbox } from "../../runtime/inbox.js";
 import { type BackupHealth, backupHealth } from "../health/backups.js";
-import { longLockMs } from "../health/checks.js";
 import { type PublicationHealth, publicationHealth } from "../health/publications.js";
+import { collectorTuning, thresholds } from "../tuning.js";
 import {
   type IncidentLine,
   incidentLine,
@@ -54,9 +54,6 @@ export interface StatePoller {
   plan(): unknown;
 }
 
-const freshMs = 900;
-const requestTimeoutMs = 1_500;
-const slowEveryMs = 5_000;
 const maxPages = 1_000;
 
 export function createStatePoller(inbox: Inbox): StatePoller {
@@ -78,7 +75,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
 
   /** Returns undefined if the request is rejected or gets no reply. */
   async function ask(op: OperationName, body?: object): Promise<Fields | undefined> {
-    const answer = await askCluster(inbox, op, body, requestTimeoutMs);
+    const answer = await askCluster(inbox, op, body, collectorTuning.requestTimeoutMs);
     return isFields(answer) && !("fault" in answer) ? answer : undefined;
   }
 
@@ -134,7 +131,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
     const changed = await fetchViews();
     const nowMs = performance.now();
     moves = (await listOf("moves", "moves", moveLine)) ?? moves;
-    if (!changed && nowMs - slowAtMs < slowEveryMs) return;
+    if (!changed && nowMs - slowAtMs < collectorTuning.slowEveryMs) return;
     slowAtMs = nowMs;
     const [past, found, declared, allowed, published, planned, nats, locks, reported] = await Promise.all([
       listOf("moves", "moves", moveLine, { history: true }),
@@ -144,7 +141,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
       listOf("publications", "publications", publicationHealth),
       ask("plan"),
       ask("natsStatus"),
-      listOf("transactions", "rows", lockLine, { heldMs: longLockMs }),
+      listOf("transactions", "rows", lockLine, { heldMs: thresholds.longLockMs }),
       listOf("backups", "backups", backupHealth),
     ]);
     pastMoves = past ?? pastMoves;
@@ -161,7 +158,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
   return {
     refresh() {
       if (round !== undefined) return round;
-      if (performance.now() - roundAtMs < freshMs) return Promise.resolve();
+      if (performance.now() - roundAtMs < collectorTuning.freshMs) return Promise.resolve();
       round = run().finally(() => {
         round = undefined;
         roundAtMs = performance.now();

@@ -5,6 +5,7 @@
 import type { NodeLoad, Sample } from "../../../src/load/sample.js";
 import { endings, serviceBoundsMs, type TableTally } from "../../../src/load/tally.js";
 import type { FragmentId, NodeId } from "../../../src/names/subjects.js";
+import { collectorTuning } from "../tuning.js";
 import { createRecentTallies, type RecentTableStats } from "./recent-tallies.js";
 
 /** Counters since the monitor started, for one table and operation kind. */
@@ -62,8 +63,6 @@ export interface Traffic {
 const hourMs = 3_600_000;
 const minBucketMs = 5_000;
 const keysKept = 64;
-/** A node is left out after this many intervals without a sample. */
-const silentIntervals = 3;
 
 interface Bucket {
   readonly atMs: number;
@@ -153,7 +152,7 @@ export function createTraffic(): Traffic {
     const all = new Map<K, number>();
     for (const history of histories.values()) {
       const { now } = history;
-      if (now === undefined || newestMs - now.atMs > silentIntervals * now.intervalMs) continue;
+      if (now === undefined || newestMs - now.atMs > collectorTuning.silentIntervals * now.intervalMs) continue;
       for (const [key, rate] of ratesOf(history)) all.set(key, (all.get(key) ?? 0) + rate);
     }
     return all;
@@ -197,7 +196,9 @@ export function createTraffic(): Traffic {
     now: () =>
       new Map(
         [...histories].flatMap(([node, { now }]) =>
-          now !== undefined && newestMs - now.atMs <= silentIntervals * now.intervalMs ? [[node, now] as const] : [],
+          now !== undefined && newestMs - now.atMs <= collectorTuning.silentIntervals * now.intervalMs
+            ? [[node, now] as const]
+            : [],
         ),
       ),
     rates: () => currentRates(({ rates }) => rates),

@@ -4,15 +4,13 @@ import * as z from "zod";
 import type { Immutable } from "../../../src/kernel/immutable.js";
 import { backupProgress, isRestorable } from "../../../src/ledger/backup-reports.js";
 import { formatDuration } from "../../../src/text/duration.js";
+import { thresholds } from "../tuning.js";
 import type { Check } from "./checks.js";
 
 export const backupHealth = backupProgress.extend({ reportAgeMs: z.number(), lagMs: z.number() });
 export type BackupHealth = Immutable<z.output<typeof backupHealth>>;
 
 const name = "backup";
-/** A backup reports every 10 seconds. */
-const lateMs = 30_000;
-const veryLateMs = 300_000;
 
 export function backupChecks(backups: readonly BackupHealth[]): Check[] {
   return backups.flatMap((backup) => [progressCheck(backup), ...gapChecks(backup)]);
@@ -24,15 +22,15 @@ function progressCheck({ name: backup, oldestMs, coveredUntilMs, lagMs, reportAg
   const evidence = [
     isUsable ? `it can restore ${timeText(oldestMs)} to ${timeText(coveredUntilMs)}` : "not every table has a copy",
   ];
-  if (isUsable && lagMs <= lateMs && problem === undefined)
+  if (isUsable && lagMs <= thresholds.lateBackupMs && problem === undefined)
     return { name, state: "well", found: `${backup} is up to date (${lag})`, remedy: "", evidence };
-  const isSilent = reportAgeMs > lateMs;
+  const isSilent = reportAgeMs > thresholds.lateBackupMs;
   const why = problem ?? (isSilent ? `it has not reported for ${formatDuration(reportAgeMs)}` : "it is catching up");
   const remedy =
     problem === undefined && !isSilent
       ? "if the lag does not shrink, raise --rate or give the backup a faster machine"
       : `fix the cause and keep foreshard backup --continuous running, or retire it: foreshard backup --forget '${backup}'`;
-  const state = lagMs > veryLateMs ? "wrong" : "warning";
+  const state = lagMs > thresholds.veryLateBackupMs ? "wrong" : "warning";
   const found = `${backup} ${isUsable ? "is behind" : "cannot be restored yet"} (${lag}): ${why}`;
   return { name, state, found, remedy, evidence };
 }

@@ -13,6 +13,7 @@ import type {
   ScalingInfo,
   TableInfo,
 } from "../../client/index.js";
+import { thresholds } from "../tuning.js";
 import { type Check, check } from "./check-result.js";
 import { incidentCheck } from "./incidents.js";
 
@@ -47,15 +48,6 @@ export interface Findings {
   /** How far the cluster's clock is ahead of the local one; undefined if unknown. */
   readonly skewMs: number | undefined;
 }
-
-/** Locks are normally released within milliseconds, or by recovery within seconds. */
-export const longLockMs = 10_000;
-const stalledMs = 10 * 60_000;
-const minFreeBytes = 2 * 1024 ** 3;
-const maxSkewMs = 2_000;
-const maxHeartbeatSeconds = 3;
-const maxLeaseSeconds = 5;
-const maxDelaySeconds = 0.2;
 
 export function checksOf(findings: Findings): Check[] {
   return [
@@ -167,7 +159,7 @@ function replicationRemedy(nodes: readonly Node[], wanted: number): string {
 function moves({ moves: all, nowMs }: Findings): Check {
   const stalled = all.filter(({ phases, startedMs, progress }) => {
     const since = phases.at(-1)?.atMs ?? startedMs;
-    return nowMs - since > stalledMs && (progress?.bytesPerSecond ?? 0) === 0;
+    return nowMs - since > thresholds.stalledMoveMs && (progress?.bytesPerSecond ?? 0) === 0;
   });
   const late = all.filter(({ deadlineMs, phase }) => deadlineMs > 0 && nowMs > deadlineMs && phase === "copying");
   if (stalled.length > 0)
@@ -254,7 +246,7 @@ function versions({ versions: found, ownVersion }: Findings): Check {
 
 function clock({ skewMs }: Findings): Check {
   if (skewMs === undefined) return check("clock", "unknown", "not checked: the dashboard is unreachable");
-  if (Math.abs(skewMs) <= maxSkewMs) return check("clock", "well", "within two seconds of this machine's");
+  if (Math.abs(skewMs) <= thresholds.maxSkewMs) return check("clock", "well", "within two seconds of this machine's");
   return check(
     "clock",
     "warning",
@@ -279,7 +271,7 @@ function measured({ metrics }: Findings): Check[] {
       metrics,
       "disks",
       "foreshard_node_disk_free_bytes",
-      minFreeBytes,
+      thresholds.minFreeBytes,
       (bytes) => `${(bytes / 1024 ** 3).toFixed(1)} GiB free`,
       "Free disk space: JetStream stops writing on a full disk",
     ),
@@ -287,21 +279,21 @@ function measured({ metrics }: Findings): Check[] {
       metrics,
       "heartbeats",
       "foreshard_heartbeat_age_seconds",
-      maxHeartbeatSeconds,
+      thresholds.maxHeartbeatSeconds,
       "Late heartbeats make the node lose its lease; check its host.log",
     ),
     checkMaximum(
       metrics,
       "leases",
       "foreshard_leader_lease_age_seconds",
-      maxLeaseSeconds,
+      thresholds.maxLeaseSeconds,
       "The leader is not renewing its lease; check the control hosts",
     ),
     checkMaximum(
       metrics,
       "event loops",
       "foreshard_event_loop_delay_p99_seconds",
-      maxDelaySeconds,
+      thresholds.maxLoopDelaySeconds,
       "The process is stalling; check its CPU limit and the machine's load",
     ),
   ];

@@ -3,10 +3,10 @@
 import type { NatsLoad } from "../../../src/nats/balancer.js";
 import { installAdvice, isOutdated, recommendedVersion } from "../../nats-server/server-version.js";
 import type { NatsStatus } from "../../nats-server/status.js";
+import { thresholds } from "../tuning.js";
 import type { Check } from "./checks.js";
 
 const MiB = 1024 * 1024;
-const storageWarningShare = 0.8;
 
 /** `status` is undefined if no supervisor answered. */
 export function natsChecks(version: string, status: NatsStatus | undefined): Check[] {
@@ -63,7 +63,7 @@ function accountCheck(account: NatsStatus["account"]): Check {
   const { storageBytes, maxStorageBytes, consumers, maxConsumers } = account;
   const limit = maxStorageBytes === null ? "" : ` of ${Math.round(maxStorageBytes / MiB)}`;
   const found = `${Math.round(storageBytes / MiB)}${limit} MiB of storage used`;
-  if (maxStorageBytes !== null && storageBytes >= maxStorageBytes * storageWarningShare) {
+  if (maxStorageBytes !== null && storageBytes >= maxStorageBytes * thresholds.natsStorageShare) {
     // One log record takes up to 1 MiB.
     const state = maxStorageBytes - storageBytes < MiB ? "wrong" : "warning";
     return { name, state, found, remedy: "Raise max_file of the account: at the limit, writes fail with LOG_FULL" };

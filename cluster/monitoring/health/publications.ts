@@ -1,6 +1,7 @@
 // Health checks of tables that publish their changes.
 
 import * as z from "zod";
+import { thresholds } from "../tuning.js";
 import type { Check } from "./checks.js";
 
 export const publicationHealth = z.object({
@@ -12,7 +13,6 @@ export const publicationHealth = z.object({
 export type PublicationHealth = z.output<typeof publicationHealth>;
 
 const name = "changes";
-const maxLagMs = 30_000;
 
 /** `publications` is undefined if no supervisor answered. */
 export function publicationChecks(publications: readonly PublicationHealth[] | undefined): Check[] {
@@ -29,13 +29,13 @@ function problemsOf({ table, why, lagMs = 0, pastTruncated }: PublicationHealth)
     return [
       {
         name,
-        state: lagMs > maxLagMs ? "wrong" : "warning",
+        state: lagMs > thresholds.maxPublicationLagMs ? "wrong" : "warning",
         found: `the publication of ${table} is stuck: ${why}`,
         remedy,
       },
     ];
   }
-  if (lagMs > maxLagMs) {
+  if (lagMs > thresholds.maxPublicationLagMs) {
     const found = `the publication of ${table} has been behind for ${Math.round(lagMs / 1000)} s`;
     return [
       { name, state: "warning", found, remedy: "if it does not catch up, write less or publish without --before" },

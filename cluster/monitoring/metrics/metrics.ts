@@ -1,11 +1,12 @@
 // Renders `/metrics`.
 // - Names follow the Prometheus conventions: base units, and `_total` for counters.
 // - There are no per-fragment series; cardinality depends on tables, nodes and streams.
-// - A scrape waits up to `refreshTimeoutMs` for fresh data and then uses cached values.
+// - A scrape waits up to `scrapeWaitMs` for fresh data and then uses cached values.
 
 import { setTimeout as pause } from "node:timers/promises";
 import { packageVersion } from "../../platform/version.js";
 import type { ClusterMonitor } from "../collector/monitor.js";
+import { collectorTuning } from "../tuning.js";
 import { backupMetrics } from "./backup-metrics.js";
 import { clusterMetrics } from "./cluster-metrics.js";
 import { forecastMetrics } from "./forecast-metrics.js";
@@ -28,8 +29,6 @@ export interface PageCounts {
   readonly viewers: number;
   readonly refused: number;
 }
-
-const refreshTimeoutMs = 40;
 
 export function createMetrics(monitor: ClusterMonitor, page: () => PageCounts): Metrics {
   const metricSet = createMetricSet();
@@ -62,7 +61,7 @@ export function createMetrics(monitor: ClusterMonitor, page: () => PageCounts): 
       const timeout = new AbortController();
       await Promise.race([
         monitor.refresh(),
-        pause(refreshTimeoutMs, undefined, { signal: timeout.signal }).catch(() => undefined),
+        pause(collectorTuning.scrapeWaitMs, undefined, { signal: timeout.signal }).catch(() => undefined),
       ]);
       timeout.abort();
       metricSet.begin();

@@ -13,6 +13,7 @@ import { until } from "../../nats-server/until.js";
 import type { Log } from "../../platform/log.js";
 import { askCluster, missingNode, nodesAnswer } from "../../runtime/ask-cluster.js";
 import type { Inbox } from "../../runtime/inbox.js";
+import { supervisorTuning } from "../tuning.js";
 import type { SupervisorAnswer } from "./service.js";
 
 export interface RollingPorts {
@@ -39,7 +40,6 @@ interface Step {
   run(): Promise<Result<void>>;
 }
 
-const recoveryTimeoutMs = 120_000;
 /** Fraction of the caller's timeout spent waiting; the rest is reserved for the reply. */
 const decidedWithin = 0.7;
 const lateFrom = 0.9;
@@ -93,7 +93,7 @@ export function createRolling(ports: RollingPorts): Rolling {
       now = name;
       left = left.filter((other) => other !== name);
       const outcome = await run();
-      const missing = outcome.ok ? await whole(recoveryTimeoutMs) : outcome.fault.message;
+      const missing = outcome.ok ? await whole(supervisorTuning.restartRecoveryMs) : outcome.fault.message;
       if (missing !== "") {
         failed = `${name}: ${missing}`;
         ports.log("error", "rollingRestartFailed", { at: name, why: missing });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
-import { BlockPool, fitBatchSize } from "../../../actors/forecaster/block-pool.js";
+import { BlockPool } from "../../../actors/forecaster/block-pool.js";
 import { readOutput } from "../../../actors/forecaster/fits.js";
+import { fitTuning } from "../../../actors/forecaster/tuning.js";
 import { horizonsOf } from "../../../src/forecast/horizons.js";
 import { createSeries, createSeriesIn, seriesBytes } from "../../../src/forecast/series.js";
 import { hashRange } from "../../../src/table/key.js";
@@ -48,7 +49,7 @@ describe("the memory of forecast series", () => {
       const taken = new Set(series.map(() => pool.take(shape)));
       return series.filter(({ block }) => taken.has(block)).length;
     });
-    assert.deepEqual(reused, [30, fitBatchSize]);
+    assert.deepEqual(reused, [30, fitTuning.batchSize]);
   });
 
   it("is not allocated for samples that arrive after their table was dropped", () => {
