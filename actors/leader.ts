@@ -31,6 +31,8 @@ import { type LeaderConfig, leaderConfigError } from "./leader/config.js";
 import { answerHeartbeat, answerRenewal, rejectOutdated } from "./leader/heartbeat.js";
 import { enter, leave, onEntering, onRepaired, resumeFrom } from "./leader/leadership.js";
 import { createLease } from "./leader/lease.js";
+import { leaseLengths } from "./leader/lease-length.js";
+import type { LogSpace } from "./leader/log-budget.js";
 import { LogMover } from "./leader/log-moves.js";
 import { announceMoves, createMovesMemory } from "./leader/moves.js";
 import { OpenIncidents } from "./leader/open-incidents.js";
@@ -52,24 +54,29 @@ import { isVersionRequest, Upgrade } from "./leader/upgrade.js";
 export { type LeaderConfig, leaderConfigError } from "./leader/config.js";
 export type { LeaderMessage } from "./leader/state.js";
 
+export interface LeaderWiring {
+  readonly hash: Hash;
+  readonly logSpace?: LogSpace;
+}
+
 /** The name of a partition's leader within its host. */
 export function leaderActorId(partition: number): ActorId {
   return `leader/${partition}`;
 }
 
 /** Throws if `config` is invalid (see `leaderConfigError`). */
-export function createLeader(config: LeaderConfig, { hash }: { readonly hash: Hash }): Actor<LeaderMessage> {
+export function createLeader(config: LeaderConfig, wiring: LeaderWiring): Actor<LeaderMessage> {
   const problem = leaderConfigError(config);
   if (problem !== undefined) throw new Error(problem);
-  const state = initialState(config, hash);
+  const state = initialState(config, wiring);
   return { mailboxLimit: limits.mailbox, step: (message, context) => step(state, message, context) };
 }
 
-function initialState(config: LeaderConfig, hash: Hash): LeaderState {
+function initialState(config: LeaderConfig, { hash, logSpace }: LeaderWiring): LeaderState {
   const { partition, timing } = config;
   const tickets = countingTickets();
   const tail = createTail({ partition, tickets, isRelaxed: true });
-  const sessions = createSessions(timing);
+  const sessions = createSessions(timing, () => leaseLengths(config, tail.view));
   const ledger = { stream: streams.ledger(partition), subject: subjects.ledger(partition) };
   const state: LeaderState = {
     config,
@@ -87,7 +94,7 @@ function initialState(config: LeaderConfig, hash: Hash): LeaderState {
     }),
     appender: createAppender(ledger, tickets, "ledger/append"),
     snapshots: createSnapshotWriter(partition, tickets),
-    trimmer: createTrimmer(config, tickets),
+    trimmer: createTrimmer(config, tickets, logSpace),
     logMover: new LogMover(config),
     upgrade: new Upgrade(config, tickets, tail),
     recovery: new Recovery(config, tail, hash),

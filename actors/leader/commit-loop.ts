@@ -15,6 +15,7 @@ import { evaluate } from "./admin.js";
 import { createDraft, type Draft } from "./draft.js";
 import { recordUnique } from "./indexes.js";
 import { type HeldReply, resumeFrom, submit, versionRaised } from "./leadership.js";
+import { leaseChange } from "./lease-length.js";
 import { recordMembers } from "./members.js";
 import { planMoves } from "./moves/rebalance.js";
 import { advanceMoves } from "./moves.js";
@@ -40,6 +41,8 @@ export function writeNextRecord(state: LeaderState, context: Context): Effects {
   if (incident !== undefined) return submit(state, [{ kind: "incidentReported", incident }], []);
   if (state.upgrade.isDue) return submit(state, [versionRaised(context)], []);
   const draft = createDraft(state.tail.view);
+  const lease = leaseChange(state.config, draft.view, context.nowMs >= state.sessions.inheritedUntilMs());
+  if (lease !== undefined) draft.emit(lease);
   const returns = recordMembers(state, draft, context);
   let more = movePrimaries(state, draft, returns);
   const commands = carryOutCommands(state, draft, context);

@@ -24,7 +24,7 @@ export interface LeaderConfig extends Omit<HostSettings, "holdVersion"> {
   readonly timing: Timing;
   /** Ledger records between two snapshots. */
   readonly snapshotEvery: number;
-  /** A log stream larger than this is trimmed. */
+  /** The history per log group without `logRetention`, and the unit of the space for lagging replicas. */
   readonly logRetainBytes: number;
   /** Records that a log stream keeps whatever its size; absent: 1,000. */
   readonly logTailKept?: number;
@@ -43,6 +43,8 @@ export function leaderConfigError(config: LeaderConfig): string | undefined {
   if (logGroups < partitions)
     return `${logGroups} log groups are too few for ${partitions} control partitions: each needs one of its own`;
   if (config.snapshotEvery < 1) return "snapshotEvery must be at least 1";
+  if ((config.leaseMs ?? Number.POSITIVE_INFINITY) < config.timing.nodeLeaseMs)
+    return "leaseMs must be at least nodeLeaseMs, to which the heartbeats are timed";
   return timingError(config.timing);
 }
 

@@ -10,6 +10,7 @@ import { versionOf } from "../../src/ledger/node-versions.js";
 import { type PeerCapacity, peerCapacityOf } from "../../src/load/capacity-report.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import type { Heartbeat, HeartbeatAnswer, Renewal } from "../../src/protocol/control.js";
+import { leaseLengths } from "./lease-length.js";
 import { isOutdated } from "./members.js";
 import { answerQuotas } from "./quotas.js";
 import type { Session } from "./sessions.js";
@@ -48,7 +49,7 @@ export function answerHeartbeat(state: LeaderState, heartbeat: Heartbeat, contex
   const session = state.sessions.renew(heartbeat, context.nowMs);
   if (heartbeat.statuses.length > 0 || heartbeat.leaving !== wasLeaving) state.dirty = true;
   return {
-    ...grant(state, session, timeMs),
+    ...grant(state, session, timeMs, context),
     drained: heartbeat.leaving && isDrained(state, node),
     quotas: answerQuotas(state, heartbeat, context),
     peers: peersOf(state, heartbeat),
@@ -69,16 +70,17 @@ export function answerRenewal(state: LeaderState, renewal: Renewal, context: Con
     return answer(state, { timeMs, leaseMs: 0, wantAll: true });
   state.sessions.extend(session, context.nowMs);
   session.isIdle = renewal.isIdle === true;
-  return grant(state, session, timeMs);
+  return grant(state, session, timeMs, context);
 }
 
-function grant(state: LeaderState, session: Session, timeMs: number): HeartbeatAnswer {
-  invariant(state.leadership.kind === "leading", "only the leader grants leases");
+function grant(state: LeaderState, session: Session, timeMs: number, { nowMs }: Context): HeartbeatAnswer {
+  invariant(state.leadership.kind === "leading" && state.lease.holds(nowMs), "only the leader grants leases");
   const checkpoint = [...session.checkpoint];
   const verify = [...session.verify];
   session.checkpoint.clear();
   session.verify.clear();
-  const leaseMs = state.config.timing.nodeLeaseMs;
+  const leaseMs = leaseLengths(state.config, state.tail.view).grantedMs;
+  invariant(session.leaseUntilMs > nowMs + leaseMs, "a lease ends later for the leader than for its node");
   return answer(state, { timeMs, leaseMs, wantAll: !session.hasReportStarted, checkpoint, verify });
 }
 

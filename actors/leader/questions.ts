@@ -7,6 +7,7 @@ import type { Done } from "../../src/protocol/admin.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import { backupLines } from "./backup-reports.js";
 import { explainRead, indexLines } from "./indexes.js";
+import { leaseLengths } from "./lease-length.js";
 import { moveLines } from "./moves/report.js";
 import { planReport } from "./planner/report.js";
 import { pendingPropagation } from "./propagation.js";
@@ -22,8 +23,10 @@ export function answerQuestion(state: LeaderState, request: AdminRequest, contex
   switch (request.kind) {
     case "listMoves":
       return ok({ moves: moveLines(state, request.history) });
-    case "health":
-      return ok({ health: { ...clusterHealth(view, state.sessions) } });
+    case "health": {
+      const [leaseMs, log] = [leaseLengths(state.config, view).grantedMs, state.trimmer.coverage(context.wallMs)];
+      return ok({ health: { ...clusterHealth(view, state.sessions), leaseMs, ...(log && { log }) } });
+    }
     case "recovery":
       return ok({ recovery: state.recovery.status(context.nowMs) });
     case "showPlan":

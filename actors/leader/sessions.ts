@@ -7,6 +7,7 @@ import type { Timing } from "../../src/config/limits.js";
 import type { NodeCapacity } from "../../src/load/capacity.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import type { Heartbeat, HostDied, ReplicaStatus } from "../../src/protocol/control.js";
+import type { LeaseLengths } from "./lease-length.js";
 import { leaseTuning } from "./tuning.js";
 
 export interface Session {
@@ -55,20 +56,29 @@ export interface Sessions {
   /** Gives a process that is being recorded as up time to request its first lease. */
   expect(node: NodeId, nowMs: number): void;
   leaseUntilMs(node: NodeId): number;
+  /** When the last lease of an earlier term expires. */
+  inheritedUntilMs(): number;
   readonly arrivals: Map<NodeId, Arrival>;
   end(node: NodeId): void;
   markDead(died: HostDied): void;
   isDead(node: NodeId, incarnation: string): boolean;
 }
 
-export function createSessions({ nodeLeaseMs, leaseMarginMs }: Timing): Sessions {
+export function createSessions(
+  { nodeLeaseMs, leaseMarginMs }: Timing,
+  lengths = (): LeaseLengths => ({ grantedMs: nodeLeaseMs, inheritedMs: nodeLeaseMs }),
+): Sessions {
   const sessions = new Map<NodeId, Session>();
   const arrivals = new Map<NodeId, Arrival>();
   const dead = new Set<string>();
   const expectedUntilMs = new Map<NodeId, number>();
-  let assumedUntilMs = 0;
+  let begunMs = Number.NEGATIVE_INFINITY;
+  const endOf = (sinceMs: number, leaseMs: number): number =>
+    sinceMs + leaseMs + (leaseMs / nodeLeaseMs) * leaseMarginMs;
+  // A term begins before the ledger has been read to its end, so the length is looked up when it is needed.
+  const inheritedUntilMs = (): number => endOf(begunMs, lengths().inheritedMs);
   function extend(session: Session, nowMs: number): void {
-    session.leaseUntilMs = nowMs + nodeLeaseMs + leaseMarginMs;
+    session.leaseUntilMs = Math.max(session.leaseUntilMs, endOf(nowMs, lengths().grantedMs));
   }
   return {
     arrivals,
@@ -76,7 +86,7 @@ export function createSessions({ nodeLeaseMs, leaseMarginMs }: Timing): Sessions
       sessions.clear();
       arrivals.clear();
       expectedUntilMs.clear();
-      assumedUntilMs = nowMs + nodeLeaseMs + leaseMarginMs;
+      begunMs = nowMs;
     },
     get: (node) => sessions.get(node),
     status: (node, fragment) => sessions.get(node)?.statuses.get(fragment),
@@ -103,11 +113,12 @@ export function createSessions({ nodeLeaseMs, leaseMarginMs }: Timing): Sessions
       return session;
     },
     extend,
+    inheritedUntilMs,
     expect(node, nowMs) {
-      expectedUntilMs.set(node, nowMs + nodeLeaseMs + leaseMarginMs);
+      expectedUntilMs.set(node, endOf(nowMs, lengths().grantedMs));
     },
     leaseUntilMs: (node) =>
-      Math.max(assumedUntilMs, expectedUntilMs.get(node) ?? 0, sessions.get(node)?.leaseUntilMs ?? 0),
+      Math.max(inheritedUntilMs(), expectedUntilMs.get(node) ?? 0, sessions.get(node)?.leaseUntilMs ?? 0),
     end: (node) => void sessions.delete(node),
     markDead({ node, incarnation }) {
       dead.add(nameOf(node, incarnation));

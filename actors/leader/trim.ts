@@ -8,9 +8,11 @@
 // - An unavailable fragment keeps its records, and the other logs leave its stream (`pinned-streams.ts`).
 // - An idle fragment is asked for a checkpoint, so that its old last record can be trimmed.
 
+import type { LogCoverage } from "../../src/health/report.js";
 import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects, StreamState, Ticket, WorldMessage } from "../../src/kernel/effect.js";
+import type { Effects, StreamState, Ticket, WorldMessage } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
+import { invariant } from "../../src/kernel/invariant.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
 import { logLocationOf } from "../../src/ledger/log-moves.js";
 import type { AbsorbedFragment } from "../../src/ledger/reshape.js";
@@ -19,6 +21,7 @@ import { groupOfSegment, segmentOf, segmentStart } from "../../src/names/log-seg
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import { streams } from "../../src/names/subjects.js";
 import type { LeaderConfig } from "./config.js";
+import { type History, LogBudget, type LogSpace } from "./log-budget.js";
 import { LogRetention } from "./log-retention.js";
 import { isUnavailable, PinnedStreams } from "./pinned-streams.js";
 import type { Sessions } from "./sessions.js";
@@ -31,21 +34,24 @@ export interface Trimmer {
   readonly sightings: ReadonlyMap<number, string>;
   /** The streams that exceed their limit, and cannot be trimmed until an unavailable fragment returns. */
   readonly pinned: ReadonlySet<number>;
+  coverage(wallMs: number): LogCoverage | undefined;
   /** Polls the next log stream if it is due. */
   poll(view: ClusterView, context: Context): Effects;
   on(message: WorldMessage, view: ClusterView, sessions: Sessions, context: Context): Effects | undefined;
 }
 
-export function createTrimmer(config: LeaderConfig, tickets: Tickets): Trimmer {
+export function createTrimmer(config: LeaderConfig, tickets: Tickets, logSpace?: LogSpace): Trimmer {
   const sightings = new Map<number, string>();
   const polls = new StreamPolls(config);
   let asked: { readonly ticket: Ticket; readonly group: number } | undefined;
   const retention = new LogRetention(polls.groups.length);
+  const budget = new LogBudget(config, tickets, logSpace);
   const pins = new PinnedStreams();
   const unused = createUnusedStreams(tickets);
   return {
     sightings,
     pinned: pins.groups,
+    coverage: (wallMs) => budget.coverage(wallMs),
     poll(view, { nowMs }) {
       const next = polls.next(view, nowMs, pins.groups);
       if (next === undefined) return none;
@@ -54,7 +60,8 @@ export function createTrimmer(config: LeaderConfig, tickets: Tickets): Trimmer {
       return [{ kind: "readStream", stream: streams.log(group), create, ticket: asked.ticket }];
     },
     on(message, view, sessions, context) {
-      if (message.kind !== "streamRead" || message.ticket !== asked?.ticket) return unused.on(message, view);
+      if (message.kind !== "streamRead" || message.ticket !== asked?.ticket)
+        return unused.on(message, view) ?? budget.on(message, context.wallMs);
       const { group } = asked;
       asked = undefined;
       polls.answered(group, message.outcome, view, context.nowMs);
@@ -64,9 +71,11 @@ export function createTrimmer(config: LeaderConfig, tickets: Tickets): Trimmer {
       retention.observe(group, stream, view);
       const look = { group, stream, view, sessions, wallMs: context.wallMs };
       const shares = retention.sharesOf(group, view);
-      pins.observe(group, stream.bytes > shares * config.logRetainBytes ? unavailableIn(look) : [], context.nowMs);
-      const trimmed = trim(config, look, shares);
-      return [...trimmed, ...unused.observe(group, stream, view)];
+      const reads = budget.observe(group, stream, context.wallMs);
+      const history = budget.historyOf(group, shares * config.logRetainBytes);
+      pins.observe(group, stream.bytes > history.bytes ? unavailableIn(look) : [], context.nowMs);
+      const trimmed = trim(config, look, shares, history);
+      return [...trimmed, ...reads, ...unused.observe(group, stream, view)];
     },
   };
 }
@@ -79,24 +88,19 @@ interface TrimContext {
   readonly wallMs: number;
 }
 
-function trim(config: LeaderConfig, look: TrimContext, shares: number): Effects {
-  const retainBytes = shares * config.logRetainBytes;
-  const wantSeq = wantedSeq(look.stream, retainBytes, config.logTailKept);
+function trim(config: LeaderConfig, look: TrimContext, shares: number, history: History): Effects {
+  const wantSeq = wantedSeq(look.stream, history, config.logTailKept);
   if (wantSeq <= look.stream.firstSeq) return none;
-  const crowded = look.stream.bytes > logTuning.maxLagFactor * retainBytes;
+  // Lagging replicas get the same space beyond the history, however long that is.
+  const sizeFactor = 1 + (look.stream.bytes - history.bytes) / (shares * config.logRetainBytes);
+  const crowded = sizeFactor > logTuning.maxLagFactor;
   if (!crowded && look.view.taken.some((taken) => taken.group === look.group && isAwaited(look, taken))) return none;
   let belowSeq = wantSeq;
   let checkpoints = 0;
   for (const fragment of look.view.fragments.values()) {
     const start = segmentStartIn(look, fragment);
     if (start === undefined) continue;
-    const held = heldSeq(
-      config,
-      look,
-      fragment,
-      crowded,
-      look.stream.bytes > logTuning.lastReplicaLagFactor * retainBytes,
-    );
+    const held = heldSeq(config, look, fragment, crowded, sizeFactor > logTuning.lastReplicaLagFactor);
     const isCurrent = fragment.group === look.group;
     // The last record of a segment fences it until the ledger has recorded the move. Until that record is stored,
     // trimming must go on, because a full stream would reject it.
@@ -109,8 +113,8 @@ function trim(config: LeaderConfig, look: TrimContext, shares: number): Effects 
       checkpoints++;
   }
   if (belowSeq <= look.stream.firstSeq) return none;
-  const effects: Effect[] = [{ kind: "trimStream", stream: streams.log(look.group), belowSeq }];
-  return effects;
+  invariant(belowSeq <= look.stream.lastSeq, "trimming keeps the end of a stream");
+  return [{ kind: "trimStream", stream: streams.log(look.group), belowSeq }];
 }
 
 function unavailableIn(look: TrimContext): FragmentId[] {
@@ -136,15 +140,15 @@ function isAwaited({ view, sessions }: TrimContext, { left, lsn }: AbsorbedFragm
   );
 }
 
-/** The first sequence to keep according to the size limit alone. */
-export function wantedSeq(
+/** The first sequence to keep according to the retention alone. */
+function wantedSeq(
   { firstSeq, lastSeq, messages, bytes }: StreamState,
-  retainBytes: number,
+  history: History,
   tailKept: number = logTuning.tailKept,
 ): number {
-  if (bytes <= retainBytes) return 0;
-  const surplus = Math.ceil(messages * (1 - (logTuning.keptShare * retainBytes) / bytes));
-  return Math.min(firstSeq + surplus, lastSeq - tailKept);
+  const surplus =
+    bytes <= history.bytes ? 0 : Math.ceil(messages * (1 - (logTuning.keptShare * history.bytes) / bytes));
+  return Math.min(Math.max(firstSeq + surplus, history.expiredBelow), lastSeq - tailKept);
 }
 
 /** The oldest record of the fragment that some replica still needs in the log; 0 when that is not known. */

@@ -111,7 +111,11 @@ export const logTuning = {
   tailKept: 1000,
   /** A stream is trimmed to this share of its limit, so that it is not trimmed at every poll. */
   keptShare: 0.75,
-  /** Stream size, in multiples of the limit, beyond which lagging replicas are ignored. */
+  /** History takes at most this share of the sum of the log's size and the free space on its disk. */
+  diskShare: 0.25,
+  /** The share of a stream that expires at a time. Each step costs the read of one record. */
+  expiryStep: 1 / 16,
+  /** Stream size, in multiples of the default history, beyond which lagging replicas are ignored. */
   maxLagFactor: 4,
   /** Replaces `maxLagFactor` if ignoring the lagging replicas would leave only one replica. */
   lastReplicaLagFactor: 16,

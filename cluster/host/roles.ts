@@ -1,6 +1,7 @@
 // The actors and endpoints of each role: node, router, control host and forecaster. A role loads only its own code.
 // Actors get the whole configuration of their host, so a new setting needs no change here.
 
+import { statfsSync } from "node:fs";
 import { limits } from "../../src/config/limits.js";
 import { violatedSizeRelations } from "../../src/fragment/message-sizes.js";
 import type { Store } from "../../src/fragment/store.js";
@@ -100,7 +101,7 @@ async function composeControl(spec: HostSpec, { hash }: RolePorts): Promise<Comp
   return {
     actors: every.map((partition) => {
       const config = { ...spec, member: id, partition };
-      return { id: leaderActorId(partition), actor: createLeader(config, { hash }) };
+      return { id: leaderActorId(partition), actor: createLeader(config, { hash, logSpace: () => freeBytesOf(spec) }) };
     }),
     doors: every.flatMap((partition): Endpoint[] => [
       { subject: subjects.heartbeat(partition), actor: leaderActorId(partition), maxBytes: innerBytes },
@@ -110,6 +111,16 @@ async function composeControl(spec: HostSpec, { hash }: RolePorts): Promise<Comp
       { subject: subjects.forecasts, actor: leaderActorId(partition), oneWay: true, maxBytes: innerBytes },
     ]),
   };
+}
+
+/** The free space for each NATS server, assuming that they share a disk. */
+function freeBytesOf({ natsFolders = [] }: HostSpec): number | undefined {
+  try {
+    const free = natsFolders.map((folder) => statfsSync(folder)).map(({ bavail, bsize }) => bavail * bsize);
+    return free.length === 0 ? undefined : Math.min(...free) / free.length;
+  } catch {
+    return undefined;
+  }
 }
 
 async function composeForecaster(spec: HostSpec, { hash }: RolePorts): Promise<Composition> {

@@ -44,6 +44,8 @@ export interface HostSpec extends HostSettings {
   readonly snapshotEvery: number;
   /** Bytes retained in each log stream even after all replicas have applied them. */
   readonly logRetainBytes: number;
+  /** The folders of the NATS servers, if they run on this machine. */
+  readonly natsFolders?: readonly string[];
   /** Size of each request queue and of the store's write buffer. Default: see `limits`. */
   readonly bufferBytes?: number;
   readonly timing: Timing;

@@ -37,7 +37,7 @@ export async function checkAccount(
     hosts: options.nodes + options.routers + options.control + options.forecasters,
     otherConsumers: ledger?.ok === true ? numberOf(fieldsOf(ledger.value?.state).consumer_count) : 0,
     // Trimming lags behind the writes, so the log needs more than it retains.
-    storageBytes: loadBytes + 2 * layout.logGroups * logTuning.retainBytes,
+    storageBytes: loadBytes + (options.logRetention?.bytes ?? 0) + 2 * layout.logGroups * logTuning.retainBytes,
   };
   const errors = errorsOf(account, needs);
   if (errors.length > 0) return fail("ENGINE", `the NATS account is too limited: ${errors.join("; ")}`);
@@ -63,7 +63,7 @@ function warningsOf({ maxStorageBytes = Infinity, maxConsumers = Infinity }: Acc
   if (maxStorageBytes < needs.storageBytes)
     warnings.push(
       `the NATS account may store ${Math.round(maxStorageBytes / MiB)} MiB per stream copy, and the cluster may need ` +
-        `${needs.storageBytes / MiB} MiB: raise max_file, or writes will fail with LOG_FULL at the limit`,
+        `${Math.ceil(needs.storageBytes / MiB)} MiB: raise max_file, or writes will fail with LOG_FULL at the limit`,
     );
   if (consumers >= maxConsumers)
     warnings.push(

@@ -74,6 +74,8 @@ function contradiction(options: StartOptions, chosen: Fields): string | undefine
   } else {
     if (chosen.durability !== undefined)
       return "durability has no effect on external NATS servers: leave it out, and set sync_interval in their configuration (always, to survive a power loss)";
+    if (options.logRetention !== undefined && options.logRetention.bytes === undefined)
+      return "logRetention needs a size with nats, because the free space of external servers is unknown: give both, such as 20GiB,24h";
     const stray = declaredOptions.find(([name, option]) => option.needsManagedNats && chosen[name] !== undefined)?.[0];
     if (stray !== undefined)
       return `${stray} applies only to the managed nats-server and cannot be combined with nats: leave one out`;

@@ -9,6 +9,7 @@ import { defaultCopyBounds } from "../../src/fragment/copy-rate.js";
 import { hostSettingsOf } from "../../src/options/derived.js";
 import type { HostSpec, Role } from "../host/spec.js";
 import { severalServers } from "../nats-server/access.js";
+import { serverFolder } from "../nats-server/disks.js";
 import type { NatsAddress } from "../runtime/nats-address.js";
 import type { DataDir } from "./data-dir.js";
 import type { StartOptions } from "./options.js";
@@ -103,6 +104,7 @@ function capacityLimitOf({ capacity }: StartOptions, index: number): Pick<HostSp
 type Named = Pick<HostSpec, "role" | "id" | "zone" | "incarnation" | "capacityLimit">;
 
 function specOf(options: StartOptions, { dataDir, inner, copies, version }: HostEnvironment, named: Named): HostSpec {
+  const managedServers = options.nats === undefined ? dataDir.facts.natsServers : 0;
   return {
     ...hostSettingsOf(options),
     ...named,
@@ -124,6 +126,7 @@ function specOf(options: StartOptions, { dataDir, inner, copies, version }: Host
     clientGroups: clientGroupsOf(options),
     snapshotEvery: supervisorTuning.snapshotEvery,
     logRetainBytes: logTuning.retainBytes,
+    natsFolders: Array.from({ length: managedServers }, (_, index) => serverFolder(dataDir.path, index)),
     bufferBytes: memoryPlanOf(options).bufferBytes,
     timing: defaultTiming,
     leaveLimitMs: supervisorTuning.leaveLimitMs,

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { type Client, FaultError, type HealthReport } from "../../cluster/client/index.js";
-import { capacityRange, cpuText, verdictLines } from "../../cluster/monitoring/messages/health.js";
+import { capacityRange, cpuText, logText, verdictLines } from "../../cluster/monitoring/messages/health.js";
 import { delayedVerdict, unknownVerdict } from "../../src/health/verdict.js";
 import { exitCodes } from "./failure.js";
 import { commandOf } from "./operation-command.js";
@@ -54,4 +54,6 @@ async function health(options: CommonOptions): Promise<void> {
     "SHED/S": ({ shedQps }) => shedQps?.toFixed(0),
     BOTTLENECK: ({ bottleneck }) => bottleneck,
   });
+  if (report.leaseMs !== undefined) await write(`\nNode leases last ${report.leaseMs / 1000} s.\n`);
+  if (report.log !== undefined) await write(`${logText(report.log)}.\n`);
 }

@@ -151,9 +151,9 @@ export interface Timing {
   readonly leaderLeaseMs: number;
   readonly leaderRenewMs: number;
   readonly heartbeatMs: number;
-  /** Node lease. The node measures it from its request, the leader from its reply. */
+  /** Default and minimum node lease. The node measures it from its request, the leader from its reply. */
   readonly nodeLeaseMs: number;
-  /** Extra time that the leader waits after a lease expires, to allow for clock drift. */
+  /** Extra time that the leader waits for clock drift. It grows in proportion for longer leases. */
   readonly leaseMarginMs: number;
   /** A node down for longer has its replicas rebuilt elsewhere. */
   readonly rebuildAfterMs: number;

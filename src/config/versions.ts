@@ -84,6 +84,8 @@ export const featureVersions = {
   stallIncidents: 4,
   /** Cursors are bound to a query regardless of the order of its members. */
   canonicalCursors: 4,
+  /** The ledger stores the length of node leases. */
+  leaseLength: 4,
   /** Stores compress rows. */
   compression: 4,
   /** Aggregates and ordered scans continue over several requests. */

@@ -51,8 +51,22 @@ export interface NodeHealth {
   readonly shedQps?: number;
 }
 
+/** How much history the log of the first control partition holds. */
+export interface LogCoverage {
+  /** The size of one copy. */
+  readonly bytes: number;
+  /** Every stream reaches back at least this far. Null if nothing has been trimmed. */
+  readonly coveredMs: number | null;
+  /** The time that `--log-retention` asks for, and the size that it or the disk allows. */
+  readonly retentionMs?: number;
+  readonly limitBytes?: number;
+}
+
 export interface HealthReport {
   readonly verdict: HealthVerdict;
   /** The nodes that are up. */
   readonly nodes: readonly NodeHealth[];
+  /** The length of the leases that nodes get now. This and `log` are absent before release 0.4. */
+  readonly leaseMs?: number;
+  readonly log?: LogCoverage;
 }

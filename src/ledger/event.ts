@@ -120,6 +120,8 @@ const event = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("clusterCreated"), logGroups: count, partitions: count, createdMs: z.number() }),
   z.object({ kind: z.literal("leaderElected"), term: count, member: name, protocolVersion, history }),
   z.object({ kind: z.literal("clusterVersionRaised"), version: count, history }),
+  /** No valid node lease is longer than this; see `actors/leader/lease-length.ts`. */
+  z.object({ kind: z.literal("leaseChanged"), leaseMs: count }),
   /** A new node, or one that returned with a different zone, weight or disk (`storeId`). */
   z.object({
     kind: z.literal("nodeJoined"),

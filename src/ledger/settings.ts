@@ -1,4 +1,4 @@
-// Applies the ledger events for indexes, quotas, backup reports, revocations and the target node count.
+// Applies the ledger events for indexes, quotas, backup reports, revocations, leases and the target node count.
 
 import type { IndexDef } from "../table/table.js";
 import type { LedgerEvent } from "./event.js";
@@ -19,6 +19,9 @@ export const settingsAppliers = {
   indexDropped: applyIndexEvent,
   quotaSet(view: ClusterView, { quota }: Of<"quotaSet">): void {
     view.quotas.set(quota.group, quota);
+  },
+  leaseChanged(view: ClusterView, { leaseMs }: Of<"leaseChanged">): void {
+    view.leaseMs = leaseMs;
   },
   quotaRemoved(view: ClusterView, { group }: Of<"quotaRemoved">): void {
     view.quotas.delete(group);

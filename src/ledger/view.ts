@@ -97,6 +97,8 @@ export interface ClusterView {
   lastUse?: LedgerPoint | undefined;
   /** The sequence at which the ledger was last recovered. Earlier records that it does not include were given up. */
   recoveredSeq?: number | undefined;
+  /** An upper bound for the length of valid node leases. Absent: the default length. */
+  leaseMs?: number | undefined;
   nextTableId: number;
   dropped?: DroppedTables | undefined;
   /** Count of fragments ever made; a fragment's id is `count * limits.controlPartitions + partition`. */

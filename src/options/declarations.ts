@@ -1,7 +1,7 @@
 // Declares every start option. The flag, the configuration key, its JSON Schema, the setting that hosts receive and the
 // entry in the reference are derived from here. After a change, run `npm run docs:schemas`.
 
-import { limits } from "../config/limits.js";
+import { defaultTiming, limits } from "../config/limits.js";
 import { defaultParkedHours } from "../fragment/parked.js";
 import { balancingModes } from "../nats/balancer.js";
 import * as types from "./value-types.js";
@@ -115,6 +115,18 @@ const hosts = {
     type: types.whole(1, 256),
     defaultText: `${fixedByFolder.logGroups}`,
     help: "maximum number of log streams, which are created as nodes join; fixed at the first start",
+  },
+  logRetention: {
+    type: types.retention,
+    defaultText: "32 MiB for each fragment, up to 32 MiB for each log group",
+    help: "history that the log keeps for watches and incremental backups: a total size, a time, or both, such as `20GiB,24h`; `foreshard health` shows the time that it covers",
+    setting: "logRetention",
+  },
+  lease: {
+    type: types.duration(`${defaultTiming.nodeLeaseMs}ms`, "30s", "5s"),
+    default: `${defaultTiming.nodeLeaseMs}ms`,
+    help: "how long a node may be silent before its primaries move; a longer lease tolerates longer stalls, and delays failover",
+    setting: "leaseMs",
   },
 } as const satisfies Declarations;
 

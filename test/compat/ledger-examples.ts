@@ -36,6 +36,7 @@ type Newer =
   | "calendarChanged"
   | "clusterVersionRaised"
   | "credentialsRevoked"
+  | "leaseChanged"
   | "nodeTargetChanged"
   | "tableAltered"
   | `backup${string}`

@@ -44,6 +44,7 @@ export function rebuiltView({ ledger, source, reports, isForced, incident }: Reb
   const view = copyView({ ...source, incidents: source.incidents.filter(({ subtype }) => subtype !== ledgerLost) });
   addIncident(view, incident);
   view.term = Math.max(source.term, ledger.term);
+  if ((ledger.leaseMs ?? 0) > (source.leaseMs ?? 0)) view.leaseMs = ledger.leaseMs;
   view.nextTableId = Math.max(source.nextTableId, ledger.nextTableId) + margin.tables;
   view.nextFragment = Math.max(source.nextFragment, ledger.nextFragment) + margin.fragments;
   const states = new Map(nodeLines(source, reports).map(({ node, state }) => [node, state]));

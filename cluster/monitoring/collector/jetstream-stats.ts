@@ -11,6 +11,8 @@ export interface StreamStats {
   readonly name: string;
   readonly messages: number;
   readonly bytes: number;
+  /** When the oldest message was stored. */
+  readonly firstMs: number;
   readonly consumers: number;
   /** Number of replicas that lag behind the stream leader. */
   readonly laggingCopies: number;
@@ -80,13 +82,14 @@ export function pollJetStream(inbox: Inbox): JetStreamPoller {
 
 function streamStats(given: unknown): StreamStats {
   const { config, state, cluster } = fieldsOf(given);
-  const { messages, bytes, consumer_count } = fieldsOf(state);
+  const { messages, bytes, consumer_count, first_ts } = fieldsOf(state);
   const copies = fieldsOf(cluster).replicas;
   const lagging = Array.isArray(copies) ? copies.filter((copy: unknown) => fieldsOf(copy).current !== true).length : 0;
   return {
     name: stringOf(fieldsOf(config).name),
     messages: numberOf(messages),
     bytes: numberOf(bytes),
+    firstMs: Date.parse(stringOf(first_ts)),
     consumers: numberOf(consumer_count),
     laggingCopies: lagging,
   };

@@ -1,6 +1,7 @@
 // Formats the health report for the dashboard and the command line.
 
-import type { HealthVerdict, NodeHealth } from "../../../src/health/report.js";
+import type { HealthVerdict, LogCoverage, NodeHealth } from "../../../src/health/report.js";
+import { formatDuration } from "../../../src/text/duration.js";
 import type { PlanInfo } from "../../client/index.js";
 import { planSentences } from "./plan.js";
 
@@ -50,4 +51,13 @@ export function nodeDetails(node: NodeHealth): string {
     ...(cpu === "" ? [] : [`CPU ${cpu} cores`]),
     ...(queueMs === undefined ? [] : [`queueing ${Math.round(queueMs)} ms`, `shed ${Math.round(shedQps)}/s`]),
   ].join(" · ");
+}
+
+export function logText({ bytes, coveredMs, retentionMs = 0, limitBytes = 0 }: LogCoverage): string {
+  const mib = (size: number): string => `${Math.ceil(size / 2 ** 20)} MiB`;
+  if (coveredMs === null) return `The log holds ${mib(bytes)}, and has not been trimmed`;
+  const text = `The log holds ${mib(bytes)}, and covers the last ${formatDuration(coveredMs)}`;
+  return coveredMs >= retentionMs
+    ? text
+    : `${text} of the ${formatDuration(retentionMs)} in --log-retention; that option and the free disk space allow ${mib(limitBytes)}`;
 }

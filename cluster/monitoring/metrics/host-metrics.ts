@@ -37,6 +37,7 @@ export function hostMetrics({ gauge, counter }: MetricSet, monitor: ClusterMonit
   const errors = counter("foreshard_jetstream_api_errors_total", "Failed API calls");
   const streamMessages = gauge("foreshard_jetstream_stream_messages", "Messages in the stream", ["stream"]);
   const streamBytes = gauge("foreshard_jetstream_stream_bytes", "Size of the stream", ["stream"]);
+  const streamAge = gauge("foreshard_jetstream_stream_age_seconds", "Age of the oldest message", ["stream"]);
   const lagging = gauge("foreshard_jetstream_stream_lagging_copies", "Lagging stream replicas", ["stream"]);
 
   function writeHost(host: string, figures: HostStatistics): void {
@@ -76,9 +77,10 @@ export function hostMetrics({ gauge, counter }: MetricSet, monitor: ClusterMonit
     consumers(figures.consumers);
     calls(figures.apiCalls);
     errors(figures.apiErrors);
-    for (const { name, messages: count, bytes, laggingCopies } of figures.streams) {
+    for (const { name, messages: count, bytes, firstMs, laggingCopies } of figures.streams) {
       streamMessages(count, { stream: name });
       streamBytes(bytes, { stream: name });
+      if (count > 0) streamAge(Math.max(0, Date.now() - firstMs) / 1000, { stream: name });
       lagging(laggingCopies, { stream: name });
     }
   }

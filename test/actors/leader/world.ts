@@ -326,7 +326,7 @@ export class Sim {
     return this.nowMs - begunMs;
   }
 
-  startMember(member: string, holdVersion = this.options.holdVersion): Host {
+  startMember(member: string, holdVersion = this.options.holdVersion === true, leaseMs = timing.nodeLeaseMs): Host {
     const incarnation = `${member}-${++this.starts}`;
     const host = new Host(this, member, incarnation, (this.options.seed ?? 1) * 1000 + this.starts);
     const { partition = 0, partitions = 1, snapshotEvery = 1000, logRetainBytes = 1e9 } = this.options;
@@ -341,6 +341,7 @@ export class Sim {
       snapshotEvery,
       logRetainBytes,
       holdVersion,
+      leaseMs,
     };
     host.kernel.spawn("leader", createLeader(config, { hash: testHash }));
     this.hosts.set(member, host);

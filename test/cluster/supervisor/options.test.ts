@@ -85,7 +85,19 @@ describe("start options", () => {
     ok(!("userPerSecond" in hostSettingsOf(unwrap(decodeOptions({ userRate: 0 })))));
   });
 
+  it("reads log retention as a size, a time or both", () => {
+    deepStrictEqual(
+      ["30m", "30M", "7 days, 1GiB"].map((logRetention) => unwrap(decodeOptions({ logRetention })).logRetention),
+      [{ ms: 1_800_000 }, { bytes: 30e6 }, { ms: 604_800_000, bytes: 2 ** 30 }],
+    );
+  });
+
   const wrong: readonly (readonly [Record<string, unknown>, RegExp])[] = [
+    [{ lease: "1s" }, /lease must be from 1500ms to 30s/],
+    [{ logRetention: "1MiB" }, /logRetention must be a size of at least 16MiB/],
+    [{ logRetention: "86400000" }, /such as 20GiB,24h/],
+    [{ logRetention: "1h,2h" }, /or both/],
+    [{ logRetention: "1h", nats: "nats://h" }, /logRetention needs a size/],
     [{ copyFloor: 9, copyCeiling: 8 }, /the floor must not be above the ceiling/],
     [{ traces: "collector:4318" }, /traces must be the address .* such as http:\/\/127.0.0.1:4318/],
     [{ traces: true }, /traces must be the address/],
