@@ -15,7 +15,7 @@ import { createBoundary } from "../platform/boundary.js";
 import { loadHash } from "../platform/hash.js";
 import type { Log } from "../platform/log.js";
 import { type ThreadAccount, ThreadAccounts } from "../platform/thread-accounts.js";
-import { type Connection, openConnection } from "../runtime/connection.js";
+import { type Connection, openClientsConnection, openConnection } from "../runtime/connection.js";
 import { type OpenGauges, openGauges } from "../runtime/gauges.js";
 import type { RequestCounts } from "../runtime/requests.js";
 import { openResourceGauge } from "../runtime/resource-gauge.js";
@@ -99,10 +99,17 @@ async function openAndRun(spec: HostSpec, compose: Compose, log: OpenLog): Promi
     await connection.value.close();
     return store;
   }
+  const clients =
+    spec.role === "router" ? await openClientsConnection(connection.value, address, spec.id) : ok(undefined);
+  if (!clients.ok) {
+    await traces.value.close();
+    await connection.value.close();
+    return clients;
+  }
   const account = threadAccounts.open();
   const gauges = openGauges(account);
   const open = { log, account, connection: connection.value, store: store.value, gauges, traces: traces.value };
-  return ok(await run(spec, compose, open));
+  return ok(await run(spec, compose, { ...open, clients: clients.value }));
 }
 
 /** The store module is loaded only for nodes. */
@@ -116,13 +123,16 @@ interface Open {
   readonly log: OpenLog;
   readonly account: ThreadAccount;
   readonly connection: Connection;
+  /** Only for routers. */
+  readonly clients: Connection | undefined;
   readonly store: NodeStore | undefined;
   readonly gauges: OpenGauges;
   readonly traces: HostTraces;
 }
 
 async function run(spec: HostSpec, compose: Compose, open: Open): Promise<Host> {
-  const { log, connection, store } = open;
+  const { log, connection, clients, store } = open;
+  const served = clients ?? connection;
   const end = createEnd(
     open,
     () => service,
@@ -133,6 +143,7 @@ async function run(spec: HostSpec, compose: Compose, open: Open): Promise<Host> 
     hostName: `${spec.id}-${spec.incarnation}`,
     consumerMetadata: readerMetadata(spec.id, spec.supervisorVersion),
     connection,
+    clients,
     store,
     streams: streamsOf(spec),
     times: { appendTimeoutMs: spec.timing.appendTimeoutMs, readTimeoutMs: spec.timing.askTimeoutMs },
@@ -150,16 +161,17 @@ async function run(spec: HostSpec, compose: Compose, open: Open): Promise<Host> 
   });
   store?.onFailure((fault) => end.fail(fault.message));
   store?.onSpace((isFull) => log("warn", isFull ? "diskFull" : "diskRecovered", { dataDir: spec.dataDir }));
-  void connection.closed.then((why) => end.fail(`the connection to NATS was closed: ${why ?? "no reason given"}`));
+  for (const each of [connection, clients])
+    void each?.closed.then((why) => end.fail(`the connection to NATS was closed: ${why ?? "no reason given"}`));
 
   try {
     const composition = await compose(spec, await portsOf(open, world));
     for (const { id, actor } of composition.actors) world.kernel.spawn(id, actor);
     for (const handle of composition.doors) world.requests.openEndpoint(handle);
-    service = composition.serve?.({ connection, inbox: world.inbox, requests: world.requests, log });
+    service = composition.serve?.({ connection: served, inbox: world.inbox, requests: world.requests, log });
     if (service !== undefined) world.requests.onReply(service.replied);
     // The subscriptions must reach the server before the actors announce themselves.
-    await connection.nats.flush();
+    await served.nats.flush();
     broadcast(world, composition, { kind: "start" });
     return hostOf(spec, open, world, composition, end);
   } catch (error) {
@@ -200,7 +212,7 @@ interface End {
 }
 
 function createEnd(
-  { log, account, connection, store, gauges, traces }: Open,
+  { log, account, connection, clients, store, gauges, traces }: Open,
   service: () => Service | undefined,
   world: () => HostWorld,
 ): End {
@@ -216,6 +228,7 @@ function createEnd(
     account.close();
     await world().close();
     await traces.close();
+    await clients?.close();
     await connection.close();
     await store?.close(flush);
     log.close();
@@ -229,7 +242,7 @@ function createEnd(
     close,
     async closeService() {
       await service()?.close();
-      await connection.nats.flush().catch(() => undefined);
+      await (clients ?? connection).nats.flush().catch(() => undefined);
     },
     fail(why) {
       if (ending !== undefined) return;
@@ -244,14 +257,14 @@ function broadcast(world: HostWorld, { actors }: Composition, message: Lifecycle
 }
 
 function hostOf(spec: HostSpec, open: Open, world: HostWorld, composition: Composition, end: End): Host {
-  const { connection } = open;
+  const served = open.clients ?? open.connection;
   const alive = (): boolean => composition.actors.some(({ id }) => world.kernel.has(id));
   return {
     stats: () => statsOf(spec, open, world),
     async stop(leaving) {
       const limit = performance.now() + (leaving ? spec.leaveLimitMs : stopLimitMs);
       // Stop accepting requests, but still handle those that the server has already sent.
-      if (leaving && connection.isUp()) await end.closeService();
+      if (leaving && served.isUp()) await end.closeService();
       // A node records a clean stop in its store.
       const isNotified = leaving || spec.role === "node";
       if (isNotified) broadcast(world, composition, { kind: "stop", leave: leaving, withinMs: spec.leaveLimitMs });
@@ -263,7 +276,7 @@ function hostOf(spec: HostSpec, open: Open, world: HostWorld, composition: Compo
   };
 }
 
-function statsOf(spec: HostSpec, { connection, store, gauges }: Open, world: HostWorld): HostStats {
+function statsOf(spec: HostSpec, { connection, clients, store, gauges }: Open, world: HostWorld): HostStats {
   const { waiting, actors } = world.kernel.load();
   const memory = process.memoryUsage();
   // Reading resets the gauges, which would disturb a node's own sampling.
@@ -279,7 +292,7 @@ function statsOf(spec: HostSpec, { connection, store, gauges }: Open, world: Hos
     consumersMade: world.tails.made(),
     requests: world.requests.counts(),
     errorsCaught: connection.boundary.caught(),
-    connected: connection.isUp(),
+    connected: connection.isUp() && clients?.isUp() !== false,
     rssBytes: memory.rss,
     heapBytes: memory.heapUsed,
     loopDelayMs: late.loopDelayMs,
