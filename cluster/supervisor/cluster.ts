@@ -34,7 +34,7 @@ import { firstHosts, folderOf, plansOf } from "./plans.js";
 import { prepareStreams } from "./prepare-streams.js";
 import { type HostPlan, type HostRole, type HostStatus, Supervisor } from "./processes/supervisor.js";
 import { waitUntilReady } from "./readiness.js";
-import { openHostOf } from "./resource-plan.js";
+import { memoryErrorOf, openHostOf } from "./resource-plan.js";
 import type { RunningCluster } from "./running.js";
 import { heldNodes, openScaling } from "./scaling.js";
 import { type ClusterWatcher, openServers } from "./servers.js";
@@ -53,7 +53,7 @@ export async function startCluster(
   options: StartOptions,
   watcher: ClusterWatcher = {},
 ): Promise<Result<RunningCluster>> {
-  const problem = nodeVersionError();
+  const problem = nodeVersionError() ?? memoryErrorOf(options, options.natsServers ?? 1);
   if (problem !== undefined) return fail("CONFIG", problem);
   const closers: Closers = [];
   try {
@@ -95,6 +95,9 @@ async function bringUp(
   if (!dataDir.ok) return dataDir;
   closers.push(() => dataDir.value.release());
   const { path, facts } = dataDir.value;
+  // An existing folder may have more servers than the options say.
+  const shortage = memoryErrorOf(options, facts.natsServers);
+  if (shortage !== undefined) return fail("CONFIG", shortage);
   const log = openLog(
     { level: options.logLevel, ...(options.logTo === "files" ? { file: join(path, "cluster.log") } : {}) },
     { host: "cluster" },

@@ -1,6 +1,13 @@
 // Applies the memory and CPU limits to the processes that the start options describe.
 
-import { type HeapLimits, type MemoryPlan, memoryLimitMiB, planMemory } from "../platform/memory.js";
+import {
+  type HeapLimits,
+  type MemoryPlan,
+  memoryError,
+  memoryLimitMiB,
+  type ProcessCounts,
+  planMemory,
+} from "../platform/memory.js";
 import { availableCores, planNatsThreads, planNodeThreads, planV8Threads } from "../platform/threads.js";
 import type { StartOptions } from "./options.js";
 import type { OpenHost } from "./processes/handle.js";
@@ -17,11 +24,19 @@ function maxLocalNodes(options: StartOptions): number {
 }
 
 export function memoryPlanOf(options: StartOptions, natsServers = 1): MemoryPlan {
-  return planMemory(memoryLimitMiB(), {
+  return planMemory(memoryLimitMiB(), processCountsOf(options, natsServers));
+}
+
+export function memoryErrorOf(options: StartOptions, natsServers: number): string | undefined {
+  return memoryError(memoryLimitMiB(), processCountsOf(options, natsServers));
+}
+
+function processCountsOf(options: StartOptions, natsServers: number): ProcessCounts {
+  return {
     nodes: maxLocalNodes(options),
     routers: options.routers,
     natsServers: options.nats === undefined ? natsServers : 0,
-  });
+  };
 }
 
 /** Limits for each managed NATS server, as environment variables of the Go runtime. */
