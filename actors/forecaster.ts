@@ -219,7 +219,7 @@ function sendHeartbeat(state: ForecasterState, leaving: boolean): Effects {
   const body: ForecasterAlive = { id, incarnation, leaving };
   const heartbeat: Effect = { kind: "publish", subject: subjects.forecasterAlive, body };
   const afterMs = state.settled && state.members.isAlone() ? memberTuning.aliveAloneEveryMs : memberTuning.aliveEveryMs;
-  return leaving ? [heartbeat] : [heartbeat, { kind: "wake", name: aliveTimer, afterMs, periodic: true }];
+  return leaving ? [heartbeat] : [heartbeat, { kind: "wake", name: aliveTimer, afterMs }];
 }
 
 /** Looks up the end of the load stream in order to follow it. Earlier samples are read by a replay. */

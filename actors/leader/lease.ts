@@ -167,7 +167,7 @@ export function createLease(config: LeaderConfig, tickets: Tickets, watch: Lease
   }
   function renew(held: Extract<Mode, { kind: "holding" }>, context: Context): Effects {
     const afterMs = timing.leaderRenewMs * (!appender.busy && watch.isIdle(context.nowMs) ? 2 : 1);
-    const again: Effect = { kind: "wake", name: "lease", afterMs, periodic: true };
+    const again: Effect = { kind: "wake", name: "lease", afterMs };
     if (appender.busy) return [again];
     held.record = { ...held.record, renewals: held.record.renewals + 1 };
     held.sentMs = context.nowMs;

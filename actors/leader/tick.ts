@@ -8,13 +8,12 @@ import { leaderTuning } from "./tuning.js";
 export const tickTimer = "tick";
 
 export function nextTick(state: LeaderState, nowMs: number): Effect {
-  const periodMs = periodOf(state, nowMs);
-  let afterMs = periodMs;
+  let afterMs = periodOf(state, nowMs);
   for (const { id, state: liveness } of state.tail.view.nodes.values()) {
     const leftMs = goneAtMs(state, id) - nowMs;
     if (liveness === "up" && leftMs > 0) afterMs = Math.min(afterMs, Math.ceil(leftMs));
   }
-  return { kind: "wake", name: tickTimer, afterMs, periodic: afterMs === periodMs };
+  return { kind: "wake", name: tickTimer, afterMs };
 }
 
 export function isTickDue(state: LeaderState, nowMs: number): boolean {

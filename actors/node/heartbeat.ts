@@ -70,7 +70,7 @@ export function noteActivity(state: NodeState, context: Context, effects: Effect
 }
 
 function nextBeat(afterMs: number): Effect {
-  return { kind: "wake", name: beatTimer, afterMs, urgent: true, periodic: true };
+  return { kind: "wake", name: beatTimer, afterMs, urgent: true };
 }
 
 /** Schedules an early heartbeat. */
