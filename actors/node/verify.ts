@@ -6,16 +6,16 @@
 import type { Effects } from "../../src/kernel/effect.js";
 import { isShortOfCpu, type Pressure } from "../../src/load/pressure.js";
 import type { FragmentId } from "../../src/names/subjects.js";
+import { digestTimeoutMs } from "../shard/digest.js";
 import type { NodeState, VerifyRate, VerifyRound } from "./state.js";
 
 export const verifyTimer = "verify";
-/** Coincides with heartbeats. */
 const tickMs = 800;
 const MiB = 1024 * 1024;
 export const defaultVerifyRate: VerifyRate = { bytesPerSecond: 4 * MiB, everyMs: 3_600_000 };
 /** Delay before the first comparison after a primary opens. */
 const firstMs = 60_000;
-/** A comparison that takes longer stops blocking the others. */
+/** A comparison that exceeds the time for its digests by this much stops blocking the others. */
 const timeoutTicks = 300_000 / tickMs;
 /** Minimum charge per fragment, for the fixed cost of a log record and a worker job. */
 const minChargeBytes = 64 * 1024;
@@ -39,8 +39,9 @@ export function verifyTick(state: NodeState): Effects {
   const perTick = ((bytesPerSecond * tickMs) / 1000) * shareOf(pressure);
   // Only debt carries over, so that a busy node does not spend what it saved while idle.
   round.budgetBytes = Math.min(0, round.budgetBytes) + perTick;
-  if (round.currentTicks >= timeoutTicks || !isLed(state, round.current)) round.current = undefined;
-  return [{ kind: "wake", name: verifyTimer, afterMs: tickMs, periodic: true }, ...verifyNext(state, everyMs)];
+  const digestTicks = digestTimeoutMs(state.shared.statuses.get(round.current ?? 0)?.bytes ?? 0) / tickMs;
+  if (round.currentTicks >= timeoutTicks + digestTicks || !isLed(state, round.current)) round.current = undefined;
+  return [{ kind: "wake", name: verifyTimer, afterMs: tickMs }, ...verifyNext(state, everyMs)];
 }
 
 /** If a router or client is the bottleneck, the node has CPU to spare, but may share the machine with it. */

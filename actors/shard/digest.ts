@@ -10,6 +10,8 @@ import type { DigestAnswer, PeerAnswer, PeerRequest } from "../../src/protocol/p
 import type { ShardState } from "./state.js";
 import { wake } from "./timers.js";
 
+/** Digests yield to requests, so they may be as slow as this. */
+const minBytesPerMs = 250;
 const ttlMs = 120_000;
 /**
  * A replica that is catching up skips `verify` records more than this many LSNs old, because their comparisons are
@@ -26,6 +28,11 @@ const treeSchema = z.object({
   counts: z.string(),
 }) satisfies z.ZodType<DigestTree>;
 
+/** The time that the digests of a fragment of this size may take. */
+export function digestTimeoutMs(sizeBytes: number): number {
+  return Math.max(0, sizeBytes) / minBytesPerMs;
+}
+
 /** Starts computing digests. Call right after applying the `verify` record at `lsn`. */
 export function startDigest(state: ShardState, lsn: number): Effects {
   state.checks.digest = undefined;
@@ -40,7 +47,10 @@ export function startDigest(state: ShardState, lsn: number): Effects {
   const ticket = state.tickets.next();
   state.checks.digest = { lsn, ticket, tree: undefined };
   const input: DigestRequest = { fragment: state.config.fragment, lsn };
-  return [{ kind: "compute", job: digestJob, input, ticket, onStore: true }, wake("digest", ttlMs)];
+  return [
+    { kind: "compute", job: digestJob, input, ticket, onStore: true },
+    wake("digest", ttlMs + digestTimeoutMs(state.replica.bytes)),
+  ];
 }
 
 /** Returns false for a stale result. */

@@ -14,6 +14,7 @@ import type { Damage, DigestAnswer, PeerRequest } from "../../src/protocol/peer.
 import { boundText } from "../../src/table/key.js";
 import type { PositionRange } from "../../src/table/table.js";
 import type { Comparison, DigestSearch, PeerDigest } from "./check-runs.js";
+import { digestTimeoutMs } from "./digest.js";
 import { readPeerAnswer } from "./peer-answer.js";
 import type { ShardReport, ShardState } from "./state.js";
 import { incident, publishStatus } from "./status.js";
@@ -21,9 +22,8 @@ import { cancel, wake } from "./timers.js";
 
 const firstTickMs = 10;
 const maxTickMs = 250;
-/** The timeout for digests: a fixed part, plus a part proportional to the fragment's size. */
+/** The timeout of a comparison, in addition to the time for its digests. */
 const baseTimeoutMs = 10_000;
-const minBytesPerMs = 10_000;
 /** The timeout for a lagging follower that is still applying records. Other replicas keep their digests longer. */
 const slowPeerTimeoutMs = 100_000;
 
@@ -69,7 +69,9 @@ export function onOwnDigest(state: ShardState): Effects {
 export function onComparisonTimer(state: ShardState): Effects {
   const run = state.checks.comparison;
   if (run === undefined) return [];
-  const late = state.stepAtMs - run.sinceMs > baseTimeoutMs + state.replica.bytes / minBytesPerMs;
+  const late =
+    state.stepAtMs - run.sinceMs >
+    baseTimeoutMs + (mayBeComputing(state, run) ? digestTimeoutMs(state.replica.bytes) : 0);
   if (run.pair?.includes(state.config.node) === false)
     return late ? giveUp(state) : [tick(run), ...askPeers(state, run), ...evaluate(state, run)];
   if (state.checks.digest?.lsn !== run.lsn || (late && state.checks.digest.tree === undefined)) return giveUp(state);
@@ -78,6 +80,12 @@ export function onComparisonTimer(state: ShardState): Effects {
   const { search } = run;
   const again = search === undefined ? askPeers(state, run) : search.ticket === 0 ? askParts(state, run, search) : [];
   return [tick(run), ...again];
+}
+
+/** False if the comparison waits only for nodes that are down. */
+function mayBeComputing({ checks, assignment }: ShardState, { peers, search }: Comparison): boolean {
+  if (search !== undefined || (checks.digest !== undefined && checks.digest.tree === undefined)) return true;
+  return assignment.livePeers.some((node) => peers.get(node)?.done === false);
 }
 
 function awaitsSlowPeer({ appends, stepAtMs }: ShardState, { peers, sinceMs }: Comparison): boolean {
@@ -182,7 +190,10 @@ function evaluate(state: ShardState, run: Comparison): Effects {
   return evaluate(state, run);
 }
 
-/** Reports only agreement. Otherwise the leader asks again, and that comparison has all replicas, which can vote. */
+/**
+ * Compares the source and destination of a move. If they differ, no result is reported, because two replicas cannot show
+ * which is wrong. The leader then requests another comparison, which includes all replicas.
+ */
 function evaluatePair(state: ShardState, run: Comparison, pair: readonly NodeId[]): Effects {
   const own = state.config.node;
   const tree = state.checks.digest?.tree;
