@@ -2,6 +2,7 @@
 // results. All decisions about data are made by the shards.
 
 import { limits } from "../src/config/limits.js";
+import { supports } from "../src/config/versions.js";
 import { RecentSamples } from "../src/health/recent-samples.js";
 import type { Context } from "../src/kernel/context.js";
 import { dispatch, type Handlers } from "../src/kernel/dispatch.js";
@@ -23,6 +24,7 @@ import { admissionTimer, createAdmissionState, objectiveOf, onAdmissionTimer, st
 import { answerForClosed, closeReplica, reopenTimerPrefix } from "./node/closed-replicas.js";
 import { hasCopiedSince } from "./node/copying.js";
 import { createDemandReporter } from "./node/demand.js";
+import { DiskReads, diskReadsTimer } from "./node/disk-reads.js";
 import { onExec } from "./node/exec.js";
 import { expedite } from "./node/expedite.js";
 import { createGate, gateTimer, openGate } from "./node/gate.js";
@@ -54,7 +56,7 @@ import type { NodeConfig, NodeMessage, NodeState, NodeWiring } from "./node/stat
 import { readStoredCapacity, storeCapacity } from "./node/stored-capacity.js";
 import { noSubscriptions, onStreamEnd, reviewSubscriptions, subscriptionsTimer } from "./node/subscriptions.js";
 import { createVerifyRound, onVerifyDone, verifyTick, verifyTimer } from "./node/verify.js";
-import { workSinkOf } from "./node/work.js";
+import { onLoad, workSinkOf } from "./node/work.js";
 import { createSharedState } from "./shard/shared-state.js";
 
 export type { NodeConfig, NodeMessage, NodeWiring };
@@ -90,6 +92,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
     subscriptions: noSubscriptions(),
     sharedWriters: new Map(),
     sharedReader: new SharedReader(tickets, wiring.hash),
+    diskReads: new DiskReads(),
     jobs: new IdMap(),
     nextJob: 1,
     opsUnderWay: 0,
@@ -151,10 +154,12 @@ const handlers: Handlers<NodeState, NodeMessage> = {
   followed: (state, message, context) =>
     noteActivity(state, context, onTail(state, message, context) ?? onDelivery(state, message, context)),
   followNews: (state, message, context) => onTail(state, message, context) ?? onNews(state, message),
+  load: (state, load, { nowMs }) => onLoad(state, load, nowMs),
+  prefetched: (state, { ticket }, { nowMs }) => state.diskReads.onPrefetched(ticket, nowMs),
   flushShared: (state, { subject }) => state.sharedWriters.get(subject)?.flush() ?? [],
   findShared: (state, { query }) => state.sharedReader.find(query),
   logRead: (state, message, context) =>
-    onTail(state, message, context) ?? onSharedAnswer(state, message) ?? onScrubRead(state, message),
+    onTail(state, message, context) ?? onSharedAnswer(state, message) ?? onScrubRead(state, message, context.nowMs),
   versionsSurveyed: () => [],
   streamRead: (state, message, context) =>
     onTail(state, message, context) ?? onStreamEnd(state, message.ticket, message.outcome),
@@ -189,6 +194,7 @@ function onTail(
     if (step === undefined) continue;
     if (!step.advanced) return step.effects;
     takeLease(state, partition);
+    if (supports(own.tail.view, "compression")) state.wiring.store.allowCompression?.();
     const urgent = step.events.some(({ kind }) => awaited.has(kind)) ? armUrgent(state, context) : [];
     return [...step.effects, ...reconcile(state, partition, step.record), ...urgent, ...expedite(state, context.nowMs)];
   }
@@ -242,6 +248,8 @@ function onWoke(state: NodeState, message: Extract<NodeMessage, { kind: "woke" }
   if (message.name === gateTimer && state.gate !== undefined) return openGate(state, state.gate, context);
   if (message.name === admissionTimer) return onAdmissionTimer(state, context);
   if (message.name === subscriptionsTimer) return reviewSubscriptions(state);
+  if (message.name === diskReadsTimer)
+    return state.diskReads.onTimer(context.nowMs, (job) => state.jobs.get(job) === undefined);
   if (message.name === scrubTimer) return scrubTick(state);
   if (message.name === verifyTimer) return verifyTick(state);
   if (message.name === sampleTimer) return onSampleTimer(state, context);

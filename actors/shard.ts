@@ -20,9 +20,11 @@ import { deadlinePassed, refuse, reportedTogether } from "./shard/answer.js";
 import { onDurable } from "./shard/apply.js";
 import { takeWatcher } from "./shard/changes.js";
 import { armClaims, onClaimsTurn } from "./shard/claims.js";
+import { openWindow, whileStarting } from "./shard/cold-start.js";
 import { createComponents } from "./shard/components.js";
 import { onChunksRead, onCopyRequest } from "./shard/copy-source.js";
 import { armExpiry } from "./shard/deadlines.js";
+import { deliverInOrder, onNextDelivery } from "./shard/deliveries.js";
 import { onDigest, onDigestRequest } from "./shard/digest.js";
 import { diskFullFault } from "./shard/disk-space.js";
 import { demote, onAppended, onSharedAppended } from "./shard/flight.js";
@@ -34,21 +36,23 @@ import { checkQueues } from "./shard/invariants.js";
 import type { ReadJob, Slot } from "./shard/jobs.js";
 import { noteAccess } from "./shard/key-sample.js";
 import { listenerOf } from "./shard/listener.js";
+import { afterLoad, forReplication, inBackground, onLoaded } from "./shard/loading.js";
 import { lockViewOf } from "./shard/lock-report.js";
 import { armLocks, loadLocks } from "./shard/locks.js";
 import { armOwnedRows } from "./shard/owned-rows.js";
 import { onOpenRecord, onOpenTimer, onPeersChanged, promote } from "./shard/promote.js";
 import { schedulePulls, wakeSlices } from "./shard/pull.js";
 import { onFreshRequest, onResume, onSlice, readerOf, takeRead } from "./shard/read.js";
-import { isSuperseded } from "./shard/record-buffer.js";
+import { isSuperseded, nextBuffered } from "./shard/record-buffer.js";
+import { recordsPlan } from "./shard/record-plan.js";
 import { armRecount, startRecount } from "./shard/recount.js";
 import { onRepairRequest, reportRepair } from "./shard/repair.js";
 import { onAnswered, onAppenderMessage, onCommitted, onLogRead, onWoke } from "./shard/replies.js";
-import { emptyWindow, loadWindow } from "./shard/request-window.js";
+import { emptyWindow } from "./shard/request-window.js";
 import { answerPhase } from "./shard/reservations.js";
-import { onSplitCount, prepare } from "./shard/reshape.js";
+import { onSplitCount, prepare, splitCountPlan } from "./shard/reshape.js";
 import { startScrub } from "./shard/scrub.js";
-import { onPullRequest, onWindowRequest } from "./shard/sparse-source.js";
+import { onPullRequest, onWindowRequest, sourcePlan } from "./shard/sparse-source.js";
 import type { Assignment, ShardConfig, ShardMessage, ShardState, ShardWiring } from "./shard/state.js";
 import { incident, positionOf, publishStatus } from "./shard/status.js";
 import { createShardTickets } from "./shard/tickets.js";
@@ -83,6 +87,7 @@ export function createShard(
     stepAtMs: 0,
     stepping: true,
     expiryArmed: false,
+    postponed: undefined,
     deferred: [],
     ...createComponents(config.copyBounds),
   };
@@ -96,7 +101,7 @@ export function createShard(
       `the metadata of fragment ${config.fragment} on ${config.node} is corrupt; the replica will be copied again`,
     );
   }
-  loadWindow(state);
+  openWindow(state, onAssign);
   loadLocks(state, state.replica.range);
   wiring.shared.readers.set(config.fragment, readerOf(state));
   wiring.shared.listeners.set(config.fragment, listenerOf(state));
@@ -109,7 +114,8 @@ function step(state: ShardState, message: ShardMessage, context: Context): Effec
   if (state.wiring.shared.gone.has(state.config.fragment)) return [];
   state.stepAtMs = context.nowMs;
   state.stepping = true;
-  const effects = dispatch(handlers, state, message, context);
+  const effects = whileStarting(state, message) ?? dispatch(handlers, state, message, context);
+  if (state.postponed !== undefined) return [...effects, ...state.deferred.splice(0)];
   reportRepair(state);
   const all = reportedTogether(
     state,
@@ -155,9 +161,11 @@ const handlers: Handlers<ShardState, ShardMessage> = {
   },
   assign: (state, { assignment }, context) => onAssign(state, assignment, context),
   exec: (state, message, context) => onExec(state, message, context),
-  record: (state, { record }, context) => onRecord(state, record, context),
-  logShaken: (state) => onLogShaken(state),
-  resubscribed: checkLogEnd,
+  record: (state, { record }, context) => deliverInOrder(state, record, context, (now) => onRecord(state, record, now)),
+  logShaken: (state, _message, context) => deliverInOrder(state, undefined, context, () => onLogShaken(state)),
+  resubscribed: (state, _message, context) => deliverInOrder(state, undefined, context, () => checkLogEnd(state)),
+  nextDelivery: (state, _message, context) => onNextDelivery(state, context),
+  loaded: onLoaded,
   peer: (state, message, context) => onPeer(state, message, context),
   checkpoint: (state, _message, context) => onCheckpoint(state, context),
   // A serving primary knows all of its records. Its checkpoint gives the log a readable end again.
@@ -170,10 +178,16 @@ const handlers: Handlers<ShardState, ShardMessage> = {
   rebuild,
   scrubLog: (state) => startScrub(state),
   verify: (state, _message, context) => [...wantComparison(state), ...pump(state, context)],
-  survey: (state) => onSplitCount(state),
+  survey: (state, _message, context) =>
+    afterLoad(state, splitCountPlan(state), inBackground, context, () => onSplitCount(state)),
   neighbour: (state, _message, context) => onNeighbour(state, context),
   slice: (state, { id }, context) => onSlice(state, id, context),
-  held: (state) => onDrainBuffer(state),
+  held: (state, _message, context) => {
+    const records = nextBuffered(state);
+    return afterLoad(state, recordsPlan(state, records), forReplication, context, () =>
+      onDrainBuffer(state, records.length),
+    );
+  },
   pump: (state, _message, context) => pump(state, context),
   pulled: (state, _message, context) => [...resumeReads(state), ...wakeSlices(state), ...pump(state, context)],
   claimsTurn: (state) => onClaimsTurn(state),
@@ -261,7 +275,7 @@ function take(
   if (deadlineAtMs <= context.nowMs) return [refuse(state, slot, deadlinePassed())];
   switch (op.op) {
     case "write": {
-      const answered = op.phase && answerPhase(state, slot, op.phase, op.steps);
+      const answered = op.phase && answerPhase(state, slot, op.phase, op.steps, context);
       if (answered !== undefined) return answered;
       const full = diskFullFault(state, op);
       if (full !== undefined) return [refuse(state, slot, full)];
@@ -298,10 +312,12 @@ function onRecord(
 }
 
 /** Only followers apply buffered records. A replica that has been promoted reads the log instead. */
-function onDrainBuffer(state: ShardState): Effects {
+function onDrainBuffer(state: ShardState, maxCount: number): Effects {
   const { mode } = state;
   state.replication.isDraining = false;
-  return mode.kind === "behind" && mode.copy === undefined && mode.attach === undefined ? drainBuffer(state, mode) : [];
+  return mode.kind === "behind" && mode.copy === undefined && mode.attach === undefined
+    ? drainBuffer(state, mode, maxCount)
+    : [];
 }
 
 function onLogShaken(state: ShardState): Effects {
@@ -325,9 +341,13 @@ function onPeer(
     case "copy":
       return onCopyRequest(state, request, from);
     case "window":
-      return onWindowRequest(state, request, from);
+      return afterLoad(state, sourcePlan(state, request), forReplication, context, () =>
+        onWindowRequest(state, request, from),
+      );
     case "pull":
-      return onPullRequest(state, request, from);
+      return afterLoad(state, sourcePlan(state, request), forReplication, context, () =>
+        onPullRequest(state, request, from),
+      );
     case "digest":
       return [...onDigestRequest(state, request, from), ...readAhead(state, request.lsn)];
     case "mend":

@@ -3,9 +3,10 @@
 
 import { limits } from "../../src/config/limits.js";
 import { decodeRecord } from "../../src/fragment/record.js";
-import type { Effects, LogRecord, WorldMessage } from "../../src/kernel/effect.js";
+import type { Effects, LogRecord, ReadOutcome, WorldMessage } from "../../src/kernel/effect.js";
 import { decodeShared, released } from "../../src/log/shared-message.js";
 import { type FragmentId, streams } from "../../src/names/subjects.js";
+import { chargeScrub, scrubPauseMs } from "../shard/scrub.js";
 import type { NodeState, ScrubRound, SharedScrub } from "./state.js";
 
 export const scrubTimer = "scrub";
@@ -31,7 +32,9 @@ export function scrubTick(state: NodeState): Effects {
     scrub.sharedDone.clear();
   }
   if (scrub.current !== undefined && scrub.currentTicks >= timeoutTicks) scrub.current = undefined;
-  return [{ kind: "wake", name: scrubTimer, afterMs: tickMs, periodic: true }, ...scrubNext(state)];
+  const resumed = scrub.shared?.paused ?? [];
+  if (scrub.shared !== undefined) scrub.shared.paused = undefined;
+  return [{ kind: "wake", name: scrubTimer, afterMs: tickMs }, ...resumed, ...scrubNext(state)];
 }
 
 /** The next serving fragment that has not been scrubbed in this round. */
@@ -71,9 +74,18 @@ export function onScrubDone(state: NodeState, fragment: FragmentId): Effects {
 export function onScrubRead(
   state: NodeState,
   { ticket, outcome }: Extract<WorldMessage, { kind: "logRead" }>,
+  nowMs: number,
 ): Effects {
   const run = state.scrub.shared;
   if (run?.ticket !== ticket) return [];
+  chargeScrub(state.shared, outcome, nowMs);
+  const effects = onSharedRead(state, run, outcome);
+  if (state.scrub.shared !== run || scrubPauseMs(state.shared, nowMs) === 0) return effects;
+  run.paused = effects;
+  return [];
+}
+
+function onSharedRead(state: NodeState, run: SharedScrub, outcome: ReadOutcome): Effects {
   if (run.behindGap !== undefined) {
     if (outcome.kind === "record") report(state, run, "logGap", `messages after sequence ${run.seq} are missing`);
     return readAfter(state, run, run.behindGap);

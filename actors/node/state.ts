@@ -5,7 +5,16 @@ import type { CopyBounds } from "../../src/fragment/copy-rate.js";
 import type { ParkedRange } from "../../src/fragment/parked.js";
 import type { Store } from "../../src/fragment/store.js";
 import type { RecentSamples } from "../../src/health/recent-samples.js";
-import type { ActorId, LogSubject, ReplyTo, Request, Ticket, WorldMessage } from "../../src/kernel/effect.js";
+import type {
+  ActorId,
+  Effects,
+  LogSubject,
+  Prefetched,
+  ReplyTo,
+  Request,
+  Ticket,
+  WorldMessage,
+} from "../../src/kernel/effect.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import type { IdMap } from "../../src/kernel/id-map.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
@@ -26,11 +35,13 @@ import type { SharedReader } from "../../src/log/shared-reader.js";
 import type { SharedWriter, Sharing } from "../../src/log/shared-writer.js";
 import type { LogLocation } from "../../src/names/log-segments.js";
 import type { DirectAccess, FragmentId, MemberId, NodeId } from "../../src/names/subjects.js";
+import type { HostSettings } from "../../src/options/derived.js";
 import type { QuotaReport } from "../../src/protocol/quota-shares.js";
 import type { FragmentOps, Op, OpResult } from "../../src/query/exec.js";
 import type { Marks } from "../../src/quota/meter.js";
 import type { TableDef } from "../../src/table/table.js";
 import type { Assignment, ShardReport, SharedState } from "../shard/state.js";
+import type { DiskReads } from "./disk-reads.js";
 import type { Sampling } from "./sampling.js";
 import type { ShedDemandMeter } from "./shed-demand.js";
 
@@ -45,7 +56,7 @@ export interface Subscriptions {
   isReviewDue: boolean;
 }
 
-export interface NodeConfig {
+export interface NodeConfig extends HostSettings {
   readonly id: NodeId;
   readonly zone: string;
   readonly weight: number;
@@ -61,15 +72,9 @@ export interface NodeConfig {
   readonly copyBounds?: CopyBounds;
   /** Overrides the thresholds for batching several fragments' records into one log message. */
   readonly sharing?: Sharing;
-  /** Absent or 0: no load is sampled. */
-  readonly sampleIntervalMs?: number;
   /** Absent: each user is a group. */
   readonly clientGroups?: ClientGroups;
-  /** Rate limit per directly connected user, in operations per second. Default: none. */
-  readonly userPerSecond?: number;
   readonly verify?: VerifyRate;
-  /** How long the rows of drained replicas are kept; 0 deletes them at once. */
-  readonly parkedHours?: number | undefined;
   /**
    * Fixes how much work is admitted at a time, and the pause after it. Work takes no time in the simulator, so requests
    * would otherwise never queue there.
@@ -77,8 +82,6 @@ export interface NodeConfig {
   readonly admissionSlice?: { readonly work: number; readonly pauseMs: number } | undefined;
   /** A configured capacity; absent if capacity is measured. */
   readonly capacityLimit?: CapacityLimit;
-  /** The p99 latency that defines capacity and drives admission control. */
-  readonly latencyObjectiveMs?: number | undefined;
 }
 
 /** Rows that the store keeps without a replica; see `parking.ts`. */
@@ -225,6 +228,8 @@ export interface ScrubRound {
 }
 
 export interface SharedScrub {
+  /** The next read, if the scrubbing rate has postponed it to the next tick. */
+  paused?: Effects | undefined;
   readonly log: LogSubject;
   ticket: Ticket;
   seq: number;
@@ -263,6 +268,7 @@ export interface NodeState {
   readonly subscriptions: Subscriptions;
   /** Writers that batch the records of several fragments, by subject. */
   readonly sharedWriters: Map<string, SharedWriter>;
+  readonly diskReads: DiskReads;
   readonly sharedReader: SharedReader;
   readonly jobs: IdMap<Job>;
   nextJob: number;
@@ -306,6 +312,7 @@ export type NodeMessage =
   | { readonly kind: "stop"; readonly leave: boolean; readonly withinMs: number }
   | Request
   | ShardReport
+  | Prefetched
   | WorldMessage;
 
 /** Locates an operation by its job, its part and its index in that part. */

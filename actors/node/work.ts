@@ -1,8 +1,11 @@
-// Attributes the work that shards report to fragments and client groups.
+// Attributes the work and the disk reads of shards to fragments and client groups.
 
+import { type Effects, none } from "../../src/kernel/effect.js";
 import { addAnyCopy, addWork } from "../../src/load/counter.js";
 import { isForAnyCopy, kindOf } from "../../src/load/kinds.js";
-import type { WorkSink } from "../shard/jobs.js";
+import { diskReadWork } from "../../src/load/work.js";
+import type { LoadRequest, WorkSink } from "../shard/jobs.js";
+import { costOf } from "./disk-reads.js";
 import type { NodeState } from "./state.js";
 
 export function workSinkOf({ jobs, sampling }: NodeState): WorkSink {
@@ -20,4 +23,22 @@ export function workSinkOf({ jobs, sampling }: NodeState): WorkSink {
       else sampling?.followed(work);
     },
   };
+}
+
+/** Charges a load to the operation or replica that needs it, and queues it in that one's flow. */
+export function onLoad(
+  { jobs, shards, shared, config, diskReads }: NodeState,
+  load: LoadRequest,
+  nowMs: number,
+): Effects {
+  const { fragment, slot, lane } = load;
+  const shard = shards.get(fragment);
+  if (shard === undefined) return none;
+  const work = diskReadWork(costOf(load.reads));
+  if (slot !== undefined) shared.work?.examined(slot, work);
+  else if (lane === "replication") shared.work?.applied(fragment, work, shard.assignment.primary === config.id);
+  const job = slot && jobs.get(slot.job);
+  const { group, member } = { group: job?.user ?? "", member: shard.table.name };
+  const deadlineAtMs = slot === undefined ? Number.POSITIVE_INFINITY : (job?.deadlineAtMs ?? nowMs);
+  return diskReads.add(load, { group, member, shard: shard.actor, deadlineAtMs }, nowMs);
 }

@@ -14,6 +14,8 @@ export interface ClaimRun {
   /** Batches of rows finished, and why the next one is not. */
   slices: number;
   problem: string | undefined;
+  /** Rows that the cursor has passed. */
+  rows: number;
   /** The primary's epoch when the backfill started. */
   readonly epoch: number;
   /**
@@ -35,6 +37,7 @@ export interface ClaimRun {
 export interface AskedSlice {
   readonly run: ClaimRun;
   readonly next: Position | undefined;
+  readonly passed: number;
 }
 
 export interface Claims {

@@ -3,19 +3,22 @@
 import { limits } from "../../src/config/limits.js";
 import { supports } from "../../src/config/versions.js";
 import { expiryOf } from "../../src/fragment/expiry.js";
-import { documentStart, positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
+import { documentStart, positionOfRowKey } from "../../src/fragment/layout.js";
 import { metadataWrite } from "../../src/fragment/replica.js";
-import { walk } from "../../src/fragment/store.js";
+import { type ReadPlan, walk } from "../../src/fragment/store.js";
 import { afterBytes, compareBytes } from "../../src/kernel/bytes.js";
 import type { Effect, Effects } from "../../src/kernel/effect.js";
 import { heldKeys, storedKeys } from "../../src/query/claim-keys.js";
+import { isGlobalUnique } from "../../src/query/claims.js";
 import { needsRecheck } from "../../src/query/former-spellings.js";
 import { boundText } from "../../src/table/key.js";
 import type { IndexDef, Position } from "../../src/table/table.js";
 import type { ClaimRun } from "./claim-runs.js";
+import { sliceFrom } from "./row-slices.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";
 import { timeMs } from "./time.js";
+import { storedAt, uniquePlan } from "./unique.js";
 
 const rowsPerSlice = 1024;
 export const maxRows = 64;
@@ -32,19 +35,37 @@ interface Slice {
   readonly rows: readonly Position[];
   /** Where the next batch of rows starts; undefined after the last. */
   readonly next: Position | undefined;
+  /** The rows before `next`, including those without a value. */
+  readonly passed: number;
   readonly problem?: string;
 }
 
+/** A backfill takes most rows, so it fills its transaction early. A rebuild takes few. */
+function rowsToScan(isRebuild: boolean): number {
+  return isRebuild ? rowsPerSlice : 2 * maxRows;
+}
+
+/** The reads of `nextSlice`, and of the search for duplicates among its rows. */
+export function* claimSlicePlan(state: ShardState, def: IndexDef, run: ClaimRun): ReadPlan {
+  yield [sliceFrom(state, run.cursor, rowsToScan(run.isRebuild))];
+  if (isGlobalUnique(def)) return;
+  yield* uniquePlan(state, [def], () =>
+    nextSlice(state, def, run).rows.map((position) => ({ position, document: storedAt(state, position) })),
+  );
+}
+
 export function nextSlice(state: ShardState, def: IndexDef, { cursor, batchSize, isRebuild }: ClaimRun): Slice {
-  const { replica, wiring, config } = state;
+  const { wiring, config } = state;
   const indexes = indexesOf(state);
-  if (indexes === undefined) return { rows: [], next: cursor };
-  const { from, to } = rowRange(replica.prefix, { from: cursor, to: replica.range.to });
+  if (indexes === undefined) return { rows: [], next: cursor, passed: 0 };
+  const { from, to, maxEntries, maxBytes } = sliceFrom(state, cursor, rowsToScan(isRebuild));
   const rows: Position[] = [];
-  if (compareBytes(from, to) >= 0) return { rows, next: undefined };
+  if (compareBytes(from, to) >= 0) return { rows, next: undefined, passed: 0 };
   let next: Position | undefined;
   let problem: string | undefined;
   let scanned = 0;
+  let bytes = 0;
+  let passed = 0;
   let values = 0;
   const nowMs = timeMs(state, state.stepAtMs);
   const countValues = (position: Position, entry: Uint8Array, start: number): number => {
@@ -62,11 +83,14 @@ export function nextSlice(state: ShardState, def: IndexDef, { cursor, batchSize,
     values += count;
     if (rows.length > 0 && values > maxValues()) next = position;
     else if (count > 0) rows.push(position);
-    if (++scanned < rowsPerSlice && values < Math.min(batchSize, maxValues()) && problem === undefined) return true;
+    if (next === undefined) passed++;
+    bytes += entry.length - keyLength;
+    const hasRoom = ++scanned < maxEntries && bytes < maxBytes;
+    if (hasRoom && values < Math.min(batchSize, maxValues()) && problem === undefined) return true;
     next ??= afterBytes(position);
     return false;
   });
-  return problem === undefined ? { rows, next } : { rows, next, problem };
+  return problem === undefined ? { rows, next, passed } : { rows, next, passed, problem };
 }
 
 /** Logs the duplicates that a rebuild has found, and stores its cursor so that it resumes there after a restart. */

@@ -12,7 +12,9 @@ import { supports } from "../../src/config/versions.js";
 import type { ClaimRule } from "../../src/fragment/claim-rule.js";
 import { expiryOf } from "../../src/fragment/expiry.js";
 import { isCovered } from "../../src/fragment/index-coverage.js";
+import { rowKey } from "../../src/fragment/layout.js";
 import { isSparse } from "../../src/fragment/replica.js";
+import type { ReadPlan } from "../../src/fragment/store.js";
 import type { Indexes } from "../../src/indexes/entries.js";
 import { type Bytes, compareBytes } from "../../src/kernel/bytes.js";
 import { type AskOutcome, type Effects, none } from "../../src/kernel/effect.js";
@@ -21,7 +23,7 @@ import { subjects } from "../../src/names/subjects.js";
 import { claimChangesOf, isGlobalUnique } from "../../src/query/claims.js";
 import type { IndexDef, Position } from "../../src/table/table.js";
 import { type AskedSlice, type ClaimRun, type ClaimTurns, currentRun } from "./claim-runs.js";
-import { maxRows, maxValues, nextSlice, saveRebuild } from "./claim-slices.js";
+import { claimSlicePlan, maxRows, maxValues, nextSlice, saveRebuild } from "./claim-slices.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";
 import { publishStatus } from "./status.js";
@@ -129,7 +131,7 @@ function runFor({ claims, replica, appends }: ShardState, index: IndexDef, epoch
   const { from } = replica.range;
   const { cursor = from, duplicates = [] } = replica.indexes.find((one) => one.index === index.id)?.rechecked ?? {};
   const run: ClaimRun = {
-    ...{ index, isRebuild: index.enforced === true, duplicates, slices: 0, problem: undefined },
+    ...{ index, isRebuild: index.enforced === true, duplicates, slices: 0, rows: 0, problem: undefined },
     ...{ epoch, range: replica.range, cursor: compareBytes(cursor, from) < 0 ? from : cursor, isDone: false },
     ...{ fromLsn: replica.lsn + (appends.flight === undefined ? 0 : 1), earlierLocks: undefined, batchSize: maxRows },
   };
@@ -184,6 +186,16 @@ function hasWork(state: ShardState): boolean {
   return expired.length > 0 || unscannedDefs(state).some(({ id }) => runs.get(id)?.isDone === false);
 }
 
+export function* claimsPlan(state: ShardState): ReadPlan {
+  const { claims, replica } = state;
+  // The rows of the last transaction are still at the head of the queue.
+  yield claims.expired.slice(0, 2 * maxRows + 1).map((position) => rowKey(replica.prefix, position));
+  for (const def of unscannedDefs(state)) {
+    const run = claims.runs.get(def.id);
+    if (run?.isDone === false) return yield* claimSlicePlan(state, def, run);
+  }
+}
+
 export function onClaimsTimer(state: ShardState): Effects {
   const { claims, mode, stepAtMs, wiring, config } = state;
   claims.isArmed = false;
@@ -195,11 +207,11 @@ export function onClaimsTimer(state: ShardState): Effects {
     const run = runFor(state, def, mode.epoch);
     if (run.isDone) continue;
     if (!isSettled(state, run)) return retryLater(state, run, "an earlier write or transaction has not ended");
-    const { rows, next, problem } = nextSlice(state, def, run);
+    const { rows, next, passed, problem } = nextSlice(state, def, run);
     if (problem !== undefined) return refuse(state, def.id, problem);
     if (rows.length > 0 && isGlobalUnique(def))
-      return ask(state, { index: def.name, indexId: def.id, isRebuild: run.isRebuild }, rows, { run, next });
-    return [...advance(state, run, next, describeDuplicates(state, def, rows)), ...rest(state, 0)];
+      return ask(state, { index: def.name, indexId: def.id, isRebuild: run.isRebuild }, rows, { run, next, passed });
+    return [...advance(state, { run, next, passed }, describeDuplicates(state, def, rows)), ...rest(state, 0)];
   }
   return passTurn(state);
 }
@@ -245,10 +257,11 @@ function isSettled({ replica, locks }: ShardState, run: ClaimRun): boolean {
   return run.earlierLocks.size === 0;
 }
 
-function advance(state: ShardState, run: ClaimRun, next: Position | undefined, duplicates: readonly string[]): Effects {
+function advance(state: ShardState, { run, next, passed }: AskedSlice, duplicates: readonly string[]): Effects {
   run.cursor = next ?? run.cursor;
   run.isDone = next === undefined;
   run.slices++;
+  run.rows += passed;
   run.problem = undefined;
   const effects = run.isRebuild ? saveRebuild(state, run, duplicates) : none;
   publishStatus(state);
@@ -275,7 +288,7 @@ export function onClaimsAnswer(state: ShardState, outcome: AskOutcome): Effects 
   const { asked } = claims;
   const body = outcome.kind === "answer" && isFields(outcome.body) ? outcome.body : {};
   if (asked === undefined) return body.committed === true ? passTurn(state) : rest(state, pauseMs);
-  const { run, next } = asked;
+  const { run } = asked;
   if (claims.runs.get(run.index.id) !== run || state.mode.kind !== "serving") return passTurn(state);
   if (typeof body.clash === "string") return refuse(state, run.index.id, body.clash);
   if (body.committed !== true) {
@@ -284,7 +297,7 @@ export function onClaimsAnswer(state: ShardState, outcome: AskOutcome): Effects 
   }
   run.batchSize = Math.min(maxRows, run.batchSize * 2);
   const duplicates = Array.isArray(body.duplicates) ? body.duplicates.map(String) : [];
-  return [...advance(state, run, next, duplicates), ...passTurn(state)];
+  return [...advance(state, asked, duplicates), ...passTurn(state)];
 }
 
 /** Reports a violation, which makes the leader abort the index build. */

@@ -5,14 +5,15 @@ import { type CopyBounds, createCopyRate } from "../../src/fragment/copy-rate.js
 import type { FragmentRecord } from "../../src/fragment/record.js";
 import { Reservations } from "../../src/fragment/reservations.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
-import type { LogRecord, Ticket } from "../../src/kernel/effect.js";
+import type { Context } from "../../src/kernel/context.js";
+import type { Effects, LogRecord, Ticket } from "../../src/kernel/effect.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import type { Verified } from "../../src/protocol/fields.js";
 import type { Position } from "../../src/table/table.js";
 import type { Comparison, DigestRun, Repair, ScrubRun } from "./check-runs.js";
 import type { Claims } from "./claim-runs.js";
 import type { CopySession, Pulls } from "./copy-runs.js";
-import type { Flight, OwnAnchor, ReadJob, SliceJob, Watcher, WriteJob } from "./jobs.js";
+import type { Flight, Load, OwnAnchor, ReadJob, SliceJob, Watcher, WriteJob } from "./jobs.js";
 import type { Locks } from "./lock-table.js";
 import { SizedQueue } from "./sized-queue.js";
 import { WriteThrottle } from "./write-throttle.js";
@@ -22,6 +23,7 @@ export interface Components {
   readonly writes: SizedQueue<WriteJob>;
   readonly appends: Appends;
   readonly reads: Reads;
+  readonly loading: Loading;
   readonly freshness: Freshness;
   readonly replication: Replication;
   readonly pulls: Pulls;
@@ -60,6 +62,20 @@ export interface Reads {
   readonly queue: ReadJob[];
   /** Running scans and aggregates, by id. */
   readonly scans: Map<number, SliceJob>;
+}
+
+/** Work that waits for the disk. */
+export interface Loading {
+  readonly loads: Map<Ticket, Load>;
+  readonly deliveries: SizedQueue<Delivery>;
+}
+
+/** A message of the log subscription; see `deliveries.ts`. */
+export interface Delivery {
+  readonly record: LogRecord | undefined;
+  readonly bytes: number;
+  status: "new" | "loading" | "ready";
+  handle(context: Context): Effects;
 }
 
 /** Removes and returns the matching queued reads. */
@@ -134,6 +150,8 @@ export interface Checks {
 export interface Reshaping {
   /** The search for a split key, and the count of the rows after it. */
   splitCount: SplitCount | undefined;
+  /** The loading of request ids before a split into `other` or a merge with it. */
+  windowLoad: { readonly other: FragmentId; isDone: boolean } | undefined;
   /** Why the split into `child` was rejected. */
   refusal: { readonly child: FragmentId; readonly why: string } | undefined;
   /** The share of the load that the last split gave to its child. */
@@ -238,6 +256,7 @@ export function createComponents(bounds: CopyBounds): Components {
       polls: new Map(),
     },
     reads: { queue: [], scans: new Map() },
+    loading: { loads: new Map(), deliveries: new SizedQueue() },
     freshness: {
       atMs: Number.NEGATIVE_INFINITY,
       request: undefined,
@@ -268,7 +287,13 @@ export function createComponents(bounds: CopyBounds): Components {
       scrub: undefined,
       scrubbed: new Set(),
     },
-    reshaping: { splitCount: undefined, refusal: undefined, upperLoad: undefined, awaited: undefined },
+    reshaping: {
+      splitCount: undefined,
+      windowLoad: undefined,
+      refusal: undefined,
+      upperLoad: undefined,
+      awaited: undefined,
+    },
     ttl: createTtlScan(),
     indexing: createIndexing(),
     claims: { runs: new Map(), expired: [], ticket: 0, asked: undefined, isArmed: false, notBeforeMs: 0 },

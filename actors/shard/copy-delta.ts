@@ -8,14 +8,16 @@ import { rowsPart } from "../../src/fragment/chunk.js";
 import { entriesWithin } from "../../src/fragment/copy-rate.js";
 import { comparedPerCopied, fingerprintsOf, isMatched, maxFingerprints } from "../../src/fragment/delta.js";
 import { isRowKey, positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
-import { isEmptyRange, type StoreEntry, salvage } from "../../src/fragment/store.js";
+import { isEmptyRange, type StoreEntry, salvage, spanOf } from "../../src/fragment/store.js";
 import { afterBytes, type Bytes, compareBytes, emptyBytes, joinBytes } from "../../src/kernel/bytes.js";
 import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
 import type { CopyChunk, HeldRows } from "../../src/protocol/peer.js";
 import { empty } from "./attach.js";
 import type { CopyRun, Delta } from "./copy-runs.js";
+import { inBackground, startLoad } from "./loading.js";
 import type { ShardState } from "./state.js";
 import { reportIncident } from "./status.js";
+import { wake } from "./timers.js";
 
 /** What a chunk does to the local rows in its range. */
 export interface Replacement {
@@ -40,11 +42,29 @@ export function emptyFor(state: ShardState, { delta }: CopyRun): readonly StoreC
   return empty(state).filter(({ from }) => delta === undefined || !isRowKey(from));
 }
 
+/** Whether the rows for `offerRows` are still being loaded. The copy's timer fires when they are cached. */
+export function awaitsLocalRows(state: ShardState, { delta, cursor }: CopyRun, maxBytes: number): boolean {
+  if (delta === undefined) return false;
+  if (delta.load?.cursor === cursor) return !delta.load.isDone;
+  const rows = spanOf(keysAfter(state, cursor), rowsPerOffer(maxBytes) + 1, maxBytes * (comparedPerCopied + 1));
+  const load = { cursor, isDone: false };
+  delta.load = load;
+  load.isDone = !startLoad(state, [[rows]], inBackground, () => {
+    load.isDone = true;
+    return [wake("copy", 0)];
+  });
+  return !load.isDone;
+}
+
+function rowsPerOffer(maxBytes: number): number {
+  return Math.min(maxFingerprints, entriesWithin(maxBytes));
+}
+
 /** Describes the local rows after the cursor. Once there are none, the copy continues as an ordinary one. */
 export function offerRows(state: ShardState, copy: CopyRun, maxBytes: number): HeldRows | undefined {
   const { delta } = copy;
   if (delta === undefined) return undefined;
-  const maxRows = Math.min(maxFingerprints, entriesWithin(maxBytes));
+  const maxRows = rowsPerOffer(maxBytes);
   const rows: StoreEntry[] = [];
   let bytes = 0;
   let until: Bytes | null = null;

@@ -5,6 +5,7 @@
 // - The session's chunks are read on the event loop while a job is late, and for some time after one has failed.
 
 import * as z from "zod";
+import { supports } from "../../src/config/versions.js";
 import { type ChunkContents, type ChunksRequest, chunksJob } from "../../src/fragment/chunk-reader.js";
 import { sameRange } from "../../src/fragment/range.js";
 import type { Replica } from "../../src/fragment/replica.js";
@@ -74,7 +75,15 @@ function startJob(state: ShardState, ahead: ReadAhead, { maxBytes, prefix }: Cop
   ahead.job = { ticket, origin: originOf(replica) };
   ahead.dueAtMs = state.stepAtMs + config.timing.askTimeoutMs * timeoutShare;
   const { fragment, lsn } = replica;
-  const input: ChunksRequest = { fragment, lsn, cursor, maxBytes, count: chunksPerJob, prefix: prefix ?? null };
+  const input: ChunksRequest = {
+    fragment,
+    lsn,
+    cursor,
+    maxBytes,
+    count: chunksPerJob,
+    prefix: prefix ?? null,
+    compresses: supports(state.assignment, "compression"),
+  };
   return [{ kind: "compute", job: chunksJob, input, ticket, onStore: true }, ...armReadAhead(state)];
 }
 

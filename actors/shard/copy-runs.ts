@@ -46,6 +46,8 @@ export interface CopyRun extends Assembly {
 export interface Delta {
   /** The local rows whose fingerprints were sent with the outstanding request. */
   offered: readonly StoreEntry[];
+  /** The loading of the local rows after `cursor`. */
+  load?: { readonly cursor: Bytes; isDone: boolean };
   /** A damaged local row has been reported. */
   isDamaged: boolean;
 }
@@ -65,11 +67,18 @@ export interface CopyDurable {
 
 export type CopyRequest = Extract<PeerRequest, { kind: "copy" }>;
 
+export interface WaitingRequest {
+  readonly request: CopyRequest;
+  readonly from: ReplyTo;
+  /** Set if the chunk was not cached. */
+  load?: "running" | "done";
+}
+
 /** The source's state of a running copy. */
 export interface CopySession {
   readonly startCursors: Map<number, Bytes>;
   /** Unanswered requests, in order of arrival. */
-  readonly waiting: { readonly request: CopyRequest; readonly from: ReplyTo }[];
+  readonly waiting: WaitingRequest[];
   ahead: ReadAhead | undefined;
   /** No worker thread is used before this time. */
   onLoopUntilMs: number;

@@ -4,9 +4,10 @@
 // - Only a complete replica can be a source, and only while it is not requesting a copy itself. Otherwise replicas that
 //   all differ from the log could empty each other, because the first chunk replaces the destination's rows.
 // - A worker thread reads the chunks (`copy-read-ahead.ts`), and requests wait for it in order. Any other chunk is read
-//   in one step, so no read transaction outlives a step.
+//   in one step once it is cached, so no read transaction outlives a step.
 
-import { readChunkAt } from "../../src/fragment/chunk-reader.js";
+import { supports } from "../../src/config/versions.js";
+import { chunkPlan, readChunkAt } from "../../src/fragment/chunk-reader.js";
 import { isCompleteReplica } from "../../src/fragment/replica.js";
 import { type Bytes, emptyBytes } from "../../src/kernel/bytes.js";
 import type { Effect, Effects, ReplyTo, WorldMessage } from "../../src/kernel/effect.js";
@@ -22,7 +23,8 @@ import {
   suitsWorker,
   takeAhead,
 } from "./copy-read-ahead.js";
-import type { CopyRequest, CopySession, ReadChunk } from "./copy-runs.js";
+import type { CopyRequest, CopySession, ReadChunk, WaitingRequest } from "./copy-runs.js";
+import { inBackground, startLoad } from "./loading.js";
 import { armLoopLag, hasWholeCore, loopLagOf } from "./loop-lag.js";
 import type { ShardState } from "./state.js";
 
@@ -35,6 +37,8 @@ const maxWaiting = 16;
 export function onCopyRequest(state: ShardState, request: CopyRequest, from: ReplyTo): Effects {
   if (!isSource(state)) return [reply(from, { fault: replicaIncomplete(state) })];
   const session = copySessionFor(state, request);
+  // The destination has long given up the older requests.
+  if (session.waiting.length > maxWaiting) session.waiting.splice(1, 1);
   if (session.waiting.push({ request, from }) > maxWaiting) readOnLoop(state, session);
   return [...serve(state, session), ...armLoopLag(state)];
 }
@@ -68,7 +72,9 @@ function serve(state: ShardState, session: CopySession): Effects {
     if (cursor === undefined)
       effects.push(reply(from, { early: { fragment: request.fragment, chunk: request.chunk } }));
     else {
-      const read = (readsAhead(state, session, request) ? takeAhead : readNow)(state, session, request, cursor);
+      const isAhead = next.load === undefined && readsAhead(state, session, request);
+      if (!isAhead && awaitsDisk(state, session, next, cursor)) break;
+      const read = (isAhead ? takeAhead : readNow)(state, session, request, cursor);
       effects.push(...read.effects);
       if (read.chunk === undefined) break;
       effects.push(reply(from, answerWith(state, session, request, cursor, read.chunk)));
@@ -78,14 +84,26 @@ function serve(state: ShardState, session: CopySession): Effects {
   return effects;
 }
 
+function awaitsDisk(state: ShardState, session: CopySession, waiting: WaitingRequest, cursor: Bytes): boolean {
+  if (waiting.load !== undefined) return waiting.load === "running";
+  const plan = chunkPlan(state.wiring.store, state.replica, cursor, waiting.request);
+  const isLoading = startLoad(state, plan, inBackground, () => {
+    waiting.load = "done";
+    return serve(state, session);
+  });
+  if (isLoading) waiting.load = "running";
+  return isLoading;
+}
+
 function readNow(
-  { replica, wiring }: ShardState,
+  { replica, wiring, assignment }: ShardState,
   session: CopySession,
   { maxBytes, held }: CopyRequest,
   cursor: Bytes,
 ): ReturnType<typeof takeAhead> {
   session.ahead = undefined;
-  const contents = readChunkAt(wiring.store, replica, cursor, { maxBytes, held }, wiring.hash);
+  const compresses = supports(assignment, "compression");
+  const contents = readChunkAt(wiring.store, replica, cursor, { maxBytes, held, compresses }, wiring.hash);
   return { chunk: { ...contents, origin: originOf(replica) }, effects: [] };
 }
 

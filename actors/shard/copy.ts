@@ -12,7 +12,7 @@
 // - Rows that the store already has are compared instead of transferred, one chunk at a time (`copy-delta.ts`).
 
 import { limits } from "../../src/config/limits.js";
-import { chunkDigest } from "../../src/fragment/chunk.js";
+import { chunkDigest, expandBlock } from "../../src/fragment/chunk.js";
 import {
   adjustCopyRate,
   adjustFloor,
@@ -31,7 +31,7 @@ import { type NodeId, subjects } from "../../src/names/subjects.js";
 import type { CopyChunk, PeerRequest } from "../../src/protocol/peer.js";
 import { empty } from "./attach.js";
 import { type Commit, takeChunk } from "./copy-apply.js";
-import { emptyFor, offerRows, startDelta } from "./copy-delta.js";
+import { awaitsLocalRows, emptyFor, offerRows, startDelta } from "./copy-delta.js";
 import { copyFailed } from "./copy-failure.js";
 import type { CopyRun } from "./copy-runs.js";
 import { armLoopLag, hasWholeCore, loopLagOf } from "./loop-lag.js";
@@ -95,6 +95,7 @@ function askMore(state: ShardState, copy: CopyRun): Effects {
     if (chunk === undefined) return awaitsDisk(copy) ? [...effects, wake("copy", diskCheckMs)] : effects;
     const pauseMs = waitMs(copy.pace, state.stepAtMs);
     if (pauseMs > 0) return [...effects, wake("copy", Math.max(1, Math.ceil(pauseMs)))];
+    if (awaitsLocalRows(state, copy, chunkBytesOf(copy.pace))) return effects;
     copy.retries.delete(chunk);
     if (chunk === copy.nextAsk) copy.nextAsk++;
     effects.push(ask(state, copy, chunk));
@@ -192,7 +193,9 @@ export function onCopyAnswer(
   if (isDiskSpaceLow(state)) return giveUp(state);
   if (chunk.chunk !== number || !sameBytes(chunk.digest, chunkDigest(chunk.block, state.wiring.hash)))
     return again(state, copy, number, "chunk checksum mismatch");
-  return arrive(state, copy, chunk, context);
+  const block = expandBlock(chunk.block, state.wiring.store.compression);
+  if (block === undefined) return again(state, copy, number, "the chunk cannot be decompressed");
+  return arrive(state, copy, { ...chunk, block }, context);
 }
 
 function again(state: ShardState, copy: CopyRun, chunk: number, why: string): CopyStep {

@@ -3,11 +3,12 @@
 import { isSparse } from "../../src/fragment/replica.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effects } from "../../src/kernel/effect.js";
-import { deadlinePassed, refuseAll } from "./answer.js";
+import { answer, deadlinePassed, refuseAll } from "./answer.js";
 import { expireWatchers } from "./changes.js";
 import { resync } from "./follow.js";
 import { wakeSlices } from "./pull.js";
 import { expireReads } from "./read.js";
+import { progressReport } from "./scan-slice.js";
 import type { ShardState } from "./state.js";
 import { isDeliveryDelayed } from "./subscription.js";
 import { wake } from "./timers.js";
@@ -42,15 +43,28 @@ export function onExpiry(state: ShardState, context: Context): Effects {
     ...expireWatchers(state, context.nowMs),
     ...(mayWait(state) ? expireWrites(state, context.nowMs) : []),
     ...wakeSlices(state),
+    ...reportWaitingScans(state, context.nowMs),
     ...expireScans(state, context.nowMs),
     ...state.wiring.shared.scans.grant(),
   ];
 }
 
 /** Whether writes may be waiting for more than one append: for the primary to open, rows, locks or the throttle. */
-function mayWait({ mode, replica, locks, appends }: ShardState): boolean {
+function mayWait({ mode, replica, locks, appends, loading }: ShardState): boolean {
   const isLocked = locks.rows.size > 0 || locks.reservations.size > 0;
-  return mode.kind !== "serving" || isSparse(replica) || isLocked || appends.throttle.isLimiting;
+  return (
+    mode.kind !== "serving" || isSparse(replica) || isLocked || loading.loads.size > 0 || appends.throttle.isLimiting
+  );
+}
+
+/** A slow disk must not make a long read lose its progress to the sender's timeout. */
+function reportWaitingScans(state: ShardState, nowMs: number): Effects {
+  return [...state.reads.scans].flatMap(([id, job]) => {
+    const result = job.isLoading ? progressReport(job, nowMs) : undefined;
+    if (result === undefined) return [];
+    state.reads.scans.delete(id);
+    return answer(state, job.slot, result);
+  });
 }
 
 function expireScans(state: ShardState, nowMs: number): Effects {

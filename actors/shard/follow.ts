@@ -57,7 +57,7 @@ export function rebuild(state: ShardState): Effects {
   return copyFrom(state, mode, primary);
 }
 
-function behind(): Behind {
+export function behind(): Behind {
   return {
     kind: "behind",
     tailTicket: 0,
@@ -282,8 +282,8 @@ function proceed(state: ShardState, mode: Behind): Effects {
   return [{ kind: "tell", to: state.config.self, message: { kind: "held" } }, wake("follow", retryMs * 10)];
 }
 
-export function drainBuffer(state: ShardState, mode: Behind): Effects {
-  const applied = applyBuffered(state);
+export function drainBuffer(state: ShardState, mode: Behind, maxCount: number): Effects {
+  const applied = applyBuffered(state, maxCount);
   return state.replication.isDraining ? applied : [...applied, ...readTail(state, mode)];
 }
 

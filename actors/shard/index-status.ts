@@ -2,6 +2,7 @@
 
 import { isConsistent, isSparse } from "../../src/fragment/replica.js";
 import type { IndexStatus } from "../../src/protocol/control.js";
+import { isGlobalUnique } from "../../src/query/claims.js";
 import { currentRun } from "./claim-runs.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";
@@ -15,10 +16,12 @@ export function indexStatus(state: ShardState): readonly IndexStatus[] {
     const isValidated = def?.unique === undefined || def.enforced === true;
     const hasEntries = cursor === undefined || (isRebuild === true && isValidated);
     const hasClaims = mode.kind !== "serving" || isValidated || run?.isDone === true;
+    const isBackfilling = !hasClaims && def !== undefined && isGlobalUnique(def);
+    const claimedRows = isBackfilling ? (run?.rows ?? 0) : replica.rows;
     return {
       index,
       isWhole: hasEntries && hasClaims && isConsistent(replica) && !isSparse(replica),
-      rows: Math.max(0, Math.min(replica.rows, hasEntries ? replica.rows : indexing.rows)),
+      rows: Math.max(0, Math.min(replica.rows, claimedRows, hasEntries ? replica.rows : indexing.rows)),
       ...(clash !== undefined && { clash }),
       ...((cursor !== undefined || run?.isDone === false) && { progress: indexing.rows + (run?.slices ?? 0) }),
       ...(run?.problem !== undefined && { problem: run.problem }),

@@ -6,8 +6,8 @@ import { hasAllEntries, isCovered } from "../../src/fragment/index-coverage.js";
 import { rowKey } from "../../src/fragment/layout.js";
 import { covers } from "../../src/fragment/range.js";
 import { isCompleteReplica } from "../../src/fragment/replica.js";
-import type { StoreEntry } from "../../src/fragment/store.js";
-import { gatherSpans, nextPositions } from "../../src/indexes/lookup.js";
+import type { ReadPlan, StoreEntry } from "../../src/fragment/store.js";
+import { exactSpans, gatherSpans, nextPositions, rangeSpans } from "../../src/indexes/lookup.js";
 import { planLookups } from "../../src/indexes/plan.js";
 import { afterBytes } from "../../src/kernel/bytes.js";
 import { findsAllBeforeRebuild } from "../../src/query/former-spellings.js";
@@ -26,7 +26,7 @@ export function planRead(state: ShardState, filter: Filter | undefined): Indexed
   const lookups = planLookups(filter, usableIndexes(state, filter));
   return lookups === undefined
     ? undefined
-    : { lookups, gathered: undefined, gatheredIn: undefined, slices: 0, isSequential: false };
+    : { lookups, gathered: undefined, gatheredIn: undefined, planned: undefined, slices: 0, isSequential: false };
 }
 
 /** The indexes that lead to all rows of the replica, or to all that match `filter`. */
@@ -58,22 +58,61 @@ export function indexedRows(
 ): IndexedRows | undefined {
   const { indexed } = job;
   if (indexed === undefined || indexed.isSequential) return undefined;
-  const defs = usableIndexes(state, job.op.filter);
-  if (!indexed.lookups.every(({ index }) => defs.some(({ id }) => id === index.id))) return giveUp(job);
+  if (!isUsable(state, job, indexed)) return giveUp(job);
+  const { planned } = indexed;
   const { wiring, replica } = state;
-  if (indexed.gatheredIn === undefined || !covers(indexed.gatheredIn, part)) {
-    indexed.gathered = gatherSpans(wiring.store, replica.prefix, indexed.lookups, part);
+  if (mustGather(indexed, part)) {
+    indexed.gathered = planned ? planned.gathered : gatherSpans(wiring.store, replica.prefix, indexed.lookups, part);
     indexed.gatheredIn = part;
   }
   if (indexed.gathered === undefined) return giveUp(job);
-  const limit = Math.min(limits.sliceRows - 1, Math.max(minPositions, wanted));
+  const limit = positionsPerSlice(wanted);
   const { lookups, gathered } = indexed;
   for (const { index } of lookups) job.indexesUsed.add(index.name);
-  const { positions, isAll } = nextPositions(wiring.store, replica.prefix, lookups, gathered, part, reverse, limit);
+  const { positions, isAll } =
+    planned?.found ?? nextPositions(wiring.store, replica.prefix, lookups, gathered, part, reverse, limit);
   const last = positions.at(-1);
   if (isAll || last === undefined) return { rows: rowsAt(state, positions), next: undefined };
   if (++indexed.slices % slicesBetweenTries === 0) indexed.isSequential = true;
   return { rows: rowsAt(state, positions), next: reverse ? last.slice() : afterBytes(last) };
+}
+
+/** The reads of `indexedRows`, or `sequential` if the batch will not use the index. */
+export function* indexedPlan(
+  state: ShardState,
+  job: SliceJob,
+  part: PositionRange,
+  reverse: boolean,
+  wanted: number,
+  sequential: ReadPlan,
+): ReadPlan {
+  const { indexed } = job;
+  if (indexed === undefined || indexed.isSequential || !isUsable(state, job, indexed)) return yield* sequential;
+  const { store } = state.wiring;
+  const { prefix } = state.replica;
+  const { lookups } = indexed;
+  const limit = positionsPerSlice(wanted);
+  const gathers = mustGather(indexed, part);
+  const ranges = gathers ? lookups.flatMap((lookup) => rangeSpans(prefix, lookup)) : [];
+  yield [...ranges, ...exactSpans(prefix, lookups, part, reverse, limit)];
+  const gathered = gathers ? gatherSpans(store, prefix, lookups, part) : indexed.gathered;
+  const found = gathered && nextPositions(store, prefix, lookups, gathered, part, reverse, limit);
+  indexed.planned = { gathered, found };
+  if (found === undefined) yield* sequential;
+  else yield found.positions.map((position) => rowKey(prefix, position));
+}
+
+function isUsable(state: ShardState, { op }: SliceJob, { lookups }: IndexedRead): boolean {
+  const defs = usableIndexes(state, op.filter);
+  return lookups.every(({ index }) => defs.some(({ id }) => id === index.id));
+}
+
+function mustGather({ gatheredIn }: IndexedRead, part: PositionRange): boolean {
+  return gatheredIn === undefined || !covers(gatheredIn, part);
+}
+
+function positionsPerSlice(wanted: number): number {
+  return Math.min(limits.sliceRows - 1, Math.max(minPositions, wanted));
 }
 
 function giveUp(job: SliceJob): undefined {

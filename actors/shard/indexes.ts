@@ -14,21 +14,31 @@ import {
   indexRange,
   isRowKey,
   rowKey,
-  rowRange,
 } from "../../src/fragment/layout.js";
+import type { RowChange } from "../../src/fragment/record.js";
 import { isCompleteReplica, metadataWrite } from "../../src/fragment/replica.js";
 import { hasOthers } from "../../src/fragment/reshape.js";
-import { type Store, walk } from "../../src/fragment/store.js";
+import { type ReadPlan, type Store, spanOf, walk } from "../../src/fragment/store.js";
 import { entryValues, type Indexes, positionStart } from "../../src/indexes/entries.js";
 import { entriesOf, indexWrites } from "../../src/indexes/maintenance.js";
 import { afterBytes, type Bytes, byteText, compareBytes, sameBytes } from "../../src/kernel/bytes.js";
-import { type Effect, type Effects, none, type StoreClear, type StoreWrite } from "../../src/kernel/effect.js";
+import type { Context } from "../../src/kernel/context.js";
+import {
+  type Effect,
+  type Effects,
+  none,
+  type StoreClear,
+  type StoreSpan,
+  type StoreWrite,
+} from "../../src/kernel/effect.js";
+import { afterLoad, inBackground } from "./loading.js";
 import { noteIndexedWrites } from "./ordered-read.js";
+import { sliceFrom, walkSlice } from "./row-slices.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState, ShardWiring } from "./state.js";
 import { publishStatus } from "./status.js";
 import { wake } from "./timers.js";
-import { findDuplicates, unvalidatedDefs } from "./unique.js";
+import { findDuplicates, uniquePlan, unvalidatedDefs } from "./unique.js";
 
 const rowsPerSlice = 256;
 const sliceEveryMs = 5;
@@ -120,12 +130,22 @@ function isUnfinished({ cursor }: { readonly cursor: Bytes | undefined }): boole
 }
 
 /** Runs one batch of index work, unless another shard of the node has just run one. */
-export function onIndexingTimer(state: ShardState): Effects {
+export function onIndexingTimer(state: ShardState, context: Context): Effects {
   const { indexing, wiring, stepAtMs } = state;
   indexing.isArmed = false;
   const indexes = indexesOf(state);
   if (indexes === undefined || !hasWork(state) || wiring.shared.indexingAtMs > stepAtMs) return none;
   wiring.shared.indexingAtMs = stepAtMs + sliceEveryMs;
+  indexing.isArmed = true;
+  const plan = state.replica.indexes.some(isUnfinished) ? buildPlan(state, indexes) : sweepPlan(state, indexes);
+  return afterLoad(state, plan, inBackground, context, () => runSlice(state));
+}
+
+function runSlice(state: ShardState): Effects {
+  const { indexing } = state;
+  indexing.isArmed = false;
+  const indexes = indexesOf(state);
+  if (indexes === undefined || !hasWork(state)) return none;
   const writes = state.replica.indexes.some(isUnfinished) ? buildSlice(state, indexes) : sweepSlice(state, indexes);
   if (!hasWork(state) || indexing.slices === 0) publishStatus(state);
   if (++indexing.slices < slicesAtOnce) return [{ kind: "commit", writes }];
@@ -140,27 +160,38 @@ export function onIndexesDurable({ indexing }: ShardState): Effects {
   return none;
 }
 
-/** Builds the index entries of the next rows, starting at the lowest cursor of the unfinished indexes. */
-function buildSlice(state: ShardState, indexes: Indexes): StoreWrite[] {
-  const { replica, wiring, indexing } = state;
+/** The next rows to index, starting at the lowest cursor of the unfinished indexes. */
+function unindexedSlice(state: ShardState): StoreSpan {
+  const { replica } = state;
   const cursors = replica.indexes.flatMap(({ cursor }) => (cursor === undefined ? [] : [cursor]));
   const first = cursors.reduce((least, cursor) => (compareBytes(cursor, least) < 0 ? cursor : least));
   const start = compareBytes(first, replica.range.from) < 0 ? replica.range.from : first;
-  const { from, to } = rowRange(replica.prefix, { from: start, to: replica.range.to });
+  return sliceFrom(state, start, rowsPerSlice);
+}
+
+function* buildPlan(state: ShardState, indexes: Indexes): ReadPlan {
+  const slice = unindexedSlice(state);
+  yield [slice];
+  yield* uniquePlan(state, unvalidatedDefs(indexes), () => {
+    const rows: RowChange[] = [];
+    walkSlice(state, slice, (position, entry, keyLength) => {
+      rows.push({ position: position.slice(), document: entry.slice(keyLength + documentStart) });
+    });
+    return rows;
+  });
+}
+
+function buildSlice(state: ShardState, indexes: Indexes): StoreWrite[] {
+  const { replica, wiring, indexing } = state;
   const writes: StoreWrite[] = [];
   const rows: StoreWrite[] = [];
   const isOpen = unvalidatedDefs(indexes).length > 0;
-  let scanned = 0;
-  let next: Bytes | undefined;
-  walk(wiring.store, from, to, (entry, keyLength) => {
+  const next = walkSlice(state, unindexedSlice(state), (_position, entry, keyLength) => {
     const key = entry.slice(0, keyLength);
     if (isOpen) rows.push({ key, value: entry.slice(keyLength) });
     writes.push(...entriesOf(indexes, replica.prefix, key, indexes.extract.from(entry, keyLength + documentStart)));
-    if (++scanned < rowsPerSlice) return true;
-    next = afterBytes(key.subarray(rowKey(replica.prefix, new Uint8Array(0)).length));
-    return false;
+    indexing.rows++;
   });
-  indexing.rows += scanned;
   replica.indexes = replica.indexes.map((one) =>
     one.cursor === undefined || (next !== undefined && compareBytes(one.cursor, next) > 0)
       ? one
@@ -194,15 +225,31 @@ function markOf(store: Store, prefix: number): number | undefined {
   return store.get(hasOrphansKey(prefix))?.[0];
 }
 
+function entriesFrom(store: Store, prefix: number, cursor: Bytes): readonly Bytes[] {
+  const keys: Bytes[] = [];
+  walk(
+    store,
+    cursor,
+    indexesRange(prefix).to,
+    (entry, keyLength) => keys.push(entry.slice(0, keyLength)) < rowsPerSlice,
+  );
+  return keys;
+}
+
+function* sweepPlan({ indexing: { sweep }, replica: { prefix }, wiring }: ShardState, { defs }: Indexes): ReadPlan {
+  if (sweep === undefined) return;
+  yield [spanOf({ from: sweep.cursor, to: indexesRange(prefix).to }, rowsPerSlice)];
+  yield entriesFrom(wiring.store, prefix, sweep.cursor).flatMap((key) => {
+    const def = defs.find(({ id }) => id === indexOfKey(key));
+    return def === undefined ? [] : [rowKey(prefix, key.subarray(positionStart(def, key)))];
+  });
+}
+
 /** Deletes the orphans among the next index entries, for all local replicas of the table. */
 function sweepSlice({ indexing, replica, wiring }: ShardState, indexes: Indexes): StoreWrite[] {
   const { sweep } = indexing;
   if (sweep === undefined) return [];
-  const keys: Bytes[] = [];
-  walk(wiring.store, sweep.cursor, indexesRange(replica.prefix).to, (entry, keyLength) => {
-    keys.push(entry.slice(0, keyLength));
-    return keys.length < rowsPerSlice;
-  });
+  const keys = entriesFrom(wiring.store, replica.prefix, sweep.cursor);
   const last = keys.at(-1);
   if (keys.length === rowsPerSlice && last !== undefined) sweep.cursor = afterBytes(last);
   else indexing.sweep = undefined;

@@ -3,10 +3,13 @@
 import type { JournalBuffer } from "../../src/fragment/journal.js";
 import type { FragmentRecord } from "../../src/fragment/record.js";
 import type { ShortHash } from "../../src/fragment/short-hash.js";
+import type { Found } from "../../src/indexes/lookup.js";
 import type { OrderWalk } from "../../src/indexes/order-walk.js";
 import type { Lookup } from "../../src/indexes/plan.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
-import type { Ticket } from "../../src/kernel/effect.js";
+import type { Context } from "../../src/kernel/context.js";
+import type { Effects, StoreRead, Ticket } from "../../src/kernel/effect.js";
+import type { Fault } from "../../src/kernel/fault.js";
 import type { AbsorbedFragment } from "../../src/ledger/reshape.js";
 import type { SequenceSearch } from "../../src/log/sequence-search.js";
 import type { Grant } from "../../src/log/shared-writer.js";
@@ -30,11 +33,41 @@ export interface Slot {
   readonly index: number;
 }
 
+export interface LoadPurpose {
+  /** `replication`: log records, commits and other work that was already admitted and that others wait for. */
+  readonly lane: "request" | "replication" | "background";
+  /** The operation that waits. A load without one is never rejected. */
+  readonly slot?: Slot | undefined;
+}
+
+/** Work that waits for the disk; see `loading.ts`. */
+export interface Load {
+  readonly stages: Iterator<readonly StoreRead[]>;
+  readonly purpose: LoadPurpose;
+  /** `fault` is set if the operation must be rejected instead. */
+  resume(context: Context, fault: Fault | undefined): Effects;
+}
+
+export interface LoadRequest extends LoadPurpose {
+  readonly kind: "load";
+  readonly fragment: FragmentId;
+  readonly ticket: Ticket;
+  readonly reads: readonly StoreRead[];
+}
+
+export interface Loaded {
+  readonly kind: "loaded";
+  readonly ticket: Ticket;
+  readonly fault?: Fault | undefined;
+}
+
 export interface WriteJob {
   readonly slot: Slot;
   readonly op: Extract<Op, { op: "write" }>;
   readonly deadlineAtMs: number;
   readonly bytes: number;
+  /** Set while the rows are being loaded from the disk. */
+  isLoading?: boolean;
   /** Set while waiting for a lock; see `lockTimeoutMs`. */
   timeoutAtMs?: number;
   /** The write was in a record that the log may have lost after a replica applied it. */
@@ -48,6 +81,8 @@ export interface ReadJob {
   /** The latest cluster time that the requester has seen. */
   readonly seenMs: number;
   timeoutAtMs?: number;
+  /** The row of a get was loaded from the disk. It is read even if it has been evicted again. */
+  isLoaded?: boolean;
 }
 
 /** How a read uses indexes: see `indexed-read.ts`. */
@@ -57,6 +92,8 @@ export interface IndexedRead {
   gathered: readonly Position[] | undefined;
   /** The range that `gathered` covers, which a lock may cut short. */
   gatheredIn: PositionRange | undefined;
+  /** What the read plan found. It saves a second lookup, but only if the batch runs in the same step. */
+  planned: { readonly gathered: readonly Position[] | undefined; readonly found: Found | undefined } | undefined;
   /** Full batches read through the index, counted in order to try a sequential scan periodically. */
   slices: number;
   /** The read is currently scanning sequentially. */
@@ -71,13 +108,16 @@ export interface OrderedRead {
   readonly projection: Projection | undefined;
   /** Undefined if no index has this order, or it has been read. */
   search: IndexSearch | undefined;
+  /** How far the walk had come when it last had no pending rows. */
+  walked: Place | undefined;
+  isReportDue: boolean;
   /** Only rows without a sortable value remain to be found. */
   hasAllValues: boolean;
 }
 
 export interface IndexSearch {
   readonly walk: OrderWalk;
-  /** Rows that were written or locked during the walk, by position. */
+  /** Rows that were written, locked or not cached during the walk, by position. */
   readonly pending: Map<string, Position>;
   /** The rows that the sweep has been allowed to read. */
   sweptRows: number;
@@ -88,7 +128,7 @@ export interface IndexSearch {
 /** The state of a scan or aggregate between two batches of rows. */
 export interface SliceJob extends ReadJob {
   readonly op: Extract<ReadJob["op"], { op: "scan" | "aggregate" }>;
-  /** When a filtered scan in key order replies with its progress, so that a timeout does not discard it. */
+  /** When the read replies with its progress, so that a timeout does not discard it. */
   readonly reportAtMs: number;
   from: Position;
   to: Position | undefined;
@@ -100,6 +140,10 @@ export interface SliceJob extends ReadJob {
   /** Undefined if the filter names no tenant. */
   readonly isOwn: TenantTest | undefined;
   rowsSeen: number;
+  /** The next batch of rows is being loaded from the disk. */
+  isLoading: boolean;
+  /** Batches of rows read so far. */
+  slices: number;
   /** Index entries read in the order of a field. */
   entriesSeen: number;
   readonly indexesUsed: Set<string>;

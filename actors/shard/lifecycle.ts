@@ -80,6 +80,8 @@ const componentRules: { readonly [Name in Composite]: Record<keyof Components[Na
     queue: { ...keep, opened: resumeReads, sealed: rejectReads, demoted: rejectReads },
     scans: { ...keep, sealed: rejectScans },
   },
+  // Work checks the range and role when it resumes. To the replica, a waiting delivery has not arrived yet.
+  loading: { loads: keep, deliveries: keep },
   // The source of a new copy may be behind the rows that were proved fresh.
   freshness: { atMs: untilEmptied, request: keep, target: keep, rejectsUntilMs: keep },
   replication: {
@@ -128,7 +130,13 @@ const componentRules: { readonly [Name in Composite]: Record<keyof Components[Na
     scrubbed: keep,
   },
   // `refusal` and `upperLoad` name their split, and are reported only while the ledger shows it.
-  reshaping: { splitCount: whileServingRange, refusal: keep, upperLoad: keep, awaited: untilEmptied },
+  reshaping: {
+    splitCount: whileServingRange,
+    windowLoad: whileServingRange,
+    refusal: keep,
+    upperLoad: keep,
+    awaited: untilEmptied,
+  },
   ttl: {
     dueMs: { ...whileServing, split: restartTtlScan, merged: restartTtlScan, opened: restartTtlScan },
     cursor: whileServingRange,
@@ -200,6 +208,7 @@ const shardRules: Record<Exclude<keyof ShardState, Composite>, Rule<"keep" | Han
   stepAtMs: keep,
   stepping: keep,
   expiryArmed: keep,
+  postponed: keep,
   deferred: keep,
 };
 

@@ -16,6 +16,7 @@ export function listenerOf(state: ShardState): Listener {
   return (log, nowMs) => {
     // Skip a shard that threw during a step or was merged away.
     if (state.stepping || wiring.shared.gone.has(config.fragment)) return undefined;
+    if (state.loading.deliveries.length > 0) return undefined;
     if (state.mode.kind === "serving") {
       // The outcome of a batched append is reported by `SharedWriter`, so its delivery can be ignored.
       const isKnown = log.isShared === true || (!state.appender.busy && log.seq <= state.replica.seq);

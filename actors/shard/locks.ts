@@ -15,6 +15,7 @@ import {
 } from "../../src/fragment/layout.js";
 import { decodeLockEntry, isLockEntry, lockModeOf, parseLockPosition } from "../../src/fragment/lock-entry.js";
 import { contains } from "../../src/fragment/range.js";
+import type { ReadPlan } from "../../src/fragment/store.js";
 import { afterBytes, byteText, compareBytes, emptyBytes } from "../../src/kernel/bytes.js";
 import { type Effect, type Effects, none, type StoreWrite } from "../../src/kernel/effect.js";
 import { invariant } from "../../src/kernel/invariant.js";
@@ -152,6 +153,11 @@ export function onReservationsTimer({ locks, stepAtMs }: ShardState): void {
 function homeIn({ replica, wiring }: ShardState, entry: Position): RowRef | undefined {
   const value = wiring.store.get(rowKey(replica.prefix, entry));
   return value === undefined ? undefined : decodeLockEntry(value.subarray(documentStart))?.home;
+}
+
+export function recoveryPlan({ locks, replica, stepAtMs }: ShardState): ReadPlan {
+  const overdue = [...locks.entries.values()].filter(({ sinceMs }) => stepAtMs - sinceMs >= recoverAfterMs);
+  return [overdue.map(({ at }) => rowKey(replica.prefix, at))];
 }
 
 export function onRecoveryTimer(state: ShardState): Effects {

@@ -4,13 +4,15 @@
 //
 // Invariant: each row is judged in a committed state that it had during the read. The walk would miss a row that moves
 // behind it, so rows that are written or locked meanwhile are `pending`, and are looked at separately. A lock delays
-// the reply only if the row belongs in it before or after the transaction.
+// the reply only if the row belongs in it before or after the transaction. Rows that are not cached become pending too,
+// and are loaded together before the next slice.
 
 import { limits } from "../../src/config/limits.js";
 import { documentStart, isRowKey, positionOfRowKey, readRow, rowKey } from "../../src/fragment/layout.js";
 import { decodeLockEntry, lockPosition } from "../../src/fragment/lock-entry.js";
 import { projectBytes } from "../../src/fragment/project-row.js";
 import { contains } from "../../src/fragment/range.js";
+import { isCached, type ReadPlan } from "../../src/fragment/store.js";
 import { planOrder } from "../../src/indexes/order-plan.js";
 import { OrderWalk } from "../../src/indexes/order-walk.js";
 import { sortKeyOf } from "../../src/indexes/sort-key.js";
@@ -26,7 +28,7 @@ import type { Position, PositionRange } from "../../src/table/table.js";
 import { usableIndexes } from "./indexed-read.js";
 import type { IndexSearch, OrderedRead, SliceJob } from "./jobs.js";
 import { lockedFor } from "./locks.js";
-import { examinedBy, matchRow, type Progress, readSlice } from "./range-read.js";
+import { examinedBy, matchRow, type Progress, readSlice, slicePlan } from "./range-read.js";
 import type { ShardState } from "./state.js";
 import { readTimeMs } from "./time.js";
 
@@ -51,6 +53,8 @@ export function startOrderedRead(state: ShardState, op: ScanOp, order: Order): O
     top: new TopRows({ limit, maxBytes, descending, after: order.after }),
     projection: op.fields === undefined ? undefined : createProjection(op.fields),
     search: hasAllValues ? undefined : startSearch(state, op, order),
+    walked: undefined,
+    isReportDue: false,
     hasAllValues,
   };
 }
@@ -78,6 +82,23 @@ export function noteIndexedWrites({ reads }: ShardState, writes: readonly StoreW
   }
 }
 
+/** The reads of `orderedSlice`. */
+export function orderedPlan(
+  state: ShardState,
+  job: SliceJob,
+  { search, op }: OrderedRead,
+  part: PositionRange | undefined,
+): ReadPlan {
+  if (search === undefined || (!op.isProbe && part !== undefined && sweepsNext(job, search, op)))
+    return part === undefined || op.isProbe ? [] : slicePlan(state, job, part, limits.sliceRows);
+  const rows = [...search.pending].flatMap(([name, row]) => [
+    row,
+    ...(state.locks.rows.get(name) ?? []).map(({ id }) => lockPosition(row, id)),
+  ]);
+  const entries = search.end === undefined ? search.walk.nextSpans(entriesPerRow * limits.sliceRows) : [];
+  return [[...entries, ...rows.map((position) => rowKey(state.replica.prefix, position))]];
+}
+
 /** `part` is what the sweep may read now. */
 export function orderedSlice(
   state: ShardState,
@@ -90,11 +111,16 @@ export function orderedSlice(
   const { search, op } = read;
   if (op.isProbe) {
     const progress = search === undefined ? "blocked" : searchIndex(slice, search);
-    return typeof progress === "string" ? resultOf(slice, startOfRows(op.reverse)) : progress;
+    return progress === "blocked" ? resultOf(slice, startOfRows(op.reverse)) : progress;
   }
-  if (search !== undefined && (part === undefined || !isSweepDue(search, op))) return searchIndex(slice, search);
+  if (search !== undefined && (part === undefined || !sweepsNext(job, search, op))) return searchIndex(slice, search);
   if (search !== undefined) search.sweptRows += limits.sliceRows;
   return part === undefined ? "blocked" : sweep(slice, part);
+}
+
+/** A reply with progress needs a slice of the sweep, whose cursor it returns. */
+function sweepsNext({ ordered }: SliceJob, search: IndexSearch, op: ScanOp): boolean {
+  return (ordered?.isReportDue === true && search.end === undefined) || isSweepDue(search, op);
 }
 
 /** The walk has a head start, in which it finishes if most entries are of use. */
@@ -110,7 +136,23 @@ function sweep(slice: Slice, part: PositionRange): Progress {
     // Rows without a value are in the order of the sweep.
     return hasAllValues && top.endsBy({ sortKey: emptyBytes, position }) ? "last" : "matched";
   });
-  return outcome === "more" ? outcome : resultOf(slice, undefined);
+  if (outcome !== "more") return resultOf(slice, undefined);
+  const { job, read } = slice;
+  if (!noteTime(slice)) return "more";
+  const next = read.op.reverse ? job.to : job.from;
+  return { ...resultOf(slice, undefined), next, ...(read.walked && { walked: read.walked }) };
+}
+
+/** Returns whether a report is due. The time is noted during a slice, so that the next one agrees with its plan. */
+function noteTime({ state, job, read }: Slice): boolean {
+  read.isReportDue = read.op.isResumable === true && state.stepAtMs >= job.reportAtMs;
+  return read.isReportDue;
+}
+
+function noteWalked(read: OrderedRead, { pending, walk }: IndexSearch): void {
+  if (read.op.isResumable !== true || pending.size > 0 || walk.entries === 0) return;
+  const { sortKey, position } = walk.frontier;
+  read.walked = { sortKey: copyBytes(sortKey), position: copyBytes(position) };
 }
 
 function searchIndex(slice: Slice, search: IndexSearch): Progress {
@@ -120,8 +162,12 @@ function searchIndex(slice: Slice, search: IndexSearch): Progress {
     search.pending.delete(name);
     fetchRow(slice, position);
   }
+  noteTime(slice);
+  noteWalked(read, search);
   search.end ??= walkEntries(slice, search);
+  noteWalked(read, search);
   if (search.end === undefined) return "more";
+  for (const position of search.pending.values()) if (!lockedFor(state, position, read.op.read)) return "more";
   const { frontier } = search.end;
   for (const position of search.pending.values()) if (mayEnter(slice, position, frontier)) return "blocked";
   if (frontier === undefined || read.top.endsBy(frontier) || read.op.maxEntries !== undefined || read.op.isProbe)
@@ -138,15 +184,20 @@ function walkEntries(slice: Slice, { walk, pending }: IndexSearch): IndexSearch[
   const before = walk.entries;
   const isOver = (): boolean =>
     (top.bound !== undefined && top.endsBy(walk.frontier)) || walk.entries >= (op.maxEntries ?? Infinity);
+  // The rows that were pending may have completed the page.
+  if (before > 0 && isOver()) return { frontier: walk.frontier };
   let rows = 0;
   let bytes = 0;
+  let uncached = 0;
   walk.advance((position) => {
     if (contains(op, position) && job.isOwn?.(position) !== false) {
       rows++;
-      if (lockedFor(state, position, op.read)) pending.set(byteText(position), copyBytes(position));
+      const isOnDisk = !isCached(state.wiring.store, rowKey(state.replica.prefix, position));
+      if (isOnDisk) uncached++;
+      if (isOnDisk || lockedFor(state, position, op.read)) pending.set(byteText(position), copyBytes(position));
       else bytes += fetchRow(slice, position);
     }
-    const hasRoom = rows < limits.sliceRows && bytes < limits.sliceBytes;
+    const hasRoom = rows < limits.sliceRows && bytes < limits.sliceBytes && uncached <= op.limit + before;
     return hasRoom && walk.entries - before < entriesPerRow * limits.sliceRows && !isOver();
   });
   job.entriesSeen += walk.entries - before;

@@ -4,17 +4,18 @@
 // - A record counts from when it is sent, and counting restarts if it is not stored.
 // - Transaction entries are not counted. A prepared transaction reserves what its commit will add.
 
-import { documentStart, rowKey, rowRange } from "../../src/fragment/layout.js";
+import { documentStart, rowKey } from "../../src/fragment/layout.js";
 import { decodeLockEntry, isLockEntry } from "../../src/fragment/lock-entry.js";
 import { isSparse } from "../../src/fragment/replica.js";
 import { growthOf } from "../../src/fragment/row-growth.js";
-import { walk } from "../../src/fragment/store.js";
-import { afterBytes, type Bytes, compareBytes } from "../../src/kernel/bytes.js";
+import type { ReadPlan } from "../../src/fragment/store.js";
+import { type Bytes, compareBytes } from "../../src/kernel/bytes.js";
 import { type Effects, none } from "../../src/kernel/effect.js";
 import { type Amount, minus, nothing, plus } from "../../src/quota/amount.js";
 import { Reservations } from "../../src/quota/reservations.js";
 import type { Position } from "../../src/table/table.js";
 import type { GrowthGuard, OwnedRows } from "./growth.js";
+import { sliceFrom, walkSlice } from "./row-slices.js";
 import type { ShardState } from "./state.js";
 import { wake } from "./timers.js";
 
@@ -116,6 +117,17 @@ export function armOwnedRows(state: ShardState): Effects {
   return [wake("ownedRows", isCounting ? sliceEveryMs : retryWaitersMs)];
 }
 
+export function* ownedRowsPlan(state: ShardState): ReadPlan {
+  const { wiring, replica, locks } = state;
+  const rows = wiring.shared.owned.get(replica.fragment);
+  if (rows?.status === "new")
+    yield [...locks.entries.values()].flatMap(({ at, row }) => [
+      rowKey(replica.prefix, at),
+      rowKey(replica.prefix, row),
+    ]);
+  if (rows?.cursor !== undefined && !rows.isSparse) yield [sliceFrom(state, rows.cursor, rowsPerSlice)];
+}
+
 export function onOwnedRowsTimer(state: ShardState): Effects {
   const { wiring, config } = state;
   const rows = wiring.shared.owned.get(config.fragment);
@@ -128,17 +140,9 @@ export function onOwnedRowsTimer(state: ShardState): Effects {
   return [{ kind: "tell", to: config.self, message: { kind: "pump" } }];
 }
 
-function countSlice({ wiring, replica }: ShardState, rows: OwnedRows, cursor: Position): void {
-  const { from, to } = rowRange(replica.prefix, { from: cursor, to: rows.range.to });
-  const head = from.length - cursor.length;
-  let scanned = 0;
-  rows.cursor = undefined;
-  walk(wiring.store, from, to, (entry, keyLength) => {
-    const position = entry.slice(head, keyLength);
-    const group = isLockEntry(entry, keyLength + documentStart) ? undefined : rows.ownership.of(position);
-    if (group !== undefined) add(rows, group, { rows: 1, bytes: entry.length - head });
-    if (++scanned < rowsPerSlice) return true;
-    rows.cursor = afterBytes(position);
-    return false;
+function countSlice(state: ShardState, rows: OwnedRows, cursor: Position): void {
+  rows.cursor = walkSlice(state, sliceFrom(state, cursor, rowsPerSlice), (position, entry, keyLength) => {
+    const group = isLockEntry(entry, keyLength + documentStart) ? undefined : rows.ownership.of(position.slice());
+    if (group !== undefined) add(rows, group, { rows: 1, bytes: position.length + entry.length - keyLength });
   });
 }

@@ -8,7 +8,6 @@
 import { limits } from "../../src/config/limits.js";
 import { adjustCopyRate, chunkBytesOf, costBytes, spend, waitMs } from "../../src/fragment/copy-rate.js";
 import { markKey } from "../../src/fragment/layout.js";
-import { lockPosition } from "../../src/fragment/lock-entry.js";
 import { intersect } from "../../src/fragment/range.js";
 import { isConsistent, isSparse, metadataWrite } from "../../src/fragment/replica.js";
 import { around, isMissing, mergePulled, missingRanges, nextMissing, type Pulled } from "../../src/fragment/sparse.js";
@@ -33,6 +32,7 @@ import type { ShardState } from "./state.js";
 import { publishStatus } from "./status.js";
 import { wake } from "./timers.js";
 import { trackTtlAndLocks } from "./ttl.js";
+import { positionsOf } from "./write-plan.js";
 
 /** Size limit of on-demand pulls. Background pulls use the chunk size and rate of copies. */
 const demandBytes = 256 * 1024;
@@ -54,12 +54,6 @@ export function lacks({ replica, wiring }: ShardState, position: Position): bool
 
 export function lacksAny(state: ShardState, { op }: WriteJob): boolean {
   return isSparse(state.replica) && positionsOf(op).some((position) => lacks(state, position));
-}
-
-/** The positions that a write reads. */
-function positionsOf({ steps, phase }: WriteJob["op"]): readonly Position[] {
-  const rows = steps.map(({ position }) => position);
-  return phase === undefined ? rows : [...rows, ...rows.map((row) => lockPosition(row, phase.id))];
 }
 
 /** The portion of a scan before the first missing range, or undefined if that portion is empty. */

@@ -3,12 +3,13 @@
 import { limits } from "../../src/config/limits.js";
 import { positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
 import { isLiveRow } from "../../src/fragment/lock-entry.js";
+import { type ReadPlan, spanOf } from "../../src/fragment/store.js";
 import { afterBytes, type Bytes, compareBytes } from "../../src/kernel/bytes.js";
 import { examineWork } from "../../src/load/work.js";
 import type { OpResult, ScanResult } from "../../src/query/exec.js";
 import { matches } from "../../src/query/filter.js";
 import type { Position, PositionRange } from "../../src/table/table.js";
-import { indexedRows, weighIndex } from "./indexed-read.js";
+import { indexedPlan, indexedRows, weighIndex } from "./indexed-read.js";
 import type { SliceJob } from "./jobs.js";
 import type { ShardState } from "./state.js";
 
@@ -24,6 +25,18 @@ export function matchRow(job: SliceJob, position: Position, document: Bytes, tim
   return job.op.filter === undefined || matches(job.op.filter, job.extract.from(document));
 }
 
+/** The reads of `readSlice`. */
+export function slicePlan(state: ShardState, job: SliceJob, part: PositionRange, wanted: number): ReadPlan {
+  const reverse = isReverse(job);
+  const rows = spanOf(rowRange(state.replica.prefix, part), rowsPerSlice(job, wanted), limits.sliceBytes, reverse);
+  return indexedPlan(state, job, part, reverse, wanted, [[rows]]);
+}
+
+/** A short page without a filter usually needs no more rows than it returns. */
+function rowsPerSlice({ op, slices }: SliceJob, wanted: number): number {
+  return op.filter === undefined && slices === 0 ? Math.min(wanted, limits.sliceRows) : limits.sliceRows;
+}
+
 /** Visits the next rows of `part` and advances the job's range. `wanted` is the number of rows that are still needed. */
 export function readSlice(
   state: ShardState,
@@ -35,6 +48,7 @@ export function readSlice(
   const reverse = isReverse(job);
   const { from, to } = rowRange(state.replica.prefix, part);
   const indexed = indexedRows(state, job, part, reverse, wanted);
+  const maxRows = rowsPerSlice(job, wanted);
   let examined = 0;
   let examinedBytes = 0;
   let matched = 0;
@@ -47,7 +61,7 @@ export function readSlice(
     if (verdict !== "skipped") matched++;
     examined++;
     examinedBytes += value.length;
-    if (verdict !== "last" && examined < limits.sliceRows && examinedBytes < limits.sliceBytes) continue;
+    if (verdict !== "last" && examined < maxRows && examinedBytes < limits.sliceBytes) continue;
     account();
     // The cursor is computed once per batch, not per row.
     if (reverse) job.to = positionOfRowKey(key).slice();

@@ -1,35 +1,29 @@
 // Decides which reads a replica may serve, and executes them in batches of rows.
 // - Strong reads need a serving primary with a lease that has not been fenced by a successor (I7). The check and the
-//   read happen in one step.
+//   read happen in one step, after any wait for the disk.
 // - For a bounded read, a follower requests the primary's LSN and catches up to it. Staleness counts from the request.
 // - A scan reads `limits.sliceRows` rows per step, and each row is current as of its step.
 // - On a partially copied primary, a read waits for missing rows; see `pull.ts`.
 
 import { limits } from "../../src/config/limits.js";
 import { supports } from "../../src/config/versions.js";
-import { documentStart, positionOfRowKey, readRow, rowKey, rowRange } from "../../src/fragment/layout.js";
+import { readRow, rowKey } from "../../src/fragment/layout.js";
 import { isLiveRow } from "../../src/fragment/lock-entry.js";
-import { projectBytes } from "../../src/fragment/project-row.js";
 import { contains, covers } from "../../src/fragment/range.js";
 import { isCompleteReplica } from "../../src/fragment/replica.js";
-import { walk } from "../../src/fragment/store.js";
-import { afterBytes, type Bytes, emptyBytes } from "../../src/kernel/bytes.js";
+import { isCached } from "../../src/fragment/store.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effects, ReplyTo } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
 import { isNullClaim, obsoleteNullClaim } from "../../src/legacy/null-claims.js";
-import { examineWork } from "../../src/load/work.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
 import type { PeerAnswer } from "../../src/protocol/peer.js";
-import { addRow, createGroups, encodeGroups, type Groups } from "../../src/query/aggregate.js";
-import { type OpResult, type ScanOp, scanRowBytes } from "../../src/query/exec.js";
+import { createGroups } from "../../src/query/aggregate.js";
+import type { OpResult } from "../../src/query/exec.js";
 import { FieldExtract, fieldsOf } from "../../src/query/extract.js";
-import { matches } from "../../src/query/filter.js";
-import { termFields, usesKey } from "../../src/query/grouping.js";
-import { createProjection } from "../../src/query/projection.js";
+import { termFields } from "../../src/query/grouping.js";
 import type { FieldPath, ReadLevel } from "../../src/query/query.js";
 import { tenantTest } from "../../src/query/tenant-filter.js";
-import { keyOfPosition } from "../../src/table/key.js";
 import type { PositionRange } from "../../src/table/table.js";
 import {
   answer,
@@ -47,14 +41,16 @@ import {
 } from "./answer.js";
 import { takeReads } from "./components.js";
 import { askFreshness } from "./freshness.js";
-import { indexedRows, planRead, weighIndex } from "./indexed-read.js";
+import { planRead } from "./indexed-read.js";
 import type { ReadJob, SliceJob } from "./jobs.js";
 import { noteAccess } from "./key-sample.js";
+import { afterLoad, startLoad } from "./loading.js";
 import { lockedFor, unlockedPart } from "./locks.js";
-import { orderedSlice, startOrderedRead } from "./ordered-read.js";
+import { startOrderedRead } from "./ordered-read.js";
 import { knownPart, lacks } from "./pull.js";
-import { advancePast, examinedBy, isReverse, matchRow, type Progress, readSlice } from "./range-read.js";
+import { isReverse } from "./range-read.js";
 import { isSealing } from "./reshape.js";
+import { partPlan, progressReport, readPart } from "./scan-slice.js";
 import type { Reader, ShardState } from "./state.js";
 import { isBlocked } from "./status.js";
 import { readTimeMs } from "./time.js";
@@ -62,7 +58,8 @@ import { readTimeMs } from "./time.js";
 /** How long a bounded read waits for a follower to catch up before it is sent to the primary. */
 const freshnessTimeoutMs = 250;
 const freshnessRetryMs = 1000;
-/** The part of its remaining time after which a filtered scan reports its progress. */
+/** A long read replies with its progress after this time, or after `reportShare` of its remaining time if sooner. */
+const reportAfterMs = 500;
 const reportShare = 0.25;
 
 type Permission = "now" | "wait" | Fault;
@@ -124,16 +121,38 @@ function leaseOf({ wiring: { shared }, config: { fragment }, assignment }: Shard
 }
 
 function read(state: ShardState, job: ReadJob, context: Context): Effects {
-  return job.op.op === "get" ? get(state, job, job.op, context.nowMs) : startSlices(state, job, job.op, context);
+  return job.op.op === "get" ? get(state, job, job.op, context) : startSlices(state, job, job.op, context);
 }
 
-function get(state: ShardState, job: ReadJob, op: Get, nowMs: number): Effects {
-  const result = rowAt(state, op, readTimeMs(state, nowMs, job.seenMs));
+function get(state: ShardState, job: ReadJob, op: Get, context: Context): Effects {
+  const { nowMs } = context;
+  const result = rowAt(state, op, readTimeMs(state, nowMs, job.seenMs), job.isLoaded);
+  if (result === "uncached") return loadRow(state, job, op, context);
   if (result !== undefined) return [answer(state, job.slot, result)];
   if (state.mode.kind !== "serving") return [refuse(state, job.slot, staleFor(op.read))];
   if (lockedFor(state, op.position, op.read)) job.timeoutAtMs ??= nowMs + lockTimeoutMs;
   state.pulls.wanted = true;
   return queue(state, job) ?? [];
+}
+
+function loadRow(state: ShardState, job: ReadJob, { position }: Get, context: Context): Effects {
+  const { slot } = job;
+  return afterLoad(
+    state,
+    [[rowKey(state.replica.prefix, position)]],
+    { lane: "request", slot },
+    context,
+    (now, why) => {
+      job.isLoaded = true;
+      return why === undefined ? retry(state, job, now) : [refuse(state, slot, why)];
+    },
+  );
+}
+
+function retry(state: ShardState, job: ReadJob, context: Context): Effects {
+  return job.deadlineAtMs <= context.nowMs
+    ? [refuse(state, job.slot, deadlinePassed())]
+    : takeRead(state, job, context);
 }
 
 /**
@@ -146,19 +165,27 @@ export function readerOf(state: ShardState): Reader {
     if (state.stepping || state.wiring.shared.gone.has(fragment)) return undefined;
     if (mayRead(state, op.read, nowMs) !== "now") return undefined;
     const result = rowAt(state, op, readTimeMs(state, nowMs, seenMs));
+    if (result === "uncached") return undefined;
     if (result !== undefined && state.assignment.primary === node) noteAccess(state, op, nowMs);
     return result;
   };
 }
 
 /** Returns undefined if the row must be pulled first or has a write lock. */
-function rowAt(state: ShardState, { position, read }: Get, time: number): OpResult | undefined {
+function rowAt(
+  state: ShardState,
+  { position, read }: Get,
+  time: number,
+  isLoaded = false,
+): OpResult | "uncached" | undefined {
   const { replica, wiring } = state;
   if (!contains(replica.range, position)) return { op: "fault", fault: wrongFragment(state) };
   if (isNullClaim(state.config.table, position) && supports(state.assignment, "nullsNotUnique"))
     return { op: "fault", fault: obsoleteNullClaim };
   if (lacks(state, position) || lockedFor(state, position, read)) return undefined;
-  const value = wiring.store.get(rowKey(replica.prefix, position));
+  const key = rowKey(replica.prefix, position);
+  if (!isLoaded && !isCached(wiring.store, key)) return "uncached";
+  const value = wiring.store.get(key);
   const row = value === undefined ? undefined : readRow(value);
   return { op: "get", row: row !== undefined && isLiveRow(row.document, time) ? row : undefined };
 }
@@ -170,7 +197,7 @@ function startSlices(state: ShardState, job: ReadJob, op: SliceJob["op"], contex
     deadlineAtMs: job.deadlineAtMs,
     seenMs: job.seenMs,
     op,
-    reportAtMs: context.nowMs + (job.deadlineAtMs - context.nowMs) * reportShare,
+    reportAtMs: context.nowMs + Math.min(reportAfterMs, (job.deadlineAtMs - context.nowMs) * reportShare),
     from: op.from,
     to: op.to,
     rows: [],
@@ -179,6 +206,8 @@ function startSlices(state: ShardState, job: ReadJob, op: SliceJob["op"], contex
     extract: new FieldExtract(fieldsAsked(op)),
     isOwn: tenantTest(state.config.table, op.filter),
     rowsSeen: 0,
+    slices: 0,
+    isLoading: false,
     entriesSeen: 0,
     indexesUsed: new Set(),
     ordered: op.op === "scan" && op.order !== undefined ? startOrderedRead(state, op, op.order) : undefined,
@@ -211,7 +240,7 @@ export function onSlice(state: ShardState, id: number, context: Context): Effect
   return [...runSlice(state, id, context), ...scans.grant()];
 }
 
-function runSlice(state: ShardState, id: number, context: Context): Effects {
+function runSlice(state: ShardState, id: number, context: Context, isLoaded = false): Effects {
   const job = state.reads.scans.get(id);
   if (job === undefined) return [];
   const permission = job.deadlineAtMs <= context.nowMs ? deadlinePassed() : mayRead(state, job.op.read, context.nowMs);
@@ -224,7 +253,11 @@ function runSlice(state: ShardState, id: number, context: Context): Effects {
     return end(state, id, [refuse(state, job.slot, wrongFragment(state))]);
   const known = knownPart(state, job);
   const part = known === undefined ? undefined : unlockedPart(state, known, job.op.read, isReverse(job));
-  const progress = readPart(state, job, part);
+  if (!isLoaded && loadSlice(state, id, job, part)) return [];
+  const outcome = readPart(state, job, part);
+  if (outcome !== "blocked") job.slices++;
+  const progress = outcome === "more" ? (progressReport(job, context.nowMs) ?? outcome) : outcome;
+  if (job.indexed !== undefined) job.indexed.planned = undefined;
   if (progress === "more") return state.wiring.shared.scans.request(state.config.self, id);
   if (progress !== "blocked") return end(state, id, [answer(state, job.slot, progress)]);
   if (known !== undefined && state.mode.kind !== "serving")
@@ -234,11 +267,19 @@ function runSlice(state: ShardState, id: number, context: Context): Effects {
   return [];
 }
 
-/** `part` is the beginning of the remaining range that is neither locked nor missing, if there is one. */
-function readPart(state: ShardState, job: SliceJob, part: PositionRange | undefined): Progress {
-  if (job.ordered !== undefined) return orderedSlice(state, job, job.ordered, part);
-  if (part === undefined) return "blocked";
-  return job.op.op === "scan" ? scanSlice(state, job, job.op, part) : aggregateSlice(state, job, part);
+/** Returns true if the slice must wait for the disk. A long sequential scan is background work. */
+function loadSlice(state: ShardState, id: number, job: SliceJob, part: PositionRange | undefined): boolean {
+  const { slot, op, indexed, ordered } = job;
+  const usesIndex = indexed?.isSequential === false || ordered?.search !== undefined;
+  const isLong = job.slices > 0 || (op.op === "scan" && op.limit > limits.scanDefaultLimit);
+  const lane = usesIndex || !isLong ? "request" : "background";
+  job.isLoading = startLoad(state, partPlan(state, job, part), { lane, slot }, (context, why) => {
+    job.isLoading = false;
+    if (indexed !== undefined) indexed.planned = undefined;
+    if (why === undefined) return runSlice(state, id, context, true);
+    return state.reads.scans.delete(id) ? [refuse(state, slot, why)] : [];
+  });
+  return job.isLoading;
 }
 
 /** The error that redirects a read to the primary, which alone can tell whether a lock's transaction has committed. */
@@ -251,90 +292,8 @@ function end(state: ShardState, id: number, effects: Effects): Effects {
   return effects;
 }
 
-function scanSlice(state: ShardState, job: SliceJob, op: ScanOp, part: PositionRange): Progress {
-  const projection = op.fields === undefined ? undefined : createProjection(op.fields);
-  // Filtered or projected rows are copied, so that they do not retain the store's whole read buffer.
-  const keepsAll = projection === undefined && op.filter === undefined;
-  const time = readTimeMs(state, state.stepAtMs, job.seenMs);
-  const outcome = readSlice(state, job, part, op.limit - job.rows.length, (key, value) => {
-    const { version, document } = readRow(value);
-    const position = positionOfRowKey(key);
-    if (!matchRow(job, position, document, time)) return "skipped";
-    const kept = projection === undefined ? document : projectBytes(projection, document);
-    const row = keepsAll
-      ? { position, version, document }
-      : { position: new Uint8Array(position), version, document: new Uint8Array(kept) };
-    job.rows.push(row);
-    job.bytes += scanRowBytes(row);
-    return job.rows.length >= op.limit || job.bytes >= op.maxBytes ? "last" : "matched";
-  });
-  if (outcome === "more" && (op.filter === undefined || state.stepAtMs < job.reportAtMs)) return outcome;
-  const next = outcome === "done" ? undefined : op.reverse ? job.to : job.from;
-  return { op: "scan", rows: job.rows, next, ...examinedBy(job) };
-}
-
-function aggregateSlice(state: ShardState, job: SliceJob, part: PositionRange): Progress {
-  const { groups, op } = job;
-  if (groups === undefined || op.op !== "aggregate")
-    return { op: "fault", fault: fault("INTERNAL", "the aggregate has no grouping state") };
-  const { from, to } = rowRange(state.replica.prefix, part);
-  const slice: { looked: number; fitting: number; fault: Fault | undefined } = {
-    ...{ looked: 0, fitting: 0, fault: undefined },
-  };
-  const time = readTimeMs(state, state.stepAtMs, job.seenMs);
-  let work = 0;
-  const needsKey = op.groupBy.some(usesKey);
-  /** `key` is omitted if it is at the beginning of `bytes`. */
-  const look = (bytes: Bytes, start: number, key?: Bytes): void => {
-    work += examineWork(1, bytes.length, indexed !== undefined);
-    if (!isLiveRow(bytes, time, start)) return;
-    const needsPosition = needsKey || job.isOwn !== undefined;
-    const position = needsPosition ? positionOfRowKey(key ?? bytes.subarray(0, start - documentStart)) : emptyBytes;
-    if (job.isOwn?.(position) === false) return;
-    job.rowsSeen++;
-    const document = job.extract.from(bytes, start);
-    if (op.filter !== undefined && !matches(op.filter, document)) return;
-    slice.fitting++;
-    const decoded = needsKey ? keyOfPosition(state.config.table, position) : undefined;
-    const added = decoded?.ok === false ? decoded : addRow(groups, document, decoded?.value);
-    if (!added.ok) slice.fault = added.fault;
-  };
-  const indexed = indexedRows(state, job, part, false, limits.sliceRows);
-  if (indexed !== undefined) {
-    for (const { key, value } of indexed.rows) look(value, documentStart, key);
-    state.wiring.shared.work?.examined(job.slot, work);
-    if (slice.fault !== undefined) return { op: "fault", fault: slice.fault };
-    if (indexed.next === undefined) return advancePast(job, part) ? "more" : aggregated(job, groups);
-    job.from = indexed.next;
-    return "more";
-  }
-  let sliceBytes = 0;
-  walk(state.wiring.store, from, to, (entry, keyLength) => {
-    look(entry, keyLength + documentStart);
-    sliceBytes += entry.length;
-    if (++slice.looked < limits.sliceRows && sliceBytes < limits.sliceBytes) return slice.fault === undefined;
-    // The cursor is computed once per batch, not per row.
-    job.from = afterBytes(positionOfRowKey(entry.subarray(0, keyLength)));
-    return false;
-  });
-  state.wiring.shared.work?.examined(job.slot, work);
-  if (slice.fault !== undefined) return { op: "fault", fault: slice.fault };
-  weighIndex(job, slice.looked, slice.fitting);
-  if (slice.looked >= limits.sliceRows || sliceBytes >= limits.sliceBytes) return "more";
-  if (advancePast(job, part)) return "more";
-  return aggregated(job, groups);
-}
-
-function aggregated(job: SliceJob, groups: Groups): OpResult {
-  return { op: "aggregate", groups: encodeGroups(groups), rowsSeen: job.rowsSeen };
-}
-
 export function onResume(state: ShardState, context: Context): Effects {
-  return state.reads.queue
-    .splice(0)
-    .flatMap((job) =>
-      job.deadlineAtMs <= context.nowMs ? [refuse(state, job.slot, deadlinePassed())] : takeRead(state, job, context),
-    );
+  return state.reads.queue.splice(0).flatMap((job) => retry(state, job, context));
 }
 
 /** Reports the LSN that a follower must reach for a bounded read. */

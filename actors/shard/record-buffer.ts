@@ -38,13 +38,24 @@ export function isNextBuffered({ replication: { buffer }, replica }: ShardState)
   return buffer.items[0]?.before === replica.lsn;
 }
 
-/** Applies the next buffered records, and schedules another step if more remain. */
-export function applyBuffered(state: ShardState): Effects {
+/** The buffered records for one step. */
+export function nextBuffered(state: ShardState): readonly LogRecord[] {
+  if (!isNextBuffered(state)) return [];
+  const records: LogRecord[] = [];
+  let bytes = 0;
+  for (const { log } of state.replication.buffer.items) {
+    bytes += log.bytes.length;
+    if (records.push(log) >= recordsPerStep || bytes >= bytesPerStep) break;
+  }
+  return records;
+}
+
+/** Applies up to `maxCount` buffered records, and schedules another step if more remain. */
+export function applyBuffered(state: ShardState, maxCount: number): Effects {
   const { buffer } = state.replication;
   if (state.replica.copying) return [];
   const effects: Effect[] = [];
-  let bytes = 0;
-  for (let count = 0; count < recordsPerStep && bytes < bytesPerStep && isNextBuffered(state); count++) {
+  for (let count = 0; count < maxCount && isNextBuffered(state); count++) {
     const [next] = buffer.items;
     const record = next === undefined ? undefined : readRecord(state, next.log);
     if (count > 0 && record !== undefined && record.kind !== "data") break;
@@ -52,7 +63,6 @@ export function applyBuffered(state: ShardState): Effects {
     if (next === undefined || record === undefined || classify(state.replica, record) !== "apply") break;
     if (isReady(state, record) !== "yes") return effects;
     effects.push(...apply(state, record, next.log.seq));
-    bytes += next.log.bytes.length;
     if (record.kind !== "data") break;
   }
   if (!isNextBuffered(state) || state.replication.isDraining) return effects;

@@ -1,15 +1,14 @@
 // Repairs a fragment's row and byte counts. The primary counts in batches and logs the difference in a checkpoint. All
 // replicas derive their counts from the same log, so closing one of them would not help.
 
-import { positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
 import { type FragmentRecord, noChanges } from "../../src/fragment/record.js";
 import { isSparse } from "../../src/fragment/replica.js";
-import { walk } from "../../src/fragment/store.js";
-import { afterBytes } from "../../src/kernel/bytes.js";
+import type { ReadPlan } from "../../src/fragment/store.js";
 import type { Context } from "../../src/kernel/context.js";
 import { type Effects, none } from "../../src/kernel/effect.js";
 import { submitMark } from "./control-records.js";
 import { adjustCount } from "./row-count.js";
+import { sliceFrom, walkSlice } from "./row-slices.js";
 import type { ShardState } from "./state.js";
 import { wake } from "./timers.js";
 
@@ -41,20 +40,19 @@ export function armRecount(state: ShardState): Effects {
   return [wake("recount", sliceEveryMs)];
 }
 
-export function onRecountTimer({ recount, replica, wiring }: ShardState): void {
+export function recountPlan(state: ShardState): ReadPlan {
+  const cursor = state.recount?.cursor;
+  return cursor === undefined ? [] : [[sliceFrom(state, cursor, rowsPerSlice)]];
+}
+
+export function onRecountTimer(state: ShardState): void {
+  const { recount, replica } = state;
   if (recount === undefined) return;
   recount.isArmed = false;
   if (recount.cursor === undefined || isSparse(replica)) return;
-  const { from, to } = rowRange(replica.prefix, { from: recount.cursor, to: replica.range.to });
-  let visited = 0;
-  recount.cursor = undefined;
-  walk(wiring.store, from, to, (entry, keyLength) => {
-    const position = positionOfRowKey(entry.subarray(0, keyLength));
+  recount.cursor = walkSlice(state, sliceFrom(state, recount.cursor, rowsPerSlice), (position, entry, keyLength) => {
     recount.rows++;
     recount.bytes += position.length + entry.length - keyLength;
-    if (++visited < rowsPerSlice) return true;
-    recount.cursor = afterBytes(position);
-    return false;
   });
 }
 

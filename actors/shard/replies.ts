@@ -1,12 +1,13 @@
 // Dispatches replies and timers to their handlers. A purpose or timer without a handler does not compile.
 // A reply may outlive the mode or run that requested it, in which case its handler ignores it.
 
+import type { ReadPlan } from "../../src/fragment/store.js";
 import type { Context } from "../../src/kernel/context.js";
 import { type AskOutcome, type Effects, none, type ReadOutcome, type Ticket } from "../../src/kernel/effect.js";
 import type { ReadStep } from "../../src/log/fragment-reader.js";
 import { onAttachAnswer, onAttachTimer } from "./attach.js";
 import { onWatcherRead } from "./changes.js";
-import { onClaimsAnswer, onClaimsTimer } from "./claims.js";
+import { claimsPlan, onClaimsAnswer, onClaimsTimer } from "./claims.js";
 import { type CopyStep, onCopyAnswer, onCopyDurable, onCopyTimer } from "./copy.js";
 import type { CopyRun } from "./copy-runs.js";
 import { onReadAheadTimer } from "./copy-source.js";
@@ -18,18 +19,20 @@ import { onFollowOffer, onFollowPlace } from "./follower-copy.js";
 import { onFollowerPosition } from "./follower-lag.js";
 import { onFreshAnswer } from "./freshness.js";
 import { onIndexesDurable, onIndexingTimer } from "./indexes.js";
-import { onRecoveryTimer, onReservationsTimer } from "./locks.js";
+import { afterLoad, forReplication, inBackground } from "./loading.js";
+import { onRecoveryTimer, onReservationsTimer, recoveryPlan } from "./locks.js";
 import { onLoopLagTimer } from "./loop-lag.js";
 import type { Opening } from "./opening-positions.js";
-import { onOwnedRowsTimer } from "./owned-rows.js";
+import { onOwnedRowsTimer, ownedRowsPlan } from "./owned-rows.js";
 import { onOpenCopy, onOpenRead, onOpenTail, onOpenTimer, onPosition } from "./promote.js";
 import { onPullAnswer, onPullRetry, onPullTimer } from "./pull.js";
-import { onRecountTimer } from "./recount.js";
-import { onScrubRead } from "./scrub.js";
+import { nextRecordPlan } from "./record-plan.js";
+import { onRecountTimer, recountPlan } from "./recount.js";
+import { onScrubRead, onScrubTimer } from "./scrub.js";
 import type { Behind, ShardMessage, ShardState } from "./state.js";
 import type { AskPurpose, CommitPurpose, ReadPurpose } from "./tickets.js";
 import type { Timer } from "./timers.js";
-import { onTtlTimer } from "./ttl.js";
+import { onTtlTimer, ttlPlan } from "./ttl.js";
 import { isOfComparison, onComparisonAnswer, onComparisonTimer } from "./verify.js";
 import { onLogFull, pump } from "./write.js";
 
@@ -123,6 +126,7 @@ const timerHandlers: Record<Timer, (state: ShardState, context: Context) => Effe
     onReservationsTimer(state);
     return pump(state, context);
   },
+  scrub: onScrubTimer,
   throttle: pump,
   ttl(state, context) {
     onTtlTimer(state, context);
@@ -130,12 +134,23 @@ const timerHandlers: Record<Timer, (state: ShardState, context: Context) => Effe
   },
 };
 
+/** These timers are handled once their reads are cached. */
+const timerPlans: Partial<Record<Timer, (state: ShardState) => ReadPlan>> = {
+  claims: claimsPlan,
+  ownedRows: ownedRowsPlan,
+  recount: recountPlan,
+  recovery: recoveryPlan,
+  ttl: ttlPlan,
+};
+
 export function onLogRead(state: ShardState, ticket: Ticket, outcome: ReadStep, context: Context): Effects {
   if (outcome.kind === "more") return outcome.effects;
   const purpose = state.tickets.reads.redeem(ticket);
   // The appender matches replies to its own requests.
   if (purpose === undefined) return onAppenderMessage(state, { kind: "logRead", ticket, outcome }, context);
-  return readHandlers[purpose](state, ticket, outcome, context);
+  const mayApply = outcome.kind === "record" && (purpose === "catchUp" || purpose === "logEnd");
+  const plan = mayApply ? nextRecordPlan(state, outcome.record) : [];
+  return afterLoad(state, plan, forReplication, context, (now) => readHandlers[purpose](state, ticket, outcome, now));
 }
 
 export function onAnswered(state: ShardState, ticket: Ticket, outcome: AskOutcome, context: Context): Effects {
@@ -149,7 +164,9 @@ export function onCommitted(state: ShardState, ticket: Ticket, context: Context)
 }
 
 export function onWoke(state: ShardState, name: string, context: Context): Effects {
-  return isTimer(name) ? timerHandlers[name](state, context) : none;
+  if (!isTimer(name)) return none;
+  const purpose = name === "recovery" ? forReplication : inBackground;
+  return afterLoad(state, timerPlans[name]?.(state) ?? [], purpose, context, (now) => timerHandlers[name](state, now));
 }
 
 function isTimer(name: string): name is Timer {

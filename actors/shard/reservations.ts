@@ -9,6 +9,7 @@ import type { ReservationCheck } from "../../src/fragment/reservations.js";
 import type { RowLocks } from "../../src/fragment/row-locks.js";
 import { executeStep } from "../../src/fragment/step.js";
 import { byteText, sameBytes } from "../../src/kernel/bytes.js";
+import type { Context } from "../../src/kernel/context.js";
 import type { Effects } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
 import { pack } from "../../src/kernel/msgpack.js";
@@ -20,6 +21,7 @@ import { checkPosition } from "../../src/table/key.js";
 import type { PositionRange } from "../../src/table/table.js";
 import { answer, notPrimary, refuseAll, wrongFragment } from "./answer.js";
 import type { Slot } from "./jobs.js";
+import { afterLoad } from "./loading.js";
 import { mayRead } from "./read.js";
 import type { ShardState } from "./state.js";
 import { rowTime, timeMs } from "./time.js";
@@ -89,6 +91,7 @@ export function answerPhase(
   slot: Slot,
   phase: Phase,
   steps: readonly WriteStep[],
+  context: Context,
 ): Effects | undefined {
   switch (phase.kind) {
     case "reserve":
@@ -98,8 +101,12 @@ export function answerPhase(
       return [answer(state, slot, isConfirmed(state, phase) ? done : { op: "fault", fault: ended })];
     case "release":
       return [...release(state, phase.id), answer(state, slot, done)];
-    case "pick":
-      return [answer(state, slot, pick(state, phase.id, steps))];
+    case "pick": {
+      const keys = steps.map(({ position }) => rowKey(state.replica.prefix, position));
+      return afterLoad(state, [keys], { lane: "request", slot }, context, (_context, why) => [
+        answer(state, slot, why === undefined ? pick(state, phase.id, steps) : { op: "fault", fault: why }),
+      ]);
+    }
     case "end":
       unpick(state, phase.id);
       return undefined;

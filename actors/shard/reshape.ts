@@ -7,12 +7,13 @@
 // - Requests for rows outside the new range are rejected, and the router retries them.
 
 import { limits } from "../../src/config/limits.js";
-import { documentStart, positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
+import { documentStart, positionOfRowKey } from "../../src/fragment/layout.js";
 import { isLockEntry } from "../../src/fragment/lock-entry.js";
 import { type FragmentRecord, noChanges } from "../../src/fragment/record.js";
 import { isCompleteReplica, type Replica } from "../../src/fragment/replica.js";
 import { noRequests } from "../../src/fragment/request-set.js";
 import { absorbReplica, mergeLsn, readReplica, rightOf, splitReplica } from "../../src/fragment/reshape.js";
+import type { ReadPlan } from "../../src/fragment/store.js";
 import { keepsAll } from "../../src/fragment/window.js";
 import { afterBytes, type Bytes, compareBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
@@ -24,10 +25,13 @@ import type { SplitCount } from "./components.js";
 import { submitMark } from "./control-records.js";
 import { isStoreExhausted } from "./disk-space.js";
 import { cutBefore, cutByLoad, hashBytes, isInside, loadFrom, splitSample } from "./key-sample.js";
+import { forReplication, startLoad } from "./loading.js";
 import { loadLocks } from "./locks.js";
+import { reshapePlan } from "./record-plan.js";
 import { correctCounts } from "./recount.js";
 import { emptyWindow, logsHorizon } from "./request-window.js";
 import { adjustCount } from "./row-count.js";
+import { sliceFrom } from "./row-slices.js";
 import type { ShardReport, ShardState } from "./state.js";
 import { publishStatus } from "./status.js";
 import { isAnyDeliveryDelayed } from "./subscription.js";
@@ -47,7 +51,9 @@ export function nextMark(state: ShardState, epoch: number, context: Context): Ef
   const { split } = assignment;
   if (split === undefined || replica.cut?.child === split.child || state.reshaping.refusal?.child === split.child)
     return undefined;
-  return state.reshaping.splitCount?.done === true && state.reshaping.splitCount.child === split.child
+  return state.reshaping.splitCount?.done === true &&
+    state.reshaping.splitCount.child === split.child &&
+    isWindowLoaded(state, split.child)
     ? submitSplit(state, state.reshaping.splitCount, epoch, context)
     : undefined;
 }
@@ -95,12 +101,18 @@ function again(state: ShardState): Effects {
   return [{ kind: "tell", to: state.config.self, message: { kind: "survey" } }];
 }
 
+export function splitCountPlan(state: ShardState): ReadPlan {
+  const { splitCount } = state.reshaping;
+  return splitCount?.done === false ? [[sliceFrom(state, splitCount.cursor, limits.sliceRows)]] : [];
+}
+
 /** Processes one batch of rows in order to find the median key and count the rows after it. */
 export function onSplitCount(state: ShardState): Effects {
-  const { replica, wiring } = state;
+  const { wiring } = state;
   const { splitCount } = state.reshaping;
   if (splitCount === undefined || splitCount.done || state.mode.kind !== "serving") return [];
-  const { from, to } = rowRange(replica.prefix, { from: splitCount.cursor, to: replica.range.to });
+  const { from, to, maxEntries, maxBytes } = sliceFrom(state, splitCount.cursor, limits.sliceRows);
+  let bytes = 0;
   let scanned = 0;
   for (const { key, value } of wiring.store.range(from, to, false)) {
     const position = positionOfRowKey(key);
@@ -120,7 +132,8 @@ export function onSplitCount(state: ShardState): Effects {
       splitCount.bytes += position.length + value.length;
     }
     splitCount.cursor = afterBytes(position);
-    if (++scanned >= limits.sliceRows) return again(state);
+    bytes += value.length;
+    if (++scanned >= maxEntries || bytes >= maxBytes) return again(state);
   }
   return counted(state, splitCount);
 }
@@ -174,6 +187,19 @@ export function countChanges(state: ShardState, record: FragmentRecord): void {
     adjustCount(state, splitCount, { from: splitCount.at, to: splitCount.cursor }, record.changes);
 }
 
+/** Loads the request ids that the split into `other`, or the merge with it, will copy. Writes continue meanwhile. */
+function isWindowLoaded(state: ShardState, other: number): boolean {
+  const { reshaping, config } = state;
+  if (reshaping.windowLoad?.other === other) return reshaping.windowLoad.isDone;
+  const load = { other, isDone: false };
+  reshaping.windowLoad = load;
+  load.isDone = !startLoad(state, reshapePlan(state, other), forReplication, () => {
+    load.isDone = true;
+    return [{ kind: "tell", to: config.self, message: { kind: "pump" } }];
+  });
+  return load.isDone;
+}
+
 function submitSplit(state: ShardState, survey: SplitCount, epoch: number, context: Context): Effects {
   const { child, at, rows, bytes } = survey;
   if (at === undefined) return [];
@@ -192,6 +218,7 @@ function takeOver(state: ShardState, right: number, epoch: number, context: Cont
     wiring.shared.waits.set(right, state.config.self);
     return undefined;
   }
+  if (!isWindowLoaded(state, right)) return undefined;
   const lsn = mergeLsn(replica, other, wiring.store);
   const requests = logsHorizon(state) ? { ...noRequests, horizon: keepsAll } : noRequests;
   const mark = { kind: "absorb" as const, right, rightLsn: other.lsn, rightHash: other.hash, after: replica.lsn };

@@ -8,10 +8,29 @@ import type { Effects, LogRecord, ReadOutcome } from "../../src/kernel/effect.js
 import { streamSeqOf } from "../../src/names/log-segments.js";
 import type { ScrubRun } from "./check-runs.js";
 import { promote } from "./promote.js";
-import type { ShardReport, ShardState } from "./state.js";
+import type { ShardReport, ShardState, SharedState } from "./state.js";
 import { incident } from "./status.js";
+import { wake } from "./timers.js";
 
 const maxUnanswered = 3;
+const bytesPerSecond = 2 * 1024 * 1024;
+/** The least that a read counts for, because the server reads whole pages. */
+const minReadBytes = 4096;
+
+/** Counts a log read toward the node's scrubbing rate. */
+export function chargeScrub({ scrubLimiter }: SharedState, outcome: ReadOutcome, nowMs: number): void {
+  const bytes = Math.max(minReadBytes, outcome.kind === "record" ? outcome.record.bytes.length : 0);
+  scrubLimiter.charge({ name: "scrub", perSecond: bytesPerSecond }, bytes, nowMs);
+}
+
+export function scrubPauseMs({ scrubLimiter }: SharedState, nowMs: number): number {
+  return scrubLimiter.waitMs({ name: "scrub", perSecond: bytesPerSecond }, 0, nowMs);
+}
+
+export function onScrubTimer(state: ShardState): Effects {
+  const run = state.checks.scrub;
+  return run?.ticket === 0 ? continueScrub(state, run) : [];
+}
 
 export function startScrub(state: ShardState): Effects {
   if (state.mode.kind !== "serving") return finished(state);
@@ -21,6 +40,9 @@ export function startScrub(state: ShardState): Effects {
 }
 
 function readOn(state: ShardState, run: ScrubRun): Effects {
+  const pauseMs = scrubPauseMs(state.wiring.shared, state.stepAtMs);
+  run.ticket = 0;
+  if (pauseMs > 0) return [wake("scrub", pauseMs)];
   run.ticket = state.tickets.reads.issue("scrub");
   const seq = streamSeqOf(run.seq);
   const place = run.gap === undefined ? ({ at: "next", seq: seq + 1 } as const) : ({ at: "exact", seq } as const);
@@ -28,6 +50,7 @@ function readOn(state: ShardState, run: ScrubRun): Effects {
 }
 
 export function onScrubRead(state: ShardState, run: ScrubRun, outcome: ReadOutcome): Effects {
+  chargeScrub(state.wiring.shared, outcome, state.stepAtMs);
   if (run.gap !== undefined && (outcome.kind === "record" || outcome.kind === "none")) {
     // If the record before the gap is gone too, trimming has overtaken the scrub.
     if (outcome.kind === "record") report(state, run.gap.next.seq, "logGap", run.gap.description);

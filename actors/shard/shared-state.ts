@@ -1,5 +1,6 @@
 // Creates and accesses the state that a node shares with its shards.
 
+import { RateLimiter } from "../../src/flow/rate-limiter.js";
 import { tablePrefix } from "../../src/fragment/layout.js";
 import type { Indexes } from "../../src/indexes/entries.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
@@ -37,6 +38,7 @@ export function createSharedState(): SharedState {
     quotas: new QuotaMeter(),
     owned: new Map(),
     scans: new ScanScheduler(),
+    scrubLimiter: new RateLimiter(),
     backlogs: new Map(),
   };
 }

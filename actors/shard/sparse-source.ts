@@ -9,8 +9,8 @@ import { isLockEntry, lockRangeOfRow, parseLockPosition } from "../../src/fragme
 import { maxPageBytes, maxPayloadBytes } from "../../src/fragment/message-sizes.js";
 import { contains, intersect } from "../../src/fragment/range.js";
 import { isCompleteReplica } from "../../src/fragment/replica.js";
-import type { StoreEntry } from "../../src/fragment/store.js";
-import { readWindow } from "../../src/fragment/window-transfer.js";
+import { type ReadPlan, type StoreEntry, spanOf } from "../../src/fragment/store.js";
+import { readWindow, windowKeysAfter } from "../../src/fragment/window-transfer.js";
 import { afterBytes, type Bytes, joinBytes, sameBytes } from "../../src/kernel/bytes.js";
 import type { Effects, ReplyTo } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
@@ -28,6 +28,21 @@ type Entry = readonly [Bytes, Bytes];
 
 function reply(to: ReplyTo, body: PeerAnswer): Effects {
   return [{ kind: "reply", to, body }];
+}
+
+export function* sourcePlan(
+  { replica, locks }: ShardState,
+  request: Extract<PeerRequest, { kind: "window" | "pull" }>,
+): ReadPlan {
+  const { fragment, prefix } = replica;
+  const maxBytes = boundedBytes(request.maxBytes);
+  const maxEntries = entriesWithin(maxBytes);
+  if (request.kind === "window") return yield [spanOf(windowKeysAfter(fragment, request.after), maxEntries, maxBytes)];
+  const { positions, range } = request;
+  yield positions.map((position) => rowKey(prefix, position));
+  if (locks.entries.size > 0)
+    yield positions.map((position) => spanOf(rowRange(prefix, lockRangeOfRow(position)), locks.entries.size));
+  if (range !== null) yield [spanOf(rowRange(prefix, rangeOf(range)), maxEntries + 1, maxBytes, range.reverse)];
 }
 
 export function onWindowRequest(
@@ -156,8 +171,12 @@ interface ReplyBudget {
   fills(bytes: number): boolean;
 }
 
+function boundedBytes(requested: number): number {
+  return Math.min(Math.max(minReplyBytes, requested), maxPageBytes());
+}
+
 function replyBudget(maxBytes: number): ReplyBudget {
-  const limitBytes = Math.min(Math.max(minReplyBytes, maxBytes), maxPageBytes());
+  const limitBytes = boundedBytes(maxBytes);
   const maxEntries = entriesWithin(limitBytes);
   let taken = 0;
   let count = 0;

@@ -2,6 +2,7 @@
 // Its node sends it ledger changes (`assign`), log records (`record`) and requests (`exec`).
 
 import type { Timing } from "../../src/config/limits.js";
+import type { RateLimiter } from "../../src/flow/rate-limiter.js";
 import type { CopyBounds } from "../../src/fragment/copy-rate.js";
 import type { RecordKind } from "../../src/fragment/record.js";
 import type { Replica } from "../../src/fragment/replica.js";
@@ -43,7 +44,7 @@ import type { ClaimTurns } from "./claim-runs.js";
 import type { Components } from "./components.js";
 import type { AttachRun, CopyRun, SourceSearch } from "./copy-runs.js";
 import type { OwnedRows } from "./growth.js";
-import type { Done, WorkSink } from "./jobs.js";
+import type { Done, Loaded, LoadRequest, WorkSink } from "./jobs.js";
 import type { LockView } from "./lock-table.js";
 import type { ScanScheduler } from "./scan-scheduler.js";
 import type { ShardTickets } from "./tickets.js";
@@ -107,6 +108,8 @@ export interface SharedState {
   /** Storage use of local primaries, by client group with a quota. Written by the shards. */
   readonly owned: Map<FragmentId, OwnedRows>;
   readonly scans: ScanScheduler;
+  /** Paces the log scrubbing of the node and all its shards. */
+  readonly scrubLimiter: RateLimiter;
   /** The last record of each log stream whose delivery is delayed, in host time. Written by the node. */
   readonly backlogs: Map<string, { readonly deliveredAtMs: number; readonly writtenAtMs: number }>;
 }
@@ -284,9 +287,11 @@ export interface ShardState extends Components {
   seenEpoch: number;
   /** Host time at the start of this step. */
   stepAtMs: number;
-  /** True before the first step, during a step, and after a step has thrown. */
+  /** True until the shard has started, during a step, and after a step has thrown. */
   stepping: boolean;
   expiryArmed: boolean;
+  /** Set until the shard has started; see `cold-start.ts`. */
+  postponed: Map<ShardMessage["kind"], ShardMessage> | undefined;
   /** Effects to emit at the end of the step, such as log lines. */
   readonly deferred: Effect[];
 }
@@ -339,6 +344,9 @@ export type ShardMessage =
   | { readonly kind: "pulled" }
   /** What was applied up to this stream sequence is on disk. */
   | { readonly kind: "durable"; readonly seq: number }
+  /** Handle the next delivery that has waited for the disk. */
+  | { readonly kind: "nextDelivery" }
+  | Loaded
   | SharedAppended
   | SharedFound
   | WorldMessage;
@@ -351,6 +359,7 @@ export type ShardReport =
   /** Records are queued for the next message on this shared subject. */
   | { readonly kind: "flushShared"; readonly subject: string }
   | FindShared
+  | LoadRequest
   /** The counts of any fragment of this fragment's table may be wrong. */
   | { readonly kind: "countsSuspect"; readonly fragment: FragmentId }
   /** A status must be reported to the leader at once. */

@@ -21,6 +21,7 @@ export type Timer =
   | "recount"
   | "recovery"
   | "reservations"
+  | "scrub"
   | "throttle"
   | "ttl";
 

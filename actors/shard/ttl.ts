@@ -4,17 +4,18 @@
 
 import { limits } from "../../src/config/limits.js";
 import { expiryOf } from "../../src/fragment/expiry.js";
-import { documentStart, hasExpiryKey, isRowKey, positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
+import { documentStart, hasExpiryKey, isRowKey, rowKey } from "../../src/fragment/layout.js";
 import { isLockEntry } from "../../src/fragment/lock-entry.js";
 import { isSparse } from "../../src/fragment/replica.js";
 import { RowWrite } from "../../src/fragment/row-write.js";
-import { walk } from "../../src/fragment/store.js";
-import { afterBytes, emptyBytes } from "../../src/kernel/bytes.js";
+import type { ReadPlan } from "../../src/fragment/store.js";
+import { emptyBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import { type Effects, none, type StoreWrite } from "../../src/kernel/effect.js";
 import type { Position } from "../../src/table/table.js";
 import { isDiskFull } from "./disk-space.js";
 import { noteLocks } from "./locks.js";
+import { sliceFrom, walkSlice } from "./row-slices.js";
 import type { ShardState } from "./state.js";
 import { timeMs } from "./time.js";
 import { wake } from "./timers.js";
@@ -68,36 +69,42 @@ export function armTtlScan(state: ShardState): Effects {
   return [wake("ttl", Math.min(afterMs, longestTimerMs))];
 }
 
+/** The reads of `onTtlTimer`, and of the deletions that follow it. */
+export function* ttlPlan(state: ShardState): ReadPlan {
+  const { ttl, replica, stepAtMs } = state;
+  if (state.mode.kind !== "serving" || isSparse(replica)) return;
+  const cursor = isScanDue(state, stepAtMs) ? replica.range.from : ttl.cursor;
+  if (cursor !== undefined && ttl.found.length < rowsPerSlice) yield [sliceFrom(state, cursor, rowsPerSlice)];
+  yield ttl.found.slice(0, limits.expiredRowsPerRecord).map((position) => rowKey(replica.prefix, position));
+}
+
+function isScanDue(state: ShardState, nowMs: number): boolean {
+  const { cursor, found, dueMs, restUntilMs } = state.ttl;
+  return cursor === undefined && found.length === 0 && dueMs <= timeMs(state, nowMs) && restUntilMs <= nowMs;
+}
+
 /** Continues the scan. The caller then builds the next record. */
 export function onTtlTimer(state: ShardState, { nowMs }: Context): void {
   const { ttl } = state;
   ttl.wakeAtMs = Number.POSITIVE_INFINITY;
   if (state.mode.kind !== "serving" || isSparse(state.replica)) return;
-  const isDue = ttl.dueMs <= timeMs(state, nowMs) && ttl.restUntilMs <= nowMs;
-  if (ttl.cursor === undefined && ttl.found.length === 0 && isDue) {
+  if (isScanDue(state, nowMs)) {
     state.claims.expired = [];
     ttl.cursor = state.replica.range.from;
     ttl.aheadMs = Number.POSITIVE_INFINITY;
   }
-  if (ttl.cursor !== undefined && ttl.found.length < rowsPerSlice) walkSlice(state, ttl.cursor, nowMs);
+  if (ttl.cursor !== undefined && ttl.found.length < rowsPerSlice) findExpired(state, ttl.cursor, nowMs);
 }
 
-function walkSlice(state: ShardState, cursor: Position, nowMs: number): void {
-  const { ttl, replica, wiring } = state;
+function findExpired(state: ShardState, cursor: Position, nowMs: number): void {
+  const { ttl } = state;
   const now = timeMs(state, nowMs);
-  const { from, to } = rowRange(replica.prefix, { from: cursor, to: replica.range.to });
-  let examined = 0;
-  ttl.cursor = undefined;
-  walk(wiring.store, from, to, (entry, keyLength) => {
+  ttl.cursor = walkSlice(state, sliceFrom(state, cursor, rowsPerSlice), (position, entry, keyLength) => {
     const start = keyLength + documentStart;
     const expiresMs = isLockEntry(entry, start) ? Number.POSITIVE_INFINITY : expiryOf(entry, start);
-    const position = positionOfRowKey(entry.subarray(0, keyLength));
     if (expiresMs <= now) ttl.found.push(position.slice());
     // Expired rows count too: a lock, a full record or a failed append may prevent their deletion.
     ttl.aheadMs = Math.min(ttl.aheadMs, expiresMs);
-    if (++examined < rowsPerSlice) return true;
-    ttl.cursor = afterBytes(position);
-    return false;
   });
   if (ttl.cursor !== undefined) return;
   ttl.dueMs = ttl.aheadMs;

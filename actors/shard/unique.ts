@@ -7,7 +7,9 @@
 import type { RowRule } from "../../src/fragment/batch.js";
 import { hasAllEntries } from "../../src/fragment/index-coverage.js";
 import { documentStart, isRowKey, positionOfRowKey, rowKey } from "../../src/fragment/layout.js";
+import type { RowChange } from "../../src/fragment/record.js";
 import { isSparse } from "../../src/fragment/replica.js";
+import type { ReadPlan } from "../../src/fragment/store.js";
 import type { Indexes } from "../../src/indexes/entries.js";
 import { createUniqueCheck, type UniqueCheck, type UniqueViolation } from "../../src/indexes/unique.js";
 import { type Bytes, compareBytes } from "../../src/kernel/bytes.js";
@@ -29,7 +31,7 @@ export function unvalidatedDefs({ defs }: Indexes): readonly IndexDef[] {
   return defs.filter((def) => isLocalUnique(def) && def.enforced === undefined);
 }
 
-function isLocalUnique({ unique, values }: IndexDef): boolean {
+export function isLocalUnique({ unique, values }: IndexDef): boolean {
   return unique !== undefined && values === undefined;
 }
 
@@ -59,6 +61,13 @@ export function uniqueRule(state: ShardState, nowMs: number): RowRule | undefine
     }
     return undefined;
   };
+}
+
+/** The reads of checking some rows against `defs`. `rows` is called only if there is anything to check. */
+export function uniquePlan(state: ShardState, defs: readonly IndexDef[], rows: () => readonly RowChange[]): ReadPlan {
+  const indexes = indexesOf(state);
+  if (indexes === undefined || defs.length === 0) return [];
+  return checkFor(state, indexes, defs, timeMs(state, state.stepAtMs)).plan(rows());
 }
 
 function checkFor(state: ShardState, indexes: Indexes, defs: readonly IndexDef[], nowMs: number): UniqueCheck {

@@ -1,4 +1,4 @@
-// Defers writes that wait for missing rows, locks or reservations to a later record.
+// Defers writes that wait for the disk, missing rows, locks or reservations to a later record.
 
 import { supports } from "../../src/config/versions.js";
 import type { Batch } from "../../src/fragment/batch.js";
@@ -37,7 +37,7 @@ function addWrite(state: ShardState, batch: Batch, { op, slot }: WriteJob): OpRe
 
 export interface Waiting {
   readonly jobs: WriteJob[];
-  /** Defers the job and returns true if it needs missing rows, or shares a row with a deferred job. */
+  /** Defers the job and returns true if it needs uncached or missing rows, or shares a row with a deferred job. */
   takes(job: WriteJob): boolean;
   /** Defers a job that waits for a lock. */
   keep(job: WriteJob): void;
@@ -62,7 +62,7 @@ export function createWaiting(state: ShardState): Waiting {
     keep,
     takes(job) {
       const isLacking = sparse && lacksAny(state, job);
-      if (!isLacking && !isBehind(job)) return false;
+      if (job.isLoading !== true && !isLacking && !isBehind(job)) return false;
       keep(job);
       if (sparse) state.pulls.wanted = true;
       return true;

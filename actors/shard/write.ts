@@ -1,7 +1,7 @@
 // A primary's group commit: the writes that arrive during one append form the next record.
 // - One record is in flight at a time, and the next one depends only on acknowledged records.
 // - A rejection without an append requires the right to serve strong reads, since a deposed primary has stale rows.
-// - On a partially copied replica, a write waits for its missing rows. Later writes to the same rows wait behind it.
+// - A write waits for rows that are not cached or not copied yet. Only later writes to the same rows wait behind it.
 
 import { limits } from "../../src/config/limits.js";
 import { supports } from "../../src/config/versions.js";
@@ -30,6 +30,7 @@ import type { GrowthGuard } from "./growth.js";
 import { growthGuard } from "./growth-guard.js";
 import { storeForBatch } from "./indexes.js";
 import type { Done, Flight, WriteJob } from "./jobs.js";
+import { afterLoad, startLoad } from "./loading.js";
 import { isRedirected, logIsMoving } from "./log-move.js";
 import { countFlight } from "./owned-rows.js";
 import { mayRead } from "./read.js";
@@ -43,6 +44,7 @@ import { wake } from "./timers.js";
 import { hasExpiredRows, takeExpired } from "./ttl.js";
 import { uniqueRule } from "./unique.js";
 import { addTo, createWaiting } from "./waiting-writes.js";
+import { writePlan } from "./write-plan.js";
 
 const queuedBytesLimit = 32 * 1024 * 1024;
 const leasePollMs = 50;
@@ -56,7 +58,14 @@ export function takeWrite(state: ShardState, job: WriteJob, context: Context): E
   if (state.config.table.valuesOf !== undefined && job.op.phase === undefined)
     return [refuse(state, job.slot, indexTableIsReadOnly(state.config.table.valuesOf))];
   const misplaced = job.op.steps.find((step) => !contains(state.replica.range, step.position));
-  if (misplaced !== undefined) return onMisplaced(state, job, context);
+  if (misplaced !== undefined)
+    return afterLoad(
+      state,
+      [state.window.keysOf(job.op.requestId)],
+      { lane: "request", slot: job.slot },
+      context,
+      (now, why) => (why === undefined ? onMisplaced(state, job, now) : [refuse(state, job.slot, why)]),
+    );
   for (const step of job.op.steps) {
     const key = checkPosition(state.config.table, step.position, state.wiring.hash);
     if (!key.ok) return [refuse(state, job.slot, key.fault)];
@@ -73,7 +82,18 @@ export function takeWrite(state: ShardState, job: WriteJob, context: Context): E
   if (!state.appends.throttle.admits(state.writes.bytes, context.nowMs) && !resolvesTransaction(job.op))
     return [refuse(state, job.slot, followerLags(state))];
   state.writes.push(job);
+  loadRows(state, job);
   return [];
+}
+
+function loadRows(state: ShardState, job: WriteJob): void {
+  const lane = resolvesTransaction(job.op) ? "replication" : "request";
+  job.isLoading = startLoad(state, writePlan(state, job.op), { lane, slot: job.slot }, (context, why) => {
+    job.isLoading = false;
+    if (why === undefined) return pump(state, context);
+    const rejected = state.writes.takeWhere((queued) => queued === job);
+    return [...refuseAll(state, rejected, why), ...pump(state, context)];
+  });
 }
 
 /** Commits and aborts have a reserve: the queue may be full of writes that wait for their locks. */
@@ -84,6 +104,9 @@ function isQueueFull({ writes }: ShardState, { op, bytes }: WriteJob): boolean {
 
 /** Rejects a write outside the range, unless it retries a request that was executed before the split. */
 function onMisplaced(state: ShardState, job: WriteJob, context: Context): Effects {
+  // A merge may have returned the rows while the request ids were being loaded.
+  if (job.op.steps.every(({ position }) => contains(state.replica.range, position)))
+    return [refuse(state, job.slot, wrongFragment(state))];
   if (state.mode.kind === "serving" && mayRead(state, { level: "strong" }, context.nowMs) === "now") {
     const again = nextBatch(state, context, undefined).findReply(job.op);
     if (again !== undefined) return [report(state, [{ slot: job.slot, result: again }])];

@@ -2,20 +2,28 @@
 // A chunk is bounded in bytes and entries. A cursor is a keyspace byte followed by the last key read, without its prefix.
 
 import { afterBytes, type Bytes, emptyBytes, joinBytes } from "../kernel/bytes.js";
-import type { StoreClear } from "../kernel/effect.js";
+import type { StoreClear, StoreSpan } from "../kernel/effect.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
 import type { FragmentId } from "../names/subjects.js";
-import { type ChunkWriter, chunkDigest, chunkWriter, matchesPart, rowsPart, windowKeyspace } from "./chunk.js";
+import {
+  type ChunkWriter,
+  chunkDigest,
+  chunkWriter,
+  compressBlock,
+  matchesPart,
+  rowsPart,
+  windowKeyspace,
+} from "./chunk.js";
 import { entriesWithin } from "./copy-rate.js";
-import { RowMatcher } from "./delta.js";
+import { comparedPerCopied, maxFingerprints, RowMatcher } from "./delta.js";
 import { metadataKey, rowRange } from "./layout.js";
 import { maxPageBytes, maxPayloadBytes } from "./message-sizes.js";
 import { contains } from "./range.js";
 import { decodeReplicaMetadata, isCompleteReplica, type Replica } from "./replica.js";
 import type { Seal } from "./sealed-write.js";
-import { type Store, walk } from "./store.js";
-import { readWindow } from "./window-transfer.js";
+import { type ReadPlan, type Store, spanOf, walk } from "./store.js";
+import { readWindow, windowKeysAfter } from "./window-transfer.js";
 
 /** Name of the job that runs `readChunks` on a node's store. */
 export const chunksJob = "readChunks";
@@ -34,6 +42,7 @@ export interface ChunkContents {
 }
 
 export interface ChunkOptions {
+  readonly compresses?: boolean | undefined;
   readonly maxBytes: number;
   /** The destination's own rows, which are left out (`delta.ts`). */
   readonly held?: { readonly fingerprints: Bytes; readonly until: Bytes | null } | undefined;
@@ -48,6 +57,7 @@ export interface ChunksRequest {
   readonly cursor: Bytes;
   readonly maxBytes: number;
   readonly count: number;
+  readonly compresses?: boolean;
   /** The destination's key prefix, if it accepts sealed rows. */
   readonly prefix: number | null;
 }
@@ -55,7 +65,7 @@ export interface ChunksRequest {
 /** Reads up to `count` consecutive chunks. UNAVAILABLE if the replica is incomplete or at another LSN. */
 export function readChunks(
   store: Store,
-  { fragment, lsn, cursor, maxBytes, count, prefix }: ChunksRequest,
+  { fragment, lsn, cursor, maxBytes, count, prefix, compresses }: ChunksRequest,
   hash: Hash,
   seal: Seal,
 ): Result<{ readonly chunks: readonly ChunkContents[] }> {
@@ -63,7 +73,7 @@ export function readChunks(
   const replica = stored === undefined ? undefined : decodeReplicaMetadata(fragment, stored);
   if (replica === undefined || replica.lsn !== lsn || !isCompleteReplica(replica))
     return fail("UNAVAILABLE", `the local replica of fragment ${fragment} is incomplete or not at LSN ${lsn}`);
-  const options = { maxBytes, sealing: prefix === null ? undefined : { prefix, seal } };
+  const options = { maxBytes, compresses, sealing: prefix === null ? undefined : { prefix, seal } };
   const chunks: ChunkContents[] = [];
   for (let next: Bytes | null = cursor; next !== null && chunks.length < count; ) {
     const chunk = readChunkAt(store, replica, next, options, hash);
@@ -73,6 +83,45 @@ export function readChunks(
   return ok({ chunks });
 }
 
+function boundedBytes(requested: number): number {
+  return Math.min(Math.max(minChunkBytes, requested), maxPageBytes());
+}
+
+/** The reads of `readChunkAt`. */
+export function* chunkPlan(
+  store: Store,
+  { fragment, prefix, range }: Replica,
+  cursor: Bytes,
+  { held, ...options }: ChunkOptions,
+): ReadPlan {
+  const maxBytes = boundedBytes(options.maxBytes);
+  const maxEntries = entriesWithin(maxBytes);
+  const after = cursor.subarray(1);
+  const isInWindow = cursor[0] === windowKeyspace;
+  if (!isInWindow) {
+    const from = after.length === 0 ? range.from : afterBytes(after);
+    const keys = rowRange(prefix, { from, to: held?.until ? afterBytes(held.until) : range.to });
+    // Rows that the destination has are read, but take no room in the chunk.
+    const rows =
+      held === undefined
+        ? spanOf(keys, maxEntries, maxBytes)
+        : spanOf(keys, maxEntries + maxFingerprints, maxBytes * (1 + comparedPerCopied));
+    yield [rows];
+    if (held?.until || reachesLimit(store, rows)) return;
+  }
+  yield [spanOf(windowKeysAfter(fragment, isInWindow ? after : emptyBytes), maxEntries, maxBytes)];
+}
+
+function reachesLimit(store: Store, { from, to, maxEntries, maxBytes }: StoreSpan): boolean {
+  let entries = 0;
+  let bytes = 0;
+  walk(store, from, to, (entry, keyLength) => {
+    bytes += entry.length - keyLength;
+    return ++entries < maxEntries && bytes < maxBytes;
+  });
+  return entries >= maxEntries || bytes >= maxBytes;
+}
+
 export function readChunkAt(
   store: Store,
   replica: Replica,
@@ -80,7 +129,7 @@ export function readChunkAt(
   { held, sealing, ...options }: ChunkOptions,
   hash: Hash,
 ): ChunkContents {
-  const maxBytes = Math.min(Math.max(minChunkBytes, options.maxBytes), maxPageBytes());
+  const maxBytes = boundedBytes(options.maxBytes);
   const writer = chunkWriter(held === undefined ? maxBytes + spareBytes : spareBytes);
   const matcher = held === undefined ? undefined : new RowMatcher(held.fingerprints, hash);
   const reading: Reading = { store, writer, maxBytes, matcher, sealing };
@@ -89,7 +138,7 @@ export function readChunkAt(
   const inRows = keyspace === rowsPart ? rowsAfter(replica, after, held?.until ?? undefined, reading) : undefined;
   const next = inRows ?? windowAfter(replica, keyspace === windowKeyspace ? after : emptyBytes, reading);
   if (matcher !== undefined) writer.add(matchesPart, emptyBytes, matcher.bitmap);
-  const block = writer.block();
+  const block = compressBlock(writer.block(), options.compresses === true ? store.compression : undefined);
   return { block, digest: chunkDigest(block, hash), nextCursor: next ?? null };
 }
 

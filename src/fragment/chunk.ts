@@ -4,14 +4,15 @@
 // A sealed row is in the form in which the destination stores it: the key is its store key, and the store's checksum
 // follows the value. It is sent only to a destination that has named its key prefix.
 // A piece of a window entry follows an empty header, so that releases before 0.4 reject it instead of storing it.
+// From cluster version 4, a block may be compressed. It then begins with a byte that no key length begins with.
 // Corruption yields a fault, never an exception: the block's digest (XXH64) is verified before entries are read.
 
-import { type Bytes, write32 } from "../kernel/bytes.js";
+import { type Bytes, joinBytes, write32 } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
 import { rowKeyspace } from "./layout.js";
 import { type Seal, SealedWrite, sealBytes } from "./sealed-write.js";
-import type { StoreEntry } from "./store.js";
+import type { Compression, StoreEntry } from "./store.js";
 import { isPieceKey } from "./window-transfer.js";
 
 export const rowsPart = 0;
@@ -19,6 +20,7 @@ export const windowKeyspace = 1;
 /** The bitmap of matched fingerprints (`delta.ts`), which is sent only in reply to them. */
 export const matchesPart = 2;
 
+const compressedMark = 0xff;
 const headBytes = 6;
 /** The key prefix and the checksum. */
 const sealedRowExtraBytes = 4 + sealBytes;
@@ -83,6 +85,17 @@ export function chunkWriter(expectedBytes: number): ChunkWriter {
     },
     block: () => buffer.subarray(0, at),
   };
+}
+
+/** Returns the block itself if compression does not shrink it. */
+export function compressBlock(block: Bytes, compression: Compression | undefined): Bytes {
+  const compressed = compression?.compress(block) ?? block;
+  return compressed.length + 1 < block.length ? joinBytes(Uint8Array.of(compressedMark), compressed) : block;
+}
+
+/** Returns undefined if the block cannot be expanded. */
+export function expandBlock(block: Bytes, compression: Compression | undefined): Bytes | undefined {
+  return block[0] === compressedMark ? compression?.expand(block.subarray(1)) : block;
 }
 
 /** Decodes the entries, which share memory with `block`. A sealed row is returned as a `SealedWrite`. */

@@ -5,7 +5,8 @@
 // - Entries from `range` may share a buffer. Callers that retain only a few should copy them.
 
 import { type Bytes, joinBytes } from "../kernel/bytes.js";
-import type { StoreClear, StoreRead } from "../kernel/effect.js";
+import type { StoreClear, StoreRead, StoreSpan } from "../kernel/effect.js";
+import type { StoreIo } from "../load/disk.js";
 
 export interface StoreEntry {
   readonly key: Bytes;
@@ -25,6 +26,12 @@ export interface StoreIncident {
   readonly note: string;
 }
 
+export interface Compression {
+  compress(bytes: Bytes): Bytes;
+  /** Returns undefined for invalid input. */
+  expand(bytes: Bytes): Bytes | undefined;
+}
+
 export interface Store {
   get(key: Bytes): Bytes | undefined;
   /** Lazily yields the entries with from <= key < to, in ascending or descending key order. */
@@ -38,8 +45,34 @@ export interface Store {
   /** Free disk space, measured within the last few seconds. Absent if the store cannot measure it. */
   freeBytes?(): number;
   space?(): Space;
+  /** Whether so many commits wait for the disk that new writes should wait too. */
+  needsBackpressure?(): boolean;
+  io?(): StoreIo;
+  /** Called once no node can be downgraded to a release that cannot read compressed values. */
+  allowCompression?(): void;
+  /** Used for the chunks of copies. */
+  readonly compression?: Compression;
   /** Returns the incidents since the last call. */
   takeIncidents?(): readonly StoreIncident[];
+}
+
+/**
+ * The reads that some work will make, in stages. A generator may read what its earlier stages named, in order to find
+ * the next. A plan is only a forecast: its stages may run in different steps, and no result may depend on it.
+ */
+export type ReadPlan = Iterable<readonly StoreRead[]>;
+
+export function isCached(store: Store, read: StoreRead): boolean {
+  return store.isCached?.(read) ?? true;
+}
+
+export function spanOf(
+  { from, to }: StoreClear,
+  maxEntries: number,
+  maxBytes: number = Number.MAX_SAFE_INTEGER,
+  reverse = false,
+): StoreSpan {
+  return { from, to, reverse, maxEntries, maxBytes };
 }
 
 export function walk(store: Store, from: Bytes, to: Bytes, visit: Visit): void {

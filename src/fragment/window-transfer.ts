@@ -4,6 +4,7 @@
 // (u32 each). Either key is a cursor for what follows it.
 
 import { afterBytes, type Bytes, joinBytes, sameBytes, write32 } from "../kernel/bytes.js";
+import type { StoreClear } from "../kernel/effect.js";
 import { invariant } from "../kernel/invariant.js";
 import type { FragmentId } from "../names/subjects.js";
 import { lsnOfWindowKey, windowKey, windowRange } from "./layout.js";
@@ -19,14 +20,21 @@ export interface WindowSink {
   add(key: Bytes, value: Bytes): boolean;
 }
 
-/** Reads from the cursor `after`, which is empty at first. Returns the next cursor, or undefined at the end. */
-export function readWindow(store: Store, fragment: FragmentId, after: Bytes, sink: WindowSink): Bytes | undefined {
+/** The store keys that remain after the cursor `after`. */
+export function windowKeysAfter(fragment: FragmentId, after: Bytes): StoreClear {
   const range = windowRange(fragment);
   const last = parseKey(after);
   const lastKey = joinBytes(range.from.subarray(0, -numberBytes), last.entry);
   const from = after.length === 0 ? range.from : last.end < last.size ? lastKey : afterBytes(lastKey);
+  return { from, to: range.to };
+}
+
+/** Reads from the cursor `after`, which is empty at first. Returns the next cursor, or undefined at the end. */
+export function readWindow(store: Store, fragment: FragmentId, after: Bytes, sink: WindowSink): Bytes | undefined {
+  const { from, to } = windowKeysAfter(fragment, after);
+  const last = parseKey(after);
   let next: Bytes | undefined;
-  walk(store, from, range.to, (stored, keyLength) => {
+  walk(store, from, to, (stored, keyLength) => {
     const key = stored.subarray(keyLength - numberBytes, keyLength);
     const value = stored.subarray(keyLength);
     const start = value.length === last.size && sameBytes(key, last.entry) ? last.end : 0;

@@ -68,6 +68,8 @@ export interface RequestWindow extends RequestLookup {
   add(record: Entry & Partial<Pick<FragmentRecord, "changes">>): StoreWrite[];
   /** Registers a stored entry that was loaded or copied, without evicting any. Returns its timestamp, if it has one. */
   restore(number: number, stored: Bytes): number | undefined;
+  /** The store keys that a lookup of this request id, transaction id or receipt key reads. A new id has none. */
+  keysOf(id: string): readonly Bytes[];
   /** What must stay in the window when the record `lsn` is added. */
   horizonAt(lsn: number, stampMs: number): Horizon;
 }
@@ -251,6 +253,12 @@ export function createWindow(store: Pick<Store, "get">, fragment: FragmentId, se
 
   return {
     horizonAt,
+    keysOf(id) {
+      byHash ??= index();
+      const found = byHash.get(hashOf(id, seed));
+      if (found === undefined) return [];
+      return [found].flat().flatMap((lsn) => [windowKey(fragment, lsn), windowKey(fragment, resultsNumber(lsn))]);
+    },
     find: (requestId) => findSpan("writes", requestId),
     findReceipts: (tag, row) => findSpan("receipts", receiptKey({ tag, row })),
     excludes(requestId, digest) {

@@ -2,10 +2,11 @@
 // - Entries of exact values are in row order and are merged while reading, so the cost is proportional to the page.
 // - Entries of ranges are collected once, up to a limit beyond which a table scan is cheaper.
 
-import { indexKey, indexPrefixBytes } from "../fragment/layout.js";
+import { indexKey } from "../fragment/layout.js";
 import { contains } from "../fragment/range.js";
-import { type Store, walk } from "../fragment/store.js";
+import { type Store, spanOf, walk } from "../fragment/store.js";
 import { type Bytes, compareBytes, emptyBytes, sameBytes } from "../kernel/bytes.js";
+import type { StoreClear, StoreSpan } from "../kernel/effect.js";
 import type { Position, PositionRange } from "../table/table.js";
 import { positionStart } from "./entries.js";
 import type { Lookup } from "./plan.js";
@@ -13,6 +14,37 @@ import { prefixEnd } from "./value-key.js";
 
 /** Maximum entries collected for a range. */
 export const maxGathered = 4096;
+
+/** The entries with exactly these values, for the rows in `range`. */
+export function entryRange(prefix: number, index: number, values: Bytes, { from, to }: PositionRange): StoreClear {
+  return {
+    from: indexKey(prefix, index, values, from),
+    to: to === undefined ? indexKey(prefix, index, prefixEnd(values), emptyBytes) : indexKey(prefix, index, values, to),
+  };
+}
+
+/** The entries that `gatherSpans` reads. */
+export function rangeSpans(prefix: number, { index, spans }: Lookup): readonly StoreSpan[] {
+  const keyOf = (values: Bytes): Bytes => indexKey(prefix, index.id, values, emptyBytes);
+  return spans
+    .filter(({ from, to }) => compareBytes(from, to) < 0)
+    .map(({ from, to }) => spanOf({ from: keyOf(from), to: keyOf(to) }, maxGathered));
+}
+
+/** The entries that `nextPositions` reads. */
+export function exactSpans(
+  prefix: number,
+  lookups: readonly Lookup[],
+  range: PositionRange,
+  reverse: boolean,
+  maxCount: number,
+): readonly StoreSpan[] {
+  const ranges = lookups.flatMap(({ index, exact }) =>
+    exact.map((values) => entryRange(prefix, index.id, values, range)),
+  );
+  const each = ranges.length === 1 ? maxCount : Math.max(8, Math.ceil((maxCount * 2) / ranges.length));
+  return ranges.map((keys) => spanOf(keys, each, undefined, reverse));
+}
 
 /** Collects the sorted row positions in `range` for range lookups. Returns undefined if there are too many. */
 export function gatherSpans(
@@ -23,13 +55,11 @@ export function gatherSpans(
 ): readonly Position[] | undefined {
   const found: Position[] = [];
   let left = maxGathered;
-  for (const { index, spans } of lookups)
-    for (const { from, to } of spans) {
-      if (compareBytes(from, to) >= 0) continue;
-      const [first, last] = [indexKey(prefix, index.id, from, emptyBytes), indexKey(prefix, index.id, to, emptyBytes)];
-      walk(store, first, last, (entry, keyLength) => {
+  for (const lookup of lookups)
+    for (const { from, to } of rangeSpans(prefix, lookup)) {
+      walk(store, from, to, (entry, keyLength) => {
         const key = entry.subarray(0, keyLength);
-        const position = key.subarray(positionStart(index, key));
+        const position = key.subarray(positionStart(lookup.index, key));
         if (contains(range, position)) found.push(position.slice());
         return --left > 0;
       });
@@ -55,25 +85,19 @@ export function nextPositions(
   reverse: boolean,
   maxCount: number,
 ): Found {
-  const streams = lookups.flatMap(({ index, exact }) => exact.map((values) => ({ index: index.id, values })));
-  const each = streams.length === 1 ? maxCount : Math.max(8, Math.ceil((maxCount * 2) / streams.length));
   const found: Position[] = [];
   /** The results are complete up to this position, in scan order. */
   let edge: Position | undefined;
   const stopAt = (position: Position): void => {
     if (edge === undefined || compareBytes(position, edge) < 0 !== reverse) edge = position;
   };
-  for (const { index, values } of streams) {
+  for (const { from, to, maxEntries } of exactSpans(prefix, lookups, range, reverse, maxCount)) {
     let count = 0;
-    const from = indexKey(prefix, index, values, range.from);
-    const to =
-      range.to === undefined
-        ? indexKey(prefix, index, prefixEnd(values), emptyBytes)
-        : indexKey(prefix, index, values, range.to);
+    const start = from.length - range.from.length;
     for (const { key } of store.range(from, to, reverse)) {
-      const position = key.subarray(indexPrefixBytes + values.length);
+      const position = key.subarray(start);
       found.push(position);
-      if (++count < each) continue;
+      if (++count < maxEntries) continue;
       stopAt(position);
       break;
     }

@@ -4,8 +4,9 @@
 // group only at its end. The replicas of a table on one node share their indexes, so entries may lie outside the scan.
 
 import { indexKey, indexPrefixBytes } from "../fragment/layout.js";
-import { isEmptyRange, type Store } from "../fragment/store.js";
+import { isEmptyRange, type Store, spanOf } from "../fragment/store.js";
 import { afterBytes, type Bytes, compareBytes, emptyBytes, joinBytes } from "../kernel/bytes.js";
+import type { StoreSpan } from "../kernel/effect.js";
 import { endOfValues, startOfRows } from "../query/order.js";
 import type { Place } from "../query/query.js";
 import type { Position } from "../table/table.js";
@@ -54,6 +55,15 @@ export class OrderWalk {
     return this.lastKey === undefined ? startOfRows(this.descending) : this.frontierAt(this.lastKey);
   }
 
+  /** What `advance` reads if it visits up to `maxEntries`, and what `mayLackValues` reads. */
+  nextSpans(maxEntries: number): readonly StoreSpan[] {
+    const ahead = this.spans.filter(({ from, to }) => compareBytes(from, to) < 0);
+    return [
+      ...ahead.map((keys) => spanOf(keys, maxEntries, undefined, this.descending)),
+      ...this.unsortableKeys().map((keys) => spanOf(keys, 1)),
+    ];
+  }
+
   /** Visits entries until `visit` returns false. `frontier` already includes the entry that is being visited. */
   advance(visit: (position: Position) => boolean): void {
     const { spans, descending } = this;
@@ -73,14 +83,20 @@ export class OrderWalk {
 
   /** Whether matching rows without a sortable value may exist. They have entries only after a fixed field. */
   mayLackValues(): boolean {
+    const { requiresValue, fixedFields } = this.plan;
+    return (
+      (!requiresValue && fixedFields === 0) || this.unsortableKeys().some((keys) => !isEmptyRange(this.store, keys))
+    );
+  }
+
+  private unsortableKeys(): readonly KeySpan[] {
     const { requiresValue, fixedFields, prefix } = this.plan;
-    if (requiresValue || fixedFields === 0) return !requiresValue;
-    const unsortable = [
+    if (requiresValue || fixedFields === 0) return [];
+    return [
       this.keysOf(prefix, { from: emptyBytes, to: sortableKeys.from }),
       this.keysOf(prefix, { from: sortableKeys.to, to: Uint8Array.of(0xff) }),
       this.overflowKeys(),
     ];
-    return unsortable.some((keys) => !isEmptyRange(this.store, keys));
   }
 
   private frontierAt(key: Bytes): Place {

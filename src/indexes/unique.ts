@@ -4,9 +4,10 @@
 // - Rows of the current commit are not yet in the store and are tracked through `note`.
 
 import { expiryOf } from "../fragment/expiry.js";
-import { documentStart, indexKey, indexPrefixBytes, rowKey } from "../fragment/layout.js";
+import { documentStart, indexPrefixBytes, rowKey } from "../fragment/layout.js";
 import { contains } from "../fragment/range.js";
-import type { Store } from "../fragment/store.js";
+import type { RowChange } from "../fragment/record.js";
+import { type ReadPlan, type Store, spanOf } from "../fragment/store.js";
 import { type Bytes, byteText, emptyBytes, joinBytes, sameBytes } from "../kernel/bytes.js";
 import { combinations, fieldValues, uniqueMembers } from "../query/claim-keys.js";
 import { comparedAs } from "../query/fold-case.js";
@@ -18,7 +19,8 @@ import type { KeyedTable } from "../table/key.js";
 import type { IndexDef, Position, PositionRange } from "../table/table.js";
 import { afterWholeValues, readKeyValue } from "../table/tuple.js";
 import { entryValues, type Indexes } from "./entries.js";
-import { anyValue, prefixEnd, valueKey } from "./value-key.js";
+import { entryRange } from "./lookup.js";
+import { anyValue, valueKey } from "./value-key.js";
 
 export interface UniqueViolation {
   readonly index: IndexDef;
@@ -33,6 +35,8 @@ export interface UniqueCheck {
     document: Bytes,
     rowAt: (position: Position) => Bytes | undefined,
   ): UniqueViolation | undefined;
+  /** The reads of `findViolation` for these rows. */
+  plan(rows: readonly RowChange[]): ReadPlan;
   /** Registers a row of the pending commit, which has no index entries yet. */
   note(position: Position, document: Bytes): void;
 }
@@ -40,7 +44,15 @@ export interface UniqueCheck {
 /** A row's values for each field of an index. */
 type Members = readonly (readonly Value[])[];
 
+interface Search {
+  readonly index: IndexDef;
+  readonly values: Bytes;
+  readonly scope: PositionRange;
+}
+
 const hashBytes = 4;
+/** A unique value has one entry, apart from those of expired rows and truncated values. */
+const plannedEntries = 64;
 
 export function createUniqueCheck(
   indexes: Indexes,
@@ -55,11 +67,7 @@ export function createUniqueCheck(
 
   function* namedBy(def: IndexDef, values: Bytes, scope: PositionRange): Generator<Position> {
     for (const other of noted.get(nameOf(def, values)) ?? []) if (contains(scope, other)) yield other;
-    const from = indexKey(prefix, def.id, values, scope.from);
-    const to =
-      scope.to === undefined
-        ? indexKey(prefix, def.id, prefixEnd(values), emptyBytes)
-        : indexKey(prefix, def.id, values, scope.to);
+    const { from, to } = entryRange(prefix, def.id, values, scope);
     for (const { key } of store.range(from, to, false)) yield key.subarray(indexPrefixBytes + values.length);
   }
 
@@ -76,7 +84,30 @@ export function createUniqueCheck(
     );
   }
 
+  function searchesFor({ position, document }: RowChange): readonly Search[] {
+    const own = live(document);
+    if (own === undefined) return [];
+    return defs.flatMap((index) => {
+      const fields = fieldValues(index, own).map(uniqueMembers);
+      if (!isComplete(fields) || entryValues(index, own)[0] === anyValue) return [];
+      const scope = scopeOf(index, table, position);
+      return searchedValues(index, own, fields).map((values) => ({ index, values, scope }));
+    });
+  }
+
   return {
+    *plan(rows) {
+      const searches = rows.flatMap(searchesFor);
+      yield searches.map(({ index, values, scope }) =>
+        spanOf(entryRange(prefix, index.id, values, scope), plannedEntries),
+      );
+      yield searches.flatMap(({ index, values, scope }) => {
+        const keys: Bytes[] = [];
+        for (const other of namedBy(index, values, scope))
+          if (keys.push(rowKey(prefix, other)) >= plannedEntries) break;
+        return keys;
+      });
+    },
     findViolation(position, document, rowAt) {
       const own = live(document);
       if (own === undefined) return undefined;
@@ -85,9 +116,7 @@ export function createUniqueCheck(
         if (!isComplete(fields)) continue;
         if (entryValues(index, own)[0] === anyValue) return { index, other: undefined };
         const scope = scopeOf(index, table, position);
-        // This replica may not have rebuilt the other row's entries yet.
-        const spellings = [fields, ...formerSpellings(index, own).map((former) => former.map(uniqueMembers))];
-        for (const values of spellings.flatMap(entriesFor))
+        for (const values of searchedValues(index, own, fields))
           for (const other of namedBy(index, values, scope)) {
             if (sameBytes(other, position)) continue;
             const shared = sharedWith(index, fields, live(rowAt(other)));
@@ -108,6 +137,11 @@ export function createUniqueCheck(
         }
     },
   };
+}
+
+/** Includes former spellings, because this replica may not have rebuilt the other row's entries yet. */
+function searchedValues(index: IndexDef, own: Document, fields: Members): readonly Bytes[] {
+  return [fields, ...formerSpellings(index, own).map((former) => former.map(uniqueMembers))].flatMap(entriesFor);
 }
 
 function scopeOf({ unique }: IndexDef, { partitioning }: KeyedTable, position: Position): PositionRange {

@@ -67,6 +67,8 @@ export type ReadOutcome =
 
 export interface StreamState {
   readonly firstSeq: number;
+  /** When the server stored the first message, in milliseconds since 1970. */
+  readonly firstMs?: number | undefined;
   /** The last sequence assigned, even if that message was deleted; 0 if nothing was ever stored. */
   readonly lastSeq: number;
   readonly messages: number;
@@ -122,6 +124,7 @@ export type Effect =
   /** Reads the subject's last record, the one at `seq`, or the first at or after `seq`. Answer: `logRead`. */
   | {
       readonly kind: "readLog";
+      /** With `exact`, the subject `>` matches any. */
       readonly log: LogSubject;
       readonly at: "last" | "exact" | "next";
       readonly seq: number;

@@ -1,0 +1,50 @@
+// Keeps disk reads off the event loop. Work names its reads in a `ReadPlan`. If they are cached, it runs at once;
+// otherwise the node loads them (`node/disk-reads.ts`), and the work runs in a later step.
+// - Work checks the lease, role, range, deadline and locks when it runs, and reads the store only then.
+// - A read that was not planned, or was evicted again, blocks the host but returns the same result.
+
+import { isCached, type ReadPlan } from "../../src/fragment/store.js";
+import type { Context } from "../../src/kernel/context.js";
+import { type Effects, none } from "../../src/kernel/effect.js";
+import type { Load, Loaded, LoadPurpose, LoadRequest } from "./jobs.js";
+import type { ShardState } from "./state.js";
+
+export const inBackground: LoadPurpose = { lane: "background" };
+export const forReplication: LoadPurpose = { lane: "replication" };
+
+/** Returns false if the whole plan is cached. Otherwise `resume` is called once, in a later step. */
+export function startLoad(state: ShardState, plan: ReadPlan, purpose: LoadPurpose, resume: Load["resume"]): boolean {
+  return requestNextStage(state, { stages: plan[Symbol.iterator](), purpose, resume });
+}
+
+/** Runs `work` as soon as the plan is cached, which may be in this step. */
+export function afterLoad(
+  state: ShardState,
+  plan: ReadPlan,
+  purpose: LoadPurpose,
+  context: Context,
+  work: Load["resume"],
+): Effects {
+  return startLoad(state, plan, purpose, work) ? none : work(context, undefined);
+}
+
+export function onLoaded(state: ShardState, { ticket, fault }: Loaded, context: Context): Effects {
+  const load = state.loading.loads.get(ticket);
+  if (load === undefined) return none;
+  state.loading.loads.delete(ticket);
+  return fault === undefined && requestNextStage(state, load) ? none : load.resume(context, fault);
+}
+
+function requestNextStage({ wiring, config, tickets, loading, deferred }: ShardState, load: Load): boolean {
+  for (let stage = load.stages.next(); stage.done !== true; stage = load.stages.next()) {
+    const reads = stage.value.filter((read) => !isCached(wiring.store, read));
+    if (reads.length === 0) continue;
+    const ticket = tickets.next();
+    loading.loads.set(ticket, load);
+    const { lane, slot } = load.purpose;
+    const message: LoadRequest = { kind: "load", fragment: config.fragment, ticket, reads, lane, slot };
+    deferred.push({ kind: "tell", to: config.parent, message });
+    return true;
+  }
+  return false;
+}

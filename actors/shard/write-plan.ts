@@ -1,0 +1,53 @@
+// Plans the reads behind a write: its rows and their lock entries, the replies to earlier attempts, and unique checks.
+
+import { readRow, rowKey } from "../../src/fragment/layout.js";
+import { lockPosition } from "../../src/fragment/lock-entry.js";
+import type { RowChange } from "../../src/fragment/record.js";
+import { receiptKey } from "../../src/fragment/request-set.js";
+import { executeStep, type Stored } from "../../src/fragment/step.js";
+import type { ReadPlan } from "../../src/fragment/store.js";
+import { byteText } from "../../src/kernel/bytes.js";
+import type { Position } from "../../src/table/table.js";
+import type { WriteJob } from "./jobs.js";
+import { indexesOf } from "./shared-state.js";
+import type { ShardState } from "./state.js";
+import { rowTime } from "./time.js";
+import { isLocalUnique, uniquePlan } from "./unique.js";
+
+type Write = WriteJob["op"];
+
+export function* writePlan(state: ShardState, op: Write): ReadPlan {
+  const keys = positionsOf(op).map((position) => rowKey(state.replica.prefix, position));
+  for (const id of rememberedIds(op)) keys.push(...state.window.keysOf(id));
+  yield keys;
+  const defs = indexesOf(state)?.defs;
+  if (defs?.some(isLocalUnique)) yield* uniquePlan(state, defs.filter(isLocalUnique), () => likelyChanges(state, op));
+}
+
+/** The positions that a write reads. */
+export function positionsOf({ steps, phase }: Write): readonly Position[] {
+  const rows = steps.map(({ position }) => position);
+  return phase === undefined ? rows : [...rows, ...rows.map((row) => lockPosition(row, phase.id))];
+}
+
+/** What the write looks up in the request window. */
+function rememberedIds({ requestId, phase }: Write): readonly string[] {
+  if (phase === undefined) return [requestId];
+  if (phase.kind === "result") return phase.receipts.rows.map((row) => receiptKey({ tag: phase.receipts.tag, row }));
+  return "once" in phase && phase.once !== undefined ? [phase.id, phase.once.requestId] : [phase.id];
+}
+
+/** The rows that the write would produce if no other came first. */
+function likelyChanges(state: ShardState, { steps }: Write): readonly RowChange[] {
+  const time = rowTime(state, state.stepAtMs);
+  const rows = new Map<string, Stored & RowChange>();
+  for (const step of steps) {
+    const { position } = step;
+    const value = state.wiring.store.get(rowKey(state.replica.prefix, position));
+    const before = rows.get(byteText(position)) ?? (value ? readRow(value) : { version: 0, document: undefined });
+    const after = executeStep(step, before, time);
+    if (after.ok && step.act !== "check")
+      rows.set(byteText(position), { position, version: before.version, document: after.value });
+  }
+  return [...rows.values()];
+}
