@@ -57,7 +57,17 @@ export function realCast(hash: Hash): Cast {
       ),
     leader: (
       role,
-      { partitions, logGroups, initialLogGroups, timing, snapshotEvery, logRetainBytes, logTailKept, holdVersion },
+      {
+        partitions,
+        logGroups,
+        initialLogGroups,
+        timing,
+        snapshotEvery,
+        logRetainBytes,
+        logTailKept,
+        holdVersion,
+        leaderSettings,
+      },
     ) =>
       createLeader(
         {
@@ -69,8 +79,9 @@ export function realCast(hash: Hash): Cast {
           snapshotEvery,
           logRetainBytes,
           logTailKept,
-          holdVersion,
+          holdVersion: holdVersion === true,
           logMovePace,
+          ...leaderSettings?.(role.member),
         },
         { hash },
       ),

@@ -7,9 +7,11 @@ import type { CopyBounds } from "../../src/fragment/copy-rate.js";
 import type { Store } from "../../src/fragment/store.js";
 import type { Actor } from "../../src/kernel/effect.js";
 import type { Sharing } from "../../src/log/shared-writer.js";
+import type { HostSettings } from "../../src/options/derived.js";
 import type { Jobs, StoreJobs } from "./compute.js";
 
 export interface Shape {
+  readonly leaderSettings?: (member: string) => HostSettings;
   readonly nodes: number;
   readonly routers: number;
   readonly control: number;

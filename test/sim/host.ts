@@ -4,10 +4,11 @@
 // - Commits are visible to the next step at once.
 
 import { protocolVersion } from "../../src/config/versions.js";
-import type { Actor, ActorId, ReplyTo, Request, WorldMessage } from "../../src/kernel/effect.js";
+import type { Actor, ActorId, Prefetched, ReplyTo, Request, WorldMessage } from "../../src/kernel/effect.js";
 import { Kernel, type Outward, type World } from "../../src/kernel/kernel.js";
 import { pack, unpack } from "../../src/kernel/msgpack.js";
 import type { Random } from "../../src/kernel/random.js";
+import type { SimCache } from "./cache.js";
 import type { Alarm, Clock, HostClock } from "./clock.js";
 import type { Computed, ComputePool } from "./compute.js";
 import type { LogServer } from "./log.js";
@@ -46,6 +47,10 @@ const bugEvents = ["shardFailed", "countsWrong", "recordOutOfRange", "messageRej
 export class Host implements World {
   readonly kernel: Kernel;
   conditions: HostConditions = calmHost;
+  /** Absent if the whole store is cached. */
+  cache: SimCache | undefined;
+  private prefetches = 0;
+  private diskActiveAtMs = 0;
   alive = true;
   private pausedUntilMs = 0;
   private readonly waiting: (() => void)[] = [];
@@ -178,6 +183,8 @@ export class Host implements World {
         );
       case "commit":
         return this.commit(actor, effect);
+      case "prefetch":
+        return this.prefetch(actor, effect);
       case "compute":
         return this.compute(effect, (outcome) => answer({ kind: "computed", ticket: effect.ticket, outcome }));
       case "wake":
@@ -190,6 +197,25 @@ export class Host implements World {
         return this.parts.say(line);
       }
     }
+  }
+
+  /** For how long prefetches have been outstanding without any completing. */
+  get stalledMs(): number {
+    return this.prefetches === 0 ? 0 : this.parts.clock.nowMs - this.diskActiveAtMs;
+  }
+
+  private prefetch(actor: ActorId, { reads, ticket }: Extract<Outward, { kind: "prefetch" }>): void {
+    const { clock } = this.parts;
+    const done: Prefetched = { kind: "prefetched", ticket };
+    if (this.prefetches++ === 0) this.diskActiveAtMs = clock.nowMs;
+    clock.after(this.cache?.startPrefetch() ?? 0, () =>
+      this.come(() => {
+        this.prefetches--;
+        this.diskActiveAtMs = clock.nowMs;
+        for (const read of reads) this.cache?.load(read);
+        this.kernel.deliver(actor, done);
+      }),
+    );
   }
 
   private compute(
@@ -229,6 +255,7 @@ export class Host implements World {
         ? undefined
         : () => this.come(() => this.kernel.deliver(actor, { kind: "committed", ticket }));
     this.store.commit(effect.writes, effect.clears ?? [], durable);
+    this.cache?.noteWrites(effect.writes);
     if (this.flushing) return;
     this.flushing = true;
     this.parts.clock.after(this.random.next() * this.conditions.flushMs, () =>

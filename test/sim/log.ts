@@ -195,6 +195,7 @@ export class LogServer {
               kind: "state",
               state: {
                 firstSeq: stream.firstSeq,
+                firstMs: stream.records[0]?.timeMs,
                 lastSeq: stream.lastSeq,
                 messages: stream.records.length,
                 bytes: stream.bytes,
@@ -606,7 +607,7 @@ function find(
   for (let i = firstAtOrAbove(records, seq); i < records.length; i++) {
     const record = records[i];
     if (record === undefined || (at === "exact" && record.seq !== seq)) return undefined;
-    if (record.subject === subject) return record;
+    if (record.subject === subject || (at === "exact" && subject === ">")) return record;
   }
   return undefined;
 }

@@ -29,6 +29,7 @@ interface Options {
   readonly calm?: boolean;
   readonly combined?: boolean;
   readonly features?: readonly Feature[];
+  readonly cached?: boolean;
   readonly wild?: boolean;
   readonly only?: readonly FaultKind[];
   readonly history?: string;
@@ -87,6 +88,7 @@ const program = new Command("simulate")
   .option("--json", "one line of JSON per run")
   .option("--trace", "print a trace of the run")
   .option("--calm", "no faults")
+  .option("--cached", "no cache misses in the combined workload")
   .option("--wild", "drive the planner with erratic load forecasts")
   .option("--only <kinds>", "inject only these of the seed's faults", listOf(allFaults))
   .option("--combined", "run the combined workload and check it against the reference model")
@@ -133,6 +135,7 @@ async function runShare(options: Options, [from, to]: readonly [number, number],
       hash,
       tell,
       calm,
+      cached: options.cached,
       only,
       mutant,
       wild,
@@ -152,7 +155,18 @@ async function minimise(options: Options): Promise<void> {
   const { nodes, mutant, wild, seed = 1 } = options;
   let features = options.combined === true ? (options.features ?? featuresOf(seed)) : undefined;
   const attempt = (only: readonly FaultKind[], seconds: number, enabled = features): Promise<RunReport> =>
-    runOne(options, { seed, seconds, nodes, cast, hash, only, mutant, wild, features: enabled });
+    runOne(options, {
+      seed,
+      seconds,
+      nodes,
+      cast,
+      hash,
+      only,
+      mutant,
+      cached: options.cached,
+      wild,
+      features: enabled,
+    });
   let only = options.only ?? [...profileOf(seed).everyS.keys()];
   let { seconds } = options;
   let last = await attempt(only, seconds);

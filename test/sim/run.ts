@@ -12,6 +12,7 @@ import { seededRandom } from "../../src/kernel/random.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import { defaultSharing, type Sharing } from "../../src/log/shared-writer.js";
 import { subjects } from "../../src/names/subjects.js";
+import type { CacheCounts } from "./cache.js";
 import type { Cast, Shape } from "./cast.js";
 import { damageLeft } from "./check/damage.js";
 import { judge } from "./check/judge.js";
@@ -44,6 +45,8 @@ export interface RunOptions {
   readonly mutant?: Mutant | undefined;
   /** Injects no faults. */
   readonly calm?: boolean;
+  /** The combined workload has no cache misses. */
+  readonly cached?: boolean | undefined;
   readonly only?: readonly FaultKind[] | undefined;
   /** Drives the planner with erratic load forecasts. */
   readonly wild?: boolean | undefined;
@@ -57,6 +60,7 @@ export interface RunReport {
   readonly hash: string;
   readonly verdicts: readonly CheckResult[];
   readonly events: number;
+  readonly cache?: CacheCounts;
   readonly operations: number;
   readonly acknowledged: number;
   readonly codes: Readonly<Record<string, number>>;
@@ -259,10 +263,11 @@ export function settle(world: World, views: () => readonly ClusterView[], within
   }
 }
 
-function flagsOf({ seconds, nodes, calm, only, wild, features }: RunOptions): string {
+function flagsOf({ seconds, nodes, calm, cached, only, wild, features }: RunOptions): string {
   const flags = [`--seconds ${seconds}`, `--nodes ${nodes}`];
   if (features !== undefined) flags.push(`--combined --features ${features.join(",")}`);
   if (calm === true) flags.push("--calm");
+  if (cached === true) flags.push("--cached");
   if (wild === true) flags.push("--wild");
   if (only !== undefined) flags.push(`--only ${only.join(",")}`);
   return flags.join(" ");

@@ -13,6 +13,7 @@ export interface SeedJob {
   /** Name of the bug to inject. */
   readonly mutant?: string | undefined;
   readonly combined?: boolean;
+  readonly cached?: boolean;
   readonly wild?: boolean;
 }
 

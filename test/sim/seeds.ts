@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Piscina } from "piscina";
 import { passed, describe as text } from "../../scripts/lab/consistency/history.js";
+import { assertReadsPlanned } from "./check/blocking-reads.js";
 import { maxMutantSeeds, mutants, secondsFor, seedsFor } from "./mutants.js";
 import type { RunReport } from "./run.js";
 import type { SeedJob } from "./seed-thread.js";
@@ -104,7 +105,11 @@ export function simulations(): Simulations {
       together(
         seeds,
         (seed) => `passes seed ${seed} of the combined workload`,
-        async (seed) => mustPass(await run({ seed, seconds: 12, nodes: 5, combined: true })),
+        async (seed) => {
+          const report = await run({ seed, seconds: 12, nodes: 5, combined: true });
+          mustPass(report);
+          if (report.cache !== undefined) assertReadsPlanned(report.cache);
+        },
       );
     },
     catches(names) {

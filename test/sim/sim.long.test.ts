@@ -33,19 +33,19 @@ describe("simulation of many seeds", function () {
   });
 
   it("completes a transaction's scan of more fragments than a rate quota allows at once", async () => {
-    mustPass(await run({ seed: 662_300_338, seconds: 6, nodes: 5, combined: true }));
+    mustPass(await run({ seed: 662_300_338, seconds: 6, nodes: 5, combined: true, cached: true }));
   });
 
   it("keeps charging a quota for a table that was absent during a restore", async () => {
-    mustPass(await run({ seed: 122_600_196, seconds: 6, nodes: 5, combined: true }));
+    mustPass(await run({ seed: 122_600_196, seconds: 6, nodes: 5, combined: true, cached: true }));
   });
 
   it("deletes a duplicate row while a unique index is being built", async () => {
-    mustPass(await run({ seed: 122_600_612, seconds: 6, nodes: 5, combined: true }));
+    mustPass(await run({ seed: 122_600_612, seconds: 6, nodes: 5, combined: true, cached: true }));
   });
 
   it("keeps a fragment's own replica count through a split and alterTable", async () => {
-    mustPass(await run({ seed: 122_819_884, seconds: 6, nodes: 5, combined: true }));
+    mustPass(await run({ seed: 122_819_884, seconds: 6, nodes: 5, combined: true, cached: true }));
   });
 
   it("detects a flipped bit in a row that is no longer accessed", async () => {

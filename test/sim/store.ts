@@ -2,7 +2,8 @@
 // - A crash undoes all commits that are not durable, newest first.
 // - `committed` is sent only for durable commits, in order.
 
-import type { Space, Store, StoreEntry, StoreIncident } from "../../src/fragment/store.js";
+import { deflateRawSync, inflateRawSync } from "node:zlib";
+import type { Compression, Space, Store, StoreEntry, StoreIncident } from "../../src/fragment/store.js";
 import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
 
 interface Undo {
@@ -35,6 +36,11 @@ export interface Flip {
   readonly damaged: Uint8Array;
   ended: boolean;
 }
+
+export const simCompression: Compression = {
+  compress: (bytes) => deflateRawSync(bytes, { level: 1 }),
+  expand: (bytes) => new Uint8Array(inflateRawSync(bytes)),
+};
 
 export class SimStore implements Store {
   private values = new Map<string, Uint8Array>();

@@ -3,18 +3,20 @@
 // - A restarted host is a new process on the same disk: new incarnation, boot count + 1.
 // - An exception in an actor does not stop the run. It is recorded, and the host restarts as in production.
 
+import type { Store } from "../../src/fragment/store.js";
 import type { Message } from "../../src/kernel/context.js";
 import type { ActorId, Request } from "../../src/kernel/effect.js";
 import { type Random, seededRandom } from "../../src/kernel/random.js";
 import { legacyIncarnation } from "../../src/legacy/processes.js";
 import { queues, streams, subjects } from "../../src/names/subjects.js";
+import { type CacheConditions, CacheCounts, SimCache } from "./cache.js";
 import type { Cast, Shape } from "./cast.js";
 import { Clock, HostClock } from "./clock.js";
 import { ComputePool, calmCompute } from "./compute.js";
 import { calmHost, Host, type HostConditions } from "./host.js";
 import { LogServer } from "./log.js";
 import { Network } from "./network.js";
-import { DamagedValue, type DiskCopy, SimStore } from "./store.js";
+import { DamagedValue, type DiskCopy, SimStore, simCompression } from "./store.js";
 import type { Tamper, Taps } from "./tap.js";
 import type { Trace } from "./trace.js";
 
@@ -42,6 +44,8 @@ export interface WorldOptions {
   readonly shape: Shape;
   readonly cast: Cast;
   readonly trace: Trace;
+  /** Without it, all reads are cached. */
+  readonly cache?: CacheConditions | undefined;
   readonly tamper?: Tamper | undefined;
 }
 
@@ -69,6 +73,7 @@ export class World {
   /** Called for every message that an actor processes. */
   onMessage: (host: string, actor: ActorId, message: Message) => void = () => {};
   readonly counts = { crashes: 0, starts: 0, stumbles: 0 };
+  readonly cacheCounts = new CacheCounts();
   private closing = false;
   private nodesMade = 0;
 
@@ -207,12 +212,35 @@ export class World {
         );
       });
     const { storeId, bootCount } = store;
-    const role = { id: seat.name, zone: seat.zone, incarnation, storeId, bootCount, store };
+    const role = {
+      id: seat.name,
+      zone: seat.zone,
+      incarnation,
+      storeId,
+      bootCount,
+      store: this.behindCache(store, host),
+    };
     host.start("node", this.options.cast.node(role, this.options.shape));
     this.network.subscribe(subjects.exec(seat.name), seat.name, host.listen("node"));
     for (const access of ["read", "write", "check"] as const)
       this.network.subscribe(subjects.directs(access, seat.name), seat.name, host.listen("node"));
     this.network.subscribe(subjects.peer(seat.name), seat.name, host.listen("node"));
+  }
+
+  private behindCache(store: SimStore, host: Host): Store {
+    const { cache } = this.options;
+    if (cache === undefined) return store;
+    const random = this.random.fork(`cache ${host.incarnation}`);
+    host.cache = new SimCache(store, cache, () => this.clock.nowMs, random, this.cacheCounts, store.bare);
+    const unmeasured = { cachedReads: 0, diskReads: 0, readWaitMs: 0, readBusyMs: 0, backgroundReads: 0 };
+    return {
+      ...host.cache.reads,
+      compression: simCompression,
+      freeBytes: () => store.freeBytes(),
+      space: () => store.space(),
+      takeIncidents: () => store.takeIncidents(),
+      io: () => ({ ...unmeasured, stalledMs: host.stalledMs }),
+    };
   }
 
   private tellDeath(seat: Seat, incarnation: string, random: Random): void {

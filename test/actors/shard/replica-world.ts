@@ -2,6 +2,7 @@
 // Appends and log reads complete immediately by default. Peer requests wait until the test answers them.
 
 import assert from "node:assert/strict";
+import type { LoadRequest } from "../../../actors/shard/jobs.js";
 import { createSharedState } from "../../../actors/shard/shared-state.js";
 import type { Assignment, ShardMessage, ShardReport, SharedState } from "../../../actors/shard/state.js";
 import { createShard } from "../../../actors/shard.js";
@@ -20,7 +21,7 @@ import {
 } from "../../../src/fragment/layout.js";
 import { decodeRecord } from "../../../src/fragment/record.js";
 import { decodeReplicaMetadata } from "../../../src/fragment/replica.js";
-import type { Store, StoreEntry } from "../../../src/fragment/store.js";
+import type { Compression, Store, StoreEntry } from "../../../src/fragment/store.js";
 import { decodeWindowEntry } from "../../../src/fragment/window.js";
 import { prepareIndexes } from "../../../src/indexes/entries.js";
 import type {
@@ -30,8 +31,10 @@ import type {
   LogRecord,
   ReadOutcome,
   ReplyTo,
+  StoreRead,
   WorldMessage,
 } from "../../../src/kernel/effect.js";
+import type { Fault } from "../../../src/kernel/fault.js";
 import { Kernel, type Outward, type World } from "../../../src/kernel/kernel.js";
 import { seededRandom } from "../../../src/kernel/random.js";
 import { countingTickets } from "../../../src/kernel/tickets.js";
@@ -47,6 +50,7 @@ import { positionOf } from "../../../src/table/key.js";
 import type { IndexDef, Position, TableDef } from "../../../src/table/table.js";
 import { testHash } from "../../hash.js";
 import { must } from "../../results.js";
+import { SimCache } from "../../sim/cache.js";
 import { SimStore } from "../../sim/store.js";
 import { indexFaults } from "../../src/indexes/agree.js";
 
@@ -131,15 +135,25 @@ class MapStore implements Store {
   free = Number.POSITIVE_INFINITY;
   freeBytes = (): number => this.free;
   private readonly sorted = new SimStore("replica");
+  compression?: Compression;
+  cache: SimCache | undefined;
+  evict(): void {
+    this.cache ??= new SimCache(this.sorted, { keepMs: 1, hitRate: 0, slowestMs: 0 }, () => 0, seededRandom(1));
+    this.cache.clear();
+  }
+  isCached(read: StoreRead): boolean {
+    return this.cache?.reads.isCached(read) ?? true;
+  }
   get(key: Uint8Array): Uint8Array | undefined {
-    return this.sorted.get(key);
+    return (this.cache?.reads ?? this.sorted).get(key);
   }
   range(from: Uint8Array, to: Uint8Array, reverse: boolean): Iterable<StoreEntry> {
-    return this.sorted.range(from, to, reverse);
+    return (this.cache?.reads ?? this.sorted).range(from, to, reverse);
   }
   commit({ writes, clears = [] }: Extract<Effect, { kind: "commit" }>): void {
     this.sorted.commit(writes, clears, undefined);
     this.sorted.flush();
+    this.cache?.noteWrites(writes);
   }
 }
 
@@ -195,6 +209,19 @@ export class Node implements World {
     for (const ticket of this.unsynced.splice(0)) this.kernel.deliver("shard", { kind: "committed", ticket });
   }
 
+  /** Disk reads that wait for `load`. There are none until `store.evict` is called. */
+  readonly loads: LoadRequest[] = [];
+  /** Completes or rejects one of `loads`. */
+  load(index = 0, fault?: Fault): void {
+    const [load] = this.loads.splice(index, 1);
+    assert.ok(load !== undefined, `${this.id} waits for its disk`);
+    if (fault === undefined) for (const read of load.reads) this.store.cache?.load(read);
+    this.tell({ kind: "loaded", ticket: load.ticket, fault });
+  }
+  loadAll(): void {
+    while (this.loads.length > 0) this.load();
+  }
+
   /** Free disk space. */
   set free(bytes: number) {
     this.store.free = bytes;
@@ -223,7 +250,8 @@ export class Node implements World {
         if (report.kind === "findShared") return sharedReader.find(report.query);
         if (report.kind === "appended" || report.kind === "logRead" || report.kind === "woke")
           return [...(sharedWriter.on(report) ?? sharedReader.on(report) ?? []), ...sharedWriter.flush()];
-        if (report.kind !== "execDone") this.reports.push(report.kind);
+        if (report.kind === "load") this.loads.push(report);
+        else if (report.kind !== "execDone") this.reports.push(report.kind);
         if (report.kind === "execDone")
           for (const { slot, result } of report.done) {
             const results = this.results.get(slot.job) ?? [];
@@ -503,6 +531,7 @@ export class Node implements World {
   answerTo(ask: Ask): unknown {
     const reply = this.replies.size + 1;
     this.tell({ kind: "peer", request: must(decodePeerRequest(ask.body)), from: { reply } });
+    this.loadAll();
     const body = this.replies.get(reply);
     assert.ok(body !== undefined, `${this.id} answers its peers`);
     return body;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { LogRecord } from "../../../src/kernel/effect.js";
-import { type FakeLog, put, servingAlone } from "./replica-world.js";
+import { type FakeLog, put, servingAlone, write } from "./replica-world.js";
 
 /** A primary with four data records after its marker. */
 function written(): ReturnType<typeof servingAlone> {
@@ -18,6 +18,18 @@ describe("shard: scrubbing its log", () => {
     n1.tell({ kind: "scrubLog" });
     assert.deepEqual(n1.trace, ["read after 0", "read after 1", "read after 2", "read after 3", "read after 4"]);
     assert.deepEqual(n1.incidents, []);
+  });
+
+  it("reads about 2 MiB per second", () => {
+    const { n1 } = servingAlone();
+    for (let n = 0; n < 25; n++) n1.exec(write("put", "a", { text: "x".repeat(200_000) }, `r${n}`));
+    n1.trace = [];
+    n1.tell({ kind: "scrubLog" });
+    const burst = n1.trace.length;
+    n1.pass(1000);
+    assert.deepEqual([burst, n1.trace.length - burst], [12, 10]);
+    n1.pass(1000);
+    assert.ok(n1.reports.includes("scrubDone"));
   });
 
   it("reports a corrupt record once and appends a checkpoint", () => {

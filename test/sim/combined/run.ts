@@ -31,6 +31,7 @@ import { commonReport, type RunOptions, type RunReport, settle, shapeOf } from "
 import { Trace } from "../trace.js";
 import { World } from "../world.js";
 import { Sessions } from "./sessions.js";
+import { cacheConditions, scheduleStall } from "./slow-disks.js";
 import { raiseDuring } from "./upgrade.js";
 import { override, VirtualTime } from "./virtual-time.js";
 
@@ -74,7 +75,8 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
       { admissionSlice: { work: 1, pauseMs: 2 }, latencyObjectiveMs: 10 },
     ]),
   };
-  const world = new World({ seed, shape, cast, trace: new Trace(options.tell), tamper: mutant?.tamper?.() });
+  const cache = mutant === undefined && options.cached !== true ? cacheConditions(random.fork("cache")) : undefined;
+  const world = new World({ seed, cache, shape, cast, trace: new Trace(options.tell), tamper: mutant?.tamper?.() });
   world.log.batchesTails = mutant === undefined && random.fork("batching").next() < 0.5;
   mutant?.prepare?.(world);
   const witness = witnessOf(world.log);
@@ -101,6 +103,10 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
     faults.onStrike = () => workload?.recordFault({ startMs: Date.now(), endMs: Date.now() });
     workload.start();
     faults.start();
+    if (features.includes("faults") && options.only === undefined)
+      scheduleStall(world, random.fork("stall"), seconds * 1000, (ms) =>
+        workload?.recordFault({ startMs: Date.now(), endMs: Date.now() + ms }),
+      );
     const raised =
       shape.holdVersion &&
       raiseDuring(seconds * 1000, env.request, ledgers, random.fork("raise")).then(() => deferred.clear());
@@ -137,6 +143,7 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
     operations: Object.values(codes).reduce((sum, count) => sum + count, ok),
     acknowledged: ok,
     codes,
+    cache: world.cacheCounts,
     overlaps: report?.overlaps ?? [],
   };
 }
