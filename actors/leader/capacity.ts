@@ -2,7 +2,7 @@
 
 import { limits } from "../../src/config/limits.js";
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
-import type { NodeCapacity } from "../../src/load/capacity-report.js";
+import { diskCapacityOf, type NodeCapacity, withDiskCapacity } from "../../src/load/capacity-report.js";
 import type { NodeId } from "../../src/names/subjects.js";
 import type { LeaderState } from "./state.js";
 
@@ -29,5 +29,6 @@ export function capacityReports({ sessions }: LeaderState, { nodes }: ClusterVie
   const reports = new Map<NodeId, NodeCapacity>();
   for (const [id, { power }] of sessions.entries())
     if (power !== undefined && nodes.get(id)?.state === "up") reports.set(id, power);
-  return reports;
+  const diskWork = diskCapacityOf([...reports.values()]);
+  return new Map([...reports].map(([id, report]) => [id, withDiskCapacity(report, diskWork)]));
 }

@@ -12,7 +12,7 @@ export interface LogMovePace {
   readonly minRecords: number;
 }
 
-export interface LeaderConfig extends Omit<HostSettings, "holdVersion"> {
+export interface LeaderConfig extends HostSettings {
   readonly member: MemberId;
   /** Identifies this run of the process, as in `hostDied`. If absent, its exit does not end the lease early. */
   readonly incarnation?: string;
@@ -30,8 +30,6 @@ export interface LeaderConfig extends Omit<HostSettings, "holdVersion"> {
   readonly logTailKept?: number;
   /** Overrides how soon a fragment's log follows its primary to another stream. */
   readonly logMovePace?: LogMovePace | undefined;
-  /** Holds the cluster version back. A new cluster then starts at the base version. */
-  readonly holdVersion?: boolean | undefined;
 }
 
 /** Returns a message if `config` is invalid. */

@@ -2,6 +2,7 @@
 // A lease is granted only to the process that the ledger shows as up, and only under the leader's own lease (I7).
 
 import { tooOldMessage } from "../../src/config/versions.js";
+import { stallText } from "../../src/health/texts.js";
 import type { Context } from "../../src/kernel/context.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
 import { invariant } from "../../src/kernel/invariant.js";
@@ -45,8 +46,9 @@ export function answerHeartbeat(state: LeaderState, heartbeat: Heartbeat, contex
     state.dirty = true;
     return answer(state, { timeMs, leaseMs: 0, wantAll: true });
   }
-  const wasLeaving = state.sessions.get(node)?.leaving === true;
+  const { leaving: wasLeaving = false, isStalled: wasStalled = false } = state.sessions.get(node) ?? {};
   const session = state.sessions.renew(heartbeat, context.nowMs);
+  if (session.isStalled && !wasStalled) reportStall(state, heartbeat, context);
   if (heartbeat.statuses.length > 0 || heartbeat.leaving !== wasLeaving) state.dirty = true;
   return {
     ...grant(state, session, timeMs, context),
@@ -120,6 +122,13 @@ function answer(
 function isUp({ tail, flight }: LeaderState, { node, incarnation }: Heartbeat | Renewal): boolean {
   const known = tail.view.nodes.get(node);
   return known?.state === "up" && known.incarnation === incarnation && flight?.declaredDown.has(node) !== true;
+}
+
+function reportStall(state: LeaderState, heartbeat: Heartbeat, context: Context): void {
+  const { node, signals } = heartbeat;
+  const note = `${stallText(signals?.diskStalledMs ?? 0)}; ${node} gives up the primaries that another replica can take`;
+  const kind = { what: "replicaRebuilt", subtype: "diskStalled", outcome: "noticed" } as const;
+  noteIncidents(state, { ...heartbeat, incidents: [{ ...kind, node, fragments: [], note }] }, context);
 }
 
 function noteIncidents(state: LeaderState, { incidents }: Heartbeat, { wallMs }: Context): void {

@@ -37,6 +37,7 @@ import { awaitsSamples } from "./planner/sample-intervals.js";
 import { SmallImbalances } from "./planner/small-imbalances.js";
 import { type Workload, workloadOf } from "./planner/workload.js";
 import { effectivePolicy, onLoadHistory } from "./policy-trial.js";
+import { takesWork } from "./sessions.js";
 import type { LeaderState, PlannerMemory, Round } from "./state.js";
 
 /** Time after an election for all nodes to report their replicas. */
@@ -194,8 +195,9 @@ function nodesOf(state: LeaderState, view: ClusterView, workload: Workload | und
     id,
     zone,
     capacity: workload === undefined ? capacityOf(state, id) : workload.capacity(id) / state.config.partitions,
-    isOpen: liveness === "up" && !draining && state.sessions.get(id)?.leaving !== true && !isFull(state, id, 0),
-    isSaturated: bottlenecks.get(id) === "cpu",
+    isOpen: liveness === "up" && !draining && takesWork(state.sessions.get(id)) && !isFull(state, id, 0),
+    isSaturated:
+      bottlenecks.get(id) === "cpu" || state.sessions.get(id)?.signals?.saturation?.disk?.exhaustedBy === "reads",
     lastTransfer: workload === undefined ? undefined : transfers.get(id),
   }));
 }

@@ -18,6 +18,7 @@ import { fillingNodes, isSettling } from "./moves/settling.js";
 import { balancesByCount, policyOf } from "./planner.js";
 import { furthestEpoch, loadsOf } from "./replicas.js";
 import { scalerName } from "./scaling/absent-nodes.js";
+import type { Session } from "./sessions.js";
 import type { LeaderState } from "./state.js";
 import { leaderTuning } from "./tuning.js";
 
@@ -35,6 +36,7 @@ type Cause =
   | "epochAhead"
   | "leaving"
   | "diskFull"
+  | "diskStalled"
   | "draining"
   | "balance";
 
@@ -86,6 +88,7 @@ function causeToMove(
   const differs = status?.verified?.differ.some((one) => one.node === node.id) === true;
   if (differs && !view.moving.has(fragment.id)) return "diverged";
   if (session?.leaving === true) return "leaving";
+  if (session?.isStalled === true) return "diskStalled";
   if (session?.diskFull === true && !view.moving.has(fragment.id)) return "diskFull";
   // A running move will transfer the primary role.
   return node.draining && !view.moving.has(fragment.id) ? "draining" : undefined;
@@ -103,9 +106,9 @@ function successor(
   const sound = state.sessions.status(fragment.primary, fragment.id)?.verified?.agree;
   const able: Suitability["able"] = (node, one) => suitability.able(node, one) && sound?.includes(node) === true;
   const eligible = cause === "diverged" ? { ...suitability, able } : suitability;
-  const hasSpace: Suitability["able"] = (node, one) =>
-    eligible.able(node, one) && state.sessions.get(node)?.diskFull !== true;
-  const writable = choosePrimary(view, fragment, counts, { ...eligible, able: hasSpace });
+  const canWrite: Suitability["able"] = (node, one) =>
+    eligible.able(node, one) && !hasDiskTrouble(state.sessions.get(node));
+  const writable = choosePrimary(view, fragment, counts, { ...eligible, able: canWrite });
   // A primary with a full disk still serves reads.
   const best = writable ?? choosePrimary(view, fragment, counts, eligible);
   switch (cause) {
@@ -122,12 +125,20 @@ function successor(
     case "leaving":
       return best === fragment.primary ? undefined : best;
     case "diskFull":
+    case "diskStalled":
       return writable;
     case "draining":
       return writable === undefined || view.nodes.get(writable)?.draining === true ? undefined : writable;
     case "balance":
       return best;
   }
+}
+
+/** An unconfirmed stall counts too, because nodes that share a disk stall together. */
+function hasDiskTrouble(session: Session | undefined): boolean {
+  return (
+    session !== undefined && (session.diskFull || session.isStalled || session.signals?.diskStalledMs !== undefined)
+  );
 }
 
 type NodesOf = Draft["view"]["nodes"];
@@ -171,7 +182,7 @@ export function balance(state: LeaderState, draft: Draft, { nowMs, wallMs }: Con
   const able = suitabilityOf(state, draft.view.nodes, new Set()).able;
   const settled = (node: NodeId): boolean => {
     const session = state.sessions.get(node);
-    return session !== undefined && !session.diskFull && nowMs - session.sinceMs >= leaderTuning.minUptimeMs;
+    return session !== undefined && !hasDiskTrouble(session) && nowMs - session.sinceMs >= leaderTuning.minUptimeMs;
   };
   const movable = (fragment: FragmentView, to: NodeId): boolean =>
     fragment.activatedEpoch === fragment.epoch &&

@@ -11,6 +11,7 @@ import type { ReplicaStatus } from "../../src/protocol/control.js";
 import { createRing, type Ring } from "../../src/ring/ring.js";
 import { isFull } from "./capacity.js";
 import type { Draft } from "./draft.js";
+import { takesWork } from "./sessions.js";
 import type { LeaderState } from "./state.js";
 import { leaderTuning } from "./tuning.js";
 
@@ -87,7 +88,7 @@ export function repairReplicas(state: LeaderState, draft: Draft, { nowMs, wallMs
 /** The hash ring of nodes that accept replicas, cached until they change. */
 export function ringOf(state: LeaderState, { view }: Draft): Ring {
   const nodes = [...view.nodes.values()]
-    .filter(({ id, state: up, draining }) => up === "up" && !draining && state.sessions.get(id)?.leaving !== true)
+    .filter(({ id, state: up, draining }) => up === "up" && !draining && takesWork(state.sessions.get(id)))
     .map(({ id, weight, zone }) => ({ id, weight, zone }))
     .sort((a, b) => (a.id < b.id ? -1 : 1));
   const key = JSON.stringify(nodes);

@@ -8,7 +8,7 @@ import type { NodeCapacity } from "../../src/load/capacity.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import type { Heartbeat, HostDied, ReplicaStatus } from "../../src/protocol/control.js";
 import type { LeaseLengths } from "./lease-length.js";
-import { leaseTuning } from "./tuning.js";
+import { leaderTuning, leaseTuning } from "./tuning.js";
 
 export interface Session {
   readonly incarnation: string;
@@ -30,6 +30,10 @@ export interface Session {
   viewSeq: number;
   freeBytes: number | undefined;
   diskFull: boolean;
+  /** The disk is stalled, or was recently. */
+  isStalled: boolean;
+  /** When the heartbeats last began or ceased to report a stall. */
+  stallChangedAtMs: number;
   /** The node's last reported load and capacity. */
   power: NodeCapacity | undefined;
   signals?: Heartbeat["signals"];
@@ -102,6 +106,7 @@ export function createSessions(
       session.freeBytes = heartbeat.freeBytes;
       session.diskFull = heartbeat.diskFull === true;
       session.power = heartbeat.power;
+      noteStall(session, heartbeat, nowMs);
       session.signals = heartbeat.signals;
       session.parked = heartbeat.parked;
       if (heartbeat.all) {
@@ -131,6 +136,18 @@ export function createSessions(
   };
 }
 
+/** Whether the node may be given replicas or load. */
+export function takesWork(session: Session | undefined): boolean {
+  return session?.leaving !== true && session?.isStalled !== true;
+}
+
+function noteStall(session: Session, { signals }: Heartbeat, nowMs: number): void {
+  const isReported = signals?.diskStalledMs !== undefined;
+  if (isReported !== (session.signals?.diskStalledMs !== undefined)) session.stallChangedAtMs = nowMs;
+  const waitMs = isReported ? leaderTuning.confirmStallMs : leaderTuning.stallRecoveryMs;
+  if (nowMs - session.stallChangedAtMs >= waitMs) session.isStalled = isReported;
+}
+
 function newSession({ incarnation, protocolVersion }: Heartbeat, nowMs: number): Session {
   return {
     incarnation,
@@ -147,6 +164,8 @@ function newSession({ incarnation, protocolVersion }: Heartbeat, nowMs: number):
     viewSeq: 0,
     freeBytes: undefined,
     diskFull: false,
+    isStalled: false,
+    stallChangedAtMs: nowMs,
     power: undefined,
   };
 }

@@ -39,6 +39,10 @@ export const leaderTuning = {
   repairsAtOnce: 256,
   repairPauseMs: 500,
   rebuildsPerNode: 8,
+  /** How long a stalled disk is reported before primaries move. A process that was frozen reports one briefly. */
+  confirmStallMs: 2000,
+  /** How long the disk must work again before the node gets primaries back. */
+  stallRecoveryMs: 10_000,
   maxConcurrentSplits: 64,
 } as const;
 

@@ -14,6 +14,7 @@ import type { Context } from "../../src/kernel/context.js";
 import type { AskOutcome, Effect, Effects, Ticket } from "../../src/kernel/effect.js";
 import { isFields } from "../../src/kernel/fields.js";
 import { rejected } from "../../src/kernel/rejected.js";
+import { stallOf } from "../../src/load/disk.js";
 import { type CpuPressure, mayStall } from "../../src/load/pressure.js";
 import { type FragmentId, partitionOfFragment, subjects } from "../../src/names/subjects.js";
 import {
@@ -138,7 +139,11 @@ function beatTo(state: NodeState, partition: number, context: Context, maxInFlig
     freeBytes: state.wiring.store.freeBytes?.(),
     ...((state.wiring.store.space?.() ?? "ok") === "ok" ? {} : { diskFull: true }),
     power: state.power.power,
-    signals: { intervalMs: config.sampleIntervalMs ?? 0, ...state.recentSamples.signals },
+    signals: {
+      intervalMs: config.sampleIntervalMs ?? 0,
+      ...state.recentSamples.signals,
+      diskStalledMs: stallOf(state.wiring.store.io?.()),
+    },
     timeMs,
     quotas: partition === 0 ? (quotas?.report ?? noQuotas) : undefined,
   };

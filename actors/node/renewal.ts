@@ -2,6 +2,7 @@
 // Invariant: the leader has acknowledged everything that a renewal omits, except free disk space.
 
 import { supports } from "../../src/config/versions.js";
+import { stallOf } from "../../src/load/disk.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
 import type { NodeState, PartitionState, Reported } from "./state.js";
 
@@ -13,7 +14,7 @@ export function reportedOf(state: NodeState, own: PartitionState, nowMs: number)
   const { capacityQps, cpuLimit } = state.power.power;
   const { recentSamples, parking, wiring } = state;
   const values = [own.tail.view.seq, recentSamples.signals, capacityQps, cpuLimit, parking.ranges.length];
-  return { atMs: nowMs, values: [...values, wiring.store.space?.()] };
+  return { atMs: nowMs, values: [...values, wiring.store.space?.(), stallOf(wiring.store.io?.())] };
 }
 
 export function isFullHeartbeatDue({ wasIdle }: NodeState, { reported }: PartitionState, nowMs: number): boolean {

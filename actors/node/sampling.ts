@@ -10,11 +10,12 @@ import type { Tickets } from "../../src/kernel/tickets.js";
 import type { CapacityMeter } from "../../src/load/capacity.js";
 import { type CountedCell, createCounter, type LoadCounter } from "../../src/load/counter.js";
 import { type GaugeReading, type Gauges, silentGauges } from "../../src/load/gauges.js";
-import { loadKinds, unservedKind } from "../../src/load/kinds.js";
+import { isWrite, loadKinds, unservedKind } from "../../src/load/kinds.js";
 import { LargestTenants } from "../../src/load/largest-tenants.js";
 import { encodeSample, type LoadCell, type NodeLoad, type Sample } from "../../src/load/sample.js";
 import { createTallies, type Tallies } from "../../src/load/tally.js";
 import { createUnservedLoad, type UnservedLoad } from "../../src/load/unserved.js";
+import { applyWork } from "../../src/load/work.js";
 import { type NodeId, subjects } from "../../src/names/subjects.js";
 
 export const sampleTimer = "sample";
@@ -104,6 +105,7 @@ export function createSampling(
       unserved: sumOf(({ ops }) => ops.find(({ kind }) => kind === unservedKind)?.count ?? 0),
       servedWork: sumOf(({ work, unservedWork }) => work - unservedWork),
       followerWork,
+      writeWork: followerWork + sumOf(writeWorkOf),
       unservedWork: sumOf(({ unservedWork }) => unservedWork),
       readMs: readMsOf(cells),
       isCopying,
@@ -177,6 +179,10 @@ function countsOf(cells: readonly LoadCell[]): Float64Array {
   for (const { ops } of cells)
     for (const { kind, count } of ops) if (kind < counts.length) counts[kind] = (counts[kind] ?? 0) + count;
   return counts;
+}
+
+function writeWorkOf({ ops }: LoadCell): number {
+  return ops.reduce((sum, { kind, count, bytes }) => sum + (isWrite(kind) ? applyWork(count, bytes, 0) : 0), 0);
 }
 
 const minReads = 20;

@@ -58,8 +58,12 @@ export function createHealth(monitor: ClusterMonitor): () => Health {
       closedSinceMs === undefined ? nowMs - closedGraceMs : (closedSinceMs.get(id) ?? nowMs);
     closedSinceMs = new Map(findings.fragments.filter(({ serving }) => !serving).map(({ id }) => [id, sinceMs(id)]));
     const { poller } = monitor;
+    // The page is live, so it also warns of a symptom that has not recurred yet.
+    const isDegraded = ({ name }: Check): boolean => name === "load" && findings.verdict.symptom !== undefined;
     return healthOf([
-      ...checksOf({ ...findings, fragments }),
+      ...checksOf({ ...findings, fragments }).map(
+        (one): Check => (isDegraded(one) ? { ...one, state: "warning" } : one),
+      ),
       ...publicationChecks(poller.publications()),
       ...natsStatusChecks(poller.natsStatus()),
     ]);

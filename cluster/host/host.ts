@@ -187,7 +187,7 @@ async function portsOf({ store, gauges, account }: Open, { counts }: HostWorld):
     storeId: store?.storeId ?? "",
     bootCount: store?.bootCount ?? 0,
     gauges,
-    resources: store === undefined ? undefined : openResourceGauge(counts, account),
+    resources: store === undefined ? undefined : openResourceGauge(counts, account, store.store),
   };
 }
 

@@ -27,7 +27,7 @@ export function openGauges(account: ThreadAccount = new ThreadAccounts().open())
         processCpuMs: (cpu.user + cpu.system) / 1000,
         residentBytes: memory.rss,
         heapBytes: memory.heapUsed,
-        ...ioOf(textOf("/proc/self/io")),
+        ...deviceBytes(),
         loopDelayMs: p99Ms,
         loopDelayMaxMs: maxMs,
       };
@@ -50,7 +50,9 @@ function runMsOf(text: string): number {
   return Number.isFinite(ns) ? ns / nsPerMs : 0;
 }
 
-function ioOf(text: string): { readBytes: number; writtenBytes: number } {
+/** What the process has read from and written to disks. */
+export function deviceBytes(): { readBytes: number; writtenBytes: number } {
+  const text = textOf("/proc/self/io");
   const field = (name: string): number => Number(new RegExp(`^${name}: (\\d+)$`, "m").exec(text)?.[1] ?? 0);
   return { readBytes: field("read_bytes"), writtenBytes: field("write_bytes") };
 }

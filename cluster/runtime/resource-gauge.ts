@@ -1,8 +1,10 @@
 // Collects a node's resource use for its capacity estimate.
 
+import type { Store } from "../../src/fragment/store.js";
 import type { ResourceGauge } from "../../src/load/resources.js";
 import { openCpuGauge, textOrEmpty } from "../platform/cpu-gauge.js";
 import type { ThreadAccount } from "../platform/thread-accounts.js";
+import { deviceBytes } from "./gauges.js";
 
 /** Counted by the runtime, and reset by the gauge. */
 export interface RuntimeCounts {
@@ -16,7 +18,7 @@ export function zeroCounts(): RuntimeCounts {
   return { turns: 0, appends: 0, appendMs: 0, isDiskBehind: false };
 }
 
-export function openResourceGauge(counts: RuntimeCounts, account: ThreadAccount): ResourceGauge {
+export function openResourceGauge(counts: RuntimeCounts, account: ThreadAccount, store: Store): ResourceGauge {
   const cpu = openCpuGauge(textOrEmpty, account);
   return {
     machine: cpu.machine,
@@ -24,7 +26,9 @@ export function openResourceGauge(counts: RuntimeCounts, account: ThreadAccount)
     take() {
       const { turns, appends, appendMs, isDiskBehind } = counts;
       Object.assign(counts, zeroCounts());
-      return { cpu: cpu.take(), turns, appends, appendMs: appendMs / Math.max(1, appends), isDiskBehind };
+      const io = store.io?.();
+      const disk = io && { ...io, ...deviceBytes() };
+      return { cpu: cpu.take(), turns, appends, appendMs: appendMs / Math.max(1, appends), isDiskBehind, disk };
     },
   };
 }

@@ -35,13 +35,20 @@ async function doctor(options: CommonOptions): Promise<void> {
   const checks = [...clusterChecks, ...nats.checks];
   const isHealthy = checks.every(({ state }) => state !== "wrong" && state !== "warning");
   if (options.json === true) await writeJson({ well: isHealthy, checks, health });
-  else await printChecks(checks, isHealthy);
+  else await printChecks(checks, conclusionOf(isHealthy, health));
   if (!isHealthy) process.exitCode = exitCodes.fault;
 }
 
 const marks = { well: "ok  ", warning: "WARN", wrong: "BAD ", unknown: "?   " } as const;
 
-async function printChecks(checks: readonly Check[], isHealthy: boolean): Promise<void> {
+function conclusionOf(isHealthy: boolean, health: Examination["health"]): string {
+  if (!isHealthy) return "Some checks failed; the arrows show what to do.";
+  return health?.verdict.symptom === undefined
+    ? "Nothing is wrong."
+    : "No check failed, but some recent requests were slow or failed; see whether that lasts.";
+}
+
+async function printChecks(checks: readonly Check[], conclusion: string): Promise<void> {
   for (const { name, state, found, remedy, evidence = [] } of checks) {
     // Advice on a check that passed does not change the exit code.
     const mark = state === "well" && remedy !== "" ? "NOTE" : marks[state];
@@ -49,7 +56,7 @@ async function printChecks(checks: readonly Check[], isHealthy: boolean): Promis
     for (const line of evidence) await write(`                     ${visible(line)}\n`);
     if (remedy !== "") await write(`                    → ${visible(remedy)}\n`);
   }
-  await write(isHealthy ? "\nNothing is wrong.\n" : "\nSome checks failed; the arrows show what to do.\n");
+  await write(`\n${conclusion}\n`);
 }
 
 interface Examination {

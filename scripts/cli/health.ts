@@ -50,6 +50,9 @@ async function health(options: CommonOptions): Promise<void> {
     SOURCE: ({ source }) => source,
     "WORK/S": ({ work }) => work?.toFixed(0),
     CORES: cpuText,
+    "DISK READS/S": ({ disk }) =>
+      disk && [disk.readsPerSecond, disk.readLimit].flatMap((rate) => rate?.toFixed(0) ?? []).join("/"),
+    CACHED: ({ disk }) => disk && `${Math.round(disk.cacheHitRate * 100)} %`,
     "QUEUE MS": ({ queueMs }) => queueMs?.toFixed(0),
     "SHED/S": ({ shedQps }) => shedQps?.toFixed(0),
     BOTTLENECK: ({ bottleneck }) => bottleneck,

@@ -1,5 +1,6 @@
 // Gathers the inputs of the health verdict from the cluster view and the nodes' last heartbeats.
 
+import { replicasOn } from "../ledger/lookup.js";
 import type { ClusterView } from "../ledger/view.js";
 import type { NodeCapacity } from "../load/capacity-report.js";
 import type { HealthReport } from "./report.js";
@@ -16,11 +17,18 @@ interface Heartbeats {
   get(node: string): LastHeartbeat | undefined;
 }
 
-export function clusterHealth(view: Pick<ClusterView, "nodes">, heartbeats: Heartbeats): HealthReport {
+export function clusterHealth(view: ClusterView, heartbeats: Heartbeats): HealthReport {
   return assessHealth(
     [...view.nodes.values()].flatMap(({ id, state, draining }) => {
       const last = state === "up" ? heartbeats.get(id) : undefined;
       return last?.power === undefined ? [] : { ...last.power, ...last.signals, id, draining, diskFull: last.diskFull };
     }),
+    unavailableFragments(view),
   );
+}
+
+/** Counts the fragments whose primary is down. No node sees the requests that fail for them. */
+export function unavailableFragments(view: ClusterView): number {
+  const down = [...view.nodes.values()].filter(({ state }) => state === "down");
+  return down.flatMap(({ id }) => replicasOn(view, id).filter(({ primary }) => primary === id)).length;
 }

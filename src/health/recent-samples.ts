@@ -1,7 +1,7 @@
 // Derives a node's health signals from its last three samples. A condition counts if it holds in two of them, so that
 // a single stall raises no warning, and a single quiet sample during overload does not clear one.
 
-import type { Pressure } from "../load/pressure.js";
+import { missesObjective, type Pressure } from "../load/pressure.js";
 import type { HealthSignals } from "./signals.js";
 
 export interface HealthSample extends Pick<HealthSignals, "hotKey" | "senders" | "interval"> {
@@ -23,6 +23,8 @@ export class RecentSamples {
       interval: sample.interval,
       saturation: saturated?.pressure,
       unexplainedShedQps: shedding?.pressure?.shedQps,
+      slow: this.latestRecurring(({ pressure }) => pressure !== undefined && missesObjective(pressure))?.pressure,
+      failedQps: this.latestRecurring(({ pressure }) => (pressure?.failedQps ?? 0) > 0)?.pressure?.failedQps,
       hotKey: (saturated ?? sample).hotKey,
       senders: this.latestRecurring(({ senders = [] }) => senders.length > 0)?.senders,
     };

@@ -5,9 +5,13 @@ export const bottlenecks = ["cpu", "machine", "disk", "nats", "limit", "hotKey",
 /** `cpu`: a node's own CPU. `machine`: CPU shared with other processes. `limit`: the configured `--capacity`. */
 export type Bottleneck = (typeof bottlenecks)[number];
 
+export type Symptom = "failures" | "rejections" | "latency";
+
 export interface HealthVerdict {
-  /** `unknown` until a node has reported measurements, or, with a `remedy`, if they do not explain a problem. */
+  /** `unknown` until a node has reported measurements, or if they do not explain a `symptom`. */
   readonly state: "ok" | "saturated" | "unknown";
+  /** What is wrong with requests although no bottleneck was found. There is a `remedy` if it recurs. */
+  readonly symptom?: Symptom;
   /** Null unless the cluster is saturated. */
   readonly bottleneck: Bottleneck | null;
   /** The nodes, routers or client groups at the bottleneck. */
@@ -19,6 +23,25 @@ export interface HealthVerdict {
   readonly evidence: readonly string[];
   /** Empty if no action is needed. */
   readonly remedy: string;
+}
+
+export interface DiskHealth {
+  /** Device reads for requests and replication, and for background work. */
+  readonly readsPerSecond: number;
+  readonly backgroundReadsPerSecond: number;
+  /** Device traffic of the node's process, which other nodes share if they are threads. */
+  readonly readBytesPerSecond: number;
+  readonly writtenBytesPerSecond: number;
+  /** The share of reads that did not need the device. */
+  readonly cacheHitRate: number;
+  /** The mean duration of a device read, including queues. */
+  readonly readMs: number;
+  /** The share of the time in which a request was waiting for a device read. */
+  readonly ioWait: number;
+  /** Device reads per second that the disk sustains. Absent until it has reached that limit. */
+  readonly readLimit?: number | undefined;
+  /** The share of the disk's measured or assumed limit that requests use. */
+  readonly utilization: number;
 }
 
 /** A node's figures in its last sample interval. Optional fields are absent until the node reports them. */
@@ -49,6 +72,9 @@ export interface NodeHealth {
   readonly objectiveMs?: number;
   /** Queries per second rejected for lack of capacity, by the node or by clients on its behalf. */
   readonly shedQps?: number;
+  /** The resource that determines a measured capacity. */
+  readonly limitedBy?: "cpu" | "disk";
+  readonly disk?: DiskHealth;
 }
 
 /** How much history the log of the first control partition holds. */

@@ -37,6 +37,11 @@ export const healthSignalsSchema = z.object({
   saturation: pressureSchema.optional(),
   /** Queries per second shed while none of the node's resources was exhausted, if that recurs. */
   unexplainedShedQps: amount.optional(),
+  /** The latest sample that missed the latency objective, and the latest rate of failures, if those recur. */
+  slow: pressureSchema.optional(),
+  failedQps: amount.optional(),
+  /** For how long the disk has been stalled at the time of the heartbeat, if it is. */
+  diskStalledMs: amount.optional(),
   hotKey: hotKeySchema.optional(),
   senders: z.array(saturatedSenderSchema).optional(),
 });

@@ -1,8 +1,11 @@
 // The wording of the health verdict, and the remedy for each bottleneck. Texts have no final full stop.
 
 import type { Pressure } from "../load/pressure.js";
-import type { Bottleneck, HealthVerdict, NodeHealth } from "./report.js";
+import type { Bottleneck, DiskHealth, HealthVerdict, NodeHealth } from "./report.js";
 import type { HotKey, SaturatedSender } from "./signals.js";
+
+/** A bottleneck, with the ways in which a disk can be one. Plain `disk` concerns writes. */
+export type Limit = Bottleneck | "diskReads" | "diskBackground" | "diskStalled";
 
 interface Advice {
   readonly addNodes: HealthVerdict["addNodes"];
@@ -13,7 +16,7 @@ interface Advice {
 const helps = { addNodes: "yes", effectOfNodes: "More nodes would help" } as const;
 const doesNotHelp = { addNodes: "no", effectOfNodes: "More nodes would not help" } as const;
 
-export const adviceFor: Readonly<Record<Bottleneck, Advice>> = {
+export const adviceFor: Readonly<Record<Limit, Advice>> = {
   cpu: { ...helps, action: "Add nodes, or raise their CPU limit if it is below one core" },
   limit: { ...helps, action: "Add nodes, or raise --capacity" },
   machine: {
@@ -25,6 +28,15 @@ export const adviceFor: Readonly<Record<Bottleneck, Advice>> = {
     addNodes: "elsewhere",
     effectOfNodes: "More nodes on the same disk would not help",
     action: "Free space if the disk is full; otherwise use a faster disk, or add nodes on other disks",
+  },
+  diskReads: {
+    ...helps,
+    action: "Add nodes with their own disks, give the nodes more memory for caching, or raise the disks' read limit",
+  },
+  diskBackground: { ...doesNotHelp, action: "Wait for that work to end, or lower --background-io and --copy-ceiling" },
+  diskStalled: {
+    ...doesNotHelp,
+    action: "Check the disk and the kernel's log; primaries move to other replicas meanwhile",
   },
   nats: { ...doesNotHelp, action: "Check the disks, CPU and network of the NATS servers, or write in batches" },
   hotKey: {
@@ -44,7 +56,7 @@ export const imbalanceAdvice: Advice = {
 
 const maxNames = 6;
 
-export function summaryOf(bottleneck: Bottleneck, affected: readonly string[]): string {
+export function summaryOf(limit: Limit, affected: readonly string[]): string {
   const more = affected.length > maxNames ? ` and ${affected.length - maxNames} more` : "";
   const names = `${affected.slice(0, maxNames).join(", ")}${more}`;
   return {
@@ -52,11 +64,14 @@ export function summaryOf(bottleneck: Bottleneck, affected: readonly string[]): 
     limit: `Demand exceeds the configured capacity of ${names}`,
     machine: `The machine's shared CPU is saturated for ${names}`,
     disk: `The disk limits writes on ${names}`,
+    diskReads: `Uncached reads saturate the ${affected.length === 1 ? "disk" : "disks"} of ${names}`,
+    diskBackground: `Background work saturates the disk on ${names}`,
+    diskStalled: `The disk is stalled on ${names}`,
     nats: `NATS is too slow to store the writes of ${names}`,
     hotKey: `A hot key saturates ${names}`,
     router: affected.length === 1 ? `Router ${names} is saturated` : `Routers ${names} are saturated`,
     client: `Client processes are saturated (group ${names})`,
-  }[bottleneck];
+  }[limit];
 }
 
 export function healthySummary(nodes: readonly NodeHealth[]): string {
@@ -64,16 +79,22 @@ export function healthySummary(nodes: readonly NodeHealth[]): string {
   if (busiest === undefined || busiest.utilization < 0.01) return "No bottleneck";
   if (busiest.utilization > 1)
     return `No sustained saturation so far, but ${busiest.id} is above its estimated capacity`;
-  return `No bottleneck; the busiest node, ${busiest.id}, is at ${percent(busiest.utilization)} of its capacity`;
+  const whose = busiest.limitedBy === "disk" ? "its disk's" : "its";
+  return `No bottleneck; the busiest node, ${busiest.id}, is at ${percent(busiest.utilization)} of ${whose} capacity`;
 }
 
 interface Measurements {
   readonly pressure?: Pressure | undefined;
   readonly hotKey?: HotKey | undefined;
   readonly diskFull?: boolean;
+  readonly diskStalledMs?: number | undefined;
 }
 
-export function nodeEvidence(bottleneck: Bottleneck, { pressure, hotKey, diskFull }: Measurements): string {
+export function nodeEvidence(
+  bottleneck: Bottleneck,
+  { pressure, hotKey, diskFull, diskStalledMs }: Measurements,
+): string {
+  if (diskStalledMs !== undefined) return stallText(diskStalledMs);
   if (diskFull === true || pressure === undefined) return "the disk is full, so writes are rejected";
   const { cpuUsed, cpuAvailable, latencyMs, objectiveMs, queueMs, shedQps, appendMs, saturatedMs } = pressure;
   return [
@@ -82,10 +103,24 @@ export function nodeEvidence(bottleneck: Bottleneck, { pressure, hotKey, diskFul
       ? [`one key in ${hotKey.table}/${hotKey.fragment} causes ${percent(hotKey.share)} of the load`]
       : []),
     ...(bottleneck === "nats" ? [`log appends take ${Math.round(appendMs)} ms`] : []),
+    ...(bottleneck === "disk" && pressure.disk !== undefined ? [diskText(pressure.disk)] : []),
     `CPU ${cpuUsed.toFixed(2)} of ${cpuAvailable.toFixed(2)} cores`,
     `p99 ${Math.round(latencyMs)} ms (objective ${objectiveMs} ms)`,
     `queueing ${Math.round(queueMs)} ms`,
     `${Math.round(shedQps)} queries/s shed`,
+  ].join(", ");
+}
+
+export function stallText(stalledMs: number): string {
+  return `the disk has not completed a pending read or write for ${Math.round(stalledMs / 1000)} s`;
+}
+
+export function diskText({ readsPerSecond, readMs, writtenBytesPerSecond, cacheHitRate, ioWait }: DiskHealth): string {
+  return [
+    `${Math.round(readsPerSecond)} disk reads/s taking ${Math.round(readMs)} ms`,
+    `${Math.round(writtenBytesPerSecond / 2 ** 20)} MiB/s written`,
+    `cache hit rate ${percent(cacheHitRate)}`,
+    `I/O wait ${percent(ioWait)}`,
   ].join(", ");
 }
 

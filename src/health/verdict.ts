@@ -2,10 +2,19 @@
 // - The scaler and all tools use this function on the same heartbeats, so they agree.
 // - Only observed saturation counts. A capacity estimate alone never causes a warning.
 
-import { type NodeCapacity, utilizationOf } from "../load/capacity-report.js";
+import { diskCapacityOf, type NodeCapacity, utilizationOf, withDiskCapacity } from "../load/capacity-report.js";
 import type { Bottleneck, HealthReport, HealthVerdict, NodeHealth } from "./report.js";
 import { type HealthSignals, minHotKeyShare } from "./signals.js";
-import { adviceFor, healthySummary, imbalanceAdvice, nodeEvidence, senderEvidence, summaryOf } from "./texts.js";
+import { sum, symptomsOf } from "./symptoms.js";
+import {
+  adviceFor,
+  healthySummary,
+  imbalanceAdvice,
+  type Limit,
+  nodeEvidence,
+  senderEvidence,
+  summaryOf,
+} from "./texts.js";
 
 export interface NodeSignals extends NodeCapacity, Partial<HealthSignals> {
   readonly id: string;
@@ -24,31 +33,31 @@ const maxFollowerShare = 0.05;
 const defaultUncertainty = 2;
 const maxEvidence = 8;
 
-/** `nodes` are those that are up, with the figures of their last heartbeat. */
-export function assessHealth(nodes: readonly NodeSignals[]): HealthReport {
+/** `nodes` are those that are up, with the figures of their last heartbeat. `unavailable` counts fragments. */
+export function assessHealth(nodes: readonly NodeSignals[], unavailable = 0): HealthReport {
   const sorted = [...nodes].sort((a, b) => a.id.length - b.id.length || (a.id < b.id ? -1 : 1));
   const assessed = withHotKeyFollowers(sorted.map((node) => ({ node, bottleneck: bottleneckOf(node) })));
   const lines = assessed.map(({ node, bottleneck }) => nodeHealth(node, bottleneck));
   const causes = [...nodeCauses(assessed), ...senderCauses(sorted)].sort(
-    (a, b) => b.shedQps - a.shedQps || b.affected.length - a.affected.length,
+    (a, b) => precedenceOf(b) - precedenceOf(a) || b.shedQps - a.shedQps || b.affected.length - a.affected.length,
   );
   const [main] = causes;
-  if (main === undefined) return { verdict: unsaturatedVerdict(sorted, lines), nodes: lines };
-  const { bottleneck, affected } = main;
+  if (main === undefined) return { verdict: unsaturatedVerdict(sorted, lines, unavailable), nodes: lines };
+  const { bottleneck, limit, affected } = main;
   // Nodes that lack capacity need relief even if more demand is lost at another bottleneck.
-  const shortage = causes.find((cause) => cause.bottleneck === "cpu" || cause.bottleneck === "limit");
+  const shortage = causes.find((cause) => adviceFor[cause.limit].addNodes === "yes");
   const isUneven = shortage !== undefined && othersHaveRoom(assessed);
-  const advice = main === shortage && isUneven ? imbalanceAdvice : adviceFor[bottleneck];
+  const advice = main === shortage && isUneven ? imbalanceAdvice : adviceFor[limit];
   const alsoShort = shortage !== undefined && advice.addNodes !== "yes" && !isUneven && bottleneck !== "machine";
   const verdict: HealthVerdict = {
     state: "saturated",
     bottleneck,
     affected,
     addNodes: alsoShort ? "yes" : advice.addNodes,
-    summary: summaryOf(bottleneck, affected),
+    summary: summaryOf(limit, affected),
     evidence: causes.flatMap(({ evidence }) => evidence).slice(0, maxEvidence),
     remedy: alsoShort
-      ? `${advice.action}. Also add nodes: ${summaryOf(shortage.bottleneck, shortage.affected)}`
+      ? `${advice.action}. Also add nodes: ${summaryOf(shortage.limit, shortage.affected)}`
       : `${advice.effectOfNodes}. ${advice.action}`,
   };
   return { verdict, nodes: lines };
@@ -71,13 +80,13 @@ export function delayedVerdict(delayMs: number): HealthVerdict {
   };
 }
 
-function unsaturatedVerdict(nodes: readonly NodeSignals[], lines: readonly NodeHealth[]): HealthVerdict {
-  const shedQps = sum(nodes, ({ unexplainedShedQps = 0 }) => unexplainedShedQps);
-  if (shedQps >= minShedQpsOf(nodes))
-    return {
-      ...unknownVerdict(`${Math.round(shedQps)} queries/s are rejected, although no node is short of CPU or disk`),
-      remedy: "Check the CPU and network of the NATS servers, and the network between them and the clients",
-    };
+function unsaturatedVerdict(
+  nodes: readonly NodeSignals[],
+  lines: readonly NodeHealth[],
+  unavailable: number,
+): HealthVerdict {
+  const symptoms = symptomsOf(nodes, unavailable, minShedQpsOf(nodes));
+  if (symptoms !== undefined) return { ...unknownVerdict(""), ...symptoms };
   return nodes.some(({ pressure }) => pressure !== undefined)
     ? { ...unknownVerdict(healthySummary(lines)), state: "ok" }
     : unknownVerdict("No node has reported load measurements yet");
@@ -90,6 +99,7 @@ interface Assessed {
 
 interface Cause {
   readonly bottleneck: Bottleneck;
+  readonly limit: Limit;
   readonly affected: readonly string[];
   readonly shedQps: number;
   readonly evidence: readonly string[];
@@ -97,7 +107,7 @@ interface Cause {
 
 function bottleneckOf(node: NodeSignals): Bottleneck | null {
   const { saturation, hotKey, diskFull, intervalMs = 0 } = node;
-  if (diskFull === true) return "disk";
+  if (diskFull === true || node.diskStalledMs !== undefined) return "disk";
   const isContinuous = (node.pressure?.saturatedMs ?? 0) > sustainedSamples * intervalMs;
   const pressure = isContinuous ? node.pressure : saturation;
   if (pressure === undefined) return null;
@@ -118,17 +128,32 @@ function withHotKeyFollowers(assessed: readonly Assessed[]): readonly Assessed[]
 }
 
 function nodeCauses(assessed: readonly Assessed[]): Cause[] {
-  return [...new Set(assessed.flatMap(({ bottleneck }) => bottleneck ?? []))].map((bottleneck) => {
-    const nodes = assessed
-      .filter((one) => one.bottleneck === bottleneck)
-      .map(({ node }) => ({ ...node, pressure: node.saturation ?? node.pressure }));
-    return {
+  const byLimit = new Map<Limit, Cause>();
+  for (const { node, bottleneck } of assessed) {
+    if (bottleneck === null) continue;
+    const pressure = node.saturation ?? node.pressure;
+    const limit = bottleneck === "disk" ? diskLimitOf({ ...node, pressure }) : bottleneck;
+    const { affected = [], shedQps = 0, evidence = [] } = byLimit.get(limit) ?? {};
+    byLimit.set(limit, {
       bottleneck,
-      affected: nodes.map(({ id }) => id),
-      shedQps: sum(nodes, ({ pressure }) => pressure?.shedQps ?? 0),
-      evidence: nodes.map((node) => `${node.id}: ${nodeEvidence(bottleneck, node)}`),
-    };
-  });
+      limit,
+      affected: [...affected, node.id],
+      shedQps: shedQps + (pressure?.shedQps ?? 0),
+      evidence: [...evidence, `${node.id}: ${nodeEvidence(bottleneck, { ...node, pressure })}`],
+    });
+  }
+  return [...byLimit.values()];
+}
+
+function diskLimitOf({ diskStalledMs, diskFull, pressure }: NodeSignals): Limit {
+  if (diskStalledMs !== undefined) return "diskStalled";
+  const cause = diskFull === true ? undefined : pressure?.disk?.exhaustedBy;
+  return cause === "reads" ? "diskReads" : cause === "background" ? "diskBackground" : "disk";
+}
+
+/** Requests that wait for a disk pile up in clients and routers, so those do not take the blame. */
+function precedenceOf({ limit }: Cause): number {
+  return limit === "diskStalled" ? 2 : Number(limit === "diskReads");
 }
 
 function minShedQpsOf(nodes: readonly NodeSignals[]): number {
@@ -146,6 +171,7 @@ function senderCauses(nodes: readonly NodeSignals[]): Cause[] {
     if (shedQps < minShedQps) return [];
     return {
       bottleneck: kind,
+      limit: kind,
       affected: senders.map(({ name }) => name),
       shedQps,
       evidence: senders.map(senderEvidence),
@@ -156,7 +182,9 @@ function senderCauses(nodes: readonly NodeSignals[]): Cause[] {
 /** Whether the unsaturated nodes could take the excess load even at the low end of their capacity estimates. */
 function othersHaveRoom(assessed: readonly Assessed[]): boolean {
   const inWork = assessed.every(({ node }) => node.capacityWork !== undefined);
-  const spare = sum(assessed, ({ node, bottleneck }) => {
+  const diskWork = diskCapacityOf(assessed.map(({ node }) => node));
+  const spare = sum(assessed, ({ node: reported, bottleneck }) => {
+    const node = withDiskCapacity(reported, diskWork);
     const capacity = (inWork ? node.capacityWork : undefined) ?? node.capacityQps;
     const utilization = utilizationOf(node);
     if (bottleneck === "hotKey") return 0;
@@ -180,13 +208,9 @@ function nodeHealth(node: NodeSignals, bottleneck: Bottleneck | null): NodeHealt
     source: node.source ?? (basis === "learned" ? "extrapolated" : basis),
     ...(uncertainty === undefined ? {} : { uncertainty }),
     ...(work === undefined ? {} : { work }),
-    ...(capacityWork === undefined ? {} : { capacityWork }),
+    ...(capacityWork === undefined ? {} : { capacityWork, limitedBy: node.isDiskBound ? "disk" : "cpu" }),
   };
   if (pressure === undefined) return line;
-  const { cpuUsed, cpuAvailable, queueMs, latencyMs, objectiveMs, shedQps } = pressure;
-  return { ...line, cpuUsed, cpuAvailable, queueMs, latencyMs, objectiveMs, shedQps };
-}
-
-function sum<T>(items: readonly T[], amountOf: (item: T) => number): number {
-  return items.reduce((total, item) => total + amountOf(item), 0);
+  const { cpuUsed, cpuAvailable, queueMs, latencyMs, objectiveMs, shedQps, disk } = pressure;
+  return { ...line, cpuUsed, cpuAvailable, queueMs, latencyMs, objectiveMs, shedQps, ...(disk && { disk }) };
 }

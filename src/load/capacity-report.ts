@@ -19,6 +19,8 @@ export const nodeCapacitySchema = z.object({
   work: amount.optional(),
   /** Sustainable work per second. Absent if the capacity is configured in queries per second. */
   capacityWork: positive.optional(),
+  /** Set if the disk allows less than the CPU, and therefore determines the capacity. */
+  isDiskBound: z.boolean().optional(),
   source: z
     .enum(["configured", "assumed", "peers", "stored", "extrapolated", "saturation"])
     .optional()
@@ -39,6 +41,31 @@ export type NodeCapacity = Readonly<z.output<typeof nodeCapacitySchema>>;
 /** Demand divided by capacity. */
 export function utilizationOf({ work, capacityWork, qps, capacityQps }: NodeCapacity): number {
   return work !== undefined && capacityWork !== undefined ? work / capacityWork : qps / capacityQps;
+}
+
+/** The work per second that a typical disk sustains with the cluster's mix of requests; infinite if none is known. */
+export function diskCapacityOf(reports: readonly NodeCapacity[]): number {
+  const limits = reports.flatMap(({ pressure }) => pressure?.disk?.readLimit ?? []).sort((a, b) => a - b);
+  let [servedWork, reads] = [0, 0];
+  for (const { work = 0, capacityWork = 0, pressure } of reports) {
+    servedWork += Math.min(work, capacityWork);
+    reads += pressure?.disk?.readsPerSecond ?? 0;
+  }
+  return ((limits[limits.length >> 1] ?? 0) * servedWork) / reads || Number.POSITIVE_INFINITY;
+}
+
+/** A node that hardly reads its disk, such as a new one, would do so if it took load from the others. */
+export function withDiskCapacity<R extends NodeCapacity>(report: R, diskWork: number): R {
+  const { capacityWork = 0, capacityQps, wellQps, isDiskBound } = report;
+  if (isDiskBound === true || capacityWork <= diskWork) return report;
+  const share = diskWork / capacityWork;
+  return {
+    ...report,
+    isDiskBound: true,
+    capacityWork: diskWork,
+    capacityQps: share * capacityQps,
+    wellQps: wellQps && share * wellQps,
+  };
 }
 
 /** Information about the other nodes, sent by the leader. */

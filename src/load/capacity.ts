@@ -1,5 +1,6 @@
 // Measures a node's capacity: the load that it sustains within the latency objective. It is the CPU available to the
 // node (`resources.ts`) times the work that a core sustains (`efficiency.ts`), so it follows changes of a CPU limit.
+// - If the disk would reach its limit first (`disk.ts`), the capacity is the load at which it does.
 // - Load and capacity refer to the same mix of operations, both in work and in queries per second.
 // - A node that is slower than its load explains reports a lower capacity.
 // - A configured limit replaces the measurement.
@@ -10,6 +11,7 @@ import { type CapacityLimit, ConfiguredCapacity } from "./capacity-limit.js";
 import type { NodeCapacity, PeerCapacity } from "./capacity-report.js";
 import type { WorkDone } from "./cost-model.js";
 import { Delays } from "./delays.js";
+import { DiskMeter } from "./disk.js";
 import { afterLimitChange, assumedEstimate, observe, type Prior, priorEstimate } from "./efficiency.js";
 import type { Pressure } from "./pressure.js";
 import { availableCpu, type ResourceGauge } from "./resources.js";
@@ -26,7 +28,7 @@ export interface CapacityMeter {
   readCpuLimit(): void;
   readonly delays: Delays;
   readonly power: NodeCapacity;
-  /** The measured capacity, regardless of a configured limit. */
+  /** The capacity of the CPU, regardless of the disk and of a configured limit. */
   readonly workPerSecond: number;
   readonly configured: ConfiguredCapacity | undefined;
 }
@@ -46,6 +48,10 @@ const minWindowMs = 900;
 /** Time constants of the moving averages. */
 const mixMs = 4000;
 const coresMs = 10_000;
+/** A few cache misses, as after a start, say nothing about the mix at full load. */
+const minDiskUtilization = 0.05;
+const measuredDisk = { source: "saturation", uncertainty: 1.25 } as const;
+const assumedDisk = { source: "extrapolated", uncertainty: 2 } as const;
 
 export function createCapacityMeter(limit: CapacityLimit | undefined, options: MeterOptions = {}): CapacityMeter {
   const { objectiveMs = limits.defaultLatencyObjectiveMs, resources, stored } = options;
@@ -56,7 +62,11 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
   /** Applies until this node has served queries of its own. */
   let peersWorkPerQuery = 1;
   let nodesOnMachine = 1;
-  let cores = Math.min(1, resources?.take().cpu.quota?.cores ?? 1);
+  const atStart = resources?.take();
+  let cores = Math.min(1, atStart?.cpu.quota?.cores ?? 1);
+  const diskMeter = atStart?.disk && new DiskMeter(atStart.disk);
+  /** The work per second at which the disk would be at its limit. */
+  let diskWork = Number.POSITIVE_INFINITY;
   let pressure: Pressure | undefined;
   let cpuLimit: number | undefined;
   let window = emptyWindow();
@@ -65,7 +75,7 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
   let share = 1;
 
   function closeWindow(gauge: ResourceGauge): void {
-    const { spanMs, work, served, unserved, isCopying } = window;
+    const { spanMs, work, writeWork, served, unserved, isCopying } = window;
     window = emptyWindow();
     const perSecond = 1000 / spanMs;
     const use = gauge.take();
@@ -74,16 +84,25 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
     const available = availableCpu(cpu, nodesOnMachine);
     const isNewLimit = pressure === undefined || pressure.cpuLimit !== cpu.quota?.cores;
     cores += (available.cores - cores) * (isNewLimit ? 1 : 1 - Math.exp(-spanMs / coresMs));
+    const disk =
+      use.disk &&
+      diskMeter?.observe({
+        ...{ spanMs, writeWork, counters: use.disk, isBehind: use.isDiskBehind, isCpuExhausted: available.isExhausted },
+        turnMs: (((cpu.sharedThread?.used ?? cpu.thread) + cpu.waiting) * spanMs) / Math.max(1, use.turns),
+      });
+    const isDiskExhausted = disk?.exhaustedBy !== undefined;
+    const isDiskUsed = disk !== undefined && disk.utilization >= minDiskUtilization && work > 0;
+    diskWork = isDiskUsed ? (work * perSecond) / disk.utilization : Number.POSITIVE_INFINITY;
     const bottleneck = bottleneckOf({
-      ...{ use, available, waits, objectiveMs, served, unserved },
+      ...{ use, available, waits, objectiveMs, served, unserved, isDiskExhausted },
       load: (work * perSecond) / (cores * efficiency.workPerCore),
       isAtLimit: configured !== undefined && (served + unserved) * perSecond > configured.qps,
     });
     const saturatedMs = bottleneck === undefined ? 0 : (pressure?.saturatedMs ?? 0) + spanMs;
     // A window in which the limit changed mixes two different nodes, and the first includes start-up.
     if (isNewLimit) efficiency = afterLimitChange(efficiency);
-    // While NATS is the bottleneck, throughput and latency say nothing about this node.
-    else if (bottleneck !== "nats")
+    // While NATS or the disk is the bottleneck, throughput and latency say nothing about the CPU.
+    else if (bottleneck !== "nats" && !isDiskExhausted)
       efficiency = observe(efficiency, {
         spanMs,
         work: work * perSecond,
@@ -107,6 +126,8 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
       cpuAvailable: cores,
       cpuLimit: cpu.quota?.cores,
       appendMs: use.appendMs,
+      failedQps: waits.failures * perSecond,
+      disk,
     };
   }
 
@@ -115,11 +136,13 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
     const common = { ...load, machine: resources?.machine, cpuLimit, pressure };
     if (configured !== undefined)
       return { ...common, capacityQps: configured.qps, basis: "configured", source: "configured", uncertainty: 1 };
-    const capacityWork = cores * efficiency.workPerCore;
+    const capacityWork = Math.min(diskWork, cores * efficiency.workPerCore);
     const capacityQps = mix.work > 0 ? (capacityWork * mix.queries) / mix.work : capacityWork / peersWorkPerQuery;
     const basis = efficiency.source === "assumed" ? "assumed" : "learned";
     const { workPerCore, source, uncertainty } = efficiency;
-    return { ...common, workPerCore, source, uncertainty, capacityWork, capacityQps, basis };
+    const report: NodeCapacity = { ...common, workPerCore, source, uncertainty, capacityWork, capacityQps, basis };
+    if (capacityWork < diskWork) return report;
+    return { ...report, isDiskBound: true, basis: "learned", ...(diskMeter?.isMeasured ? measuredDisk : assumedDisk) };
   }
 
   return {
@@ -157,12 +180,15 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
       }
       window.spanMs += spanMs;
       window.work += work;
+      window.writeWork += interval.writeWork ?? 0;
       window.served += served;
       window.unserved += unserved;
       window.isCopying ||= interval.isCopying === true;
       if (resources !== undefined && window.spanMs >= minWindowMs) closeWindow(resources);
-      // Reads that wait for CPU say nothing about the disk.
-      const isBusy = pressure !== undefined && pressure.cpuUsed > pressure.cpuAvailable / 2;
+      // Reads that wait for CPU or in the disk's queue are explained by the load.
+      const isBusy =
+        pressure !== undefined &&
+        (pressure.cpuUsed > pressure.cpuAvailable / 2 || pressure.disk?.exhaustedBy !== undefined);
       share = slowdown.note(
         isBusy ? { readMs: undefined, use: 0 } : { readMs: interval.readMs, use: load.qps / healthy().capacityQps },
       );
@@ -170,6 +196,8 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
   };
 }
 
-function emptyWindow(): Record<"spanMs" | "work" | "served" | "unserved", number> & { isCopying: boolean } {
-  return { spanMs: 0, work: 0, served: 0, unserved: 0, isCopying: false };
+function emptyWindow(): Record<"spanMs" | "work" | "writeWork" | "served" | "unserved", number> & {
+  isCopying: boolean;
+} {
+  return { spanMs: 0, work: 0, writeWork: 0, served: 0, unserved: 0, isCopying: false };
 }

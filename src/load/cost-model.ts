@@ -19,6 +19,8 @@ export interface WorkDone {
   readonly servedWork?: number;
   readonly followerWork?: number;
   readonly unservedWork?: number;
+  /** The work of applying writes, as a primary or follower. */
+  readonly writeWork?: number;
   /** Mean time of a single read; undefined where there were too few. */
   readonly readMs?: number | undefined;
   /** Part of the CPU time went to copying replicas. */

@@ -1,8 +1,11 @@
-// Histograms of a node's queueing delay and request latency in one interval.
+// Histograms of a node's queueing delay and request latency in one interval, and the count of its failures.
+
+import { type Fault, retryOf } from "../kernel/fault.js";
 
 export interface DelaySummary {
   readonly queueP99Ms: number;
   readonly latencyP99Ms: number;
+  readonly failures: number;
 }
 
 const bucketsPerDoubling = 8;
@@ -11,6 +14,7 @@ const buckets = 17 * bucketsPerDoubling;
 export class Delays {
   private readonly queue = new Float64Array(buckets);
   private readonly latency = new Float64Array(buckets);
+  private failures = 0;
 
   admitted(waitedMs: number): void {
     add(this.queue, waitedMs, 1);
@@ -20,12 +24,21 @@ export class Delays {
     add(this.latency, latencyMs, operations);
   }
 
+  /** Counts a fault unless it is the caller's doing, a redirection, or overload, which is counted as shed demand. */
+  faulted({ code, detail }: Fault): void {
+    // With details, UNAVAILABLE asks the caller to wait, as for a lock.
+    const isOutage = code === "LOG_FULL" || code === "FRAGMENT_FAULTED" || (code === "UNAVAILABLE" && !detail);
+    if (isOutage || retryOf(code) === "ask") this.failures++;
+  }
+
   /** Summarises the interval and starts the next. */
   take(): DelaySummary {
     const summary = {
       queueP99Ms: quantile(this.queue, 0.99),
       latencyP99Ms: quantile(this.latency, 0.99),
+      failures: this.failures,
     };
+    this.failures = 0;
     this.queue.fill(0);
     this.latency.fill(0);
     return summary;

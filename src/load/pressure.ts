@@ -1,6 +1,7 @@
 // A node's evidence of saturation in its last sample interval, as sent in heartbeats.
 
 import * as z from "zod";
+import { diskLoadSchema } from "./disk.js";
 
 const amount = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
 
@@ -26,10 +27,17 @@ export const pressureSchema = z.object({
   cpuLimit: amount.optional(),
   /** Mean duration of a log append. */
   appendMs: amount,
+  /** Attempts per second that failed for a reason other than overload. This and `disk` are absent before 0.4. */
+  failedQps: amount.optional(),
+  disk: diskLoadSchema.optional(),
 });
 
 export type Pressure = Readonly<z.output<typeof pressureSchema>>;
 export type CpuPressure = Pick<Pressure, "cpuUsed" | "cpuAvailable" | "cpuLimit">;
+
+export function missesObjective({ latencyMs, queueMs, objectiveMs }: Pressure): boolean {
+  return Math.max(latencyMs, queueMs) > objectiveMs;
+}
 
 const smallQuotaCores = 0.3;
 

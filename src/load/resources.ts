@@ -1,5 +1,7 @@
 // The resources that a node used in an interval, and how much CPU it could have had.
 
+import type { DiskCounters } from "./disk.js";
+
 /** CPU that several threads or processes draw on, in cores. */
 export interface CpuPool {
   readonly cores: number;
@@ -29,6 +31,7 @@ export interface ResourceUse {
   readonly appendMs: number;
   /** The store had a backlog that called for backpressure. */
   readonly isDiskBehind: boolean;
+  readonly disk?: DiskCounters | undefined;
 }
 
 export interface ResourceGauge {

@@ -8,7 +8,7 @@ import type { AvailableCpu, ResourceUse } from "./resources.js";
 export interface SaturationEvidence {
   readonly use: ResourceUse;
   readonly available: AvailableCpu;
-  readonly waits: DelaySummary;
+  readonly waits: Omit<DelaySummary, "failures">;
   readonly objectiveMs: number;
   /** Queries in the interval. */
   readonly served: number;
@@ -17,6 +17,7 @@ export interface SaturationEvidence {
   readonly load: number;
   /** Demand exceeded the configured capacity. */
   readonly isAtLimit: boolean;
+  readonly isDiskExhausted?: boolean;
 }
 
 export const maxShedShare = 0.01;
@@ -31,7 +32,9 @@ export function bottleneckOf(evidence: SaturationEvidence): Pressure["bottleneck
   if (use.isDiskBehind) return "disk";
   const isShedding = unserved > maxShedShare * served;
   if (isShedding && evidence.isAtLimit) return "limit";
-  const isSlow = Math.max(waits.latencyP99Ms, waits.queueP99Ms) > objectiveMs && evidence.load > minLoad;
+  const isLate = Math.max(waits.latencyP99Ms, waits.queueP99Ms) > objectiveMs;
+  if (evidence.isDiskExhausted && (isShedding || isLate)) return "disk";
+  const isSlow = isLate && evidence.load > minLoad;
   const isCompiling =
     available.isExhausted && evidence.load < maxCompilingLoad && use.cpu.thread < minThreadShare * use.cpu.own;
   if (!isShedding && (!isSlow || isCompiling)) return undefined;

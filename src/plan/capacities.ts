@@ -1,7 +1,7 @@
 // Removes noise from the nodes' capacity estimates, so that equal nodes have equal capacity and exchange no load.
 // An estimate is the product of the available cores, which are known well, and the work per core, which is not. Nodes
 // with about the same cores form a size class. A node's work per core is replaced by that of its class, and that of a
-// class by the cluster's, unless it differs by more than its uncertainty.
+// class by the cluster's, unless it differs by more than its uncertainty. A limiting disk counts as one core.
 
 import type { NodeCapacity } from "../load/capacity-report.js";
 
@@ -19,10 +19,10 @@ interface Estimate {
 
 /** Returns the capacity in work per second of each node that measures it. */
 export function pooledCapacities<Node>(reports: ReadonlyMap<Node, NodeCapacity>): ReadonlyMap<Node, number> {
-  const nodes = [...reports].flatMap(([id, { capacityWork, workPerCore, uncertainty = 1, pressure }]) => {
+  const nodes = [...reports].flatMap(([id, { capacityWork, workPerCore, uncertainty = 1, pressure, isDiskBound }]) => {
     if (capacityWork === undefined) return [];
-    const perCore = workPerCore ?? capacityWork;
-    const saturatedMs = pressure?.bottleneck === "cpu" ? pressure.saturatedMs : 0;
+    const perCore = isDiskBound ? capacityWork : (workPerCore ?? capacityWork);
+    const saturatedMs = pressure?.bottleneck === (isDiskBound ? "disk" : "cpu") ? pressure.saturatedMs : 0;
     return { id, perCore, cores: capacityWork / perCore, tolerance: Math.max(minTolerance, uncertainty), saturatedMs };
   });
   const cluster = typicalOf(nodes);

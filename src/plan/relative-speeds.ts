@@ -20,7 +20,7 @@ export class RelativeSpeeds<Node> {
     const smoothed = new Map(reports);
     for (const [node, report] of reports) {
       const { workPerCore, capacityWork } = report;
-      if (!workPerCore || capacityWork === undefined) continue;
+      if (!workPerCore || capacityWork === undefined || report.isDiskBound) continue;
       const measured = Math.log(workPerCore / median);
       const speed = (1 - weight) * (this.speeds.get(node) ?? 0) + weight * measured;
       const factor = Math.exp(speed - measured);

@@ -11,6 +11,7 @@ import type { FragmentView, NodeView } from "../../../src/ledger/view.js";
 import type { AdminRequest } from "../../../src/protocol/admin-codec.js";
 import { lacksRoomFor } from "../capacity.js";
 import type { Draft } from "../draft.js";
+import { takesWork } from "../sessions.js";
 import type { LeaderState } from "../state.js";
 import { handOverTo, isActivated, isUp, type MoveContext, moveContextOf } from "./context.js";
 import { withoutDestination } from "./steps.js";
@@ -113,11 +114,12 @@ function nodeRefusal(state: LeaderState, { view }: Draft, to: string): Refused |
   if (node.draining)
     return fail("NOT_POSSIBLE", `${to} is being drained; undrain it first, or choose another: ${right}`);
   if (state.sessions.get(to)?.leaving === true) return fail("NOT_POSSIBLE", `${to} is stopping; ${right}`);
+  if (state.sessions.get(to)?.isStalled === true) return fail("NOT_POSSIBLE", `the disk of ${to} is stalled; ${right}`);
   return undefined;
 }
 
 function isOpen({ sessions }: LeaderState, { id, state, draining }: NodeView): boolean {
-  return state === "up" && !draining && sessions.get(id)?.leaving !== true;
+  return state === "up" && !draining && takesWork(sessions.get(id));
 }
 
 /** Why this fragment cannot be moved away from `from` now. */

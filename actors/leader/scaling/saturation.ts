@@ -31,7 +31,9 @@ const backlogMs = 10_000;
 /** Returns the target node count, which may exceed the policy's maximum. */
 export function nodesUnderSaturation(facts: SaturationFacts): { readonly nodes: number; readonly why: string } {
   const { verdict, present, joined, needed, sinceGrowthMs, reportMs, saturatedMs, hasOwnMachines } = facts;
-  const helps = verdict.addNodes === "yes" || (verdict.bottleneck === "machine" && hasOwnMachines);
+  // A full disk is no shortage of capacity.
+  const isShort = verdict.bottleneck === "machine" || needed > present;
+  const helps = verdict.addNodes === "yes" || (verdict.addNodes === "elsewhere" && isShort && hasOwnMachines);
   if (!helps) return { nodes: present, why: `${verdict.summary}. ${verdict.remedy}` };
   if (sinceGrowthMs <= Math.max(reportMs, backlogMs))
     return { nodes: present, why: `${verdict.summary}; waiting for the new nodes to take over load` };

@@ -20,6 +20,7 @@ export function warmingNodes({ sessions }: LeaderState, nodes: readonly NodeId[]
 
 /** The capacity that a warming node is expected to reach: its own cores at the mean speed of the `warm` nodes. */
 export function whenWarm(report: NodeCapacity, warm: readonly NodeCapacity[]): NodeCapacity {
+  if (report.isDiskBound === true) return report;
   const speeds = warm.flatMap(({ workPerCore }) => workPerCore ?? []);
   const { capacityWork, workPerCore } = report;
   if (capacityWork === undefined || workPerCore === undefined || speeds.length === 0) return report;

@@ -4,6 +4,7 @@
 // - Every request has a timeout, so none blocks the others.
 
 import type { HorizonName } from "../../../src/forecast/horizons.js";
+import { unavailableFragments } from "../../../src/health/cluster.js";
 import type { HealthReport } from "../../../src/health/report.js";
 import { assessHealth } from "../../../src/health/verdict.js";
 import { ok, type Result } from "../../../src/kernel/fault.js";
@@ -130,6 +131,7 @@ function createMonitor(connection: Connection, ports: MonitorPorts): ClusterMoni
           ? []
           : { ...power, ...signals, id, diskFull, draining: known?.get(id)?.draining === true },
       ),
+      [...poller.views().values()].reduce((sum, view) => sum + unavailableFragments(view), 0),
     );
   }
 

@@ -1,6 +1,7 @@
 // Formats the health report for the dashboard and the command line.
 
 import type { HealthVerdict, LogCoverage, NodeHealth } from "../../../src/health/report.js";
+import { diskText } from "../../../src/health/texts.js";
 import { formatDuration } from "../../../src/text/duration.js";
 import type { PlanInfo } from "../../client/index.js";
 import { planSentences } from "./plan.js";
@@ -46,9 +47,10 @@ export function nodeDetails(node: NodeHealth): string {
   const [range, cpu] = [capacityRange(node), cpuText(node)];
   const workLimit = capacityWork === undefined ? "" : ` of ${Math.round(capacityWork)}/s`;
   return [
-    `Capacity ${sources[source]}${range === "" ? "" : ` (likely ${range}/s)`}`,
+    `${node.limitedBy === "disk" ? "Disk capacity" : "Capacity"} ${sources[source]}${range === "" ? "" : ` (likely ${range}/s)`}`,
     ...(work === undefined ? [] : [`work ${Math.round(work)}/s${workLimit} with replication`]),
     ...(cpu === "" ? [] : [`CPU ${cpu} cores`]),
+    ...(node.disk === undefined ? [] : [diskText(node.disk)]),
     ...(queueMs === undefined ? [] : [`queueing ${Math.round(queueMs)} ms`, `shed ${Math.round(shedQps)}/s`]),
   ].join(" · ");
 }

@@ -31,6 +31,10 @@ export const incidentMeanings: Readonly<Record<string, { readonly is: string; re
   },
   compactionInterrupted: { is: "A compaction was interrupted", cure: "" },
   streamMoveInterrupted: { is: "A stream move lost a NATS server", cure: "restart that server" },
+  diskStalled: {
+    is: "The node's disk stopped responding, so its primaries moved",
+    cure: "check the disk and the kernel's log",
+  },
   nodeLost: { is: "The node stopped responding", cure: "check its host.log" },
   storeReplaced: { is: "The node came back with an empty or different disk", cure: "" },
   storeRolledBack: { is: "The node came back with an older copy of its disk", cure: "" },

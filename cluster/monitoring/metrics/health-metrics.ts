@@ -8,6 +8,10 @@ import type { MetricSet } from "./metric-set.js";
 export function healthMetrics({ gauge }: MetricSet, monitor: Pick<ClusterMonitor, "health">): () => void {
   const saturated = gauge("foreshard_saturated", "1 while the cluster is saturated");
   const unexplained = gauge("foreshard_unexplained_rejections", "1 while queries are rejected without a bottleneck");
+  const degraded = gauge(
+    "foreshard_degraded",
+    "1 while requests keep failing or missing the objective without a bottleneck",
+  );
   const bottleneck = gauge("foreshard_bottleneck", "1 for the resource that limits the cluster", ["resource"]);
   const helps = gauge("foreshard_more_nodes_help", "1 if more nodes would relieve the bottleneck", ["where"]);
   const source = gauge("foreshard_node_capacity_source", "1 for the source of the capacity estimate", [
@@ -27,11 +31,19 @@ export function healthMetrics({ gauge }: MetricSet, monitor: Pick<ClusterMonitor
   const cpuAvailable = perNode("foreshard_node_cpu_available_cores", "CPU available to the node");
   const queueDelay = perNode("foreshard_node_queue_delay_p99_seconds", "p99 wait for admission");
   const shed = perNode("foreshard_node_shed_operations_per_second", "Demand rejected by the node or its clients");
+  const diskReads = perNode("foreshard_node_disk_reads_per_second", "Device reads for requests and replication");
+  const backgroundReads = perNode("foreshard_node_disk_background_reads_per_second", "Device reads for other work");
+  const readLimit = perNode("foreshard_node_disk_read_limit_per_second", "Measured limit of device reads");
+  const readTime = perNode("foreshard_node_disk_read_seconds", "Mean duration of a device read, including queues");
+  const diskUse = perNode("foreshard_node_disk_utilization_ratio", "Share of the disk's limit that requests use");
+  const cacheHits = perNode("foreshard_node_cache_hit_ratio", "Share of reads that did not need the device");
+  const ioWait = perNode("foreshard_node_io_wait_ratio", "Share of the time in which a request waited for a read");
 
   return () => {
     const { verdict, nodes } = monitor.health();
-    unexplained(Number(verdict.state === "unknown" && isTroubled(verdict)));
-    if (verdict.state !== "unknown") {
+    unexplained(Number(verdict.symptom === "rejections" && isTroubled(verdict)));
+    degraded(Number(verdict.symptom !== undefined && isTroubled(verdict)));
+    if (verdict.state !== "unknown" || verdict.symptom !== undefined) {
       saturated(Number(verdict.state === "saturated"));
       for (const resource of bottlenecks) bottleneck(Number(verdict.bottleneck === resource), { resource });
       helps(Number(verdict.addNodes === "yes"), { where: "anywhere" });
@@ -48,6 +60,14 @@ export function healthMetrics({ gauge }: MetricSet, monitor: Pick<ClusterMonitor
       cpuAvailable(node.id, node.cpuAvailable);
       queueDelay(node.id, node.queueMs === undefined ? undefined : node.queueMs / 1000);
       shed(node.id, node.shedQps);
+      if (node.disk === undefined) continue;
+      diskReads(node.id, node.disk.readsPerSecond);
+      backgroundReads(node.id, node.disk.backgroundReadsPerSecond);
+      readLimit(node.id, node.disk.readLimit);
+      readTime(node.id, node.disk.readMs / 1000);
+      diskUse(node.id, node.disk.utilization);
+      cacheHits(node.id, node.disk.cacheHitRate);
+      ioWait(node.id, node.disk.ioWait);
     }
   };
 }

@@ -10,7 +10,8 @@ describe("health metrics", () => {
   }
 
   it("show rejections that no bottleneck explains", () => {
-    assert.equal(unexplainedFor({ state: "unknown", remedy: "check the network" }), 1);
+    assert.equal(unexplainedFor({ state: "unknown", symptom: "rejections", remedy: "check the network" }), 1);
+    assert.equal(unexplainedFor({ state: "unknown", symptom: "latency", remedy: "check the network" }), 0);
     assert.equal(unexplainedFor({ state: "unknown", remedy: "" }), 0);
     assert.equal(unexplainedFor({ state: "saturated", remedy: "add nodes" }), 0);
   });

@@ -17,7 +17,7 @@ describe("health verdict", () => {
     "no heartbeats": [[], "unknown no"],
     "a node without measurements": [[{ id: "n1", qps: 9, capacityQps: 1, basis: "assumed" }], "unknown no"],
     "load above the estimate without saturation": [[idle("n1", 3000)], "ok no"],
-    "one saturated sample": [[saturated("n1", { saturatedMs: 1100 })], "ok no"],
+    "one saturated sample": [[saturated("n1", { saturatedMs: 1100 })], "unknown no"],
     "two saturated samples": [[saturated("n1", { saturatedMs: 1900 })], "cpu yes"],
     "a saturated node beside idle ones": [[saturated("n1"), idle("n2"), idle("n3")], "cpu no"],
     "a saturated node beside busy ones": [[saturated("n1"), idle("n2", 700), idle("n3", 700)], "cpu yes"],
@@ -35,7 +35,7 @@ describe("health verdict", () => {
     "the followers of a hot key": [[withKey(saturated("n1"), 1), { ...saturated("n2"), qps: 5 }], "hotKey no"],
     "a saturated router": [[withSender(idle("n1"), "router", 500)], "router no"],
     "a saturated client": [[withSender(idle("n1"), "client", 500)], "client no"],
-    "a client that sheds very little": [[withSender(idle("n1", 500), "client", 2)], "ok no"],
+    "a client that sheds very little": [[withSender(idle("n1", 500), "client", 2)], "unknown no"],
   };
   for (const [name, [nodes, expected]] of Object.entries(cases))
     it(`assesses ${name}`, () => {
@@ -66,11 +66,32 @@ describe("health verdict", () => {
     const recent = new RecentSamples();
     const node = idle("n1", 500);
     const verdicts = [200, 0, 200, 0, 0, 2, 2].map((shedQps) => {
-      recent.add({ pressure: node.pressure && { ...node.pressure, shedQps } });
-      return assessHealth([{ ...node, ...recent.signals }]).verdict;
+      const pressure = node.pressure && { ...node.pressure, shedQps };
+      recent.add({ pressure });
+      return assessHealth([{ ...node, pressure, ...recent.signals }]).verdict;
     });
-    strictEqual(verdicts.map(({ state }) => state).join(" "), "ok ok unknown ok ok ok ok");
+    strictEqual(
+      verdicts.map(({ state, remedy }) => (remedy ? "warning" : state)).join(" "),
+      "unknown ok warning ok ok unknown unknown",
+    );
     match(`${verdicts[2]?.summary} ${verdicts[2]?.remedy}`, /^200 queries.s are rejected.*NATS servers/);
+  });
+
+  for (const [symptom, bad] of Object.entries({ latency: { latencyMs: 2500 }, failures: { failedQps: 0.1 } }))
+    it(`is not ok with ${symptom} at a low load, and warns if that recurs`, () => {
+      const recent = new RecentSamples();
+      const node = idle("n1");
+      const verdicts = [bad, {}, {}, bad, bad, {}, {}].map((fields) => {
+        const pressure = node.pressure && { ...node.pressure, ...fields };
+        recent.add({ pressure });
+        return assessHealth([{ ...node, pressure, ...recent.signals }]).verdict;
+      });
+      const seen = verdicts.map((one) => (one.remedy === "" ? (one.symptom ?? one.state) : "warning"));
+      deepStrictEqual(seen, [symptom, "ok", "ok", symptom, "warning", "warning", "ok"]);
+    });
+
+  it("is not ok while a fragment has no primary", () => {
+    match(assessHealth([idle("n1")], 2).verdict.summary, /^Requests fail for 2 fragments/);
   });
 
   it("adds up what a router reported to different nodes", () => {
