@@ -136,6 +136,7 @@ function streamOutcome(answer: ApiAnswer): StreamOutcome {
     kind: "state",
     state: {
       firstSeq: numberOf(state.first_seq),
+      firstMs: Date.parse(String(state.first_ts)),
       lastSeq: numberOf(state.last_seq),
       messages: numberOf(state.messages),
       bytes: numberOf(state.bytes),
