@@ -28,7 +28,7 @@ export interface EdgeWorld {
   /** `done` is called once, within the request's deadline, with the reply body or `{fault}`. */
   ask(subject: string, body: unknown, done: (answer: unknown) => void, trace?: string): void;
   /** Returns a fault if the request should be rejected without calling `ask`. */
-  shed(subject: string): Fault | undefined;
+  shed(subject: string, body?: unknown): Fault | undefined;
   /** Settles all requests synchronously. Resolves shortly afterwards, once transactions have released their locks. */
   close(): Promise<void>;
 }
@@ -199,9 +199,11 @@ export async function openEdgeWorld(connection: Connection): Promise<EdgeWorld> 
 
   return {
     ask,
-    shed(subject) {
+    shed(subject, body) {
       const nowMs = performance.now();
-      return !closed && shedding.mayShed(subject, nowMs) ? shedding.shedEarly("", nowMs)?.fault : undefined;
+      return !closed && shedding.mayShed(subject, nowMs)
+        ? shedding.shedEarly("", nowMs, subject, body)?.fault
+        : undefined;
     },
     close() {
       if (closed) return end;
@@ -246,4 +248,5 @@ const viewDenied = fault(
 export const closedFault = fault(
   "UNAVAILABLE",
   "this client is closed, and the request was not carried out; connect again",
+  { closed: true },
 );
