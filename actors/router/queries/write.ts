@@ -19,6 +19,7 @@ import { memoryLimitReached } from "../request-tracker.js";
 import { mayHaveBeenApplied } from "../retry-decision.js";
 import { keyText } from "../rows.js";
 import { type OperationSpec, type QueryHandler, send } from "../services.js";
+import { olderNode } from "../transactions/begin.js";
 import {
   createMaintenance,
   type IndexMaintenance,
@@ -44,7 +45,7 @@ export function writer(transactions: Coordinator): QueryHandler<"write"> {
     const takesValues = table.def.indexes?.some(isGlobalUnique) === true && steps.every(({ act }) => act === "insert");
     // Ask a primary before rejecting a batch that spans fragments: it may have applied the batch already, or know that
     // the cluster version was raised.
-    const isDirect = spans(write) ? !hasReceipts(write) : !takesValues;
+    const isDirect = spans(write) ? !hasReceipts(write) && olderNode(services) === undefined : !takesValues;
     if (isDirect) return sendDirect(transactions, write, context);
     const maintenance = createMaintenance();
     predictInsertClaims(maintenance, stepsOf(write));
