@@ -5,7 +5,6 @@ import type { HealthReport, MoveInfo, PlanInfo } from "../../cluster/client/inde
 import { planSummary } from "../../cluster/monitoring/messages/health.js";
 import { adviceSentences, plannedSteps, timeOfDay } from "../../cluster/monitoring/messages/plan.js";
 import { isTroubled } from "../../src/health/verdict.js";
-import { isLegacyLearningReason } from "../../src/legacy/messages.js";
 import { formatDuration } from "../../src/text/duration.js";
 import { UsageError } from "./failure.js";
 import { fetchHealth, writeVerdict } from "./health.js";
@@ -107,7 +106,7 @@ async function printPlan(one: PlanInfo, health: HealthReport, named: boolean): P
 
 /** Summarises how many forecasts are not trusted, and why. */
 export function unreliableForecasts(doubted: NonNullable<PlanInfo["doubted"]>, series: number): string {
-  const mature = doubted.filter(({ isLearning, why }) => !(isLearning ?? isLegacyLearningReason(why)));
+  const mature = doubted.filter(({ isLearning }) => !isLearning);
   const learning = doubted.length - mature.length;
   const others = [...new Set(mature.map(({ why }) => why))].slice(0, 2);
   const reasons = [...(learning > 0 ? [`${learning} are still learning`] : []), ...others];

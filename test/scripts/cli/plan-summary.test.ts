@@ -11,9 +11,4 @@ describe("the summary of unreliable forecasts", () => {
     ];
     assert.match(unreliableForecasts(untrusted, 5), /: 1 are still learning; only half was covered\.$/);
   });
-
-  it("recognises the reason that a 0.2 leader gives", () => {
-    const untrusted = [{ ...series, why: "only 3 of its forecasts could be judged so far" }];
-    assert.match(unreliableForecasts(untrusted, 5), /: 1 are still learning\.$/);
-  });
 });
