@@ -44,9 +44,12 @@ export const replies: { readonly [O in DataOperationName]: Schema } = {
   batch: openObject({ versions: listOf(count) }, { rows: listOf(written) }),
   scan: openObject(
     { rows: listOf(ref("Row")), cursor },
-    { plan: openObject(plan, { suggestedIndex: { type: "object" } }) },
+    { plan: openObject(plan, { suggestedIndex: { type: "object" } }), rowsExamined: count },
   ),
-  aggregate: openObject({ groups: listOf(ref("Group")), rowsSeen: count }),
+  aggregate: anyOf(
+    openObject({ groups: listOf(ref("Group")), rowsSeen: count }, { cursor }),
+    openObject({ cursor: text, rowsSeen: count }),
+  ),
   watch: openObject({ changes: listOf(ref("Change")), cursor: text }, { more: yes }),
   deleteRange: openObject({ deleted: count, cursor }),
   transact: openObject({ committed: yes }),

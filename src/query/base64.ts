@@ -2,6 +2,7 @@
 
 import type { Bytes } from "../kernel/bytes.js";
 
+const ascii = new TextDecoder();
 const common = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
 const standard = alphabetOf(`${common}+/`);
 const urlSafe = alphabetOf(`${common}-_`);
@@ -13,22 +14,25 @@ export const fromBase64Url = (text: string): Bytes | undefined => decode(text, u
 
 interface Alphabet {
   readonly letters: string;
-  readonly values: ReadonlyMap<string, number>;
+  /** By character code; -1 for other characters. */
+  readonly values: Int8Array;
 }
 
 function alphabetOf(letters: string): Alphabet {
-  return { letters, values: new Map([...letters].map((letter, value) => [letter, value])) };
+  return { letters, values: Int8Array.from({ length: 128 }, (_, code) => letters.indexOf(String.fromCharCode(code))) };
 }
 
 function encode(bytes: Bytes, { letters }: Alphabet, padded: boolean): string {
-  let text = "";
+  const codes = new Uint8Array(Math.ceil((bytes.length * 4) / 3));
+  let at = 0;
   let held = 0;
   let bits = 0;
   for (const byte of bytes) {
     held = ((held << 8) | byte) & 0xffff;
-    for (bits += 8; bits >= 6; bits -= 6) text += letters.charAt((held >> (bits - 6)) & 63);
+    for (bits += 8; bits >= 6; bits -= 6) codes[at++] = letters.charCodeAt((held >> (bits - 6)) & 63);
   }
-  if (bits > 0) text += letters.charAt((held << (6 - bits)) & 63);
+  if (bits > 0) codes[at] = letters.charCodeAt((held << (6 - bits)) & 63);
+  const text = ascii.decode(codes);
   return padded ? text.padEnd(Math.ceil(text.length / 4) * 4, "=") : text;
 }
 
@@ -39,9 +43,9 @@ function decode(text: string, { values }: Alphabet, padded: boolean): Bytes | un
   let held = 0;
   let bits = 0;
   let at = 0;
-  for (const letter of letters) {
-    const value = values.get(letter);
-    if (value === undefined) return undefined;
+  for (let index = 0; index < letters.length; index++) {
+    const value = values[letters.charCodeAt(index)] ?? -1;
+    if (value < 0) return undefined;
     held = ((held << 6) | value) & 0xffff;
     bits += 6;
     if (bits < 8) continue;

@@ -4,7 +4,7 @@
 
 import { limits } from "../config/limits.js";
 import { type Bytes, joinBytes, sameBytes } from "../kernel/bytes.js";
-import { fail, ok, type Result } from "../kernel/fault.js";
+import { fail, fault, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
 import { pack, unpack } from "../kernel/msgpack.js";
 import { positionBytesLimit } from "../table/key.js";
@@ -12,13 +12,13 @@ import type { Position, TableDef } from "../table/table.js";
 import { fromBase64Url, toBase64Url } from "./base64.js";
 import type { DeleteMark } from "./delete-progress.js";
 import { decodePlace, encodePlace } from "./order.js";
-import type { Place, WatchMark, WatchPlace } from "./query.js";
+import type { Place, StepState, Unread, WatchMark, WatchPlace } from "./query.js";
 
 /** A watch cursor can be resumed across this many merges in its control partition. */
 export const maxRememberedMerges = 1024;
 
 const checksumBytes = 8;
-const longest = limits.documentBytes;
+const longest = limits.messageBytes;
 
 /** A hash that binds a cursor to its table and query. `query` must be plain data that is the same for every page. */
 export function fingerprintOf(table: TableDef, query: unknown, hash: Hash): Bytes {
@@ -38,7 +38,7 @@ export function encodeScanCursor(fingerprint: Bytes, next: Position, hash: Hash)
 export function decodeScanCursor(fingerprint: Bytes, cursor: unknown, hash: Hash): Result<Position> {
   const next = open(fingerprint, cursor, hash);
   if (!next.ok) return next;
-  return next.value instanceof Uint8Array && next.value.length <= positionBytesLimit ? ok(next.value) : broken;
+  return isPosition(next.value) ? ok(next.value) : broken;
 }
 
 /** `last` is the last row that was returned. The cursor reveals nothing about other rows. */
@@ -51,6 +51,30 @@ export function decodeOrderCursor(fingerprint: Bytes, cursor: unknown, hash: Has
   if (!given.ok) return given;
   const last = decodePlace(given.value);
   return last === undefined ? broken : ok(last);
+}
+
+/** The cursor of an unfinished aggregate, or of an unfinished search for the page that follows the row `last`. */
+export function encodeStepCursor(fingerprint: Bytes, { unread, found }: StepState, hash: Hash, last?: Place): string {
+  const ranges = unread.map(({ from, to, after }) => [from, to ?? null, after ? encodePlace(after) : null]);
+  return signed([fingerprint, [ranges, found, last ? encodePlace(last) : null]], hash);
+}
+
+export function decodeStepCursor(
+  fingerprint: Bytes,
+  cursor: unknown,
+  hash: Hash,
+): Result<StepState & { readonly last: Place | undefined }> {
+  const given = open(fingerprint, cursor, hash);
+  if (!given.ok) return given;
+  const [ranges, found, last]: readonly unknown[] = Array.isArray(given.value) ? given.value : [];
+  if (!Array.isArray(ranges) || ranges.length > limits.fragmentsPerTable || !Array.isArray(found)) return broken;
+  const unread: Unread[] = [];
+  for (const range of ranges) {
+    const [from, to, after]: readonly unknown[] = Array.isArray(range) ? range : [];
+    if (!isPosition(from) || (to !== null && !isPosition(to))) return broken;
+    unread.push({ from, to: to ?? undefined, after: decodePlace(after) });
+  }
+  return ok({ unread, found, last: decodePlace(last) });
 }
 
 export function encodeDeleteMark(fingerprint: Bytes, { last, unfinished }: DeleteMark, hash: Hash): string {
@@ -100,10 +124,11 @@ function placeIn(given: unknown): Result<WatchPlace> {
   return ok({ viewSeq, marks });
 }
 
-const broken = fail(
+export const brokenCursor = fault(
   "BAD_CURSOR",
   "this is not a cursor; pass the cursor of an earlier reply unchanged, or omit it to start again",
 );
+const broken = { ok: false, fault: brokenCursor } as const;
 const foreign = fail(
   "BAD_CURSOR",
   "this cursor belongs to another table or query, or its table was dropped and then created or restored; repeat the query with the same range, order and filter, or start again without a cursor",
@@ -138,6 +163,10 @@ function checksum(bytes: Bytes, hash: Hash): Bytes {
   const sum = new Uint8Array(checksumBytes);
   new DataView(sum.buffer).setBigUint64(0, hash.h64(bytes));
   return sum;
+}
+
+function isPosition(value: unknown): value is Position {
+  return value instanceof Uint8Array && value.length <= positionBytesLimit;
 }
 
 function isCount(value: unknown): value is number {

@@ -7,11 +7,17 @@ import { afterBytes, type Bytes, compareBytes } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
 import type { Position, PositionRange, TableDef } from "../table/table.js";
-import { decodeOrderCursor, decodeScanCursor, decodeWatchCursor, fingerprintOfAny } from "./cursor.js";
+import {
+  decodeOrderCursor,
+  decodeScanCursor,
+  decodeStepCursor,
+  decodeWatchCursor,
+  fingerprintOfAny,
+} from "./cursor.js";
 import { each, filterIn, pathIn, positionAt, type Target } from "./decode-parts.js";
 import { decodeBatch, decodeSingle } from "./decode-write.js";
 import { filterForms } from "./filter-forms.js";
-import { decodeGroupTerm, termName } from "./grouping.js";
+import { decodeGroupTerm, encodeGroupTerm, termName } from "./grouping.js";
 import { hasValue } from "./order.js";
 import { pathText } from "./path.js";
 import type { Aggregate, FieldPath, Filter, GroupTerm, Order, Query, ReadLevel } from "./query.js";
@@ -95,14 +101,15 @@ function decodeGetMany(body: unknown, target: Target): Result<Query> {
 function decodeScan(body: unknown, target: Target): Result<Query> {
   const asked = readFields(shapes.scan, body, "a scan request");
   if (!asked.ok) return asked;
-  const { reverse, limit, cursor, orderBy, explain } = asked.value;
+  const { reverse, limit, cursor, orderBy, explain, partial } = asked.value;
   const range = decodeRange(target.table, asked.value, target.hash);
   if (!range.ok) return range;
   const filter = filterIn(asked.value.filter);
   if (!filter.ok) return filter;
   const common = decodeReading(asked.value);
   if (!common.ok) return common;
-  const scan = { op: "scan", limit, filter: filter.value, ...common.value, ...(explain && { explain }) } as const;
+  const flags = { ...(explain && { explain }), ...(partial && { partial }) };
+  const scan = { op: "scan", limit, filter: filter.value, ...common.value, ...flags } as const;
   if (orderBy !== undefined)
     return reverse
       ? fail("BAD_REQUEST", 'reverse applies to key order; with orderBy, use "direction": "desc"')
@@ -112,7 +119,7 @@ function decodeScan(body: unknown, target: Target): Result<Query> {
   const rest = resumed(range.value, cursor, reverse, fingerprint, target.hash);
   if (!rest.ok) return rest;
   const { from, to } = rest.value;
-  return ok({ ...scan, from, to, reverse, fingerprint, ...(asked.value.partial && { partial: true }) });
+  return ok({ ...scan, from, to, reverse, fingerprint, ...(typeof cursor === "string" && { isContinued: true }) });
 }
 
 function decodeOrdered(
@@ -128,12 +135,16 @@ function decodeOrdered(
   const { field, caseInsensitive } = order.value;
   const fingerprint = fingerprintFor(target, filter, (form) => [...bound, form, field, caseInsensitive]);
   if (cursor === undefined || cursor === null) return ok({ ...scan, fingerprint, order: order.value });
-  const last = decodeOrderCursor(fingerprint, cursor, target.hash);
+  const step = decodeStepCursor(fingerprint, cursor, target.hash);
+  const last = step.ok ? ok(step.value.last) : decodeOrderCursor(fingerprint, cursor, target.hash);
   if (!last.ok) return last;
+  // Without `partial`, as in a transaction, the page must not contain rows that an earlier request has read.
+  const page = { ...scan, fingerprint, ...(step.ok && scan.partial && { resumed: step.value }) };
+  if (last.value === undefined) return ok({ ...page, order: order.value });
   const { position } = last.value;
   // Rows without a value come last and in key order, so among them the cursor also narrows the range.
   const rest = hasValue(last.value) ? {} : restFrom(scan, reverse ? position : afterBytes(position), reverse);
-  return ok({ ...scan, ...rest, fingerprint, order: { ...order.value, after: last.value } });
+  return ok({ ...page, ...rest, order: { ...order.value, after: last.value } });
 }
 
 export function decodeOrderBy(given: unknown): Result<Order> {
@@ -186,6 +197,11 @@ function decodeAggregate(body: unknown, target: Target): Result<Query> {
   const read = readLevelOf(asked.value);
   if (!read.ok) return read;
   const { from, to } = range.value;
+  const { cursor, partial } = asked.value;
+  const bound = ["aggregate", from, to ?? null, groupBy.value.map(encodeGroupTerm), aggregates.value];
+  const fingerprint = fingerprintFor(target, filter.value, (form) => [...bound, form]);
+  const step = typeof cursor === "string" ? decodeStepCursor(fingerprint, cursor, target.hash) : undefined;
+  if (step?.ok === false) return step;
   return ok({
     op: "aggregate",
     deadlineMs: asked.value.deadlineMs,
@@ -195,6 +211,9 @@ function decodeAggregate(body: unknown, target: Target): Result<Query> {
     groupBy: groupBy.value,
     aggregates: aggregates.value,
     read: read.value,
+    fingerprint,
+    ...(partial && { partial }),
+    ...(step && { resumed: step.value }),
   });
 }
 

@@ -2,7 +2,7 @@
 // Decoders are in `decode.ts`; evaluation is in `filter.ts`, `projection.ts`, `patch.ts` and `aggregate.ts`.
 
 import type { Bytes } from "../kernel/bytes.js";
-import type { Position, RowKey, TenantKey } from "../table/table.js";
+import type { Position, PositionRange, RowKey, TenantKey } from "../table/table.js";
 import type { TimeZone } from "../text/time-zone.js";
 
 /** A value inside a document. Numbers are finite; int64 outside ±2^53 is refused. */
@@ -129,6 +129,20 @@ export interface KeyRange {
   readonly to?: readonly RowKey[0][];
 }
 
+/** A range that a read in several steps has yet to examine. */
+export interface Unread extends PositionRange {
+  /** In an ordered scan: the rows up to this place were already found through an index. */
+  readonly after?: Place | undefined;
+}
+
+/** What one step of a read leaves to the next. */
+export interface StepState {
+  /** Disjoint and in key order. */
+  readonly unread: readonly Unread[];
+  /** The result so far. It has passed through the client, so its reader validates it. */
+  readonly found: readonly unknown[];
+}
+
 /** A decoded client request. `deadlineMs` is its timeout. */
 export type Query = { readonly deadlineMs: number } & (
   | {
@@ -166,8 +180,12 @@ export type Query = { readonly deadlineMs: number } & (
       /** Absent: key order. */
       readonly order?: Order;
       readonly explain?: true;
-      /** A slow search in key order returns the rows found so far, possibly none, and a cursor. */
+      /** A slow search returns the rows that are certain so far, possibly none, and a cursor. */
       readonly partial?: true;
+      /** In key order: the request has a cursor. */
+      readonly isContinued?: true;
+      /** With `order`: the unfinished search for this page. */
+      readonly resumed?: StepState;
     }
   | {
       readonly op: "aggregate";
@@ -177,6 +195,10 @@ export type Query = { readonly deadlineMs: number } & (
       readonly groupBy: readonly GroupTerm[];
       readonly aggregates: readonly Aggregate[];
       readonly read: ReadLevel;
+      readonly fingerprint: Bytes;
+      /** A slow aggregate returns a cursor instead of its groups. */
+      readonly partial?: true;
+      readonly resumed?: StepState;
     }
   /** Long poll of the change feed: from the cursor, or from now. */
   | {

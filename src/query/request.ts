@@ -103,6 +103,8 @@ export const shapes = {
     ...range,
     groupBy: groupBy.default([]),
     aggregates: listOf(limits.aggregates, 'aggregates such as {"fn": "sum", "field": "amount"}'),
+    partial: flag,
+    cursor,
     ...read,
   }),
   watch: z.strictObject({

@@ -11,8 +11,8 @@ export type TenantTable = Pick<TableDef, "partitioning" | "tenantKey">;
 
 export const tenantKeyRule = "must be partition, or prefix: and a separator of 1 to 8 ASCII characters, as in prefix:/";
 const prefixTag = "prefix:";
-const hashBytes = 4;
-const tupleCode = 0x05;
+export const hashBytes = 4;
+export const tupleCode = 0x05;
 const terminator = Uint8Array.of(0);
 
 export function isTenantKey(given: unknown): given is TenantKey {

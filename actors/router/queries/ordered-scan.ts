@@ -3,6 +3,7 @@
 // - The first round reads about a page of index entries per fragment. Fragments that hold the page back are then read
 //   again with a larger budget, and rows without a value are searched only when all others have run out.
 // - A new reply replaces the previous one, so a row that changes between two rounds is neither lost nor repeated.
+// - If a fragment is slow, a `partial` scan starts again in steps (`ordered-steps.ts`).
 
 import { limits } from "../../../src/config/limits.js";
 import { intersect } from "../../../src/fragment/range.js";
@@ -18,14 +19,14 @@ import { comparePlaces, endOfValues, hasValue, startOfRows } from "../../../src/
 import type { Order, Place } from "../../../src/query/query.js";
 import type { PositionRange } from "../../../src/table/table.js";
 import type { Outcome } from "../call.js";
-import type { Located } from "../locations.js";
-import type { PendingRequest } from "../request-tracker.js";
 import { rowOf } from "../rows.js";
-import { type QueryOf, rejectForFragment, type Services, send } from "../services.js";
+import { rejectForFragment, send } from "../services.js";
+import { searchInSteps } from "./ordered-steps.js";
 import { addExamined, type ExaminedByFragment, maxReplyBytes, noRoom, pageBytesOf, planField } from "./page.js";
+import { canResume, type ScanRequest } from "./steps.js";
 import { orderTuning } from "./tuning.js";
 
-type Budget = Pick<ScanOp, "maxBytes" | "maxEntries" | "isProbe">;
+type Budget = Pick<ScanOp, "maxBytes" | "maxEntries" | "isProbe" | "isResumable">;
 
 /** The latest reply for a subrange that lies within one fragment. */
 interface Part {
@@ -37,11 +38,7 @@ interface Part {
   budget: Budget;
 }
 
-export interface OrderedRequest {
-  readonly services: Services;
-  readonly pending: PendingRequest;
-  readonly table: Located;
-  readonly query: QueryOf<"scan">;
+export interface OrderedRequest extends ScanRequest {
   readonly order: Order;
   /** Called instead of replying with an empty page. */
   readonly orElse: ((context: Context) => Effects) | undefined;
@@ -56,6 +53,7 @@ interface Scan extends OrderedRequest {
 
 export function scanInOrder(request: OrderedRequest, context: Context): Effects {
   const { services, table, query, order } = request;
+  if (query.resumed !== undefined && mayTakeSteps(request)) return searchInSteps(request, order, context);
   const fragments = services.locations.fragmentsIn(table, query.from, query.to);
   const ranges = fragments.flatMap((fragment) => intersect(fragment, query) ?? []);
   const budget = firstBudget(request, ranges.length);
@@ -63,6 +61,11 @@ export function scanInOrder(request: OrderedRequest, context: Context): Effects 
   const requestBytes = 512 + pack([query.filter ?? null, query.fields ?? null, order.after ?? null]).length;
   const scan: Scan = { ...request, parts, examined: new Map(), requestBytes, reading: 0 };
   return parts.length === 0 ? advance(scan, context) : readAll(scan, [...parts], context);
+}
+
+function mayTakeSteps(request: OrderedRequest): boolean {
+  const { query, orElse } = request;
+  return query.partial === true && !query.explain && orElse === undefined && canResume(request);
 }
 
 function unreadPart(range: PositionRange, budget: Budget, descending: boolean): Part {
@@ -88,9 +91,11 @@ function readAll(scan: Scan, parts: readonly Part[], context: Context): Effects 
 function read(scan: Scan, part: Part, context: Context): Effects {
   const { services, pending, table, query, order } = scan;
   const { reverse, limit, filter, fields, explain } = query;
+  const budget: Budget =
+    mayTakeSteps(scan) && !part.budget.isProbe ? { ...part.budget, isResumable: true } : part.budget;
   const opFor = (fragment: FragmentView): ScanOp => {
     const { from, to } = intersect(part.range, fragment) ?? part.range;
-    return { op: "scan", from, to, reverse, limit, filter, fields, read: query.read, order, explain, ...part.budget };
+    return { op: "scan", from, to, reverse, limit, filter, fields, read: query.read, order, explain, ...budget };
   };
   return send(
     services,
@@ -114,6 +119,10 @@ function onRead(scan: Scan, part: Part, outcome: Outcome, context: Context): Eff
   if ("fault" in outcome) return rejectForFragment(services, pending, outcome);
   const { result, fragment } = outcome;
   if (result.op !== "scan") return none;
+  if (result.next !== undefined) {
+    pending.cancelCalls(services.dispatcher);
+    return searchInSteps(scan, scan.order, context);
+  }
   const bytes = result.rows.reduce((sum, row) => sum + scanRowBytes(row), 0);
   if (!services.tracker.reserveBytes(pending, Math.max(0, bytes - part.bytes)))
     return services.tracker.reject(pending, noRoom);

@@ -8,6 +8,7 @@ import type { Examined } from "../../../src/query/exec.js";
 import type { TableDef } from "../../../src/table/table.js";
 import type { RouterConfig } from "../config.js";
 import type { QueryOf } from "../services.js";
+import { canResume, type ScanRequest } from "./steps.js";
 import { scanTuning } from "./tuning.js";
 
 /**
@@ -23,6 +24,11 @@ export function pageBytesOf({ reach }: RouterConfig): number {
 export const noRoom = fault("OVERLOADED", "the router's reply buffers are full; try again later", {
   retryAfterMs: 50,
 });
+
+/** Whether a page reports `rowsExamined` as its progress. The count includes the rows of all tenants. */
+export function countsRows(request: ScanRequest): boolean {
+  return request.query.partial === true && !request.pending.isTenant && canResume(request);
+}
 
 export type ExaminedByFragment = Map<FragmentId, Examined>;
 

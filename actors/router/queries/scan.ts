@@ -4,6 +4,7 @@
 //   rows than the page can hold.
 // - Only the last page is empty, unless the query is `partial`. Every cursor lies beyond the previous one.
 
+import { intersect } from "../../../src/fragment/range.js";
 import { planLookups } from "../../../src/indexes/plan.js";
 import { afterBytes, compareBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
@@ -12,7 +13,7 @@ import { none } from "../../../src/kernel/effect.js";
 import type { FragmentView } from "../../../src/ledger/view.js";
 import { encodeScanCursor } from "../../../src/query/cursor.js";
 import { type ScanRow, scanRowBytes } from "../../../src/query/exec.js";
-import type { Position } from "../../../src/table/table.js";
+import type { Position, PositionRange } from "../../../src/table/table.js";
 import type { Outcome } from "../call.js";
 import { withLatestTable } from "../latest-table.js";
 import type { Located } from "../locations.js";
@@ -21,7 +22,16 @@ import { rowOf } from "../rows.js";
 import { type QueryHandler, type QueryOf, rejectForFragment, type Services, send } from "../services.js";
 import { findByValue } from "./by-value.js";
 import { scanInOrder } from "./ordered-scan.js";
-import { addExamined, type ExaminedByFragment, maxReplyBytes, noRoom, pageBytesOf, planField } from "./page.js";
+import {
+  addExamined,
+  countsRows,
+  type ExaminedByFragment,
+  maxReplyBytes,
+  noRoom,
+  pageBytesOf,
+  planField,
+} from "./page.js";
+import { forCursor, isStepOver, restOf, type ScanRequest } from "./steps.js";
 import { scanTuning } from "./tuning.js";
 
 /** The subrange that one fragment covered when the scan began. It shrinks as rows are read. */
@@ -35,11 +45,7 @@ interface Part {
   isReading: boolean;
 }
 
-interface Scan {
-  readonly services: Services;
-  readonly pending: PendingRequest;
-  readonly table: Located;
-  readonly query: QueryOf<"scan">;
+interface Scan extends ScanRequest {
   readonly parts: readonly Part[];
   readonly pageBytes: number;
   readonly examined: ExaminedByFragment;
@@ -88,7 +94,7 @@ function scanAll(
   const { order } = query;
   if (order !== undefined) return scanInOrder({ services, pending, table, query, order, orElse }, context);
   const fragments = services.locations.fragmentsIn(table, query.from, query.to);
-  const parts = fragments.map((fragment) => partOf(fragment, query.from, query.to));
+  const parts = fragments.flatMap((fragment) => intersect(fragment, query) ?? []).map(partOf);
   if (query.reverse) parts.reverse();
   const pageBytes = pageBytesOf(services.config);
   const indexedPrefetch =
@@ -97,26 +103,8 @@ function scanAll(
   return advance({ services, pending, table, query, parts, pageBytes, examined, indexedPrefetch, orElse }, context);
 }
 
-function partOf(fragment: FragmentView, from: Position, to: Position | undefined): Part {
-  return {
-    from: laterOf(fragment.from, from),
-    to: earlierOf(fragment.to, to),
-    rows: [],
-    bytes: 0,
-    done: false,
-    hasAdvanced: false,
-    isReading: false,
-  };
-}
-
-function laterOf(a: Position, b: Position): Position {
-  return compareBytes(a, b) >= 0 ? a : b;
-}
-
-function earlierOf(a: Position | undefined, b: Position | undefined): Position | undefined {
-  if (a === undefined) return b;
-  if (b === undefined) return a;
-  return compareBytes(a, b) <= 0 ? a : b;
+function partOf({ from, to }: PositionRange): Part {
+  return { from, to, rows: [], bytes: 0, done: false, hasAdvanced: false, isReading: false };
 }
 
 /** Replies when the page is full or the range is exhausted; otherwise reads the next fragments. */
@@ -138,7 +126,10 @@ function advance(scan: Scan, context: Context): Effects {
   const left = { rows: scan.query.limit - rows, bytes: scan.pageBytes - bytes };
   const effects: Effect[] = [];
   const ahead = prefetchCount(scan, first, rows);
-  for (const [index, part] of scan.parts.slice(first, first + Math.max(ahead, scan.indexedPrefetch)).entries()) {
+  // A large fragment takes many pages, each of which would discard what it has read of the following ones.
+  const isAlone = scan.query.partial && scan.query.isContinued && first === 0;
+  const count = isAlone ? 1 : Math.max(ahead, scan.indexedPrefetch);
+  for (const [index, part] of scan.parts.slice(first, first + count).entries()) {
     if (part.done || part.isReading) continue;
     if (index >= ahead) {
       if (part.rows.length === 0)
@@ -156,11 +147,8 @@ function advance(scan: Scan, context: Context): Effects {
   return effects;
 }
 
-function endsEarly(scan: Scan, next: Part, { nowMs }: Context): boolean {
-  const { query, pending } = scan;
-  if (query.partial !== true || pending.deadlineMs - nowMs > pending.timeoutMs * (1 - scanTuning.partialShare))
-    return false;
-  return next.hasAdvanced || next !== scan.parts[0];
+function endsEarly(scan: Scan, next: Part, context: Context): boolean {
+  return isStepOver(scan, context) && (next.hasAdvanced || next !== scan.parts[0]);
 }
 
 /** The remaining capacity of the page. */
@@ -198,15 +186,14 @@ function read(scan: Scan, part: Part, left: PageBudget, context: Context): Effec
       find: () => nextFragment(scan, part),
       opFor: (fragment) => ({
         op: "scan",
-        from: laterOf(part.from, fragment.from),
-        to: earlierOf(part.to, fragment.to),
+        ...(intersect(part, fragment) ?? { from: part.from, to: part.to }),
         reverse: query.reverse,
         limit: left.rows,
         maxBytes: Math.min(left.bytes, maxReplyBytes),
         filter: query.filter,
         fields: query.fields,
         read: query.read,
-        ...(query.explain && { explain: query.explain }),
+        ...((query.explain || countsRows(scan)) && { explain: true }),
       }),
       done: (outcome, at) => onRead(scan, part, outcome, at),
     },
@@ -233,27 +220,14 @@ function onRead(scan: Scan, part: Part, outcome: Outcome, context: Context): Eff
   }
   part.bytes += bytes;
   addExamined(scan.examined, fragment.id, result.examined);
-  advancePart(part, fragment, result.next, scan.query.reverse);
+  const rest = restOf(part, fragment, result.next, scan.query.reverse);
+  Object.assign(part, rest, { hasAdvanced: true, done: rest === undefined });
   if (scan.services.tracker.reserveBytes(scan.pending, bytes)) return advance(scan, context);
   // The router is out of buffer space, so return a short page if its first rows have arrived.
   const first = scan.parts.find(({ rows, done }) => rows.length > 0 || !done);
   return first === undefined || first.rows.length > 0
     ? page(scan, context)
     : scan.services.tracker.reject(scan.pending, noRoom);
-}
-
-/** Advances the subrange to `next`, or to the fragment's boundary if the fragment is exhausted. */
-function advancePart(part: Part, fragment: FragmentView, next: Position | undefined, reverse: boolean): void {
-  part.hasAdvanced = true;
-  if (reverse) {
-    const end = next ?? fragment.from;
-    if (compareBytes(end, part.from) <= 0) part.done = true;
-    else part.to = end;
-    return;
-  }
-  const start = next ?? fragment.to;
-  if (start === undefined || (part.to !== undefined && compareBytes(start, part.to) >= 0)) part.done = true;
-  else part.from = start;
 }
 
 function page(scan: Scan, context: Context): Effects {
@@ -278,14 +252,17 @@ function page(scan: Scan, context: Context): Effects {
       break;
     }
   }
-  const next = isComplete ? undefined : resumeAt(query, taken.at(-1), unread);
+  const next = isComplete ? undefined : resumeAt(scan, taken.at(-1), unread);
   const cursor = next === undefined ? null : encodeScanCursor(query.fingerprint, next, services.hash);
   const rows = taken.map((row) => rowOf(table.def, row.position, row, undefined));
-  return services.tracker.reply(pending, { rows, cursor, ...planField(table.def, query, scan.examined) });
+  const rowsExamined = [...scan.examined.values()].reduce((sum, examined) => sum + examined.rows, 0);
+  const progress = cursor !== null && countsRows(scan) && { rowsExamined };
+  return services.tracker.reply(pending, { rows, cursor, ...progress, ...planField(table.def, query, scan.examined) });
 }
 
 /** `unread` is the rest of the range, if the page holds all rows before it. A `partial` scan continues there. */
-function resumeAt(query: Scan["query"], last: ScanRow | undefined, unread: Part | undefined): Position | undefined {
-  if (query.partial && unread !== undefined) return query.reverse ? unread.to : unread.from;
+function resumeAt(scan: Scan, last: ScanRow | undefined, unread: Part | undefined): Position | undefined {
+  const { query } = scan;
+  if (query.partial && unread !== undefined) return forCursor(scan, unread)[query.reverse ? "to" : "from"];
   return last && (query.reverse ? last.position : afterBytes(last.position));
 }

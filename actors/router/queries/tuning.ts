@@ -8,8 +8,19 @@ export const scanTuning = {
   /** Index lookups are cheap, so more fragments are read concurrently, the later ones for only a few rows each. */
   indexedAhead: 64,
   indexedRows: 32,
-  /** The part of its timeout after which a `partial` scan begins no further read. */
-  partialShare: 0.2,
+} as const;
+
+export const stepTuning = {
+  /** A `partial` read asks no further fragment after this part of its timeout, or after `maxMs`. */
+  timeoutShare: 0.2,
+  /** It also bounds how long the nodes keep working for a caller that has gone. */
+  maxMs: 1000,
+  /** Fragments that an aggregate or a slow ordered scan reads at once. A cursor has a range for each. */
+  fragmentsAtOnce: 32,
+  /** The rows in the cursor of a slow ordered scan, which must fit into a request. */
+  carriedRowBytes: 256 * 1024,
+  /** A longer place in an index is left out of a cursor, and the next step reads those entries again. */
+  maxPlaceBytes: 512,
 } as const;
 
 export const orderTuning = {

@@ -1,7 +1,9 @@
 // Reads that examine much more data than they return.
 
 import assert from "node:assert/strict";
+import { protocolVersion } from "../../../src/config/versions.js";
 import { compareBytes } from "../../../src/kernel/bytes.js";
+import { createGroups, encodeGroups } from "../../../src/query/aggregate.js";
 import { encodeDocument } from "../../../src/query/document.js";
 import type { Op, OpResult } from "../../../src/query/exec.js";
 import { positionOf } from "../../../src/table/key.js";
@@ -66,6 +68,31 @@ describe("router: a search that takes longer than the deadline", () => {
       steps.reduce((sum, { deleted }) => sum + Number(deleted), 0),
       matching.length,
     );
+  });
+});
+
+describe("router: an aggregate over many fragments", () => {
+  it("reads a bounded number at once, each once, and keeps its cursor short", () => {
+    const world = new ScriptedWorld().begin();
+    world.append({ kind: "clusterVersionRaised", version: protocolVersion });
+    world.table({ name: "wide", fragments: 300 });
+    const aggregates = [{ fn: "count", as: "count" }] as const;
+    const groups = encodeGroups(createGroups([], aggregates));
+    const cursors: unknown[] = [];
+    const read: number[] = [];
+    while (cursors.at(-1) !== null) {
+      const id = world.ask("foreshard.query.wide.aggregate", { aggregates, partial: true, cursor: cursors.at(-1) });
+      while (!world.answered(id)) {
+        assert.ok(world.asks.length <= 32);
+        world.pass(400);
+        for (const ask of [...world.asks])
+          world.serve(ask, (_, fragment) => ({ op: "aggregate", groups, rowsSeen: read.push(fragment) }));
+      }
+      assert.ok("cursor" in world.body(id));
+      cursors.push(world.body(id).cursor);
+    }
+    assert.deepEqual([read.length, new Set(read).size], [300, 300]);
+    assert.ok(cursors.length > 1 && cursors.every((cursor) => String(cursor).length < 100));
   });
 });
 

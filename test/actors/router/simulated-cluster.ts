@@ -8,6 +8,7 @@ import { subjects } from "../../../src/names/subjects.js";
 import { decodeExec } from "../../../src/protocol/exec-codec.js";
 import type { Phase } from "../../../src/query/phase.js";
 import { realCast } from "../../sim/actors.js";
+import type { CacheConditions } from "../../sim/cache.js";
 import type { Cast, Shape } from "../../sim/cast.js";
 import { profileOf } from "../../sim/profile.js";
 import { waitFor } from "../../sim/run.js";
@@ -23,14 +24,14 @@ export class SimulatedCluster {
   /** This many of the next scans are lost too. */
   scansToLose = 0;
 
-  constructor(cast: Cast = realCast(hash), changes: Partial<Shape> = {}) {
+  constructor(cast: Cast = realCast(hash), changes: Partial<Shape> = {}, cache?: CacheConditions) {
     const shape = {
       ...{ nodes: 3, routers: 1, control: 1, partitions: 1, logGroups: 2, timing: defaultTiming },
       ...{ copyBounds: profileOf(1).copy, snapshotEvery: 50, logRetainBytes: 1e8, logTailKept: 1000 },
       ...{ routerRequests: 60, ceilingQps: undefined },
       ...changes,
     };
-    this.world = new World({ seed: 7, shape, cast, trace: new Trace(undefined) });
+    this.world = new World({ seed: 7, shape, cast, cache, trace: new Trace(undefined) });
     const { network } = this.world;
     const ask = network.ask.bind(network);
     network.ask = (from, subject, body, timeoutMs, settle) => {
