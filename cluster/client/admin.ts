@@ -26,9 +26,10 @@ import type {
 import { optionNames } from "./deprecated.js";
 import type { ProfileOptions } from "./forecasts.js";
 import type { JournalOptions, JournalReply, JournalTables } from "./journal.js";
-import { checkOptions } from "./options.js";
+import { checkOptions, type OptionRule } from "./options.js";
 import type { PublicationOptions } from "./publications.js";
 import type { QuotaInfo, QuotaOptions } from "./quotas.js";
+import { Steps } from "./steps.js";
 import { allTables } from "./table-pages.js";
 import type { Deadline } from "./table-types.js";
 import type { TenantCredentialOptions, TenantLogin } from "./tenant-credentials.js";
@@ -81,11 +82,33 @@ export class Admin {
     request: CreateIndexOptions,
     progress: (index: IndexInfo) => void = () => undefined,
   ): Promise<IndexInfo> {
-    const { table, name } = request;
-    await this.ask("createIndex", request);
+    const { signal, ...body } = checkOptions("createIndex", request, ruleOf("createIndex", request, ["signal"]));
+    const { table, name } = body;
+    const steps = new Steps({ signal });
+    const isNew = signal !== undefined && (await steps.read(() => this.findIndex(table, name))) === undefined;
+    await this.ask("createIndex", body);
+    try {
+      return await this.awaitIndex(table, name, steps, progress);
+    } catch (error) {
+      if (isNew && signal.aborted && error === signal.reason)
+        await this.askAfter(`index ${name} was created and is still being built`, "dropIndex", { table, name });
+      throw error;
+    }
+  }
+  private async findIndex(table: string, name: string): Promise<IndexInfo | undefined> {
+    const { indexes } = await this.ask("indexes", { table });
+    return (indexes as readonly IndexInfo[]).find((index) => index.name === name);
+  }
+  private async awaitIndex(
+    table: string,
+    name: string,
+    steps: Steps,
+    progress: (index: IndexInfo) => void,
+  ): Promise<IndexInfo> {
     for (;;) {
-      const { indexes } = await this.askAfter(`index ${name} was created`, "indexes", { table });
-      const made = (indexes as readonly IndexInfo[]).find((index) => index.name === name);
+      const made = await steps
+        .read(() => this.findIndex(table, name))
+        .catch((error: unknown) => Promise.reject(afterPartialWork(error, `index ${name} was created`)));
       if (made === undefined)
         throw new FaultError(fault("NOT_FOUND", `index ${name} was dropped while it was being built`));
       if (made.state === "ready") return made;
@@ -310,19 +333,23 @@ export class Admin {
   }
 
   private ask(op: OperationName, body: object, renamed: FieldNames = {}): Promise<Fields> {
-    const { body: schema, rejects = {} } = operationOf(op);
-    const names = [...Object.keys(schema.shape), ...Object.keys(renamed), "deadlineMs"];
-    // The router rejects these with a remedy.
-    names.push(...Object.keys({ ...body }).filter((name) => Object.hasOwn(rejects, name)));
-    // Profiles have a decoder of their own, which answers BAD_PROFILE.
-    if (op === "putProfile") names.push(...Object.keys({ ...body }));
-    const checked = checkOptions(op, body, { names, guards: guards[op] ?? [] });
+    const checked = checkOptions(op, body, ruleOf(op, body, Object.keys(renamed)));
     return this.call(subjects.cluster(op), { deadlineMs: adminTuning.deadlineMs, ...withOldNames(checked, renamed) });
   }
 
   private askAfter(done: string, op: OperationName, body: object): Promise<Fields> {
     return this.ask(op, body).catch((error: unknown) => Promise.reject(afterPartialWork(error, done)));
   }
+}
+
+function ruleOf(op: OperationName, body: object, otherNames: readonly string[]): OptionRule {
+  const { body: schema, rejects = {} } = operationOf(op);
+  const names = [...Object.keys(schema.shape), ...otherNames, "deadlineMs"];
+  // The router rejects these with a remedy.
+  names.push(...Object.keys({ ...body }).filter((name) => Object.hasOwn(rejects, name)));
+  // Profiles have a decoder of their own, which answers BAD_PROFILE.
+  if (op === "putProfile") names.push(...Object.keys({ ...body }));
+  return { names, guards: guards[op] ?? [] };
 }
 
 /** Options that may be omitted but must not be undefined. A user created without `tables` can access all tables. */

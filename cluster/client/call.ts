@@ -21,7 +21,7 @@ export type Call = (subject: string, body: Fields) => Promise<Fields>;
 export type Ask = (subject: string, body: Fields, done: (answer: unknown) => void, trace?: string) => void;
 
 /** `shed` may reject a request before its body is copied. Requests shed at the same moment share one error. */
-export function createCall(ask: Ask, shed?: (subject: string) => Fault | undefined): Call {
+export function createCall(ask: Ask, shed?: (subject: string, body: Fields) => Fault | undefined): Call {
   const rejections = new Map<Fault, Promise<never>>();
 
   function rejectSoon(why: Fault): Promise<never> {
@@ -52,7 +52,7 @@ export function createCall(ask: Ask, shed?: (subject: string) => Fault | undefin
   }
 
   return (subject, fields) => {
-    const early = shed?.(subject);
+    const early = shed?.(subject, fields);
     if (early !== undefined) return rejectSoon(early);
     return new Promise((resolve) => {
       const askedMs = performance.now();

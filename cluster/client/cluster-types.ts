@@ -59,6 +59,8 @@ export interface VerifyInfo {
   readonly primary: string;
   readonly copies: number;
   readonly lsn: number;
+  /** The size of the rows. Not reported by older versions. */
+  readonly bytes?: number;
   readonly verified: {
     readonly lsn: number;
     readonly agree: readonly string[];
@@ -184,6 +186,8 @@ export interface CreateIndexOptions extends Deadline {
   readonly unique?: boolean | "partition";
   /** Strings that differ only in case count as equal, for example in a unique index of e-mail addresses. */
   readonly caseInsensitive?: boolean;
+  /** Cancels the build by dropping the index, unless it existed before the call. The call throws the signal's reason. */
+  readonly signal?: AbortSignal;
 }
 
 export interface IndexInfo {

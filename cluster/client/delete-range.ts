@@ -1,6 +1,6 @@
-// Deletes a range in steps on a router of the cluster, which audits them. If the routers are of release 0.2, or the user
-// may not publish on that subject, the client scans the range and deletes the rows itself. It never starts again after
-// rows were deleted, because that would also delete those that have been recreated since.
+// Deletes a range in steps on a router of the cluster, which audits them. If the user may not publish on that subject,
+// the client scans the range and deletes the rows itself. It never starts again after rows were deleted, because that
+// would also delete those that have been recreated since. A cancelled call ends only when no delete is in flight.
 
 import { setTimeout as pause } from "node:timers/promises";
 import { limits } from "../../src/config/limits.js";
@@ -11,15 +11,17 @@ import { type Call, type Fields, newRequestId, withoutUndefined } from "./call.j
 import { checkOptions, optionRules } from "./options.js";
 import { forIteration, requestPage } from "./partial-pages.js";
 import { snapshot } from "./snapshot.js";
+import { Steps } from "./steps.js";
 import type { DeleteRangeOptions, Row } from "./table-types.js";
+import { stepTuning } from "./tuning.js";
 
-const retryMs = 100;
 /** A projection that leaves the documents out. */
 const keysOnly = ["_"];
 
 interface Deletion {
   readonly ask: (op: string, body: Fields) => Promise<Fields>;
   readonly range: Fields;
+  readonly steps: Steps;
   deleted: number;
 }
 
@@ -28,12 +30,12 @@ export async function deleteRange(
   table: string,
   options: DeleteRangeOptions,
 ): Promise<{ readonly deleted: number }> {
-  const range = { ...snapshot(checkOptions("deleteRange", options, optionRules.deleteRange)) };
-  const deletion: Deletion = { ask: (op, body) => call(subjects.query(table, op), body), range, deleted: 0 };
+  const { signal, onProgress, ...range } = checkOptions("deleteRange", options, optionRules.deleteRange);
+  const ask: Deletion["ask"] = (op, body) => call(subjects.query(table, op), body);
+  const deletion: Deletion = { ask, range: snapshot(range), steps: new Steps({ signal, onProgress }), deleted: 0 };
   try {
     await deleteOnRouter(deletion).catch((error: unknown) => {
-      const isUnsupported = hasCode(error, "UNKNOWN_OPERATION") || hasCode(error, "FORBIDDEN");
-      if (!isUnsupported || deletion.deleted > 0) throw error;
+      if (!hasCode(error, "FORBIDDEN") || deletion.deleted > 0) throw error;
       return deleteRowByRow(deletion);
     });
   } catch (error) {
@@ -45,16 +47,22 @@ export async function deleteRange(
 
 async function deleteOnRouter(deletion: Deletion): Promise<void> {
   const body = isRestricted(deletion.range) ? deletion.range : { ...deletion.range, all: true };
+  // Only a step that certainly deleted nothing is repeated, or the count would be wrong.
+  const mayRepeat = ({ code, retry, detail }: FaultError): boolean =>
+    deletion.range.deadlineMs === undefined &&
+    (retry === "yes" || (code === "DEADLINE_EXCEEDED" && detail.deleted === 0));
   let cursor: unknown = null;
   do {
-    const reply = await nextStep(deletion, { ...body, cursor });
+    const reply = await deletion.steps.run(() => nextStep(deletion, { ...body, cursor }), mayRepeat);
     deletion.deleted += Number(reply.deleted);
+    deletion.steps.report({ rows: deletion.deleted });
     cursor = reply.cursor;
   } while (cursor !== null);
 }
 
-/** Retries until the deadline while no router is available, or a begun deletion reaches one of release 0.2. */
+/** Retries until the deadline while no router is available. */
 async function nextStep(deletion: Deletion, body: Fields): Promise<Fields> {
+  const { retryMs } = stepTuning;
   const endMs = performance.now() + Number(body.deadlineMs ?? limits.defaultDeadlineMs);
   for (let attempt = body; ; ) {
     try {
@@ -62,9 +70,9 @@ async function nextStep(deletion: Deletion, body: Fields): Promise<Fields> {
     } catch (error) {
       if (error instanceof FaultError) deletion.deleted += Number(error.detail.deleted ?? 0);
       const leftMs = Math.floor(endMs - performance.now()) - retryMs;
-      const isOldRouter = deletion.deleted > 0 && hasCode(error, "UNKNOWN_OPERATION");
-      if (!(hasCode(error, "UNAVAILABLE") || isOldRouter) || leftMs < retryMs) throw error;
+      if (!hasCode(error, "UNAVAILABLE") || leftMs < retryMs) throw error;
       await pause(retryMs);
+      deletion.steps.signal?.throwIfAborted();
       attempt = { ...body, deadlineMs: leftMs };
     }
   }
@@ -74,11 +82,15 @@ async function deleteRowByRow(deletion: Deletion): Promise<void> {
   let cursor: unknown = null;
   do {
     const scan = { ...forIteration(deletion.range), fields: keysOnly, cursor };
-    const page = await requestPage((body) => deletion.ask("scan", body), scan);
+    const page = await deletion.steps.read(
+      () => requestPage((body) => deletion.ask("scan", body), scan),
+      () => deletion.range.deadlineMs === undefined,
+    );
     const results = await Promise.allSettled((page.rows as Row<Fields>[]).map((row) => deleteRow(deletion, row)));
     const errors = results.flatMap((result): unknown[] => (result.status === "rejected" ? [result.reason] : []));
     if (errors.length > 0)
       throw errors.find((error) => error instanceof FaultError && error.retry === "ask") ?? errors[0];
+    deletion.steps.report({ rows: deletion.deleted });
     cursor = page.cursor;
   } while (cursor !== null);
 }

@@ -17,7 +17,15 @@ import { openTenantWorld } from "./tenant-world.js";
 import { createTracedCall } from "./traced-call.js";
 import { connectTuning } from "./tuning.js";
 
-export type { Bottleneck, HealthReport, HealthVerdict, NodeHealth } from "../../src/health/report.js";
+export type {
+  Bottleneck,
+  DiskHealth,
+  HealthReport,
+  HealthVerdict,
+  LogCoverage,
+  NodeHealth,
+  Symptom,
+} from "../../src/health/report.js";
 export type { Fault, FaultCode } from "../../src/kernel/fault.js";
 export { FaultError } from "../platform/fault-error.js";
 export type { ConnectOptions } from "./address.js";
@@ -114,6 +122,7 @@ export type {
   GroupSpec,
   Key,
   Level,
+  LongOperation,
   ModifyOptions,
   OrderBy,
   Page,

@@ -25,6 +25,7 @@ const read = ["level", "maxStaleMs", "deadlineMs"];
  * common in paging and search forms.
  */
 const scope = ["partition", "prefix"];
+const long = ["signal", "onProgress"];
 const scan = [...range, ...read, "reverse", "limit", "cursor", "fields", "orderBy", "maxRows"];
 
 export const optionRules = {
@@ -32,10 +33,11 @@ export const optionRules = {
   batch: { names: ["requestId", "deadlineMs", "returnDoc"], guards: [] },
   step: { names: [...conditions, ...expiry, "upsert"], guards: conditions },
   modify: { names: [...expiry, "deadlineMs"], guards: [] },
-  deleteRange: { names: [...range, "deadlineMs"], guards: range },
+  deleteRange: { names: [...range, "deadlineMs", ...long], guards: range },
   scan: { names: scan, guards: scope },
   scanOutsideTransaction: { names: [...scan, "partial"], guards: scope },
-  aggregate: { names: [...range, ...read, "aggregates", "groupBy"], guards: scope },
+  iteration: { names: [...scan, "partial", ...long], guards: scope },
+  aggregate: { names: [...range, ...read, "aggregates", "groupBy", ...long], guards: scope },
   watch: { names: ["cursor", "filter", "unmatched", "waitMs", "signal", "limit", "deadlineMs"], guards: [] },
   transact: { names: ["requestId", "deadlineMs"], guards: [] },
 } satisfies Record<string, OptionRule>;

@@ -33,6 +33,13 @@ export interface Deadline {
   /** Timeout of the call in milliseconds, including retries. Default 5,000, at most 60,000. */
   readonly deadlineMs?: number;
 }
+/** Options of calls that take as many requests as the size of the table requires. */
+export interface LongOperation {
+  /** Cancels the call, which then throws the signal's reason. The cluster stops when the current request ends. */
+  readonly signal?: AbortSignal;
+  /** Called between requests, with the number of rows that were examined, or by `deleteRange` deleted, so far. */
+  readonly onProgress?: (progress: { readonly rows: number }) => void;
+}
 export interface ReadOptions extends Deadline {
   /** `strong` (default): linearizable. `bounded`: at most `maxStaleMs` old. `any`: whatever a replica has. */
   readonly level?: Level;
@@ -111,8 +118,8 @@ export interface ScanOptions extends RangeOptions {
   /** Maximum number of rows that the call returns in total. */
   readonly maxRows?: number;
   /**
-   * In key order, a page of a slow search ends before the deadline with the rows found so far, possibly none, and a
-   * cursor. Default: false for `page`, true for `scan` with a filter. Not available in transactions.
+   * A page of a slow search ends after about a second with a cursor and the rows that are certain, possibly none.
+   * Default: false for `page`, true for `scan`. Not available in transactions.
    */
   readonly partial?: boolean;
 }
@@ -138,7 +145,7 @@ export interface FragmentPlan {
   readonly indexes: readonly string[];
 }
 /** Selects the rows for `deleteRange` by key range and filter. */
-export interface DeleteRangeOptions extends Deadline {
+export interface DeleteRangeOptions extends Deadline, LongOperation {
   readonly partition?: Key;
   readonly from?: Key;
   readonly to?: Key;
@@ -172,7 +179,9 @@ export type GroupSpec<Path extends string = string> = (
   /** Name in `group`. Default: the value of `field` or `key`. */
   readonly as?: string;
 };
-export interface AggregateOptions<Spec = AggregateSpec, Term = string | GroupSpec> extends RangeOptions {
+export interface AggregateOptions<Spec = AggregateSpec, Term = string | GroupSpec> extends RangeOptions, LongOperation {
+  /** Timeout of the whole aggregate in milliseconds, of any length. By default, it runs while it makes progress. */
+  readonly deadlineMs?: number;
   readonly aggregates: readonly Spec[];
   readonly groupBy?: readonly Term[];
 }

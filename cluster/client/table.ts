@@ -9,8 +9,9 @@ import { type Call, type Fields, newRequestId, withoutUndefined } from "./call.j
 import { deleteRange } from "./delete-range.js";
 import { noteOperators } from "./operators.js";
 import { checkChange, checkOptions, checkSteps, optionRules, pageLimit } from "./options.js";
-import { forIteration, requestPage } from "./partial-pages.js";
+import { completeAggregate, forIteration, requestPage } from "./partial-pages.js";
 import { snapshot } from "./snapshot.js";
+import { Steps, untilAborted } from "./steps.js";
 import type {
   AggregateOptions,
   AggregateResult,
@@ -24,6 +25,7 @@ import type {
   GetOptions,
   GroupSpec,
   Key,
+  LongOperation,
   ModifyOptions,
   Page,
   PageOptions,
@@ -184,7 +186,7 @@ export class Table<Doc extends object = Fields> {
    * about 2 MiB. A page of large rows may be shorter; only a null `cursor` marks the end.
    */
   async page(options: PageOptions = {}): Promise<Page<Doc>> {
-    const { rows, cursor } = await requestPage((body) => this.ask("scan", body), scanRequest("page", options));
+    const { rows, cursor } = await this.readPage(options);
     return { rows: rows as Row<Doc>[], cursor: cursor as string | null };
   }
 
@@ -194,23 +196,47 @@ export class Table<Doc extends object = Fields> {
     return plan as ScanPlan;
   }
 
-  /** Iterates over a range, in key order or by `orderBy`, prefetching the next page. `maxRows` ends it early. */
-  scan(options: ScanOptions = {}): AsyncGenerator<Row<Doc>, void, undefined> {
-    return this.rowsOf(forIteration(snapshot(checkOptions("scan", options, optionRules.scanOutsideTransaction))));
+  /**
+   * Iterates over a range of any size, in key order or by `orderBy`, prefetching the next page. `maxRows` ends it early.
+   * `deadlineMs` applies to each page.
+   */
+  scan(options: ScanOptions & LongOperation = {}): AsyncGenerator<Row<Doc>, void, undefined> {
+    const { signal, onProgress, ...query } = checkOptions("scan", options, optionRules.iteration);
+    return this.rowsOf(forIteration(snapshot(query)), new Steps({ signal, onProgress }));
   }
 
-  private async *rowsOf(options: ScanOptions): AsyncGenerator<Row<Doc>, void, undefined> {
+  private async *rowsOf(options: ScanOptions, steps: Steps): AsyncGenerator<Row<Doc>, void, undefined> {
     let { maxRows } = options;
-    let next: Promise<Page<Doc>> | undefined = this.page(options);
-    while (next !== undefined) {
-      const { rows, cursor }: Page<Doc> = await next;
-      if (maxRows !== undefined) maxRows -= rows.length;
-      const rest: PageOptions = { ...options, cursor, ...(maxRows !== undefined && { maxRows }) };
-      next = cursor === null || maxRows === 0 ? undefined : this.page(rest);
-      // A prefetched page that is never read must not cause an unhandled rejection.
-      next?.catch(() => undefined);
-      yield* rows;
+    let examined = 0;
+    let mayRepeat = options.deadlineMs === undefined;
+    const read = (page: PageOptions): Promise<Fields> =>
+      steps.read(
+        () => this.readPage(page),
+        () => mayRepeat,
+      );
+    try {
+      for (let next: Promise<Fields> | undefined = read(options); next !== undefined; ) {
+        const reply: Fields = await next;
+        const { rows, cursor } = reply as unknown as Page<Doc>;
+        if (maxRows !== undefined) maxRows -= rows.length;
+        const rest: PageOptions = { ...options, cursor, ...(maxRows !== undefined && { maxRows }) };
+        next = cursor === null || maxRows === 0 ? undefined : read(rest);
+        // A prefetched page that is never read must not cause an unhandled rejection.
+        next?.catch(() => undefined);
+        examined += Number(reply.rowsExamined ?? rows.length);
+        if (next !== undefined) steps.report({ rows: examined });
+        for (const row of rows) {
+          steps.signal?.throwIfAborted();
+          yield row;
+        }
+      }
+    } finally {
+      mayRepeat = false;
     }
+  }
+
+  private readPage(options: PageOptions): Promise<Fields> {
+    return requestPage((body) => this.ask("scan", body), scanRequest("page", options));
   }
 
   /**
@@ -223,13 +249,15 @@ export class Table<Doc extends object = Fields> {
   }
 
   /**
-   * Aggregates a range on all its fragments in parallel. Each entry of `groups` has the `groupBy` values in `group`,
+   * Aggregates a range of any size, counting each row once. Each entry of `groups` has the `groupBy` values in `group`,
    * and each result under its `as` name (by default like `sum_amount`).
    */
   async aggregate<const Spec extends AggregateSpec, const Term extends string | GroupSpec = never>(
     options: AggregateOptions<Spec, Term>,
   ): Promise<AggregateResult<GroupOf<Doc, Key, Spec, Term>>> {
-    const { groups, rowsSeen } = await this.ask("aggregate", checkOptions("aggregate", options, optionRules.aggregate));
+    const { signal, onProgress, ...query } = checkOptions("aggregate", options, optionRules.aggregate);
+    const steps = new Steps({ signal, onProgress });
+    const { groups, rowsSeen } = await completeAggregate((body) => this.ask("aggregate", body), snapshot(query), steps);
     return { groups: groups as GroupOf<Doc, Key, Spec, Term>[], rowsSeen: Number(rowsSeen) };
   }
 
@@ -337,19 +365,6 @@ export class Watch<Doc> implements AsyncIterable<Change<Doc>> {
   }): Promise<Fields | undefined> {
     const { signal } = this.options;
     const asked = this.poll(body.cursor === undefined ? { ...body, waitMs: 0 } : body);
-    if (signal === undefined) return asked;
-    let abort = (): void => undefined;
-    const aborted = new Promise<undefined>((resolve) => {
-      abort = () => resolve(undefined);
-      signal.addEventListener("abort", abort, { once: true });
-      if (signal.aborted) abort();
-    });
-    asked.catch(() => undefined);
-    try {
-      return await Promise.race([asked, aborted]);
-    } finally {
-      // The signal outlives the poll, so its listener would leak.
-      signal.removeEventListener("abort", abort);
-    }
+    return untilAborted(asked, signal).catch((error: unknown) => (signal?.aborted ? undefined : Promise.reject(error)));
   }
 }

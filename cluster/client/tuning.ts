@@ -19,6 +19,12 @@ export const callTuning = {
   noRouterRetryMs: 50,
 } as const;
 
+export const stepTuning = {
+  /** The longest time for which a long operation repeats a step that fails. */
+  maxOutageMs: 120_000,
+  retryMs: 100,
+} as const;
+
 export const conflictTuning = {
   /** Maximum backoff between conflicting attempts of a transaction function or of `modify`. */
   maxBackoffMs: 100,

@@ -13,6 +13,7 @@ import type {
   GetOptions,
   GroupSpec,
   Key,
+  LongOperation,
   ModifyOptions,
   OrderBy,
   PageOptions,
@@ -156,8 +157,10 @@ export interface TypedTable<Doc extends object, K extends Key> {
   page(options: Scanning<PageOptions, Doc, K> & Named<Doc>): Promise<TypedPage<PartOf<Doc>, K>>;
   page(options?: Scanning<PageOptions, Doc, K>): Promise<TypedPage<Doc, K>>;
   explain(options?: Scanning<PageOptions, Doc, K> & Partial<Named<Doc>>): Promise<ScanPlan>;
-  scan(options: Scanning<ScanOptions, Doc, K> & Named<Doc>): AsyncGenerator<TypedRow<PartOf<Doc>, K>, void, undefined>;
-  scan(options?: Scanning<ScanOptions, Doc, K>): AsyncGenerator<TypedRow<Doc, K>, void, undefined>;
+  scan(
+    options: Scanning<ScanOptions & LongOperation, Doc, K> & Named<Doc>,
+  ): AsyncGenerator<TypedRow<PartOf<Doc>, K>, void, undefined>;
+  scan(options?: Scanning<ScanOptions & LongOperation, Doc, K>): AsyncGenerator<TypedRow<Doc, K>, void, undefined>;
   deleteRange(range: Range<DeleteRangeOptions, Doc, K>): Promise<{ readonly deleted: number }>;
   aggregate<const Spec extends AggregateSpecOf<Doc>, const Term extends GroupTermOf<Doc> = never>(
     options: Range<Omit<AggregateOptions, "aggregates" | "groupBy">, Doc, K> & {

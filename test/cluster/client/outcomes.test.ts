@@ -22,7 +22,7 @@ describe("outcomes of library calls", () => {
 
   it("deleteRange says not carried out only if no row can have been deleted", async () => {
     const deleteWith = (second: Fields | FaultCode) =>
-      scripted(["UNKNOWN_OPERATION", page, "UNAVAILABLE", second]).table("t").deleteRange({});
+      scripted(["FORBIDDEN", page, "UNAVAILABLE", second]).table("t").deleteRange({});
     await assert.rejects(deleteWith("UNAVAILABLE"), { retry: "yes" });
     await assert.rejects(deleteWith("UNKNOWN_OUTCOME"), { retry: "ask" });
     await assert.rejects(deleteWith({ version: 2 }), { retry: "ask", message: /deleted 1 of the rows/ });
@@ -46,7 +46,6 @@ describe("outcomes of library calls", () => {
     const rowByRow = [page, { version: 2 }, "CONFLICT"] as const;
     assert.deepEqual(await deleteAfter(0, "FORBIDDEN", ...rowByRow), { deleted: 1 });
     await assert.rejects(deleteAfter(2, "FORBIDDEN", ...rowByRow), { code: "FORBIDDEN" });
-    assert.deepEqual(await deleteAfter(2, "UNKNOWN_OPERATION", { deleted: 3, cursor: null }), { deleted: 5 });
   });
 
   it("a tenant's deleteRange is not resent after a lost reply", async () => {
