@@ -26,11 +26,9 @@ export function verifyLines(state: LeaderState, options: VerifyRequest): Result<
       if (fragment === undefined) return [];
       const session = state.sessions.get(fragment.primary);
       if (options.begin) session?.verify.add(id);
-      const status = session?.statuses.get(id);
+      const { lsn = 0, bytes = 0, verified = null } = session?.statuses.get(id) ?? {};
       const { primary, replicas } = fragment;
-      return [
-        { fragment: id, primary, copies: replicas.length, lsn: status?.lsn ?? 0, verified: status?.verified ?? null },
-      ];
+      return [{ fragment: id, primary, copies: replicas.length, lsn, bytes: Math.max(0, bytes), verified }];
     }),
   );
 }

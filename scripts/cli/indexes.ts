@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import type { CreateIndexOptions, IndexInfo } from "../../cluster/client/index.js";
 import { listArgument } from "./arguments.js";
 import { UsageError } from "./failure.js";
+import { interruptible } from "./long-operation.js";
 import { write, writeJson, writeList } from "./output.js";
 import { startShare } from "./progress.js";
 import { acting, type CommonOptions, deadlineOf, withClient, withCommon } from "./session.js";
@@ -49,8 +50,12 @@ async function create(index: CreateIndexOptions, options: CreateOptions): Promis
       ...(caseInsensitive && { caseInsensitive }),
       ...deadlineOf(options),
     };
-    const made = await withClient(options, (client) => client.admin.createIndex(request, onProgress));
-    bar.end();
+    const made = await withClient(options, (client) =>
+      interruptible(`index ${index.name} was dropped, unless it existed before this command`, (signal) =>
+        client.admin.createIndex({ ...request, signal }, onProgress).finally(bar.end),
+      ),
+    );
+    if (made === undefined) return;
     await (options.json === true
       ? writeJson(made)
       : write(`index ${made.name} of table ${made.table} is built: ${made.rows} rows\n`));

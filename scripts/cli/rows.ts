@@ -13,6 +13,7 @@ import {
   orderArgument,
 } from "./arguments.js";
 import { exitCodes, UsageError } from "./failure.js";
+import { countRows } from "./long-operation.js";
 import { cellText, jsonText, note, write, writeJson, writeTable } from "./output.js";
 import { acting, type CommonOptions, deadlineOf, milliseconds, positive, withClient, withCommon } from "./session.js";
 import { keyText } from "./tables.js";
@@ -84,7 +85,7 @@ export function addRowCommands(program: Command): void {
         .argument("<aggregates...>", "count, sum:field, avg:field:name …"),
     ),
   )
-    .description("count, sum, min, max and avg over rows")
+    .description("count, sum, min, max and avg over rows; without --deadline, takes as long as it needs")
     .option(
       "--by <fields>",
       "group by these fields or @tenant, @partition, @sort, comma-separated; created:day groups by minute, hour, day, week, month or year",
@@ -247,10 +248,18 @@ async function show(
   json: boolean,
 ): Promise<{ rows: number; more: boolean }> {
   let rows = 0;
-  for await (const row of client.table(table).scan(options)) {
-    if (rows === maxRows) return { rows, more: true };
-    rows++;
-    await (json ? writeJson(row) : writeRow(row));
+  const { onProgress, clear } = countRows(!json, "rows examined");
+  // One more row tells whether there are more. On a page of its own, it could cost a second search of the table.
+  const bounds = Number.isSafeInteger(maxRows + 1) && { maxRows: maxRows + 1, limit: options.limit + 1 };
+  try {
+    for await (const row of client.table(table).scan({ ...options, ...bounds, onProgress })) {
+      if (rows === maxRows) return { rows, more: true };
+      rows++;
+      if (process.stdout.isTTY) clear();
+      await (json ? writeJson(row) : writeRow(row));
+    }
+  } finally {
+    clear();
   }
   return { rows, more: false };
 }
@@ -260,7 +269,13 @@ async function aggregate(table: string, words: readonly string[], flags: Aggrega
   const groupBy = groupArguments(flags.by ?? "", flags.timeZone);
   const columns = groupBy.map((term) => (typeof term === "string" ? term : term.as));
   const options = { ...rangeOptions(flags), aggregates: words.map(aggregateArgument), groupBy };
-  const answer = await withClient(flags, (client) => client.table(table).aggregate(options));
+  const { onProgress, clear } = countRows(flags.json !== true, "rows read");
+  const answer = await withClient(flags, (client) =>
+    client
+      .table(table)
+      .aggregate({ ...options, onProgress })
+      .finally(clear),
+  );
   if (flags.json === true) return writeJson(answer);
   const names = [...new Set(answer.groups.flatMap((group) => Object.keys(group)))].filter((name) => name !== "group");
   await writeTable(

@@ -8,6 +8,7 @@ import { withRetries } from "../rows/retry.js";
 import { measureTenants, type TenantTable, tenantRows, tenantTables } from "../tenants/rows.js";
 import { listArgument } from "./arguments.js";
 import { UsageError } from "./failure.js";
+import { countRows } from "./long-operation.js";
 import { cellText, note, write, writeJson, writeTable } from "./output.js";
 import { type CommonOptions, deadlineOf, withClient } from "./session.js";
 import { exportToFile, exportToFolder, type TableRows } from "./tenant-export.js";
@@ -103,14 +104,17 @@ export async function deleteTenant(tenant: string, flags: TenantFlags & { readon
 
 async function deleteRows(client: Client, table: string, tenant: string, flags: CommonOptions): Promise<number> {
   let rows = 0;
+  const counter = countRows(flags.json !== true, `rows of table ${table} deleted`);
+  const onProgress = (step: { readonly rows: number }): void => counter.onProgress({ rows: rows + step.rows });
   await withRetries(async () => {
     try {
-      rows += (await client.table(table).deleteRange({ filter: { $tenant: tenant }, ...deadlineOf(flags) })).deleted;
+      const range = { filter: { $tenant: tenant }, ...deadlineOf(flags), onProgress };
+      rows += (await client.table(table).deleteRange(range)).deleted;
     } catch (error) {
       if (error instanceof FaultError) rows += Number(error.detail.deleted ?? 0);
       throw error;
     }
-  });
+  }).finally(counter.clear);
   return rows;
 }
 

@@ -1,18 +1,29 @@
 // Implements `foreshard verify TABLE[/FRAGMENT]`, which compares all replicas and reports the result per fragment.
 // Exits with 1 if replicas differ or a comparison times out.
+// Each primary compares a few fragments at a time, so a cancelled command leaves little work behind.
 
+import { setTimeout as pause } from "node:timers/promises";
 import type { Command } from "commander";
-import type { Client, VerifyInfo } from "../../cluster/client/index.js";
+import { type Client, FaultError, type VerifyInfo } from "../../cluster/client/index.js";
+import { Steps } from "../../cluster/client/steps.js";
 import { exitCodes } from "./failure.js";
+import { interruptible } from "./long-operation.js";
 import { fragmentArgument } from "./move-lines.js";
 import { writeJson, writeTable } from "./output.js";
-import { startProgress } from "./progress.js";
+import { startShare } from "./progress.js";
 import { acting, type CommonOptions, withClient, withCommon } from "./session.js";
 
-const pollIntervalMs = 200;
-/** The request is repeated because a new primary would not know about it. */
-const resendIntervalMs = 3000;
-const defaultDeadlineMs = 120_000;
+const tuning = {
+  pollIntervalMs: 200,
+  /** The request is repeated because a new primary would not know about it. */
+  resendIntervalMs: 3000,
+  /** What one primary compares at a time. A larger fragment is compared alone. */
+  fragmentsAtOnce: 32,
+  bytesAtOnce: 64 * 1024 * 1024,
+  /** Without `--deadline`, each fragment gets this long, plus the time to read it at the lowest rate. */
+  baseTimeoutMs: 120_000,
+  minBytesPerMs: 250,
+} as const;
 
 export function addVerifyCommand(program: Command): void {
   withCommon(program.command("verify").argument("<table>", "TABLE, or TABLE/FRAGMENT such as users/16"))
@@ -22,7 +33,10 @@ export function addVerifyCommand(program: Command): void {
 
 async function verify(what: string, options: CommonOptions): Promise<void> {
   const { table, fragment } = what.includes("/") ? fragmentArgument(what) : { table: what, fragment: undefined };
-  const lines = await withClient(options, (client) => compare(client, table, fragment, options));
+  const lines = await withClient(options, (client) =>
+    interruptible("no fragment was compared", (signal) => compare(client, table, fragment, options, signal)),
+  );
+  if (lines === undefined) return;
   const bad = lines.some(({ result }) => result !== "same");
   if (bad) process.exitCode = exitCodes.fault;
   if (options.json === true) return writeJson({ table, same: !bad, fragments: lines });
@@ -43,40 +57,95 @@ interface Line extends VerifyInfo {
   readonly result: "same" | "DIFFERENT" | "not compared in time" | "not all answered";
 }
 
+/** A comparison that this command has requested. Only a result after `lsn` counts. */
+interface Comparison {
+  lsn: number;
+  readonly endMs: number;
+  readonly askedMs: number;
+  /** Kept, because a failover erases it from the leader's report. */
+  result?: VerifyInfo;
+}
+
+/** After `signal` or the deadline, returns the results so far. */
 export async function compare(
   client: Client,
   table: string,
   fragment: number | undefined,
   options: CommonOptions,
+  signal?: AbortSignal,
 ): Promise<readonly Line[]> {
-  const endMs = performance.now() + (options.deadline ?? defaultDeadlineMs);
-  let lines = await client.cluster.verify(table, fragment, true);
-  const since = new Map(lines.map(({ fragment: id, lsn }) => [id, lsn]));
-  const isNew = ({ fragment: id, verified }: VerifyInfo): boolean => (verified?.lsn ?? 0) > (since.get(id) ?? 0);
-  const bar = startProgress(options.json !== true, lines.length);
-  let askedMs = performance.now();
+  signal?.throwIfAborted();
+  const endMs = performance.now() + (options.deadline ?? Number.POSITIVE_INFINITY);
+  const steps = new Steps({});
+  const goesOn = (): boolean => signal?.aborted !== true && performance.now() < endMs;
+  const ask = (id: number | undefined, begin: boolean) =>
+    steps.run(() => client.cluster.verify(table, id, begin), goesOn);
+  const begun = new Map<number, Comparison>();
+  const request = async ({ fragment: id, lsn, bytes = 0 }: VerifyInfo): Promise<void> => {
+    const nowMs = performance.now();
+    const timeoutMs = options.deadline ?? tuning.baseTimeoutMs + bytes / tuning.minBytesPerMs;
+    const comparison = begun.get(id) ?? { lsn, endMs: nowMs + timeoutMs, askedMs: Number.NEGATIVE_INFINITY };
+    if (nowMs - comparison.askedMs < tuning.resendIntervalMs) return;
+    begun.set(id, { ...comparison, askedMs: nowMs });
+    await ask(id, true).catch((error: unknown) => {
+      const wasMerged = error instanceof FaultError && error.code === "UNKNOWN_FRAGMENT";
+      if (!wasMerged) throw error;
+    });
+  };
+  const bar = startShare(options.json !== true, `verifying ${table}`);
   try {
-    while (!lines.every(isNew) && performance.now() < endMs) {
-      await new Promise((resolve) => setTimeout(resolve, pollIntervalMs));
-      const again = performance.now() - askedMs > resendIntervalMs;
-      if (again) askedMs = performance.now();
-      lines = again
-        ? await client.cluster.verify(table, fragment, true)
-        : await client.cluster.verify(table, fragment, false);
-      // A fragment that appears later, as after a split, may have an old result. Wait for the next request to verify
-      // it.
-      for (const { fragment: id, lsn } of lines) if (!since.has(id)) since.set(id, lsn);
-      const done = lines.filter(isNew).length;
-      bar.update(done, done);
+    for (let before: readonly VerifyInfo[] = []; ; ) {
+      const lines = await ask(fragment, false);
+      forgetMerged(before, lines, begun);
+      before = lines;
+      noteResults(lines, begun);
+      const open = lines.filter((line) => isOpen(begun.get(line.fragment)));
+      if (open.length === 0 || !goesOn()) return lines.map((line) => lineOf(line, begun.get(line.fragment)?.result));
+      bar.update(1 - open.length / lines.length);
+      for (const line of admitted(open)) await request(line);
+      await pause(tuning.pollIntervalMs);
     }
   } finally {
     bar.end();
   }
-  return lines.map((line) => ({ ...line, result: resultOf(line, isNew(line)) }));
 }
 
-function resultOf({ verified, copies }: VerifyInfo, isNew: boolean): Line["result"] {
-  if (!isNew || verified === null) return "not compared in time";
-  if (verified.differ.length > 0) return "DIFFERENT";
-  return verified.agree.length < copies ? "not all answered" : "same";
+function noteResults(lines: readonly VerifyInfo[], begun: Map<number, Comparison>): void {
+  for (const line of lines) {
+    const comparison = begun.get(line.fragment);
+    if (comparison === undefined) continue;
+    // A new leader reports 0 until it has heard from the primary.
+    comparison.lsn ||= line.lsn;
+    if ((line.verified?.lsn ?? 0) > comparison.lsn) comparison.result ??= line;
+  }
+}
+
+/** A fragment that has absorbed its right neighbour has new rows, so it is compared again. Lines are in key order. */
+function forgetMerged(before: readonly VerifyInfo[], now: readonly VerifyInfo[], begun: Map<number, Comparison>): void {
+  const live = new Set(now.map(({ fragment }) => fragment));
+  for (const [at, { fragment }] of before.entries()) {
+    const right = before[at + 1];
+    if (right !== undefined && !live.has(right.fragment)) begun.delete(fragment);
+  }
+}
+
+function isOpen(comparison: Comparison | undefined): boolean {
+  return comparison === undefined || (comparison.result === undefined && performance.now() < comparison.endMs);
+}
+
+/** The first fragments of each primary. */
+function admitted(open: readonly VerifyInfo[]): readonly VerifyInfo[] {
+  const loads = new Map<string, { readonly count: number; readonly total: number }>();
+  return open.filter(({ primary, bytes = 0 }) => {
+    const { count = 0, total = 0 } = loads.get(primary) ?? {};
+    loads.set(primary, { count: count + 1, total: total + bytes });
+    return count === 0 || (count < tuning.fragmentsAtOnce && total + bytes <= tuning.bytesAtOnce);
+  });
+}
+
+function lineOf(latest: VerifyInfo, compared: VerifyInfo | undefined): Line {
+  if (!compared?.verified) return { ...latest, result: "not compared in time" };
+  const { verified, copies } = compared;
+  if (verified.differ.length > 0) return { ...compared, result: "DIFFERENT" };
+  return { ...compared, result: verified.agree.length < copies ? "not all answered" : "same" };
 }

@@ -177,6 +177,7 @@ const verifyLine = z.object({
   copies: count,
   /** The current LSN. A comparison that starts now will have a later one. */
   lsn: count,
+  bytes: count.optional(),
   verified: verified.nullable(),
 });
 export type VerifyLine = Immutable<z.output<typeof verifyLine>>;
