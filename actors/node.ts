@@ -15,7 +15,6 @@ import type { LedgerEvent } from "../src/ledger/event.js";
 import { StoredView } from "../src/ledger/stored-view.js";
 import { createTail } from "../src/ledger/tail.js";
 import { createCapacityMeter } from "../src/load/capacity.js";
-import { createRate } from "../src/load/rate.js";
 import { SharedReader } from "../src/log/shared-reader.js";
 import { type FragmentId, subjects } from "../src/names/subjects.js";
 import { decodePeerRequest, type PeerAnswer } from "../src/protocol/peer.js";
@@ -27,7 +26,6 @@ import { createDemandReporter } from "./node/demand.js";
 import { DiskReads, diskReadsTimer } from "./node/disk-reads.js";
 import { onExec } from "./node/exec.js";
 import { expedite } from "./node/expedite.js";
-import { createGate, gateTimer, openGate } from "./node/gate.js";
 import {
   armUrgent,
   beat,
@@ -99,7 +97,6 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
     pauses: new Map(),
     opsOfUsers: new Map(),
     accessBySubject: new Map(),
-    rate: config.userPerSecond === undefined ? undefined : createRate(config.userPerSecond),
     bytesUnderWay: 0,
     beats: new Map(),
     urgentArmed: false,
@@ -126,8 +123,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
     recentSamples: new RecentSamples(),
     shedDemand: new ShedDemandMeter(),
     power,
-    admission: createAdmissionState(config),
-    gate: power.configured === undefined ? undefined : createGate(power.configured),
+    admission: createAdmissionState(),
     quotasFingerprint: "",
     leaving: false,
   };
@@ -245,7 +241,6 @@ function onWoke(state: NodeState, message: Extract<NodeMessage, { kind: "woke" }
   if (message.name === beatTimer)
     return [...beat(state, context), ...checkDurability(state, context), ...leaveIfDrained(state)];
   if (message.name === urgentTimer) return urgentBeat(state, context);
-  if (message.name === gateTimer && state.gate !== undefined) return openGate(state, state.gate, context);
   if (message.name === admissionTimer) return onAdmissionTimer(state, context);
   if (message.name === subscriptionsTimer) return reviewSubscriptions(state);
   if (message.name === diskReadsTimer)

@@ -5,7 +5,6 @@
 // - A write is retried only with its original request id, so it is never applied twice (I5).
 // - The client library runs the same actor as an `edge` router, which fetches its views from the cluster's routers.
 
-import { limits } from "../src/config/limits.js";
 import type { Context } from "../src/kernel/context.js";
 import { dispatch, type Handlers } from "../src/kernel/dispatch.js";
 import type { Effect, Effects } from "../src/kernel/effect.js";
@@ -15,23 +14,18 @@ import { countingTickets } from "../src/kernel/tickets.js";
 import { type ClusterRequests, createClusterRequests } from "./router/cluster-requests.js";
 import type { RouterConfig } from "./router/config.js";
 import { createCoreViews } from "./router/core-views.js";
-import { createDispatcher, type Dispatcher, retryTimer } from "./router/dispatcher.js";
+import { Dispatcher, retryTimer } from "./router/dispatcher.js";
 import { createEdgeViews } from "./router/edge-views.js";
 import { createLeaders, type Leaders, leadersTimer } from "./router/leaders.js";
 import { LedgerGuard, ledgerGuardTimer } from "./router/ledger-guard.js";
 import { createLocations, type ViewSource } from "./router/locations.js";
 import type { RouterMessage } from "./router/message.js";
-import { batchTimer, createNodeQueues, flushTimer, type NodeQueues } from "./router/node-queues.js";
+import { batchTimer, flushTimer, NodeQueues } from "./router/node-queues.js";
 import { createNodeSurvey, type NodeSurvey } from "./router/node-survey.js";
-import {
-  Admission,
-  admissionSweepTimer,
-  admissionTimer,
-  type EarlyShedding,
-  maxQueued,
-} from "./router/overload/admission.js";
-import { SendWindows } from "./router/overload/send-window.js";
+import { Admission, admissionSweepTimer, admissionTimer, type EarlyShedding } from "./router/overload/admission.js";
+import { NodeWindows } from "./router/overload/node-windows.js";
 import { ShedReports } from "./router/overload/shed-reports.js";
+import { admissionPolicies } from "./router/overload/tuning.js";
 import { RangeDeletes, rangeDeletesTimer } from "./router/queries/delete-range.js";
 import { ForwardedDeletes } from "./router/queries/forwarded-deletes.js";
 import { createRequestHandler, graceTimer, type RequestHandler } from "./router/request-handler.js";
@@ -86,22 +80,10 @@ export function createRouter(config: RouterConfig, { hash }: RouterPorts): Route
   const tickets = countingTickets();
   const source = config.reach === "core" ? createCoreViews(config.partitions, tickets) : createEdgeViews(tickets);
   const locations = createLocations(source, hash);
-  const windows = new SendWindows();
+  const windows = new NodeWindows();
   const reports = new ShedReports();
-  const queues = createNodeQueues(config, {
-    tickets,
-    locations,
-    windows,
-    reports,
-    isSenderOverloaded: ({ group }, nowMs) => admission.isSenderOverloaded(group, nowMs),
-  });
-  const dispatcher = createDispatcher(config, {
-    queues,
-    locations,
-    source,
-    reports,
-    detectorOf: ({ operation, tenant }) => admission.detectorOf(operation.group, tenant),
-  });
+  const queues = new NodeQueues(config, { tickets, locations, windows, reports });
+  const dispatcher = new Dispatcher(config, { queues, locations, source, reports, windows });
   const tracker = createRequestTracker(dispatcher, { ...config, cachesTables: config.reach === "edge" });
   const leaders = createLeaders(config, tracker, locations, tickets);
   const tableChanges = createTableChanges(config, tracker, locations, leaders, hash);
@@ -119,7 +101,8 @@ export function createRouter(config: RouterConfig, { hash }: RouterPorts): Route
   const forwardedDeletes = new ForwardedDeletes(tracker, tickets);
   const executors = { clusterRequests, transactions, rangeDeletes, forwardedDeletes };
   const requestHandler: RequestHandler = createRequestHandler(services, { ...executors, subrequests, source });
-  const admission: Admission = new Admission({ ...services, windows, reports, start: requestHandler.accept });
+  const policy = admissionPolicies[config.reach];
+  const admission = new Admission(policy, { ...services, windows, reports, start: requestHandler.accept });
   const guard = new LedgerGuard(config, source, tickets, (request, context) => admission.accept(request, context));
   const parts = {
     guard,
@@ -138,11 +121,13 @@ export function createRouter(config: RouterConfig, { hash }: RouterPorts): Route
   const isIdle = (): boolean => admission.queued === 0 && tracker.waiting() === 0 && telling.open === 0;
   return {
     shedding: admission,
-    mailboxLimit: config.reach === "edge" ? maxQueued.edge : limits.mailbox,
+    mailboxLimit: policy.maxQueued,
     step(message, context) {
       admission.nowMs = context.nowMs;
-      const own = concat(dispatch(handlers, state, message, context), dispatcher.refill(context));
-      const effects = subrequests.deliver(own, context);
+      let effects = subrequests.deliver(dispatch(handlers, state, message, context), context);
+      // A call that is shed may end a subrequest, whose callback may queue further calls.
+      for (let more = dispatcher.refill(context); more.length > 0; more = dispatcher.refill(context))
+        effects = concat(effects, subrequests.deliver(more, context));
       if (state.stopping && isIdle()) return [...effects, ...leave];
       return concat(effects, concat(tracker.arm(context), admission.arm(context)));
     },

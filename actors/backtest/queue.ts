@@ -1,9 +1,8 @@
-// Models latency at a simulated node from its load and capacity: admission control (`src/load/admission.ts`) in front
-// of a server with some headroom.
-// - Requests not admitted within the admission timeout are rejected.
+// Models latency at a simulated node from its load and capacity: a rate limiter in front of a server with some
+// headroom.
+// - Requests that would wait longer than `maxWaitMs` count as not served.
 // - Latency grows with load, and never falls when capacity is reduced.
 
-import { defaultBurstMs, defaultWaitMs } from "../../src/load/admission.js";
 import { headroom } from "../../src/load/capacity.js";
 
 export interface QueueResult {
@@ -15,6 +14,8 @@ export interface QueueResult {
 
 /** Latency without queueing. */
 const baseMs = 2;
+const maxWaitMs = 40;
+const burstMs = 100;
 const tail = Math.log(100);
 const maxUse = 0.9999;
 
@@ -27,10 +28,10 @@ export function simulateQueue(
   seconds: number,
 ): QueueResult {
   const allowed = Math.max(1e-9, capacity * share);
-  const maxBacklog = (allowed * defaultWaitMs) / 1000;
+  const maxBacklog = (allowed * maxWaitMs) / 1000;
   const after = backlog + (rate - allowed) * seconds;
   const left = Math.min(maxBacklog, Math.max(0, after));
-  const gateMs = Math.min(defaultWaitMs, gateWaitMs(rate, allowed) + (Math.max(left, backlog) * 1000) / allowed);
+  const gateMs = Math.min(maxWaitMs, gateWaitMs(rate, allowed) + (Math.max(left, backlog) * 1000) / allowed);
   return {
     backlog: left,
     refused: Math.max(0, after - maxBacklog),
@@ -44,7 +45,7 @@ export function simulateQueue(
  */
 function gateWaitMs(rate: number, allowed: number): number {
   const use = Math.min(maxUse, rate / allowed);
-  const burst = (allowed * defaultBurstMs) / 1000;
+  const burst = (allowed * burstMs) / 1000;
   return (Math.max(0, tail / (2 * (1 - use)) - burst) * 1000) / allowed;
 }
 

@@ -1,119 +1,135 @@
-// Admission control by queueing delay. A node starts a slice of work and then yields, so that heartbeats, log records
-// and running operations come first. Requests wait meanwhile in a queue that is fair between client groups,
-// and between the tenants of a group.
-// - The queue never waits for a rate: a wrong capacity estimate changes the slice size, not the throughput.
-// - A rejected operation has not been started. Commits and aborts are neither delayed nor rejected.
-// - Scans and aggregates run for an unknown time, so each group runs a limited number of them at once.
+// A node's admission control. The node starts a slice of work and then yields, so that heartbeats, log records and
+// running operations come first. Operations wait meanwhile in a fair queue.
+// - They also wait for a configured capacity, writes for the store's backlog, and scans for other scans of their group.
+// - An operation that would outlast its sender's attempt is pushed back with OVERLOADED, and waits at the sender.
+// - Such an operation has not been started. Commits and aborts are neither delayed nor pushed back.
+// - A wrong estimate of the capacity changes the slice size, not the throughput.
 
 import { limits } from "../../src/config/limits.js";
+import { FairQueue, type Flow, isWithinShare } from "../../src/flow/fair-queue.js";
+import { type Rate, RateLimiter } from "../../src/flow/rate-limiter.js";
 import { resolvesTransaction } from "../../src/fragment/participant.js";
 import type { Context } from "../../src/kernel/context.js";
 import { type Effect, type Effects, none } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
-import { DelayQueue } from "../../src/load/delay-queue.js";
-import { noTenant, type TenantGroup } from "../../src/load/tenant-group.js";
+import type { ConfiguredCapacity } from "../../src/load/capacity-limit.js";
+import { kindOf } from "../../src/load/kinds.js";
 import { estimatedWork } from "../../src/load/work.js";
+import type { Op } from "../../src/query/exec.js";
 import { deadlinePassed } from "../shard/answer.js";
-import type { Done } from "../shard/jobs.js";
-import { offerToGate } from "./gate.js";
 import { dispatchPart, onDone } from "./jobs.js";
-import type { AdmissionState, GroupRequest, Job, NodeConfig, NodeState } from "./state.js";
+import type { AdmissionState, Job, NodeConfig, NodeState, QueuedOps } from "./state.js";
 
 export const admissionTimer = "admission";
-const firstPart = [0];
-const scansPerGroup = 8;
-const minSliceWork = 64;
-/** Smaller slices waste CPU on small log records and system calls, so a slow node uses longer ones. */
-const efficientSliceWork = 1024;
-/** Durations as multiples of the latency objective. */
-const ofObjective = { minSlice: 0.01, maxSlice: 0.08, target: 0.1, maxWait: 0.4, interval: 2 };
+
+const tuning = {
+  /** Smaller slices waste CPU on small log records and system calls, so a slow node uses longer ones. */
+  slice: { minWork: 64, efficientWork: 1024, minMs: 10, maxMs: 80 },
+  /** The longest wait, as a share of the attempt's timeout. For a scan, it is a share of the time to its deadline. */
+  rowWaitShare: 0.75,
+  scanWaitShare: 0.5,
+  retryAfterMs: 100,
+  /** How often the queue is checked while it waits for something other than the CPU. */
+  pollMs: 5,
+  capacityBurstMs: 100,
+  scansPerFlow: 8,
+} as const;
+
+const kinds = ["read", "write", "scan"] as const;
 
 export function objectiveOf({ latencyObjectiveMs }: NodeConfig): number {
   return latencyObjectiveMs ?? limits.defaultLatencyObjectiveMs;
 }
 
-export function createAdmissionState(config: NodeConfig): AdmissionState {
-  const objectiveMs = objectiveOf(config);
-  const queue = new DelayQueue<GroupRequest>(objectiveMs * ofObjective.target, objectiveMs * ofObjective.interval);
-  return { queue, sliceWork: 0, startedAtMs: 0, timer: "off", scans: [] };
+export function createAdmissionState(): AdmissionState {
+  return {
+    queue: new FairQueue<QueuedOps>(({ price, work }) => price || work),
+    capacity: new RateLimiter(tuning.capacityBurstMs),
+    rates: new RateLimiter(),
+    sliceWork: 0,
+    startedAtMs: 0,
+    expireAtMs: Number.POSITIVE_INFINITY,
+    timer: "off",
+    scans: [],
+  };
 }
 
-/** `groups`: the client group of each part. */
-export function admit(state: NodeState, id: number, job: Job, groups: readonly string[], context: Context): Effects {
-  const effects: Effect[] = [];
-  const { admission } = state;
+export function admit(state: NodeState, id: number, job: Job, context: Context): Effects {
+  const { admission, config } = state;
+  const { queue } = admission;
+  const { nowMs } = context;
   // A request that arrived after the last start shows that the node has yielded since.
-  if (job.begunAtMs > admission.startedAtMs + (state.config.admissionSlice?.pauseMs ?? 0) && admission.queue.size === 0)
+  if (job.begunAtMs > admission.startedAtMs + (config.admissionSlice?.pauseMs ?? 0) && queue.length === 0)
     admission.sliceWork = 0;
-  if (
-    admission.queue.size === 0 &&
-    admission.timer !== "yield" &&
-    isOneRowOperation(job) &&
-    admission.sliceWork < maxSliceWork(state)
-  ) {
-    const [group = ""] = groups;
-    const work = job.parts[0]?.ops.reduce((sum, op) => sum + estimatedWork(op), 0) ?? 0;
-    start(state, { id, job, group, parts: firstPart, work }, context, effects);
-    return effects;
-  }
-  for (const { group, tenant, own } of flowsOf(job, groups)) {
-    const parts: number[] = [];
-    let work = 0;
-    let isScan = false;
-    for (const part of own) {
-      const ops = job.parts[part]?.ops ?? [];
-      const places: number[] = [];
-      ops.forEach((op, index) => {
-        if (resolvesTransaction(op)) places.push(index);
-        else work += estimatedWork(op);
-        isScan ||= op.op === "scan" || op.op === "aggregate";
-      });
-      if (places.length > 0) effects.push(...dispatchPart(state, id, job, part, places, context.nowMs));
-      if (places.length < ops.length) parts.push(part);
+  const hasTurn = admission.sliceWork < maxSliceWork(state);
+  const effects: Effect[] = [];
+  for (let part = 0; part < job.parts.length; part++) {
+    const { resolving, entries } = entriesOf(state, id, job, part);
+    if (resolving.length > 0) effects.push(...dispatchPart(state, id, job, part, resolving, nowMs));
+    for (const entry of entries) {
+      if (hasTurn && queue.length === 0 && hasCapacity(state, nowMs) && isReady(state, entry))
+        effects.push(...start(state, entry, nowMs));
+      else if (entry.price > 0 && !queue.hasRoom(entry, limits.nodeOpsWaiting / 2))
+        effects.push(...pushBack(state, entry, nowMs));
+      else {
+        queue.push(entry);
+        admission.expireAtMs = Math.min(admission.expireAtMs, entry.untilMs);
+      }
     }
-    // Operations beyond a tenant's rate have been answered, and must not take the place of others in the queue.
-    if (parts.length === 0 || (tenant !== noTenant && parts.every((part) => waitingIn(job, part).length === 0)))
-      continue;
-    const { begunAtMs: sinceMs, deadlineAtMs } = job;
-    // One large query queues a scan for each fragment, which is no overload while its deadline is far.
-    const maxWaitMs = isScan ? (deadlineAtMs - sinceMs) / 2 : objectiveOf(state.config) * ofObjective.maxWait;
-    const request = { id, job, group, parts, isScan, work, sinceMs, maxWaitMs, deadlineAtMs };
-    admission.queue.add(flowName(group, isScan), request, tenant);
   }
-  return effects.concat(startQueued(state, context));
+  return queue.length === 0 ? effects : effects.concat(startQueued(state, context));
 }
 
-/** The usual request under light load. It bypasses an empty queue. */
-function isOneRowOperation({ count, parts }: Job): boolean {
-  const op = parts[0]?.ops[0];
-  return count === 1 && (op?.op === "get" || (op?.op === "write" && !resolvesTransaction(op)));
+/** Divides the open operations of a part. Under a configured capacity, an entry takes about one poll's budget. */
+function entriesOf(
+  state: NodeState,
+  id: number,
+  job: Job,
+  part: number,
+): { resolving: number[]; entries: QueuedOps[] } {
+  const { configured } = state.power;
+  const maxPrice = ((configured?.budgetPerSecond ?? Number.POSITIVE_INFINITY) * tuning.pollMs) / 1000;
+  const resolving: number[] = [];
+  const entries: QueuedOps[] = [];
+  let entry: QueuedOps | undefined;
+  for (const [index, op] of (job.parts[part]?.ops ?? []).entries()) {
+    if (job.results[part]?.[index] !== undefined) continue;
+    if (resolvesTransaction(op)) {
+      resolving.push(index);
+      continue;
+    }
+    const kind = queueKindOf(op);
+    if (entry?.kind !== kind || entry.price >= maxPrice) {
+      const { group, member } = lineOf(job.flows[part] as Flow, kind);
+      const untilMs = waitsUntilMs(state.config, job, kind);
+      entry = { group, member, kind, id, job, part, places: [], work: 0, price: 0, untilMs };
+      entries.push(entry);
+    }
+    entry.places.push(index);
+    entry.work += estimatedWork(op);
+    entry.price += configured?.price(kindOf(op)) ?? 0;
+  }
+  return { resolving, entries };
 }
 
-interface Flow {
-  readonly group: string;
-  readonly tenant: TenantGroup;
-  /** Indexes into the job's parts. */
-  readonly own: number[];
+function queueKindOf({ op }: Op): QueuedOps["kind"] {
+  if (op === "scan" || op === "aggregate") return "scan";
+  return op === "write" ? "write" : "read";
 }
 
-function flowsOf({ divided }: Job, groups: readonly string[]): Iterable<Flow> {
-  const flows = new Map<string, Flow>();
-  groups.forEach((group, part) => {
-    const tenant = divided?.tenants[part] ?? noTenant;
-    const key = divided === undefined ? group : `${tenant} ${group}`;
-    const known = flows.get(key);
-    if (known === undefined) flows.set(key, { group, tenant, own: [part] });
-    else known.own.push(part);
-  });
-  return flows.values();
+/** Each kind waits for something else, so it must not block the other kinds of its flow. */
+function lineOf(flow: Flow, kind: QueuedOps["kind"]): Flow {
+  return kind === "read" ? flow : { group: flow.group, member: `${flow.member} ${kind}` };
 }
 
-function flowName(group: string, isScan: boolean): string {
-  return `${isScan ? "scan" : "row"} ${group}`;
+function waitsUntilMs({ timing }: NodeConfig, { begunAtMs, deadlineAtMs }: Job, kind: QueuedOps["kind"]): number {
+  const leftMs = deadlineAtMs - begunAtMs;
+  if (kind === "scan") return begunAtMs + leftMs * tuning.scanWaitShare;
+  return begunAtMs + Math.min(leftMs, timing.askTimeoutMs) * tuning.rowWaitShare;
 }
 
-export function isQueued({ admission: { queue } }: NodeState, group: string, tenant: TenantGroup): boolean {
-  return queue.has(flowName(group, false), tenant) || queue.has(flowName(group, true), tenant);
+export function isQueued({ admission: { queue } }: NodeState, flow: Flow): boolean {
+  return kinds.some((kind) => queue.lengthOf(lineOf(flow, kind)) > 0);
 }
 
 export function onAdmissionTimer(state: NodeState, context: Context): Effects {
@@ -122,97 +138,104 @@ export function onAdmissionTimer(state: NodeState, context: Context): Effects {
   return startQueued(state, context);
 }
 
-/** Sheds what has waited too long, and starts requests until the slice is full. */
-export function startQueued(state: NodeState, context: Context): Effects {
-  const { admission, config, jobs } = state;
+/** Starts operations until the slice is full, and pushes back those that have waited too long. */
+export function startQueued(state: NodeState, { nowMs }: Context): Effects {
+  const { admission, config } = state;
   const { queue } = admission;
-  if (queue.size === 0 || admission.timer === "yield") return none;
-  const { nowMs } = context;
-  const objectiveMs = objectiveOf(config);
+  if (queue.length === 0 || admission.timer === "yield") return none;
   const maxWork = maxSliceWork(state);
-  const effects = queue.shed(nowMs).flatMap((request) => reject(state, request, nowMs));
-  if (admission.scans.length > 0) admission.scans = admission.scans.filter(({ id }) => jobs.has(id));
-  const canStart = ({ isScan, group }: GroupRequest): boolean =>
-    !isScan || admission.scans.filter((scan) => scan.group === group).length < scansPerGroup;
-  while (admission.sliceWork < maxWork) {
-    const request = queue.take(nowMs, canStart);
-    if (request === undefined) break;
-    if (request.isScan) admission.scans.push({ id: request.id, group: request.group });
-    start(state, request, context, effects);
+  const effects: Effect[] = [];
+  while (admission.sliceWork < maxWork && hasCapacity(state, nowMs)) {
+    const entry = queue.shift((first) => isReady(state, first));
+    if (entry === undefined) break;
+    effects.push(...(nowMs < entry.job.deadlineAtMs ? start(state, entry, nowMs) : pushBack(state, entry, nowMs)));
   }
-  if (queue.size === 0) return effects;
+  for (const entry of takeExpired(admission, nowMs)) effects.push(...pushBack(state, entry, nowMs));
+  if (queue.length === 0) return effects;
   if (admission.sliceWork >= maxWork) {
     admission.timer = "yield";
     effects.push({ kind: "wake", name: admissionTimer, afterMs: config.admissionSlice?.pauseMs ?? 0 });
   } else if (admission.timer === "off") {
     admission.timer = "poll";
-    effects.push({ kind: "wake", name: admissionTimer, afterMs: objectiveMs * ofObjective.target });
+    effects.push({ kind: "wake", name: admissionTimer, afterMs: tuning.pollMs });
   }
   return effects;
 }
 
+function takeExpired(admission: AdmissionState, nowMs: number): readonly QueuedOps[] {
+  if (nowMs < admission.expireAtMs) return [];
+  let nextMs = Number.POSITIVE_INFINITY;
+  const expired = admission.queue.extract(({ untilMs }) => {
+    if (untilMs > nowMs) nextMs = Math.min(nextMs, untilMs);
+    return untilMs <= nowMs;
+  });
+  admission.expireAtMs = Math.max(nextMs, nowMs + tuning.pollMs);
+  return expired;
+}
+
 function maxSliceWork({ config, power }: NodeState): number {
   if (config.admissionSlice !== undefined) return config.admissionSlice.work;
-  const workPerObjective = (power.workPerSecond * objectiveOf(config)) / 1000;
-  const efficient = Math.min(efficientSliceWork, workPerObjective * ofObjective.maxSlice);
-  return Math.max(minSliceWork, workPerObjective * ofObjective.minSlice, efficient);
+  const { minWork, efficientWork, minMs, maxMs } = tuning.slice;
+  const workPerMs = power.workPerSecond / 1000;
+  return Math.max(minWork, workPerMs * minMs, Math.min(efficientWork, workPerMs * maxMs));
 }
 
-function start(
-  state: NodeState,
-  { id, job, group, parts, work }: Pick<GroupRequest, "id" | "job" | "group" | "parts" | "work">,
-  context: Context,
-  effects: Effect[],
-): void {
-  state.admission.sliceWork += work;
-  state.admission.startedAtMs = context.nowMs;
-  state.power.delays.admitted(context.nowMs - job.waitingSinceMs);
-  for (const part of parts) {
-    const places = waitingIn(job, part);
-    if (places.length === 0) continue;
-    if (state.gate === undefined) noteRetries(state, job, part, context.nowMs);
-    const started =
-      state.gate === undefined
-        ? dispatchPart(state, id, job, part, places, context.nowMs)
-        : offerToGate(
-            state,
-            state.gate,
-            group,
-            places.map((index) => ({ job: id, part, index })),
-            context,
-          );
-    for (const effect of started) effects.push(effect);
-  }
+function rateOf({ budgetPerSecond }: ConfiguredCapacity): Rate {
+  return { name: "capacity", perSecond: budgetPerSecond };
 }
 
-/** An operation that was rejected earlier and runs now must not also count as unserved demand. */
-function noteRetries({ sampling }: NodeState, job: Job, part: number, nowMs: number): void {
-  for (const op of job.parts[part]?.ops ?? []) sampling?.unserved.served(op, nowMs);
+function hasCapacity({ admission, power: { configured } }: NodeState, nowMs: number): boolean {
+  return configured === undefined || admission.capacity.waitMs(rateOf(configured), 0, nowMs) === 0;
 }
 
-function reject(state: NodeState, { id, job, parts, sinceMs }: GroupRequest, nowMs: number): Effects {
-  const retryAfterMs = Math.ceil(objectiveOf(state.config) * ofObjective.target);
-  const message = `node ${state.config.id} is overloaded; retry in ${retryAfterMs} ms`;
+function isReady({ admission, jobs, wiring }: NodeState, { kind, id, group, member }: QueuedOps): boolean {
+  if (kind !== "scan") return kind === "read" || wiring.store.needsBackpressure?.() !== true;
+  admission.scans = admission.scans.filter((scan) => jobs.has(scan.id));
+  // The scans of one message count as one, because none of them is answered before the last.
+  if (admission.scans.some((scan) => scan.id === id)) return true;
+  const ofGroup = admission.scans.filter((scan) => scan.group === group);
+  return isWithinShare(ofGroup.filter((scan) => scan.member === member).length, ofGroup.length, tuning.scansPerFlow);
+}
+
+function start(state: NodeState, entry: QueuedOps, nowMs: number): Effects {
+  const { admission, power, sampling } = state;
+  const { id, job, part } = entry;
+  const places = openPlacesOf(entry);
+  if (places.length === 0) return none;
+  admission.sliceWork += entry.work;
+  admission.startedAtMs = nowMs;
+  if (entry.kind === "scan" && admission.scans.every((scan) => scan.id !== id)) admission.scans.push(entry);
+  if (power.configured !== undefined) admission.capacity.charge(rateOf(power.configured), entry.price, nowMs);
+  power.delays.admitted(nowMs - job.waitingSinceMs);
+  // An operation that was pushed back earlier must not also count as unserved demand.
+  for (const index of places) sampling?.unserved.served(job.parts[part]?.ops[index] as Op, nowMs);
+  return dispatchPart(state, id, job, part, places, nowMs);
+}
+
+function pushBack(state: NodeState, entry: QueuedOps, nowMs: number): Effects {
+  const { id, job, part } = entry;
+  const { retryAfterMs } = tuning;
+  const message = `node ${state.config.id} ${obstacleOf(state, entry)}; retry in ${retryAfterMs} ms`;
   const why = nowMs >= job.deadlineAtMs ? deadlinePassed() : fault("OVERLOADED", message, { retryAfterMs });
-  const result = { op: "fault", fault: why } as const;
-  const done: Done[] = [];
-  for (const part of parts)
-    for (const index of waitingIn(job, part)) {
-      const op = job.parts[part]?.ops[index];
-      const cell = job.cells[part]?.cell;
-      if (op !== undefined && cell !== undefined) state.sampling?.unserved.refused(op, cell, retryAfterMs, nowMs);
-      done.push({ slot: { job: id, part, index }, result });
-    }
-  state.sampling?.refused(done.length);
-  state.power.delays.admitted(nowMs - sinceMs);
-  return onDone(state, done);
+  const places = openPlacesOf(entry);
+  const cell = job.cells[part]?.cell;
+  if (cell !== undefined)
+    for (const index of places)
+      state.sampling?.unserved.refused(job.parts[part]?.ops[index] as Op, cell, retryAfterMs, nowMs);
+  state.sampling?.refused(places.length);
+  state.power.delays.admitted(nowMs - job.waitingSinceMs);
+  return onDone(
+    state,
+    places.map((index) => ({ slot: { job: id, part, index }, result: { op: "fault", fault: why } })),
+  );
 }
 
-/** Indexes of the operations that have been neither started nor answered (by a quota, or for a stopped shard). */
-function waitingIn({ parts, results }: Job, part: number): number[] {
-  const places: number[] = [];
-  parts[part]?.ops.forEach((op, index) => {
-    if (results[part]?.[index] === undefined && !resolvesTransaction(op)) places.push(index);
-  });
-  return places;
+function obstacleOf(state: NodeState, entry: QueuedOps): string {
+  if (entry.kind === "write" && !isReady(state, entry)) return "delays writes because its disk cannot keep up";
+  return entry.price > 0 ? "has reached its configured capacity" : "is overloaded";
+}
+
+/** An operation is answered while it waits if its shard stops. */
+function openPlacesOf({ job, part, places }: QueuedOps): number[] {
+  return places.filter((index) => job.results[part]?.[index] === undefined);
 }

@@ -1,11 +1,12 @@
 // Validates and admits batches from routers and clients, and splits them by fragment.
 // - Every batch gets one reply: shards reply by the deadline, and the node replies for a shard that has stopped.
-// - Outstanding work is bounded by count and bytes. A batch beyond the bound is rejected as a whole (I2).
-// - Each operation first passes admission control (`admission.ts`).
+// - Outstanding work is bounded by count and bytes. A batch beyond the bound is pushed back as a whole (I2).
+// - Each operation first passes its rates (`rates.ts`) and admission control (`admission.ts`).
 // - A directly connected user may use only a share of the bound.
 // - The client group derives from the identity that the NATS server attached, here or at a router.
 
 import { limits } from "../../src/config/limits.js";
+import type { Flow } from "../../src/flow/fair-queue.js";
 import { resolvesTransaction } from "../../src/fragment/participant.js";
 import type { Context } from "../../src/kernel/context.js";
 import { type Effects, none, type Request } from "../../src/kernel/effect.js";
@@ -23,14 +24,13 @@ import { admit, isQueued } from "./admission.js";
 import { deniedResults, type Restricted, restrictBatch } from "./credentials.js";
 import { formerFoldingFault } from "./former-folding.js";
 import { finish, holdFor, onDone } from "./jobs.js";
-import { refuseBeyondQuota } from "./quotas.js";
+import { refuseBeyondRates } from "./rates.js";
 import { historyFault } from "./sender-history.js";
 import type { Access, Counted, Job, NodeState, TenantParts } from "./state.js";
 import { denyOutdated } from "./tenant-keys.js";
 import { divideByTenant, profilesOf, tenantCell } from "./tenants.js";
 
 const fullRetryMs = 50;
-const partsPerOperation = 64;
 
 export function onExec(state: NodeState, request: Request, access: Access | undefined, context: Context): Effects {
   const decoded = decodeExec(request.body);
@@ -47,15 +47,13 @@ export function onExec(state: NodeState, request: Request, access: Access | unde
   if (exec.shed !== undefined) noteShed(state, exec, access, caller);
   // Commits and aborts have reserved capacity, because rejecting them would keep rows locked.
   const settles = exec.parts.every(({ ops }) => ops.every(resolvesTransaction));
-  const limited = settles ? undefined : user;
   const full = loadFault(state, exec, settles ? 2 : 1);
   const refused =
     historyFault(state, decoded.value) ??
     accessFault(state, exec, access) ??
     (access && formerFoldingFault(state, decoded.value)) ??
     full ??
-    shareFault(state, exec, user, settles ? 1 / 2 : isLight(state, divided, caller) ? 1 / 4 : 0) ??
-    rateFault(state, exec, limited, context);
+    shareFault(state, exec, user, settles ? 1 / 2 : isLight(state, divided, caller) ? 1 / 4 : 0);
   if (refused !== undefined) {
     if (refused === full) noteUnserved(state, exec, divided, caller, context);
     if (refused.code === "OVERLOADED") state.sampling?.refused(countOf(exec));
@@ -151,7 +149,7 @@ function groupIn({ groups }: ExecRequest, { group = -1 }: FragmentOps, caller: s
 /** Whether the batch is only for tenants that have nothing queued. */
 function isLight(state: NodeState, divided: TenantParts | undefined, group: string | undefined): boolean {
   if (divided === undefined || group === undefined) return false;
-  return divided.tenants.every((tenant) => tenant !== noTenant && !isQueued(state, group, tenant));
+  return divided.tenants.every((tenant) => tenant !== noTenant && !isQueued(state, { group, member: tenant }));
 }
 
 /** Limits a direct client to a share of the node's outstanding operations, plus `reserve` of the remainder. */
@@ -171,27 +169,6 @@ function shareFault(
       retryAfterMs: 50,
     },
   );
-}
-
-/** The client library batches requests, so each operation counts as one request. */
-function rateFault(
-  state: NodeState,
-  exec: ExecRequest,
-  user: string | undefined,
-  { nowMs }: Context,
-): Fault | undefined {
-  if (user === undefined || state.rate === undefined) return undefined;
-  // Charge a transaction once, at its primary lock. Otherwise one with more parts than the burst limit would never
-  // pass.
-  const isOtherPart = (op: Op): boolean =>
-    op.op === "write" && op.phase?.kind === "prepare" && op.phase.others === undefined;
-  const retryAfterMs = exec.parts.every(({ ops }) => ops.every(isOtherPart))
-    ? state.rate.take(`${user} parts`, nowMs, countOf(exec) / partsPerOperation)
-    : state.rate.take(user, nowMs, countOf(exec));
-  if (retryAfterMs === 0) return undefined;
-  const { userPerSecond } = state.config;
-  const note = `this user exceeds the limit of ${userPerSecond} operations per second on node ${state.config.id}`;
-  return fault("OVERLOADED", note, { retryAfterMs, limit: userPerSecond ?? 0 });
 }
 
 function returnsDocuments(op: Op): boolean {
@@ -222,14 +199,15 @@ function begin(
   context: Context,
 ): Effects {
   const id = state.nextJob++;
-  const groups: string[] = [];
+  const flows: Flow[] = [];
   const results: Job["results"] = [];
   const cells: (Counted | undefined)[] = [];
   // Not `map`: its arrays differ in kind once it is optimized, which would deoptimize every function that reads them.
   for (const part of exec.parts) {
     const group = groupIn(exec, part, caller.group);
-    cells.push(cellOf(state, part, group, divided?.tenants[groups.length]));
-    groups.push(group);
+    const tenant = divided?.tenants[flows.length];
+    cells.push(cellOf(state, part, group, tenant));
+    flows.push({ group, member: tenant || (state.shards.get(part.fragment)?.table.name ?? "") });
     results.push(new Array<OpResult | undefined>(part.ops.length).fill(undefined));
   }
   const count = countOf(exec);
@@ -239,6 +217,7 @@ function begin(
     from: request.from,
     results,
     parts: exec.parts,
+    flows,
     divided,
     deadlineAtMs: begunAtMs + Math.min(Math.max(0, exec.timeLeftMs), limits.deadlineMs),
     seenMs: exec.seenMs ?? 0,
@@ -259,9 +238,9 @@ function begin(
   if (count === 0) return finish(state, id, job);
   const denied = caller.denied === undefined ? none : onDone(state, deniedResults(id, job, caller.denied));
   if (job.missing === 0) return denied;
-  const refused = state.shared.quotas.isActive ? refuseBeyondQuota(state, id, job, groups, context.nowMs) : none;
+  const refused = refuseBeyondRates(state, id, job, context.nowMs);
   if (job.missing === 0) return refused;
-  return admit(state, id, job, groups, context);
+  return admit(state, id, job, context);
 }
 
 function cellOf(

@@ -139,6 +139,8 @@ export function finish(state: NodeState, id: number, job: Job, nowMs?: number): 
   const results =
     job.divided?.places.map((places) => places.map(({ part, index }) => job.results[part]?.[index] ?? internal())) ??
     job.results.map((part) => part.map((result) => result ?? internal()));
+  for (const part of results)
+    for (const result of part) if (result.op === "fault") state.power.delays.faulted(result.fault);
   const viewSeq = state.partitions.map(({ tail }) => tail.view.seq);
   return [{ kind: "reply", to: job.from, body: encodeExecReply({ viewSeq, results, ...timesAt(state, nowMs) }) }];
 }

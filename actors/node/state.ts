@@ -1,6 +1,8 @@
 // Types for a node's configuration, shards, leases and outstanding requests.
 
 import type { Timing } from "../../src/config/limits.js";
+import type { FairQueue, Flow } from "../../src/flow/fair-queue.js";
+import type { RateLimiter } from "../../src/flow/rate-limiter.js";
 import type { CopyBounds } from "../../src/fragment/copy-rate.js";
 import type { ParkedRange } from "../../src/fragment/parked.js";
 import type { Store } from "../../src/fragment/store.js";
@@ -20,14 +22,11 @@ import type { IdMap } from "../../src/kernel/id-map.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
 import type { StoredView } from "../../src/ledger/stored-view.js";
 import type { Tail } from "../../src/ledger/tail.js";
-import type { Admission } from "../../src/load/admission.js";
 import type { CapacityLimit, CapacityMeter } from "../../src/load/capacity.js";
 import type { Cell } from "../../src/load/counter.js";
-import type { DelayQueue, Queued } from "../../src/load/delay-queue.js";
 import type { Gauges } from "../../src/load/gauges.js";
 import type { ClientGroups } from "../../src/load/group.js";
 import type { MixMeter } from "../../src/load/mix.js";
-import type { Rate } from "../../src/load/rate.js";
 import type { ResourceGauge } from "../../src/load/resources.js";
 import type { Tally } from "../../src/load/tally.js";
 import type { TenantGroup } from "../../src/load/tenant-group.js";
@@ -37,7 +36,7 @@ import type { LogLocation } from "../../src/names/log-segments.js";
 import type { DirectAccess, FragmentId, MemberId, NodeId } from "../../src/names/subjects.js";
 import type { HostSettings } from "../../src/options/derived.js";
 import type { QuotaReport } from "../../src/protocol/quota-shares.js";
-import type { FragmentOps, Op, OpResult } from "../../src/query/exec.js";
+import type { FragmentOps, OpResult } from "../../src/query/exec.js";
 import type { Marks } from "../../src/quota/meter.js";
 import type { TableDef } from "../../src/table/table.js";
 import type { Assignment, ShardReport, SharedState } from "../shard/state.js";
@@ -150,6 +149,8 @@ export interface Job {
   readonly from: ReplyTo;
   readonly results: (OpResult | undefined)[][];
   readonly parts: readonly FragmentOps[];
+  /** The flow of each part. */
+  readonly flows: readonly Flow[];
   /** Set if a table of the request has a tenant key. */
   readonly divided: TenantParts | undefined;
   /** Monotonic time after which operations are no longer started. */
@@ -277,7 +278,6 @@ export interface NodeState {
   /** Outstanding operations of direct clients, by user. */
   readonly opsOfUsers: Map<string, number>;
   readonly accessBySubject: Map<string, Access>;
-  readonly rate: Rate | undefined;
   bytesUnderWay: number;
   readonly beats: Map<Ticket, Beat>;
   /** An early heartbeat is scheduled. */
@@ -299,8 +299,6 @@ export interface NodeState {
   readonly shedDemand: ShedDemandMeter;
   readonly recentSamples: RecentSamples;
   readonly admission: AdmissionState;
-  /** Undefined if there is no capacity limit. */
-  readonly gate: Gate | undefined;
   /** The quota definitions last read from the ledger. */
   quotasFingerprint: string;
   leaving: boolean;
@@ -322,28 +320,33 @@ export interface Place {
   readonly index: number;
 }
 
-/** The parts of a job that belong to one client group and tenant. */
-export interface GroupRequest extends Queued {
+/** Operations of one part that wait for admission together. */
+export interface QueuedOps extends Flow {
+  readonly kind: "read" | "write" | "scan";
   readonly id: number;
   readonly job: Job;
-  readonly group: string;
-  readonly parts: readonly number[];
-  readonly isScan: boolean;
+  readonly part: number;
+  /** Indexes into the part's operations. */
+  readonly places: number[];
+  work: number;
+  /** The cost against the configured capacity, or 0 without one. */
+  price: number;
+  /** When they are pushed back. */
+  readonly untilMs: number;
 }
 
 export interface AdmissionState {
-  readonly queue: DelayQueue<GroupRequest>;
+  readonly queue: FairQueue<QueuedOps>;
+  readonly capacity: RateLimiter;
+  /** The rates of users, tenants and client groups. */
+  readonly rates: RateLimiter;
   /** Work started since the node last yielded. */
   sliceWork: number;
   startedAtMs: number;
-  /** `poll`: only scans are queued, and they wait for running ones. */
+  /** When the queue is next searched for operations to push back. */
+  expireAtMs: number;
+  /** `poll`: the slice has room, but no queued operation can start. */
   timer: "off" | "yield" | "poll";
-  /** Jobs of the scans that may still be running. */
-  scans: { readonly id: number; readonly group: string }[];
-}
-
-export interface Gate {
-  readonly admission: Admission<Place>;
-  price(op: Op): number;
-  armed: boolean;
+  /** One entry for each message whose scans may still be running. */
+  scans: QueuedOps[];
 }

@@ -20,8 +20,6 @@ interface BatchDelay {
   readonly maxMs: number;
   /** Maximum delay of an unusually small batch for an idle node. */
   readonly lingerMs: number;
-  /** The delay while the sender is out of CPU and rejects part of its load. */
-  readonly overloadMs: number;
 }
 
 /** The recent traffic of one queue. */
@@ -39,14 +37,14 @@ const readLimits: LaneLimits = {
   messages: 32,
   ops: 64,
   bytes: 512 * 1024,
-  delay: { fullOps: 32, minMs: 2, maxMs: 8, lingerMs: 2, overloadMs: 40 },
+  delay: { fullOps: 32, minMs: 2, maxMs: 8, lingerMs: 2 },
 };
 /** Writes wait longer: a batch becomes one log record per fragment, and a record costs as much as dozens of writes. */
 const writeLimits: LaneLimits = {
   messages: 32,
   ops: 512,
   bytes: 512 * 1024,
-  delay: { fullOps: 256, minMs: 2, maxMs: 25, lingerMs: 8, overloadMs: 150 },
+  delay: { fullOps: 256, minMs: 2, maxMs: 25, lingerMs: 8 },
 };
 const promptLimits: LaneLimits = { messages: 32, ops: 512, bytes: 512 * 1024 };
 /** Leaves room above the largest send window for the scans of light client groups. */
@@ -64,8 +62,6 @@ const maxSlowDelayMs = 150;
 const idleResetMs = 50;
 /** A batch of this share of the average size counts as complete, since some callers may have finished. */
 const completeShare = 0.9;
-/** Under overload, a batch waits for at most this share of the time to its earliest deadline. */
-const overloadDeadlineShare = 0.1;
 
 export function limitsOf({ lane, access }: { readonly lane: Lane; readonly access: DirectAccess }): LaneLimits {
   if (lane === "quick") return access === "write" ? writeLimits : readLimits;
@@ -91,14 +87,6 @@ export function batchDelayMs(
   if (nowMs - traffic.sentMs > idleResetMs) traffic.batchOps = 0;
   const isComplete = traffic.batchOps < busyOps || size >= (expectsMore ? 2 : completeShare) * traffic.batchOps;
   return isComplete ? 0 : Math.min(delay.lingerMs, traffic.responseMs / 2);
-}
-
-/**
- * How long a batch should wait if its sender is overloaded. The nodes then reply quickly, but each message still costs
- * the sender, NATS and the nodes CPU time that could serve requests instead.
- */
-export function overloadDelayMs({ delay, ops }: LaneLimits, size: number, timeLeftMs: number): number {
-  return delay === undefined || size >= ops ? 0 : Math.min(delay.overloadMs, timeLeftMs * overloadDeadlineShare);
 }
 
 /** A node that replies slowly gets up to twice the usual timeout, because premature retries would add to its load. */

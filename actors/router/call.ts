@@ -1,5 +1,6 @@
 // Types for an operation on one fragment, and for the state of its attempts.
 
+import type { Flow } from "../../src/flow/fair-queue.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effects } from "../../src/kernel/effect.js";
 import type { Fault } from "../../src/kernel/fault.js";
@@ -57,13 +58,13 @@ export interface Operation {
 }
 
 /** An operation in progress. See `PendingRequest` for why this is a class. */
-export class Call {
+export class Call implements Flow {
+  readonly group: string;
+  member: string;
   /** Undefined until the call is routed, and for a table without a tenant key. */
   tenant: TenantGroup | undefined;
   /** The user name of the tenant credential that the node must check. */
   credential: string | undefined;
-  /** Undefined for calls that belong to no request. */
-  request: { readonly hasSeveralCalls: boolean } | undefined;
   /** An attempt got no reply, so the write may have been applied. */
   maybeDone: boolean;
   ended = false;
@@ -74,6 +75,7 @@ export class Call {
   queuedSinceMs: number | undefined;
   queuedMs = 0;
   attempts = 0;
+  /** How often a node pushed back. */
   overloads = 0;
   /** Reduced after a message failed because of its size, or of another operation in it. */
   maxBatchOps: number;
@@ -92,12 +94,9 @@ export class Call {
     readonly operation: Operation,
     maxBatchOps: number,
   ) {
+    this.group = operation.group;
+    this.member = operation.table.def.valuesOf ?? operation.table.def.name;
     this.maybeDone = operation.isCommitted === true;
     this.maxBatchOps = maxBatchOps;
   }
-}
-
-/** Rejections are tracked by client group and tenant, so that those of one tenant do not throttle another. */
-export function flowOf({ operation: { group }, tenant }: Call): string {
-  return tenant === undefined ? group : `${tenant} ${group}`;
 }

@@ -2,8 +2,9 @@
 
 import type { Timing } from "../../src/config/limits.js";
 import type { ClientGroups } from "../../src/load/group.js";
+import type { HostSettings } from "../../src/options/derived.js";
 
-export interface RouterConfig {
+export interface RouterConfig extends HostSettings {
   /** Unique among routers and clients: request ids begin with it. */
   readonly id: string;
   /** Number of control partitions. An `edge` router reads it from the view. */
@@ -13,12 +14,8 @@ export interface RouterConfig {
   readonly reach: "core" | "edge";
   /** After its start, the router holds requests until the leaders have compared their ledgers with the nodes. */
   readonly confirmsLedger?: boolean;
-  /** Default replica count of new tables. If absent or 0: one per node, at most 3. */
-  readonly tableReplicas?: number;
   /** Maximum requests in flight. Default: `limits.routerRequests`. */
   readonly maxRequests?: number;
-  /** Rate limit per user, in requests per second. Default: none. */
-  readonly userPerSecond?: number;
   /** Client group by user. By default, each user is a separate group. */
   readonly clientGroups?: ClientGroups;
 }

@@ -2,7 +2,7 @@
 // - Every operation ends exactly once: with a result, with a fault, or by cancellation.
 // - A write that may have been applied is retried with the same request id, and is never reported as rejected.
 // - An operation that cannot be sent or decoded fails alone: its message is split until it has one to itself.
-// - Retries are bounded by the deadline and, under overload, by a retry budget (`throttle.ts`).
+// - Retries are bounded by the deadline alone. An operation that a node pushes back waits in its send window.
 
 import { protocolVersion } from "../../src/config/versions.js";
 import { sameRange } from "../../src/fragment/range.js";
@@ -19,48 +19,30 @@ import { decodeExecReply } from "../../src/protocol/exec-codec.js";
 import type { ExecReply, OpResult } from "../../src/query/exec.js";
 import { requirementOf } from "../../src/query/required-version.js";
 import { limitsOf } from "./batching.js";
-import { Call, flowOf, type Operation, type Outcome } from "./call.js";
+import { Call, type Operation, type Outcome } from "./call.js";
 import type { RouterConfig } from "./config.js";
 import { tableGone } from "./errors.js";
 import { faultIn } from "./faults.js";
 import type { Locations, ViewSource } from "./locations.js";
 import type { NodeQueues, SentBatch } from "./node-queues.js";
-import type { OverloadDetector } from "./overload/detector.js";
-import { isRateLimit, rejections } from "./overload/rejections.js";
+import type { NodeWindows } from "./overload/node-windows.js";
+import { isRateLimit, rejectionFor } from "./overload/rejections.js";
 import type { ShedReports } from "./overload/shed-reports.js";
+import { windowTuning } from "./overload/tuning.js";
 import { type RetryDecision, retryAfterMsOf, retryDecisionOf } from "./retry-decision.js";
 import { ScanWatchdog } from "./scan-watchdog.js";
-import { createThrottle } from "./throttle.js";
-
-export interface Dispatcher {
-  submit(
-    operation: Operation,
-    context: Context,
-    credential?: string,
-    request?: Call["request"],
-  ): { readonly call: Call; readonly effects: Effects };
-  /** Abandons a call. A late reply is ignored. */
-  cancel(call: Call): void;
-  answered(ticket: Ticket, outcome: AskOutcome, context: Context): Effects | undefined;
-  retry(context: Context): Effects;
-  checkScans(context: Context): Effects;
-  /** Advances the calls that wait for a send window. Call after every step. */
-  refill(context: Context): Effects;
-  /** Reroutes unsent calls, and immediately retries those whose fragment has changed and scans on failed nodes. */
-  viewChanged(context: Context): Effects;
-}
 
 export interface DispatcherPorts {
   readonly queues: NodeQueues;
   readonly locations: Locations;
   readonly source: ViewSource;
   readonly reports: ShedReports;
-  detectorOf(call: Call): OverloadDetector | undefined;
+  readonly windows: NodeWindows;
 }
 
 /** A call gives up only when it has made this many attempts and its deadline allows no more. */
 const minTries = 64;
-const maxOverloadPauseMs = 500;
+/** A transaction phase gives up after this many refusals, so that its transaction releases its locks. */
 const maxOverloads = 3;
 const firstPauseMs = 4;
 const maxPauseMs = 150;
@@ -69,120 +51,191 @@ const staleVersion = fault("UNAVAILABLE", "the cluster version could not be read
 
 export const retryTimer = "router/retry";
 
-export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): Dispatcher {
-  const { queues, locations, source, reports, detectorOf } = ports;
-  const paused = new Set<Call>();
-  const throttle = createThrottle();
-  const scans = new ScanWatchdog(config, queues, source);
-  let retryAtMs = Number.POSITIVE_INFINITY;
+export class Dispatcher {
+  /** Calls that wait for their next attempt, and the time for which the timer is set. */
+  private readonly paused = new Set<Call>();
+  private retryAtMs = Number.POSITIVE_INFINITY;
+  private readonly scans: ScanWatchdog;
+
+  constructor(
+    config: RouterConfig,
+    private readonly ports: DispatcherPorts,
+  ) {
+    this.scans = new ScanWatchdog(config, ports.queues, ports.source);
+  }
+
+  submit(
+    operation: Operation,
+    context: Context,
+    credential?: string,
+  ): { readonly call: Call; readonly effects: Effects } {
+    const call = new Call(operation, limitsOf(operation).ops);
+    call.credential = credential;
+    return { call, effects: this.place(call, context) };
+  }
+
+  /** Abandons a call. A late reply is ignored. */
+  cancel(call: Call): void {
+    call.ended = true;
+    this.paused.delete(call);
+  }
+
+  /** What has kept the call from succeeding so far, if that is known. */
+  obstacleOf(call: Call): Fault | undefined {
+    const window = call.queuedSinceMs === undefined ? undefined : this.ports.windows.of(call.node, call.operation);
+    const obstacle = window?.obstacleOf(call);
+    return obstacle === undefined ? call.lastFault : rejectionFor("node", obstacle).fault;
+  }
+
+  answered(ticket: Ticket, outcome: AskOutcome, context: Context): Effects | undefined {
+    const batch = this.ports.queues.answered(ticket, outcome, context);
+    if (batch === undefined) return undefined;
+    const effects = this.onAnswer(batch, outcome, context);
+    const next = this.ports.queues.sendNext(batch);
+    return next.length === 0 ? effects : [...effects, ...next];
+  }
+
+  checkScans({ nowMs }: Context): Effects {
+    return this.scans.check(nowMs);
+  }
+
+  /** Advances the calls that wait for a send window. Call after every step. */
+  refill(context: Context): Effects {
+    return this.ports.queues.refill(context, (call, obstacle) => this.shed(call, obstacle, context));
+  }
+
+  retry(context: Context): Effects {
+    this.retryAtMs = Number.POSITIVE_INFINITY;
+    const effects: Effect[] = [];
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const call of [...this.paused]) {
+      if (call.dueMs > context.nowMs) {
+        nextMs = Math.min(nextMs, call.dueMs);
+        continue;
+      }
+      this.paused.delete(call);
+      effects.push(...this.place(call, context));
+    }
+    if (nextMs < Number.POSITIVE_INFINITY) effects.push(...this.armRetry(nextMs, context));
+    return effects;
+  }
+
+  /** Reroutes unsent calls, and immediately retries those whose fragment has changed and scans on failed nodes. */
+  viewChanged(context: Context): Effects {
+    const effects: Effect[] = [];
+    const moved = this.ports.queues.takeUnsent();
+    for (const call of [...this.paused]) {
+      if (!hasMoved(call)) continue;
+      this.paused.delete(call);
+      moved.push(call);
+    }
+    for (const call of moved) effects.push(...this.place(call, context));
+    for (const ticket of this.scans.lost())
+      effects.push(...(this.answered(ticket, { kind: "nobody" }, context) ?? none));
+    return effects;
+  }
 
   /** Chooses the node for a call and enqueues it. */
-  function place(call: Call, context: Context): Effects {
+  private place(call: Call, context: Context): Effects {
     const { operation } = call;
     const fragment = operation.find();
     const why = operation.abandonReason?.(call);
-    if (why !== undefined) return end(call, { fault: why, fragment: call.fragment }, context);
+    if (why !== undefined) return this.end(call, { fault: why, fragment: call.fragment }, context);
     call.fragment = fragment;
-    if (fragment === undefined && isGone(operation)) return end(call, { fault: tableGone, fragment }, context);
+    if (fragment === undefined && this.isGone(operation))
+      return this.end(call, { fault: tableGone, fragment }, context);
     if (fragment === undefined)
-      return pause(
+      return this.pause(
         call,
         0,
         fault("UNAVAILABLE", `no fragment of table ${operation.table.def.name} is known to hold this key yet`),
         context,
       );
-    const tooNew = unsupported(operation, fragment);
-    if (tooNew !== undefined) return awaitVersion(call, tooNew, context);
+    const tooNew = this.unsupported(operation, fragment);
+    if (tooNew !== undefined) return this.awaitVersion(call, tooNew, context);
     const node =
       operation.anyReplica && !call.toPrimary
-        ? locations.readerOf(operation.table, fragment, context.random)
+        ? this.ports.locations.readerOf(operation.table, fragment, context.random)
         : fragment.primary;
     call.node = node;
     if (operation.table.def.tenantKey !== undefined)
       call.tenant ??= tenantOfOp(operation.table.def, operation.opFor(fragment));
+    if (call.tenant) call.member = call.tenant;
     call.epochTried = fragment.epoch;
     call.sent = false;
-    const isThrottled = call.attempts === 0 || (call.overloads > 0 && !call.maybeDone && waitsOutOverload(call));
-    if (operation.lane === "quick" && isThrottled) {
-      const rejection = throttle.refusal(node, flowOf(call), context.nowMs, context.random);
-      if (rejection !== undefined) return overloaded(call, rejection, false, context);
-    }
-    const effects = queues.add(call, context);
-    return operation.lane === "slow" && operation.access === "read" ? [...effects, ...scans.arm()] : effects;
+    const effects = this.ports.queues.add(call, context);
+    return operation.lane === "slow" && operation.access === "read" ? [...effects, ...this.scans.arm()] : effects;
   }
 
-  function unsupported(operation: Operation, fragment: FragmentView): Fault | undefined {
-    const view = source.view(operation.table.partition);
+  private unsupported(operation: Operation, fragment: FragmentView): Fault | undefined {
+    const view = this.ports.source.view(operation.table.partition);
     if (view === undefined || view.clusterVersion === protocolVersion) return undefined;
     const required = requirementOf(operation.opFor(fragment));
     return required && unsupportedByCluster(view, ...required)?.fault;
   }
 
   /** A client's view may predate the raise of the cluster version, so it is refreshed before the call is rejected. */
-  function awaitVersion(call: Call, why: Fault, context: Context): Effects {
+  private awaitVersion(call: Call, why: Fault, context: Context): Effects {
     const { partition } = call.operation.table;
-    const { begun, ended } = source.refreshes(partition);
+    const { begun, ended } = this.ports.source.refreshes(partition);
     call.awaitedRefresh ??= begun + 1;
-    if (ended >= call.awaitedRefresh) return end(call, { fault: why, fragment: undefined }, context);
-    return [...pause(call, 0, staleVersion, context), ...source.hint(partition, 0)];
+    if (ended >= call.awaitedRefresh) return this.end(call, { fault: why, fragment: undefined }, context);
+    return [...this.pause(call, 0, staleVersion, context), ...this.ports.source.hint(partition, 0)];
   }
 
-  /**
-   * Whether the call waits for overload to pass. Calls in the client library do. A cluster router returns OVERLOADED for
-   * its caller to retry, unless the request has several reads: if it restarted all of them, it might never fit a rate
-   * limit. A prepare never waits, so that its transaction releases its locks.
-   */
-  function waitsOutOverload({ operation: { lane, access }, request }: Call): boolean {
-    if (config.reach === "edge") return access === "read" || lane === "quick";
-    return access === "read" && request?.hasSeveralCalls === true;
-  }
-
-  /** Retries within the retry budget. A client also retries beyond it, unless the overload is sustained. */
-  function overloaded(call: Call, why: Fault, hasBudget: boolean, context: Context): Effects {
+  /** The node has not executed the call, and asks for a pause. */
+  private pushedBack(call: Call, why: Fault, context: Context): Effects {
     const { nowMs, random } = context;
-    const retryAfterMs = retryAfterMsOf(why);
+    const isForGroup = isRateLimit(why) && !(call.tenant && why.detail?.group === call.tenant);
+    if (isRateLimit(why)) this.ports.reports.noteRateLimit(isForGroup ? call.group : call.member, nowMs);
     call.overloads++;
-    // If an earlier attempt may have been applied, a rejection does not settle the outcome.
-    if (call.maybeDone || (hasBudget && call.overloads <= maxOverloads)) return pause(call, retryAfterMs, why, context);
-    const isSustained = detectorOf(call)?.isOverloaded(nowMs) === true;
-    if (!isSustained && !waitsOutOverload(call)) return shed(call, why, context);
-    const backoffMs = Math.min(maxOverloadPauseMs, retryAfterMs * 2 ** Math.min(call.overloads - 1, 5));
-    const pauseMs = backoffMs * (0.5 + random.next());
-    if (!isSustained && nowMs + pauseMs < call.operation.deadlineMs) return pause(call, pauseMs, why, context);
-    return shed(call, { ...why, detail: { ...why.detail, shed: "node" } }, context);
+    // The jitter keeps one sender from always being the first to return.
+    const pauseMs = Math.max(windowTuning.pollMs, retryAfterMsOf(why)) * (1 + random.next() / 4);
+    const window = this.ports.windows.of(call.node, call.operation);
+    if (window?.delaysCalls === true) {
+      window.pushBack(call, { fault: why, untilMs: nowMs + pauseMs, isForGroup });
+      call.lastFault = why;
+      call.sent = false;
+      call.attempts++;
+      return this.place(call, context);
+    }
+    // If an earlier attempt may have been applied, a refusal does not settle the outcome.
+    const givesUp = call.operation.access === "write" && !call.maybeDone && call.overloads > maxOverloads;
+    return givesUp
+      ? this.end(call, { fault: why, fragment: call.fragment }, context)
+      : this.pause(call, pauseMs, why, context);
   }
 
-  function shed(call: Call, why: Fault, context: Context): Effects {
+  private shed(call: Call, obstacle: Fault | undefined, context: Context): Effects {
     // A call that was cancelled before its deadline is not unserved demand.
     if (call.ended && context.nowMs < call.operation.deadlineMs) return none;
-    reports.addCall(call, context.nowMs);
-    detectorOf(call)?.prolong(context.nowMs);
-    return end(call, { fault: why, fragment: call.fragment }, context);
+    this.ports.reports.addCall(call, context.nowMs);
+    return this.end(call, { ...rejectionFor("node", obstacle), fragment: call.fragment }, context);
   }
 
-  function isGone({ table }: Operation): boolean {
-    return locations.ready() && !locations.has(table);
+  private isGone({ table }: Operation): boolean {
+    return this.ports.locations.ready() && !this.ports.locations.has(table);
   }
 
-  function pause(call: Call, atLeastMs: number, why: Fault, context: Context): Effects {
+  private pause(call: Call, atLeastMs: number, why: Fault, context: Context): Effects {
     call.lastFault = why;
     call.sent = false;
     call.attempts++;
     const backoffMs = Math.min(maxPauseMs, firstPauseMs * 2 ** Math.min(call.attempts - 1, 6));
     call.dueMs = context.nowMs + Math.max(atLeastMs, backoffMs * (0.5 + context.random.next() / 2));
     const hasTime = (call.maybeDone ? context.nowMs : call.dueMs) < call.operation.deadlineMs;
-    if (call.attempts > minTries && !hasTime) return end(call, { fault: why, fragment: call.fragment }, context);
-    paused.add(call);
-    return armRetry(call.dueMs, context);
+    if (call.attempts > minTries && !hasTime) return this.end(call, { fault: why, fragment: call.fragment }, context);
+    this.paused.add(call);
+    return this.armRetry(call.dueMs, context);
   }
 
-  function armRetry(dueMs: number, context: Context): Effects {
-    if (dueMs >= retryAtMs) return none;
-    retryAtMs = dueMs;
+  private armRetry(dueMs: number, context: Context): Effects {
+    if (dueMs >= this.retryAtMs) return none;
+    this.retryAtMs = dueMs;
     return [{ kind: "wake", name: retryTimer, afterMs: Math.max(1, Math.ceil(dueMs - context.nowMs)) }];
   }
 
-  function end(call: Call, outcome: Outcome, context: Context): Effects {
+  private end(call: Call, outcome: Outcome, context: Context): Effects {
     if (call.ended) return none;
     call.ended = true;
     return call.operation.done(
@@ -191,79 +244,75 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
     );
   }
 
-  function settle(call: Call, batch: SentBatch, result: OpResult, context: Context): Effects {
-    if (result.op !== "fault") throttle.accepted(call.node, flowOf(call), context.nowMs);
+  private settle(call: Call, batch: SentBatch, result: OpResult, context: Context): Effects {
+    if (result.op !== "fault" || result.fault.code !== "OVERLOADED") batch.queue.window?.accepted(call);
     if (call.ended) return none;
     if (result.op !== "fault") {
       if (call.fragment === undefined) return none;
-      return end(call, { result, fragment: call.fragment }, context);
+      return this.end(call, { result, fragment: call.fragment }, context);
     }
-    if (batch.count > 1 && isReplyFull(result.fault)) return resendInSmallerBatch(call, batch, context);
-    return refused(call, result.fault, retryDecisionOf(result.fault), context);
+    if (batch.count > 1 && isReplyFull(result.fault)) return this.resendInSmallerBatch(call, batch, context);
+    return this.refused(call, result.fault, retryDecisionOf(result.fault), context);
   }
 
-  function refused(call: Call, why: Fault, decision: RetryDecision, context: Context): Effects {
+  private refused(call: Call, why: Fault, decision: RetryDecision, context: Context): Effects {
     if (call.ended) return none;
     switch (decision.kind) {
       case "final":
-        throttle.accepted(call.node, flowOf(call), context.nowMs);
-        return end(call, { fault: why, fragment: call.fragment }, context);
+        return this.end(call, { fault: why, fragment: call.fragment }, context);
       case "stale": {
-        if (call.toPrimary) return pause(call, 0, why, context);
+        if (call.toPrimary) return this.pause(call, 0, why, context);
         call.toPrimary = true;
-        return place(call, context);
+        return this.place(call, context);
       }
-      case "overloaded": {
-        const group = flowOf(call);
-        const limited = call.tenant && why.detail?.group === call.tenant ? call.tenant : call.operation.group;
-        if (isRateLimit(why)) reports.noteRateLimit(limited, context.nowMs);
-        return overloaded(call, why, throttle.refused(call.node, group, retryAfterMsOf(why), context.nowMs), context);
-      }
+      case "overloaded":
+        return this.pushedBack(call, why, context);
       case "unknown":
         if (call.operation.access === "write") call.maybeDone = true;
-        return pause(call, 0, why, context);
+        return this.pause(call, 0, why, context);
       case "elsewhere":
-        return [...pause(call, 0, why, context), ...source.hint(call.operation.table.partition, 0)];
+        return [...this.pause(call, 0, why, context), ...this.ports.source.hint(call.operation.table.partition, 0)];
     }
   }
 
-  function failBatch(batch: SentBatch, why: Fault, decision: RetryDecision, context: Context): Effects {
+  private failBatch(batch: SentBatch, why: Fault, decision: RetryDecision, context: Context): Effects {
     const effects: Effect[] = [];
-    for (const calls of batch.parts) for (const call of calls) effects.push(...refused(call, why, decision, context));
+    for (const calls of batch.parts)
+      for (const call of calls) effects.push(...this.refused(call, why, decision, context));
     return effects;
   }
 
-  function splitBatch(batch: SentBatch, maybeExecuted: boolean, context: Context): Effects {
+  private splitBatch(batch: SentBatch, maybeExecuted: boolean, context: Context): Effects {
     return batch.parts.flat().flatMap((call) => {
       if (call.ended) return none;
       call.maybeDone ||= maybeExecuted && call.operation.access === "write";
-      return resendInSmallerBatch(call, batch, context);
+      return this.resendInSmallerBatch(call, batch, context);
     });
   }
 
-  function resendInSmallerBatch(call: Call, batch: SentBatch, context: Context): Effects {
+  private resendInSmallerBatch(call: Call, batch: SentBatch, context: Context): Effects {
     call.maxBatchOps = Math.max(1, Math.floor(batch.count / 8));
-    return place(call, context);
+    return this.place(call, context);
   }
 
   /**
    * Handles a permission error. A client does not know its permissions, and may be allowed to take read locks on a
    * table that it cannot write, so those are retried.
    */
-  function forbidden(batch: SentBatch, why: Fault, context: Context): Effects {
-    const mayCheck = queues.forbidden(batch);
+  private forbidden(batch: SentBatch, why: Fault, context: Context): Effects {
+    const mayCheck = this.ports.queues.forbidden(batch);
     return batch.parts
       .flat()
       .flatMap((call) =>
         mayCheck && call.operation.onlyChecks === true && !call.ended
-          ? place(call, context)
-          : refused(call, why, { kind: "final" }, context),
+          ? this.place(call, context)
+          : this.refused(call, why, { kind: "final" }, context),
       );
   }
 
-  function delivered(batch: SentBatch, reply: ExecReply, context: Context): Effects {
+  private delivered(batch: SentBatch, reply: ExecReply, context: Context): Effects {
     const effects: Effect[] = [];
-    if (reply.timesMs !== undefined) queues.noteTimes(reply.timesMs);
+    if (reply.timesMs !== undefined) this.ports.queues.noteTimes(reply.timesMs);
     const missing: OpResult = {
       op: "fault",
       fault: fault("INTERNAL", `node ${batch.queue.node} returned no result for an operation`),
@@ -272,97 +321,51 @@ export function createDispatcher(config: RouterConfig, ports: DispatcherPorts): 
       const calls = batch.parts[part] as readonly Call[];
       const results = reply.results[part];
       for (let index = 0; index < calls.length; index++)
-        for (const effect of settle(calls[index] as Call, batch, results?.[index] ?? missing, context))
+        for (const effect of this.settle(calls[index] as Call, batch, results?.[index] ?? missing, context))
           effects.push(effect);
     }
     const known = reply.viewSeq[batch.partition];
-    if (known !== undefined && known > 0) effects.push(...source.hint(batch.partition, known));
+    if (known !== undefined && known > 0) effects.push(...this.ports.source.hint(batch.partition, known));
     return effects;
   }
 
-  function onAnswer(batch: SentBatch, outcome: AskOutcome, context: Context): Effects {
+  private onAnswer(batch: SentBatch, outcome: AskOutcome, context: Context): Effects {
     const { node } = batch.queue;
     switch (outcome.kind) {
       case "nobody":
-        return failBatch(batch, fault("UNAVAILABLE", `node ${node} is unreachable`), { kind: "elsewhere" }, context);
+        return this.failBatch(
+          batch,
+          fault("UNAVAILABLE", `node ${node} is unreachable`),
+          { kind: "elsewhere" },
+          context,
+        );
       case "timeout":
         return [
-          ...failBatch(
+          ...this.failBatch(
             batch,
             fault("UNKNOWN_OUTCOME", `node ${node} did not reply in time`),
             { kind: "unknown" },
             context,
           ),
-          ...source.hint(batch.partition, 0),
+          ...this.ports.source.hint(batch.partition, 0),
         ];
       case "answer": {
         const refusal = faultIn(outcome.body);
-        if (refusal?.code === "TOO_LARGE" && batch.count > 1) return splitBatch(batch, true, context);
-        if (refusal?.code === "UNDECODABLE" && batch.count > 1) return splitBatch(batch, false, context);
-        if (refusal?.code === "FORBIDDEN") return forbidden(batch, refusal, context);
-        if (refusal !== undefined) return failBatch(batch, refusal, retryDecisionOf(refusal), context);
+        if (refusal?.code === "TOO_LARGE" && batch.count > 1) return this.splitBatch(batch, true, context);
+        if (refusal?.code === "UNDECODABLE" && batch.count > 1) return this.splitBatch(batch, false, context);
+        if (refusal?.code === "FORBIDDEN") return this.forbidden(batch, refusal, context);
+        if (refusal !== undefined) return this.failBatch(batch, refusal, retryDecisionOf(refusal), context);
         const reply = decodeExecReply(outcome.body);
-        if (reply.ok) return delivered(batch, reply.value, context);
+        if (reply.ok) return this.delivered(batch, reply.value, context);
         return [
           rejected("exec reply", reply.fault.message),
           ...(batch.count > 1
-            ? splitBatch(batch, true, context)
-            : failBatch(batch, reply.fault, { kind: "unknown" }, context)),
+            ? this.splitBatch(batch, true, context)
+            : this.failBatch(batch, reply.fault, { kind: "unknown" }, context)),
         ];
       }
     }
   }
-
-  function answered(ticket: Ticket, outcome: AskOutcome, context: Context): Effects | undefined {
-    const batch = queues.answered(ticket, outcome, context);
-    if (batch === undefined) return undefined;
-    const effects = onAnswer(batch, outcome, context);
-    const next = queues.sendNext(batch);
-    return next.length === 0 ? effects : [...effects, ...next];
-  }
-
-  return {
-    submit(operation, context, credential, request) {
-      const call = new Call(operation, limitsOf(operation).ops);
-      call.credential = credential;
-      call.request = request;
-      return { call, effects: place(call, context) };
-    },
-    cancel(call) {
-      call.ended = true;
-      paused.delete(call);
-    },
-    answered,
-    checkScans: ({ nowMs }) => scans.check(nowMs),
-    refill: (context) => queues.refill(context, (call) => shed(call, rejections.node.fault, context)),
-    retry(context) {
-      retryAtMs = Number.POSITIVE_INFINITY;
-      const effects: Effect[] = [];
-      let nextMs = Number.POSITIVE_INFINITY;
-      for (const call of [...paused]) {
-        if (call.dueMs > context.nowMs) {
-          nextMs = Math.min(nextMs, call.dueMs);
-          continue;
-        }
-        paused.delete(call);
-        effects.push(...place(call, context));
-      }
-      if (nextMs < Number.POSITIVE_INFINITY) effects.push(...armRetry(nextMs, context));
-      return effects;
-    },
-    viewChanged(context) {
-      const effects: Effect[] = [];
-      const moved = queues.takeUnsent();
-      for (const call of [...paused]) {
-        if (!hasMoved(call)) continue;
-        paused.delete(call);
-        moved.push(call);
-      }
-      for (const call of moved) effects.push(...place(call, context));
-      for (const ticket of scans.lost()) effects.push(...(answered(ticket, { kind: "nobody" }, context) ?? none));
-      return effects;
-    },
-  };
 }
 
 /** Whether the call's fragment, or that fragment's bounds or primary, changed since the call was routed. */

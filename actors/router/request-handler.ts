@@ -32,8 +32,10 @@ import type { StartSubrequest, Subrequests } from "./subrequests.js";
 import { admitTenantRequest, narrowToTenant } from "./tenant-requests.js";
 import type { Transactions } from "./transactions/coordinator.js";
 import { decodeMaintenanceRequest, maintainIndex } from "./transactions/index-maintenance.js";
-import { transactionOperations } from "./transactions/operations.js";
+import { startPreview } from "./transactions/preview.js";
 import { Recoveries } from "./transactions/recoveries.js";
+import { startReserve } from "./transactions/reserve.js";
+import { startUpdateFirst } from "./transactions/update-first.js";
 
 export interface RequestHandler {
   accept(request: Request, context: Context, arrival?: Arrival): Effects;
@@ -63,6 +65,12 @@ const readers: Omit<Starters, "write"> = {
   aggregate: startAggregate,
   watch: startWatch,
 };
+/** The operations on a table that are built on transactions or support them. */
+const transactionOperations: ReadonlyMap<string, typeof startUpdateFirst> = new Map([
+  ["updateFirst", startUpdateFirst],
+  ["reserve", startReserve],
+  ["preview", startPreview],
+]);
 
 export const graceTimer = "router/grace";
 /** How long to wait for an unknown table. This exceeds the usual propagation delay of the ledger. */
@@ -230,8 +238,9 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
       const caller = { user: request.user, group, trace: request.trace, arrival, reserveAccess };
       const admitted = tracker.admit(request.from, caller, context);
       if (!admitted.ok) {
-        arrival?.detector.finished(false);
-        return [{ kind: "reply", to: request.from, body: { fault: admitted.fault } }];
+        if (arrival === undefined) return [{ kind: "reply", to: request.from, body: { fault: admitted.fault } }];
+        arrival.defer(admitted.fault);
+        return none;
       }
       if (rows !== undefined) return maintainIndex(services, transactions, admitted.value, rows, context);
       const pending = admitted.value;

@@ -1,9 +1,11 @@
 // Tracks a router's requests in flight and enforces their deadlines.
 // - Every request gets exactly one reply. A single timer is set for the earliest deadline.
-// - Requests and bytes are bounded, as is each user's share (`quota.ts`). The excess is rejected with OVERLOADED.
+// - Requests and bytes are bounded, as are each user's share and rate. A query beyond them returns to the admission
+//   queue. Any other request is rejected with OVERLOADED.
 // - A write that may have been applied fails with UNKNOWN_OUTCOME, never with a timeout or a rejection.
 
 import { limits } from "../../src/config/limits.js";
+import { RateLimiter } from "../../src/flow/rate-limiter.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effect, Effects, ReplyTo } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
@@ -14,14 +16,14 @@ import { isTenantKeyChanged } from "../../src/tenant/planned-key.js";
 import type { Call } from "./call.js";
 import type { Dispatcher } from "./dispatcher.js";
 import { tableGone } from "./errors.js";
-import type { OverloadDetector } from "./overload/detector.js";
 import { isShed } from "./overload/rejections.js";
-import { createQuota } from "./quota.js";
 
 /** Describes a query that has passed admission control. */
 export interface Arrival {
   readonly arrivedMs: number;
-  readonly detector: Pick<OverloadDetector, "finished">;
+  finished(wasDropped: boolean): void;
+  /** Returns the query to the admission queue instead of finishing it. It must have had no effect. */
+  defer(why: Fault): void;
 }
 
 /**
@@ -42,6 +44,8 @@ export class PendingRequest {
   amendReply: ((reply: object) => object) | undefined;
   timeoutMs: number = limits.defaultDeadlineMs;
   bytes = emptyRequestBytes;
+  /** The last attempt to reserve memory failed. */
+  lacksMemory = false;
   finished = false;
   /** Set for writes. The client needs it to retry after an unknown outcome. */
   requestId: string | undefined;
@@ -57,6 +61,8 @@ export class PendingRequest {
   restart: (() => Effects) | undefined;
   /** The request did not fit its table's cached definition, and is decoded again after a refresh. */
   isRechecked = false;
+  /** The request has begun a write, so it must not be started again. */
+  hasWritten = false;
   /** Most requests make a single call, which needs no list. */
   private firstCall: Call | undefined;
   private laterCalls: Call[] | undefined;
@@ -75,11 +81,8 @@ export class PendingRequest {
     this.trace = caller.trace;
   }
 
-  get hasSeveralCalls(): boolean {
-    return this.laterCalls !== undefined;
-  }
-
   addCall(call: Call): void {
+    this.hasWritten ||= call.operation.access === "write";
     if (this.firstCall === undefined) {
       this.firstCall = call;
       return;
@@ -151,7 +154,9 @@ export interface TrackerLimits {
 export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimits = {}): RequestTracker {
   const { maxRequests = limits.routerRequests, userPerSecond, cachesTables = false } = rules;
   const maxInFlight = Math.max(1, Math.floor(maxRequests * limits.userShare));
-  const quota = createQuota({ maxInFlight, ...(userPerSecond === undefined ? {} : { perSecond: userPerSecond }) });
+  /** Requests in flight by user. Those without a user come from the cluster or from within a client. */
+  const held = new Map<string, number>();
+  const rates = new RateLimiter();
   const open = new IdMap<PendingRequest>();
   let admitted = 0;
   let bytes = 0;
@@ -168,25 +173,51 @@ export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimit
     };
   }
 
-  function close(pending: PendingRequest, body: { readonly fault?: Fault }): Effects {
-    if (pending.finished) return none;
+  /** Counts a request for its user, or returns the limit that it would exceed. */
+  function chargeUser(user: string, reserve: number, nowMs: number): Fault | undefined {
+    const own = held.get(user) ?? 0;
+    if (own >= maxInFlight + reserve) {
+      const note = `this user has reached the limit of ${maxInFlight} concurrent requests per router; try again later`;
+      return fault("OVERLOADED", note, { retryAfterMs: 20 });
+    }
+    if (userPerSecond !== undefined) {
+      const rate = { name: user, perSecond: userPerSecond };
+      const retryAfterMs = rates.waitMs(rate, 1, nowMs);
+      const note = `this user exceeds the limit of ${userPerSecond} requests per second per router`;
+      if (retryAfterMs > 0) return fault("OVERLOADED", note, { retryAfterMs, limit: userPerSecond });
+      rates.charge(rate, 1, nowMs);
+    }
+    held.set(user, own + 1);
+    return undefined;
+  }
+
+  function remove(pending: PendingRequest): void {
     pending.finished = true;
     open.delete(pending.number);
-    pending.arrival?.detector.finished(body.fault !== undefined && isShed(body.fault));
-    quota.free(pending.user);
+    const own = held.get(pending.user) ?? 0;
+    if (own <= 1) held.delete(pending.user);
+    else held.set(pending.user, own - 1);
     bytes -= pending.bytes;
     pending.cancelCalls(dispatcher);
+  }
+
+  function close(pending: PendingRequest, body: { readonly fault?: Fault }): Effects {
+    if (pending.finished) return none;
+    remove(pending);
+    pending.arrival?.finished(body.fault !== undefined && isShed(body.fault));
     return [{ kind: "reply", to: pending.from, body: pending.amendReply?.(body) ?? body }];
   }
 
   return {
     hasRoom: (user) =>
-      open.size < maxRequests && bytes + limits.requestBytes <= limits.routerBytes && quota.hasRoom(user),
+      open.size < maxRequests &&
+      bytes + limits.requestBytes <= limits.routerBytes &&
+      (held.get(user) ?? 0) < maxInFlight,
     admit(from, caller, context) {
       const reserve = maxRequests * reserveShare * caller.reserveAccess;
       if (open.size >= maxRequests + reserve) return overloaded("requests");
       if (bytes + emptyRequestBytes > limits.routerBytes) return overloaded("bytes");
-      const refused = quota.take(caller.user, context.nowMs, reserve);
+      const refused = caller.user === "" ? undefined : chargeUser(caller.user, reserve, context.nowMs);
       if (refused !== undefined) return { ok: false, fault: refused };
       const pending = new PendingRequest(admitted++, from, caller, context.nowMs + limits.defaultDeadlineMs);
       bytes += pending.bytes;
@@ -200,7 +231,8 @@ export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimit
       earliestMs = Math.min(earliestMs, pending.deadlineMs);
     },
     reserveBytes(pending, more) {
-      if (pending.finished || bytes + more > limits.routerBytes) return false;
+      pending.lacksMemory = bytes + more > limits.routerBytes;
+      if (pending.finished || pending.lacksMemory) return false;
       pending.bytes += more;
       bytes += more;
       return true;
@@ -208,6 +240,11 @@ export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimit
     reply: close,
     reject(pending, why) {
       if (pending.inDoubt) return close(pending, { fault: unknownWrite(pending, `no result (${why.code})`) });
+      if (why.code === "OVERLOADED" && canWaitForMemory(pending)) {
+        remove(pending);
+        pending.arrival?.defer(why);
+        return none;
+      }
       const isRecheck = isTenantKeyChanged(why) || (cachesTables && !pending.isRechecked && dependsOnDefinition(why));
       if ((why !== tableGone && !isRecheck) || pending.restart === undefined || pending.finished)
         return close(pending, { fault: why });
@@ -220,7 +257,8 @@ export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimit
       armedMs = Number.POSITIVE_INFINITY;
       earliestMs = Number.POSITIVE_INFINITY;
       for (const [, pending] of open.entries()) {
-        if (context.nowMs >= pending.deadlineMs) effects.push(...close(pending, { fault: timeoutFault(pending) }));
+        if (context.nowMs >= pending.deadlineMs)
+          effects.push(...close(pending, { fault: timeoutFault(pending, dispatcher) }));
         else earliestMs = Math.min(earliestMs, pending.deadlineMs);
       }
       earliestMs = Math.max(earliestMs, context.nowMs + Math.floor(open.size / requestsPerSweepMs));
@@ -236,6 +274,10 @@ export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimit
   };
 }
 
+function canWaitForMemory({ lacksMemory, arrival, finished, hasWritten }: PendingRequest): boolean {
+  return lacksMemory && arrival !== undefined && !finished && !hasWritten;
+}
+
 function dependsOnDefinition(why: Fault): boolean {
   return why.code === "BAD_KEY" || why.code === "BAD_CURSOR" || why.detail?.needs === "tenantKey";
 }
@@ -247,10 +289,10 @@ function shutdownFault(pending: PendingRequest): Fault {
   return routerStopping;
 }
 
-function timeoutFault(pending: PendingRequest): Fault {
+function timeoutFault(pending: PendingRequest, dispatcher: Dispatcher): Fault {
   const { timeoutMs, adminChanges, waitingFor } = pending;
   if (mayHaveWritten(pending)) return unknownWrite(pending, `no reply within ${timeoutMs} ms`);
-  const obstacle = pending.openCalls().find((call) => call.lastFault !== undefined)?.lastFault;
+  const obstacle = pending.openCalls().flatMap((call) => dispatcher.obstacleOf(call) ?? [])[0];
   if (obstacle !== undefined && isWorthReporting(obstacle)) return obstacle;
   if (pending.obstacle !== undefined) return pending.obstacle;
   const why = obstacle?.message ?? waitingFor;

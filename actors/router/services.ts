@@ -93,12 +93,7 @@ export function sendOperation(
   if (pending.finished) return none;
   // The entries of a unique index belong to no tenant. A request cannot name them, so the router chose these.
   const isRestricted = pending.isTenant && !isMaintenance && operation.table.def.valuesOf === undefined;
-  const { call, effects } = services.dispatcher.submit(
-    operation,
-    context,
-    isRestricted ? pending.user : undefined,
-    pending,
-  );
+  const { call, effects } = services.dispatcher.submit(operation, context, isRestricted ? pending.user : undefined);
   if (!call.ended) pending.addCall(call);
   return effects;
 }

@@ -6,6 +6,7 @@
 // - Neither does one that has stopped: a failed replica must not make the fragment unavailable.
 
 import { limits } from "../../src/config/limits.js";
+import { type Rate, RateLimiter } from "../../src/flow/rate-limiter.js";
 import type { NodeId } from "../../src/names/subjects.js";
 
 const targetMs = 8000;
@@ -15,7 +16,7 @@ const minBacklogBytes = (): number => limits.recordBytes / 2;
 const minBytesPerMs = 4;
 const pollIntervalMs = 2000;
 const stalledAfterMs = 10_000;
-/** Writes that would wait longer than this are rejected. */
+/** Writes that would wait longer than this are pushed back, and wait at their sender. */
 const maxWaitMs = 1000;
 const maxDebtMs = 3000;
 const maxSamples = 256;
@@ -42,7 +43,7 @@ export class WriteThrottle {
   private polledAtMs = Number.NEGATIVE_INFINITY;
   private hasBacklog = false;
   private limitBytesPerMs = Number.POSITIVE_INFINITY;
-  private nextRecordAtMs = Number.NEGATIVE_INFINITY;
+  private readonly limiter = new RateLimiter(0);
 
   get isLimiting(): boolean {
     return this.limitBytesPerMs < Number.POSITIVE_INFINITY;
@@ -52,13 +53,14 @@ export class WriteThrottle {
   charge(lsn: number, bytes: number, nowMs: number): void {
     if (this.samples.length === 0) this.samples.push({ lsn: lsn - 1, bytes: 0 });
     this.writtenBytes += bytes;
-    if (this.isLimiting)
-      this.nextRecordAtMs = nowMs + Math.min(maxDebtMs, this.delayMs(nowMs) + bytes / this.limitBytesPerMs);
+    if (!this.isLimiting) return;
+    const maxBytes = (maxDebtMs - this.delayMs(nowMs)) * this.limitBytesPerMs;
+    this.limiter.charge(this.rate, Math.min(bytes, maxBytes), nowMs);
   }
 
   /** How long the next record has to wait. */
   delayMs(nowMs: number): number {
-    return this.isLimiting ? Math.max(0, this.nextRecordAtMs - nowMs) : 0;
+    return this.isLimiting ? this.limiter.waitMs(this.rate, 0, nowMs) : 0;
   }
 
   /** Whether another write may join a queue of this size. */
@@ -96,6 +98,10 @@ export class WriteThrottle {
   isAdvancing(node: NodeId, nowMs: number): boolean {
     const known = this.followers.get(node);
     return known !== undefined && isActive(known, nowMs);
+  }
+
+  private get rate(): Rate {
+    return { name: "bytes", perSecond: 1000 * this.limitBytesPerMs };
   }
 
   private update(nowMs: number): void {

@@ -7,7 +7,7 @@
 // Loads the native string decoder, which `src/kernel/msgpack.ts` then uses.
 import "msgpackr";
 import type { ActorId, Prefetched, Request, WorldMessage } from "../../src/kernel/effect.js";
-import { fault } from "../../src/kernel/fault.js";
+import type { fault } from "../../src/kernel/fault.js";
 import { Kernel, type Outward, type World } from "../../src/kernel/kernel.js";
 import type { Random } from "../../src/kernel/random.js";
 import { rejected } from "../../src/kernel/rejected.js";
@@ -193,10 +193,7 @@ export function createWorld(spec: WorldSpec): HostWorld {
 
   function take(actor: ActorId, request: Request): void {
     if (closed) return;
-    if (isDiskBehind()) {
-      const why = fault("OVERLOADED", "the disk cannot keep up; try again later", { retryAfterMs: 100 });
-      return requests.reply(request.from, { fault: why });
-    }
+    counts.isDiskBehind ||= store?.needsBackpressure() === true;
     compute.noteActivity();
     kernel.request(actor, request);
   }

@@ -14,10 +14,6 @@ export class Fifo<T> {
     return this.items[this.head];
   }
 
-  pop(): T | undefined {
-    return this.length === 0 ? undefined : this.items.pop();
-  }
-
   push(item: T): void {
     this.items.push(item);
   }

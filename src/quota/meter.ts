@@ -6,13 +6,11 @@
 // - A transaction takes room when it prepares. Freed or unused room is returned through the leader.
 
 import { type Fault, fault } from "../kernel/fault.js";
-import { createRate, type Rate } from "../load/rate.js";
 import type { TableDef } from "../table/table.js";
 import { type Amount, amountFields, larger, minus, nothing, plus, positive } from "./amount.js";
 import { type Ownership, ownershipOf } from "./ownership.js";
 import type { Quota } from "./quota.js";
 import { type GroupReport, type GroupShare, maxReportedParts, type PartAmount } from "./report.js";
-import { DefaultTenantRate } from "./tenant-rate.js";
 import { WaitingParts } from "./waiting-parts.js";
 
 /** The storage that a write adds to a group's usage. */
@@ -70,7 +68,6 @@ const confirmMs = {
  * shorter than the timeout for lock recovery.
  */
 const maxPrepareWaitMs = 1500;
-const partsPerOperation = 256;
 const maxTried = 32;
 const forgetMs = 5_000;
 const retryAfterMs = 20;
@@ -81,9 +78,6 @@ export class QuotaMeter {
   private quotas: ReadonlyMap<string, Quota> = new Map();
   private readonly accounts = new Map<string, Account>();
   private readonly owners = new Map<string, Ownership | undefined>();
-  private readonly rate: Rate = createRate((group) => this.perSecond(group));
-  private readonly partRate: Rate = createRate((group) => (this.quotas.get(group)?.perSecond ?? 0) * partsPerOperation);
-  readonly tenantRate = new DefaultTenantRate((group) => this.quotas.get(group));
   private reports = 0;
   /** Replies to reports up to this number may be based on previous limits. */
   private declaredAt = 0;
@@ -121,34 +115,18 @@ export class QuotaMeter {
     return this.owners.get(key);
   }
 
-  /** Admits operations and returns 0, or returns the retry delay in milliseconds. */
-  take(group: string, count: number, nowMs: number): number {
+  /** Counts requested operations, including those beyond the rate. The leader divides the rate by this demand. */
+  noteDemand(group: string, count: number): void {
     const account = this.accounts.get(group);
-    if (account === undefined) return 0;
+    if (account === undefined) return;
     account.asked += count;
     account.isChanged = true;
-    return this.perSecond(group) === Number.POSITIVE_INFINITY ? 0 : this.rate.take(group, nowMs, count);
   }
 
-  /** Like `take`, for work that belongs to an operation charged elsewhere. The limit only stops abusive clients. */
-  takeParts(group: string, count: number, nowMs: number): number {
-    return this.quotas.get(group)?.perSecond === undefined ? 0 : this.partRate.take(group, nowMs, count);
-  }
-
-  /** Undoes `take` for a tenant whose operations were then rejected by another limit. */
-  refund(tenant: string, count: number): void {
-    this.rate.refund(tenant, count);
-    this.tenantRate.refund(tenant, count);
-  }
-
-  private perSecond(group: string): number {
-    return this.accounts.get(group)?.perSecond ?? this.quotas.get(group)?.perSecond ?? Number.POSITIVE_INFINITY;
-  }
-
-  rateFault(group: string, waitMs: number): Fault {
-    const { perSecond = 0 } = this.quotas.get(group) ?? {};
-    const note = `group ${group} exceeds its quota of ${perSecond} operations per second; reduce the rate, or raise the quota: foreshard quota set ${group} --rate N`;
-    return fault("OVERLOADED", note, { retryAfterMs: waitMs, group, limit: perSecond });
+  /** The group's rate in the cluster and this node's share of it. Both are infinite without a rate quota. */
+  rateOf(group: string): { readonly limit: number; readonly perSecond: number } {
+    const limit = this.quotas.get(group)?.perSecond ?? Number.POSITIVE_INFINITY;
+    return { limit, perSecond: this.accounts.get(group)?.perSecond ?? limit };
   }
 
   /** Reserves allowance for a write, or returns the reason for rejecting it. */

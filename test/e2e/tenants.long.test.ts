@@ -67,7 +67,9 @@ describe("tenants", function () {
   it("are limited to their own rate or the default", async () => {
     const { admin } = bench.client;
     const rejection = async (key: string): Promise<string | undefined> =>
-      (await Promise.all(Array.from({ length: 8 }, () => plain("orders.get", { key })))).find((one) => one !== "ok");
+      (await Promise.all(Array.from({ length: 8 }, () => plain("orders.get", { key, deadlineMs: 1000 })))).find(
+        (one) => one !== "ok",
+      );
     const isLimited = (key: string, pattern: RegExp) =>
       until(async () => pattern.test((await rejection(key)) ?? ""), hangMs, 10);
     await admin.setQuota({ group: "tenant:a", perSecond: 1 });
@@ -90,7 +92,7 @@ describe("tenants", function () {
     const page = async (path: string): Promise<string> => (await fetch(new URL(path, bench.cluster.pageUrl))).text();
     let [isFlooding, rejected] = [true, 0];
     const flooding = Array.from({ length: 150 }, async () => {
-      while (isFlooding) if ((await plain("orders.get", { key: `${hostile}/1` })) !== "ok") rejected++;
+      while (isFlooding) if ((await plain("orders.get", { key: `${hostile}/1`, deadlineMs: 300 })) !== "ok") rejected++;
     });
     try {
       assert.ok(await until(async () => rejected > 100, hangMs, 10));

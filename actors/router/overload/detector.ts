@@ -2,28 +2,24 @@
 // Queueing delay cannot tell them apart: a burst, a stall and many closed-loop callers all cause long queues, yet every
 // request succeeds. Only under overload does the backlog keep growing while requests are being served. As in CoDel
 // (Nichols and Jacobson, 2012), the minimum of each interval is used, which ignores bursts.
+// Overload is relative to the deadline: requests that can wait much longer than those that overflow are not affected.
 
-const intervalMs = 500;
-/** Growth below this share of the served requests is noise. */
-const minGrowth = 0.02;
-/** Overload begins after so many intervals of growth, once the expected wait exceeds this share of the deadline. */
-const minGrowingIntervals = 3;
-const deadlineShare = 0.5;
-/** Overload ends when nothing has been shed for this long. */
-const holdMs = 1000;
-/**
- * It also ends when the group has had no backlog for this share of an interval. Otherwise the short queue of an overload
- * would keep cutting bursts that could be served, and each of them would prolong it.
- */
-const idleShare = 0.25;
+import { limits } from "../../../src/config/limits.js";
+import { detectorTuning } from "./tuning.js";
+
+const { intervalMs, minGrowth, minGrowingIntervals, growthShare, waitShare, holdMs, idleShare } = detectorTuning;
 
 export class OverloadDetector {
   /** Requests that have arrived and have no reply yet. */
   backlog = 0;
   /** Throughput in the last interval. */
   servedPerMs = 0;
-  /** The timeout of the latest request. */
-  timeoutMs = Number.POSITIVE_INFINITY;
+  /** The shortest timeout in the last interval, and in this one. */
+  timeoutMs: number = limits.defaultDeadlineMs;
+  private nextTimeoutMs: number = limits.deadlineMs;
+  /** The longest timeout of the last seconds. A request that is not decoded is assumed to have it. */
+  longestTimeoutMs = 0;
+  private longestAtMs = 0;
   /** Requests not served so far, including the dropped ones. */
   private deficit = 0;
   private minDeficit = 0;
@@ -40,8 +36,9 @@ export class OverloadDetector {
   /** `clock` holds the time of the router's current step. */
   constructor(private readonly clock: { readonly nowMs: number }) {}
 
-  isOverloaded(nowMs: number): boolean {
-    return nowMs < this.overloadedUntilMs && !this.hasSpareTime(nowMs);
+  isOverloaded(nowMs: number, timeoutMs: number = limits.defaultDeadlineMs): boolean {
+    if (nowMs >= this.overloadedUntilMs || this.hasSpareTime(nowMs)) return false;
+    return timeoutMs <= Math.max(limits.defaultDeadlineMs, 2 * this.timeoutMs);
   }
 
   arrived(timeoutMs: number, nowMs: number): void {
@@ -51,7 +48,11 @@ export class OverloadDetector {
       this.emptySinceMs = nowMs;
     }
     if (nowMs - this.startMs >= intervalMs) this.closeInterval(timeoutMs, nowMs);
-    this.timeoutMs = timeoutMs;
+    this.nextTimeoutMs = Math.min(this.nextTimeoutMs, timeoutMs);
+    if (timeoutMs >= this.longestTimeoutMs || nowMs - this.longestAtMs > limits.defaultDeadlineMs) {
+      this.longestTimeoutMs = timeoutMs;
+      this.longestAtMs = nowMs;
+    }
     this.backlog++;
     this.deficit++;
   }
@@ -60,6 +61,7 @@ export class OverloadDetector {
     if (--this.backlog === 0) this.emptySinceMs = this.clock.nowMs;
     if (wasDropped) {
       this.dropped++;
+      this.prolong(this.clock.nowMs);
       return;
     }
     this.served++;
@@ -82,9 +84,13 @@ export class OverloadDetector {
     const hasGrown = !hasPaused && served > 0 && this.minDeficit - this.previousMinDeficit > served * minGrowth;
     this.growingIntervals = hasGrown ? this.growingIntervals + 1 : 0;
     this.servedPerMs = served / spanMs;
-    const waitMs = dropped > 0 ? timeoutMs : this.backlog / this.servedPerMs;
-    if (this.growingIntervals >= minGrowingIntervals && waitMs > timeoutMs * deadlineShare)
+    const missesDeadlines =
+      this.growingIntervals * intervalMs >= timeoutMs * growthShare &&
+      this.backlog / this.servedPerMs > timeoutMs * waitShare;
+    if (this.growingIntervals >= minGrowingIntervals && (dropped > 0 || missesDeadlines))
       this.overloadedUntilMs = nowMs + holdMs;
+    this.timeoutMs = this.nextTimeoutMs;
+    this.nextTimeoutMs = timeoutMs;
     this.previousMinDeficit = this.minDeficit;
     this.minDeficit = this.deficit;
     this.served = 0;

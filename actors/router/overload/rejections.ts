@@ -19,6 +19,11 @@ function rejection(shed: ShedCause, message: string): Rejection {
   return Object.freeze({ fault: fault("OVERLOADED", message, Object.freeze({ retryAfterMs: 100, shed })) });
 }
 
+/** `obstacle`: the fault that throttled the request's flow. It tells the caller more, such as the name of a quota. */
+export function rejectionFor(shed: ShedCause, obstacle: Fault | undefined): Rejection {
+  return obstacle === undefined ? rejections[shed] : { fault: { ...obstacle, detail: { ...obstacle.detail, shed } } };
+}
+
 export function isRejection(reply: unknown): reply is Rejection {
   return reply === rejections.node || reply === rejections.client || reply === rejections.router;
 }

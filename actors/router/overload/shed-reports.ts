@@ -64,6 +64,11 @@ export class ShedReports {
     this.add(target, operation.group, false, nowMs, tenant);
   }
 
+  /** How long the call waited for its node. A wait for a rate is not load either. */
+  queuedMsOf({ queuedMs, group, member }: Call, nowMs: number): number {
+    return queuedMs === 0 || this.isRateLimited(group, nowMs) || this.isRateLimited(member, nowMs) ? 0 : queuedMs;
+  }
+
   isRateLimited(group: string, nowMs: number): boolean {
     return nowMs - (this.rateLimitedMs.get(group) ?? Number.NEGATIVE_INFINITY) < maxAgeMs;
   }

@@ -1,4 +1,4 @@
-// Finds the tenant of a request before it is decoded, and limits one tenant's share of the requests in flight.
+// Finds the tenant of a request before it is decoded.
 // The result only decides the order of service here. Nodes derive the tenant of each operation themselves.
 
 import { isFields } from "../../../src/kernel/fields.js";
@@ -37,29 +37,5 @@ export class TenantTables {
     if (given === undefined) return noTenant;
     const partition = decodeKeyValue(table.key.partition, given, "the partition key");
     return partition.ok ? tenantGroup(tenantOfKey(table.tenantKey, partition.value)) : noTenant;
-  }
-}
-
-/** A tenant may hold this many times the free slots, so some stay free (Choudhury and Hahne, 1998). */
-const slotsPerFreeSlot = 8;
-/** A tenant with less than this share of the slots is never held back. */
-const lightShare = 1 / 32;
-
-/** The requests in flight of one client group's tenants. */
-export class TenantSlots {
-  private readonly held = new Map<TenantGroup, number>();
-
-  constructor(private readonly slots: number) {}
-
-  /** `used`: the requests in flight of the whole group. */
-  hasRoom(tenant: TenantGroup, used: number): boolean {
-    const held = this.held.get(tenant) ?? 0;
-    return held < this.slots * lightShare || held < slotsPerFreeSlot * (this.slots - used);
-  }
-
-  count(tenant: TenantGroup, sign: 1 | -1): void {
-    const held = (this.held.get(tenant) ?? 0) + sign;
-    if (held === 0) this.held.delete(tenant);
-    else this.held.set(tenant, held);
   }
 }

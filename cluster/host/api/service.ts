@@ -8,8 +8,9 @@
 // - The number of tracked requests is bounded; unanswered ones expire after `forgetMs`.
 
 import type { Msg, Subscription } from "nats";
-import { type EarlyShedding, maxQueued } from "../../../actors/router/overload/admission.js";
+import type { EarlyShedding } from "../../../actors/router/overload/admission.js";
 import type { Rejection } from "../../../actors/router/overload/rejections.js";
+import { admissionPolicies } from "../../../actors/router/overload/tuning.js";
 import { clusterTable, parseSubject } from "../../../actors/router/query-subject.js";
 import { limits } from "../../../src/config/limits.js";
 import type { ActorId, ReplyTo } from "../../../src/kernel/effect.js";
@@ -71,7 +72,7 @@ const serviceName = "foreshard";
 const description = "Queries and administration of a Foreshard cluster";
 const forgetMs = limits.deadlineMs + limits.watchWaitMs;
 /** More than a router can hold, running and queued. */
-const maxTracked = 4 * maxQueued.core;
+const maxTracked = 4 * admissionPolicies.core.maxQueued;
 const subjectInUse = { fault: fault("UNAVAILABLE", "NATS assigned a reply subject that is still in use; retry") };
 
 export function openService({ connection, inbox, requests, actor, id, version, log, shedding }: ServicePorts): Service {
@@ -95,7 +96,8 @@ export function openService({ connection, inbox, requests, actor, id, version, l
     const endpoint = endpointFor(subject);
     const startedMs = performance.now();
     const mayShed = shedding?.mayShed(subject, startedMs) === true;
-    if (mayShed && requests.shed(incoming, (user) => countShed(endpoint, shedding.shedEarly(user, startedMs)))) return;
+    if (mayShed && requests.shed(incoming, (user) => countShed(endpoint, shedding.shedEarly(user, startedMs, subject))))
+      return;
     const mapped = origin === undefined && isMappedSubject(reply) ? reply : undefined;
     if (mapped !== undefined && mappedSubjects.has(mapped)) {
       const rejection = requests.rejectEarly(incoming, () => subjectInUse);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { refuseBeyondQuota } from "../../../actors/node/quotas.js";
+import { createAdmissionState } from "../../../actors/node/admission.js";
+import { refuseBeyondRates } from "../../../actors/node/rates.js";
 import type { Sampling } from "../../../actors/node/sampling.js";
 import { tenantCell } from "../../../actors/node/tenants.js";
 import type { Profile } from "../../../src/forecast/profile.js";
@@ -34,14 +35,14 @@ describe("a tenant's load", () => {
       { group: "tenant:*", perSecond: 5, keys: [] },
       { group: "import", perSecond: 1, keys: [] },
     ]);
-    const state = { shared: { quotas }, shards: new Map(), jobs: new Map() } as never;
-    const job = {
-      parts: [{ fragment: 0, ops: [{ op: "get" }] }],
-      results: [[undefined]],
-      divided: { tenants: ["tenant:a"] },
-    } as never;
-    for (let attempt = 0; attempt < 20; attempt++) refuseBeyondQuota(state, 1, job, ["import"], 0);
-    assert.equal(quotas.tenantRate.take("tenant:a", 4, 0), undefined);
-    assert.equal(quotas.tenantRate.take("tenant:a", 1, 0)?.code, "OVERLOADED");
+    const refused: number[] = [];
+    const sampling = { refused: (count: number) => refused.push(count) };
+    const admission = createAdmissionState();
+    const state = { config: {}, admission, sampling, shared: { quotas }, shards: new Map(), jobs: new Map() } as never;
+    const job = { parts: [{ fragment: 0, ops: [{ op: "get" }] }], results: [[]], divided: { tenants: ["tenant:a"] } };
+    for (const group of ["import", "app"])
+      for (let attempt = 0; attempt < 5; attempt++)
+        refuseBeyondRates(state, 1, { ...job, flows: [{ group }] } as never, 0);
+    assert.deepEqual(refused, [0, 1, 1, 1, 1, 0, 0, 0, 0, 1]);
   });
 });

@@ -49,7 +49,8 @@ describe("a node that throttles", () => {
       const throttled = throttledBy(limit);
       const row = put("a", 1);
       for (let n = 0; n < 10; n++) throttled(row);
-      assert.deepEqual(throttled(row, end(3, true, row)), [true, false]);
+      // Beyond the capacity, the row waits, and so does the reply.
+      assert.deepEqual(throttled(row, end(3, true, row)), limit === "rate quota" ? [true, false] : undefined);
       assert.deepEqual(throttled(end(1, true, row), end(2, false, row)), [false, false]);
     });
 

@@ -143,13 +143,13 @@ describe("deleteRange on a router", function () {
     assert.equal(why.detail?.deleted, keys.length - left().length);
   });
 
-  it("completes every step that it admits, when steps and their deletes compete for request slots", () => {
+  it("completes every step when steps and their deletes compete for request slots", () => {
     const replies = keys.map((partition) => cluster.send("t", "deleteRange", { partition })).map((reply) => reply());
-    const rejected = keys.filter((_, n) => replies[n]?.deleted !== 1);
-    assert.ok(rejected.length > 0 && rejected.length < keys.length);
-    assert.deepEqual(left(), rejected);
-    for (const why of replies.flatMap((reply) => faultIn(reply) ?? []))
-      assert.deepEqual([why.code, why.detail?.deleted], ["OVERLOADED", undefined]);
+    assert.deepEqual(
+      replies.map(({ deleted }) => deleted),
+      keys.map(() => 1),
+    );
+    assert.deepEqual(left(), []);
   });
 
   it("releases unique values", () => {

@@ -315,15 +315,15 @@ describe("router: single rows", () => {
     assert.ok(world.answered(id));
   });
 
-  it("passes OVERLOADED on after a few tries, with the time to wait", () => {
+  it("passes OVERLOADED on at the deadline, with the time to wait", () => {
     const world = ready();
     const id = world.ask("foreshard.query.users.get", { key: "ann" });
     let tries = 0;
-    for (; tries < 20 && !world.answered(id); tries++) {
+    for (; tries < 30 && !world.answered(id); tries++) {
       world.serveAll(() => refused("OVERLOADED", { retryAfterMs: 30 }));
       world.pass(200);
     }
-    assert.ok(tries > 1 && tries < 10);
+    assert.equal(tries, limits.defaultDeadlineMs / 200);
     assert.equal(world.fault(id).code, "OVERLOADED");
     assert.equal(world.fault(id).detail?.retryAfterMs, 30);
   });
@@ -372,20 +372,15 @@ describe("router: single rows", () => {
 });
 
 describe("router: limits and refusals", () => {
-  it("refuses what exceeds its requests in flight, and recovers", () => {
+  it("queues what exceeds its requests in flight", () => {
     const world = ready();
     const ids = Array.from({ length: limits.routerRequests + 10 }, (_, i) =>
       world.request("foreshard.query.users.get", { key: `k${i}` }),
     );
     world.settle();
-    const refusals = ids.filter((id) => world.answered(id));
-    assert.equal(refusals.length, 10);
-    for (const id of refusals) {
-      assert.equal(world.fault(id).code, "OVERLOADED");
-      assert.ok(Number(world.fault(id).detail?.retryAfterMs) > 0);
-    }
+    assert.ok(!ids.some((id) => world.answered(id)));
     world.serveAll(() => found);
-    assert.ok(ids.every((id) => world.answered(id)));
+    assert.ok(ids.every((id) => "row" in world.body(id)));
     const later = world.ask("foreshard.query.users.get", { key: "x" });
     world.serveAll(() => found);
     assert.ok("row" in world.body(later));

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { headers, type Msg, type MsgHdrs, type NatsConnection } from "nats";
-import { maxQueued } from "../../../actors/router/overload/admission.js";
+import { admissionPolicies } from "../../../actors/router/overload/tuning.js";
 import { openService } from "../../../cluster/host/api/service.js";
 import type { Engine } from "../../../cluster/nats-server/nats-server.js";
 import { until } from "../../../cluster/nats-server/until.js";
@@ -117,7 +117,7 @@ describe("replies through a service import", () => {
     const first = await next(relay);
     const reply = request(relayed, "own");
     const second = await next(relay);
-    for (let queued = 0; queued < maxQueued.core; queued++)
+    for (let queued = 0; queued < admissionPolicies.core.maxQueued; queued++)
       takeQuery(Object.create(first, { reply: { value: `_R_.queued.${queued}` } }));
     arrived.length = 0;
     forward(first, second);

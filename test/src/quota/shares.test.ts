@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import fc from "fast-check";
+import { RateLimiter } from "../../../src/flow/rate-limiter.js";
 import { seededRandom } from "../../../src/kernel/random.js";
 import type { Amount } from "../../../src/quota/amount.js";
 import { QuotaMeter } from "../../../src/quota/meter.js";
@@ -243,12 +244,19 @@ describe("quotas over several nodes", () => {
       [1000, 1000, 5],
     ]) {
       const cluster = new Cluster(3, { group, perSecond: 300, keys: [] });
+      const limiter = new RateLimiter();
       let admitted = 0;
       for (let ms = 0; ms < 10_000; ms += 10) {
         cluster.nowMs += 10;
         loads.forEach((load, node) => {
-          for (let n = 0; n < load / 100; n++)
-            if (cluster.meters[node]?.take(group, 1, cluster.nowMs) === 0 && ms >= 4000) admitted++;
+          for (let n = 0; n < load / 100; n++) {
+            const meter = cluster.meters[node] as QuotaMeter;
+            const rate = { name: `${node}`, ...meter.rateOf(group) };
+            meter.noteDemand(group, 1);
+            if (limiter.waitMs(rate, 1, cluster.nowMs) > 0) continue;
+            limiter.charge(rate, 1, cluster.nowMs);
+            if (ms >= 4000) admitted++;
+          }
         });
         if (ms % 400 === 0) for (const node of loads.keys()) cluster.beat(node);
       }

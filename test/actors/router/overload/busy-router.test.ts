@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { Admission, type AdmissionPorts } from "../../../../actors/router/overload/admission.js";
+import { admissionPolicies } from "../../../../actors/router/overload/tuning.js";
 import type { Arrival } from "../../../../actors/router/request-tracker.js";
 import type { Context } from "../../../../src/kernel/context.js";
 import { seededRandom } from "../../../../src/kernel/random.js";
-import { groupOf } from "../../../../src/load/group.js";
 
 const turnMs = 10;
 const key = { partition: "string" };
@@ -13,7 +13,7 @@ const key = { partition: "string" };
 class BusyRouter {
   private readonly context = { nowMs: 0, random: seededRandom(1) };
   private readonly running: (Arrival | undefined)[] = [];
-  private readonly admission = new Admission({
+  private readonly admission = new Admission(admissionPolicies.core, {
     config: { reach: "core" },
     tracker: { hasRoom: () => true },
     windows: { isAnyFull: () => false },
@@ -32,10 +32,6 @@ class BusyRouter {
     this.admission.viewChanged();
   }
 
-  isBottleneckFor(group: string): boolean {
-    return this.admission.isSenderOverloaded(group, this.context.nowMs);
-  }
-
   /** Returns the number of rejected gets. */
   get(tenant: string, count: number): number {
     const request = { kind: "request", subject: "foreshard.query.t.get", user: "", from: { reply: 0 } } as const;
@@ -51,7 +47,7 @@ class BusyRouter {
     for (let turn = 0; turn < (seconds * 1000) / turnMs; turn++) {
       this.context.nowMs += turnMs;
       this.admission.nowMs = this.context.nowMs;
-      for (const arrival of this.running.splice(0)) arrival?.detector.finished(false);
+      for (const arrival of this.running.splice(0)) arrival?.finished(false);
       this.admission.resume(this.context as Context);
       for (const tenant of tenants) rejected += this.get(tenant, perTenant);
     }
@@ -60,15 +56,12 @@ class BusyRouter {
 }
 
 describe("a busy router", () => {
-  it("is the bottleneck only for the flooding group, and only while the flood lasts", () => {
+  it("sheds only while a flood lasts", () => {
     const router = new BusyRouter();
-    const flooding = groupOf("", {});
-    router.flood(3, ["t0"], 200);
-    assert.equal(router.isBottleneckFor(flooding), false);
-    assert.ok(router.flood(4, ["t0"], 400) > 0, "the router is shedding");
-    assert.deepEqual([router.isBottleneckFor(flooding), router.isBottleneckFor("other")], [true, false]);
+    assert.equal(router.flood(1, ["t0"], 200), 0);
+    assert.ok(router.flood(4, ["t0"], 400) > 0);
     router.flood(2, ["t0"], 10);
-    assert.equal(router.isBottleneckFor(flooding), false);
+    assert.equal(router.get("t0", 10_000), 0);
   });
 
   it("accepts a small burst of a quiet tenant while many others flood it", () => {

@@ -1,5 +1,6 @@
 // A real router in front of modelled nodes, each a FIFO server with a fixed rate. Time is simulated.
 
+import type { RouterConfig } from "../../../../actors/router/config.js";
 import { faultIn } from "../../../../actors/router/faults.js";
 import { protocolVersion } from "../../../../src/config/versions.js";
 import type { Fault } from "../../../../src/kernel/fault.js";
@@ -33,13 +34,17 @@ export class LoadModel {
   /** Rejects the writes whose key it returns a fault for. They cost the node nothing. */
   limit: (key: string) => Fault | undefined = () => undefined;
   private readonly pending = new Map<unknown, Omit<Reply, "atMs" | "fault">>();
-  private readonly nodes = new Map<string, { credit: number; readonly queue: { ask: Ask; count: number }[] }>();
+  private readonly nodes = new Map<
+    string,
+    { credit: number; readonly queue: { ask: Ask; count: number; results: OpResult[] }[] }
+  >();
 
   /** Keys below "m" are on one node, the others on a second. */
-  constructor(reach: "core" | "edge", tenantKey?: TenantKey) {
-    const core = new ScriptedWorld().begin();
+  constructor(reach: "core" | "edge", tenantKey?: TenantKey, config: Partial<RouterConfig> = {}) {
+    const core = new ScriptedWorld(config).begin();
     core.append({ kind: "clusterVersionRaised", version: protocolVersion });
     core.table({ name: "t", partitioning: "range", splitAt: ["m"], tenantKey });
+    core.table({ name: "u", partitioning: "range", splitAt: ["h", "q"] });
     const world = reach === "core" ? core : new ScriptedWorld({ reach, partitions: 0 });
     for (const ask of world.asks)
       world.answer(ask, { kind: "answer", body: core.body(core.ask(ask.subject, ask.body)) });
@@ -84,7 +89,8 @@ export class LoadModel {
     this.reported.push(...shed);
     const node = this.nodes.get(ask.subject) ?? { credit: 0, queue: [] };
     this.nodes.set(ask.subject, node);
-    node.queue.push({ ask, count: ops.filter((op) => this.resultOf(op).op !== "fault").length });
+    const results = ops.map((op) => this.resultOf(op));
+    node.queue.push({ ask, results, count: results.filter(({ op }) => op !== "fault").length });
   }
 
   private resultOf(op: Op): OpResult {
@@ -98,7 +104,8 @@ export class LoadModel {
       for (let next = node.queue[0]; next !== undefined && next.count <= node.credit; next = node.queue[0]) {
         node.credit -= next.count;
         node.queue.shift();
-        this.world.serve(next.ask, (op) => this.resultOf(op));
+        const { ask, results } = next;
+        this.world.serve(ask, () => results.shift() as OpResult);
       }
       if (node.queue.length === 0) node.credit = 0;
     }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { Call, type Operation } from "../../../../actors/router/call.js";
 import type { Locations } from "../../../../actors/router/locations.js";
-import { createNodeQueues } from "../../../../actors/router/node-queues.js";
-import { SendWindows } from "../../../../actors/router/overload/send-window.js";
+import { NodeQueues } from "../../../../actors/router/node-queues.js";
+import { NodeWindows } from "../../../../actors/router/overload/node-windows.js";
 import { ShedReports } from "../../../../actors/router/overload/shed-reports.js";
 import { defaultTiming } from "../../../../src/config/limits.js";
 import { seededRandom } from "../../../../src/kernel/random.js";
@@ -13,9 +13,9 @@ describe("reports of shed demand", () => {
   it("leave a client with a message that was begun by a read of the table's unique index", () => {
     const reports = new ShedReports();
     const locations = { views: () => [], point: () => undefined } as unknown as Locations;
-    const queues = createNodeQueues(
+    const queues = new NodeQueues(
       { id: "client", partitions: 0, timing: defaultTiming, reach: "edge" },
-      { tickets: countingTickets(), locations, windows: new SendWindows(), reports, isSenderOverloaded: () => false },
+      { tickets: countingTickets(), locations, windows: new NodeWindows(), reports },
     );
     const operation = {
       ...{ table: { def: { name: "users--by-mail", valuesOf: "users" }, partition: 0 }, access: "read", lane: "quick" },

@@ -79,10 +79,12 @@ for (const reach of ["core", "edge"] as const) {
 describe("overload", () => {
   it("of one client group does not delay another behind the router's queue", () => {
     const model = new LoadModel("core");
-    model.run(6, 3, () => model.put(model.nowMs % 100 === 0 ? 1 : 0, { user: "light" }));
+    model.run(7, 3, () => model.put(model.nowMs % 100 === 0 ? 1 : 0, { user: "light" }));
     const light = model.replies.filter(({ user }) => user === "light");
     assert.ok(model.failures.length > 0 && light.every(({ fault }) => fault === undefined));
-    assert.ok(slowest(light.filter(({ sentMs }) => sentMs > 4000)) < 700);
+    // The modelled node is not fair, so the window must first have adapted to its rate.
+    const slowestMs = slowest(light.filter(({ sentMs }) => sentMs > 5000));
+    assert.ok(slowestMs < 600, `${slowestMs} ms`);
   });
 
   it("makes a client queue a burst beyond its request limit, keeping deadlines and cluster operations", () => {
@@ -129,7 +131,10 @@ describe("overload", () => {
     model.put(limits.routerRequests, { user: "heavy", prefix: "x" });
     model.isStalled = true;
     model.run(0.1);
-    assert.equal(world.router.shedding.shedEarly("heavy", world.nowMs())?.fault.code, "OVERLOADED");
+    assert.equal(
+      world.router.shedding.shedEarly("heavy", world.nowMs(), "foreshard.query.t.put")?.fault.code,
+      "OVERLOADED",
+    );
     const before = model.executed.size;
     model.put(20, { user: "light", prefix: "x" });
     model.run(0.1);
@@ -145,7 +150,9 @@ describe("overload", () => {
     world.turnMs = 250;
     for (let turn = 0; turn < 14; turn++) {
       for (let index = 0; index < 700; index++) {
-        const rejection = shedding.mayShed(subject, world.nowMs()) ? shedding.shedEarly("", world.nowMs()) : undefined;
+        const rejection = shedding.mayShed(subject, world.nowMs())
+          ? shedding.shedEarly("", world.nowMs(), subject)
+          : undefined;
         if (rejection === undefined) world.request(subject, { key: "a", deadlineMs: 3000 });
         else causes.add(rejection.fault.detail?.shed);
       }
@@ -156,12 +163,14 @@ describe("overload", () => {
     }
     assert.deepEqual([...causes], ["router"]);
     assert.ok(model.reported.length > 0 && model.reported.every(({ bySender }) => bySender));
-    assert.equal(shedding.shedEarly("light", world.nowMs()), undefined);
+    assert.equal(shedding.shedEarly("light", world.nowMs(), subject), undefined);
+    assert.equal(shedding.shedEarly("", world.nowMs(), "foreshard.query.other.get"), undefined);
     assert.equal(shedding.mayShed("foreshard.query._cluster.health", world.nowMs()), false);
   });
 
   for (const [reach, code] of [
     ["core", "UNAVAILABLE"],
+    ["core", "OVERLOADED"],
     ["edge", "OVERLOADED"],
   ] as const) {
     it(`retries ${code} for as long as the deadline allows (${reach})`, () => {

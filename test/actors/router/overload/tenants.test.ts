@@ -38,7 +38,7 @@ for (const reach of ["core", "edge"] as const)
     it("are not throttled because another exceeds its rate", () => {
       const model = new LoadModel(reach, "prefix:/");
       const table = { partitioning: "range", tenantKey: "prefix:/" } as const;
-      const limited = fault("OVERLOADED", "over the rate", { retryAfterMs: 20, limit: 1 });
+      const limited = fault("OVERLOADED", "over the rate", { retryAfterMs: 20, limit: 1, group: "tenant:flood" });
       for (let tick = 0; tick < 40; tick++) {
         model.put(50, { prefix: "flood/" });
         model.put(1, { prefix: "light/" });

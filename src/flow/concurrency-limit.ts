@@ -32,8 +32,8 @@ export class ConcurrencyLimit {
     round.totalMs += count * (nowMs - sentMs);
     round.minMs = Math.min(round.minMs, nowMs - sentMs);
     round.maxInFlight = Math.max(round.maxInFlight, inFlight);
-    // Only a message sent after the last adjustment shows its effect.
-    if (sentMs < round.startMs) return;
+    // Only a message sent after the last adjustment shows its effect. A few quick replies say nothing about the rest.
+    if (sentMs < round.startMs || 2 * round.count < inFlight) return;
     this.adjust();
     this.round = newRound(nowMs);
   }
