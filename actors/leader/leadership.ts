@@ -5,6 +5,7 @@
 // - Storing that snapshot commits the repair. No member acts on the new view before, and a successor completes the
 //   repair after. Otherwise a member would ignore a successor's records, and undo them when it is next elected.
 
+import { limits } from "../../src/config/limits.js";
 import { protocolVersion, supports } from "../../src/config/versions.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effect, Effects, ReplyTo, WorldMessage } from "../../src/kernel/effect.js";
@@ -179,8 +180,9 @@ function elect(state: LeaderState, leadership: Entering, context: Context): Effe
   ];
   if (tail.view.logGroups === 0) {
     const { logGroups, partitions } = config;
-    events.push({ kind: "clusterCreated", logGroups, partitions, createdMs: context.wallMs });
-    if (config.holdVersion !== true) events.push(versionRaised(context));
+    const created = { kind: "clusterCreated", logGroups, partitions, createdMs: context.wallMs } as const;
+    if (config.holdVersion === true) events.push(created);
+    else events.push({ ...created, latencyObjectiveMs: limits.defaultLatencyObjectiveMs }, versionRaised(context));
   }
   return submit(state, events, []);
 }

@@ -75,6 +75,8 @@ export const moveTuning = {
   perNode: 4,
   /** Up to this fraction of the latency objective, a node runs all moves. Twice the latency halves them. */
   relaxedLatency: 0.125,
+  /** A lower objective paces moves like this one, or the time of a synced write alone would slow every resize. */
+  minObjectiveMs: 400,
   /** Copies may fill a node up to this fraction of its capacity. */
   maxUtilization: 0.9,
   /** Lets an empty node receive several copies at once, however small its quota. */

@@ -47,6 +47,7 @@ export function beat(state: NodeState, context: Context): Effects {
   if (!idle || state.partitions.some((own) => isFullHeartbeatDue(state, own, context.nowMs)))
     state.power.readCpuLimit();
   state.shared.cpuLimit = state.power.power.cpuLimit;
+  state.power.setObjective(state.config.latencyObjectiveMs ?? state.partitions[0]?.tail.view.latencyObjectiveMs);
   state.wasIdle = idle;
   for (const incident of state.wiring.store.takeIncidents?.() ?? [])
     reportIncident(state.shared, { ...incident, what: "replicaRebuilt", node: state.config.id, fragments: [] });

@@ -34,7 +34,7 @@ export interface EmbeddedOptions {
   readonly forecasters?: number;
   /** Milliseconds between load samples, 100 to 60,000; default 10,000. A forecast step is six times as long. */
   readonly sampleIntervalMs?: number;
-  /** The p99 latency that defines the capacity of a node and when it sheds load; default 1,000. */
+  /** The p99 latency that defines the capacity and health of a node; default 100, or 1,000 for an older `dataDir`. */
   readonly latencyObjectiveMs?: number;
   /** Load limit per node: queries per second (`500`) or a share of a core (`"50%"`). Default: no limit. */
   readonly capacity?: number | string;

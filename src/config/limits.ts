@@ -52,8 +52,8 @@ export const limits = {
   pullPositions: 512,
   deadlineMs: 60_000,
   defaultDeadlineMs: 5_000,
-  /** Deliberately generous: on a fraction of a core, one garbage collection can take half this long at any load. */
-  defaultLatencyObjectiveMs: 1_000,
+  /** Stored in the ledger of a new cluster. */
+  defaultLatencyObjectiveMs: 100,
   watchWaitMs: 30_000,
   /** Default wait of a change feed request. It is shorter than the default timeout of NATS request tools. */
   watchDefaultWaitMs: 3_000,

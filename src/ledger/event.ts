@@ -117,7 +117,14 @@ export const profileSchema = z.object({
 }) satisfies z.ZodType<Profile>;
 
 const event = z.discriminatedUnion("kind", [
-  z.object({ kind: z.literal("clusterCreated"), logGroups: count, partitions: count, createdMs: z.number() }),
+  z.object({
+    kind: z.literal("clusterCreated"),
+    logGroups: count,
+    partitions: count,
+    createdMs: z.number(),
+    /** Only in a cluster that begins at version 4 or later. */
+    latencyObjectiveMs: count.optional(),
+  }),
   z.object({ kind: z.literal("leaderElected"), term: count, member: name, protocolVersion, history }),
   z.object({ kind: z.literal("clusterVersionRaised"), version: count, history }),
   /** No valid node lease is longer than this; see `actors/leader/lease-length.ts`. */

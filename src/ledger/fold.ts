@@ -94,11 +94,12 @@ const appliers: Appliers = {
     raiseVersion(view, event);
     beginHistory(view, event.history);
   },
-  clusterCreated(view, { logGroups, partitions, createdMs }) {
+  clusterCreated(view, { logGroups, partitions, createdMs, latencyObjectiveMs }) {
     if (view.logGroups !== 0) return;
     view.logGroups = logGroups;
     view.partitions = partitions;
     view.createdMs = createdMs;
+    if (latencyObjectiveMs !== undefined) view.latencyObjectiveMs = latencyObjectiveMs;
   },
   leaderElected(view, { member, protocolVersion, history }) {
     beginHistory(view, history);

@@ -99,6 +99,8 @@ export interface ClusterView {
   recoveredSeq?: number | undefined;
   /** An upper bound for the length of valid node leases. Absent: the default length. */
   leaseMs?: number | undefined;
+  /** The default latency objective at the creation of the cluster. Absent if that was before release 0.4. */
+  latencyObjectiveMs?: number | undefined;
   nextTableId: number;
   dropped?: DroppedTables | undefined;
   /** Count of fragments ever made; a fragment's id is `count * limits.controlPartitions + partition`. */

@@ -6,7 +6,6 @@
 // - A configured limit replaces the measurement.
 // - The reported capacity is finite and positive, even if the node has always been idle.
 
-import { limits } from "../config/limits.js";
 import { type CapacityLimit, ConfiguredCapacity } from "./capacity-limit.js";
 import type { NodeCapacity, PeerCapacity } from "./capacity-report.js";
 import type { WorkDone } from "./cost-model.js";
@@ -24,6 +23,8 @@ export interface CapacityMeter {
   /** Records a completed interval. */
   note(interval: WorkDone): void;
   notePeers(peers: PeerCapacity): void;
+  /** Undefined selects the default of clusters that were created before release 0.4. */
+  setObjective(ms: number | undefined): void;
   /** Updates `power.cpuLimit`. */
   readCpuLimit(): void;
   readonly delays: Delays;
@@ -43,6 +44,7 @@ export interface MeterOptions {
 
 /** Utilisation at which a modelled node reaches its capacity. Queueing delay grows quickly above it. */
 export const headroom = 0.75;
+const formerObjectiveMs = 1000;
 /** Kernel counters and percentiles are too coarse for shorter windows. */
 const minWindowMs = 900;
 /** Time constants of the moving averages. */
@@ -54,7 +56,8 @@ const measuredDisk = { source: "saturation", uncertainty: 1.25 } as const;
 const assumedDisk = { source: "extrapolated", uncertainty: 2 } as const;
 
 export function createCapacityMeter(limit: CapacityLimit | undefined, options: MeterOptions = {}): CapacityMeter {
-  const { objectiveMs = limits.defaultLatencyObjectiveMs, resources, stored } = options;
+  const { resources, stored } = options;
+  let objectiveMs = options.objectiveMs ?? formerObjectiveMs;
   const configured = limit === undefined ? undefined : new ConfiguredCapacity(limit);
   const delays = new Delays();
   const slowdown = createSlowdown();
@@ -156,6 +159,9 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
       if (share === 1) return report;
       const { capacityQps: wellQps, capacityWork } = report;
       return { ...report, wellQps, capacityQps: wellQps * share, capacityWork: capacityWork && capacityWork * share };
+    },
+    setObjective(ms = formerObjectiveMs) {
+      objectiveMs = ms;
     },
     readCpuLimit() {
       cpuLimit = resources?.cpuLimit?.();

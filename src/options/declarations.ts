@@ -64,7 +64,7 @@ const general = {
   },
   latencyObjective: {
     type: types.duration("10ms", "10s", "250ms"),
-    default: "1s",
+    defaultText: `${limits.defaultLatencyObjectiveMs}ms; 1s in a cluster created before release 0.4`,
     help: "p99 latency that defines the capacity and health of a node",
     setting: "latencyObjectiveMs",
   },

@@ -22,6 +22,7 @@ export function copyShareAt(copyShare: number, cpuLimit = 1): number {
 export function concurrentMovesOf(report: NodeCapacity | undefined, copyShare: number): number {
   if (report?.pressure === undefined) return moveTuning.perNode;
   const { pressure } = report;
-  const latency = Math.max(pressure.latencyMs, pressure.queueMs) / Math.max(1, pressure.objectiveMs);
+  const latency =
+    Math.max(pressure.latencyMs, pressure.queueMs) / Math.max(moveTuning.minObjectiveMs, pressure.objectiveMs);
   return concurrentMovesAt(utilizationOf(report), latency, copyShareAt(copyShare, report.cpuLimit));
 }
