@@ -140,6 +140,7 @@ describe("incident messages", () => {
         "compactionInterrupted",
         "streamMoveInterrupted",
         "copyAbandoned",
+        "diskStalled",
         "parkedDamaged",
         "ledgerLost",
         "ledgerRecovered",
