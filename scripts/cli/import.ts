@@ -1,5 +1,5 @@
 // Implements `foreshard import`, a resumable bulk load of CSV or JSON. A file is validated in full before anything is
-// written, so errors in it leave the table untouched.
+// written, so errors in it leave the table untouched. A large file is written in key order.
 
 import type { Command } from "commander";
 import { type Client, FaultError, type TableInfo } from "../../cluster/client/index.js";
@@ -9,8 +9,10 @@ import type { Hash } from "../../src/kernel/hash.js";
 import { readIndexes } from "../backup/settings.js";
 import { loadFragmentMap } from "../rows/fragment-map.js";
 import { type CheckedRow, createRowCheck, type RowCheck } from "../rows/row-check.js";
+import { RowSorter } from "../rows/row-sorter.js";
 import { createRowWriter, type RowWriter } from "../rows/row-writer.js";
 import { createSeenKeys, type SeenKeys } from "../rows/seen-keys.js";
+import { WriteOrder } from "../rows/write-order.js";
 import { listArgument } from "./arguments.js";
 import { counted } from "./counted.js";
 import { openCsvRows } from "./csv-rows.js";
@@ -19,9 +21,18 @@ import { faultOf, UsageError } from "./failure.js";
 import { createDuplicateCheck } from "./import-duplicates.js";
 import { formatOf, openSource, sniffed } from "./import-source.js";
 import { openJsonRows } from "./json-rows.js";
+import { type LongCommand, runLongCommand } from "./long-command.js";
 import { note, write, writeJson } from "./output.js";
-import { startProgress } from "./progress.js";
-import { forget, type ImportMark, markOf, resumePath, rowsDone, saveRows } from "./resume-file.js";
+import {
+  forget,
+  type ImportMark,
+  type ImportProgress,
+  markOf,
+  otherImport,
+  readProgress,
+  resumePath,
+  saveRows,
+} from "./resume-file.js";
 import { acting, type CommonOptions, positive, withClient, withCommon } from "./session.js";
 import type { Source, SourceRows, SourceShape } from "./source-rows.js";
 
@@ -31,6 +42,7 @@ interface ImportFlags extends CommonOptions {
   readonly types?: string;
   readonly dropKey?: boolean;
   readonly resume?: boolean;
+  readonly sort?: boolean;
   readonly inFlight?: number;
 }
 
@@ -39,6 +51,8 @@ const defaultDeadlineMs = 30_000;
 /** Long enough for a failover (seconds) or a cluster restart (a minute or two). */
 const defaultTimeoutMs = 180_000;
 const saveEveryMs = 500;
+/** Sorting a smaller file gains little. */
+const minSortedBytes = 16 * 1024 * 1024;
 
 export function addImportCommand(program: Command): void {
   withCommon(program.command("import").argument("<table>").argument("<file>", "- for standard input"))
@@ -51,6 +65,8 @@ export function addImportCommand(program: Command): void {
     )
     .option("--drop-key", "leave the key's columns out of the documents")
     .option("--resume", "resume an interrupted import of this file")
+    .option("--sort", "write in key order, using temporary space in TMPDIR (default for files of 16 MiB or more)")
+    .option("--no-sort", "write in the order of the file")
     .option("--in-flight <rows>", `maximum rows in flight (default: ${defaultInFlightRows})`, positive("--in-flight"))
     .action(acting(importRows));
 }
@@ -62,7 +78,7 @@ async function importRows(table: string, file: string, flags: ImportFlags): Prom
   const mark = opened.isFile ? await markOf(file, table, key ?? []) : undefined;
   if (flags.resume === true && mark === undefined)
     throw new UsageError("standard input cannot be resumed; import from a file");
-  const skip = flags.resume === true && mark !== undefined ? await rowsDone(file, mark) : 0;
+  const earlier = flags.resume === true && mark !== undefined ? await readProgress(file, mark) : { rows: 0 };
   const { source, format } = named === undefined ? await sniffed(opened) : { source: opened, format: named };
   const shape: SourceShape = {
     key,
@@ -73,10 +89,13 @@ async function importRows(table: string, file: string, flags: ImportFlags): Prom
   const done = await withClient(flags, async (client) => {
     const info = (await client.cluster.table(table)).table;
     const rows = format === "csv" ? await openCsvRows(source, shape, info) : openJsonRows(source, shape, info);
-    return writeRows(client, { info, source, rows, mark, skip, flags });
+    return runLongCommand("import", flags.json !== true, (command) => {
+      const sorter = new RowSorter(command.signal);
+      return load(client, { info, source, rows, mark, earlier, flags, command }, sorter).finally(() => sorter.close());
+    });
   });
   const seconds = (performance.now() - startedMs) / 1000;
-  await printSummary(table, done, skip, seconds, flags);
+  await printSummary(table, done, earlier.rows, seconds, flags);
 }
 
 interface Done {
@@ -113,58 +132,88 @@ interface ImportJob {
   readonly source: Source;
   readonly rows: SourceRows;
   readonly mark: ImportMark | undefined;
-  /** Rows already written by an earlier run. */
-  readonly skip: number;
+  readonly earlier: ImportProgress;
   readonly flags: ImportFlags;
+  readonly command: LongCommand;
 }
 
-async function writeRows(client: Client, job: ImportJob): Promise<Done> {
-  const { info, source, rows, mark, skip, flags } = job;
+type Blocks = AsyncIterable<readonly CheckedRow[]>;
+type Visitor = (row: CheckedRow) => void;
+
+async function load(client: Client, job: ImportJob, sorter: RowSorter): Promise<Done> {
+  const { info, source, rows, mark, earlier, flags, command } = job;
   const hash = await loadHash();
   const check = createRowCheck(info, hash, source.name);
   const keys = countedKeys(hash);
+  const countKey: Visitor = ({ position }) => keys.add(position);
   const unique = (await readIndexes(client, info)).filter((index) => index.unique !== null);
-  const visitors = [
-    ({ position }: CheckedRow) => keys.add(position),
-    ...unique.map((index) => createDuplicateCheck(index, info, source.name)),
-  ];
-  const total = source.isFile ? await checkAll(rows, check, visitors, flags.json !== true) : undefined;
   const isOrdered = unique.length > 0;
+  const order = shouldSort(job, isOrdered) ? new WriteOrder(sorter) : undefined;
+  const visitors = [countKey, ...unique.map((index) => createDuplicateCheck(index, info, source.name))];
+  const total = source.isFile ? await checkAll(checked(rows, check, visitors), order, command) : undefined;
+  if (earlier.rows > 0 && earlier.order !== order?.fingerprint) throw otherImport(source.name);
   const writer = createRowWriter(client.table<object>(info.name), await loadFragmentMap(client, info, hash), {
     inFlightRows: flags.inFlight ?? defaultInFlightRows,
     deadlineMs: flags.deadline ?? defaultDeadlineMs,
     stallTimeoutMs: flags.deadline ?? defaultTimeoutMs,
-    skipped: skip,
+    skipped: earlier.rows,
     isOrdered,
   });
-  const progress = startProgress(flags.json !== true, total);
-  const interrupt = (): void => writer.abort(new FaultError(fault("NOT_POSSIBLE", "the import was interrupted")));
-  process.once("SIGINT", interrupt).once("SIGTERM", interrupt);
-  const save = saver(source.name, mark, writer, () => progress.update(writer.acknowledged, writer.acknowledged - skip));
-  try {
-    for await (const some of rows.rows())
-      for (const row of some) {
-        if (row.number <= skip) continue;
-        const checked = check(row);
-        if (total === undefined) keys.add(checked.position);
-        await writer.add(checked);
-      }
-    await writer.finish();
-  } catch (error) {
-    await save.now();
-    progress.end();
-    if (mark !== undefined) await printResumeHint(source.name, writer.acknowledged, error, flags);
-    throw withStoredRows(error, writer.acknowledged, isOrdered);
-  } finally {
-    save.end();
-    process.removeListener("SIGINT", interrupt).removeListener("SIGTERM", interrupt);
-  }
-  progress.end();
+  const inFileOrder = checked(rows, check, source.isFile ? [] : [countKey]);
+  const ordered = { ...job, mark: mark && { ...mark, order: order?.fingerprint } };
+  command.onPhase("rows", total && total - earlier.rows);
+  await writeRows(ordered, order?.rows(inFileOrder) ?? inFileOrder, writer).catch((error: unknown) => {
+    // After a sort, the stored rows are not the start of the file.
+    throw withStoredRows(error, order?.fingerprint === undefined ? writer.acknowledged : 0, isOrdered);
+  });
   if (mark !== undefined) await forget(source.name);
-  const empty = writer.acknowledged === 0 ? [`${source.name} has no rows`] : [];
   const { acknowledged, expired } = writer;
+  const empty = acknowledged === 0 ? [`${source.name} has no rows`] : [];
   const skipped = expired === 0 ? [] : [`skipped ${counted(expired, "row")} that had expired`];
   return { rows: acknowledged, expired, notes: [...rows.notes, ...keys.notes(), ...skipped, ...empty] };
+}
+
+/** With a unique index, a row may need a value that an earlier row of the file releases. */
+function shouldSort({ mark, earlier, flags }: ImportJob, hasUniqueIndex: boolean): boolean {
+  if (mark !== undefined && !hasUniqueIndex)
+    return earlier.rows > 0 ? earlier.order !== undefined : (flags.sort ?? mark.sizeBytes >= minSortedBytes);
+  if (flags.sort !== true) return false;
+  throw new UsageError(
+    "--sort needs a regular file and a table without unique indexes; omit it, or create them afterwards",
+  );
+}
+
+async function* checked(rows: SourceRows, check: RowCheck, visitors: readonly Visitor[]): Blocks {
+  for await (const some of rows.rows()) {
+    const block = some.map(check);
+    for (const row of block) for (const visit of visitors) visit(row);
+    yield block;
+  }
+}
+
+async function writeRows(
+  { source, mark, earlier, flags, command }: ImportJob,
+  blocks: Blocks,
+  writer: RowWriter,
+): Promise<void> {
+  const { signal } = command;
+  const save = saver(source.name, mark, writer);
+  signal.addEventListener("abort", () => writer.abort(signal.reason));
+  let count = 0;
+  try {
+    for await (const block of blocks) {
+      signal.throwIfAborted();
+      const remaining = block.filter(() => ++count > earlier.rows);
+      for (const row of remaining) await writer.add(row);
+      command.onProgress(remaining.length);
+    }
+    await writer.finish();
+    await save.end();
+  } catch (error) {
+    await save.end();
+    if (mark !== undefined) await printResumeHint(source.name, writer.acknowledged, error, flags);
+    throw error;
+  }
 }
 
 function withStoredRows(error: unknown, rowsDone: number, isOrdered: boolean): unknown {
@@ -178,24 +227,16 @@ function withStoredRows(error: unknown, rowsDone: number, isOrdered: boolean): u
 }
 
 /** Validates all rows without writing, and returns their count. */
-async function checkAll(
-  rows: SourceRows,
-  check: RowCheck,
-  visitors: readonly ((row: CheckedRow) => void)[],
-  isShown: boolean,
-): Promise<number> {
-  const progress = startProgress(isShown, undefined, "rows checked");
+async function checkAll(blocks: Blocks, order: WriteOrder | undefined, command: LongCommand): Promise<number> {
   let count = 0;
-  try {
-    for await (const some of rows.rows()) {
-      for (const row of some.map(check)) for (const visit of visitors) visit(row);
-      count += some.length;
-      progress.update(0, count);
-    }
-    return count;
-  } finally {
-    progress.end();
+  command.onPhase("rows checked");
+  for await (const block of blocks) {
+    command.signal.throwIfAborted();
+    await order?.add(block);
+    count += block.length;
+    command.onProgress(block.length);
   }
+  return count;
 }
 
 interface CountedKeys {
@@ -232,19 +273,22 @@ const inputFaults: ReadonlySet<FaultCode> = new Set([
 
 async function printResumeHint(file: string, rows: number, error: unknown, flags: ImportFlags): Promise<void> {
   if (rows === 0 || inputFaults.has(faultOf(error).code)) return forget(file);
-  if (flags.json !== true) note(`continue after row ${rows} with --resume (progress is saved in ${resumePath(file)})`);
+  if (flags.json !== true)
+    note(`continue after ${counted(rows, "row")} with --resume (progress is saved in ${resumePath(file)})`);
 }
 
-/** Saves a checkpoint periodically. Saves never overlap. */
-function saver(file: string, mark: ImportMark | undefined, writer: RowWriter, shown: () => void) {
+/** Saves a checkpoint periodically and at the end. Saves never overlap. */
+function saver(file: string, mark: ImportMark | undefined, writer: RowWriter): { end(): Promise<void> } {
   let last: Promise<void> = Promise.resolve();
   const now = (): Promise<void> => {
     if (mark !== undefined) last = last.then(() => saveRows(file, mark, writer.acknowledged)).catch(() => undefined);
     return last;
   };
-  const timer = setInterval(() => {
-    shown();
-    void now();
-  }, saveEveryMs);
-  return { now, end: () => clearInterval(timer) };
+  const timer = setInterval(now, saveEveryMs);
+  return {
+    end() {
+      clearInterval(timer);
+      return now();
+    },
+  };
 }

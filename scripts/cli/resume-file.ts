@@ -1,7 +1,7 @@
 // The checkpoint of an import, stored next to the input file and removed on completion.
 // - Only acknowledged rows are counted.
 // - The checkpoint is written atomically.
-// - It is valid only for the same file, table and key.
+// - It is valid only for the same file, table and key, and for the same order of writing.
 
 import { readFile, rm, stat } from "node:fs/promises";
 import * as z from "zod";
@@ -10,7 +10,9 @@ import { valueOfJson } from "../../src/kernel/json-text.js";
 import { UsageError } from "./failure.js";
 
 const schema = z.object({
-  format: z.literal(1),
+  /** 2 if the rows are sorted, so that earlier releases do not take their count for a position in the file. */
+  format: z.literal([1, 2]),
+  order: z.number().optional(),
   table: z.string(),
   key: z.array(z.string()),
   sizeBytes: z.number(),
@@ -23,6 +25,8 @@ export interface ImportMark {
   readonly key: readonly string[];
   readonly sizeBytes: number;
   readonly modifiedMs: number;
+  /** Identifies the order of writing, unless it is that of the file. */
+  readonly order?: number | undefined;
 }
 
 export function resumePath(file: string): string {
@@ -35,27 +39,37 @@ export async function markOf(file: string, table: string, key: readonly string[]
   return { table, key, sizeBytes: facts.size, modifiedMs: Math.floor(facts.mtimeMs) };
 }
 
-/** The number of rows already imported from this file, or 0 without a checkpoint. */
-export async function rowsDone(file: string, mark: ImportMark): Promise<number> {
+export interface ImportProgress extends Pick<ImportMark, "order"> {
+  readonly rows: number;
+}
+
+/** How many rows of this file are already imported; 0 without a checkpoint. */
+export async function readProgress(file: string, mark: ImportMark): Promise<ImportProgress> {
   const text = await readFile(resumePath(file), "utf8").catch(() => undefined);
-  if (text === undefined) return 0;
+  if (text === undefined) return { rows: 0 };
   const found = schema.safeParse(valueOfJson(text));
   if (!found.success) throw new UsageError(`${resumePath(file)} is damaged; delete it and import from the start`);
-  const { table, key, sizeBytes, modifiedMs, rows } = found.data;
+  const { table, key, sizeBytes, modifiedMs, rows, order } = found.data;
   const same =
     table === mark.table &&
     sizeBytes === mark.sizeBytes &&
     modifiedMs === mark.modifiedMs &&
     key.join("\n") === mark.key.join("\n");
-  if (!same)
-    throw new UsageError(
-      `${resumePath(file)} belongs to an import of another file, table or key; delete it, or import without --resume`,
-    );
-  return rows;
+  if (!same) throw otherImport(file);
+  return { rows, order };
+}
+
+export function otherImport(file: string): UsageError {
+  return new UsageError(
+    `${resumePath(file)} belongs to an import of another file, table or key; delete it, or import without --resume`,
+  );
 }
 
 export async function saveRows(file: string, mark: ImportMark, rows: number): Promise<void> {
-  await replaceFile(resumePath(file), `${JSON.stringify({ format: 1, ...mark, rows })}\n`);
+  await replaceFile(
+    resumePath(file),
+    `${JSON.stringify({ format: mark.order === undefined ? 1 : 2, ...mark, rows })}\n`,
+  );
 }
 
 export async function forget(file: string): Promise<void> {

@@ -16,3 +16,13 @@ export async function withRetries<T>(request: (attempt: number) => Promise<T>, m
     }
   }
 }
+
+/** Stops waiting for `work` when the signal is aborted. */
+export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal?.reason);
+    if (signal?.aborted === true) abort();
+    signal?.addEventListener("abort", abort);
+    void work.then(resolve, reject).finally(() => signal?.removeEventListener("abort", abort));
+  });
+}

@@ -3,21 +3,32 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { FaultError, type Page, type Row, type ScanOptions, type Table } from "../../cluster/client/index.js";
 import { forIteration } from "../../cluster/client/partial-pages.js";
+import { unlessAborted } from "./retry.js";
 
+/** Nodes treat a scan with more than the default limit as background work. They also limit the bytes of a page. */
+export const bulkPageRows = 2000;
 /** Default deadline for one page. */
 const pageDeadlineMs = 30_000;
 const retryDelayMs = 250;
 
-/** Retries each page for up to `timeoutMs`. `OVERLOADED` is retried indefinitely. */
 export async function* readPages(
+  ...args: Parameters<typeof readPagesWithCursors>
+): AsyncGenerator<readonly Row<object>[]> {
+  for await (const { rows } of readPagesWithCursors(...args)) yield rows;
+}
+
+/** Retries each page for up to `timeoutMs`. `OVERLOADED` is retried indefinitely. */
+export async function* readPagesWithCursors(
   table: Pick<Table<object>, "page">,
   options: ScanOptions,
   timeoutMs: number,
-): AsyncGenerator<readonly Row<object>[]> {
+  signal?: AbortSignal,
+): AsyncGenerator<Page<object>> {
   const ask = (cursor?: string): Promise<Page<object>> => {
     const page = retryUntilTimeout(
       () => table.page({ deadlineMs: pageDeadlineMs, ...forIteration(options), ...(cursor ? { cursor } : {}) }),
       timeoutMs,
+      signal,
     );
     // An abandoned prefetch must not cause an unhandled rejection.
     page.catch(() => undefined);
@@ -25,15 +36,16 @@ export async function* readPages(
   };
   let next: Promise<Page<object>> | undefined = ask();
   while (next !== undefined) {
-    const { rows, cursor }: Page<object> = await next;
-    next = cursor === null ? undefined : ask(cursor);
-    yield rows;
+    const page: Page<object> = await unlessAborted(next, signal);
+    next = page.cursor === null ? undefined : ask(page.cursor);
+    yield page;
   }
 }
 
-async function retryUntilTimeout<T>(ask: () => Promise<T>, timeoutMs: number): Promise<T> {
+async function retryUntilTimeout<T>(ask: () => Promise<T>, timeoutMs: number, signal?: AbortSignal): Promise<T> {
   const endMs = performance.now() + timeoutMs;
   for (;;) {
+    signal?.throwIfAborted();
     try {
       return await ask();
     } catch (error) {

@@ -1,5 +1,5 @@
 // Bulk writer that batches rows by fragment and sends batches concurrently.
-// - `acknowledged` is the length of the acknowledged prefix of the input.
+// - `acknowledged` is the length of the acknowledged prefix of the rows, in the order in which they were added.
 // - Buffered rows and requests in flight are bounded. Concurrency drops while the cluster is overloaded.
 // - The last row with a given key wins: it is sent after the earlier one is acknowledged, or later in the same batch.
 // - Retries reuse the request id and continue while the cluster responds, so an import of any size completes.
@@ -49,8 +49,15 @@ const minRequests = 2;
 const longestOpen = 4;
 const refreshEveryMs = 2000;
 
+interface QueuedRow extends CheckedRow {
+  /** Counts the rows in the order in which they were added, which differs from `number` after a sort. */
+  readonly ordinal: number;
+  /** The position as a string. */
+  readonly id: string;
+}
+
 interface Group {
-  readonly rows: CheckedRow[];
+  readonly rows: QueuedRow[];
   bytes: number;
 }
 
@@ -65,6 +72,7 @@ export function createRowWriter(table: Table<object>, map: FragmentMap, options:
   let allowed = maxRequests;
   let failed: Error | undefined;
   let acknowledged = options.skipped;
+  let added = options.skipped;
   let lastDoneMs = performance.now();
   let refreshedMs = performance.now();
   let groupsInFlight = 0;
@@ -90,7 +98,7 @@ export function createRowWriter(table: Table<object>, map: FragmentMap, options:
     const group = open.get(fragment);
     if (group === undefined) return;
     open.delete(fragment);
-    const ids = group.rows.map(keyId);
+    const ids = group.rows.map(({ id }) => id);
     for (const id of ids) keysInFlight.add(id);
     await until(() => (options.isOrdered === true ? groupsInFlight === 0 : requests < allowed));
     groupsInFlight++;
@@ -106,13 +114,13 @@ export function createRowWriter(table: Table<object>, map: FragmentMap, options:
       });
   }
 
-  function acknowledge(rows: readonly CheckedRow[]): void {
-    for (const { number } of rows) ahead.add(number);
+  function acknowledge(rows: readonly QueuedRow[]): void {
+    for (const { ordinal } of rows) ahead.add(ordinal);
     while (ahead.delete(acknowledged + 1)) acknowledged++;
   }
 
   /** Writes the rows in one batch, or in halves if the cluster refuses the batch. */
-  async function deliver(all: readonly CheckedRow[]): Promise<void> {
+  async function deliver(all: readonly QueuedRow[]): Promise<void> {
     if (failed !== undefined) throw failed;
     const rows = all.filter((row) => expiryMs(row) > pastMs);
     expired += all.length - rows.length;
@@ -127,12 +135,12 @@ export function createRowWriter(table: Table<object>, map: FragmentMap, options:
     return deliver(rows);
   }
 
-  async function deliverHalves(rows: readonly CheckedRow[], refusal: FaultError): Promise<void> {
+  async function deliverHalves(rows: readonly QueuedRow[], refusal: FaultError): Promise<void> {
     const isTooBig = refusal.code === "SPANS_FRAGMENTS" || refusal.code === "TOO_LARGE";
     if (!isTooBig && !isPastExpiry(refusal) && options.isOrdered !== true) throw named(refusal, rows);
     const half = rows.length >> 1;
     if (refusal.code === "TOO_LARGE") groupRows = Math.min(groupRows, Math.max(half, groupRows >> 1));
-    const keepsOrder = options.isOrdered === true || new Set(rows.map(keyId)).size < rows.length;
+    const keepsOrder = options.isOrdered === true || new Set(rows.map(({ id }) => id)).size < rows.length;
     if (isTooBig && !keepsOrder) {
       await Promise.all([deliver(rows.slice(0, half)), deliver(rows.slice(half))]);
       return;
@@ -144,7 +152,7 @@ export function createRowWriter(table: Table<object>, map: FragmentMap, options:
   }
 
   /** Retries with the same request id. Returns the fault if the rows are rejected permanently. */
-  async function attempt(rows: readonly CheckedRow[]): Promise<FaultError | undefined> {
+  async function attempt(rows: readonly QueuedRow[]): Promise<FaultError | undefined> {
     const requestId = randomUUID();
     for (;;) {
       requests++;
@@ -182,9 +190,9 @@ export function createRowWriter(table: Table<object>, map: FragmentMap, options:
     refreshedMs = performance.now();
   }
 
-  async function makeRoom(number: number): Promise<void> {
+  async function makeRoom(): Promise<void> {
     const [oldest] = open;
-    if (oldest !== undefined && number - (oldest[1].rows[0]?.number ?? 0) > longestOpen * options.inFlightRows)
+    if (oldest !== undefined && added - (oldest[1].rows[0]?.ordinal ?? 0) > longestOpen * options.inFlightRows)
       await send(oldest[0]);
     if (pendingRows < options.inFlightRows) return;
     await send(fullest(open));
@@ -210,10 +218,10 @@ export function createRowWriter(table: Table<object>, map: FragmentMap, options:
       if (keysInFlight.has(id)) await until(() => !keysInFlight.has(id));
       const group = open.get(fragment) ?? { rows: [], bytes: 0 };
       open.set(fragment, group);
-      group.rows.push(row);
+      group.rows.push({ ordinal: ++added, id, ...row });
       group.bytes += bytes;
       pendingRows++;
-      await makeRoom(row.number);
+      await makeRoom();
     },
     async finish() {
       await sendAll();
@@ -241,7 +249,7 @@ function isPastExpiry(error: FaultError): boolean {
 }
 
 /** Adds the input row number to an error that concerns a single row. */
-function named(error: FaultError, rows: readonly CheckedRow[]): FaultError {
+function named(error: FaultError, rows: readonly QueuedRow[]): FaultError {
   const { step = 0, ...detail } = error.detail;
   const row = rows.length === 1 || error.detail.step !== undefined ? rows[Number(step)] : undefined;
   if (row === undefined) return error;
@@ -262,7 +270,7 @@ function fullest(open: ReadonlyMap<number, Group>): number {
 
 async function write(
   table: Table<object>,
-  rows: readonly CheckedRow[],
+  rows: readonly QueuedRow[],
   options: { readonly deadlineMs: number; readonly requestId: string },
 ): Promise<void> {
   const [only] = rows;

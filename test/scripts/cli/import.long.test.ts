@@ -2,13 +2,16 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { gzipSync } from "node:zlib";
 import { type Client, type EmbeddedCluster, startCluster } from "../../../cluster/index.js";
+import { until } from "../../../cluster/nats-server/until.js";
+import { resumePath } from "../../../scripts/cli/resume-file.js";
+import { hangMs } from "../../hang.js";
 import { rowsOf } from "../backup/support.js";
 
 const cli = fileURLToPath(new URL("../../../scripts/foreshard.js", import.meta.url));
@@ -67,6 +70,24 @@ describe("the import command", function () {
     await db.table("taken").delete("old");
     await run("import", "taken", "mails.csv", "--key", "id", "--resume");
     assert.equal((await rowsOf(db, "taken")).length, 700);
+  });
+
+  it("sorts a file, keeps the last row of each key, and resumes only in the same order", async () => {
+    await db.admin.createTable({ name: "sorted", partitioning: "range" });
+    const file = join(cwd, "sorted.csv");
+    await writeFile(file, `id,n\n${lines(4000, (n) => `k${(n * 7) % 2000},${n}`)}\n`);
+    const args = ["import", "sorted", file, "--key", "id"];
+    const interrupted = run(...args, "--sort", "--in-flight", "2");
+    assert.ok(await until(async () => (await rowsOf(db, "sorted")).length > 20, hangMs));
+    interrupted.child.kill("SIGINT");
+    await assert.rejects(interrupted, /with --resume.*some rows may be stored/s);
+    const checkpoint = await readFile(resumePath(file), "utf8");
+    await writeFile(resumePath(file), JSON.stringify({ ...JSON.parse(checkpoint), order: 1 }));
+    await assert.rejects(run(...args, "--resume"), /belongs to an import of another/);
+    await writeFile(resumePath(file), checkpoint);
+    assert.match((await run(...args, "--resume")).stdout, /of an earlier import/);
+    const { rows } = await db.table<{ n: number }>("sorted").page({ limit: 4000 });
+    assert.equal(rows.filter(({ doc }) => doc.n > 2000).length, 2000);
   });
 
   it("is open to a writer", async () => {

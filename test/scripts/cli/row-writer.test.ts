@@ -8,7 +8,7 @@ import fc from "fast-check";
 import { FaultError, type Table } from "../../../cluster/client/index.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
 import { UsageError } from "../../../scripts/cli/failure.js";
-import { forget, markOf, rowsDone, saveRows } from "../../../scripts/cli/resume-file.js";
+import { forget, markOf, readProgress, saveRows } from "../../../scripts/cli/resume-file.js";
 import { boundsOf } from "../../../scripts/rows/fragment-map.js";
 import type { CheckedRow } from "../../../scripts/rows/row-check.js";
 import { createRowWriter, type RowWriter, type RowWriterOptions } from "../../../scripts/rows/row-writer.js";
@@ -111,26 +111,23 @@ describe("import: the row writer", () => {
     await end;
   });
 
-  for (const [node, rejection] of [
-    ["current", fault("BAD_REQUEST", "any text", { expired: true })],
-    ["0.2", fault("BAD_REQUEST", "expiresAt lies in the past")],
-  ] as const)
-    it(`skips exactly the rows that have expired by the clock of a ${node} node, in few requests`, async () => {
-      const stored: number[] = [];
-      let requests = 0;
-      const batch = async (steps: readonly { expiresAt: Date }[]): Promise<void> => {
-        requests++;
-        const times = steps.map(({ expiresAt }) => expiresAt.getTime());
-        if (times.some((ms) => ms <= 300)) throw new FaultError(rejection);
-        stored.push(...times);
-      };
-      const table = { batch, put: (_key: unknown, _doc: unknown, step: { expiresAt: Date }) => batch([step]) };
-      const writer = createRowWriter(table as unknown as Table<object>, { at: () => 0, refresh: settled }, options);
-      for (let n = 1; n <= 400; n++) await writer.add({ ...row(n, `a${n}`), expiresAt: new Date(n) });
-      await writer.finish();
-      assert.deepEqual([stored.length, writer.expired, writer.acknowledged], [100, 300, 400]);
-      assert.ok(requests < 20, `${requests} requests`);
-    });
+  it("skips exactly the rows that have expired by the clock of the node, in few requests", async () => {
+    const rejection = fault("BAD_REQUEST", "any text", { expired: true });
+    const stored: number[] = [];
+    let requests = 0;
+    const batch = async (steps: readonly { expiresAt: Date }[]): Promise<void> => {
+      requests++;
+      const times = steps.map(({ expiresAt }) => expiresAt.getTime());
+      if (times.some((ms) => ms <= 300)) throw new FaultError(rejection);
+      stored.push(...times);
+    };
+    const table = { batch, put: (_key: unknown, _doc: unknown, step: { expiresAt: Date }) => batch([step]) };
+    const writer = createRowWriter(table as unknown as Table<object>, { at: () => 0, refresh: settled }, options);
+    for (let n = 1; n <= 400; n++) await writer.add({ ...row(n, `a${n}`), expiresAt: new Date(n) });
+    await writer.finish();
+    assert.deepEqual([stored.length, writer.expired, writer.acknowledged], [100, 300, 400]);
+    assert.ok(requests < 20, `${requests} requests`);
+  });
 
   it("learns of a split without being refused", async () => {
     let refreshes = 0;
@@ -234,14 +231,14 @@ describe("import: bookkeeping", () => {
       const file = join(folder, "rows.csv");
       await writeFile(file, "a\n1\n");
       const mark = await markOf(file, "load", ["a"]);
-      assert.equal(await rowsDone(file, mark), 0);
+      assert.equal((await readProgress(file, mark)).rows, 0);
       await saveRows(file, mark, 17);
-      assert.equal(await rowsDone(file, mark), 17);
-      await assert.rejects(rowsDone(file, { ...mark, table: "other" }), UsageError);
+      assert.equal((await readProgress(file, mark)).rows, 17);
+      await assert.rejects(readProgress(file, { ...mark, table: "other" }), UsageError);
       await writeFile(file, "a\n1\n2\n");
-      await assert.rejects(async () => rowsDone(file, await markOf(file, "load", ["a"])), UsageError);
+      await assert.rejects(async () => readProgress(file, await markOf(file, "load", ["a"])), UsageError);
       await forget(file);
-      assert.equal(await rowsDone(file, mark), 0);
+      assert.equal((await readProgress(file, mark)).rows, 0);
     } finally {
       await rm(folder, { recursive: true });
     }
