@@ -20,7 +20,7 @@ const manifestName = "manifest.json";
 const keyType = z.enum(["string", "number", "date", "bytes", "tuple", "any"]);
 const count = z.number().int().min(0);
 export const fileSchema = z.object({
-  name: z.string().regex(/^[A-Za-z0-9_-]+\.(rows|changes)\.\d{5}\.bin$/),
+  name: z.string().regex(/^[A-Za-z0-9_-]+\.(rows|changes)\.\d{5,}\.bin$/),
   records: count,
   bytes: count,
   sha256: z.string(),
@@ -76,7 +76,7 @@ export const settingsSchema = z.object({
   quotas: z.array(quota).optional(),
   publications: z.array(publication).optional(),
 });
-const manifest = settingsSchema.extend({
+export const manifestSchema = settingsSchema.extend({
   format: z.literal(backupFormat),
   id: z.string(),
   madeBy: z.string(),
@@ -87,7 +87,7 @@ const manifest = settingsSchema.extend({
   tables: z.array(table),
 });
 
-export type Manifest = z.output<typeof manifest>;
+export type Manifest = z.output<typeof manifestSchema>;
 export type Definition = z.output<typeof definitionSchema>;
 export type TableEntry = z.output<typeof table>;
 export type FileEntry = z.output<typeof fileSchema>;
@@ -102,7 +102,7 @@ export function writeManifest(folder: string, content: Manifest): Promise<void> 
 }
 
 export async function readBackup(folder: string): Promise<Backup> {
-  const content = await readChecked(join(folder, manifestName), manifest, [backupFormat]);
+  const content = await readChecked(join(folder, manifestName), manifestSchema, [backupFormat]);
   if (content === undefined)
     throw refusal(`${folder} is not a complete backup: it lacks ${manifestName}, which is written last`);
   return { folder, manifest: content };
@@ -119,6 +119,7 @@ export async function readChecked<T>(
   path: string,
   schema: z.ZodType<T>,
   known: readonly number[],
+  remedy?: string,
 ): Promise<T | undefined> {
   const text = await readFile(path, "utf8").catch((error: NodeJS.ErrnoException) => {
     if (error.code === "ENOENT" || error.code === "ENOTDIR") return undefined;
@@ -132,7 +133,7 @@ export async function readChecked<T>(
       `${path} has format ${format}; this version reads format ${known.join(" or ")}: use the version that made it`,
     );
   const parsed = schema.safeParse(content);
-  if (!parsed.success || sha256 !== checksum(content)) throw damaged(path, "its checksum does not match");
+  if (!parsed.success || sha256 !== checksum(content)) throw damaged(path, "its checksum does not match", remedy);
   return parsed.data;
 }
 

@@ -9,6 +9,16 @@ export interface Lines {
   end(): string;
   /** Describes the data that was omitted because it had no column. */
   leftOut(): readonly string[];
+  /** What is needed to continue the file. Call only after `next` has returned text. */
+  state?(): CsvState;
+}
+
+export interface CsvState {
+  readonly fields: readonly string[];
+  readonly hasEnds: boolean;
+  /** How many expiry times, and how many values of each field, had no column. */
+  readonly endsLeft: number;
+  readonly left: readonly (readonly [string, number])[];
 }
 
 export interface CsvShape {
@@ -30,14 +40,18 @@ const lookAheadRows = 1000;
 /** Limit on tracked field names, since documents may use arbitrary data as names. */
 const maxNames = 10_000;
 
-export function csvLines({ key, ttlMs }: TableInfo, { fields: named, hasEnds: asked, separator }: CsvShape): CsvLines {
+export function csvLines(
+  { key, ttlMs }: TableInfo,
+  { fields: named, hasEnds: asked, separator }: CsvShape,
+  saved?: CsvState,
+): CsvLines {
   const isPair = key.sort !== undefined;
   let early: Row<object>[] = [];
-  let begun = false;
-  let fields = named ?? [];
-  let hasEnds = asked === true;
-  let endsLeft = 0;
-  const left = new Map<string, number>();
+  let begun = saved !== undefined;
+  let fields = saved?.fields ?? named ?? [];
+  let hasEnds = saved?.hasEnds ?? asked === true;
+  let endsLeft = saved?.endsLeft ?? 0;
+  const left = new Map<string, number>(saved?.left);
 
   function line({ key: rowKey, doc, expiresAt }: Row<object>): string {
     const cells = new Map<string, unknown>(Object.entries(doc));
@@ -68,6 +82,7 @@ export function csvLines({ key, ttlMs }: TableInfo, { fields: named, hasEnds: as
       ...[...left].map(([name, rows]) => `${JSON.stringify(name)} of ${counted(rows, "row")}`),
       ...(endsLeft === 0 ? [] : [endsLeft === 1 ? "the expiry time of 1 row" : `the expiry times of ${endsLeft} rows`]),
     ],
+    state: () => ({ fields, hasEnds, endsLeft, left: [...left] }),
     lacksExpiry: () => endsLeft > 0,
     wider: () => ({ fields: [...fields, ...left.keys()], hasEnds: hasEnds || endsLeft > 0, separator }),
   };

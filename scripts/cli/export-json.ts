@@ -10,8 +10,8 @@ export function ndjsonLines({ key }: TableInfo): Lines {
 }
 
 /** One JSON array, with one row per line. */
-export function arrayLines({ key }: TableInfo): Lines {
-  let begun = false;
+export function arrayLines({ key }: TableInfo, isContinued = false): Lines {
+  let begun = isContinued;
   const before = (): string => {
     const sign = begun ? ",\n" : "[\n";
     begun = true;
