@@ -1,12 +1,14 @@
 // Reconstructs a table from a backup chain (the full backup's rows, overridden by later changes) and computes its
 // digest.
 // - Every file of the chain is read and verified.
+// - Memory holds only the keys of changed rows, and of those only one share at a time.
 // - The digest ignores row order and versions, because restored rows get new versions.
 
 import type { Row } from "../../cluster/client/index.js";
+import { loadHash } from "../../cluster/platform/hash.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { pack } from "../../src/kernel/msgpack.js";
-import { type Backup, damaged, type TableEntry } from "./manifest.js";
+import { type Backup, damaged, type FileEntry, type TableEntry } from "./manifest.js";
 import { type BackupRecord, readRecords } from "./record-file.js";
 
 /** Row count and sum of row hashes. */
@@ -48,33 +50,72 @@ export function partsOf(chain: readonly Backup[], table: string): readonly Part[
   return parts.slice(Math.max(0, first));
 }
 
-/** Yields the table's rows as of the last part, in blocks. */
-export async function* contentsOf(parts: readonly Part[]): AsyncGenerator<readonly Row<object>[]> {
-  const latest = new Map<string, BackupRecord>();
-  for (const { folder, entry } of parts)
-    for (const file of filesOf(entry, "changes"))
-      for await (const block of readRecords(folder, file))
-        for (const change of block) latest.set(keyId(change.key), change);
-  const [first] = parts;
-  if (first === undefined) return;
-  for (const file of filesOf(first.entry, "rows"))
-    for await (const block of readRecords(first.folder, file)) {
-      const kept = block.filter(isRow).filter(({ key, version }) => {
-        const change = latest.get(keyId(key));
-        // A copied row cannot be newer than its last recorded change.
-        if (change !== undefined && change.version < version)
-          throw damaged(file.name, "it contains a row that is newer than the backup's snapshot");
-        return change === undefined;
-      });
-      if (kept.length > 0) yield kept;
-    }
-  const changed = [...latest.values()].filter(isRow);
-  for (let at = 0; at < changed.length; at += changesAtOnce) yield changed.slice(at, at + changesAtOnce);
+type Rows = AsyncGenerator<readonly Row<object>[]>;
+
+/** A copy of a table, and the changes since the copy began. */
+export interface History {
+  readonly folder: string;
+  readonly rowFiles: readonly FileEntry[];
+  /** An upper bound. */
+  readonly changeCount: number;
+  changes(): AsyncIterable<readonly BackupRecord[]>;
 }
 
-const changesAtOnce = 1000;
+/** A million short keys take roughly 150 MB. */
+const changesPerShare = 2_000_000;
 
-export function isRow(record: BackupRecord): record is Row<object> {
+/** Yields the table's rows as of the last part, in blocks. */
+export async function* contentsOf(parts: readonly Part[]): Rows {
+  const [first] = parts;
+  if (first === undefined) return;
+  const files = parts.flatMap(({ folder, entry }) => filesOf(entry, "changes").map((file) => ({ folder, file })));
+  const history: History = {
+    folder: first.folder,
+    rowFiles: filesOf(first.entry, "rows"),
+    changeCount: files.reduce((sum, { file }) => sum + file.records, 0),
+    async *changes() {
+      for (const { folder, file } of files) yield* readRecords(folder, file);
+    },
+  };
+  yield* latestRows(history, await loadHash());
+}
+
+/** Yields the latest version of each row. The files are read again for each share of the changed keys. */
+export async function* latestRows(history: History, hash: Hash, perShare = changesPerShare): Rows {
+  const shares = Math.max(1, Math.ceil(history.changeCount / perShare));
+  for (let share = 0; share < shares; share++)
+    yield* rowsOfShare(history, (id) => shares === 1 || hash.h32(Buffer.from(id, "latin1")) % shares === share);
+}
+
+async function* rowsOfShare({ folder, rowFiles, changes }: History, isInShare: (id: string) => boolean): Rows {
+  const latest = new Map<string, { readonly version: number; readonly ordinal: number }>();
+  let ordinal = 0;
+  for await (const block of changes()) {
+    for (const { key, version } of block) {
+      const id = keyId(key);
+      ordinal++;
+      if (isInShare(id) && version >= (latest.get(id)?.version ?? 0)) latest.set(id, { version, ordinal });
+    }
+    // Lets the caller cancel.
+    yield [];
+  }
+  for (const file of rowFiles)
+    for await (const block of readRecords(folder, file))
+      yield block.filter(isRow).filter(({ key, version }) => {
+        const id = keyId(key);
+        if ((latest.get(id)?.version ?? version) < version)
+          throw damaged(file.name, "a row is newer than its last change");
+        return isInShare(id) && !latest.has(id);
+      });
+  ordinal = 0;
+  for await (const block of changes())
+    yield block
+      .filter(({ key }) => ++ordinal === latest.get(keyId(key))?.ordinal)
+      .map(({ timeMs: _, ...record }) => record)
+      .filter(isRow);
+}
+
+function isRow(record: BackupRecord): record is Row<object> {
   return record.doc !== null;
 }
 

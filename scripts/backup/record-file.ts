@@ -50,13 +50,14 @@ function wireOf({ key, version, doc, expiresAt, timeMs }: BackupRecord): readonl
 
 /** Writes one table's rows or changes to a sequence of files. */
 export class RecordWriter {
-  readonly files: FileEntry[] = [];
   private current: OpenFile | undefined;
 
   constructor(
     private readonly folder: string,
     private readonly table: string,
     private readonly kind: "rows" | "changes",
+    /** The finished files, beginning with those of an earlier run. */
+    readonly files: FileEntry[] = [],
   ) {}
 
   /** Returns the number of bytes written. */

@@ -24,6 +24,11 @@ export interface Selection extends SnapshotOptions {
   readonly tenant?: string | undefined;
   /** Maps old table names to new ones. */
   readonly names: ReadonlyMap<string, string>;
+  /** Makes the restore fail with the signal's reason. */
+  readonly signal?: AbortSignal;
+  /** Begins a phase, whose rows are then reported to `onProgress`. */
+  onPhase?(what: string, totalRows?: number): void;
+  onProgress?(rows: number): void;
 }
 
 interface Target extends SavedTable {
@@ -44,8 +49,15 @@ export interface RestorePlan {
   readonly notes: readonly string[];
 }
 
-/** Without a client, plans for an empty cluster. Throws the fault that the restore would meet. */
-export async function planRestore(client: Client | undefined, selection: Selection): Promise<RestorePlan> {
+/**
+ * Without a client, plans for an empty cluster. `continued` names the tables that an earlier run has created. Throws the
+ * fault that the restore would meet.
+ */
+export async function planRestore(
+  client: Client | undefined,
+  selection: Selection,
+  continued: readonly string[] = [],
+): Promise<RestorePlan> {
   const hash = await loadHash();
   const snapshot = await openSnapshot(selection, hash);
   const targets = targetsOf(ofTenant(snapshot.tables, selection), selection, hash);
@@ -53,7 +65,9 @@ export async function planRestore(client: Client | undefined, selection: Selecti
   const notes = (["quotas", "publications"] as const)
     .filter((what) => snapshot[what] === undefined)
     .map((what) => `this backup does not record ${what}; set them up again if there were any`);
-  const existing = client === undefined ? new Set<string>() : await checkCluster(client, targets, hash, notes);
+  const created = targets.filter(({ options }) => !continued.includes(options.name));
+  const existing = client === undefined ? new Set<string>() : await checkCluster(client, created, hash, notes);
+  for (const { options } of targets) existing.delete(options.name);
   const saved = snapshot.quotas ?? [];
   const inForce = client === undefined ? [] : await readQuotas(client);
   if (inForce === undefined && saved.length > 0)
@@ -63,7 +77,8 @@ export async function planRestore(client: Client | undefined, selection: Selecti
   for (const target of targets) {
     const { entry, options } = target;
     const counters = [ofSaved.counter(entry.name, options), ofInForce.counter(options.name, options)];
-    const survey = await surveyTable(target, hash, (row) => {
+    selection.onPhase?.(`rows of ${entry.name} checked`, target.expected?.rows);
+    const survey = await surveyTable({ ...target, contents: () => withProgress(target, selection) }, hash, (row) => {
       for (const count of counters) count(row);
     });
     tables.push({ ...target, ...survey });
@@ -75,6 +90,14 @@ export async function planRestore(client: Client | undefined, selection: Selecti
   const quotas = { saved, inForce: inForce ?? [], names, existing, usage: ofSaved.usage, isWholeBackup };
   const { atMs, publications = [] } = snapshot;
   return { atMs, hash, tables, quotas, charged: ofInForce.usage, publications, notes };
+}
+
+async function* withProgress(table: SavedTable, selection: Selection): ReturnType<SavedTable["contents"]> {
+  for await (const block of table.contents()) {
+    selection.signal?.throwIfAborted();
+    selection.onProgress?.(block.length);
+    yield block;
+  }
 }
 
 function ofTenant(saved: readonly SavedTable[], { tenant, tables, folder }: Selection): readonly SavedTable[] {
@@ -111,7 +134,7 @@ async function checkCluster(
   targets: readonly Target[],
   hash: Hash,
   notes: string[],
-): Promise<ReadonlySet<string>> {
+): Promise<Set<string>> {
   const existing = new Set((await withRetries(() => client.cluster.fragments())).map(({ table }) => table));
   const { nodes, partitions } = await withRetries(() => client.cluster.nodes());
   const up = nodes.filter(({ state }) => state === "up");

@@ -1,6 +1,6 @@
 // Restores one table: creates it, writes its rows, and reads them back.
 // - Indexes are created before the first row if possible, so even a killed restore leaves no rows without them.
-// - A table that cannot be filled is dropped.
+// - A table that cannot be filled is dropped, unless the restore has a checkpoint.
 
 import { type Client, FaultError, type Row } from "../../cluster/client/index.js";
 import { fault } from "../../src/kernel/fault.js";
@@ -8,20 +8,23 @@ import type { Hash } from "../../src/kernel/hash.js";
 import { versionAfterBackup } from "../../src/ledger/first-lsn.js";
 import { loadFragmentMap } from "../rows/fragment-map.js";
 import { withRetries } from "../rows/retry.js";
-import { createRowCheck } from "../rows/row-check.js";
-import { readPages } from "../rows/row-reader.js";
+import { type CheckedRow, createRowCheck } from "../rows/row-check.js";
+import { bulkPageRows, readPages } from "../rows/row-reader.js";
 import { createRowWriter } from "../rows/row-writer.js";
 import type { IndexShape } from "../rows/unique-values.js";
 import { Digest } from "./contents.js";
 import type { RateLimiter } from "./rate-limit.js";
+import type { RestoreCheckpoint } from "./restore-checkpoint.js";
+import { inRestoreOrder } from "./restore-order.js";
 import { hiddenTables, type TablePlan } from "./restore-plan.js";
-import { pageRows, rowsFor } from "./take.js";
 
 export interface RestoreRun {
   readonly client: Client;
   readonly hash: Hash;
   readonly pace: RateLimiter | undefined;
   readonly signal: AbortSignal | undefined;
+  readonly checkpoint?: RestoreCheckpoint | undefined;
+  phase(what: string, totalRows: number): void;
   progress(rows: number): void;
   note(text: string): void;
 }
@@ -33,18 +36,21 @@ const deadlineMs = 30_000;
 const stallTimeoutMs = 120_000;
 const createDeadlineMs = 60_000;
 const adminAttempts = 5;
+const saveEveryMs = 2000;
 const hourMs = 3_600_000;
 
 /** Returns the number of rows that were skipped because they had expired. */
 export async function restoreTable(run: RestoreRun, plan: TablePlan): Promise<number> {
+  const { name } = plan.options;
+  if (run.checkpoint?.tables.get(name)?.isVerified === true) return plan.expired;
   const written = new DigestsByExpiry(run.hash);
   const expired = await createAndFill(run, plan, written);
-  const { name } = plan.options;
   const found = new DigestsByExpiry(run.hash);
-  const options = { limit: rowsFor(plan.rows, written.bytes, pageRows), deadlineMs };
+  const options = { limit: bulkPageRows, deadlineMs };
+  run.phase(`rows of ${name} verified`, plan.rows - expired);
   try {
-    for await (const rows of readPages(run.client.table<object>(name), options, stallTimeoutMs)) {
-      run.signal?.throwIfAborted();
+    for await (const rows of readPages(run.client.table<object>(name), options, stallTimeoutMs, run.signal)) {
+      run.progress(rows.length);
       const bytes = rows.reduce((sum, row) => sum + found.add(row), 0);
       await run.pace?.spend(bytes);
     }
@@ -54,7 +60,10 @@ export async function restoreTable(run: RestoreRun, plan: TablePlan): Promise<nu
   }
   // The margin allows for a difference between this machine's clock and the cluster's.
   const afterMs = Date.now() + hourMs;
-  if (found.after(afterMs) === written.after(afterMs)) return expired;
+  if (found.after(afterMs) === written.after(afterMs)) {
+    await run.checkpoint?.update(name, { isVerified: true });
+    return expired;
+  }
   // The table is kept: it may hold writes that were acknowledged to another client.
   const why = `${name} differs from the backup after it was restored: another client wrote to it, or the restore is faulty; drop it and restore again`;
   throw new FaultError(fault("INTERNAL", why));
@@ -63,14 +72,16 @@ export async function restoreTable(run: RestoreRun, plan: TablePlan): Promise<nu
 async function createAndFill(run: RestoreRun, plan: TablePlan, written: DigestsByExpiry): Promise<number> {
   const { options, entry, violations } = plan;
   const { indexes = [] } = entry;
+  const isNew = run.checkpoint?.tables.has(options.name) !== true;
   try {
-    await withRetries((attempt) => createTable(run, plan, attempt > 1), adminAttempts);
+    if (isNew) await withRetries((attempt) => createTable(run, plan, attempt > 1), adminAttempts);
   } catch (error) {
     // After a definite rejection, any table of this name was not created by this restore.
     if (error instanceof FaultError && error.retry !== "no") await discard(run, options.name);
     throw error;
   }
   try {
+    if (isNew) await run.checkpoint?.created(options.name, plan.digest);
     const valid = indexes.filter(({ name }) => !violations.has(name));
     if (!plan.defersIndexes) for (const index of valid) await createIndex(run, options.name, index);
     const expired = await writeRows(run, plan, written);
@@ -115,40 +126,63 @@ export function violationNote({ options, violations }: TablePlan, index: string)
   return `unique index ${index} of ${options.name} is left out (${violations.get(index)}); correct the rows and create it again`;
 }
 
-async function writeRows(
-  run: RestoreRun,
-  { entry, options, contents }: TablePlan,
-  written: DigestsByExpiry,
-): Promise<number> {
-  const { client, hash, signal } = run;
-  const check = createRowCheck(options, hash, `the backup of ${entry.name}`);
-  const map = await withRetries(() => loadFragmentMap(client, options, hash));
-  const table = client.table<object>(options.name);
-  const inFlightRows = hiddenTables({ entry, options }) > 0 ? maxUniqueRowsInFlight : maxRowsInFlight;
-  const writer = createRowWriter(table, map, { inFlightRows, deadlineMs, stallTimeoutMs, skipped: 0 });
+async function writeRows(run: RestoreRun, plan: TablePlan, digests: DigestsByExpiry): Promise<number> {
+  const { client, hash, signal, checkpoint } = run;
+  const { name } = plan.options;
+  const map = await withRetries(() => loadFragmentMap(client, plan.options, hash));
+  const inFlightRows = hiddenTables(plan) > 0 ? maxUniqueRowsInFlight : maxRowsInFlight;
+  const skipped = checkpoint?.tables.get(name)?.written ?? 0;
+  const writer = createRowWriter(client.table<object>(name), map, {
+    inFlightRows,
+    deadlineMs,
+    stallTimeoutMs,
+    skipped,
+  });
   const abort = (): void => writer.abort(signal?.reason ?? new Error("the restore has ended"));
   signal?.throwIfAborted();
   signal?.addEventListener("abort", abort);
-  let number = 0;
+  run.phase(`rows of ${name} written`, plan.rows - skipped);
+  let count = 0;
+  let savedMs = performance.now();
   try {
-    for await (const block of contents()) {
-      for (const row of block) {
-        const bytes = written.add(row);
-        await run.pace?.spend(bytes);
-        // Without an explicit null, the table's default TTL would apply.
-        await writer.add(check({ expiresAt: null, ...row, number: ++number }));
+    for await (const block of inRestoreOrder(checkedRows(run, plan, digests), signal)) {
+      const remaining = block.filter(() => ++count > skipped);
+      for (const row of remaining) {
+        await run.pace?.spend(row.position.length + row.doc.length);
+        await writer.add(row);
       }
-      run.progress(block.length);
+      run.progress(remaining.length);
+      if (performance.now() - savedMs < saveEveryMs) continue;
+      await checkpoint?.update(name, { written: writer.acknowledged });
+      savedMs = performance.now();
     }
     await writer.finish();
-    return writer.expired;
+    return skipped === 0 ? writer.expired : plan.expired;
   } finally {
     signal?.removeEventListener("abort", abort);
     abort();
+    await checkpoint?.update(name, { written: writer.acknowledged });
   }
 }
 
-async function discard({ client, note }: RestoreRun, table: string): Promise<void> {
+async function* checkedRows(
+  { hash, signal }: RestoreRun,
+  { entry, options, contents }: TablePlan,
+  digests: DigestsByExpiry,
+): AsyncGenerator<readonly CheckedRow[]> {
+  const check = createRowCheck(options, hash, `the backup of ${entry.name}`);
+  let number = 0;
+  for await (const block of contents()) {
+    signal?.throwIfAborted();
+    for (const row of block) digests.add(row);
+    // Without an explicit null, the table's default TTL would apply.
+    yield block.map(({ key, doc, expiresAt = null }) => check({ key, doc, expiresAt, number: ++number }));
+  }
+}
+
+async function discard({ client, note, checkpoint }: RestoreRun, table: string): Promise<void> {
+  if (checkpoint?.tables.has(table) === true)
+    return note(`${table} is unfinished; run the same command to continue from ${checkpoint.path}`);
   try {
     await withRetries(() => client.admin.dropTable(table), adminAttempts);
     note(`the unfinished table ${table} was dropped`);
@@ -160,7 +194,6 @@ async function discard({ client, note }: RestoreRun, table: string): Promise<voi
 
 /** Digests of keys, documents and expiry times, by hour of expiry, so that rows may expire during the comparison. */
 class DigestsByExpiry {
-  bytes = 0;
   private readonly hours = new Map<number, Digest>();
 
   constructor(private readonly hash: Hash) {}
@@ -170,9 +203,7 @@ class DigestsByExpiry {
     const hour = Math.floor((expiresAt?.getTime() ?? Number.POSITIVE_INFINITY) / hourMs);
     const digest = this.hours.get(hour) ?? new Digest(this.hash);
     this.hours.set(hour, digest);
-    const bytes = digest.add({ key, doc: expiresAt === undefined ? doc : [doc, expiresAt] });
-    this.bytes += bytes;
-    return bytes;
+    return digest.add({ key, doc: expiresAt === undefined ? doc : [doc, expiresAt] });
   }
 
   /** Returns a fingerprint of the rows that expire after `timeMs`. */

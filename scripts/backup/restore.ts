@@ -1,10 +1,12 @@
 // Restores a chain of backups into tables that do not exist yet, or checks whether that would succeed.
 // - Nothing is written before the whole restore is checked, and an existing table is never touched.
-// - After a failure, the tables that are complete stay, with their quotas and publications.
+// - After a failure, the tables that are complete stay, with their quotas and publications. With a checkpoint, the
+//   unfinished table stays too, and the next run continues it.
 
 import type { Client } from "../../cluster/client/index.js";
 import { planQuotas } from "./quota-plan.js";
 import { createRateLimiter } from "./rate-limit.js";
+import { RestoreCheckpoint } from "./restore-checkpoint.js";
 import { planRestore, type RestorePlan, type Selection, type TablePlan } from "./restore-plan.js";
 import { withQuotasSuspended } from "./restore-quotas.js";
 import { restoreSettings } from "./restore-settings.js";
@@ -21,9 +23,8 @@ export interface CheckOptions extends Selection {
 export interface RestoreOptions extends CheckOptions {
   /** Bytes of keys and documents per second; undefined: no limit. */
   readonly rateBytes?: number | undefined;
-  /** Makes the restore fail with the signal's reason. */
-  readonly signal?: AbortSignal;
-  onProgress(rows: number): void;
+  /** The file in which progress is recorded. If it exists, the restore continues from there. */
+  readonly checkpoint?: string | undefined;
 }
 
 export interface Restored {
@@ -56,9 +57,14 @@ export async function checkRestore(client: Client | undefined, options: CheckOpt
 }
 
 export async function restoreBackup(client: Client, options: RestoreOptions): Promise<readonly Restored[]> {
-  const plan = await planRestore(client, options);
+  const checkpoint =
+    options.checkpoint === undefined ? undefined : await RestoreCheckpoint.open(client, options.checkpoint);
+  // A relative time, or none, would select a later state in each run.
+  const selection = { ...options, atMs: checkpoint?.atMs ?? options.atMs };
+  const plan = await planRestore(client, selection, [...(checkpoint?.tables.keys() ?? [])]);
+  await checkpoint?.begin(plan.atMs, new Map(plan.tables.map(({ options, digest }) => [options.name, digest])));
   if (plan.atMs !== undefined) options.onTime?.(plan.atMs);
-  const run = runOf(client, plan, options);
+  const run = { ...runOf(client, plan, options), checkpoint };
   for (const text of plan.notes) run.note(text);
   const restored: Restored[] = [];
   try {
@@ -73,6 +79,7 @@ export async function restoreBackup(client: Client, options: RestoreOptions): Pr
     throw error;
   }
   await restoreSettings(run, plan, plan.quotas.names);
+  await checkpoint?.remove();
   return restored;
 }
 
@@ -80,7 +87,8 @@ async function keepCompleted(run: RestoreRun, plan: RestorePlan, restored: reado
   const names = new Map(restored.map(({ table, as }) => [table, as]));
   const done = [...names.values()].join(", ");
   const rest = plan.tables.slice(restored.length).map(({ entry }) => entry.name);
-  if (rest.length > 0) run.note(`restored so far: ${done}; continue with --tables ${rest.join(",")}`);
+  if (rest.length > 0 && run.checkpoint === undefined)
+    run.note(`restored so far: ${done}; continue with --tables ${rest.join(",")}`);
   await restoreSettings(run, plan, names).catch(() => run.note(`quotas and publications of ${done} were not restored`));
 }
 
@@ -90,7 +98,8 @@ function runOf(client: Client, { hash }: RestorePlan, options: RestoreOptions): 
     hash,
     pace: options.rateBytes === undefined ? undefined : createRateLimiter(options.rateBytes),
     signal: options.signal,
-    progress: (rows) => options.onProgress(rows),
+    phase: (what, totalRows) => options.onPhase?.(what, totalRows),
+    progress: (rows) => options.onProgress?.(rows),
     note: (text) => options.onWarning?.(text),
   };
 }

@@ -3,23 +3,31 @@
 // - Every write acknowledged before the cut begins is included. Writes during the cut (`cut` in the manifest) are
 //   included up to each fragment's log position.
 // - The manifest is written only after all files have been read back and their digests computed.
-// - Reads are limited to `rateBytes` per second.
+// - Reads are limited to `rateBytes` per second, and memory does not grow with the rows or changes.
+// - A checkpoint is written after each step, from which an interrupted backup can continue.
 
 import { randomUUID } from "node:crypto";
 import { mkdir, readdir } from "node:fs/promises";
 import { dirname, relative, resolve } from "node:path";
-import type { Client, FragmentInfo, Page } from "../../cluster/client/index.js";
+import type { Client, FragmentInfo } from "../../cluster/client/index.js";
 import { syncFolder } from "../../cluster/platform/durable-file.js";
 import { loadHash } from "../../cluster/platform/hash.js";
 import { packageVersion } from "../../cluster/platform/version.js";
 import { pack } from "../../src/kernel/msgpack.js";
 import { toBase64 } from "../../src/query/base64.js";
 import { ownedKeys } from "../../src/quota/quota.js";
-import { withRetries } from "../rows/retry.js";
+import { unlessAborted, withRetries } from "../rows/retry.js";
 import { createRowCheck, type RowCheck, type SourceRow } from "../rows/row-check.js";
+import {
+  type BackupCheckpoint,
+  readCheckpoint,
+  removeCheckpoint,
+  removeFilesExcept,
+  writeCheckpoint,
+} from "./backup-checkpoint.js";
 import { contentsOf, Digest, partsOf } from "./contents.js";
+import { copyRows } from "./copy-rows.js";
 import { cutBetween } from "./cut.js";
-import { type Discontinuity, Feed, type FeedEnd } from "./feed.js";
 import {
   type Backup,
   backupFormat,
@@ -31,9 +39,9 @@ import {
   type TableEntry,
   writeManifest,
 } from "./manifest.js";
-import { createRateLimiter, type RateLimiter } from "./rate-limit.js";
-import { RecordWriter } from "./record-file.js";
+import { createRateLimiter } from "./rate-limit.js";
 import { readIndexes, readPublications, readQuotas } from "./settings.js";
+import { checkpointAfter, TableBackup } from "./table-backup.js";
 import { tableOptionsOf } from "./table-options.js";
 
 export interface BackupOptions {
@@ -43,112 +51,145 @@ export interface BackupOptions {
   /** Folder of the previous backup, for an incremental backup. */
   readonly since: string | undefined;
   readonly rateBytes: number;
+  /** Continues the unfinished backup in `folder`, if there is one. */
+  readonly resumes?: boolean;
+  /** How many bytes of rows are copied between two checkpoints. Half as many bytes of changes are buffered. */
+  readonly stepBytes?: number;
+  readonly signal?: AbortSignal;
+  onPhase?(what: string): void;
   onProgress(rows: number): void;
   /** Reports a warning to the user. */
   onWarning?(text: string): void;
 }
 
-/** Maximum rows and target bytes per page. The page size bounds how long a node's other requests are delayed. */
-export const pageRows = 1000;
-const pageBytes = 64 * 1024;
-const firstRows = 16;
+/** A little less than a full file. */
+const defaultStepBytes = 60 * 1024 * 1024;
+/** With more tables than this, the buffer of each does not shrink further. */
+const maxBufferShares = 64;
 /** Rate multiplier for reading the files back, which puts no load on the nodes. */
 const verifyRateFactor = 2;
-const pageDeadlineMs = 30_000;
-const blockRows = 1000;
 
 export async function takeBackup(client: Client, options: BackupOptions): Promise<Manifest> {
-  const beganMs = Date.now();
+  const { folder } = options;
   const before = options.since === undefined ? [] : await readChain(options.since);
-  await mkdir(options.folder, { recursive: true });
-  if ((await readdir(options.folder)).length > 0) throw refusal(`${options.folder} is not empty: choose a new folder`);
-  await syncFolder(dirname(resolve(options.folder)));
-  const drafts: Draft[] = [];
-  const pace = createRateLimiter(options.rateBytes);
+  const checkpoint = await openFolder(options, before.at(-1));
+  const draft = checkpoint.draft ?? (await readTables(client, options, checkpoint, before.at(-1)));
+  await writeCheckpoint(folder, { ...checkpoint, tables: [], draft });
+  await removeFilesExcept(
+    folder,
+    draft.tables.flatMap(({ files }) => files),
+  );
+  const manifest = await withDigests(before, { folder, manifest: draft }, options);
+  await writeManifest(folder, manifest);
+  await removeCheckpoint(folder);
+  return manifest;
+}
+
+/** Returns the checkpoint from which the backup begins or continues. */
+async function openFolder(
+  { folder, tables, resumes }: BackupOptions,
+  last: Backup | undefined,
+): Promise<BackupCheckpoint> {
+  const selection = JSON.stringify([tables?.toSorted(), last?.manifest.id]);
+  const saved = await readCheckpoint(folder);
+  if (saved !== undefined) {
+    if (resumes === true && saved.selection === selection) return saved;
+    throw refusal(
+      `${folder} holds an unfinished backup: continue it with --resume and the same --tables and --since, or choose a new folder`,
+    );
+  }
+  await mkdir(folder, { recursive: true });
+  if ((await readdir(folder)).length > 0) throw refusal(`${folder} is not empty: choose a new folder`);
+  await syncFolder(dirname(resolve(folder)));
+  return { format: 1, selection, beganMs: Date.now(), tables: [] };
+}
+
+/** Returns the manifest without digests. */
+async function readTables(
+  client: Client,
+  options: BackupOptions,
+  checkpoint: BackupCheckpoint,
+  last: Backup | undefined,
+): Promise<Manifest> {
+  const { folder, signal, stepBytes = defaultStepBytes } = options;
+  const names = await chosen(client, options.tables);
+  const bufferBytes = stepBytes / 2 / Math.min(maxBufferShares, names.size);
+  const starts = [...checkpoint.tables, ...(last?.manifest.tables.map(checkpointAfter) ?? [])];
+  const tables: TableBackup[] = [];
+  const save = async (): Promise<void> =>
+    writeCheckpoint(folder, { ...checkpoint, tables: await Promise.all(tables.map((table) => table.checkpoint())) });
   try {
-    for (const table of await chosen(client, options.tables))
-      drafts.push(await begin(client, table, lastOf(before, table), options));
-    for (const draft of drafts)
-      if (draft.last === undefined) draft.files = await copyRows(client, draft.table, options, pace);
-    // The feeds are still open and fail if a table is replaced, so definitions and rows belong to the same table.
-    const defined: Defined[] = [];
-    for (const draft of drafts) defined.push({ ...draft, definition: await definitionOf(client, draft.table) });
-    const settings = await settingsOf(client, options);
-    const fromMs = Date.now();
-    const reach = async (): Promise<void> => void (await Promise.all(drafts.map(({ feed }) => feed.reach())));
-    const take = () => defined.map((draft) => ({ ...draft, end: draft.feed.now() }));
-    const ends = await cutBetween(client.admin, {
-      tables: drafts.map(({ table }) => table),
-      reach,
-      take,
-      onWarning: (text) => options.onWarning?.(text),
-    });
-    for (const { feed } of drafts) feed.close();
-    const toMs = Date.now();
-    const tables: TableEntry[] = [];
-    for (const draft of ends) tables.push(await entryOf(draft, options));
-    const last = before.at(-1);
-    const since = last === undefined ? null : sinceOf(options.folder, last);
-    const id = randomUUID();
-    const madeBy = packageVersion();
-    const draft = {
-      format: backupFormat,
-      id,
-      madeBy,
-      beganMs,
-      cut: { fromMs, toMs },
-      since,
-      tables,
-      ...settings,
-    } as const;
-    const manifest = await withDigests(before, { folder: options.folder, manifest: draft }, options);
-    await writeManifest(options.folder, manifest);
-    return manifest;
+    for (const name of names) {
+      signal?.throwIfAborted();
+      tables.push(
+        await TableBackup.open(
+          name,
+          starts.find(({ table }) => table === name),
+          { ...options, client, bufferBytes },
+        ),
+      );
+    }
+    await save();
+    await copyTables(client, tables, options, save);
+    const since = last === undefined ? null : sinceOf(folder, last);
+    const identity = { id: randomUUID(), madeBy: packageVersion(), beganMs: checkpoint.beganMs, since };
+    return { format: backupFormat, ...identity, ...(await cutTables(client, tables, options)) };
   } finally {
-    for (const { feed } of drafts) feed.close();
+    await Promise.all(tables.map((table) => table.close()));
   }
 }
 
-interface Draft {
-  readonly table: string;
-  readonly clusterCreatedMs: number | undefined;
-  /** The table's entry in the previous backup. */
-  readonly last: TableEntry | undefined;
-  readonly feed: Feed;
-  files: readonly FileEntry[];
+async function copyTables(
+  client: Client,
+  tables: readonly TableBackup[],
+  options: BackupOptions,
+  save: () => Promise<void>,
+): Promise<void> {
+  const { signal, stepBytes: maxBytes = defaultStepBytes } = options;
+  const pace = createRateLimiter(options.rateBytes);
+  const unsaved = new Set<TableBackup>();
+  let unsavedBytes = 0;
+  options.onPhase?.("rows copied");
+  for (const table of tables)
+    for (const { state } = table; state.copy.cursor !== null; ) {
+      const from = state.copy;
+      state.copy = await copyRows(client, state.table, { ...options, from, maxBytes }, pace);
+      unsaved.add(table);
+      unsavedBytes += bytesOf(state.copy.files) - bytesOf(from.files);
+      if (unsavedBytes < maxBytes) continue;
+      await unlessAborted(Promise.all([...unsaved].map(({ feed }) => feed.catchUp())), signal);
+      await save();
+      unsaved.clear();
+      unsavedBytes = 0;
+    }
 }
 
-interface Defined extends Draft {
-  readonly definition: Definition;
+function bytesOf(files: readonly FileEntry[]): number {
+  return files.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+async function cutTables(
+  client: Client,
+  tables: readonly TableBackup[],
+  options: BackupOptions,
+): Promise<Pick<Manifest, "cut" | "tables" | "quotas" | "publications">> {
+  // The feeds are still open and fail if a table is replaced, so definitions and rows belong to the same table.
+  const definitions = new Map<TableBackup, Definition>();
+  for (const table of tables) definitions.set(table, await definitionOf(client, table.state.table));
+  const settings = await settingsOf(client, options);
+  const fromMs = Date.now();
+  const entries = await cutBetween(client.admin, {
+    tables: tables.map(({ state }) => state.table),
+    reach: async () => void (await unlessAborted(Promise.all(tables.map(({ feed }) => feed.reach())), options.signal)),
+    take: () => [...definitions].map(([table, definition]) => table.cut(definition)),
+    onWarning: (text) => options.onWarning?.(text),
+  });
+  const cut = { fromMs, toMs: Date.now() };
+  return { cut, tables: await Promise.all(entries.map((entry) => entry())), ...settings };
 }
 
 async function chosen(client: Client, names: readonly string[] | undefined): Promise<ReadonlySet<string>> {
   return new Set(names ?? (await withRetries(() => client.cluster.tables())).map(({ name }) => name));
-}
-
-const discontinuities: Readonly<Record<Discontinuity, string>> = {
-  otherHistory: "was replaced or rolled back after the previous backup",
-  unverifiable: "can be checked against a previous backup only if both are of cluster version 4",
-};
-
-async function begin(
-  client: Client,
-  table: string,
-  last: TableEntry | undefined,
-  options: BackupOptions,
-): Promise<Draft> {
-  const answer = await withRetries(() => client.cluster.table(table));
-  const clusterCreatedMs = "clusterCreatedMs" in answer ? Number(answer.clusterCreatedMs) : undefined;
-  const draft = { table, clusterCreatedMs, files: [] };
-  if (last !== undefined) {
-    // Table and fragment numbers repeat in another cluster.
-    const isSameCluster =
-      clusterCreatedMs === undefined || (last.clusterCreatedMs ?? clusterCreatedMs) === clusterCreatedMs;
-    const feed = isSameCluster ? await Feed.resume(client, table, last.cursor) : "otherHistory";
-    if (feed instanceof Feed) return { ...draft, last, feed };
-    options.onWarning?.(`${table} ${discontinuities[feed]}, so it is copied in full`);
-  }
-  return { ...draft, last: undefined, feed: await Feed.open(client, table) };
 }
 
 export async function settingsOf(
@@ -167,81 +208,8 @@ export async function settingsOf(
   return { quotas, publications };
 }
 
-function lastOf(before: readonly Backup[], table: string): TableEntry | undefined {
-  return before.at(-1)?.manifest.tables.find(({ name }) => name === table);
-}
-
 function sinceOf(folder: string, { folder: last, manifest }: Backup): NonNullable<Manifest["since"]> {
   return { id: manifest.id, folder: relative(resolve(folder, ".."), last) };
-}
-
-interface CopyOptions {
-  readonly folder: string;
-  readonly signal?: AbortSignal;
-  onProgress?(rows: number): void;
-  /** Called for each failed attempt to read a page. */
-  onFault?(error: Error): void;
-}
-
-export async function copyRows(
-  client: Client,
-  name: string,
-  options: CopyOptions,
-  pace: RateLimiter,
-): Promise<readonly FileEntry[]> {
-  const writer = new RecordWriter(options.folder, name, "rows");
-  let limit = firstRows;
-  try {
-    for (let cursor: string | null | undefined; cursor !== null; ) {
-      options.signal?.throwIfAborted();
-      const { rows, cursor: next }: Page<object> = await unlessAborted(
-        pageOf(client, name, cursor, limit, options),
-        options.signal,
-      );
-      const bytes = await writer.write(rows);
-      limit = rowsFor(rows.length, bytes, limit);
-      options.onProgress?.(rows.length);
-      cursor = next;
-      await pace.spend(bytes);
-    }
-  } finally {
-    await writer.finish();
-  }
-  return writer.files;
-}
-
-/** Chooses the row limit of the next page from the size of the previous one. */
-export function rowsFor(rows: number, bytes: number, limit: number): number {
-  if (rows === 0) return limit;
-  return Math.min(pageRows, Math.max(1, Math.min(2 * limit, Math.round((pageBytes * rows) / bytes))));
-}
-
-/** Reads one page, retrying on retryable errors. */
-async function pageOf(
-  client: Client,
-  table: string,
-  cursor: string | undefined,
-  limit: number,
-  { signal, onFault }: CopyOptions,
-): Promise<Page<object>> {
-  const options = { limit, deadlineMs: pageDeadlineMs, ...(cursor === undefined ? {} : { cursor }) };
-  return withRetries(async () => {
-    signal?.throwIfAborted();
-    try {
-      return await client.table<object>(table).page(options);
-    } catch (error) {
-      if (error instanceof Error) onFault?.(error);
-      throw error;
-    }
-  });
-}
-
-function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal?.reason);
-    signal?.addEventListener("abort", abort);
-    void work.then(resolve, reject).finally(() => signal?.removeEventListener("abort", abort));
-  });
 }
 
 export async function definitionOf(client: Client, name: string): Promise<Definition> {
@@ -259,25 +227,6 @@ export async function definitionOf(client: Client, name: string): Promise<Defini
     ...(tenantKey === undefined ? {} : { tenantKey }),
     ...(indexes.length === 0 ? {} : { indexes }),
     splitAt: toBase64(pack(partitioning === "range" ? cutsOf(fragments) : [])),
-  };
-}
-
-async function entryOf(
-  { definition, clusterCreatedMs, last, files, end }: Defined & { readonly end: FeedEnd },
-  { folder }: BackupOptions,
-): Promise<TableEntry> {
-  const writer = new RecordWriter(folder, definition.name, "changes");
-  for (let at = 0; at < end.changes.length; at += blockRows) await writer.write(end.changes.slice(at, at + blockRows));
-  await writer.finish();
-  return {
-    ...definition,
-    clusterCreatedMs,
-    cursor: end.cursor,
-    marks: [...end.marks],
-    full: last === undefined,
-    files: [...files, ...writer.files],
-    rows: 0,
-    digest: "",
   };
 }
 
@@ -301,11 +250,14 @@ async function withDigests(before: readonly Backup[], backup: Backup, options: B
   const hash = await loadHash();
   const pace = createRateLimiter(options.rateBytes * verifyRateFactor);
   const tables: TableEntry[] = [];
+  options.onPhase?.("rows verified");
   for (const entry of backup.manifest.tables) {
     const digest = new Digest(hash);
     const check = createRowCheck(tableOptionsOf(entry, entry.name, hash), hash, entry.name);
     let problem: string | undefined;
     for await (const block of contentsOf(partsOf([...before, backup], entry.name))) {
+      options.signal?.throwIfAborted();
+      options.onProgress(block.length);
       let bytes = 0;
       for (const row of block) {
         bytes += digest.add(row);

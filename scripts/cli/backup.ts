@@ -4,14 +4,15 @@ import { constants, setPriority } from "node:os";
 import type { Command } from "commander";
 import { type Client, connect, FaultError } from "../../cluster/client/index.js";
 import { fault } from "../../src/kernel/fault.js";
+import { readCheckpoint } from "../backup/backup-checkpoint.js";
 import { timeText } from "../backup/continuous/coverage.js";
 import { type CheckOptions, checkRestore, type Restored, restoreBackup } from "../backup/restore.js";
 import { type BackupOptions, takeBackup } from "../backup/take.js";
 import { gather, listArgument } from "./arguments.js";
 import { backUpContinuously, forgetBackup, retention } from "./backup-continuous.js";
 import { UsageError } from "./failure.js";
+import { type LongCommand, runLongCommand } from "./long-command.js";
 import { note, write, writeJson, writeTable } from "./output.js";
-import { type Progress, startProgress } from "./progress.js";
 import { acting, addressFor, type CommonOptions, positive, withClient, withCommonButDeadline } from "./session.js";
 import { atHelp, pastTime, withClockCheck } from "./time-argument.js";
 
@@ -26,6 +27,7 @@ interface BackupFlags extends CommonOptions {
   readonly tables?: string;
   readonly incremental?: boolean;
   readonly since?: string;
+  readonly resume?: boolean;
   readonly rate?: number;
 }
 interface RestoreFlags extends CommonOptions {
@@ -34,6 +36,7 @@ interface RestoreFlags extends CommonOptions {
   readonly tenant?: string;
   readonly tables?: string;
   readonly as?: readonly string[];
+  readonly checkpoint?: string;
   readonly check?: boolean;
   readonly filesOnly?: boolean;
   readonly rate?: number;
@@ -47,6 +50,7 @@ export function addBackupCommands(program: Command): void {
     .option("--incremental", "only what changed after the backup named with --since")
     .option("--since <folder>", "base backup, which must be kept next to this one")
     .option("--rate <MiB>", `maximum read rate in MiB per second (default: ${defaultRate})`, positive("--rate"))
+    .option("--resume", "continue the unfinished backup in this folder")
     .option("--continuous", "record all changes until stopped, so that any time can be restored")
     .option("--retention <duration>", "how far back --continuous can restore (default: as before, or 7d)", retention)
     .option("--forget <name>", "only remove a continuous backup from doctor and the metrics; its folder is kept")
@@ -63,6 +67,7 @@ export function addBackupCommands(program: Command): void {
       "maximum write and verification rate in MiB per second (default: no limit)",
       positive("--rate"),
     )
+    .option("--checkpoint <file>", "record progress in this file, so that the same command continues after a failure")
     .option("--check", "write nothing; check the files and, if a cluster is running, that they can be restored there")
     .option("--files-only", "like --check, but without connecting to a cluster")
     .action(acting(restore));
@@ -90,15 +95,14 @@ async function backUpOnce(
   if ((flags.incremental === true) !== (flags.since !== undefined))
     throw new UsageError("--incremental and --since FOLDER must be used together; FOLDER is the base backup");
   const startedMs = performance.now();
-  const manifest = await withProgress(flags, (onProgress) =>
-    withClient(flags, (client) =>
-      takeBackup(client, {
-        ...options,
-        since: flags.since,
-        onProgress,
-        onWarning: note,
-      }),
-    ),
+  const job = { ...options, since: flags.since, resumes: flags.resume === true, onWarning: note };
+  const manifest = await inBackground("backup", flags, (client, command) =>
+    takeBackup(client, { ...job, ...command }).catch(async (error: unknown) => {
+      const isTemporary = command.signal.aborted || !(error instanceof FaultError) || error.retry !== "no";
+      if (isTemporary && flags.json !== true && (await readCheckpoint(job.folder)) !== undefined)
+        note("continue with --resume before the log is trimmed");
+      throw error;
+    }),
   );
   const seconds = Math.round(performance.now() - startedMs) / 1000;
   const lines = manifest.tables.map(({ name, full, rows, files, digest }) => ({
@@ -152,23 +156,19 @@ interface Outcome {
 
 async function runRestore(flags: RestoreFlags, options: CheckOptions): Promise<Outcome> {
   const rateBytes = flags.rate === undefined ? undefined : flags.rate * MiB;
-  const stop = new AbortController();
-  const interrupt = (): void => stop.abort(new FaultError(fault("NOT_POSSIBLE", "the restore was interrupted")));
-  process.once("SIGINT", interrupt).once("SIGTERM", interrupt);
-  try {
-    const tables = await withProgress(flags, (onProgress) =>
-      withClient(flags, (client) => restoreBackup(client, { ...options, rateBytes, onProgress, signal: stop.signal })),
-    );
-    return { tables };
-  } finally {
-    process.removeListener("SIGINT", interrupt).removeListener("SIGTERM", interrupt);
-  }
+  const job = { ...options, rateBytes, checkpoint: flags.checkpoint };
+  return {
+    tables: await inBackground("restore", flags, (client, command) => restoreBackup(client, { ...job, ...command })),
+  };
 }
 
 async function runCheck(flags: RestoreFlags, options: CheckOptions): Promise<Outcome> {
   const client = flags.filesOnly === true ? undefined : await connectIfRunning(flags);
   try {
-    return { tables: await checkRestore(client, options), scope: client === undefined ? "files" : "cluster" };
+    const tables = await runLongCommand("check", flags.json !== true, (command) =>
+      checkRestore(client, { ...options, ...command }),
+    );
+    return { tables, scope: client === undefined ? "files" : "cluster" };
   } catch (error) {
     if (!(error instanceof FaultError) || error.code !== "TABLE_EXISTS") throw error;
     throw new FaultError(fault(error.code, `${error.message}. To check the backup alone, use --files-only`));
@@ -224,19 +224,11 @@ function lowerPriority(): void {
 }
 
 /** Runs `work` at low priority, with a progress bar on a terminal. */
-async function withProgress<T>(
-  { json }: CommonOptions,
-  work: (told: (rows: number) => void) => Promise<T>,
+function inBackground<T>(
+  name: string,
+  flags: CommonOptions,
+  work: (client: Client, command: LongCommand) => Promise<T>,
 ): Promise<T> {
   lowerPriority();
-  const bar: Progress = startProgress(json !== true, undefined);
-  let rows = 0;
-  try {
-    return await work((more) => {
-      rows += more;
-      bar.update(0, rows);
-    });
-  } finally {
-    bar.end();
-  }
+  return withClient(flags, (client) => runLongCommand(name, flags.json !== true, (command) => work(client, command)));
 }

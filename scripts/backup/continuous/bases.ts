@@ -6,9 +6,9 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { type Client, FaultError } from "../../../cluster/client/index.js";
 import { syncFolder } from "../../../cluster/platform/durable-file.js";
+import { copyRows } from "../copy-rows.js";
 import type { FileEntry } from "../manifest.js";
 import type { RateLimiter } from "../rate-limit.js";
-import { copyRows } from "../take.js";
 import { type Catalog, newFileName, type Span } from "./catalog.js";
 import type { ChangeWriter } from "./change-writer.js";
 import { needsBase } from "./coverage.js";
@@ -101,7 +101,12 @@ export class Bases {
       this.current = span;
       try {
         await mkdir(path);
-        const files = await copyRows(this.client, span.table, { folder: path, signal, onFault, onProgress }, this.pace);
+        const { files } = await copyRows(
+          this.client,
+          span.table,
+          { folder: path, signal, onFault, onProgress },
+          this.pace,
+        );
         await syncFolder(path);
         this.finished.push({ span, folder, files });
         this.copied.add(span);

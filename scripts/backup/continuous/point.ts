@@ -1,12 +1,11 @@
 // Reconstructs the tables of a continuous backup as of a time: the latest usable copy of each table, overridden by the
 // last change of each row before that time.
-// Memory holds only keys and versions, and of those only one share at a time.
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Row } from "../../../cluster/client/index.js";
 import type { Hash } from "../../../src/kernel/hash.js";
-import { isRow, keyId } from "../contents.js";
+import { latestRows } from "../contents.js";
 import { damaged } from "../manifest.js";
 import { type BackupRecord, readRecords } from "../record-file.js";
 import type { SavedTable, Snapshot } from "../saved-table.js";
@@ -14,7 +13,6 @@ import { type Base, type Catalog, changesAfter, readCatalog, readSettings, type 
 import { backupTimeOf, baseAt, inForceFrom, spansAt } from "./coverage.js";
 import { clockTimeOf } from "./timeline.js";
 
-const changesPerShare = 4_000_000;
 const pollIntervalMs = 100;
 /** A backup whose catalog does not change for this long is taken to have stopped. */
 const stalledMs = 5000;
@@ -68,33 +66,17 @@ export async function* contentsAt(
   base: Base,
   atMs: number,
   hash: Hash,
-  perShare = changesPerShare,
+  perShare?: number,
 ): AsyncGenerator<readonly Row<object>[]> {
   const files = changesAfter(span, base).filter(({ fromMs }) => fromMs < atMs);
   async function* changes(): AsyncGenerator<readonly BackupRecord[]> {
     for (const file of files)
       for await (const block of readRecords(folder, file, true)) yield block.filter(({ timeMs = 0 }) => timeMs < atMs);
   }
-  const shares = Math.max(1, Math.ceil(files.reduce((sum, { records }) => sum + records, 0) / perShare));
-  for (let share = 0; share < shares; share++) {
-    const isInShare = (id: string): boolean => shares === 1 || hash.h32(Buffer.from(id, "latin1")) % shares === share;
-    const versions = new Map<string, number>();
-    for await (const block of changes())
-      for (const { key, version } of block) {
-        const id = keyId(key);
-        if (isInShare(id)) versions.set(id, Math.max(version, versions.get(id) ?? 0));
-      }
-    for (const file of base.files)
-      for await (const block of readRecords(join(folder, base.folder ?? ""), file))
-        yield block.filter(isRow).filter(({ key, version }) => {
-          const id = keyId(key);
-          if ((versions.get(id) ?? version) < version) throw damaged(file.name, "a row is newer than its last change");
-          return isInShare(id) && !versions.has(id);
-        });
-    for await (const block of changes())
-      yield block
-        .filter(({ key, version }) => versions.get(keyId(key)) === version)
-        .map(({ timeMs: _, ...record }) => record)
-        .filter(isRow);
-  }
+  const changeCount = files.reduce((sum, { records }) => sum + records, 0);
+  yield* latestRows(
+    { folder: join(folder, base.folder ?? ""), rowFiles: base.files, changeCount, changes },
+    hash,
+    perShare,
+  );
 }

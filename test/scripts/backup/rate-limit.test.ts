@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { createRateLimiter, maxBurstMs, minWaitMs, type RateLimiterClock } from "../../../scripts/backup/rate-limit.js";
-import { pageRows, rowsFor } from "../../../scripts/backup/take.js";
 
 interface MadeClock extends RateLimiterClock {
   pass(ms: number): void;
@@ -85,23 +84,5 @@ describe("backup rate limit", () => {
       }),
       { numRuns: 200 },
     );
-  });
-});
-
-describe("pages of a backup", () => {
-  it("converge to about 64 KiB, at most double each time, and have 1 to 1,000 rows", () => {
-    const settled = (rowBytes: number): number => {
-      let limit = 16;
-      for (let page = 0; page < 12; page++) {
-        const next = rowsFor(limit, limit * rowBytes, limit);
-        assert.ok(next <= 2 * limit);
-        limit = next;
-      }
-      return limit;
-    };
-    assert.equal(settled(8192), 8);
-    assert.equal(settled(200_000), 1);
-    assert.equal(settled(10), pageRows);
-    assert.equal(rowsFor(0, 0, 40), 40, "an empty page says nothing");
   });
 });

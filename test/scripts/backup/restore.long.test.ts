@@ -214,12 +214,13 @@ describe("restore", function () {
     const folder = await backUp(db, root, ["done", "half"]);
     const notes: string[] = [];
     let during: ReturnType<Client["cluster"]["table"]> | undefined;
-    const onProgress = (): never => {
+    const onPhase = (what: string): void => {
+      if (what !== "rows of half2 written") return;
       during = db.cluster.table("half2");
       throw new Error("stopped");
     };
     const onWarning = (text: string): void => void notes.push(text);
-    await assert.rejects(restore(db, folder, { done: "done2", half: "half2" }, { onProgress, onWarning }), /stopped/);
+    await assert.rejects(restore(db, folder, { done: "done2", half: "half2" }, { onPhase, onWarning }), /stopped/);
     assert.equal((await during)?.table.indexes?.length, 1);
     await assert.rejects(db.cluster.table("half2"), { code: "UNKNOWN_TABLE" });
     assert.match(notes.join(), /restored so far: done2; continue with --tables half/);

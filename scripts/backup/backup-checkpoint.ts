@@ -1,0 +1,56 @@
+// The state of an unfinished backup, from which `backup --resume` continues. It is removed with the last step.
+// Invariant: the files that it lists are durable, and each table's changes reach past the time at which its listed rows
+// were read. A feed that continues from `cursor` therefore also proves that those rows were not rolled back.
+
+import { readdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+import * as z from "zod";
+import { syncFolder } from "../../cluster/platform/durable-file.js";
+import { type FileEntry, fileSchema, manifestSchema, readChecked, writeChecked } from "./manifest.js";
+
+const checkpointName = "checkpoint.json";
+
+const files = z.array(fileSchema).readonly();
+const tableSchema = z.object({
+  table: z.string(),
+  clusterCreatedMs: z.number().optional(),
+  full: z.boolean(),
+  copy: z.object({ files, cursor: z.string().nullish() }),
+  /** The position of the change feed, and the changes before it. */
+  cursor: z.string(),
+  changes: files,
+});
+const schema = z.object({
+  format: z.literal(1),
+  /** Identifies the chosen tables and the base backup. */
+  selection: z.string(),
+  beganMs: z.number(),
+  tables: z.array(tableSchema).readonly(),
+  /** Set after the cut, when only the digests remain to be computed. */
+  draft: manifestSchema.optional(),
+});
+
+export type TableCheckpoint = z.output<typeof tableSchema>;
+export type BackupCheckpoint = z.output<typeof schema>;
+
+export function readCheckpoint(folder: string): Promise<BackupCheckpoint | undefined> {
+  return readChecked(join(folder, checkpointName), schema, [1], "back up into a new folder");
+}
+
+export async function writeCheckpoint(folder: string, checkpoint: BackupCheckpoint): Promise<void> {
+  await syncFolder(folder);
+  await writeChecked(join(folder, checkpointName), checkpoint);
+}
+
+export function removeCheckpoint(folder: string): Promise<void> {
+  return rm(join(folder, checkpointName), { force: true });
+}
+
+/** Removes the data files that were written after a checkpoint or after the cut. With `table`, only that table's. */
+export async function removeFilesExcept(folder: string, kept: readonly FileEntry[], table?: string): Promise<void> {
+  const names = new Set(kept.map(({ name }) => name));
+  const prefix = table === undefined ? "" : `${table}.`;
+  for (const name of await readdir(folder))
+    if (name.startsWith(prefix) && !names.has(name) && fileSchema.shape.name.safeParse(name).success)
+      await rm(join(folder, name));
+}
