@@ -45,6 +45,8 @@ export interface MeterOptions {
 /** Utilisation at which a modelled node reaches its capacity. Queueing delay grows quickly above it. */
 export const headroom = 0.75;
 const formerObjectiveMs = 1000;
+/** Callers wait at a configured limit, so the measured demand need not exceed it. */
+const atLimitShare = 0.9;
 /** Kernel counters and percentiles are too coarse for shorter windows. */
 const minWindowMs = 900;
 /** Time constants of the moving averages. */
@@ -99,7 +101,7 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
     const bottleneck = bottleneckOf({
       ...{ use, available, waits, objectiveMs, served, unserved, isDiskExhausted },
       load: (work * perSecond) / (cores * efficiency.workPerCore),
-      isAtLimit: configured !== undefined && (served + unserved) * perSecond > configured.qps,
+      isAtLimit: configured !== undefined && (served + unserved) * perSecond >= atLimitShare * configured.qps,
     });
     const saturatedMs = bottleneck === undefined ? 0 : (pressure?.saturatedMs ?? 0) + spanMs;
     // A window in which the limit changed mixes two different nodes, and the first includes start-up.

@@ -15,7 +15,7 @@ export interface SaturationEvidence {
   readonly unserved: number;
   /** Work done, as a fraction of the current capacity estimate. */
   readonly load: number;
-  /** Demand exceeded the configured capacity. */
+  /** Demand reached the configured capacity. */
   readonly isAtLimit: boolean;
   readonly isDiskExhausted?: boolean;
 }
@@ -31,8 +31,8 @@ export function bottleneckOf(evidence: SaturationEvidence): Pressure["bottleneck
   const { use, available, waits, objectiveMs, served, unserved } = evidence;
   if (use.isDiskBehind) return "disk";
   const isShedding = unserved > maxShedShare * served;
-  if (isShedding && evidence.isAtLimit) return "limit";
   const isLate = Math.max(waits.latencyP99Ms, waits.queueP99Ms) > objectiveMs;
+  if (evidence.isAtLimit && (isShedding || isLate)) return "limit";
   if (evidence.isDiskExhausted && (isShedding || isLate)) return "disk";
   const isSlow = isLate && evidence.load > minLoad;
   const isCompiling =

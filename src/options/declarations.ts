@@ -71,12 +71,12 @@ const general = {
   capacity: {
     type: types.capacities,
     defaultText: "no limit",
-    help: "limit per node in queries per second (`500`) or as a share of a core (`50%`); a comma-separated list sets one for each node",
+    help: "limit per node in queries per second (`500`) or as a share of a core (`50%`), beyond which requests wait; a comma-separated list sets one for each node",
   },
   userRate: {
     type: types.limit(1_000_000),
     defaultText: "no limit",
-    help: "maximum requests per second of one user at each router, and at each node for direct requests",
+    help: "maximum requests per second of one user at each router, and at each node for direct requests; further ones wait",
     setting: "userPerSecond",
   },
   restart: {

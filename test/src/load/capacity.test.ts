@@ -159,6 +159,18 @@ describe("measured capacity", () => {
     );
   });
 
+  it("names a configured limit at which callers wait instead of being rejected", () => {
+    const cpu = { own: 0.1, thread: 0.1, waiting: 0, machine: { cores: 8, used: 1 }, quota: undefined };
+    const resources = { machine: "", take: () => ({ cpu, turns: 10, appends: 0, appendMs: 0, isDiskBehind: false }) };
+    const meter = createCapacityMeter({ kind: "queries", perSecond: 100 }, { objectiveMs: 100, resources });
+    const bottlenecks = [50, 99].map((served) => {
+      meter.delays.admitted(500);
+      meter.note({ spanMs: 1000, cpuMs: 100, counts: [served] });
+      return meter.power.pressure?.bottleneck;
+    });
+    assert.deepEqual(bottlenecks, [undefined, "limit"]);
+  });
+
   it("blames NATS only when appends are slow and CPU is to spare", () => {
     const node = new BatchingNode();
     assert.equal(node.run(5, 1000, 200).pressure?.bottleneck, undefined);
