@@ -31,3 +31,11 @@ export function partitionsWithNotice(partitions: number, clusterVersion: number)
 export function withoutNotice(value: string): string {
   return value.replace(/ .*/, "");
 }
+
+/** A client library of 0.2 sends the cluster time as a last client group, after a NUL character, which no name has. */
+export function readTimeGroup(groups: readonly string[]): number | undefined {
+  const name = groups.at(-1);
+  if (name?.startsWith("\u0000") !== true) return undefined;
+  const timeMs = Number(name.slice(1));
+  return timeMs >= 0 ? timeMs : undefined;
+}

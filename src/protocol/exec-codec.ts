@@ -10,7 +10,7 @@ import { limits } from "../config/limits.js";
 import { maxReturnedDocumentBytes } from "../fragment/message-sizes.js";
 import type { Bytes } from "../kernel/bytes.js";
 import { type Detail, type Fault, fail, fault, isFaultCode, ok, type Result } from "../kernel/fault.js";
-import { appendTimeGroup, readTimeGroup } from "../legacy/exec-time.js";
+import { readTimeGroup } from "../legacy/processes.js";
 import { isGroup } from "../load/group.js";
 import { maxRememberedMerges } from "../query/cursor.js";
 import { decodeAggregates } from "../query/decode.js";
@@ -47,13 +47,11 @@ type Encoders<U extends { readonly op: string }> = {
   readonly [K in U["op"]]: (item: Extract<U, { op: K }>) => Wire;
 };
 
-/** Nodes before version 0.3 reject options, so without `withOptions` only the time is sent, in its legacy form. */
-export function encodeExec(request: ExecRequest, withOptions = false): unknown {
-  const { timeLeftMs, parts, groups, seenMs } = request;
+export function encodeExec(request: ExecRequest, withOptions = true): unknown {
+  const { timeLeftMs, parts, groups } = request;
   const wire = parts.map(encodePart);
   const options = withOptions ? encodeExecOptions(request) : undefined;
   if (options !== undefined) return [timeLeftMs, wire, groups ?? [], options];
-  if (seenMs !== undefined) return [timeLeftMs, wire, appendTimeGroup(groups, seenMs)];
   return groups === undefined ? [timeLeftMs, wire] : [timeLeftMs, wire, groups];
 }
 

@@ -180,17 +180,17 @@ const travelled = (body: unknown) => must(unpack(pack(body)));
 describe("exec codec", () => {
   it("round-trips requests", () => {
     fc.assert(
-      fc.property(requests, fc.boolean(), (request, withOptions) => {
-        assert.deepEqual(bare(must(decodeExec(travelled(encodeExec(request, withOptions))))), bare(request));
+      fc.property(requests, (request) => {
+        assert.deepEqual(bare(must(decodeExec(travelled(encodeExec(request))))), bare(request));
       }),
       { numRuns: 1000 },
     );
   });
 
-  it("sends the cluster time as an option, or as a group for older nodes, and ignores unknown options", () => {
+  it("sends the cluster time as an option, reads it from the groups of a 0.2 library, and ignores unknown options", () => {
     const request = { timeLeftMs: 1, parts: [], seenMs: 5 };
-    assert.deepEqual(encodeExec(request, true), [1, [], [], { seenMs: 5 }]);
-    assert.deepEqual(encodeExec(request, false), [1, [], ["\u00005"]]);
+    assert.deepEqual(encodeExec(request), [1, [], [], { seenMs: 5 }]);
+    assert.deepEqual(must(decodeExec([1, [], ["\u00005"]])), request);
     assert.deepEqual(must(decodeExec([1, [], [], { seenMs: 5, future: 1 }])), request);
     assert.equal(decodeExec([1, [], [], { seenMs: "5" }]).ok, false);
   });
