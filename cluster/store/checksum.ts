@@ -8,6 +8,16 @@ import { sealBytes } from "../../src/fragment/sealed-write.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
 
 export const checksumBytes = sealBytes;
+/** The checksum of a compressed value has these bits inverted. */
+export const compressedMask = 0xffffffff;
+
+/** A copy of the value, followed by its checksum. */
+export function withChecksum(key: Bytes, value: Bytes, mask = 0): Buffer {
+  const sealed = Buffer.allocUnsafe(value.length + checksumBytes);
+  sealed.set(value);
+  sealed.writeInt32BE(checksum(key, value) ^ mask, value.length);
+  return sealed;
+}
 
 /** `entry` is the key followed by the value; `sealed` is the value followed by space for the checksum. */
 export function writeChecksum(entry: Bytes, sealed: Bytes): void {
@@ -23,11 +33,11 @@ export function hasChecksum(entry: Bytes, sealed: Bytes): boolean {
 }
 
 /** Returns a view of the value without its checksum, or undefined if it is damaged. */
-export function checkedValue(key: Bytes, sealed: Buffer): Bytes | undefined {
+export function checkedValue(key: Bytes, sealed: Buffer, mask = 0): Bytes | undefined {
   const length = sealed.length - checksumBytes;
   if (length < 0) return undefined;
   const value = sealed.subarray(0, length);
-  return checksum(key, value) === sealed.readUInt32BE(length) ? value : undefined;
+  return (checksum(key, value) ^ mask) === sealed.readInt32BE(length) ? value : undefined;
 }
 
 /** Like `checkedValue`, for key, value and checksum in `length` contiguous bytes. Returns key and value. */

@@ -1,27 +1,44 @@
-// Reads a store's LMDB file. No value is returned unless its checksum matches.
+// A store's open LMDB file. No value is returned unless its checksum matches.
 
-import { open, type RootDatabase, type Transaction } from "lmdb";
+import { join } from "node:path";
+import { open, type RangeOptions, type Transaction } from "lmdb";
 import type { StoreEntry } from "../../src/fragment/store.js";
-import { allocate, type Bytes } from "../../src/kernel/bytes.js";
+import { allocate, type Bytes, joinBytes } from "../../src/kernel/bytes.js";
+import type { StoreWrite } from "../../src/kernel/effect.js";
 import type { Fault } from "../../src/kernel/fault.js";
 import { Blocks } from "./blocks.js";
-import { checkedEntry, checkedValue, checksumBytes, hasChecksum } from "./checksum.js";
+import { checkedEntry, checksumBytes, hasChecksum } from "./checksum.js";
 import { markDamage } from "./damage.js";
+import type { IoAccount } from "./io.js";
+import { PageFile } from "./page-file.js";
+import { PageLoader } from "./page-loader.js";
+import { RowCodec } from "./row-codec.js";
+import { type Database, write } from "./transactions.js";
+import type { Zstd } from "./zstd.js";
 
-export type Database = RootDatabase<Buffer, Buffer>;
-export type Bounds = NonNullable<Parameters<Database["getRange"]>[0]>;
+/** What the successive files of a store have in common. */
+export interface StoreContext {
+  readonly dir: string;
+  readonly io: IoAccount;
+  readonly zstd: Zstd;
+  onDamage(why: Fault): void;
+}
+
+export type Bounds = RangeOptions & { readonly start: Buffer; readonly end: Buffer };
 /** Whether a buffered commit replaces the key's value, so that damage to it does not matter. */
 export type IsReplaced = (key: Bytes) => boolean;
 
 /** Keys are read in random order, so readahead would only evict pages in use. The package's types omit the option. */
 const randomAccess = { noReadAhead: true };
 
-/** Opens the store of `dir`, or a copy in `path` that is to replace it. */
-export function openDisk(dir: string, path: string = dir): Disk {
+/** Opens the store's file, or a copy in `path` that is to replace it. */
+export function openDisk(context: StoreContext, path: string = context.dir): Disk {
   const blocks = new Blocks();
   const { encoder, keyEncoder } = blocks;
   const db = open<Buffer, Buffer>({
     path,
+    // With larger pages, lmdb 3.5 may split one that mixes small and large entries badly, and fail with MDB_PAGE_FULL.
+    pageSize: 4096,
     encoder,
     keyEncoder,
     // Commits are acknowledged after their sync and already batched, so overlapping gains nothing.
@@ -31,7 +48,19 @@ export function openDisk(dir: string, path: string = dir): Disk {
     cache: false,
     ...randomAccess,
   });
-  return new Disk(db, dir, blocks);
+  return new Disk(db, new PageFile(join(path, "data.mdb")), context, blocks);
+}
+
+/** The current entry of `Blocks.lendEach` (key, then value), or undefined if it is damaged. */
+export function lentEntry({ lent, keyLength, entryLength }: Blocks, codec: RowCodec): Bytes | undefined {
+  const entry = checkedEntry(lent, keyLength, entryLength);
+  if (entry !== undefined) return entry;
+  const key = lent.subarray(0, keyLength);
+  const value = codec.expand(key, lent.subarray(keyLength, entryLength));
+  if (value === undefined) return undefined;
+  if (keyLength + value.length > lent.length) return joinBytes(key, value);
+  lent.set(value, keyLength);
+  return new Uint8Array(lent.buffer, lent.byteOffset, keyLength + value.length);
 }
 
 interface Reader {
@@ -44,15 +73,37 @@ interface FastReads {
 }
 
 export class Disk {
-  onDamage: (why: Fault) => void = () => undefined;
+  readonly loader: PageLoader;
+  readonly codec: RowCodec;
   private isUnchanging = false;
   private reader: Reader | undefined;
 
   constructor(
     readonly db: Database,
-    private readonly dir: string,
+    readonly file: PageFile,
+    readonly context: StoreContext,
     private readonly blocks: Blocks,
-  ) {}
+  ) {
+    this.loader = new PageLoader(file, context.io);
+    this.codec = new RowCodec(context.zstd, (key) => db.get(key));
+  }
+
+  get usedBytes(): number {
+    return this.file.meta.main.pages * this.file.meta.pageBytes;
+  }
+
+  /** Runs one transaction, which later reads see. The values are in their stored form. */
+  async write(changes: readonly StoreWrite[], mode?: "append"): Promise<void> {
+    await this.context.io.transactions.time(write(this.db, changes, mode));
+    this.db.resetReadTxn();
+    this.file.advance();
+  }
+
+  async close(): Promise<void> {
+    await this.db.close();
+    // Freeing a large deleted file takes seconds. That happens off the event loop, when this last descriptor closes.
+    await this.loader.close();
+  }
 
   /**
    * Lets gets share one read transaction until `releaseReader`, which must precede any write and closing. Otherwise the
@@ -80,13 +131,16 @@ export class Disk {
     for (let at = 0; at < key.length; at++) entry[at] = key[at] as number;
     const length = entry.length - key.length;
     entry.set(new Uint8Array(found.buffer, found.byteOffset, length), key.length);
-    return hasChecksum(entry, found) ? entry.subarray(key.length) : this.stop(key);
+    if (hasChecksum(entry, found)) return entry.subarray(key.length);
+    // Reading a dictionary would overwrite `found`.
+    const stored = Buffer.from(new Uint8Array(found.buffer, found.byteOffset, found.length));
+    return this.codec.expand(key, stored) ?? this.stop(key);
   }
 
   /** The caller may retain the keys and values. */
   *range(bounds: Bounds, isReplaced?: IsReplaced): Generator<StoreEntry> {
     for (const { key, value: sealed } of this.db.getRange(bounds)) {
-      const value = checkedValue(key, sealed);
+      const value = this.codec.decode(key, sealed);
       if (value !== undefined) yield { key, value };
       else this.skipOrStop(key, isReplaced);
     }
@@ -96,8 +150,8 @@ export class Disk {
   walk(bounds: Bounds, visit: (entry: Bytes, keyLength: number) => boolean, isReplaced?: IsReplaced): void {
     const { blocks } = this;
     blocks.lendEach(this.db.getRange(bounds), () => {
-      const { lent, keyLength, entryLength } = blocks;
-      const entry = checkedEntry(lent, keyLength, entryLength);
+      const { lent, keyLength } = blocks;
+      const entry = lentEntry(blocks, this.codec);
       return entry === undefined ? this.skipOrStop(lent.subarray(0, keyLength), isReplaced) : visit(entry, keyLength);
     });
   }
@@ -107,8 +161,11 @@ export class Disk {
   }
 
   private stop(key: Bytes): never {
-    const why = markDamage(this.dir, `checksum mismatch in the value at key ${Buffer.from(key).toString("hex")}`);
-    this.onDamage(why);
+    const why = markDamage(
+      this.context.dir,
+      `checksum mismatch in the value at key ${Buffer.from(key).toString("hex")}`,
+    );
+    this.context.onDamage(why);
     // Throw, so that the caller cannot continue without the value.
     throw new Error(why.message);
   }

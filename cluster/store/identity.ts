@@ -1,7 +1,10 @@
-// The store's internal keys (first byte 0x01): format, id, boot count, and the redo record of a large range deletion.
+// The store's internal keys (first byte 0x01): format, id, boot count, the redo record of large range deletions,
+// compression dictionaries, and the journal of a compaction.
 
+import { crc32 } from "node:zlib";
 import type { Bytes } from "../../src/kernel/bytes.js";
 import { byteText } from "../../src/kernel/bytes.js";
+import type { StoreWrite } from "../../src/kernel/effect.js";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { pack, unpack } from "../../src/kernel/msgpack.js";
 import { type KeyRange, keyBytes, Layer } from "./overlay.js";
@@ -11,16 +14,25 @@ export const bookkeeping = {
   storeId: ownKey("store-id"),
   bootCount: ownKey("boot-count"),
   redo: ownKey("redo"),
+  /** Present unless the store had many rows before it was allowed to compress them. */
+  converted: ownKey("converted"),
+  journal: ownKey("journal"),
+  /** Followed by the start of a table's row keys. */
+  dictionary: ownKey("dictionary"),
 } as const;
 
 /** Incremented when the layout changes so that older code must not read it. */
-const storeFormat = 2;
+const formats = { plain: "2", compressed: "3" };
+/** Written with a store's first dictionary. */
+export const compressedFormat: StoreWrite = { key: bookkeeping.format, value: Buffer.from(formats.compressed) };
+export const convertedMark: StoreWrite = { key: bookkeeping.converted, value: Buffer.of(1) };
 
 export interface Identity {
+  readonly hasCompressedRows: boolean;
   readonly storeId: string;
   readonly bootCount: number;
   /** The entries to write in order to record this boot. */
-  readonly entries: readonly (readonly [Buffer, Buffer])[];
+  readonly entries: readonly StoreWrite[];
 }
 
 export function readIdentity(
@@ -28,11 +40,11 @@ export function readIdentity(
   dir: string,
   drawId: () => string,
 ): Result<Identity> {
-  const format = textOf(read(bookkeeping.format));
-  if (format !== undefined && format !== String(storeFormat)) {
+  const format = textOf(read(bookkeeping.format)) ?? formats.plain;
+  if (!Object.values(formats).includes(format)) {
     return fail(
       "DATA_DIR",
-      `the store in ${dir} has format ${format}, this version reads format ${storeFormat}; use the version that wrote it`,
+      `the store in ${dir} has format ${format}, this version reads formats ${formats.plain} and ${formats.compressed}; use the version that wrote it`,
     );
   }
   const storeId = textOf(read(bookkeeping.storeId)) ?? drawId();
@@ -40,16 +52,17 @@ export function readIdentity(
   return ok({
     storeId,
     bootCount,
+    hasCompressedRows: format === formats.compressed,
     entries: [
-      [bookkeeping.format, Buffer.from(String(storeFormat))],
-      [bookkeeping.storeId, Buffer.from(storeId)],
-      [bookkeeping.bootCount, Buffer.from(String(bootCount))],
+      { key: bookkeeping.format, value: Buffer.from(format) },
+      { key: bookkeeping.storeId, value: Buffer.from(storeId) },
+      { key: bookkeeping.bootCount, value: Buffer.from(String(bootCount)) },
     ],
   });
 }
 
 /** Encodes buffered range deletions and writes as a redo record: `[[from, to]…], [[key, value or null]…]`. */
-export function packRedo(layer: Layer): Buffer {
+export function packRedo(layer: Pick<Layer, "clears" | "writes">): Buffer {
   const clears = layer.clears.map(({ from, to }: KeyRange) => [keyBytes(from), keyBytes(to)]);
   const writes = Array.from({ length: layer.writes.size }, (_, at) => [
     layer.writes.key(at),
@@ -58,16 +71,27 @@ export function packRedo(layer: Layer): Buffer {
   return Buffer.from(pack([clears, writes]));
 }
 
-/** Throws on a record that `packRedo` did not write: the store is damaged. */
+/** A redo record without writes. It may stay in the file for long, so it ends with a checksum. */
+export function packCleared(ranges: readonly KeyRange[]): Buffer {
+  return Buffer.from(pack([ranges.map(({ from, to }) => [keyBytes(from), keyBytes(to)]), [], checksumOf(ranges)]));
+}
+
+function checksumOf(ranges: readonly KeyRange[]): number {
+  return crc32(JSON.stringify(ranges.map(({ from, to }) => [from, to])));
+}
+
+/** Throws if the record is damaged. */
 export function unpackRedo(bytes: Bytes): Layer {
   const unpacked = unpack(bytes);
   if (!unpacked.ok) throw new Error("the redo record of the store is damaged");
-  const [clears, writes] = listOf(unpacked.value);
+  const [clears, writes, checksum] = listOf(unpacked.value);
   const layer = new Layer();
   for (const clear of listOf(clears)) {
     const [from, to] = listOf(clear);
     layer.clears.push({ from: byteText(bytesOf(from)), to: byteText(bytesOf(to)) });
   }
+  if (checksum !== undefined && checksum !== checksumOf(layer.clears))
+    throw new Error("the redo record of the store is damaged");
   layer.add(
     listOf(writes).map((write) => {
       const [key, value] = listOf(write);

@@ -28,6 +28,10 @@ export function keyBytes(text: string): Buffer {
   return Buffer.from(text, "latin1");
 }
 
+export function keyRangeOf({ from, to }: StoreClear): KeyRange {
+  return { from: byteText(from), to: byteText(to) };
+}
+
 /** The slice [first, end) of `keys`. */
 interface Stretch {
   readonly keys: readonly string[];
@@ -60,7 +64,7 @@ export class Layer {
   }
 
   add(writes: readonly StoreWrite[], clears: readonly StoreClear[]): void {
-    for (const { from, to } of clears) this.clear({ from: byteText(from), to: byteText(to) });
+    for (const range of clears) this.clear(keyRangeOf(range));
     for (const write of writes) {
       if (write instanceof RowWrite) this.writes.setRow(write.key, write.version, write.document);
       else if (write instanceof SealedWrite) this.writes.adopt(write);
@@ -77,6 +81,10 @@ export class Layer {
     const value = allocate(view.length);
     value.set(view);
     return { value };
+  }
+
+  has(key: Uint8Array, hash: number): boolean {
+    return this.writes.find(key, hash) >= 0 || (this.clears.length > 0 && this.hides(byteText(key)));
   }
 
   /** Whether a range deletion in this layer covers the key. */
@@ -143,6 +151,12 @@ export function lookUp(layers: readonly Layer[], key: Uint8Array): LayerLookup {
   return undefined;
 }
 
+/** Whether a layer writes or deletes the key. */
+export function isBuffered(layers: readonly Layer[], key: Uint8Array): boolean {
+  const hash = hashOfKey(key);
+  return layers.some((layer) => layer.has(key, hash));
+}
+
 /** An entry read from disk, with its key also as a string. */
 export interface DiskEntry {
   readonly text: string;
@@ -152,10 +166,36 @@ export interface DiskEntry {
 
 /** The parts of the range that no buffered range deletion covers, in order. */
 export function unclearedParts(layers: readonly Layer[], range: KeyRange): KeyRange[] {
-  const clears = layers.flatMap(({ clears }) => clears.filter(({ from, to }) => from < range.to && range.from < to));
+  return partsOutside(
+    range,
+    layers.flatMap(({ clears }) => clears),
+  );
+}
+
+export function subtract(ranges: readonly KeyRange[], removed: readonly KeyRange[]): KeyRange[] {
+  return ranges.flatMap((range) => partsOutside(range, removed));
+}
+
+/** The same keys as disjoint ranges, in order. */
+export function union(ranges: readonly KeyRange[]): KeyRange[] {
+  const merged: KeyRange[] = [];
+  for (const range of [...ranges].sort(byStart)) {
+    const last = merged.at(-1);
+    if (last === undefined || last.to < range.from) merged.push(range);
+    else if (last.to < range.to) merged[merged.length - 1] = { from: last.from, to: range.to };
+  }
+  return merged;
+}
+
+function byStart(a: KeyRange, b: KeyRange): number {
+  return a.from < b.from ? -1 : 1;
+}
+
+function partsOutside(range: KeyRange, removed: readonly KeyRange[]): KeyRange[] {
+  const clears = removed.filter(({ from, to }) => from < range.to && range.from < to);
   const parts: KeyRange[] = [];
   let { from } = range;
-  for (const clear of clears.sort((a, b) => (a.from < b.from ? -1 : 1))) {
+  for (const clear of clears.sort(byStart)) {
     if (from < clear.from) parts.push({ from, to: clear.from });
     if (from < clear.to) from = clear.to;
   }

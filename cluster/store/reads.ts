@@ -8,6 +8,7 @@ import type { Bounds, Disk, IsReplaced } from "./disk.js";
 import {
   type DiskEntry,
   hasClears,
+  isBuffered,
   type KeyRange,
   keyBytes,
   type Layer,
@@ -18,7 +19,7 @@ import {
   untouched,
 } from "./overlay.js";
 
-export function getIn(disk: Disk, layers: readonly Layer[], key: Bytes): Bytes | undefined {
+export function getIn(disk: Pick<Disk, "get">, layers: readonly Layer[], key: Bytes): Bytes | undefined {
   const held = layers.every(isEmpty) ? undefined : lookUp(layers, key);
   return held === undefined ? disk.get(key) : held.value;
 }
@@ -56,11 +57,11 @@ function* unclearedEntries(
 }
 
 function replacedBy(layers: readonly Layer[]): IsReplaced {
-  return (key) => lookUp(layers, key) !== undefined;
+  return (key) => isBuffered(layers, key);
 }
 
 export function walkIn(
-  disk: Disk,
+  disk: Pick<Disk, "range" | "walk">,
   layers: readonly Layer[],
   { from, to }: { readonly from: Bytes; readonly to: Bytes },
   visit: Visit,
@@ -74,7 +75,13 @@ export function walkIn(
 }
 
 /** Interleaves buffered writes with a walk of the disk. Only those allocate, and they are few in a large range. */
-function walkMerged(disk: Disk, layers: readonly Layer[], bounds: Bounds, texts: Iterator<string>, visit: Visit): void {
+function walkMerged(
+  disk: Pick<Disk, "walk">,
+  layers: readonly Layer[],
+  bounds: Bounds,
+  texts: Iterator<string>,
+  visit: Visit,
+): void {
   const nextKey = (): Bytes | undefined => {
     const text = texts.next();
     return text.done ? undefined : keyBytes(text.value);

@@ -2,14 +2,13 @@
 
 import type { StoreEntry } from "../../src/fragment/store.js";
 import { type Bytes, emptyBytes } from "../../src/kernel/bytes.js";
-import { checkedValue } from "./checksum.js";
 import type { Bounds, Disk } from "./disk.js";
 import type { Layer } from "./overlay.js";
 import { rangeIn } from "./reads.js";
 
-export function salvageIn({ db }: Disk, layers: readonly Layer[], from: Bytes, to: Bytes): Iterable<StoreEntry> {
+export function salvageIn({ db, codec }: Disk, layers: readonly Layer[], from: Bytes, to: Bytes): Iterable<StoreEntry> {
   function* range(bounds: Bounds): Generator<StoreEntry> {
-    for (const { key, value } of db.getRange(bounds)) yield { key, value: checkedValue(key, value) ?? emptyBytes };
+    for (const { key, value } of db.getRange(bounds)) yield { key, value: codec.decode(key, value) ?? emptyBytes };
   }
   return rangeIn({ range }, layers, from, to, false);
 }

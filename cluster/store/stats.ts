@@ -1,10 +1,10 @@
 // Statistics of a store's LMDB file.
 
 import * as z from "zod";
-import type { Database } from "./disk.js";
+import type { Disk } from "./disk.js";
 
 export interface FileStats {
-  /** Size of the pages in use; `fileBytes` includes free pages. */
+  /** Size of the pages in use; `fileBytes` includes the free pages that take disk space. */
   readonly usedBytes: number;
   readonly fileBytes: number;
   readonly freePages: number;
@@ -21,14 +21,14 @@ const lmdbStats = z.object({
   root: z.object({ treeBranchPageCount: z.number(), treeLeafPageCount: z.number(), overflowPages: z.number() }),
 });
 
-export function fileStatsOf(db: Database): FileStats {
+export function fileStatsOf({ db, file }: Disk): FileStats {
   const found = lmdbStats.safeParse(db.getStats());
   if (!found.success) return { usedBytes: 0, fileBytes: 0, freePages: 0, entries: 0, readers: 0 };
   const { pageSize, entryCount, lastPageNumber, numReaders, root } = found.data;
   const pages = root.treeBranchPageCount + root.treeLeafPageCount + root.overflowPages;
   return {
     usedBytes: pages * pageSize,
-    fileBytes: (lastPageNumber + 1) * pageSize,
+    fileBytes: Math.max(pages * pageSize, Math.min((lastPageNumber + 1) * pageSize, file.allocatedBytes())),
     freePages: Math.max(0, lastPageNumber + 1 - pages),
     entries: entryCount,
     readers: numReaders,

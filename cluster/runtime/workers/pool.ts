@@ -104,10 +104,10 @@ export function createCompute(
 
   return {
     run: (job, input, done) => submit({ job, input }, done),
-    runOn({ dir, release }, job, input, done) {
+    runOn({ dir, budget, release }, job, input, done) {
       const { port1, port2 } = new MessageChannel();
       port1.once("message", release);
-      submit({ job, input, store: { dir, port: port2, stop, activity } }, (outcome) => {
+      submit({ job, input, store: { dir, budget, port: port2, stop, activity } }, (outcome) => {
         port1.close();
         release();
         done(outcome);

@@ -1,15 +1,29 @@
 // Reads a node's LMDB from a worker thread, in one read transaction per job. The writer is notified once it is open.
 // - Access is read-only, and the opening thread closes the environment: LMDB deadlocks if a thread exits while writing.
 
+import { join } from "node:path";
 import type { MessagePort } from "node:worker_threads";
-import { open } from "lmdb";
+import { open, type Transaction } from "lmdb";
 import type { Store } from "../../../src/fragment/store.js";
+import type { Bytes } from "../../../src/kernel/bytes.js";
 import type { Result } from "../../../src/kernel/fault.js";
 import { Blocks } from "../../store/blocks.js";
-import { bufferOf, checkedEntry, checkedValue } from "../../store/checksum.js";
+import { bufferOf } from "../../store/checksum.js";
+import { type Disk, lentEntry } from "../../store/disk.js";
+import { freeSpaceOf } from "../../store/free-space.js";
+import { bookkeeping, unpackRedo } from "../../store/identity.js";
+import { IoBudget } from "../../store/io.js";
+import { PageFile } from "../../store/page-file.js";
+import { getIn, rangeIn, walkIn } from "../../store/reads.js";
+import { RowCodec } from "../../store/row-codec.js";
+import type { Database } from "../../store/transactions.js";
+import { loadZstd, type Zstd } from "../../store/zstd.js";
+import { ReadAhead } from "./read-ahead.js";
 
 export interface StoreToRead {
   readonly dir: string;
+  /** The cells of the node's `IoBudget`. */
+  readonly budget: Float64Array;
   readonly port: MessagePort;
   /** Non-zero when the job must stop. */
   readonly stop: Int32Array;
@@ -25,54 +39,100 @@ export interface StoreToRead {
 export type ReadPurpose = "compare" | "copy";
 
 export async function withStoreSnapshot(
-  { dir, port, stop, activity }: StoreToRead,
+  { dir, budget, port, stop, activity }: StoreToRead,
   job: (store: Store, stopped: () => boolean) => Result<unknown>,
   purpose: ReadPurpose = "compare",
 ): Promise<Result<unknown>> {
+  let db: Database | undefined;
+  let transaction: Transaction | undefined;
+  let file: PageFile | undefined;
   try {
+    const zstd = await loadZstd();
     const blocks = new Blocks();
     const { encoder, keyEncoder } = blocks;
-    const db = open<Buffer, Buffer>({ path: dir, encoder, keyEncoder, readOnly: true, cache: false });
+    db = open<Buffer, Buffer>({ path: dir, encoder, keyEncoder, readOnly: true, cache: false });
+    db.resetReadTxn();
+    transaction = db.useReadTransaction();
+    // The first read begins the transaction.
+    const redo = db.get(bookkeeping.redo, { transaction });
+    file = new PageFile(join(dir, "data.mdb"));
+    port.postMessage("opened");
+    const ahead = new ReadAhead(file, new IoBudget(budget), stop, createSpaceCheck(dir));
     const throttle = purpose === "compare" ? createThrottle(activity, stop) : undefined;
-    const spoiled = (bytes: Uint8Array): Buffer => {
-      if (purpose === "copy") throw new Error("a stored value is damaged");
-      return Buffer.concat([bytes, damaged]);
+    const disk = readerOf({ db, transaction, blocks, zstd, ahead, throttle, purpose });
+    const layers = redo === undefined ? [] : [unpackRedo(redo)];
+    const store: Store = {
+      get: (key) => getIn(disk, layers, key),
+      range: (from, to, reverse) => rangeIn(disk, layers, from, to, reverse),
+      walk: (from, to, visit) => walkIn(disk, layers, { from, to }, visit),
+      compression: zstd,
     };
-    try {
-      db.resetReadTxn();
-      const transaction = db.useReadTransaction();
-      try {
-        const store: Store = {
-          get(key) {
-            const sealed = db.get(bufferOf(key), { transaction });
-            return sealed === undefined ? undefined : checkedValue(key, sealed);
-          },
-          *range(from, to) {
-            for (const { key, value } of db.getRange({ start: bufferOf(from), end: bufferOf(to), transaction }))
-              yield { key, value: checkedValue(key, value) ?? spoiled(value) };
-          },
-          walk(from, to, visit) {
-            blocks.lendEach(db.getRange({ start: bufferOf(from), end: bufferOf(to), transaction }), () => {
-              throttle?.();
-              const { lent, keyLength, entryLength } = blocks;
-              const entry = checkedEntry(lent, keyLength, entryLength);
-              return visit(entry ?? spoiled(lent.subarray(0, entryLength)), keyLength);
-            });
-          },
-        };
-        // The first read begins the transaction.
-        store.get(Uint8Array.of(0));
-        port.postMessage("opened");
-        return job(store, () => Atomics.load(stop, 0) !== 0);
-      } finally {
-        transaction.done();
-      }
-    } finally {
-      await db.close();
-    }
+    return job(store, () => Atomics.load(stop, 0) !== 0);
   } finally {
     port.close();
+    transaction?.done();
+    await db?.close();
+    await file?.close();
   }
+}
+
+interface Reading {
+  readonly db: Database;
+  readonly transaction: Transaction;
+  readonly blocks: Blocks;
+  readonly zstd: Zstd;
+  readonly ahead: ReadAhead;
+  readonly throttle: (() => void) | undefined;
+  readonly purpose: ReadPurpose;
+}
+
+function readerOf({
+  db,
+  transaction,
+  blocks,
+  zstd,
+  ahead,
+  throttle,
+  purpose,
+}: Reading): Pick<Disk, "get" | "range" | "walk"> {
+  const codec = new RowCodec(zstd, (key) => db.get(key, { transaction }));
+  const spoiled = (bytes: Bytes): Buffer => {
+    if (purpose === "copy") throw new Error("a stored value is damaged");
+    return Buffer.concat([bytes, damaged]);
+  };
+  return {
+    get(key) {
+      const stored = db.get(bufferOf(key), { transaction });
+      return stored && codec.decode(key, stored);
+    },
+    *range(bounds) {
+      const passed = ahead.begin(bounds.start, bounds.end);
+      for (const { key, value: stored } of db.getRange({ ...bounds, transaction })) {
+        const value = codec.decode(key, stored) ?? spoiled(stored);
+        passed(key, key.length, value.length);
+        yield { key, value };
+      }
+    },
+    walk(bounds, visit) {
+      const passed = ahead.begin(bounds.start, bounds.end);
+      blocks.lendEach(db.getRange({ ...bounds, transaction }), () => {
+        throttle?.();
+        const { lent, keyLength, entryLength } = blocks;
+        const entry = lentEntry(blocks, codec) ?? spoiled(lent.subarray(0, entryLength));
+        passed(entry, keyLength, entry.length - keyLength);
+        return visit(entry, keyLength);
+      });
+    },
+  };
+}
+
+/** While a transaction is open, LMDB reuses no pages and every write grows the file. That must not fill the disk. */
+function createSpaceCheck(dir: string): () => void {
+  const freeBytes = freeSpaceOf(dir);
+  const minBytes = freeBytes() / 2;
+  return () => {
+    if (freeBytes() < minBytes) throw new Error("half of the free disk space was used up while it read the store");
+  };
 }
 
 const damaged = Buffer.from("damaged");

@@ -1,9 +1,18 @@
 // Stores with much free space, and a record of their compactions.
 
 import assert from "node:assert/strict";
+import { closeSync, openSync } from "node:fs";
+import { join } from "node:path";
+import { MessageChannel } from "node:worker_threads";
 import { until } from "../../../cluster/nats-server/until.js";
+import { advise } from "../../../cluster/platform/page-cache.js";
+import { withStoreSnapshot } from "../../../cluster/runtime/workers/store-reader.js";
+import { IoBudget } from "../../../cluster/store/io.js";
 import { type NodeStore, openStore } from "../../../cluster/store/store.js";
+import { tuning } from "../../../cluster/store/tuning.js";
+import type { Store } from "../../../src/fragment/store.js";
 import type { StoreClear, StoreWrite } from "../../../src/kernel/effect.js";
+import { ok } from "../../../src/kernel/fault.js";
 import { hangMs } from "../../hang.js";
 import { must } from "../../results.js";
 
@@ -38,6 +47,36 @@ export async function compacted(store: NodeStore): Promise<void> {
     return completed > 0 && !isRunning;
   };
   assert.ok(await until(isDone, hangMs, 5), JSON.stringify(store.figures()));
+}
+
+export async function eventually(holds: () => boolean | Promise<boolean>): Promise<void> {
+  assert.ok(await until(async () => holds(), hangMs, 1), String(holds));
+}
+
+/** Lets the tests of a suite treat stores of at least this size as large. */
+export function largeFrom(bytes: number): void {
+  const { smallStoreBytes } = tuning;
+  before(() => void Object.assign(tuning, { smallStoreBytes: bytes }));
+  after(() => void Object.assign(tuning, { smallStoreBytes }));
+}
+
+/** Drops a closed store from the page cache. */
+export function evict(dir: string): void {
+  const fd = openSync(join(dir, "data.mdb"), "r");
+  advise(fd, "dontNeed");
+  closeSync(fd);
+}
+
+export function contentsOf(store: Store): string[] {
+  const entries = [...store.range(Uint8Array.of(2), Uint8Array.of(0xff), false)];
+  return entries.map(({ key, value }) => Buffer.concat([key, value]).toString("latin1"));
+}
+
+/** Reads the store in `dir` as a worker thread does. */
+export async function asJob<T>(dir: string, read: (store: Store) => T, budget = IoBudget.of()): Promise<T> {
+  const flag = new Int32Array(new SharedArrayBuffer(4));
+  const store = { dir, budget: budget.cells, port: new MessageChannel().port1, stop: flag, activity: flag };
+  return must(await withStoreSnapshot(store, (rows) => ok(read(rows)))) as T;
 }
 
 export function assertHolds({ store }: NodeStore, rows: readonly StoreWrite[]): void {

@@ -7,11 +7,11 @@ import { durably, keyOf, openCompacting } from "./compaction-support.js";
 const [dir = "", step] = process.argv.slice(2);
 const reach = (name: string): void => void (name === step && process.kill(process.pid, "SIGKILL"));
 
-const { renameSync } = fs;
-fs.renameSync = (from, to) => {
+const { rename } = fs.promises;
+fs.promises.rename = async (from, to) => {
   const file = String(to).endsWith("data.mdb") ? "data" : "lock";
   reach(`before renaming the ${file} file`);
-  renameSync(from, to);
+  await rename(from, to);
   reach(`after renaming the ${file} file`);
 };
 syncBuiltinESMExports();

@@ -6,7 +6,6 @@ import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { until } from "../../../cluster/nats-server/until.js";
 import { type ComputeOutcome, createCompute } from "../../../cluster/runtime/workers/pool.js";
 import { type NodeStore, openStore } from "../../../cluster/store/store.js";
 import { SmallDisk } from "../../../scripts/lab/live/small-disk.js";
@@ -20,6 +19,7 @@ import {
   compacted,
   createSparseStore,
   durably,
+  eventually,
   keyOf,
   keyspace,
   openCompacting,
@@ -28,8 +28,6 @@ import {
 
 const MiB = 2 ** 20;
 const victim = fileURLToPath(new URL("./compaction-victim.js", import.meta.url));
-const eventually = async (holds: () => boolean | Promise<boolean>): Promise<void> =>
-  assert.ok(await until(async () => holds(), hangMs, 1));
 
 describe("store compaction under faults", () => {
   let dir: string;
@@ -94,14 +92,14 @@ describe("store compaction under faults", () => {
     assert.equal(store.figures().compaction.failed, 0);
   });
 
-  it("a graceful stop removes the copy without an incident", async () => {
+  it("continues the copy of a process that was killed", async () => {
     await createSparseStore(dir, kept, 20);
-    const first = await openCompacting(dir);
-    await eventually(() => first.figures().compaction.isRunning);
-    await first.close(true);
-    const second = closedLater(must(await openStore(dir, () => "other")));
-    assertHolds(second, kept);
-    assert.deepEqual(second.store.takeIncidents?.(), []);
+    const { stdout } = spawnSync(process.execPath, [victim, dir, "before renaming the data file"], { timeout: hangMs });
+    const commits = Number(String(stdout).trim().split("\n").at(-1));
+    const store = closedLater(await openCompacting(dir));
+    await compacted(store);
+    assertHolds(store, [...kept, ...rowsOf(0x05, commits, 1), ...rowsOf(0x50, commits, 1)]);
+    assert.deepEqual(store.store.takeIncidents?.(), []);
   });
 
   it("a disk that fills during the copy gives one incident, and a later attempt succeeds", async function () {
@@ -127,19 +125,25 @@ describe("store compaction under faults", () => {
     assert.match(incidents[0]?.note ?? "", /the disk is (nearly )?full; it is intact/);
   });
 
-  it("does not start without room for the copy, but rescues a nearly full disk after a drop", async function () {
+  it("releases scattered free pages in place on a nearly full disk, and reuses them", async function () {
     const disk = await smallDisk(this, 128);
-    await createSparseStore(dir, kept, 60);
+    const rows = rowsOf(0x10, 40_000, 1000);
+    const isKept = (_row: unknown, n: number): boolean => n % 100 < 40;
+    const first = must(await openStore(dir, () => "id"));
+    await durably(first, rows);
+    const deletions = rows.filter((row, n) => !isKept(row, n)).map(({ key }) => ({ key, value: undefined }));
+    for (let at = 0; at < deletions.length; at += 1000) await durably(first, deletions.slice(at, at + 1000));
+    await first.close(true);
     await writeFile(join(dir, "ballast"), Buffer.alloc((await disk.freeBytes()) - 12 * MiB));
     const store = closedLater(await openCompacting(dir));
-    await eventually(() => store.figures().compaction.failed > 0);
-    assert.match(
-      store.store.takeIncidents?.()[0]?.note ?? "",
-      /needs \d+ MiB of free disk space, and there are 12 MiB/,
-    );
     assert.equal(store.store.space?.(), "full");
-    await durably(store, [], [keyspace(0x10)]);
-    await eventually(async () => (await disk.freeBytes()) > 75 * MiB && store.store.space?.() === "ok");
+    await compacted(store);
+    const { fileBytes, usedBytes, freePages } = store.figures();
+    assert.ok(fileBytes < usedBytes + MiB && freePages > 5000, JSON.stringify(store.figures()));
+    await eventually(() => store.store.space?.() === "ok");
+    await durably(store, rowsOf(0x20, 5000, 1000));
+    assertHolds(store, [...rows.filter(isKept), ...rowsOf(0x20, 5000, 1000)]);
+    assert.deepEqual(store.store.takeIncidents?.(), []);
   });
 
   it("reader threads get the same digest across swaps, and release the old files", async function () {

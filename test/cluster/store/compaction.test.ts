@@ -2,30 +2,24 @@ import assert from "node:assert/strict";
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { MessageChannel } from "node:worker_threads";
 import { until } from "../../../cluster/nats-server/until.js";
-import { withStoreSnapshot } from "../../../cluster/runtime/workers/store-reader.js";
 import { type NodeStore, openStore, type Snapshot } from "../../../cluster/store/store.js";
-import type { Store } from "../../../src/fragment/store.js";
-import { type Fault, ok } from "../../../src/kernel/fault.js";
+import type { Fault } from "../../../src/kernel/fault.js";
 import { seededRandom } from "../../../src/kernel/random.js";
 import { hangMs } from "../../hang.js";
 import { must } from "../../results.js";
 import { SimStore } from "../../sim/store.js";
 import {
+  asJob,
   assertHolds,
   compacted,
+  contentsOf,
   createSparseStore,
   durably,
   keyOf,
   openCompacting,
   rowsOf,
 } from "./compaction-support.js";
-
-const contentsOf = (store: Store): string[] =>
-  [...store.range(Uint8Array.of(2), Uint8Array.of(0xff), false)].map(({ key, value }) =>
-    Buffer.concat([key, value]).toString("latin1"),
-  );
 
 describe("store compaction", () => {
   let dir: string;
@@ -69,10 +63,7 @@ describe("store compaction", () => {
     assert.ok((await stat(join(dir, "data.mdb"))).size < 4 * 2 ** 20);
     assert.ok(store.figures().compaction.reclaimedBytes > 12 * 2 ** 20);
 
-    const port = new MessageChannel().port1;
-    const flag = new Int32Array(new SharedArrayBuffer(4));
-    const read = await withStoreSnapshot({ dir, port, stop: flag, activity: flag }, (rows) => ok(contentsOf(rows)));
-    assert.deepEqual(must(read), contentsOf(model));
+    assert.deepEqual(await asJob(dir, contentsOf), contentsOf(model));
 
     await store.close(true);
     assert.deepEqual((await readdir(dir)).sort(), ["data.mdb", "lock.mdb"]);

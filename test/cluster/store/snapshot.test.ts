@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ComputeOutcome, createCompute } from "../../../cluster/runtime/workers/pool.js";
-import { type NodeStore, openStore } from "../../../cluster/store/store.js";
+import { type NodeStore, openStore, type Snapshot } from "../../../cluster/store/store.js";
 import { type DigestTree, digestJob, digestTree } from "../../../src/fragment/digest.js";
 import { rowKey, rowValue } from "../../../src/fragment/layout.js";
 import { emptyReplica, metadataWrite } from "../../../src/fragment/replica.js";
@@ -87,7 +87,7 @@ describe("store snapshots for digests", () => {
 
   it("resumes commits if the reader never opens, and rejects a late reader", async () => {
     store.commit(step(100_000, 3000), []);
-    const snapshot = await new Promise<{ dir: string; release(): void }>((resolve) =>
+    const snapshot = await new Promise<Snapshot>((resolve) =>
       store.snapshot((opened) => {
         assert.ok(!("code" in opened));
         resolve(opened);

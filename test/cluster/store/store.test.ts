@@ -5,12 +5,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
 import { open } from "lmdb";
-import { checkedEntry, checkedValue, checksumBytes, writeChecksum } from "../../../cluster/store/checksum.js";
+import { checkedEntry, checkedValue, withChecksum } from "../../../cluster/store/checksum.js";
 import { bookkeeping, packRedo } from "../../../cluster/store/identity.js";
 import { Layer } from "../../../cluster/store/overlay.js";
 import { type NodeStore, openStore } from "../../../cluster/store/store.js";
 import { walk } from "../../../src/fragment/store.js";
 import type { Fault } from "../../../src/kernel/fault.js";
+import { eventually } from "./compaction-support.js";
 
 const folders: string[] = [];
 async function folder(): Promise<string> {
@@ -53,12 +54,6 @@ const everything = (store: NodeStore, reverse = false): [string, string][] =>
     hex(entry.key),
     hex(entry.value),
   ]);
-
-function withChecksum(key: Uint8Array, value: Uint8Array): Buffer {
-  const sealed = Buffer.concat([value, new Uint8Array(checksumBytes)]);
-  writeChecksum(Buffer.concat([key, value]), sealed);
-  return sealed;
-}
 
 describe("store on LMDB", () => {
   after(() => Promise.all(folders.map((dir) => rm(dir, { recursive: true, force: true }))));
@@ -159,7 +154,8 @@ describe("store on LMDB", () => {
         [hex(key(8)), "04"],
         [hex(key(9)), "05"],
       ]);
-      assert.equal(store.store.get(bookkeeping.redo), undefined);
+      // Two rows, the format, the id and the boot count.
+      await eventually(() => store.figures().entries === 5);
       await store.close(true);
     }
   });

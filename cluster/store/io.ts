@@ -1,0 +1,97 @@
+// Accounts for a store's disk I/O: the budget that all background reads share, and the counters for capacity and health.
+
+import type { StoreIo } from "../../src/load/disk.js";
+import { tuning } from "./tuning.js";
+
+const [rateAt, freeFromAt, contendedUntilAt, readsAt, cellCount] = [0, 1, 2, 3, 4] as const;
+
+/** Unlike `performance.now`, it has the same origin in all threads. */
+const sharedNowMs = (): number => Number(process.hrtime.bigint()) / 1e6;
+
+/** Paces the background reads of a node and its worker threads. A race between two threads leaves one read uncharged. */
+export class IoBudget {
+  /** `cells` are those of another thread's budget. */
+  constructor(readonly cells: Float64Array) {}
+
+  static of(bytesPerSecond: number = tuning.background.bytesPerSecond): IoBudget {
+    const cells = new Float64Array(new SharedArrayBuffer(cellCount * Float64Array.BYTES_PER_ELEMENT));
+    cells[rateAt] = bytesPerSecond;
+    return new IoBudget(cells);
+  }
+
+  get reads(): number {
+    return this.cell(readsAt);
+  }
+
+  /** Lowers the rate for a while, because a request has to wait for the disk. */
+  contend(nowMs = sharedNowMs()): void {
+    this.cells[contendedUntilAt] = nowMs + tuning.background.contendedMs;
+  }
+
+  /** Charges one read or write, and returns how many milliseconds it must wait. */
+  reserve(bytes: number, nowMs = sharedNowMs()): number {
+    const { contendedShare, minReadBytes } = tuning.background;
+    const rate = this.cell(rateAt) * (nowMs < this.cell(contendedUntilAt) ? contendedShare : 1);
+    const startMs = Math.max(nowMs, this.cell(freeFromAt));
+    this.cells[freeFromAt] = startMs + (1000 * Math.max(bytes, minReadBytes)) / rate;
+    this.cells[readsAt] = this.reads + 1;
+    return startMs - nowMs;
+  }
+
+  private cell(at: number): number {
+    return this.cells[at] as number;
+  }
+}
+
+/** Times operations of one kind, which may overlap. */
+class Operations {
+  completed = 0;
+  waitMs = 0;
+  private outstanding = 0;
+  private earlierBusyMs = 0;
+  private progressAtMs = 0;
+
+  async time<T>(operation: Promise<T>): Promise<T> {
+    const startMs = performance.now();
+    if (this.outstanding++ === 0) this.progressAtMs = startMs;
+    try {
+      return await operation;
+    } finally {
+      const nowMs = performance.now();
+      this.earlierBusyMs += nowMs - this.progressAtMs;
+      this.progressAtMs = nowMs;
+      this.waitMs += nowMs - startMs;
+      this.outstanding--;
+      this.completed++;
+    }
+  }
+
+  get stalledMs(): number {
+    return this.outstanding === 0 ? 0 : performance.now() - this.progressAtMs;
+  }
+
+  get busyMs(): number {
+    return this.earlierBusyMs + this.stalledMs;
+  }
+}
+
+export class IoAccount {
+  cachedReads = 0;
+  readonly foregroundReads = new Operations();
+  readonly backgroundReads = new Operations();
+  readonly transactions = new Operations();
+
+  constructor(readonly budget: IoBudget) {}
+
+  counters(): StoreIo {
+    const { cachedReads, foregroundReads, backgroundReads, transactions } = this;
+    return {
+      cachedReads,
+      diskReads: foregroundReads.completed,
+      readWaitMs: foregroundReads.waitMs,
+      readBusyMs: foregroundReads.busyMs,
+      backgroundReads: this.budget.reads,
+      stalledMs: Math.max(foregroundReads.stalledMs, backgroundReads.stalledMs, transactions.stalledMs),
+    };
+  }
+}

@@ -1,0 +1,50 @@
+// The interface through which a host uses its node's store.
+
+import type { Store } from "../../src/fragment/store.js";
+import type { StoreClear, StoreRead, StoreWrite } from "../../src/kernel/effect.js";
+import type { Fault } from "../../src/kernel/fault.js";
+import type { CompactionStats } from "./compactor.js";
+import type { FileStats } from "./stats.js";
+
+export interface NodeStore {
+  readonly store: Store;
+  /** Generated when the store is created; a copy of the folder has the same id. */
+  readonly storeId: string;
+  /** Incremented durably at each open, which reveals a restored older copy. */
+  readonly bootCount: number;
+  /** `soon` shortens the batching delay, for callers that wait for `done`. */
+  commit(
+    writes: readonly StoreWrite[],
+    clears: readonly StoreClear[],
+    done?: (fault?: Fault) => void,
+    soon?: boolean,
+  ): void;
+  /** Loads the reads into the cache. If the disk fails, the store reports that before it calls `done`. */
+  prefetch(reads: readonly StoreRead[], background: boolean, done: () => void): void;
+  /** Calls `open` when the disk holds exactly the commits so far. It stays so until `release`, at most `holdMs`. */
+  snapshot(open: (snapshot: Snapshot | Fault) => void): void;
+  /** Bytes accepted and not yet on disk. */
+  waitingBytes(): number;
+  figures(): StoreStats;
+  /** True while the write backlog calls for backpressure. */
+  needsBackpressure(): boolean;
+  /** The listener is called once, after a failed read or transaction, or a checksum mismatch. */
+  onFailure(listener: (fault: Fault) => void): void;
+  /** Called when the disk is found to be full, and when it has space again. */
+  onSpace(listener: (isFull: boolean) => void): void;
+  /** Flushes pending commits, with a timeout, and closes. Without `flush` they are lost, as in a crash. */
+  close(flush: boolean): Promise<void>;
+}
+
+export interface StoreStats extends FileStats {
+  readonly compaction: CompactionStats;
+}
+
+/** A state of the store that another thread may open in `dir`. */
+export interface Snapshot {
+  readonly dir: string;
+  /** The cells of the node's `IoBudget`. */
+  readonly budget: Float64Array;
+  /** Resumes disk writes. Call once the reader has opened its transaction or given up. */
+  release(): void;
+}

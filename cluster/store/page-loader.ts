@@ -1,0 +1,109 @@
+// Loads the pages of reads into the page cache, concurrently and off the event loop.
+// Loading with `read` fetches a whole page at once and reports errors. A fault in LMDB's mapping would fetch 4 KiB at a
+// time, and end the process with SIGBUS on an error.
+
+import { read } from "node:fs";
+import { setTimeout as sleep, setImmediate as turnPassed } from "node:timers/promises";
+import type { StoreRead } from "../../src/kernel/effect.js";
+import type { IoAccount } from "./io.js";
+import type { Run } from "./lmdb-page.js";
+import type { PageFile } from "./page-file.js";
+import type { SearchOptions } from "./page-search.js";
+import { tuning } from "./tuning.js";
+
+export interface LoadOptions extends SearchOptions {
+  /** The reads are paced by the I/O budget. */
+  readonly background?: boolean;
+}
+
+export class ReadError extends Error {}
+
+export class PageLoader {
+  /** By first page, so that concurrent callers share a read. */
+  private readonly reading = new Map<number, Promise<void>>();
+  /** Each read in flight has one buffer. Further reads wait for one; each caller has a bounded number of them. */
+  private readonly freeBuffers: Buffer[] = [];
+  private readonly waiting: ((buffer: Buffer) => void)[] = [];
+  private buffers = 0;
+  private isClosed = false;
+
+  constructor(
+    private readonly file: PageFile,
+    private readonly io: IoAccount,
+  ) {}
+
+  isCached(read: StoreRead, options: SearchOptions): boolean {
+    return this.isClosed || this.file.missing(read, options).length === 0;
+  }
+
+  /** Rejects with a `ReadError` if the disk fails. */
+  async load(reads: readonly StoreRead[], options: LoadOptions): Promise<void> {
+    const uncached: StoreRead[] = [];
+    for (const [at, read] of reads.entries()) {
+      if (!this.isCached(read, options)) uncached.push(read);
+      if ((at + 1) % tuning.turn.entries === 0) await turnPassed();
+    }
+    await inLanes(uncached, async (read) => {
+      for (let round = 0; round < tuning.load.maxRounds && !this.isClosed; round++) {
+        const runs = this.file.missing(read, options);
+        if (runs.length === 0) return;
+        await inLanes(runs, (run) => this.loadRun(run, options.background === true));
+      }
+    });
+  }
+
+  /** Closes the file once the reads in flight have ended. */
+  async close(): Promise<void> {
+    if (this.isClosed) return;
+    this.isClosed = true;
+    await Promise.allSettled(this.reading.values());
+    await this.file.close();
+  }
+
+  private async loadRun(run: Run, background: boolean): Promise<void> {
+    const { budget, backgroundReads, foregroundReads } = this.io;
+    if (!background) budget.contend();
+    else if (!this.isClosed) {
+      const delayMs = budget.reserve(run.count * this.file.meta.pageBytes);
+      if (delayMs >= 1) await sleep(delayMs);
+    }
+    if (this.isClosed) return;
+    if (!this.reading.has(run.first))
+      this.reading.set(run.first, (background ? backgroundReads : foregroundReads).time(this.readRun(run)));
+    await this.reading.get(run.first);
+  }
+
+  private async readRun(run: Run): Promise<void> {
+    const { fd, meta } = this.file;
+    const buffer = await this.takeBuffer();
+    try {
+      await new Promise<void>((resolve, reject) =>
+        read(fd, buffer, 0, run.count * meta.pageBytes, run.first * meta.pageBytes, (error) =>
+          error === null ? resolve() : reject(new ReadError(error.message)),
+        ),
+      );
+      this.file.loaded(run, buffer, meta);
+    } finally {
+      this.reading.delete(run.first);
+      const next = this.waiting.shift();
+      if (next === undefined) this.freeBuffers.push(buffer);
+      else next(buffer);
+    }
+  }
+
+  private takeBuffer(): Buffer | Promise<Buffer> {
+    const free = this.freeBuffers.pop();
+    if (free !== undefined) return free;
+    if (this.buffers === tuning.load.maxInFlight) return new Promise((resolve) => this.waiting.push(resolve));
+    this.buffers++;
+    return Buffer.allocUnsafeSlow(tuning.load.maxRunBytes);
+  }
+}
+
+async function inLanes<T>(items: readonly T[], task: (item: T) => Promise<void>): Promise<void> {
+  const left = items.values();
+  const lane = async (): Promise<void> => {
+    for (const item of left) await task(item);
+  };
+  await (items.length <= 1 ? lane() : Promise.all(items.slice(0, tuning.load.lanes).map(lane)));
+}

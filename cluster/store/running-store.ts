@@ -1,0 +1,371 @@
+// Runs an open store: buffers its commits, and schedules the flushes and the background work on its file.
+// - Commits are readable at once (overlay) and reach the disk later, in order; a transaction holds only whole commits.
+// - `done` is called once the commit is durable, or with a fault if it has failed.
+// - A transaction that fails for lack of space is retried; the overlay serves its commits meanwhile.
+// - After any other failure the store rejects commits, so the disk holds a prefix of what was committed.
+// - All values except internal ones have a checksum; a mismatch stops the node immediately (see damage.ts).
+// - A snapshot contains exactly the commits made before it was requested. Later ones stay in the overlay until
+//   `release`, or for at most `holdMs`.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { limits } from "../../src/config/limits.js";
+import type { Space } from "../../src/fragment/store.js";
+import { type Fault, fault } from "../../src/kernel/fault.js";
+import { InvariantViolation, invariant } from "../../src/kernel/invariant.js";
+import type { CompactCopy } from "./compact-copy.js";
+import { type CompactionOptions, Compactor } from "./compactor.js";
+import { freeSpaceOf, isOutOfSpace, minFreeBytes } from "./free-space.js";
+import type { Identity } from "./identity.js";
+import type { NodeStore, Snapshot } from "./node-store.js";
+import { Layer } from "./overlay.js";
+import { ReadError } from "./page-loader.js";
+import { Prefetcher } from "./prefetcher.js";
+import { getIn, rangeIn, walkIn } from "./reads.js";
+import { salvageIn } from "./salvage.js";
+import { fileStatsOf } from "./stats.js";
+import { deadline } from "./transactions.js";
+import { tuning } from "./tuning.js";
+import type { Writer } from "./writer.js";
+
+/**
+ * Maximum delay before buffered commits are flushed. A transaction costs a sync and nearly a page per row, so larger
+ * ones are cheaper and write hot rows only once. Clients do not wait for it, because the log provides durability.
+ * Reaching `fullBytes` or requesting a snapshot flushes sooner.
+ */
+const commitEveryMs = 1000;
+const fullBytes = 12 * 1024 * 1024;
+const soonMs = 10;
+/** Maximum entries per transaction; they are passed to LMDB synchronously, which blocks the event loop. */
+const layerEntries = 24_000;
+const layerBytes = 16 * 1024 * 1024;
+/**
+ * Time and size limits on delaying disk writes for a snapshot reader (a new thread takes a second on a busy machine). A
+ * reader that opens too late detects this by the LSN.
+ */
+const holdMs = 5_000;
+const heldBytes = (): number => limits.storeBufferBytes / 2;
+/** Bytes that may be buffered while the disk is full, before followers stop applying log records. */
+const maxStalledBytes = (): number => limits.storeBufferBytes / 2;
+const closeTimeoutMs = 10_000;
+const noSpace = fault("UNAVAILABLE", "the disk is full; free space, then try again");
+
+export interface Startup {
+  readonly compaction: CompactionOptions | undefined;
+  /** The copy of a compaction that the last run did not finish. */
+  readonly copy: CompactCopy | "discarded" | undefined;
+}
+
+export function runStore(writer: Writer, { storeId, bootCount }: Identity, startup: Startup): NodeStore {
+  const { context } = writer.disk;
+  const { dir, io } = context;
+  /** Batches of buffered commits, oldest first. The last takes new commits; the first is flushed during `writing`. */
+  const layers: Layer[] = [new Layer()];
+  /** An empty batch with the memory of the last one that was flushed. */
+  let spare: Layer | undefined;
+  const waiting = new Map<Layer, ((fault?: Fault) => void)[]>();
+  const listeners: ((fault: Fault) => void)[] = [];
+  /** Snapshot requests, by the batch whose flush they wait for. Such a batch takes no more commits. */
+  const snapshots = new Map<Layer, ((snapshot: Snapshot | Fault) => void)[]>();
+  /** Snapshot readers that have not opened their transaction yet. Disk writes wait for them. */
+  const holds = new Set<() => void>();
+  const released: (() => void)[] = [];
+  let writing: Promise<unknown> = Promise.resolve();
+  let busy = false;
+  /** A flush became due during other work on the file. */
+  let isOverdue = false;
+  let sweeping: Promise<void> | undefined;
+  /** While a compaction replaces the file, the snapshot requests that wait for it. */
+  let afterSwap: ((snapshot: Snapshot | Fault) => void)[] | undefined;
+  let timer: NodeJS.Timeout | undefined;
+  let isSoon = false;
+  /** A commit since the start of the last transaction was marked `soon`. */
+  let isAwaited = false;
+  let failure: Fault | undefined;
+  let closing = false;
+  let abandoned = false;
+  /** The last transaction failed for lack of space. */
+  let isStalled = false;
+  let wasFull = false;
+  let onSpace: (isFull: boolean) => void = () => undefined;
+  const freeBytes = freeSpaceOf(dir);
+  const compactor = new Compactor({ dir, writer, exclusively, unobserved, breakDown }, startup.compaction);
+  const overlay = (): readonly Layer[] => (writer.cleared.empty ? layers : [writer.cleared, ...layers]);
+  const prefetcher = new Prefetcher(() => writer.disk, overlay);
+
+  function space(): Space {
+    const isDiskFull = isStalled || freeBytes() < minFreeBytes;
+    if (isDiskFull !== wasFull) onSpace(isDiskFull);
+    wasFull = isDiskFull;
+    if (!isDiskFull) return "ok";
+    return isStalled && waitingBytes() > maxStalledBytes() ? "exhausted" : "full";
+  }
+  /** Never on a full disk, as that would also stop reads and metadata updates; `space` limits the backlog then. */
+  function needsBackpressure(): boolean {
+    return !isStalled && waitingBytes() > limits.storeBufferBytes;
+  }
+  function waitingBytes(): number {
+    return layers.reduce((sum, layer) => sum + layer.bytes, 0);
+  }
+  function newest(): Layer {
+    const last = layers[layers.length - 1];
+    const open = last !== undefined && !snapshots.has(last);
+    if (open && last.writes.size < maxEntries() && last.bytes < layerBytes) return last;
+    return addLayer();
+  }
+  /** In a large file, nearly every entry changes a page of its own. */
+  function maxEntries(): number {
+    const { usedBytes, file } = writer.disk;
+    const dirtyBytes = Math.max(tuning.minDirtyBytes, limits.storeBufferBytes);
+    return usedBytes <= dirtyBytes ? layerEntries : Math.min(layerEntries, dirtyBytes / file.meta.pageBytes);
+  }
+  function addLayer(): Layer {
+    const layer = spare ?? new Layer();
+    invariant(layer.empty, "a reused batch holds no earlier writes");
+    spare = undefined;
+    layers.push(layer);
+    return layer;
+  }
+  function lastFilled(): Layer | undefined {
+    return [...layers].reverse().find((layer) => !layer.empty);
+  }
+  /** Schedules a flush. `soon` is set if a caller is waiting or the write buffer is already large. */
+  function schedule(soon: boolean): void {
+    if (busy || failure !== undefined || (timer !== undefined && (isSoon || !soon))) return;
+    clearTimeout(timer);
+    isSoon = soon;
+    timer = setTimeout(begin, soon && !isStalled ? soonMs : commitEveryMs);
+  }
+  function isFull(): boolean {
+    const [first] = layers;
+    return (
+      layers.length > 1 || (first !== undefined && (first.bytes > fullBytes || first.writes.size > maxEntries() * 0.75))
+    );
+  }
+  function begin(): void {
+    clearTimeout(timer);
+    timer = undefined;
+    isAwaited = false;
+    isOverdue = busy;
+    if (busy || failure !== undefined) return;
+    if (isStalled && !closing && freeBytes() < minFreeBytes) return schedule(false);
+    occupy();
+    writing = drain();
+  }
+  /** Flushes the batches buffered at the time of the call or, when closing, all batches. */
+  async function drain(): Promise<void> {
+    try {
+      const last = layers[layers.length - 1];
+      for (let layer = layers[0]; layer !== undefined && !layer.empty; layer = layers[0]) {
+        // Wait only with a batch to write: new snapshots then queue behind it, so the wait ends.
+        await unheld();
+        if (layers.length === 1) addLayer();
+        const { bytes } = layer;
+        await writer.flush(layer);
+        invariant(layers[0] === layer, "batches are flushed one at a time, oldest first");
+        invariant(layer.bytes === bytes, "a batch takes no commits while it is flushed");
+        compactor.flushed(layer);
+        isStalled = false;
+        layers.shift();
+        spare = layer.recycle();
+        settle(layer, undefined);
+        openSnapshots(layer);
+        if (abandoned || (layer === last && !closing)) break;
+      }
+    } catch (error) {
+      if (isOutOfSpace(error, dir)) stall();
+      else breakDown(error);
+    }
+    resume();
+    startSweep();
+    prefetcher.refresh().catch(breakDown);
+  }
+  function startSweep(): void {
+    if (!writer.needsSweep) return;
+    sweeping ??= sweep().finally(() => {
+      sweeping = undefined;
+    });
+  }
+  async function sweep(): Promise<void> {
+    const { sweepPauseMs, sweepRetryMs } = tuning.background;
+    while (writer.needsSweep && !closing && failure === undefined) {
+      try {
+        await writer.prepareSweep();
+        await exclusively(() => writer.sweep());
+        await sleep(sweepPauseMs);
+      } catch (error) {
+        if (isOutOfSpace(error, dir)) await sleep(sweepRetryMs);
+        else breakDown(error);
+      }
+    }
+  }
+  function occupy(): void {
+    invariant(!busy, "the store's file has one writer at a time");
+    busy = true;
+    writer.disk.releaseReader();
+  }
+  function resume(): void {
+    busy = false;
+    if (!closing && failure === undefined) writer.disk.keepReader();
+    if (layers[0]?.empty !== false || closing) return;
+    if (isOverdue) begin();
+    else schedule(isFull() || isAwaited || snapshots.size > 0);
+  }
+  async function exclusively<T>(task: () => Promise<T>): Promise<T> {
+    while (busy) await writing;
+    occupy();
+    const done = task().finally(resume);
+    writing = done.catch(() => undefined);
+    return done;
+  }
+  function unobserved(task: () => Promise<void>): Promise<void> {
+    return exclusively(async () => {
+      afterSwap = [];
+      try {
+        await unheld();
+        await task();
+      } finally {
+        for (const open of afterSwap) {
+          if (failure === undefined) hold(open);
+          else open(failure);
+        }
+        afterSwap = undefined;
+      }
+    });
+  }
+  /** Opens the snapshots that waited for this batch's flush. */
+  function openSnapshots(layer: Layer): void {
+    const opens = snapshots.get(layer) ?? [];
+    snapshots.delete(layer);
+    for (const open of opens) hold(open);
+  }
+  function hold(open: (snapshot: Snapshot | Fault) => void): void {
+    invariant(!isStalled, "no snapshot is opened while commits wait for disk space");
+    const release = (): void => {
+      clearTimeout(limit);
+      if (holds.delete(release) && holds.size === 0) for (const go of released.splice(0)) go();
+    };
+    const limit = setTimeout(release, holdMs);
+    holds.add(release);
+    open({ dir, budget: io.budget.cells, release });
+  }
+  async function unheld(): Promise<void> {
+    while (holds.size > 0 && !closing) await new Promise<void>((resolve) => released.push(resolve));
+  }
+  function settle(layer: Layer, why: Fault | undefined): void {
+    const dones = waiting.get(layer) ?? [];
+    waiting.delete(layer);
+    for (const done of dones) done(why);
+  }
+  function stall(): void {
+    isStalled = true;
+    failSnapshots(noSpace);
+  }
+  function failSnapshots(why: Fault): void {
+    for (const opens of snapshots.values()) for (const open of opens) open(why);
+    snapshots.clear();
+  }
+  function breakDown(error: unknown): void {
+    if (error instanceof InvariantViolation)
+      return giveUp(fault("INTERNAL", `the store broke the rule "${error.message}"; report this as a bug`));
+    const action = error instanceof ReadError ? "read from" : "write to";
+    const why = `the store could not ${action} disk (${error instanceof Error ? error.message : error})`;
+    giveUp(fault("DATA_DIR", `${why}; the node is stopping, so check its disk`));
+  }
+  function giveUp(why: Fault): void {
+    if (failure !== undefined) return;
+    failure = why;
+    void compactor.stop();
+    for (const layer of layers) settle(layer, why);
+    failSnapshots(why);
+    for (const listener of listeners) listener(why);
+  }
+
+  context.onDamage = giveUp;
+  writer.disk.keepReader();
+  if (startup.copy === "discarded") compactor.interrupted();
+  else if (startup.copy !== undefined) compactor.resume(startup.copy);
+  startSweep();
+  return {
+    store: {
+      get: (key) => getIn(writer.disk, overlay(), key),
+      range: (from, to, reverse) => rangeIn(writer.disk, overlay(), from, to, reverse),
+      walk: (from, to, visit) => walkIn(writer.disk, overlay(), { from, to }, visit),
+      salvage: (from, to) => salvageIn(writer.disk, overlay(), from, to),
+      isCached: (read) => prefetcher.isCached(read),
+      io: () => io.counters(),
+      needsBackpressure,
+      compression: context.zstd,
+      allowCompression() {
+        writer.mayCompress = true;
+      },
+      freeBytes,
+      space,
+      takeIncidents: () => compactor.takeIncidents(),
+    },
+    storeId,
+    bootCount,
+    commit(writes, clears, done, soon = false) {
+      if (failure !== undefined || closing) {
+        const why = failure ?? fault("UNAVAILABLE", "the store is being closed");
+        if (done !== undefined) setImmediate(done, why);
+        return;
+      }
+      // Empty batches are never flushed, so an empty commit waits for the last non-empty batch instead.
+      const isEmpty = writes.length === 0 && clears.length === 0;
+      const layer = isEmpty ? lastFilled() : newest();
+      if (layer === undefined) {
+        if (done !== undefined) setImmediate(done, undefined);
+        return;
+      }
+      if (!isEmpty) layer.add(writes, clears);
+      if (done !== undefined) {
+        const dones = waiting.get(layer);
+        if (dones === undefined) waiting.set(layer, [done]);
+        else dones.push(done);
+      }
+      if (holds.size > 0 && waitingBytes() > heldBytes()) for (const release of [...holds]) release();
+      isAwaited ||= soon;
+      schedule(soon || isFull());
+    },
+    prefetch(reads, background, done) {
+      prefetcher.refresh().catch(breakDown);
+      void prefetcher.load(reads, background).catch(breakDown).then(done);
+    },
+    snapshot(open) {
+      if (failure !== undefined || closing)
+        return void setImmediate(open, failure ?? fault("UNAVAILABLE", "the store is being closed"));
+      if (isStalled) return void setImmediate(open, noSpace);
+      const last = lastFilled();
+      if (last === undefined) return afterSwap === undefined ? hold(open) : void afterSwap.push(open);
+      const opens = snapshots.get(last);
+      if (opens === undefined) snapshots.set(last, [open]);
+      else opens.push(open);
+      schedule(true);
+    },
+    waitingBytes,
+    figures: () => ({ ...fileStatsOf(writer.disk), compaction: compactor.stats() }),
+    needsBackpressure,
+    onSpace(listener) {
+      onSpace = listener;
+    },
+    onFailure(listener) {
+      listeners.push(listener);
+    },
+    async close(flush) {
+      closing = true;
+      writer.disk.releaseReader();
+      for (const release of [...holds]) release();
+      failSnapshots(fault("UNAVAILABLE", "the store is being closed"));
+      abandoned = !flush;
+      clearTimeout(timer);
+      const limit = deadline(closeTimeoutMs);
+      await Promise.race([Promise.all([compactor.stop(), sweeping]), limit.reached]);
+      await Promise.race([writing, limit.reached]);
+      if (flush && failure === undefined) begin();
+      await Promise.race([writing, limit.reached]);
+      limit.cancel();
+      await compactor.close();
+      await writer.disk.close();
+    },
+  };
+}

@@ -1,0 +1,146 @@
+// Uncached reads, judged by the major page faults of the reading thread.
+
+import assert from "node:assert/strict";
+import fs, { readFileSync } from "node:fs";
+import { mkdtemp, rm } from "node:fs/promises";
+import { syncBuiltinESMExports } from "node:module";
+import { fileURLToPath } from "node:url";
+import { IoBudget } from "../../../cluster/store/io.js";
+import { type NodeStore, openStore } from "../../../cluster/store/store.js";
+import type { StoreRead } from "../../../src/kernel/effect.js";
+import { type Random, seededRandom } from "../../../src/kernel/random.js";
+import { must } from "../../results.js";
+import { asJob, contentsOf, durably, eventually, evict, keyOf, rowsOf } from "./compaction-support.js";
+
+const rows = 12_000;
+const majorFaults = (): number => Number(readFileSync("/proc/thread-self/stat", "utf8").split(") ")[1]?.split(" ")[9]);
+
+function randomRead(random: Random): StoreRead {
+  const first = random.below(rows);
+  const [from, to] = [keyOf(0x10, first), keyOf(0x10, first + random.below(60))];
+  if (random.next() < 0.4) return from;
+  return {
+    from,
+    to,
+    reverse: random.next() < 0.5,
+    maxEntries: 1 + random.below(60),
+    maxBytes: 1 + random.below(50_000),
+  };
+}
+
+describe("uncached store reads", () => {
+  const { read: realRead } = fs;
+  let dir: string;
+  let store: NodeStore;
+  const prefetch = (reads: readonly StoreRead[], background = false): Promise<void> =>
+    new Promise((done) => store.prefetch(reads, background, done));
+  const io = () => store.store.io?.() ?? assert.fail();
+
+  function perform(read: StoreRead): void {
+    if (read instanceof Uint8Array) return void store.store.get(read);
+    let { maxEntries, maxBytes } = read;
+    for (const { value } of store.store.range(read.from, read.to, read.reverse)) {
+      maxBytes -= value.length;
+      if (--maxEntries === 0 || maxBytes <= 0) return;
+    }
+  }
+  function replaceRead(read: unknown): void {
+    Object.assign(fs, { read });
+    syncBuiltinESMExports();
+  }
+
+  before(async () => {
+    // The system's temporary folder may be in memory.
+    dir = await mkdtemp(fileURLToPath(new URL("./uncached-", import.meta.url)));
+    const first = must(await openStore(dir, () => "id"));
+    const large = new Uint8Array(9000);
+    await durably(
+      first,
+      rowsOf(0x10, rows, 600).map((row, n) => (n % 50 === 0 ? { ...row, value: large } : row)),
+    );
+    await first.close(true);
+  });
+  beforeEach(async () => {
+    evict(dir);
+    store = must(await openStore(dir, () => "id"));
+  });
+  afterEach(async () => {
+    replaceRead(realRead);
+    await store.close(false);
+  });
+  after(() => rm(dir, { recursive: true, force: true }));
+
+  it("wait for the disk only if they were not prefetched", async () => {
+    const random = seededRandom(3);
+    const before = majorFaults();
+    for (let n = 0; n < 150; n++) {
+      const read = randomRead(random);
+      if (store.store.isCached?.(read) === false) await prefetch([read]);
+      assert.ok(store.store.isCached?.(read));
+      perform(read);
+    }
+    assert.equal(majorFaults() - before, 0);
+    assert.ok(io().diskReads > 100);
+    for (let n = 0; n < 50; n++) perform(randomRead(random));
+    assert.ok(majorFaults() - before > 25);
+  });
+
+  it("are loaded ahead of a job, within the background budget", async () => {
+    const [before, budget] = [majorFaults(), IoBudget.of()];
+    assert.equal((await asJob(dir, contentsOf, budget)).length, rows);
+    assert.ok(majorFaults() - before < 5 && budget.reads > 50, `${majorFaults() - before} faults`);
+  });
+
+  it("run concurrently, and leave cached rows readable while the disk stalls", async () => {
+    await prefetch([keyOf(0x10, 1)]);
+    const stalled: unknown[][] = [];
+    replaceRead((...call: unknown[]) => stalled.push(call));
+    const loading = prefetch([101, 201, 301].map((n) => keyOf(0x10, n)));
+    await eventually(() => stalled.length === 3 && io().stalledMs > 0);
+    assert.ok(store.store.isCached?.(keyOf(0x10, 1)));
+    await prefetch([keyOf(0x10, 1)]);
+    replaceRead(realRead);
+    for (const call of stalled) Reflect.apply(realRead, fs, call);
+    await loading;
+    assert.equal(io().stalledMs, 0);
+  });
+
+  it("stop the node after a read error, without marking the store as damaged", async () => {
+    const messages: string[] = [];
+    store.onFailure(({ message }) => messages.push(message));
+    replaceRead((...call: ((error: Error) => void)[]) => call.at(-1)?.(new Error("EIO: i/o error, read")));
+    await prefetch([keyOf(0x10, 5001)]);
+    assert.match(messages.join(), /could not read from disk \(EIO.*check its disk/);
+    replaceRead(realRead);
+    await store.close(false);
+    store = must(await openStore(dir, () => "id"));
+    assert.equal(store.store.get(keyOf(0x10, 5001))?.length, 600);
+  });
+
+  it("do not block a flush, a range deletion, or a read past buffered deletions", async () => {
+    const before = majorFaults();
+    const { entries } = store.figures();
+    store.commit(
+      rowsOf(0x10, 500, 0).map(({ key }) => ({ key, value: undefined })),
+      [],
+    );
+    const span = { from: keyOf(0x10, 0), to: keyOf(0x11, 0), reverse: false, maxEntries: 10, maxBytes: 1e6 };
+    await prefetch([span]);
+    perform(span);
+    await durably(store, [], [{ from: keyOf(0x10, 4000), to: keyOf(0x10, 9000) }]);
+    await eventually(() => store.figures().entries === entries - 5500);
+    assert.equal(majorFaults() - before, 0);
+    assert.ok(io().backgroundReads > 0);
+  });
+});
+
+describe("background I/O budget", () => {
+  it("is shared between threads, and falls to a quarter while requests wait for the disk", () => {
+    const budget = IoBudget.of(1e6);
+    const delaysAt = (nowMs: number) => [budget, new IoBudget(budget.cells)].map((one) => one.reserve(1e5, nowMs));
+    assert.deepEqual(delaysAt(0), [0, 100]);
+    budget.contend(1000);
+    assert.deepEqual(delaysAt(1000), [0, 400]);
+    assert.deepEqual(delaysAt(3000), [0, 100]);
+  });
+});
