@@ -58,6 +58,7 @@ class PageSearch {
   /** The contents of the last cached leaf, as an estimate for uncached ones. */
   private leafEntries = 0;
   private leafBytes = 0;
+  private skipped = 0;
 
   constructor(
     private readonly pages: CachedPages,
@@ -89,7 +90,7 @@ class PageSearch {
   /** Like the methods that it calls, returns whether the span continues. */
   private subtree(span: StoreSpan, number: number, height: number): boolean {
     const page = this.page(number, height);
-    if (page === undefined) return height === 0 && this.leafEntries > 0 && this.count(this.leafEntries, this.leafBytes);
+    if (page === undefined) return height === 0 && this.uncachedLeaf();
     return height === 0 ? this.leaf(span, page) : this.branch(span, page, height);
   }
 
@@ -112,13 +113,21 @@ class PageSearch {
       const node = nodeAt(page, reverse ? end - 1 - done : start + done);
       const size = this.value(page, node);
       bytes += size;
-      if (this.options.isReplaced?.(keyOf(page, node)) !== true && !this.count(1, size)) return false;
+      if (this.options.isReplaced?.(keyOf(page, node)) === true) this.skipped++;
+      else if (!this.count(1, size)) return false;
     }
     if (end > start) {
       this.leafEntries = nodeCount(page);
       this.leafBytes = (bytes / (end - start)) * this.leafEntries;
     }
     return reverse ? start === 0 : end === nodeCount(page);
+  }
+
+  private uncachedLeaf(): boolean {
+    if (this.leafEntries === 0) return false;
+    // Expect as many replaced entries again, so that a long stretch of them is loaded in a few rounds.
+    this.skipped -= this.leafEntries;
+    return this.skipped >= 0 || this.count(this.leafEntries, this.leafBytes);
   }
 
   private count(entries: number, bytes: number): boolean {
