@@ -1,7 +1,8 @@
 // A cluster returns the space of a dropped table, also if its node is killed during the compaction.
 
 import assert from "node:assert/strict";
-import { existsSync, statSync } from "node:fs";
+import { randomBytes } from "node:crypto";
+import { statSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -17,14 +18,14 @@ describe("compaction in a cluster", () => {
     for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
   });
 
-  it("survives kill -9, reports an incident, and finishes under writes", async () => {
+  it("continues after kill -9, and finishes under writes", async () => {
     const dataDir = await mkdtemp(join(tmpdir(), "foreshard-compaction-"));
     cleanups.push(() => rm(dataDir, { recursive: true, force: true }));
     const cluster = await startCluster({ dataDir, isolation: "processes", page: "127.0.0.1:0" });
     cleanups.push(() => cluster.stop());
     const db = await connect(cluster.url);
     cleanups.push(() => db.close());
-    const doc = { text: "x".repeat(100_000) };
+    const doc = { text: randomBytes(100_000).toString("base64") };
     for (const [name, rows] of Object.entries({ kept: 300, dropped: 600 })) {
       await db.admin.createTable({ name, fragments: 2 });
       await forEachOf(rows, 8, (n) => db.table(name).put(`r${n}`, doc, { deadlineMs: hangMs }));
@@ -33,7 +34,8 @@ describe("compaction in a cluster", () => {
     const fileBytes = (): number => statSync(join(store, "data.mdb")).size;
     assert.ok(await until(async () => fileBytes() > 85e6, hangMs));
     await db.admin.dropTable("dropped");
-    assert.ok(await until(async () => existsSync(join(store, "compacting")), hangMs, 2));
+    const copy = join(store, "compacting", "data.mdb");
+    assert.ok(await until(async () => (statSync(copy, { throwIfNoEntry: false })?.size ?? 0) > 3e6, hangMs, 2));
     await cluster.kill("n1");
 
     const kept = db.table("kept");
@@ -45,7 +47,7 @@ describe("compaction in a cluster", () => {
     assert.ok(await until(isCompacted, 2 * hangMs, 20));
     for (let n = 0; n < 300; n++) assert.deepEqual((await kept.get(`r${n}`))?.doc, doc);
     for (let n = 0; n < written; n++) assert.deepEqual((await kept.get(`small${n}`))?.doc, { n });
-    assert.ok((await db.cluster.incidents()).some(({ what }) => what === "compactionInterrupted"));
+    assert.ok((await db.cluster.incidents()).every(({ what }) => what !== "compactionInterrupted"));
     const metrics = async (): Promise<string> => (await fetch(new URL("/metrics", cluster.pageUrl))).text();
     const completed = /^foreshard_lmdb_compactions_total\{node="n1",result="completed"\} 1$/m;
     assert.ok(await until(async () => completed.test(await metrics()), hangMs));
