@@ -9,11 +9,12 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { setBufferLimits } from "../../src/config/limits.js";
 import type { Message } from "../../src/kernel/context.js";
-import { ok, type Result } from "../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { seededRandom } from "../../src/kernel/random.js";
 import { createBoundary } from "../platform/boundary.js";
 import { loadHash } from "../platform/hash.js";
 import type { Log } from "../platform/log.js";
+import { memoryError, memoryLimitMiB, planMemory } from "../platform/memory.js";
 import { type ThreadAccount, ThreadAccounts } from "../platform/thread-accounts.js";
 import { type Connection, openClientsConnection, openConnection } from "../runtime/connection.js";
 import { type OpenGauges, openGauges } from "../runtime/gauges.js";
@@ -73,7 +74,12 @@ const stopLimitMs = 1000;
 const threadAccounts = new ThreadAccounts();
 
 export async function startHost(spec: HostSpec, compose: Compose = roles[spec.role]): Promise<Result<Host>> {
-  if (spec.bufferBytes !== undefined) setBufferLimits(spec.bufferBytes);
+  // A host in a control group of its own may have less memory than the supervisor planned with.
+  const [limitMiB, alone] = [memoryLimitMiB(), { nodes: 1, routers: 0, natsServers: 0 }];
+  const shortage = spec.role === "node" ? memoryError(limitMiB, alone) : undefined;
+  if (shortage !== undefined) return fail("CONFIG", shortage);
+  if (spec.bufferBytes !== undefined)
+    setBufferLimits(Math.min(spec.bufferBytes, planMemory(limitMiB, alone).bufferBytes));
   const log = openLog(
     { level: spec.logLevel ?? "info", ...(spec.logToFile ? { file: join(spec.dataDir, "host.log") } : {}) },
     { host: spec.id, role: spec.role },
@@ -116,7 +122,9 @@ async function openAndRun(spec: HostSpec, compose: Compose, log: OpenLog): Promi
 async function storeOf(spec: HostSpec, log: Log): Promise<Result<NodeStore | undefined>> {
   if (spec.role !== "node") return ok(undefined);
   const { openStore } = await import("../store/store.js");
-  return openStore(join(spec.dataDir, "store"), randomUUID, spec.compaction === false ? undefined : { log });
+  const { backgroundMiBPerSecond: rate } = spec;
+  const io = rate === undefined ? {} : { backgroundBytesPerSecond: rate * 2 ** 20 };
+  return openStore(join(spec.dataDir, "store"), randomUUID, spec.compaction === false ? undefined : { log }, io);
 }
 
 interface Open {

@@ -211,6 +211,12 @@ const background = {
     default: 256,
     help: "maximum rate of fragment copies to one node",
   },
+  backgroundIo: {
+    type: types.whole(1, 10_000, "MiB/s"),
+    default: 64,
+    help: "rate at which a node reads its disk for background work; a quarter of it while requests wait for the disk",
+    setting: "backgroundMiBPerSecond",
+  },
   scrubRate: {
     type: types.whole(0, 10_000, "MiB/s"),
     default: 4,
