@@ -38,8 +38,6 @@ export const featureVersions = {
   dropFence: 3,
   /** Tagged sections in log records, and tagged lock entries. */
   recordSections: 3,
-  /** Options such as the cluster time in requests to nodes. */
-  execOptions: 3,
   /** Participants remember the results of a batch that spans fragments. */
   batchReceipts: 3,
   /** Unique indexes ignore null values. */

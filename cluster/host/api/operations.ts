@@ -38,7 +38,7 @@ const answers: { readonly [O in DataOperationName]: string } = {
   delete: "{version}",
   batch: "{versions}",
   scan: "{rows: [{key, version, doc}], cursor: string | null}",
-  aggregate: "{groups: [{group, <as>: value}], rowsSeen}",
+  aggregate: "{groups: [{group, <as>: value}], rowsSeen} | {cursor, rowsSeen}",
   watch: "{changes: [{key, version, doc | null}], cursor}",
   deleteRange: "{deleted, cursor: string | null}",
   updateFirst: "{row: {key, version, doc} | null}",
