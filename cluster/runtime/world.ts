@@ -308,7 +308,10 @@ function performersOf({
               answer(actor, { kind: "committed", ticket, ...(why === undefined ? {} : { fault: why }) });
       spec.store.commit(writes, clears ?? [], done, soon);
     },
-    prefetch: (actor, { ticket }) => answer(actor, { kind: "prefetched", ticket }),
+    prefetch(actor, { reads, background, ticket }) {
+      if (spec.store === undefined) throw new Error("this host has no store");
+      spec.store.prefetch(reads, background, () => answer(actor, { kind: "prefetched", ticket }));
+    },
     compute(actor, { job, input, ticket, onStore = false }) {
       const done = (outcome: ComputeOutcome): void => answer(actor, { kind: "computed", ticket, outcome });
       if (!onStore) return compute.run(job, input, done);
