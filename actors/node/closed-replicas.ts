@@ -13,12 +13,11 @@ import { positionOf, reportIncident } from "../shard/status.js";
 import { failPartsOf } from "./jobs.js";
 import { abortScrub } from "./scrub.js";
 import type { NodeState, ShardSlot } from "./state.js";
+import { nodeTuning } from "./tuning.js";
 import { abortVerify } from "./verify.js";
 
 export const reopenTimerPrefix = "reopen/";
-const firstBackoffMs = 400;
-const maxBackoffMs = 12_800;
-const forgetFailuresAfterMs = 60_000;
+const { firstBackoffMs, maxBackoffMs, forgetFailuresAfterMs } = nodeTuning.closedReplicas;
 
 export function closeReplica(state: NodeState, actor: string, error: string, nowMs: number): Effects {
   const slot = [...state.shards.values()].find((candidate) => candidate.actor === actor);

@@ -9,18 +9,10 @@ import { FairQueue, type Flow } from "../../src/flow/fair-queue.js";
 import { type ActorId, type Effect, type Effects, none, type StoreRead, type Ticket } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
 import type { LoadRequest } from "../shard/jobs.js";
+import { nodeTuning } from "./tuning.js";
 
 export const diskReadsTimer = "diskReads";
-/** Reads in progress in each lane. A network volume needs dozens to reach its rate. */
-const readsAtOnce = 64;
-/** Adjacent entries that cost about as much as one random read. */
-const entriesPerRead = 32;
-/** The part of the node's operations that one flow may queue for the disk. The rest is left for cached rows. */
-const queuedShare = 1 / 4;
-/** A request that has queued this long returns to its sender, whose attempt would otherwise time out. */
-const maxQueuedMs = 750;
-const deadlineCheckMs = 50;
-const retryAfterMs = 100;
+const { readsAtOnce, entriesPerRead, queuedShare, maxQueuedMs, deadlineCheckMs, retryAfterMs } = nodeTuning.diskReads;
 
 /** Who waits for a load, and until when. */
 export interface Requester extends Flow {

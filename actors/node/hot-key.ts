@@ -6,8 +6,9 @@ import type { CountedCell } from "../../src/load/counter.js";
 import { loadKinds } from "../../src/load/kinds.js";
 import type { FragmentId } from "../../src/names/subjects.js";
 import type { NodeState } from "./state.js";
+import { nodeTuning } from "./tuning.js";
 
-const minSampledKeys = 32;
+const { minSampledKeys } = nodeTuning.hotKeys;
 
 export function hotKeyOf({ shared, shards }: NodeState, cells: readonly CountedCell[]): HotKey | undefined {
   const loads = new Map<FragmentId, number>();

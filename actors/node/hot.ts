@@ -4,10 +4,9 @@ import type { Effects, ReplyTo } from "../../src/kernel/effect.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
 import type { HotKeys, PeerAnswer, PeerRequest } from "../../src/protocol/peer.js";
 import type { NodeState } from "./state.js";
+import { nodeTuning } from "./tuning.js";
 
-const maxFragments = 64;
-const maxKeys = 8;
-const minShare = 0.02;
+const { maxFragments, maxKeys, minShare } = nodeTuning.hotKeys;
 
 export function answerHot(
   state: NodeState,

@@ -9,8 +9,9 @@ import { createMixMeter, type Mix, type Served } from "../../src/load/mix.js";
 import { type FragmentId, type NodeId, partitionOfFragment } from "../../src/names/subjects.js";
 import type { SharedState } from "../shard/state.js";
 import type { NodeState } from "./state.js";
+import { nodeTuning } from "./tuning.js";
 
-const minChange = 0.05;
+const { minChange } = nodeTuning.workloadMixes;
 
 export interface MixState extends Pick<NodeState, "mixes"> {
   readonly config: { readonly id: NodeId };

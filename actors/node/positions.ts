@@ -5,11 +5,9 @@ import type { Context } from "../../src/kernel/context.js";
 import type { Effects, Ticket } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import type { NodeState, Positions } from "./state.js";
+import { nodeTuning } from "./tuning.js";
 
-const minIntervalMs = 2000;
-/** Reporting a replica's status costs as much as a write, so the interval grows with the number of replicas. */
-const msPerReplica = 10;
-const maxIntervalMs = 10_000;
+const { minIntervalMs, msPerReplica, maxIntervalMs } = nodeTuning.durabilityChecks;
 
 export function noPositions(): Positions {
   return { ticket: 0, askedAtMs: Number.NEGATIVE_INFINITY, asked: new Map() };

@@ -8,12 +8,12 @@ import { decodeShared, released } from "../../src/log/shared-message.js";
 import { type FragmentId, streams } from "../../src/names/subjects.js";
 import { chargeScrub, scrubPauseMs } from "../shard/scrub.js";
 import type { NodeState, ScrubRound, SharedScrub } from "./state.js";
+import { nodeTuning } from "./tuning.js";
 
 export const scrubTimer = "scrub";
-const tickMs = 1600;
-const roundTicks = (15 * 60_000) / tickMs;
-/** Timeout for scrubbing one fragment. */
-const timeoutTicks = 60_000 / tickMs;
+const { tickMs, roundMs, timeoutMs } = nodeTuning.scrubbing;
+const roundTicks = roundMs / tickMs;
+const timeoutTicks = timeoutMs / tickMs;
 
 export function createScrubRound(): ScrubRound {
   return {

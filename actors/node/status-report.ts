@@ -4,12 +4,9 @@ import { pack } from "../../src/kernel/msgpack.js";
 import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
 import type { Heartbeat } from "../../src/protocol/control.js";
 import type { SharedState } from "../shard/state.js";
+import { nodeTuning } from "./tuning.js";
 
-const maxStatuses = 4000;
-/** Leaves room for the rest of the heartbeat in one NATS message. */
-const maxBytes = 512 * 1024;
-/** Up to this many statuses are sent without checking their encoded size. */
-const minStatuses = 16;
+const { maxStatuses, maxBytes, minStatuses } = nodeTuning.statusReports;
 
 /** `unreported` holds the remainder of a full report. The caller removes what the leader has acknowledged. */
 export function takeStatuses(

@@ -12,11 +12,10 @@ import { allSets } from "../../src/log/replica-set.js";
 import { segmentOf, streamSeqOf } from "../../src/names/log-segments.js";
 import { streams, subjects } from "../../src/names/subjects.js";
 import type { NodeState, ShardSlot, Subscriptions } from "./state.js";
+import { nodeTuning } from "./tuning.js";
 
 export const subscriptionsTimer = "subscriptions";
-const reviewAfterMs = 2000;
-/** NATS compares all pairs of a consumer's filters, so a node with more subjects than this reads the whole stream. */
-const maxSubjects = 1024;
+const { reviewAfterMs, maxSubjects } = nodeTuning.subscriptions;
 
 export function noSubscriptions(): Subscriptions {
   return { groups: new Map(), added: new Set(), starting: new Map(), isReviewDue: false };

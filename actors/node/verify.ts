@@ -8,21 +8,15 @@ import { isShortOfCpu, type Pressure } from "../../src/load/pressure.js";
 import type { FragmentId } from "../../src/names/subjects.js";
 import { digestTimeoutMs } from "../shard/digest.js";
 import type { NodeState, VerifyRate, VerifyRound } from "./state.js";
+import { nodeTuning } from "./tuning.js";
 
 export const verifyTimer = "verify";
-const tickMs = 800;
+const { tickMs, firstMs, timeoutMs, minChargeBytes, busyShare, quietMs } = nodeTuning.comparisons;
 const MiB = 1024 * 1024;
 export const defaultVerifyRate: VerifyRate = { bytesPerSecond: 4 * MiB, everyMs: 3_600_000 };
-/** Delay before the first comparison after a primary opens. */
-const firstMs = 60_000;
-/** A comparison that exceeds the time for its digests by this much stops blocking the others. */
-const timeoutTicks = 300_000 / tickMs;
-/** Minimum charge per fragment, for the fixed cost of a log record and a worker job. */
-const minChargeBytes = 64 * 1024;
+const timeoutTicks = timeoutMs / tickMs;
 
-const busyShare = 0.05;
-/** A node is quiet once it has not been busy for this long. */
-const quietTicks = Math.ceil(30_000 / tickMs);
+const quietTicks = Math.ceil(quietMs / tickMs);
 
 export function createVerifyRound(): VerifyRound {
   return { dueTicks: new Map(), ticks: 0, current: undefined, currentTicks: 0, budgetBytes: 0, quietFromTick: 0 };

@@ -6,6 +6,7 @@ import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import type { OpResult } from "../../src/query/exec.js";
 import type { Done, ReadJob, Slot, WriteJob } from "./jobs.js";
 import type { ShardReport, ShardState } from "./state.js";
+import { shardTuning } from "./tuning.js";
 
 export function report(state: ShardState, done: readonly Done[]): Effect {
   const message: ShardReport = { kind: "execDone", done };
@@ -81,8 +82,7 @@ export function deadlinePassed(): Fault {
   return fault("DEADLINE_EXCEEDED", "the deadline passed before the request was executed");
 }
 
-/** Lock wait timeout. A waiting operation delays the other replies in its message, so it fails as retryable. */
-export const lockTimeoutMs = 100;
+export const { lockTimeoutMs } = shardTuning.locks;
 
 export function rowLocked(): Fault {
   return fault("UNAVAILABLE", "the row is locked by a running transaction; try again", {

@@ -18,11 +18,9 @@ import { isReplayable, isWithinRange, reportStaleDeletions, withoutHarmfulDeleti
 import type { ShardState } from "./state.js";
 import { incident, publishStatus } from "./status.js";
 import { trackTtlAndLocks } from "./ttl.js";
+import { shardTuning } from "./tuning.js";
 
-const recentRecords = 128;
-const recentBytes = 1024 * 1024;
-/** How long after the last poll a fragment still counts as watched. */
-const watchedForMs = 60_000;
+const { recentRecords, recentBytes, watchedForMs } = shardTuning.recentRecords;
 
 /** Applies `record` at `seq`. The caller must have classified it as `apply`. */
 export function apply(state: ShardState, record: FragmentRecord, seq: number): Effects {

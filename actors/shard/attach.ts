@@ -27,9 +27,9 @@ import { digestOf } from "./sparse-source.js";
 import type { ShardState } from "./state.js";
 import { publishStatus } from "./status.js";
 import { wake } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 
-const sliceBytes = 32 * 1024;
-const triesPerSlice = 5;
+const { sliceBytes, triesPerSlice } = shardTuning.copyOnWrite;
 
 export type AttachStep =
   | { readonly kind: "more"; readonly effects: Effects }

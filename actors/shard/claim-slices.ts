@@ -18,13 +18,11 @@ import { sliceFrom } from "./row-slices.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";
 import { timeMs } from "./time.js";
+import { shardTuning } from "./tuning.js";
 import { storedAt, uniquePlan } from "./unique.js";
 
-const rowsPerSlice = 1024;
-export const maxRows = 64;
-/** Duplicates per fragment that are reported to the leader, and their length there. All are logged in full. */
-const reportedDuplicates = 8;
-const reportedLength = 256;
+const { rowsPerSlice, reportedDuplicates, reportedLength } = shardTuning.uniqueBackfills;
+export const { maxRows } = shardTuning.uniqueBackfills;
 
 /** A background transaction has one row, or at most this many values, which keeps it within the limits. */
 export function maxValues(): number {

@@ -29,14 +29,10 @@ import type { ShardState } from "./state.js";
 import { publishStatus } from "./status.js";
 import { timeMs } from "./time.js";
 import { wake } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 import { describeDuplicates, maxDuplicateTextLength, storedAt, unvalidatedDefs } from "./unique.js";
 
-const fragmentsAtOnce = 2;
-const requestTimeoutMs = 10_000;
-const nextSliceMs = 2;
-const pauseMs = 200;
-/** How long to wait for a permit before trying again, in case no fragment passes one on. */
-const turnTimeoutMs = 5000;
+const { fragmentsAtOnce, requestTimeoutMs, nextSliceMs, pauseMs, turnTimeoutMs } = shardTuning.uniqueBackfills;
 
 function crossFragmentDefs(indexes: Indexes | undefined): readonly IndexDef[] {
   return indexes?.defs.filter(isGlobalUnique) ?? [];

@@ -3,8 +3,9 @@
 import { type Effects, none } from "../../src/kernel/effect.js";
 import type { ShardState } from "./state.js";
 import { publishStatus } from "./status.js";
+import { shardTuning } from "./tuning.js";
 
-const warnEveryMs = 10_000;
+const { warnEveryMs } = shardTuning.copies;
 const maxProblemLength = 1024;
 
 /** Logs a warning only if failures continue, because single ones are normal during failovers and splits. */

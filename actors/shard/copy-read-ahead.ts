@@ -15,16 +15,9 @@ import type { ChunkOrigin, CopyRequest, CopySession, ReadAhead, ReadChunk } from
 import { shapeOf } from "./reshape.js";
 import type { ShardState } from "./state.js";
 import { cancel, wake } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 
-/** Chunks per job. Each job flushes the store, and at most two jobs' chunks are in memory. */
-const chunksPerJob = 8;
-/** A replica with fewer chunks costs less to read than the flush and the job. */
-const minChunks = 4;
-/** How long chunks are kept for a destination that has stopped asking. */
-const keptMs = 10_000;
-const onLoopMs = 10_000;
-/** A job is late after this share of the timeout for requests between nodes. */
-const timeoutShare = 0.5;
+const { chunksPerJob, minChunks, keptMs, onLoopMs, timeoutShare } = shardTuning.copySources;
 
 const bytes = z.custom<Bytes>((value) => value instanceof Uint8Array);
 const output = z.object({

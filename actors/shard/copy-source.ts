@@ -27,12 +27,9 @@ import type { CopyRequest, CopySession, ReadChunk, WaitingRequest } from "./copy
 import { inBackground, startLoad } from "./loading.js";
 import { armLoopLag, hasWholeCore, loopLagOf } from "./loop-lag.js";
 import type { ShardState } from "./state.js";
+import { shardTuning } from "./tuning.js";
 
-const maxSessions = 8;
-/** How many chunk start cursors a session keeps. */
-const maxStartCursors = 32;
-/** Maximum requests of a session that wait for the worker thread. */
-const maxWaiting = 16;
+const { maxSessions, maxStartCursors, maxWaiting } = shardTuning.copySources;
 
 export function onCopyRequest(state: ShardState, request: CopyRequest, from: ReplyTo): Effects {
   if (!isSource(state)) return [reply(from, { fault: replicaIncomplete(state) })];

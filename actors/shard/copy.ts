@@ -39,15 +39,9 @@ import { readPeerAnswer } from "./peer-answer.js";
 import type { ShardState } from "./state.js";
 import { publishStatus, reportIncident } from "./status.js";
 import { cancel, wake } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 
-/** Maximum chunks requested but not applied, which bounds memory use. */
-const windowChunks = 4;
-/** Maximum chunks applied but not on disk. */
-const undurableChunks = 12;
-/** Weight of disk lag relative to event-loop lag. A healthy disk takes tens of milliseconds to sync a few chunks. */
-const diskWeight = 0.15;
-const diskCheckMs = 1000;
-const triesPerChunk = 5;
+const { windowChunks, undurableChunks, diskWeight, diskCheckMs, triesPerChunk } = shardTuning.copies;
 
 export type CopyStep =
   | { readonly kind: "more"; readonly effects: Effects }

@@ -12,9 +12,10 @@ import { progressReport } from "./scan-slice.js";
 import type { ShardState } from "./state.js";
 import { isDeliveryDelayed } from "./subscription.js";
 import { wake } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 import { expireWrites } from "./write.js";
 
-const expiryMs = 50;
+const { expiryMs } = shardTuning.reads;
 
 /** Checks deadlines periodically while any request is waiting. */
 export function armExpiry(state: ShardState): Effects {

@@ -9,9 +9,9 @@ import type { Delivery } from "./components.js";
 import { forReplication, startLoad } from "./loading.js";
 import { nextRecordPlan, recordsPlan } from "./record-plan.js";
 import type { ShardState } from "./state.js";
+import { shardTuning } from "./tuning.js";
 
-const maxBytes = 8 * 1024 * 1024;
-const loadsAtOnce = 32;
+const { maxBytes, loadsAtOnce } = shardTuning.deliveries;
 
 /** Calls `handle` after those of all earlier deliveries, and once `record` can be applied without the disk. */
 export function deliverInOrder(

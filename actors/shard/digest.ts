@@ -9,15 +9,9 @@ import type { Effects, ReplyTo, Ticket, WorldMessage } from "../../src/kernel/ef
 import type { DigestAnswer, PeerAnswer, PeerRequest } from "../../src/protocol/peer.js";
 import type { ShardState } from "./state.js";
 import { wake } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 
-/** Digests yield to requests, so they may be as slow as this. */
-const minBytesPerMs = 250;
-const ttlMs = 120_000;
-/**
- * A replica that is catching up skips `verify` records more than this many LSNs old, because their comparisons are
- * over.
- */
-const maxLagLsns = 64;
+const { minBytesPerMs, ttlMs, maxLagLsns } = shardTuning.comparisons;
 
 const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array).transform((value) => new Uint8Array(value));
 const treeSchema = z.object({

@@ -20,15 +20,9 @@ import type { Behind, ShardState } from "./state.js";
 import { incident, publishStatus } from "./status.js";
 import { isDeliveryDelayed } from "./subscription.js";
 import { cancel, wake } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 
-/** An empty replica replays at most this many records, of up to half a megabyte each, instead of copying. */
-const recordsToRead = 16;
-
-/** Stale reads after which the result is accepted, because the log may have lost records. */
-const maxStaleReads = 10;
-/** A follower reads at most this many records ahead of a delayed subscription. */
-const maxReadAhead = 64;
-const readAheadAfterMs = 5000;
+const { recordsToRead, maxStaleReads, maxReadAhead, readAheadAfterMs } = shardTuning.following;
 
 /** Starts or restarts the search for the end of the log. */
 export function resync(state: ShardState): Effects {

@@ -13,10 +13,10 @@ import { onOffer, sourceAmong, startSearch } from "./source-selection.js";
 import type { Behind, ShardState } from "./state.js";
 import { publishStatus } from "./status.js";
 import { wake } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 
-export const retryMs = 300;
-/** Failed copies before checking whether the log is complete. */
-const copyTriesBeforeLog = 6;
+const { copyTriesBeforeLog } = shardTuning.copies;
+export const { retryMs } = shardTuning.copies;
 
 export function withTimeout(read: Effects): Effects {
   return [...read, wake("follow", retryMs * 10)];

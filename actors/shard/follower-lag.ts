@@ -6,9 +6,9 @@ import { subjects } from "../../src/names/subjects.js";
 import type { PeerRequest } from "../../src/protocol/peer.js";
 import { readPeerAnswer } from "./peer-answer.js";
 import type { ShardState } from "./state.js";
+import { shardTuning } from "./tuning.js";
 
-/** Once a replica comparison has taken this long, followers are polled to tell slow ones from stopped ones. */
-const slowComparisonMs = 5000;
+const { slowComparisonMs } = shardTuning.following;
 
 /**
  * Polls the followers if that is due. It is called after each step, not by a timer, so an idle primary sends nothing.

@@ -16,11 +16,9 @@ import type { IndexDef, Position, PositionRange } from "../../src/table/table.js
 import type { IndexedRead, SliceJob } from "./jobs.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";
+import { shardTuning } from "./tuning.js";
 
-const slicesBetweenTries = 8;
-/** Above this fraction of matching rows, a sequential scan is cheaper. */
-const maxMatchRatio = 0.25;
-const minPositions = 16;
+const { slicesBetweenTries, maxMatchRatio, minPositions } = shardTuning.reads;
 
 export function planRead(state: ShardState, filter: Filter | undefined): IndexedRead | undefined {
   const lookups = planLookups(filter, usableIndexes(state, filter));

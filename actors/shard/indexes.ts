@@ -38,12 +38,10 @@ import { indexesOf } from "./shared-state.js";
 import type { ShardState, ShardWiring } from "./state.js";
 import { publishStatus } from "./status.js";
 import { wake } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 import { findDuplicates, uniquePlan, unvalidatedDefs } from "./unique.js";
 
-const rowsPerSlice = 256;
-const sliceEveryMs = 5;
-/** Maximum batches of index entries that are not yet on disk. */
-const slicesAtOnce = 4;
+const { rowsPerSlice, sliceEveryMs, slicesAtOnce } = shardTuning.indexBuilds;
 
 /** Index updates to commit together with `writes`. `areNew`: none of the rows exist in the store. */
 export function maintainIndexes(state: ShardState, writes: readonly StoreWrite[], areNew = false): StoreWrite[] {

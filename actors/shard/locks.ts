@@ -25,14 +25,9 @@ import type { ReadLevel } from "../../src/query/query.js";
 import type { Position, PositionRange } from "../../src/table/table.js";
 import type { ShardState } from "./state.js";
 import { wake } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 
-/**
- * Lock age at which recovery starts. An outcome normally arrives within milliseconds, but can take this long under
- * overload.
- */
-const recoverAfterMs = 2500;
-const checkIntervalMs = 500;
-const maxRecoveries = 32;
+const { recoverAfterMs, checkIntervalMs, maxRecoveries } = shardTuning.locks;
 
 /** Tracks the lock entries in `writes`. The returned writes belong to the same commit. */
 export function noteLocks(state: ShardState, writes: readonly StoreWrite[]): StoreWrite[] {

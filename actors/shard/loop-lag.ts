@@ -5,11 +5,9 @@ import type { Effects } from "../../src/kernel/effect.js";
 import type { LoopLag } from "./components.js";
 import type { ShardState } from "./state.js";
 import { wake } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 
-const everyMs = 20;
-const keptMs = 500;
-/** Weight of the newest measurement. */
-const freshness = 0.3;
+const { everyMs, keptMs, freshness } = shardTuning.loopLag;
 
 export function loopLagOf({ replication: { loopLag } }: ShardState): number {
   return loopLag.lateMs;

@@ -31,11 +31,9 @@ import { lockedFor } from "./locks.js";
 import { examinedBy, matchRow, type Progress, readSlice, slicePlan } from "./range-read.js";
 import type { ShardState } from "./state.js";
 import { readTimeMs } from "./time.js";
+import { shardTuning } from "./tuning.js";
 
-/** Skipping an index entry costs about half as much as reading a row in key order. */
-const entriesPerRow = 2;
-/** With more pending rows, the walk is abandoned. */
-const maxPending = 4096;
+const { entriesPerRow, maxPending } = shardTuning.reads;
 
 interface Slice {
   readonly state: ShardState;

@@ -18,10 +18,9 @@ import type { GrowthGuard, OwnedRows } from "./growth.js";
 import { sliceFrom, walkSlice } from "./row-slices.js";
 import type { ShardState } from "./state.js";
 import { wake } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 
-const rowsPerSlice = 1024;
-const sliceEveryMs = 4;
-const retryWaitersMs = 10;
+const { rowsPerSlice, sliceEveryMs, retryWaitersMs } = shardTuning.quotaCounts;
 
 /** Returns the usage counts, resetting them if they are outdated. Call only while no append is outstanding. */
 function ownedRows(state: ShardState): OwnedRows | undefined {

@@ -43,8 +43,9 @@ import { isReady } from "./reshape.js";
 import type { ShardState, Tail } from "./state.js";
 import { incident, publishStatus } from "./status.js";
 import { cancel, wake } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 
-const retryMs = 100;
+const { retryMs } = shardTuning.promotion;
 
 /** Restarts promotion: reads the log's tail and queries the live peers. Queued requests are kept. */
 export function promote(state: ShardState): Effects {

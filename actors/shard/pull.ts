@@ -32,16 +32,10 @@ import type { ShardState } from "./state.js";
 import { publishStatus } from "./status.js";
 import { wake } from "./timers.js";
 import { trackTtlAndLocks } from "./ttl.js";
+import { shardTuning } from "./tuning.js";
 import { positionsOf } from "./write-plan.js";
 
-/** Size limit of on-demand pulls. Background pulls use the chunk size and rate of copies. */
-const demandBytes = 256 * 1024;
-const retryMs = 50;
-const sourceTimeoutMs = 1000;
-/** A follower delays background pulls so that the handover, which relieves the source, is likely to come first. */
-const followerDelayMs = 500;
-const demandAtOnce = 2;
-const scansAtOnce = 4;
+const { demandBytes, retryMs, sourceTimeoutMs, followerDelayMs, demandAtOnce, scansAtOnce } = shardTuning.copyOnWrite;
 
 /** Whether the row at `position` has yet to be fetched. */
 export function lacks({ replica, wiring }: ShardState, position: Position): boolean {

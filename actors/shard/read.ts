@@ -54,13 +54,9 @@ import { partPlan, progressReport, readPart } from "./scan-slice.js";
 import type { Reader, ShardState } from "./state.js";
 import { isBlocked } from "./status.js";
 import { readTimeMs } from "./time.js";
+import { shardTuning } from "./tuning.js";
 
-/** How long a bounded read waits for a follower to catch up before it is sent to the primary. */
-const freshnessTimeoutMs = 250;
-const freshnessRetryMs = 1000;
-/** A long read replies with its progress after this time, or after `reportShare` of its remaining time if sooner. */
-const reportAfterMs = 500;
-const reportShare = 0.25;
+const { freshnessTimeoutMs, freshnessRetryMs, reportAfterMs, reportShare } = shardTuning.reads;
 
 type Permission = "now" | "wait" | Fault;
 type Get = Extract<ReadJob["op"], { op: "get" }>;

@@ -11,11 +11,9 @@ import type { Effect, Effects, LogRecord } from "../../src/kernel/effect.js";
 import { apply, readRecord } from "./apply.js";
 import { isReady } from "./reshape.js";
 import type { ShardState } from "./state.js";
+import { shardTuning } from "./tuning.js";
 
-const maxRecords = 32_768;
-const maxBytes = 16 * 1024 * 1024;
-const recordsPerStep = 32;
-const bytesPerStep = 512 * 1024;
+const { maxRecords, maxBytes, recordsPerStep, bytesPerStep } = shardTuning.recordBuffer;
 
 /** Buffers a record. Its bytes are copied because they outlive the message. */
 export function bufferRecord({ replication: { buffer } }: ShardState, record: FragmentRecord, log: LogRecord): void {

@@ -11,9 +11,9 @@ import { adjustCount } from "./row-count.js";
 import { sliceFrom, walkSlice } from "./row-slices.js";
 import type { ShardState } from "./state.js";
 import { wake } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 
-const rowsPerSlice = 1024;
-const sliceEveryMs = 20;
+const { rowsPerSlice, sliceEveryMs } = shardTuning.recounts;
 
 export function startRecount(state: ShardState): void {
   state.recount = { cursor: state.replica.range.from, rows: 0, bytes: 0, isArmed: false };

@@ -25,13 +25,13 @@ import { afterLoad } from "./loading.js";
 import { mayRead } from "./read.js";
 import type { ShardState } from "./state.js";
 import { rowTime, timeMs } from "./time.js";
+import { shardTuning } from "./tuning.js";
 
 type PhaseOf<Kind> = Extract<Phase, { kind: Kind }>;
 
 /** Every write is compared with every reserved range of its fragment. */
 const maxRangesPerFragment = 4 * maxReservedRanges;
-/** A picked row is normally locked within milliseconds. This limit applies if the router has failed. */
-const pickedForMs = 500;
+const { pickedForMs } = shardTuning.locks;
 
 const done: OpResult = { op: "write", versions: [] };
 const ended = fault("CONFLICT", "the reservation has ended");

@@ -36,9 +36,10 @@ import type { ShardReport, ShardState } from "./state.js";
 import { publishStatus } from "./status.js";
 import { isAnyDeliveryDelayed } from "./subscription.js";
 import { cancel } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 import { requiresSingleFragment } from "./unique.js";
 
-const awaitMs = 3000;
+const { awaitMs } = shardTuning.merges;
 
 /** Appends the next record of a count correction, split or merge. Returns undefined if none is ready. */
 export function nextMark(state: ShardState, epoch: number, context: Context): Effects | undefined {

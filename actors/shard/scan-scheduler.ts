@@ -5,8 +5,9 @@
 //   started first, so that under overload some scans finish instead of all missing their deadlines.
 
 import type { ActorId, Effect, Effects } from "../../src/kernel/effect.js";
+import { shardTuning } from "./tuning.js";
 
-const maxTurns = 4;
+const { maxTurns } = shardTuning.scans;
 
 /** A scan of a shard. Ids increase with the start time. */
 interface Turn {

@@ -11,11 +11,9 @@ import { promote } from "./promote.js";
 import type { ShardReport, ShardState, SharedState } from "./state.js";
 import { incident } from "./status.js";
 import { wake } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 
-const maxUnanswered = 3;
-const bytesPerSecond = 2 * 1024 * 1024;
-/** The least that a read counts for, because the server reads whole pages. */
-const minReadBytes = 4096;
+const { maxUnanswered, bytesPerSecond, minReadBytes } = shardTuning.scrubbing;
 
 /** Counts a log read toward the node's scrubbing rate. */
 export function chargeScrub({ scrubLimiter }: SharedState, outcome: ReadOutcome, nowMs: number): void {

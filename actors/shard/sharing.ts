@@ -17,10 +17,10 @@ import { checkOutgoing } from "./invariants.js";
 import type { Flight } from "./jobs.js";
 import { mayRead } from "./read.js";
 import type { ShardReport, ShardState } from "./state.js";
+import { shardTuning } from "./tuning.js";
 
 const strong = { level: "strong" } as const;
-/** Shared records cannot be found once their anchor is trimmed, so they must not be much newer than it. */
-const anchorTtlMs = 10_000;
+const { anchorTtlMs } = shardTuning.writes;
 
 /** Whether it is certain that no newer primary is serving (I7). */
 export function hasNoSuccessor(state: ShardState): boolean {

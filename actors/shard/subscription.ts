@@ -5,10 +5,9 @@
 import type { Context } from "../../src/kernel/context.js";
 import type { LogRecord } from "../../src/kernel/effect.js";
 import type { ShardState, SharedState } from "./state.js";
+import { shardTuning } from "./tuning.js";
 
-const minDelayMs = 1000;
-/** A subscription that delivers nothing for this long is not waited for. */
-const stalledAfterMs = 10_000;
+const { minDelayMs, stalledAfterMs } = shardTuning.following;
 
 export function noteDelivery(
   { backlogs }: SharedState,

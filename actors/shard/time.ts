@@ -3,6 +3,7 @@
 import type { RowTime } from "../../src/fragment/step.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
 import type { ShardState } from "./state.js";
+import { shardTuning } from "./tuning.js";
 
 /** Milliseconds since 1970 at `nowMs` of this host's monotonic clock. */
 export function timeMs({ wiring: { shared }, config }: ShardState, nowMs: number): number {
@@ -10,8 +11,7 @@ export function timeMs({ wiring: { shared }, config }: ShardState, nowMs: number
   return shared.clocks[partitionOfFragment(config.fragment)]?.at(nowMs, wallMs) ?? wallMs;
 }
 
-/** Maximum clock skew between nodes. A requester's time is capped at this offset. */
-const maxSkewMs = 5_000;
+const { maxSkewMs, maxLeadMs } = shardTuning.clock;
 
 /**
  * The time for a read's expiry checks. `seenMs` is the latest time that the requester has seen, so a row that expired
@@ -21,9 +21,6 @@ export function readTimeMs(state: ShardState, nowMs: number, seenMs: number): nu
   const hereMs = timeMs(state, nowMs);
   return Math.max(hereMs, Math.min(seenMs, hereMs + maxSkewMs));
 }
-
-/** How far a record's time may be ahead of cluster time. */
-const maxLeadMs = 100;
 
 /**
  * The time in log records and the journal. Cluster time lags by the delay of a heartbeat, so the wall clock is more

@@ -19,12 +19,11 @@ import { sliceFrom, walkSlice } from "./row-slices.js";
 import type { ShardState } from "./state.js";
 import { timeMs } from "./time.js";
 import { wake } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 
-const rowsPerSlice = 1024;
-const sliceEveryMs = 20;
+const { rowsPerSlice, sliceEveryMs, deletionsEveryMs } = shardTuning.expiry;
 /** Timers hold 2^31 ms at most, and a row may live longer. */
 const longestTimerMs = 86_400_000;
-const deletionsEveryMs = 100;
 
 /** Tracks TTLs and locks in `writes`. The returned writes belong to the same commit. */
 export function trackTtlAndLocks(state: ShardState, writes: readonly StoreWrite[]): StoreWrite[] {

@@ -19,13 +19,9 @@ import { readPeerAnswer } from "./peer-answer.js";
 import type { ShardReport, ShardState } from "./state.js";
 import { incident, publishStatus } from "./status.js";
 import { cancel, wake } from "./timers.js";
+import { shardTuning } from "./tuning.js";
 
-const firstTickMs = 10;
-const maxTickMs = 250;
-/** The timeout of a comparison, in addition to the time for its digests. */
-const baseTimeoutMs = 10_000;
-/** The timeout for a lagging follower that is still applying records. Other replicas keep their digests longer. */
-const slowPeerTimeoutMs = 100_000;
+const { firstTickMs, maxTickMs, baseTimeoutMs, slowPeerTimeoutMs } = shardTuning.comparisons;
 
 /** Requests a comparison unless one is running. */
 export function wantComparison(state: ShardState): Effects {

@@ -42,12 +42,12 @@ import { isPaused } from "./table-pause.js";
 import { rowTime } from "./time.js";
 import { wake } from "./timers.js";
 import { hasExpiredRows, takeExpired } from "./ttl.js";
+import { shardTuning } from "./tuning.js";
 import { uniqueRule } from "./unique.js";
 import { addTo, createWaiting } from "./waiting-writes.js";
 import { writePlan } from "./write-plan.js";
 
-const queuedBytesLimit = 32 * 1024 * 1024;
-const leasePollMs = 50;
+const { queuedBytesLimit, leasePollMs } = shardTuning.writes;
 
 /** Queues or rejects a write. */
 export function takeWrite(state: ShardState, job: WriteJob, context: Context): Effects {
