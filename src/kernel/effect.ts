@@ -205,16 +205,12 @@ export type Effect =
       readonly ticket: Ticket;
       readonly onStore?: boolean;
     }
-  /**
-   * Arms (or re-arms) the timer `name`; it fires `woke` once. If `urgent`, that may overtake queued messages. A
-   * `periodic` timer may fire up to a quarter of `afterMs` early, to coincide with others.
-   */
+  /** Arms (or re-arms) the timer `name`; it fires `woke` once. If `urgent`, that may overtake queued messages. */
   | {
       readonly kind: "wake";
       readonly name: string;
       readonly afterMs: number;
       readonly urgent?: boolean;
-      readonly periodic?: boolean;
     }
   | { readonly kind: "unwake"; readonly name: string }
   | { readonly kind: "spawn"; readonly id: ActorId; readonly actor: Actor }
