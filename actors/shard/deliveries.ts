@@ -12,6 +12,8 @@ import type { ShardState } from "./state.js";
 import { shardTuning } from "./tuning.js";
 
 const { maxBytes, loadsAtOnce } = shardTuning.deliveries;
+/** The memory of a waiting delivery, apart from its record. */
+const overheadBytes = 512;
 
 /** Calls `handle` after those of all earlier deliveries, and once `record` can be applied without the disk. */
 export function deliverInOrder(
@@ -21,7 +23,7 @@ export function deliverInOrder(
   handle: Delivery["handle"],
 ): Effects {
   const { deliveries } = state.loading;
-  const delivery: Delivery = { record, bytes: record?.bytes.length ?? 0, status: "new", handle };
+  const delivery: Delivery = { record, bytes: overheadBytes + (record?.bytes.length ?? 0), status: "new", handle };
   if (deliveries.length < loadsAtOnce) load(state, delivery);
   if (deliveries.length === 0 && delivery.status === "ready") return handle(context);
   deliveries.push(delivery);
