@@ -18,6 +18,7 @@ import { CombinedWorkload } from "../../../scripts/lab/combined/workload.js";
 import { type CheckResult, passed } from "../../../scripts/lab/consistency/history.js";
 import { limits } from "../../../src/config/limits.js";
 import { type Random, seededRandom } from "../../../src/kernel/random.js";
+import type { HostSettings } from "../../../src/options/derived.js";
 import { MemoryStream } from "../../cluster/changes/memory-stream.js";
 import { checkIndexes } from "../check/indexes.js";
 import { checkPrimaries } from "../check/primaries.js";
@@ -66,6 +67,7 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
       ? { logGroups: 2 * base.partitions, initialLogGroups: base.partitions }
       : {}),
     ...(readsLog(features) ? { logRetainBytes: 64 * 1024 * 1024 } : {}),
+    ...(mutant === undefined && { leaderSettings: (member: string) => leaderSettings(seed, member, features) }),
     routerRequests: pick(random.fork("queues"), [16, 60]),
     holdVersion: mutant === undefined && random.fork("version").next() < 0.3,
     sampleIntervalMs: mutant === undefined ? pick(random.fork("sampling"), [0, 500]) : 0,
@@ -160,6 +162,15 @@ function smallLimits(random: Random): object {
     expiryScanIntervalMs: pick(random, [500, 500, limits.expiryScanIntervalMs]),
     nodeOps: pick(random, [200, limits.nodeOps]),
     routerRequests: pick(random.fork("send windows"), [32, limits.routerRequests]),
+  };
+}
+
+/** Leaders may differ in their lease length, as while that option is being changed. */
+function leaderSettings(seed: number, member: string, features: readonly Feature[]): HostSettings {
+  const trimsEarly = !readsLog(features) && seededRandom(seed).fork("retention").next() < 0.25;
+  return {
+    leaseMs: pick(seededRandom(seed).fork(`lease ${member}`), [1500, 1500, 3000]),
+    ...(trimsEarly && { logRetention: { ms: 2000, bytes: 200_000 } }),
   };
 }
 
