@@ -9,6 +9,7 @@ import { contains } from "../fragment/range.js";
 import type { RowChange } from "../fragment/record.js";
 import { type ReadPlan, type Store, spanOf } from "../fragment/store.js";
 import { type Bytes, byteText, emptyBytes, joinBytes, sameBytes } from "../kernel/bytes.js";
+import type { StoreSpan } from "../kernel/effect.js";
 import { combinations, fieldValues, uniqueMembers } from "../query/claim-keys.js";
 import { comparedAs } from "../query/fold-case.js";
 import { formerSpellings } from "../query/former-spellings.js";
@@ -45,9 +46,9 @@ export interface UniqueCheck {
 type Members = readonly (readonly Value[])[];
 
 interface Search {
-  readonly index: IndexDef;
-  readonly values: Bytes;
-  readonly scope: PositionRange;
+  readonly span: StoreSpan;
+  /** Where the row's position begins in the span's keys. */
+  readonly positionAt: number;
 }
 
 const hashBytes = 4;
@@ -91,20 +92,21 @@ export function createUniqueCheck(
       const fields = fieldValues(index, own).map(uniqueMembers);
       if (!isComplete(fields) || entryValues(index, own)[0] === anyValue) return [];
       const scope = scopeOf(index, table, position);
-      return searchedValues(index, own, fields).map((values) => ({ index, values, scope }));
+      return searchedValues(index, own, fields).map((values) => ({
+        span: spanOf(entryRange(prefix, index.id, values, scope), plannedEntries),
+        positionAt: indexPrefixBytes + values.length,
+      }));
     });
   }
 
   return {
     *plan(rows) {
       const searches = rows.flatMap(searchesFor);
-      yield searches.map(({ index, values, scope }) =>
-        spanOf(entryRange(prefix, index.id, values, scope), plannedEntries),
-      );
-      yield searches.flatMap(({ index, values, scope }) => {
+      yield searches.map(({ span }) => span);
+      yield searches.flatMap(({ span, positionAt }) => {
         const keys: Bytes[] = [];
-        for (const other of namedBy(index, values, scope))
-          if (keys.push(rowKey(prefix, other)) >= plannedEntries) break;
+        for (const { key } of store.range(span.from, span.to, false))
+          if (keys.push(rowKey(prefix, key.subarray(positionAt))) >= plannedEntries) break;
         return keys;
       });
     },
