@@ -19,7 +19,7 @@ import { SharedReader } from "../src/log/shared-reader.js";
 import { type FragmentId, subjects } from "../src/names/subjects.js";
 import { decodePeerRequest, type PeerAnswer } from "../src/protocol/peer.js";
 import { accessOf } from "./node/access.js";
-import { admissionTimer, createAdmissionState, objectiveOf, onAdmissionTimer, startQueued } from "./node/admission.js";
+import { admissionTimer, createAdmissionState, onAdmissionTimer, startQueued } from "./node/admission.js";
 import { answerForClosed, closeReplica, reopenTimerPrefix } from "./node/closed-replicas.js";
 import { hasCopiedSince } from "./node/copying.js";
 import { createDemandReporter } from "./node/demand.js";
@@ -67,7 +67,6 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
   const tickets = countingTickets();
   const { id, incarnation, sampleIntervalMs: intervalMs = 0, capacityLimit } = config;
   const power = createCapacityMeter(capacityLimit, {
-    objectiveMs: objectiveOf(config),
     resources: wiring.resources,
     stored: readStoredCapacity(wiring.store),
   });

@@ -38,7 +38,7 @@ export function onLoad(
   if (slot !== undefined) shared.work?.examined(slot, work);
   else if (lane === "replication") shared.work?.applied(fragment, work, shard.assignment.primary === config.id);
   const job = slot && jobs.get(slot.job);
-  const { group, member } = { group: job?.user ?? "", member: shard.table.name };
+  const { group, member } = (slot && job?.flows[slot.part]) ?? { group: "", member: shard.table.name };
   const deadlineAtMs = slot === undefined ? Number.POSITIVE_INFINITY : (job?.deadlineAtMs ?? nowMs);
   return diskReads.add(load, { group, member, shard: shard.actor, deadlineAtMs }, nowMs);
 }
