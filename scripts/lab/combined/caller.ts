@@ -318,6 +318,7 @@ export class Caller {
   private failed(request: Request, error: FaultError): void {
     const { run } = this;
     this.count(error.code);
+    run.outages.record(request.tables, error.code, run.since(request.startMs));
     run.env.log(() => `${request.label} failed: ${error.code} ${error.message}`);
     if (error.retry === "ask") {
       if (request.steps.length > 0) this.record(request, "unknown");

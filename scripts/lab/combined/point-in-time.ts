@@ -11,8 +11,8 @@ import { readRecords } from "../../backup/record-file.js";
 import { openSnapshot } from "../../backup/snapshot.js";
 import { checkAtomicity } from "./backups.js";
 import type { Doc, Interval } from "./model.js";
-import { type Run, readsOfScan } from "./run.js";
-import { droppedTable, pick, type Tenant } from "./scenario.js";
+import { asFault, type Run, readsOfScan } from "./run.js";
+import { droppedTable, pick, type Tenant, type TestTable } from "./scenario.js";
 
 const name = "continuous";
 /** Every sampled time is checked for partial transactions. The first few also enter the model. */
@@ -20,6 +20,8 @@ const samples = 12;
 const modelledSamples = 3;
 /** How far the time of a log record may be ahead of the cluster's clock. */
 const leadMs = 100;
+/** Much shorter than the outage after which the backup leaves a table behind. */
+const probeMs = 2000;
 
 interface SavedTable {
   readonly name: string;
@@ -48,6 +50,17 @@ export class PointInTime {
     } while (await run.pause(random, run.env.operatorMs / 2));
   }
 
+  /** Counts the rows at intervals, which reaches the fragments that no caller uses. */
+  async probe(table: TestTable): Promise<void> {
+    const { run } = this;
+    const query = { aggregates: [{ fn: "count" }], deadlineMs: probeMs } as const;
+    for (; run.now() < run.healthySinceMs; await sleep(probeMs)) {
+      const startMs = run.now();
+      const counting = run.db.table(table.name).aggregate(query);
+      await counting.catch((error: unknown) => run.outages.record([table], asFault(error).code, run.since(startMs)));
+    }
+  }
+
   /** Call when the cluster is healthy and the callers have stopped. */
   async check(): Promise<void> {
     const { run } = this;
@@ -56,10 +69,7 @@ export class PointInTime {
     const random = run.random.fork("restore times");
     const times = await this.sampleTimes(catalog);
     const { gaps } = coverageOf(catalog);
-    const describeGaps = (): string => [`the backup has gaps: ${JSON.stringify(gaps)}`, ...this.warnings].join("\n");
-    // A table that was unavailable for long has a gap if it took part in transactions meanwhile.
-    const spans = catalog.spans.map((span) => ({ ...span, gaps: [] }));
-    run.expect("backups", coverageOf({ ...catalog, spans }).gaps.length === 0 || run.env.losesLog, describeGaps);
+    this.checkGaps(catalog);
     for (let sample = 0; sample < samples; sample++) {
       const atMs = sample === 1 ? catalog.coveredMs : pick(random, times);
       if (gaps.some(({ fromMs, toMs }) => fromMs < atMs && atMs <= toMs)) continue;
@@ -74,6 +84,22 @@ export class PointInTime {
       }
     }
     await run.retry(() => run.db.admin.reportBackup({ name: catalog.name, remove: true }));
+  }
+
+  /** A table that was unavailable for long has a gap if it took part in transactions meanwhile. No other gap is valid. */
+  private checkGaps(catalog: Catalog): void {
+    const { run } = this;
+    const { skewMs, losesLog } = run.env;
+    const spans = catalog.spans.map((span) => ({
+      ...span,
+      gaps: span.gaps?.filter(
+        ({ fromMs, toMs }) => !run.outages.explains(span.table, { startMs: fromMs - skewMs, endMs: toMs + skewMs }),
+      ),
+    }));
+    const { gaps } = coverageOf({ ...catalog, spans });
+    run.expect("backups", gaps.length === 0 || losesLog, () =>
+      [`the backup has gaps that no outage explains: ${JSON.stringify(gaps)}`, ...this.warnings].join("\n"),
+    );
   }
 
   private async isSupported(): Promise<boolean> {

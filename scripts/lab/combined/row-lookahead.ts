@@ -2,24 +2,19 @@
 // row would be noticed only at a later read, after all combinations of the guesses about other rows have been tried.
 // Invariant: a row's history has fewer constraints than the whole, so no order that could be completed is rejected.
 
-import { type Operation, type Read, rowId, type Step, stampOf } from "./model.js";
-import {
-  type Configuration,
-  type Lookahead,
-  type Obstacle,
-  OrderSearch,
-  type Problem,
-  writes,
-} from "./order-search.js";
+import { OrderSearch } from "../consistency/order-search.js";
+import { type Operation, type Read, type Rules, rowId, type State, type Step, stampOf } from "./model.js";
+import { type Configuration, type DeadEnd, type Lookahead, type Problem, searchModel, writes } from "./search-model.js";
 
 /** Errors that only the rows of the request can cause, unlike those of unique indexes and quotas. */
 const ownErrors: readonly string[] = ["CONFLICT", "NOT_FOUND"];
 
-export function rowLookahead(problem: Problem): Lookahead {
+export function rowLookahead(problem: Problem, rules: Rules): Lookahead {
+  const model = searchModel({ ...rules, unique: [], quotas: [] });
   const rows = new Map<string, RowHistory>();
   for (const [position, operation] of problem.operations.entries())
     for (const [id, part] of partsOf(operation)) {
-      const row = rows.get(id) ?? new RowHistory(id, problem);
+      const row = rows.get(id) ?? new RowHistory(id, { ...problem, model });
       rows.set(id, row);
       row.add(operation, position, part);
     }
@@ -37,7 +32,7 @@ class RowHistory {
   private readonly parts = new Map<Operation, Operation>();
   private readonly positions: number[] = [];
   private readonly optional = new Set<Operation>();
-  private search: OrderSearch | undefined;
+  private search: OrderSearch<Operation, State> | undefined;
 
   constructor(
     private readonly id: string,
@@ -52,7 +47,7 @@ class RowHistory {
     if (isOptional) this.optional.add(part);
   }
 
-  obstacleAfter({ state, started, pending }: Configuration): Obstacle | undefined {
+  obstacleAfter({ state, started, pending }: Configuration): DeadEnd | undefined {
     this.search ??= this.createSearch();
     const row = state.get(this.id);
     const deadEnd = this.search.deadEndFrom({
@@ -63,10 +58,9 @@ class RowHistory {
     return deadEnd?.isProven ? deadEnd : undefined;
   }
 
-  private createSearch(): OrderSearch {
+  private createSearch(): OrderSearch<Operation, State> {
     const operations = [...this.parts.values()];
-    const rules = { ...this.whole.rules, unique: [], quotas: [] };
-    return new OrderSearch({ ...this.whole, operations, optional: this.optional, rules }, outdatedReads(operations));
+    return new OrderSearch({ ...this.whole, operations, optional: this.optional }, outdatedReads(operations));
   }
 }
 

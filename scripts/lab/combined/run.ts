@@ -7,6 +7,7 @@ import type { CheckResult } from "../consistency/history.js";
 import type { Environment } from "./environment.js";
 import { type Deferrable, type Feature, Overlaps } from "./features.js";
 import type { Doc, Filter, Interval, Operation, Read, UniqueRule } from "./model.js";
+import { Outages } from "./outages.js";
 import { drawTables, drawTenants, keyText, type Tenant, type TestTable } from "./scenario.js";
 
 export type Check =
@@ -30,6 +31,7 @@ export class Run {
   readonly unique: UniqueRule[] = [];
   readonly defaultTtlMs = new Map<string, number>();
   readonly overlaps = new Overlaps();
+  readonly outages = new Outages();
   /** Requests by outcome. */
   readonly outcomes = new Map<string, number>();
   /** Maps the `stamp` (unique id) of each write that was reported as not applied to its error. */

@@ -1,8 +1,9 @@
 // Checks that a history is strictly serializable under the reference model.
 
+import { OrderSearch } from "../consistency/order-search.js";
 import { type Operation, type Rules, rowId, stampOf } from "./model.js";
-import { type DeadEnd, emptyOrder, OrderSearch } from "./order-search.js";
 import { rowLookahead } from "./row-lookahead.js";
+import { type DeadEnd, searchModel } from "./search-model.js";
 
 /** Undefined if a serial order exists. The limit applies to the whole search, and to that of each row. */
 export function findDeadEnd(
@@ -11,8 +12,12 @@ export function findDeadEnd(
   maxConfigurations = 300_000,
 ): DeadEnd | undefined {
   const operations = history.toSorted((a, b) => a.startMs - b.startMs);
-  const problem = { operations, optional: optionalWrites(history), rules, maxConfigurations };
-  return new OrderSearch(problem, rowLookahead(problem)).deadEndFrom(emptyOrder);
+  const problem = { operations, optional: optionalWrites(history), model: searchModel(rules), maxConfigurations };
+  return new OrderSearch(problem, rowLookahead(problem, rules)).deadEndFrom({
+    state: new Map(),
+    started: 0,
+    pending: [],
+  });
 }
 
 /** A write with an unknown outcome may have had no effect, unless another operation saw it. */

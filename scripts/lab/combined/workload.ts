@@ -14,7 +14,6 @@ import type { Environment } from "./environment.js";
 import type { Feature } from "./features.js";
 import { checkFeed, type Feed, openPublication, openWatch } from "./feeds.js";
 import { type Interval, type Operation, type Rules, rowId } from "./model.js";
-import type { DeadEnd } from "./order-search.js";
 import { OrderedQueries } from "./ordered.js";
 import { drainRepeatedly } from "./parking.js";
 import { changePlacement } from "./placement.js";
@@ -32,6 +31,7 @@ import {
   throttledTenant,
 } from "./scenario.js";
 import { checkIndexes, createTable, maintainIndex, recreateRepeatedly } from "./schema.js";
+import type { DeadEnd } from "./search-model.js";
 import { findDeadEnd } from "./serial-order.js";
 import { maxTtlMs, StepSource, uniqueFields } from "./steps.js";
 
@@ -107,6 +107,7 @@ export class CombinedWorkload {
     if (run.has("deleteRange")) spawn(this.rangeDeletes.deleteRepeatedly());
     if (tenantTables(run).length > 0) spawn(new Intruder(run).tryRepeatedly());
     if (run.has("backup")) spawn(this.backups.takeRepeatedly());
+    if (run.has("pitr") && run.has("faults")) for (const table of run.tables) spawn(this.pointInTime.probe(table));
     if (run.has("pitr")) spawn(this.pointInTime.recordWithInterruptions());
   }
 

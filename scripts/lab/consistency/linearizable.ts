@@ -1,9 +1,9 @@
 // Linearizability checker. Searches for an order of operations that respects real time and the register model.
-// Algorithm: Wing & Gong (1993) with Lowe's memoisation of (operations done, state) (2017). Operations with an unknown
-// outcome may be omitted. Keys are checked separately, since linearizability is local (Herlihy & Wing).
+// Operations with an unknown outcome may be omitted. Keys are checked separately, since linearizability is local.
 // Exhausting the search budget counts as a violation.
 
 import type { CheckResult, Entry, Key } from "./history.js";
+import { type DeadEnd, type Model, OrderSearch } from "./order-search.js";
 import {
   emptyRegister,
   observationsOf,
@@ -16,14 +16,24 @@ import {
   stepRegister,
 } from "./register.js";
 
-export type Decision =
-  | { readonly kind: "linearizable" }
-  | {
-      readonly kind: "not" /** The most operations that could be put in order. */;
-      readonly placed: number;
-      readonly stuck: readonly RegisterOp[];
-    }
-  | { readonly kind: "undecided" };
+/** Known versions fix the relative order of their writes. `rank` is the place in that order. */
+type RankedOp = RegisterOp & { readonly startMs: number; readonly endMs: number; readonly rank: number | undefined };
+
+interface RankedState {
+  readonly row: RegisterState;
+  readonly nextRank: number;
+}
+
+const model: Model<RankedOp, RankedState> = {
+  isSatisfied: ({ row }, op) => op.kind !== "write" && stepRegister(row, op) === row,
+  // Writes with an unknown outcome never end. Trying the oldest first keeps them from accumulating.
+  candidates: (pending) => pending.toSorted((a, b) => a.startMs - b.startMs),
+  successors({ row, nextRank }, op) {
+    const next = (op.rank ?? nextRank) === nextRank ? stepRegister(row, op) : undefined;
+    return next === undefined ? [] : [{ row: next, nextRank: op.rank === undefined ? nextRank : nextRank + 1 }];
+  },
+  keyOf: ({ row }) => registerText(row),
+};
 
 export interface LinearizableOptions {
   /** Steps of the search allowed per key. */
@@ -44,10 +54,10 @@ export function checkLinearizable(history: readonly Entry[], options: Partial<Li
   for (const [key, ops] of registerOps(history, seen, lateTries)) {
     const useful = withoutIdle(ops, seen);
     judged += useful.length;
-    const short = decide(useful, budget);
+    const short = findDeadEnd(useful, budget);
     // An unobserved write may still explain an update or a condition, so fall back to the full list.
-    const decision = short.kind === "linearizable" || useful.length === ops.length ? short : decide(ops, budget);
-    if (decision.kind !== "linearizable") violations.push(explain(key, useful.length, decision));
+    const deadEnd = short === undefined || useful.length === ops.length ? short : findDeadEnd(ops, budget);
+    if (deadEnd !== undefined) violations.push(explain(key, useful.length, deadEnd));
   }
   return { checker: "linearizable", unit: "operations", judged, needed, violations };
 }
@@ -65,115 +75,29 @@ function withoutIdle(ops: readonly RegisterOp[], seen: Seen): RegisterOp[] {
   );
 }
 
-interface Frame {
-  readonly at: number;
-  readonly state: RegisterState;
-  readonly ranked: number;
+/** Undefined if the operations on one key are linearizable. */
+function findDeadEnd(
+  ops: readonly RegisterOp[],
+  maxConfigurations: number,
+): DeadEnd<RankedOp, RankedState> | undefined {
+  const sorted = ops.toSorted((a, b) => a.invokeNs - b.invokeNs || a.id - b.id);
+  const versioned = sorted.flatMap((op) =>
+    op.kind === "write" && op.version !== undefined ? { op, version: op.version } : [],
+  );
+  const ranks = new Map<RegisterOp, number>(
+    versioned.sort((a, b) => a.version - b.version).map(({ op }, rank) => [op, rank]),
+  );
+  const operations = sorted.map(
+    (op): RankedOp => ({ ...op, startMs: op.invokeNs / 1e6, endMs: op.returnNs / 1e6, rank: ranks.get(op) }),
+  );
+  const optional = new Set(operations.filter((op) => op.optional));
+  const search = new OrderSearch({ operations, optional, model, maxConfigurations });
+  return search.deadEndFrom({ state: { row: emptyRegister, nextRank: 0 }, started: 0, pending: [] });
 }
 
-/** Checks the operations on one key. */
-export function decide(unordered: readonly RegisterOp[], budget: number): Decision {
-  const ops = [...unordered].sort((a, b) => a.invokeNs - b.invokeNs || a.id - b.id);
-  const required = ops.filter((op) => !op.optional).length;
-  const rankOf = versionRanks(ops);
-  const done = new Uint8Array(ops.length);
-  const bits = new Uint32Array((ops.length + 31) >> 5);
-  const visited = new Set<string>();
-  const stack: Frame[] = [];
-  let state = emptyRegister;
-  let ranked = 0;
-  let placed = 0;
-  let best = 0;
-  let stuck: readonly RegisterOp[] = [];
-  let first = 0;
-  let from = 0;
-  let steps = 0;
-  for (;;) {
-    if (placed === required) return { kind: "linearizable" };
-    if (++steps > budget) return { kind: "undecided" };
-    while (first < ops.length && done[first] === 1) first++;
-    const limitNs = earliestReturn(ops, done, first);
-    let chosen = -1;
-    let next: RegisterState | undefined;
-    for (let at = Math.max(from, first); at < ops.length; at++) {
-      const op = ops[at];
-      if (op === undefined || op.invokeNs > limitNs) break;
-      if (done[at] === 1) continue;
-      const rank = rankOf[at] ?? -1;
-      if (rank >= 0 && rank !== ranked) continue;
-      next = stepRegister(state, op);
-      if (next === undefined) continue;
-      mark(bits, at);
-      const name = `${bits.join(",")}|${registerText(next)}`;
-      if (!visited.has(name)) {
-        visited.add(name);
-        chosen = at;
-        break;
-      }
-      mark(bits, at);
-    }
-    const op = chosen < 0 ? undefined : ops[chosen];
-    if (op !== undefined && next !== undefined) {
-      stack.push({ at: chosen, state, ranked });
-      done[chosen] = 1;
-      state = next;
-      if ((rankOf[chosen] ?? -1) >= 0) ranked++;
-      if (!op.optional) placed++;
-      from = 0;
-      continue;
-    }
-    if (placed >= best) {
-      best = placed;
-      stuck = candidates(ops, done, limitNs);
-    }
-    const frame = stack.pop();
-    if (frame === undefined) return { kind: "not", placed: best, stuck };
-    done[frame.at] = 0;
-    mark(bits, frame.at);
-    if (ops[frame.at]?.optional === false) placed--;
-    state = frame.state;
-    ranked = frame.ranked;
-    first = 0;
-    from = frame.at + 1;
-  }
-}
-
-/** Ranks writes by their version, which fixes their relative order. All other operations get -1. */
-function versionRanks(ops: readonly RegisterOp[]): Int32Array {
-  const ranks = new Int32Array(ops.length).fill(-1);
-  const known = ops
-    .map((op, at) => ({ at, version: op.kind === "write" ? op.version : undefined }))
-    .filter((one): one is { at: number; version: number } => one.version !== undefined)
-    .sort((a, b) => a.version - b.version);
-  known.forEach(({ at }, rank) => {
-    ranks[at] = rank;
-  });
-  return ranks;
-}
-
-/** The earliest return time of a pending operation. No operation invoked later can be linearized next. */
-function earliestReturn(ops: readonly RegisterOp[], done: Uint8Array, first: number): number {
-  let earliest = Number.POSITIVE_INFINITY;
-  for (let at = first; at < ops.length; at++) {
-    const op = ops[at];
-    if (op === undefined || op.invokeNs > earliest) break;
-    if (done[at] === 0 && op.returnNs < earliest) earliest = op.returnNs;
-  }
-  return earliest;
-}
-
-function candidates(ops: readonly RegisterOp[], done: Uint8Array, limitNs: number): RegisterOp[] {
-  return ops.filter((op, at) => done[at] === 0 && op.invokeNs <= limitNs).slice(0, 6);
-}
-
-function mark(bits: Uint32Array, at: number): void {
-  bits[at >> 5] = (bits[at >> 5] ?? 0) ^ (1 << (at & 31));
-}
-
-function explain(key: Key, count: number, decision: Exclude<Decision, { kind: "linearizable" }>): string {
-  if (decision.kind === "undecided") return `${key}: ${count} operations could not be decided within the budget`;
-  const tried = decision.stuck.map(opText).join("; ");
-  return `${key}: ${count} operations are not linearizable; after ordering ${decision.placed}, none of these can follow: ${tried}`;
+function explain(key: Key, count: number, { isProven, operation, state }: DeadEnd<RankedOp, RankedState>): string {
+  if (!isProven) return `${key}: ${count} operations could not be decided within the budget`;
+  return `${key}: ${count} operations are not linearizable; ${opText(operation)} cannot follow ${registerText(state.row)}`;
 }
 
 function opText(op: RegisterOp): string {

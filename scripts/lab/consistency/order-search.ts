@@ -1,78 +1,93 @@
-// Searches for an order of operations that respects real time and that the reference model accepts. This is the search
+// Searches for an order of operations that respects real time and that a sequential model accepts. This is the search
 // of Wing and Gong, with Lowe's cache of visited configurations.
 
-import { type Operation, type Row, type Rules, type State, successors } from "./model.js";
+interface Timed {
+  readonly startMs: number;
+  readonly endMs: number;
+}
+
+export interface Model<Op, State> {
+  /** Whether the operation writes nothing, and has its result in this state. */
+  isSatisfied(state: State, operation: Op): boolean;
+  /** The pending operations that can change a state, in the order in which to try them. */
+  candidates(pending: readonly Op[]): readonly Op[];
+  /** The possible states after the operation; none if it cannot follow `state`. */
+  successors(state: State, operation: Op): readonly State[];
+  /** Equal only for equal states. */
+  keyOf(state: State): string;
+}
 
 /** The furthest point that any order reached. */
-export interface DeadEnd {
-  readonly operation: Operation;
+export interface DeadEnd<Op, State> {
+  readonly operation: Op;
   readonly state: State;
   /** False if the search stopped at its limit, so that an order may still exist. */
   readonly isProven: boolean;
 }
 
-export interface Configuration {
+export interface Configuration<Op, State> {
   readonly state: State;
   /** Number of operations that have started. */
   readonly started: number;
   /** Started operations that have not been ordered yet, sorted by end time. */
-  readonly pending: readonly Operation[];
+  readonly pending: readonly Op[];
 }
 
-export interface Problem {
+export interface Problem<Op, State> {
   /** Sorted by start time. */
-  readonly operations: readonly Operation[];
+  readonly operations: readonly Op[];
   /** Writes that may have had no effect. */
-  readonly optional: ReadonlySet<Operation>;
-  readonly rules: Rules;
+  readonly optional: ReadonlySet<Op>;
+  readonly model: Model<Op, State>;
   readonly maxConfigurations: number;
 }
 
-export type Obstacle = Omit<DeadEnd, "isProven">;
+export type Obstacle<Op, State> = Omit<DeadEnd<Op, State>, "isProven">;
 
 /** `operation` was ordered or skipped in the state `before`. */
-export interface Move {
-  readonly operation: Operation;
+export interface Move<Op, State> {
+  readonly operation: Op;
   readonly before: State;
 }
 
 /** Returns an obstacle only if no continuation of `configuration` can succeed. */
-export type Lookahead = (configuration: Configuration, lastMove: Move | undefined) => Obstacle | undefined;
+export type Lookahead<Op, State> = (
+  configuration: Configuration<Op, State>,
+  lastMove: Move<Op, State> | undefined,
+) => Obstacle<Op, State> | undefined;
 
-interface Failure extends Obstacle {
+interface Failure<Op, State> extends Obstacle<Op, State> {
   readonly reachedMs: number;
 }
 
-interface Visit {
-  readonly parent: Visit | undefined;
+interface Visit<Op, State> {
+  readonly parent: Visit<Op, State> | undefined;
   isSolved: boolean;
   /** The furthest failure among its continuations. */
-  failure?: Failure;
+  failure?: Failure<Op, State>;
 }
 
-interface Candidate extends Configuration {
-  readonly parent?: Visit;
-  readonly move?: Move;
+interface Candidate<Op, State> extends Configuration<Op, State> {
+  readonly parent?: Visit<Op, State>;
+  readonly move?: Move<Op, State>;
 }
 
-export const emptyOrder: Configuration = { state: new Map(), started: 0, pending: [] };
-
-export class OrderSearch {
+export class OrderSearch<Op extends Timed, State> {
   /** Invariant: below the limit, a visit is solved, has failed, or is an ancestor of the current candidate. */
-  private readonly visits = new Map<string, Visit>();
-  private readonly keyOf: (configuration: Configuration) => string;
+  private readonly visits = new Map<string, Visit<Op, State>>();
+  private readonly positions: ReadonlyMap<Op, number>;
 
   constructor(
-    private readonly problem: Problem,
-    private readonly lookahead: Lookahead,
+    private readonly problem: Problem<Op, State>,
+    private readonly lookahead?: Lookahead<Op, State>,
   ) {
-    this.keyOf = configurationKeys(problem.operations);
+    this.positions = new Map(problem.operations.map((operation, at) => [operation, at]));
   }
 
   /** Undefined if `start` can be completed. Later calls reuse the results of earlier ones. */
-  deadEndFrom(start: Configuration): DeadEnd | undefined {
-    const root: Visit = { parent: undefined, isSolved: false };
-    const stack: Candidate[] = [{ ...start, parent: root }];
+  deadEndFrom(start: Configuration<Op, State>): DeadEnd<Op, State> | undefined {
+    const root: Visit<Op, State> = { parent: undefined, isSolved: false };
+    const stack: Candidate<Op, State>[] = [{ ...start, parent: root }];
     for (let top = stack.pop(); top !== undefined; top = stack.pop()) {
       const configuration = this.advance(top);
       const { state, pending } = configuration;
@@ -80,19 +95,20 @@ export class OrderSearch {
       if (due === undefined) return markSolved(top.parent);
       if (this.visits.size >= this.problem.maxConfigurations)
         return { ...(root.failure ?? { operation: due, state }), isProven: false };
-      const key = this.keyOf(configuration);
+      const waiting = pending.map((operation) => this.positions.get(operation));
+      const key = `${configuration.started} ${waiting} ${this.problem.model.keyOf(state)}`;
       const known = this.visits.get(key);
       if (known?.isSolved) return markSolved(top.parent);
       if (known !== undefined) {
         recordFailure(top.parent, known.failure);
         continue;
       }
-      const obstacle = this.lookahead(configuration, top.move);
+      const obstacle = this.lookahead?.(configuration, top.move);
       if (obstacle !== undefined) {
         recordFailure(top.parent, { ...obstacle, reachedMs: due.endMs });
         continue;
       }
-      const visit: Visit = { parent: top.parent, isSolved: false };
+      const visit: Visit<Op, State> = { parent: top.parent, isSolved: false };
       this.visits.set(key, visit);
       const choices = this.choices(configuration, due, visit);
       if (choices.length === 0) recordFailure(visit, { operation: due, state, reachedMs: due.endMs });
@@ -102,17 +118,22 @@ export class OrderSearch {
     return { ...root.failure, isProven: true };
   }
 
-  private choices({ state, started, pending }: Configuration, due: Operation, parent: Visit): Candidate[] {
-    const after = (operation: Operation, next: State): Candidate => ({
+  private choices(
+    { state, started, pending }: Configuration<Op, State>,
+    due: Op,
+    parent: Visit<Op, State>,
+  ): Candidate<Op, State>[] {
+    const after = (operation: Op, next: State): Candidate<Op, State> => ({
       state: next,
       started,
       pending: pending.filter((other) => other !== operation),
       parent,
       move: { operation, before: state },
     });
-    const applied = pending
-      .filter(writes)
-      .flatMap((operation) => successors(state, operation, this.problem.rules).map((next) => after(operation, next)));
+    const { candidates, successors } = this.problem.model;
+    const applied = candidates(pending).flatMap((operation) =>
+      successors(state, operation).map((next) => after(operation, next)),
+    );
     return this.problem.optional.has(due) ? [after(due, state), ...applied] : applied;
   }
 
@@ -120,11 +141,10 @@ export class OrderSearch {
    * Adds all operations that may be ordered next to `pending`. An operation that writes nothing is ordered as soon as
    * its result matches the current state.
    */
-  private advance(from: Configuration): Configuration {
-    const { operations, rules } = this.problem;
+  private advance(from: Configuration<Op, State>): Configuration<Op, State> {
+    const { operations, model } = this.problem;
     const { state } = from;
-    const waits = (operation: Operation): boolean =>
-      writes(operation) || successors(state, operation, rules).length === 0;
+    const waits = (operation: Op): boolean => !model.isSatisfied(state, operation);
     const pending = from.pending.filter(waits);
     let dueMs = pending[0]?.endMs ?? Number.POSITIVE_INFINITY;
     let { started } = from;
@@ -137,34 +157,13 @@ export class OrderSearch {
   }
 }
 
-export function writes({ steps, outcome }: Operation): boolean {
-  return steps.length > 0 && (outcome === "ok" || outcome === "unknown");
-}
-
-function markSolved(last: Visit | undefined): undefined {
+function markSolved<Op, State>(last: Visit<Op, State> | undefined): undefined {
   for (let visit = last; visit !== undefined; visit = visit.parent) visit.isSolved = true;
 }
 
-function recordFailure(last: Visit | undefined, failure: Failure | undefined): void {
+function recordFailure<Op, State>(last: Visit<Op, State> | undefined, failure: Failure<Op, State> | undefined): void {
   for (let visit = last; visit !== undefined && failure !== undefined; visit = visit.parent) {
     if (visit.failure !== undefined && visit.failure.reachedMs >= failure.reachedMs) return;
     visit.failure = failure;
   }
-}
-
-function configurationKeys(operations: readonly Operation[]): (configuration: Configuration) => string {
-  const positions = new Map(operations.map((operation, at) => [operation, at]));
-  const byContent = new Map<string, number>();
-  const byIdentity = new WeakMap<Row, number>();
-  const numberOf = ([id, row]: readonly [string, Row]): number => {
-    const known = byIdentity.get(row);
-    if (known !== undefined) return known;
-    const content = id + JSON.stringify(row);
-    const number = byContent.get(content) ?? byContent.size;
-    byContent.set(content, number);
-    byIdentity.set(row, number);
-    return number;
-  };
-  return ({ state, started, pending }) =>
-    `${started} ${pending.map((operation) => positions.get(operation))} ${Uint32Array.from(state, numberOf).sort()}`;
 }
