@@ -7,7 +7,7 @@ import { writeFile } from "node:fs/promises";
 import * as z from "zod";
 import { seededRandom } from "../../src/kernel/random.js";
 import { damagesLog, needsOf } from "./chaos/catalogue.js";
-import type { FaultContext, FaultKind } from "./chaos/fault.js";
+import type { FaultContext } from "./chaos/fault.js";
 import { type InjectionResult, injectFaults } from "./chaos/injector.js";
 import { type ChaosOptions, readOptions } from "./chaos/options.js";
 import { floodTable, floodWriters } from "./chaos/pressure.js";
@@ -33,19 +33,21 @@ const diskMiB = 480;
 const recoveryMs = 8000;
 
 async function chaos(options: ChaosOptions, cleanup: Cleanup): Promise<boolean> {
-  const { nodes, natsServers, seed, clients, faults } = options;
+  const { nodes, natsServers, seed, clients, faults, isolation, nodeThreads } = options;
   const needs = needsOf(faults);
   const settings = {
     nodes,
     natsServers,
     ...nodeLimitsOf(options),
-    isolation: "processes",
+    isolation,
+    exposesThreads: isolation === "threads",
+    more: nodeThreads === undefined ? [] : ["--node-threads", String(nodeThreads)],
     restart: "always",
     isWired: needs.has("wires"),
     ...(needs.has("disk") ? { diskMiB } : {}),
   } as const;
   const fixture = await openFixture(cleanup, settings, { seed, clients, fragmentsPerTable });
-  const impossible = unsupportedFaults(fixture, faults);
+  const impossible = unsupportedFaults(fixture, options);
   for (const [name, why] of impossible) printProgress(`SKIPPED: ${name}: ${why}`);
   const readyIn = secondsText(fixture.cluster.readyMs);
   const possible = faults.filter(({ name }) => !impossible.has(name));
@@ -74,13 +76,29 @@ async function chaos(options: ChaosOptions, cleanup: Cleanup): Promise<boolean> 
   return judge(options, stage, impossible, healed, mover?.count(), combined.report());
 }
 
-function unsupportedFaults({ cluster }: Fixture, faults: readonly FaultKind[]): ReadonlyMap<string, string> {
-  const { disk } = cluster;
-  if (typeof disk !== "string") return new Map();
-  return new Map(faults.filter(({ needs }) => needs.includes("disk")).map(({ name }) => [name, disk]));
+function unsupportedFaults({ cluster: { disk } }: Fixture, options: ChaosOptions): ReadonlyMap<string, string> {
+  const reasons = new Map<string, string>();
+  for (const { name, needs } of options.faults) {
+    if (needs.includes("disk") && typeof disk === "string") reasons.set(name, disk);
+    if (needs.includes("processes") && options.isolation === "threads")
+      reasons.set(name, "it needs --isolation processes");
+  }
+  return reasons;
 }
 
-async function createFaultContext(fixture: Fixture, { durationMs, faults }: ChaosOptions): Promise<FaultContext> {
+/** The supervisor restarts a node that the kernel has killed, so nothing else would reveal it. */
+function memoryVerdicts({ cluster }: Fixture, { nodeMemory, nodes }: ChaosOptions): Outcome["verdicts"] {
+  const kills = cluster.limiter?.usage().oomKills;
+  const violations = kills ? [`${kills} out-of-memory kills`] : [];
+  return nodeMemory === undefined
+    ? []
+    : [{ checker: "memory limit", unit: "nodes", judged: nodes, needed: 1, violations }];
+}
+
+async function createFaultContext(
+  fixture: Fixture,
+  { durationMs, faults, isolation }: ChaosOptions,
+): Promise<FaultContext> {
   const flood = new Receipts(fixture.queryClient, {
     table: floodTable,
     writers: floodWriters,
@@ -94,6 +112,7 @@ async function createFaultContext(fixture: Fixture, { durationMs, faults }: Chao
   const beganMs = performance.now();
   return {
     fixture,
+    isolation,
     flood,
     log(line) {
       const written = countOf(fixture.load.history, true).acknowledged + fixture.receipts.acknowledged();
@@ -117,7 +136,7 @@ async function judge(
   if (options.history !== undefined) await writeFile(options.history, `${history.map(entryLine).join("\n")}\n`);
   const outcome: Outcome = {
     ...read,
-    verdicts: [...read.verdicts, ...combined.verdicts],
+    verdicts: [...read.verdicts, ...combined.verdicts, ...memoryVerdicts(fixture, options)],
     flood: await floodCount(flood, options),
     seed: options.seed,
     history,
@@ -135,7 +154,7 @@ async function judge(
   printProgress(
     why.length === 0
       ? `passed: nothing acknowledged was lost (seed ${options.seed})`
-      : `reproduce with: ${again(options)}`,
+      : `reproduce with: npm run chaos -- ${process.argv.slice(2).join(" ")}`,
   );
   return why.length === 0;
 }
@@ -143,25 +162,6 @@ async function judge(
 function floodCount(flood: Receipts, { faults }: ChaosOptions): Promise<Outcome["flood"]> | Outcome["flood"] {
   if (faults.some(({ name }) => name === "overload")) return flood.compare();
   return { acknowledged: 0, failed: 0, unknown: 0, lost: 0, strange: 0, examples: [] };
-}
-
-function again(options: ChaosOptions): string {
-  const { durationMs, seed, nodes, natsServers, faultsText, clients, moves, features } = options;
-  const words = {
-    duration: `${durationMs / 1000}s`,
-    seed,
-    nodes,
-    clients,
-    "nats-servers": natsServers,
-    faults: faultsText,
-    features: features.join(),
-    "node-cpu": options.nodeCpu?.join(),
-    "cpu-period": options.cpuPeriod,
-  };
-  return `npm run chaos -- ${Object.entries(words)
-    .filter(([, value]) => value !== undefined)
-    .map(([name, value]) => `--${name} ${value}`)
-    .join(" ")}${moves ? " --moves" : ""}`;
 }
 
 const options = readOptions(process.argv, partNames);

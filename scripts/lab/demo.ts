@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+
 // A three-minute demo. Replays a synthetic day at high speed on a real cluster, showing scaling and moves ahead of each
 // peak, then repeats the day without forecasts and compares the results.
 // - All started processes are stopped on exit.
@@ -15,7 +16,7 @@ import { createStage } from "./demo/stage.js";
 import { type Cleanup, runTrial } from "./live/cleanup.js";
 import { printTable } from "./live/figures.js";
 import { openScriptedDashboard } from "./live/scripted-dashboard.js";
-import { policyAt, scalingHorizon } from "./replay/options.js";
+import { nodeRangeOf, policyAt, refuse, scalingHorizon } from "./replay/options.js";
 import { runPolicy, type TrialResult } from "./replay/trial.js";
 
 const ceiling = { far: 100, near: 50 } as const;
@@ -42,22 +43,13 @@ const command = new Command("demo")
 const given = command.opts<{ seconds: string; nodes: string; enough?: string; page: string; alone?: true }>();
 const enough = given.enough === undefined ? Number.POSITIVE_INFINITY : Number(given.enough);
 const shownMs = Number(given.seconds) * 1000;
-const [, min, max] = /^(\d{1,2})(?:\.\.(\d{1,2}))?$/.exec(given.nodes) ?? [];
-const minNodes = max === undefined ? undefined : Number(min);
-const nodes = Number(max ?? min);
+const { nodes, minNodes } = nodeRangeOf(given.nodes, 2);
 if (!(shownMs >= 5000 && shownMs <= 3_600_000))
   refuse(`--seconds must be a number from 5 to 3600, not ${given.seconds}`);
 const port = given.page === "off" ? undefined : Number(given.page.replace(/^127\.0\.0\.1:|^localhost:/, ""));
 if (port !== undefined && !(Number.isInteger(port) && port >= 0 && port < 65_536))
   refuse(`--page must be a port of this machine or off, not ${given.page}`);
 if (!(enough >= 1)) refuse(`--enough must be at least 1, not ${given.enough}`);
-if (!(nodes >= 2 && nodes <= 16 && (minNodes ?? 1) >= 1 && (minNodes ?? 1) < nodes))
-  refuse(`--nodes must be a number from 2 to 16, or a range such as 2..5, not ${given.nodes}`);
-
-function refuse(why: string): never {
-  process.stderr.write(`CONFIG: ${why}\n`);
-  process.exit(1);
-}
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 const distance: Distance = minNodes === undefined ? "far" : "near";
@@ -97,7 +89,6 @@ const options = {
     ...policyAt(sampleMs),
     ...(minNodes === undefined ? {} : { scaling: { horizonMs: scalingHorizon(sampleMs) } }),
   },
-  page: "off",
 };
 
 interface Shown {

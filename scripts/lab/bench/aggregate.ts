@@ -8,8 +8,8 @@ import type { Cleanup } from "../live/cleanup.js";
 import { loadAverage, printProgress, printResults, spreadText } from "../live/figures.js";
 import { nodeLimitsOf } from "../live/node-limits.js";
 import { TrialCluster } from "../live/trial-cluster.js";
+import { fill, splitsOf } from "../load/fill.js";
 import { postgresMissing, startPostgres } from "../load/peers/postgres.js";
-import { fill, splitsOf } from "./fill.js";
 import { type BenchOptions, runBench } from "./options.js";
 
 const defaultRows = 1_000_000;

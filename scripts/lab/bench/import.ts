@@ -3,11 +3,8 @@
 // Benchmarks imports. Loads each file with the CLI into a range table keyed by series and time, then checks that a scan
 // and an aggregate match the file exactly. Files are CSV with the columns `series`, `timestamp…` and `value`.
 
-import { execFile } from "node:child_process";
 import { symlink } from "node:fs/promises";
 import { basename, join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import * as z from "zod";
 import type { Client } from "../../../cluster/client/index.js";
 import type { Cleanup } from "../live/cleanup.js";
@@ -28,8 +25,6 @@ interface Imported {
   readonly differences: readonly string[];
 }
 
-const run = promisify(execFile);
-const commandLine = fileURLToPath(new URL("../../foreshard.js", import.meta.url));
 const fragments = 8;
 const targetRowsPerSecond = 20_000;
 const differencesShown = 5;
@@ -72,7 +67,7 @@ async function importOne(cluster: TrialCluster, client: Client, path: string, ta
   });
   printProgress(`importing ${source.rows.length} rows of ${basename(path)}`);
   const { rows, rowsPerSecond } = imported.parse(
-    JSON.parse(await foreshard(cluster, importArguments(table, link, source))),
+    JSON.parse(await cluster.command(...importArguments(table, link, source), "--json")),
   );
   const read = await compareRows(client, table, source);
   const sums = await compareSums(client, table, source);
@@ -101,10 +96,6 @@ function splitKeys({ rows }: SeriesFile): [string, Date][] {
     (_, at) => sorted[Math.floor(((at + 1) * sorted.length) / fragments)],
   );
   return cuts.flatMap((row) => (row === undefined ? [] : [[row.series, new Date(row.timeMs)]]));
-}
-
-async function foreshard({ dataDir }: TrialCluster, words: readonly string[]): Promise<string> {
-  return (await run(process.execPath, [commandLine, ...words, "--data-dir", dataDir, "--json"])).stdout;
 }
 
 interface StoredRow {

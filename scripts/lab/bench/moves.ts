@@ -7,9 +7,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Command, Option } from "commander";
 import type { Client, MoveInfo } from "../../../cluster/client/index.js";
 import { type Strategy, strategies } from "../../../src/ledger/move.js";
+import { numberIn, positiveNumber } from "../live/arguments.js";
 import { type Cleanup, runTrial } from "../live/cleanup.js";
 import { loadAverage, median, printProgress, printResults } from "../live/figures.js";
-import { type NodeLimits, nodeLimitsOf, positiveNumber, withNodeLimitOptions } from "../live/node-limits.js";
+import { type NodeLimits, nodeLimitsOf, withNodeLimitOptions } from "../live/node-limits.js";
 import { TrialCluster } from "../live/trial-cluster.js";
 import { Generator } from "../load/generator.js";
 import { libraryCaller } from "../load/peers/library.js";
@@ -215,10 +216,6 @@ function whole(number: number): string {
   return number.toFixed(0);
 }
 
-function notNegative(text: string): number {
-  return text === "0" ? 0 : positiveNumber(text);
-}
-
 const command = withNodeLimitOptions(new Command("bench moves"))
   .description("Moves one fragment with each strategy under load, and reports latency and write pauses.")
   .option("--json", "print the results as JSON")
@@ -229,7 +226,7 @@ const command = withNodeLimitOptions(new Command("bench moves"))
   .option("--connections <count>", "number of connections that the clients share", positiveNumber, 4)
   .option("--rows <count>", "rows of the fragment", positiveNumber, 20_000)
   .option("--bytes <count>", "bytes of each row's value", positiveNumber, 200)
-  .option("--think <ms>", "think time between a client's operations", notNegative, 2)
+  .option("--think <ms>", "think time between a client's operations", numberIn(0, 60_000), 2)
   .addOption(new Option("--only <strategy>", "one strategy only").choices([...strategies]))
   .allowExcessArguments(false)
   .parse();

@@ -2,6 +2,7 @@
 
 import { Command, InvalidArgumentError } from "commander";
 import { readDuration } from "../../../src/text/duration.js";
+import { integerIn, wholeNumber } from "../live/arguments.js";
 import { type Cleanup, runTrial } from "../live/cleanup.js";
 import { type NodeLimits, nodeLimitsOf, withNodeLimitOptions } from "../live/node-limits.js";
 
@@ -30,25 +31,15 @@ export async function runBench(
   const command = new Command(about.name)
     .description(about.description)
     .option("--json", "print the results as JSON")
-    .option("--seed <number>", "random seed of the workload", "1")
-    .option("--tries <count>", "repetitions of each measurement", String(about.tries));
+    .option("--seed <number>", "random seed of the workload", integerIn(0), 1)
+    .option("--tries <count>", "repetitions of each measurement", wholeNumber, about.tries);
   if (about.argument === undefined) command.allowExcessArguments(false);
   else command.argument(about.argument.name, about.argument.description);
   if (about.hasNodes) withNodeLimitOptions(command);
   command.parse();
-  const { json, seed, tries } = command.opts<{ json?: true; seed: string; tries: string }>();
-  if (!isWhole(seed, 0) || !isWhole(tries, 1)) {
-    process.stderr.write("CONFIG: --seed and --tries must be whole numbers, tries at least 1\n");
-    process.exit(1);
-  }
-  const choice = { isJson: json === true, seed: Number(seed), tries: Number(tries), arguments: command.args };
+  const { json, seed, tries } = command.opts<{ json?: true; seed: number; tries: number }>();
+  const choice = { isJson: json === true, seed, tries, arguments: command.args };
   await runTrial((cleanup) => bench({ ...choice, ...nodeLimitsOf(command.opts()) }, cleanup));
-}
-
-/** Commander parser for a positive integer. */
-export function wholeNumber(text: string): number {
-  if (!isWhole(text, 1)) throw new InvalidArgumentError("Expected a positive integer.");
-  return Number(text);
 }
 
 /** Commander parser for a positive duration. Returns milliseconds. */
@@ -56,8 +47,4 @@ export function duration(text: string): number {
   const ms = readDuration(text);
   if (!(ms > 0)) throw new InvalidArgumentError("Expected a duration such as 30s, 5m or 1h.");
   return ms;
-}
-
-function isWhole(text: string, min: number): boolean {
-  return Number.isInteger(Number(text)) && Number(text) >= min;
 }

@@ -11,10 +11,10 @@ import { provenance } from "../comparison/provenance.js";
 import { reportOf } from "../comparison/report.js";
 import { failedRequests, type Results, type Round, type Settings } from "../comparison/results.js";
 import { prepareSystem, type System } from "../comparison/systems.js";
+import { wholeNumber } from "../live/arguments.js";
 import { type Cleanup, runTrial, withCleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
 import { reportingSteal } from "../live/steal.js";
-import { wholeNumber } from "./options.js";
 
 interface Options extends Omit<Settings, "warmSeconds" | "settleSeconds" | "idleSeconds" | "valueBytes"> {
   readonly systems: readonly string[];

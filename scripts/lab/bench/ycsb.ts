@@ -4,7 +4,8 @@
 // - One system runs at a time. Rounds are interleaved, and ratios are computed within a round.
 // - Systems that are not installed are reported as missing.
 
-import { Command, InvalidArgumentError, Option } from "commander";
+import { Command, Option } from "commander";
+import { numberIn, wholeNumber } from "../live/arguments.js";
 import { type Cleanup, runTrial, withCleanup } from "../live/cleanup.js";
 import { median, printProgress, printResults } from "../live/figures.js";
 import { type NodeLimits, nodeLimitsOf, withNodeLimitOptions } from "../live/node-limits.js";
@@ -16,7 +17,6 @@ import { measurePhase } from "../load/phase.js";
 import { Clients } from "../load/processes.js";
 import { sum } from "../load/statistics.js";
 import { type Workload, workloads } from "../load/workloads.js";
-import { wholeNumber } from "./options.js";
 
 interface Choice extends NodeLimits {
   readonly json?: true;
@@ -247,11 +247,6 @@ function ratioTo(name: string, own: readonly Line[], others: readonly Line[], fi
   return mid === undefined ? [] : [`${name} ${mid.toFixed(2)}`];
 }
 
-function share(text: string): number {
-  const number = Number(text);
-  if (!(number > 0 && number <= 1)) throw new InvalidArgumentError("Expected a number above 0 and at most 1.");
-  return number;
-}
 const list = (text: string): number[] => text.split(",").map(wholeNumber);
 const names = (text: string): string[] => text.split(",");
 
@@ -275,7 +270,7 @@ const command = withNodeLimitOptions(new Command("bench"))
   .addOption(new Option("--systems <names>", "names of the systems to measure").argParser(names))
   .addOption(
     new Option("--at <share>", "repeat each workload open-loop at this fraction of its peak rate, e.g. 0.7").argParser(
-      share,
+      numberIn(0.001, 1),
     ),
   )
   .option("--smoke", "one short round as a smoke test")

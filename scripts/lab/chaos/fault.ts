@@ -4,7 +4,7 @@ import type { Fixture } from "../live/fixture.js";
 import type { Receipts } from "../live/receipts.js";
 
 /** A cluster setup that a fault requires. */
-export type Prerequisite = "threeServers" | "wires" | "disk";
+export type Prerequisite = "threeServers" | "wires" | "disk" | "processes";
 
 /** Random parameters of one injection. */
 export interface Draw {
@@ -18,6 +18,7 @@ export interface Draw {
 /** The cluster and workloads on which faults act. */
 export interface FaultContext {
   readonly fixture: Fixture;
+  readonly isolation: "threads" | "processes";
   /** Rows that are inserted only while there is an overload. */
   readonly flood: Receipts;
   log(line: string): void;

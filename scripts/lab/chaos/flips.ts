@@ -17,7 +17,7 @@ import { fileFault, nodeStore, replace, scratchPathOf, serverIndex } from "./fil
 import { nodeNames, serverNames } from "./processes.js";
 
 export const flipFaults: readonly FaultKind[] = [
-  fileFault("nodeFlip", "flip", flipInNode),
+  { ...fileFault("nodeFlip", "flip", flipInNode), needs: ["processes"] },
   { ...fileFault("storeFlip", "flip", flipInServer), needs: ["threeServers"] },
 ];
 

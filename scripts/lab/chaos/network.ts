@@ -2,8 +2,9 @@
 // bytes until it heals, as TCP retransmission would.
 
 import type { LinkConditions } from "../live/proxy.js";
+import type { TrialCluster } from "../live/trial-cluster.js";
 import { chosen, type Draw, type FaultContext, type FaultKind, type Injection, seconds } from "./fault.js";
-import { partNames, serverNames } from "./processes.js";
+import { serverNames } from "./processes.js";
 
 const cut = Number.POSITIVE_INFINITY;
 const hostNames = /^[ncr]\d+$/;
@@ -48,7 +49,7 @@ function hostFault(name: string, group: string, passing: (draw: Draw) => Passing
     ...kind(name, group),
     async inject({ fixture }, draw) {
       const { cluster } = fixture;
-      const victim = chosen(await partNames(cluster, hostNames), draw);
+      const victim = chosen(connectedHosts(cluster), draw);
       if (victim === undefined) return undefined;
       const { outboundMs, inboundMs, words } = passing(draw);
       const conditions: LinkConditions = { outMs: outboundMs, backMs: inboundMs };
@@ -82,9 +83,14 @@ function serverFault(name: string, group: string, passing: (draw: Draw) => Passi
 
 async function dropHost({ fixture }: FaultContext, draw: Draw): Promise<Injection | undefined> {
   const { cluster } = fixture;
-  const victim = chosen(await partNames(cluster, hostNames), draw);
+  const victim = chosen(connectedHosts(cluster), draw);
   if (victim === undefined || cluster.proxies.drop(victim) === 0) return undefined;
   return { words: `${victim}'s connection dropped`, atMs: performance.now() };
+}
+
+function connectedHosts({ ready, proxies }: TrialCluster): readonly string[] {
+  const names = new Set(ready.natsServers.flatMap((_, server) => proxies.connected(server)));
+  return [...names].filter((name) => hostNames.test(name)).sort();
 }
 
 function lasting(what: string, { lastsMs }: Draw, heal: () => void): Injection {

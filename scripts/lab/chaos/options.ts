@@ -5,7 +5,7 @@ import { resolve } from "node:path";
 import { Command } from "commander";
 import * as z from "zod";
 import { allFeatures, type Feature, featuresOf } from "../combined/features.js";
-import { type NodeLimits, nodeLimitsOf, withNodeLimitOptions } from "../live/node-limits.js";
+import { limitedResources, type NodeLimits, nodeLimitsOf, withNodeLimitOptions } from "../live/node-limits.js";
 import { currentBuild, scriptOf } from "../upgrade/release.js";
 import { catalogue, defaultFaults, faultNames, kindsOf, needsOf } from "./catalogue.js";
 import type { FaultKind } from "./fault.js";
@@ -15,10 +15,10 @@ export interface ChaosOptions extends NodeLimits {
   readonly seed: number;
   readonly nodes: number;
   readonly natsServers: 1 | 3;
+  readonly isolation: "threads" | "processes";
+  readonly nodeThreads?: number | undefined;
   readonly clients: number;
   readonly faults: readonly FaultKind[];
-  /** The value of `--faults` as given. */
-  readonly faultsText: string;
   /** Whether fragments are moved continuously. */
   readonly moves: boolean;
   /** Features of the combined workload. */
@@ -49,7 +49,10 @@ const units: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000 };
 
 /** The options that only one profile has. */
 const profileOptions = {
-  features: ["nodes", "clients", "faults", "moves", "features", "history", "nodeCpu", "cpuPeriod"],
+  features: [
+    ...["nodes", "isolation", "nodeThreads", "clients", "faults", "moves", "features", "history"],
+    ...Object.keys(nodeLimitsOf({})),
+  ],
   limits: ["build", "parts"],
 };
 
@@ -79,10 +82,12 @@ const schema = z.object({
     .enum(["1", "3"], { error: "--nats-servers must be 1 or 3" })
     .transform((text): 1 | 3 => (text === "3" ? 3 : 1))
     .optional(),
+  isolation: z.enum(["threads", "processes"], { error: "--isolation must be threads or processes" }),
+  nodeThreads: whole("node-threads", 1, 16).optional(),
   clients: whole("clients", 1, 200),
   faults: z.string().transform((text, context) => {
     const kinds = kindsOf(text);
-    if (!("unknown" in kinds)) return { kinds, text };
+    if (!("unknown" in kinds)) return kinds;
     context.addIssue(
       `unknown fault ${JSON.stringify(kinds.unknown)}; --faults takes a comma-separated list of ${faultNames.join(", ")}`,
     );
@@ -113,6 +118,8 @@ export function readOptions(
     )
     .option("--seed <number>", "random seed of the workload and the faults", "1")
     .option("--nodes <count>", "number of nodes", "4")
+    .option("--isolation <kind>", "run the hosts as processes or as threads", "processes")
+    .option("--node-threads <count>", "threads that the nodes share (default: as in foreshard start)")
     .option("--nats-servers <count>", "1 or 3 (default: 1, or 3 where a fault needs them)")
     .option("--clients <count>", "number of closed-loop clients", "12")
     .option("--faults <kinds>", "faults to inject, from the list below", defaultFaults)
@@ -155,7 +162,11 @@ export function readOptions(
     const durationMs = isGiven("duration") ? duration : undefined;
     return { seed: rest.seed, durationMs, natsServers: natsServers ?? 1, build: resolve(build), parts, isJson: json };
   }
-  const needsThree = faults.kinds.filter(({ needs }) => needs.includes("threeServers"));
+  if (rest.isolation === "threads" && limitedResources(command.opts()).length > 0)
+    return { mistake: "limits of the nodes apply to processes: omit --isolation threads" };
+  if (rest.isolation === "processes" && rest.nodeThreads !== undefined)
+    return { mistake: "--node-threads needs --isolation threads" };
+  const needsThree = faults.filter(({ needs }) => needs.includes("threeServers"));
   if (natsServers === 1 && needsThree.length > 0) {
     const names = needsThree.map(({ name }) => name).join(", ");
     return { mistake: `--faults ${names} need three nats-servers: omit --nats-servers or set it to 3` };
@@ -163,10 +174,9 @@ export function readOptions(
   return {
     ...rest,
     ...nodeLimitsOf(command.opts()),
-    natsServers: natsServers ?? (needsOf(faults.kinds).has("threeServers") ? 3 : 1),
+    natsServers: natsServers ?? (needsOf(faults).has("threeServers") ? 3 : 1),
     durationMs: duration,
-    faults: faults.kinds,
-    faultsText: faults.text,
+    faults,
     features: [...new Set([...(features ?? featuresOf(rest.seed)), "faults" as const])],
     isJson: json,
     history,

@@ -1,4 +1,5 @@
-// Process faults: kill, suspension and graceful stop.
+// Process faults: kill, suspension and graceful stop. Where hosts are threads, a kill ends the thread with all its
+// hosts, and a suspension stops the supervisor's whole process.
 
 import { leaderNames, readNodes } from "../live/locations.js";
 import { handOver } from "../live/nats-admin.js";
@@ -10,10 +11,13 @@ type Names = (stage: FaultContext) => Promise<readonly string[]>;
 const instant = [0, 0] as const;
 
 export const processFaults: readonly FaultKind[] = [
-  killing("node", nodeNames),
-  killing("leader", ({ fixture }) => leaderNames(fixture.queryClient)),
-  killing("router", ({ fixture }) => partNames(fixture.cluster, /^r\d+$/)),
-  killing("nats", serverNames, ["servers"]),
+  killing("node", async () => /^(n\d+|nodes)\b/),
+  killing(
+    "leader",
+    async ({ fixture }) => new RegExp(`^(${(await leaderNames(fixture.queryClient)).join("|")})(\\.|$)`),
+  ),
+  killing("router", async () => /^r\d+\b/),
+  killing("nats", async () => /^nats-\d+$/, ["servers"]),
   { ...plain("pause"), joins: true, lastsMs: [2_000, 4_500], inject: (stage, draw) => freeze(stage, draw, primaries) },
   {
     ...plain("natsPause", ["servers"]),
@@ -28,13 +32,27 @@ function plain(name: string, groups: readonly string[] = []) {
   return { name, groups, needs: [], joins: false, lastsMs: instant } as const;
 }
 
-function killing(name: string, names: Names, groups: readonly string[] = []): FaultKind {
+function killing(
+  name: string,
+  pattern: (stage: FaultContext) => Promise<RegExp>,
+  groups: readonly string[] = [],
+): FaultKind {
   return {
     ...plain(name, ["kill", ...groups]),
     joins: true,
     async inject(stage, draw) {
-      const victim = chosen(await names(stage), draw);
-      if (victim === undefined || !(await stage.fixture.cluster.signal(victim, "SIGKILL"))) return undefined;
+      const { cluster } = stage.fixture;
+      const like = await pattern(stage);
+      const thread = chosen(
+        (await cluster.threads()).filter((one) => like.test(one)),
+        draw,
+      );
+      if (thread !== undefined) {
+        await cluster.endThread(thread);
+        return { words: `thread ${thread} ended`, atMs: performance.now() };
+      }
+      const victim = chosen(await partNames(cluster, like), draw);
+      if (victim === undefined || !(await cluster.signal(victim, "SIGKILL"))) return undefined;
       return { words: `kill -9 ${victim}`, atMs: performance.now() };
     },
   };
@@ -69,8 +87,9 @@ async function stopServer(stage: FaultContext, draw: Draw): Promise<Injection | 
   return { words: `${victim} stopped gracefully`, atMs };
 }
 
-/** Nodes that hold at least one primary. */
-async function primaries({ fixture }: FaultContext): Promise<readonly string[]> {
+/** The processes that hold at least one primary. */
+async function primaries({ fixture, isolation }: FaultContext): Promise<readonly string[]> {
+  if (isolation === "threads") return ["supervisor"];
   const { nodes } = await readNodes(fixture.queryClient);
   return nodes.filter(({ state, primaries }) => state === "up" && primaries > 0).map(({ id }) => id);
 }

@@ -9,7 +9,7 @@ import { nodeNames, serverNames } from "./processes.js";
 const lastsMs = [2_000, 5_000] as const;
 
 export const rollbackFaults: readonly FaultKind[] = [
-  { ...fileFault("nodeOld", "oldFolder", rollBackNode), lastsMs },
+  { ...fileFault("nodeOld", "oldFolder", rollBackNode), lastsMs, needs: ["processes"] },
   { ...fileFault("storeOld", "oldFolder", rollBackStore), lastsMs, needs: ["threeServers"] },
 ];
 

@@ -4,12 +4,9 @@
 // during the backup is at most 1.5 times the baseline, digests match, all requests succeed and no acknowledged write is
 // lost.
 
-import { execFile } from "node:child_process";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { Command, InvalidArgumentError } from "commander";
 import type { Client } from "../../../cluster/client/index.js";
 import { checkBackup } from "../../backup/restore.js";
@@ -52,8 +49,6 @@ function bytes(text: string): number {
   return Number(found[1]) * units[found[2] === "GB" ? "GB" : "MB"];
 }
 
-const run = promisify(execFile);
-const program = fileURLToPath(new URL("../../foreshard.js", import.meta.url));
 const table = "bulk";
 const restored = "bulk-again";
 const documentBytes = 8_000;
@@ -72,7 +67,6 @@ async function check(cleanup: Cleanup): Promise<boolean> {
   const client = await cluster.client(cleanup);
   await client.admin.createTable({ name: table, fragments: 12 });
   await fill(client);
-  const url = cluster.ready.natsUrl;
   const address = { kind: "router", login: cluster.login, table } as const;
   const load = await Clients.start(cleanup, address, { rows: 1000, documents: 200, deadlineMs, isVerified: true });
   await load.load();
@@ -90,22 +84,19 @@ async function check(cleanup: Cleanup): Promise<boolean> {
     cleanup.later(() => rm(folder, { recursive: true, force: true }));
     folders.push(folder);
     const more = options.rate === undefined ? [] : ["--rate", options.rate];
-    windows.push(await during("backup", () => foreshard(url, ["backup", "--out", folder, "--tables", table, ...more])));
+    windows.push(await during("backup", () => cluster.command("backup", "--out", folder, "--tables", table, ...more)));
     windows.push(await idle("after"));
   }
-  windows.push(
-    await during("restore", () =>
-      foreshard(url, [
-        "restore",
-        "--from",
-        folders[0] ?? "",
-        "--as",
-        `${table}=${restored}`,
-        "--rate",
-        options.restoreRate,
-      ]),
-    ),
-  );
+  const restore = [
+    "restore",
+    "--from",
+    folders[0] ?? "",
+    "--as",
+    `${table}=${restored}`,
+    "--rate",
+    options.restoreRate,
+  ];
+  windows.push(await during("restore", () => cluster.command(...restore)));
   const rows = await load.readBack();
   return judge(windows, rows, folders[0] ?? "", await digests(client));
 }
@@ -118,10 +109,6 @@ async function fill(client: Client): Promise<void> {
     return client.table(table).put(`row/${n}`, { n, text }, { deadlineMs: 60_000 });
   });
   printProgress(`${rows} rows of ${documentBytes} bytes written in ${secondsText(performance.now() - beganMs)}`);
-}
-
-async function foreshard(url: string, args: readonly string[]): Promise<void> {
-  await run(process.execPath, [program, ...args, "--url", url], { maxBuffer: 64 * 1024 * 1024 });
 }
 
 interface Digests {

@@ -10,9 +10,9 @@ import { checkEstimate } from "../capacity/estimate.js";
 import { checkFivefold, checkGoodput, checkUsers, type Flood, findPeak } from "../capacity/overload.js";
 import { checkScaleOut, checkUnevenNodes } from "../capacity/placement.js";
 import { type Scenario, Suite, type SuiteOptions, scenarioText } from "../capacity/suite.js";
+import { positiveNumber, positiveNumbers } from "../live/arguments.js";
 import { type Cleanup, runTrial } from "../live/cleanup.js";
 import { type Finding, Findings } from "../live/findings.js";
-import { positiveNumber, positiveNumbers } from "../live/node-limits.js";
 import { type Path, paths } from "../load/peers/peer.js";
 import { type Mix, mixes } from "../load/workloads.js";
 

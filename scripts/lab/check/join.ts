@@ -4,8 +4,8 @@
 // with 0 only if both requirements are met.
 
 import { Command } from "commander";
-import { wholeNumber } from "../bench/options.js";
 import { JoinTrial, type Share } from "../join/trial.js";
+import { wholeNumber } from "../live/arguments.js";
 import { type Cleanup, runTrial } from "../live/cleanup.js";
 import { type CheckedLine, printChecked, printProgress } from "../live/figures.js";
 import { reportingSteal } from "../live/steal.js";

@@ -1,10 +1,12 @@
 #!/usr/bin/env node
+
 // Fills an indexed table and reads its top 20 rows. Exits with 0 only if they are correct and each fragment examined
 // about 20 rows. The latency is printed next to that of a get, but depends too much on the machine to decide the check.
 
 import { isDeepStrictEqual } from "node:util";
-import { Command, InvalidArgumentError } from "commander";
+import { Command } from "commander";
 import type { Table } from "../../../cluster/client/index.js";
+import { wholeNumber } from "../live/arguments.js";
 import { type Cleanup, runTrial } from "../live/cleanup.js";
 import { type CheckedLine, loadAverage, median, printChecked, printProgress, secondsText } from "../live/figures.js";
 import { forEachOf } from "../live/loops.js";
@@ -12,17 +14,12 @@ import { TrialCluster } from "../live/trial-cluster.js";
 
 const options = new Command("check ordered")
   .description("Counts the rows examined for the top 20 of an indexed table, and compares its latency with a get.")
-  .option("--rows <count>", "rows to load", positive, 1_000_000)
-  .option("--fragments <count>", "fragments of the table", positive, 16)
+  .option("--rows <count>", "rows to load", wholeNumber, 1_000_000)
+  .option("--fragments <count>", "fragments of the table", wholeNumber, 16)
   .option("--json", "print the results as JSON")
   .allowExcessArguments(false)
   .parse()
   .opts<{ rows: number; fragments: number; json?: true }>();
-
-function positive(text: string): number {
-  if (!/^[1-9]\d*$/.test(text)) throw new InvalidArgumentError("Expected a positive whole number.");
-  return Number(text);
-}
 
 const name = "orders";
 const top = { orderBy: { field: "amount", direction: "desc" }, limit: 20 } as const;

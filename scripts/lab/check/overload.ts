@@ -1,9 +1,9 @@
 #!/usr/bin/env node
+
 // Offers a cluster more than it can serve. Exits with 0 only if every requirement of the selected parts is met.
 
 import { Command, Option } from "commander";
 import { limits } from "../../../src/config/limits.js";
-import { wholeNumber } from "../bench/options.js";
 import {
   checkBulkLoad,
   checkFivefold,
@@ -13,10 +13,11 @@ import {
   findPeak,
 } from "../capacity/overload.js";
 import { Testbed } from "../capacity/testbed.js";
+import { integerIn, positiveNumber, wholeNumber } from "../live/arguments.js";
 import { type Cleanup, runTrial, withCleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
 import { Findings } from "../live/findings.js";
-import { type NodeLimits, nodeLimitsOf, positiveNumber, withNodeLimitOptions } from "../live/node-limits.js";
+import { type NodeLimits, nodeLimitsOf, withNodeLimitOptions } from "../live/node-limits.js";
 import { type Path, paths } from "../load/peers/peer.js";
 import { type Mix, mixes } from "../load/workloads.js";
 
@@ -58,7 +59,7 @@ const options = withNodeLimitOptions(new Command("check overload"))
   .option("--peak <number>", "peak goodput in queries per second (default: measure it)", positiveNumber)
   .option("--deadline <ms>", "request deadline", wholeNumber, limits.defaultDeadlineMs)
   .option("--rows <count>", "rows of 1 kB that the part bulk loads", wholeNumber, 1_000_000)
-  .option("--capacity <number>", "limit of each node in queries/s; none if 0", Number, 0)
+  .option("--capacity <number>", "limit of each node in queries/s; none if 0", integerIn(0), 0)
   .option("--nodes <count>", "number of nodes", wholeNumber, 3)
   .option("--processes <count>", "number of client processes", wholeNumber, 1)
   .addOption(new Option("--isolation <kind>", "of the hosts").choices(["threads", "processes"]).default("threads"))

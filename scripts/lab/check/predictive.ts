@@ -1,10 +1,11 @@
 #!/usr/bin/env node
+
 // Replays recorded days against CPU-limited nodes with three replicas, and compares a static cluster sized for the peak,
 // the Kubernetes autoscaler's algorithm and predictive scaling.
 
 import { mkdir, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { Command, InvalidArgumentError, Option } from "commander";
+import { Command, Option } from "commander";
 import { limits } from "../../../src/config/limits.js";
 import { reactiveTarget } from "../../../src/scaling/settings.js";
 import { readTraces } from "../../cli/trace-file.js";
@@ -26,9 +27,9 @@ import {
 } from "../experiment/score.js";
 import { minNodes, runPolicy, startLimited, type TrialOptions } from "../experiment/trial.js";
 import { checkLength, type Workload, workloadOf } from "../experiment/workload.js";
+import { integerIn, positiveNumber } from "../live/arguments.js";
 import { type Cleanup, runTrial, withCleanup } from "../live/cleanup.js";
 import { printChecked, printProgress, printTable } from "../live/figures.js";
-import { positiveNumber } from "../live/node-limits.js";
 import { sum } from "../load/statistics.js";
 import type { Recorded } from "../replay/demand.js";
 import { onGrid } from "../replay/recorded.js";
@@ -45,27 +46,22 @@ interface Options extends Omit<TrialOptions, "nodeCapacity"> {
 
 const rampStartRate = 3000;
 
-const integerFrom = (min: number) => (text: string) => {
-  if (!/^\d+$/.test(text) || Number(text) < min) throw new InvalidArgumentError(`Expected an integer from ${min}.`);
-  return Number(text);
-};
-
 const command = new Command("check predictive")
   .description("Compares static, reactive and predictive scaling on real nodes. Needs an otherwise idle machine.")
   .requiredOption("--trace <files...>", "load traces; the first series of each is replayed separately")
   .addOption(new Option("--policies <names...>", "policies to run").choices(policies).default(policies, "all"))
-  .option("--runs <count>", "runs of each policy on each trace", integerFrom(1), 2)
-  .option("--nodes <count>", "size of the static cluster", integerFrom(minNodes), 6)
+  .option("--runs <count>", "runs of each policy on each trace", integerIn(1), 2)
+  .option("--nodes <count>", "size of the static cluster", integerIn(minNodes), 6)
   .option("--fill <share>", "peak load as a fraction of the static cluster's capacity", positiveNumber, 0.75)
   .option("--node-cpu <cores>", "CPU quota of each node", positiveNumber, 0.1)
   .option("--no-optimize", "turn off V8's optimizing compiler in the nodes")
-  .option("--extra-nodes <count>", "nodes by which scaling may exceed the static cluster", integerFrom(0), 2)
+  .option("--extra-nodes <count>", "nodes by which scaling may exceed the static cluster", integerIn(0), 2)
   .option("--reactive-target <share>", "utilization that the reactive policy aims for", positiveNumber, reactiveTarget)
   .option("--node-capacity <requests>", "requests/s of a node, to scale the load (default: a ramp)", positiveNumber)
-  .option("--rows <count>", "further rows of 1,000 bytes, which the load does not use", integerFrom(0), 20_000)
+  .option("--rows <count>", "further rows of 1,000 bytes, which the load does not use", integerIn(0), 20_000)
   .option("--speed <times>", "how many times faster than recorded", positiveNumber, 150)
-  .option("--past-days <count>", "days of the trace that the forecaster gets as history", integerFrom(1), 16)
-  .option("--warm-hours <count>", "hours of the trace before the policy and the measurement", integerFrom(0), 2)
+  .option("--past-days <count>", "days of the trace that the forecaster gets as history", integerIn(1), 16)
+  .option("--warm-hours <count>", "hours of the trace before the policy and the measurement", integerIn(0), 2)
   .option("--hours <count>", "hours of the trace to measure", positiveNumber, 24)
   .option("--latency-objective <ms>", "max p99 of a second", positiveNumber, limits.defaultLatencyObjectiveMs)
   .option("--images <folder>", "write a plot of each trace and run to this folder")

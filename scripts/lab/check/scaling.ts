@@ -3,9 +3,9 @@
 // replicas are spread evenly. Exits with 0 only if every requirement is met.
 
 import { Command, InvalidArgumentError } from "commander";
+import { positiveNumber } from "../live/arguments.js";
 import { type Cleanup, runTrial, withCleanup } from "../live/cleanup.js";
 import { printChecked, printProgress, printTable } from "../live/figures.js";
-import { positiveNumber } from "../live/node-limits.js";
 import { initialNodes, type Measurement, measure, type ScalingOptions } from "../scaling/measure.js";
 import { figureRows, verdicts } from "../scaling/report.js";
 

@@ -120,7 +120,7 @@ export function createStage(page: ScriptedDashboard, setting: StageSetting): Sta
         tables: [
           {
             ...{ name: "all regions", perSecond: last.queries, slowMs: Math.round(last.p99Ms) },
-            medianMs: Math.round(meter.quantile(0.5, Math.max(0, Math.floor(elapsedMs / windowMs) - 3)) * 10) / 10,
+            medianMs: Math.round(last.p50Ms * 10) / 10,
             ...{ refused: 0, again: lost, unknown: 0 },
           },
         ],

@@ -14,15 +14,12 @@ export class ResizeLog {
   private readonly estimates: { readonly qps: number; readonly uncertainty: number }[] = [];
   private running: readonly string[] | undefined;
 
-  constructor(
-    private readonly testbed: Testbed,
-    private readonly beginsAtMs: number,
-  ) {}
+  constructor(private readonly testbed: Testbed) {}
 
   /** Returns false if the current second has been recorded already. */
-  async poll(): Promise<boolean> {
+  async poll(beganAtMs: number): Promise<boolean> {
     const { cluster, client } = this.testbed;
-    const isDue = (): boolean => this.nodes.length <= (Date.now() - this.beginsAtMs) / 1000;
+    const isDue = (): boolean => this.nodes.length <= (Date.now() - beganAtMs) / 1000;
     if (!isDue()) return false;
     const running = (await cluster.parts()).flatMap(({ name }) => (/^n\d+$/.test(name) ? name : []));
     for (const node of running)

@@ -1,20 +1,15 @@
 // Runs one policy on a fresh cluster of CPU-limited nodes. The cluster is told neither its capacity nor the quota.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cluster/nats-server/until.js";
 import { groupOf } from "../../../src/load/group.js";
-import { streams } from "../../../src/names/subjects.js";
 import { document, fragments, rows, Testbed, tableName } from "../capacity/testbed.js";
 import type { Cleanup } from "../live/cleanup.js";
-import { observing } from "../live/loops.js";
 import { withSpeed } from "../live/machine-speed.js";
-import { withStreams } from "../live/nats-admin.js";
 import { reportingSteal } from "../live/steal.js";
 import type { Clients } from "../load/processes.js";
 import { mixed } from "../load/workloads.js";
-import { backfill } from "../replay/backfill.js";
+import { playTrace } from "../replay/harness.js";
 import { policyAt, sampleMsAt, scalingHorizon } from "../replay/options.js";
-import { samplesUntilReported, slotSamples } from "../replay/trial.js";
 import { MarkerRows } from "./marker-rows.js";
 import { ResizeLog } from "./resizes.js";
 import type { Observed, Policy } from "./score.js";
@@ -86,35 +81,30 @@ export async function runPolicy(
   const { cluster, client } = testbed;
   await generator.run(mixed, { rate: Math.round(nodes * nodeCapacity * fill), seconds: busySeconds });
 
-  await sleep(samplesUntilReported * sampleMs);
-  await replaceLeader(testbed);
-  await withStreams(cluster, (manager) => manager.streams.purge(streams.load));
   const ids = (await client.cluster.fragments(tableName)).map(({ id }) => id);
-  const slotMs = slotSamples * sampleMs;
-  // A partial step of the forecast would under-report the load.
-  await sleep(slotMs - (Date.now() % slotMs));
-  const beginsAtMs = Date.now();
-  const load = generator.run(mixed, ...workload.steps);
-  const history = { beginsAtMs, slotMs, speed, lengthMs: (pastDays * 86_400_000) / speed, seed: 1 };
-  await backfill({ ...workload, ...history, cluster, fragments: ids, group: groupOf(cluster.login.user, {}) });
-  // The forecaster reads the history when it starts. That saturates a small machine, which must not cause a scale-out.
-  await cluster.signal("f1", "SIGKILL");
-  await sleep(Math.max(0, beginsAtMs + 1000 * workload.warmSeconds - Date.now()));
-  await client.admin.setPolicy({ mode: policy, ...(policy === "static" ? {} : { scaling: lowerBound }) });
-
-  const log = new ResizeLog(testbed, beginsAtMs);
+  const log = new ResizeLog(testbed);
   const writes: Promise<void>[] = [];
-  const poll = async (): Promise<void> => {
-    if (await log.poll()) writes.push(...Array.from({ length: markersPerPoll }, () => markers.add()));
-  };
-  const { result: seconds, speed: machineSpeed } = await withSpeed(() => reportingSteal(() => observing(load, poll)));
+  const { result, beganAtMs } = await playTrace({
+    ...{ ...workload, cluster, client, sampleMs, speed, seed: 1, fragments: ids, pollMs: 500 },
+    pastMs: (pastDays * 86_400_000) / speed,
+    group: groupOf(cluster.login.user, {}),
+    policy: { mode: policy, ...(policy === "static" ? {} : { scaling: lowerBound }) },
+    // Reading the history saturates a small machine, which must not cause a scale-out.
+    staticMs: 1000 * workload.warmSeconds,
+    afterSetUp: () => replaceLeader(testbed),
+    load: () => withSpeed(() => reportingSteal(() => generator.run(mixed, ...workload.steps))),
+    async observe(beganAtMs) {
+      if (await log.poll(beganAtMs)) writes.push(...Array.from({ length: markersPerPoll }, () => markers.add()));
+    },
+  });
+  const { result: seconds, speed: machineSpeed } = result;
   await Promise.all(writes);
   await cluster.limitNodes([1]);
   const replicaBytes = ((rows + options.rows) * document.value.length) / fragments;
   return {
     seconds: seconds.slice(workload.warmSeconds),
     nodes: workload.steps.map((_, second) => log.nodes[second] ?? log.nodes.at(-1) ?? 0).slice(workload.warmSeconds),
-    movedBytes: log.copiesSince(beginsAtMs + 1000 * workload.warmSeconds) * replicaBytes,
+    movedBytes: log.copiesSince(beganAtMs + 1000 * workload.warmSeconds) * replicaBytes,
     lost: await markers.countLost(),
     machineSpeed,
     calibration: log.calibration(),

@@ -9,12 +9,12 @@ import { loadHash } from "../../../cluster/platform/hash.js";
 import { compareBytes } from "../../../src/kernel/bytes.js";
 import { seededRandom } from "../../../src/kernel/random.js";
 import { positionOf } from "../../../src/table/key.js";
-import { fill } from "../bench/fill.js";
 import { document, tableName } from "../capacity/testbed.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { median } from "../live/figures.js";
 import { forEachOf } from "../live/loops.js";
 import { TrialCluster } from "../live/trial-cluster.js";
+import { fill } from "../load/fill.js";
 import { keyOf } from "../load/keys.js";
 import { Clients } from "../load/processes.js";
 

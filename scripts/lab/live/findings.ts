@@ -36,12 +36,20 @@ export class Findings {
     }
   }
 
-  /** Returns whether all requirements were met. */
-  print(isJson: boolean, facts: object): boolean {
+  /** Returns whether all requirements were met. What was measured for `others` is shown beside it, and not judged. */
+  print(isJson: boolean, facts: object, others: Readonly<Record<string, Findings>> = {}): boolean {
     const { results } = this;
     const passed = results.every((result) => result.passed || result.kind === "target");
-    const rows = results.map((result) => [result.scenario, result.criterion, result.measured, verdictOf(result)]);
-    printResults(isJson, ["scenario", "criterion", "measured", "result"], rows, { passed, results, ...facts });
+    const rows = results.map((result) => {
+      const { scenario, criterion, measured } = result;
+      const beside = Object.values(others).map(
+        (other) =>
+          other.results.find((one) => one.scenario === scenario && one.criterion === criterion)?.measured ?? "",
+      );
+      return [scenario, criterion, measured, verdictOf(result), ...beside];
+    });
+    const head = ["scenario", "criterion", "measured", "result", ...Object.keys(others)];
+    printResults(isJson, head, rows, { passed, results, ...others, ...facts });
     printProgress(`${passed ? "passed" : "FAILED"} in ${process.uptime().toFixed(0)} s`);
     return passed;
   }

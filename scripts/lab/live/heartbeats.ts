@@ -42,7 +42,8 @@ export class Heartbeats {
    * gaps between heartbeats count too.
    */
   async checkLeases(client: Client): Promise<Finding> {
-    const { maxGapMs, checkedAtMs } = this;
+    const { checkedAtMs } = this;
+    const maxGapMs = Math.max(this.maxGapMs, performance.now() - Math.min(...this.lastMs.values()));
     this.maxGapMs = 0;
     this.checkedAtMs = Date.now();
     const lost = (await client.cluster.incidents()).filter(

@@ -4,7 +4,8 @@
 import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Command, InvalidArgumentError } from "commander";
+import type { Command } from "commander";
+import { positiveNumber, positiveNumbers } from "./arguments.js";
 import type { Cleanup } from "./cleanup.js";
 import {
   ControlGroups,
@@ -59,16 +60,6 @@ export function withNodeLimitOptions(command: Command, defaults: NodeLimits = {}
 /** Extracts the limits from a command's options. */
 export function nodeLimitsOf({ nodeCpu, cpuPeriod, nodeMemory, nodeReads, nodeBandwidth }: NodeLimits): NodeLimits {
   return { nodeCpu, cpuPeriod, nodeMemory, nodeReads, nodeBandwidth };
-}
-
-export function positiveNumber(text: string): number {
-  const value = Number(text);
-  if (!(value > 0 && Number.isFinite(value))) throw new InvalidArgumentError("Expected a positive number.");
-  return value;
-}
-
-export function positiveNumbers(text: string): number[] {
-  return text.split(",").map(positiveNumber);
 }
 
 export function limitedResources({ nodeCpu, nodeMemory, nodeReads, nodeBandwidth }: NodeLimits): readonly Resource[] {

@@ -1,10 +1,12 @@
 // Lists, measures and signals the processes of a test cluster. Linux only (/proc).
 // Invariant: only process trees started by the test are signalled. The process table is reread for each signal.
 
-import type { ChildProcess } from "node:child_process";
+import { type ChildProcess, execFile } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
+import { promisify } from "node:util";
+import type { Cleanup } from "./cleanup.js";
 
 export interface ProcessInfo {
   readonly pid: number;
@@ -69,6 +71,11 @@ export function anonymousBytesOf(pid: number): number {
   return 1024 * (Number(match?.[1]) + Number(match?.[2]));
 }
 
+/** The page faults for which the main thread had to wait for the disk. */
+export function mainThreadFaultsOf(pid: number): number {
+  return Number(readProcFile(pid, `task/${pid}/stat`)?.split(") ").at(-1)?.split(" ")[9]);
+}
+
 /** NaN if the process has exited. */
 export function descriptorCountOf(pid: number): number {
   try {
@@ -107,6 +114,13 @@ export async function endChild(child: ChildProcess, how: NodeJS.Signals, limitMs
   const forced = setTimeout(() => child.kill("SIGKILL"), limitMs);
   await ended;
   clearTimeout(forced);
+}
+
+/** Returns the output of a program, or throws if it fails. Cleanup kills it. */
+export async function runProgram(cleanup: Cleanup, program: string, args: readonly string[]): Promise<string> {
+  const running = promisify(execFile)(program, args, { maxBuffer: 64 * 1024 * 1024 });
+  cleanup.later(() => endChild(running.child, "SIGKILL"));
+  return (await running).stdout;
 }
 
 /** The last lines of a log file. */

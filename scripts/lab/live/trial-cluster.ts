@@ -6,7 +6,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createWriteStream } from "node:fs";
-import { mkdir, mkdtemp, readFile, rm } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -25,6 +25,7 @@ import {
   namedProcessesOf,
   type ProcessInfo,
   processTreeOf,
+  runProgram,
   signal,
 } from "./processes.js";
 import { ProxyNetwork } from "./proxies.js";
@@ -38,6 +39,8 @@ export interface TrialClusterOptions extends NodeLimits {
   readonly natsServers?: 1 | 3;
   /** Default: threads. Any limit of the nodes implies processes. */
   readonly isolation?: "threads" | "processes";
+  /** Enables `threads` and `endThread`. */
+  readonly exposesThreads?: boolean;
   /** Default: always. */
   readonly restart?: "always" | "never";
   /** Routes host and server-to-server NATS connections through proxies. */
@@ -69,6 +72,7 @@ export type ReadyInfo = Readonly<z.infer<typeof readyFacts>>;
 const defaults = { natsServers: 1, isolation: "threads", restart: "always" } as const;
 const startLimitMs = 90_000;
 const stopLimitMs = 40_000;
+const cli = fileURLToPath(new URL("../../foreshard.js", import.meta.url));
 const ownStartScript = fileURLToPath(new URL("../../start.js", import.meta.url));
 
 export class TrialCluster {
@@ -82,6 +86,7 @@ export class TrialCluster {
   readyMs = 0;
 
   private constructor(
+    private readonly cleanup: Cleanup,
     readonly folder: string,
     /** The NATS port. It stays the same across restarts, so that clients can reconnect. */
     private readonly port: number,
@@ -92,7 +97,7 @@ export class TrialCluster {
   static async prepare(cleanup: Cleanup, options: TrialClusterOptions): Promise<TrialCluster> {
     const folder = await temporaryFolder(cleanup);
     const [port = 0] = await freePorts(1);
-    const cluster = new TrialCluster(folder, port, { ...defaults, ...options });
+    const cluster = new TrialCluster(cleanup, folder, port, { ...defaults, ...options });
     if (options.diskMiB !== undefined) await cluster.mountDisk(cleanup, options.diskMiB);
     if (options.isWired === true) {
       const wires = await ProxyNetwork.open(join(cluster.dataDir, "nats"), cluster.options.natsServers);
@@ -118,6 +123,11 @@ export class TrialCluster {
     const client = await connect(this.ready.natsUrl);
     cleanup.later(() => client.close());
     return client;
+  }
+
+  /** Runs `foreshard` against the cluster, and returns its output. */
+  command(...args: readonly string[]): Promise<string> {
+    return runProgram(this.cleanup, process.execPath, [cli, ...args, "--data-dir", this.dataDir]);
   }
 
   get dataDir(): string {
@@ -166,7 +176,9 @@ export class TrialCluster {
     const begunMs = performance.now();
     const { nodeOptions = [], startScript = ownStartScript, preloadedModule } = this.options;
     const launch = await this.limiter?.launchOption(this.folder);
-    const inherited = [process.env.NODE_OPTIONS, launch, preloadedModule && `--import=${preloadedModule}`];
+    const threadFiles = new URL(`./thread-files.js?folder=${encodeURIComponent(this.threadsFolder)}`, import.meta.url);
+    const imports = [preloadedModule, this.options.exposesThreads && threadFiles].filter(Boolean);
+    const inherited = [process.env.NODE_OPTIONS, launch, ...imports.map((url) => `--import=${url}`)];
     const child = spawn(process.execPath, [...nodeOptions, startScript, ...this.commandLine(readyFile)], {
       stdio: ["ignore", "pipe", "pipe"],
       detached: true,
@@ -225,9 +237,20 @@ export class TrialCluster {
     return namedProcessesOf(await this.family());
   }
 
+  /** The supervisor's running threads, as NAME.ID. The name is that of a host, or `nodes` for a shared thread. */
+  async threads(): Promise<readonly string[]> {
+    return this.options.exposesThreads ? readdir(this.threadsFolder) : [];
+  }
+
+  endThread(thread: string): Promise<void> {
+    return rm(join(this.threadsFolder, thread), { force: true });
+  }
+
   /** Returns false if the named process is not running. */
   async signal(name: string, how: NodeJS.Signals): Promise<boolean> {
-    const part = (await this.parts()).find((candidate) => candidate.name === name);
+    const part = [...(await this.parts()), { name: "supervisor", pid: this.pid }].find(
+      (candidate) => candidate.name === name,
+    );
     return part !== undefined && signal(this.pid, part.pid, how);
   }
 
@@ -257,6 +280,10 @@ export class TrialCluster {
     } finally {
       await this.signal(name, "SIGCONT");
     }
+  }
+
+  private get threadsFolder(): string {
+    return join(this.folder, "threads");
   }
 
   private async mountDisk(cleanup: Cleanup, sizeMiB: number): Promise<void> {

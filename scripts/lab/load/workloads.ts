@@ -17,7 +17,7 @@ export const writes: ReadonlySet<Operation> = new Set(["put", "insert", "readMod
 
 export interface Workload {
   readonly name: string;
-  /** Shares of the operations, in multiples of 0.01. They sum to 1. */
+  /** Shares of the operations; they sum to 1. */
   readonly mix: Readonly<Partial<Record<Operation, number>>>;
   readonly distribution: Distribution;
 }
@@ -57,6 +57,6 @@ export const workloads: readonly Workload[] = [
 ];
 
 export function operationDraw({ mix }: Workload, random: Random): () => Operation {
-  const percentiles = Object.entries(mix).flatMap(([name, share]) => new Array(Math.round(100 * share)).fill(name));
-  return () => percentiles[random.below(percentiles.length)];
+  const choices = Object.entries(mix).flatMap(([name, share]) => new Array(Math.round(10_000 * share)).fill(name));
+  return () => choices[random.below(choices.length)];
 }

@@ -6,11 +6,12 @@
 import { type Random, seededRandom } from "../../../src/kernel/random.js";
 import { noLoad, packSample } from "../../../src/load/sample.js";
 import { subjects } from "../../../src/names/subjects.js";
+import { forEachOf } from "../live/loops.js";
 import { connectCore } from "../live/nats-admin.js";
 import type { TrialCluster } from "../live/trial-cluster.js";
 import { poisson } from "./arrivals.js";
-import { userOf } from "./callers.js";
 import type { Demand } from "./demand.js";
+import { userOf } from "./demand.js";
 
 export interface BackfillOptions {
   readonly cluster: TrialCluster;
@@ -22,7 +23,7 @@ export interface BackfillOptions {
   readonly fromMs: number;
   readonly speed: number;
   /** Length of the history, in real time. */
-  readonly lengthMs: number;
+  readonly pastMs: number;
   readonly slotMs: number;
   readonly seed: number;
   /** The client group of all load. Default: that of each stream's region. */
@@ -33,24 +34,18 @@ const pastNode = "past";
 const inFlight = 64;
 const publishLimitMs = 10_000;
 
-/** Returns the number of samples written. */
-export async function backfill(options: BackfillOptions): Promise<number> {
+export async function backfill(options: BackfillOptions): Promise<void> {
   const link = await connectCore(options.cluster);
   const stream = link.jetstream();
   const random = seededRandom(options.seed).fork("past");
   try {
     const last = Math.floor(options.beginsAtMs / options.slotMs) - 1;
-    const first = last - Math.floor(options.lengthMs / options.slotMs) + 1;
-    let waiting: Promise<unknown>[] = [];
-    for (let interval = first; interval <= last; interval++) {
-      waiting.push(
-        stream.publish(subjects.load(pastNode), sampleOf(options, interval, random), { timeout: publishLimitMs }),
-      );
-      if (waiting.length < inFlight && interval < last) continue;
-      await Promise.all(waiting);
-      waiting = [];
-    }
-    return last - first + 1;
+    const count = Math.floor(options.pastMs / options.slotMs);
+    await forEachOf(count, inFlight, (at) =>
+      stream.publish(subjects.load(pastNode), sampleOf(options, last - count + 1 + at, random), {
+        timeout: publishLimitMs,
+      }),
+    );
   } finally {
     await link.close();
   }

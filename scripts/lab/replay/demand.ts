@@ -46,6 +46,11 @@ export interface Demand {
 
 const peakShare = 0.999;
 
+/** Each region of a series is a client group with its own user. */
+export function userOf({ series, region }: Stream): string {
+  return `s${series}r${region}`;
+}
+
 export function createDemand(series: readonly Recorded[], options: DemandOptions): Demand {
   const { fragmentsPerSeries, regions, lagMs, fromMs, toMs } = options;
   const plain = series.flatMap(({ values, weight = 1 }, index) =>

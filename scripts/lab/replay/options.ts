@@ -5,13 +5,14 @@ import { Command } from "commander";
 import type { PolicyMode } from "../../../src/config/policy.js";
 import { policyModes } from "../../../src/config/policy.js";
 import { readTraces, repeatsHelp, repeatsOf, repeatsOption } from "../../cli/trace-file.js";
+import { integerIn, numberIn } from "../live/arguments.js";
 import { type NodeLimits, nodeLimitsOf, withNodeLimitOptions } from "../live/node-limits.js";
 import { createDemand, type Demand } from "./demand.js";
 import { type OnGrid, onGrid, shuffled } from "./recorded.js";
 import type { TrialOptions } from "./trial.js";
 
 export interface ReplayOptions extends NodeLimits {
-  readonly traces: readonly string[];
+  readonly trace: readonly string[];
   readonly series: number;
   readonly repeats: string | undefined;
   readonly speed: number;
@@ -33,10 +34,10 @@ export interface ReplayOptions extends NodeLimits {
   readonly fragmentMib: number;
   readonly copyRate: number;
   readonly seed: number;
-  readonly shuffle: boolean;
+  readonly shuffle?: true;
   /** Planners may split fragments. */
-  readonly splits: boolean;
-  readonly isJson: boolean;
+  readonly splits?: true;
+  readonly json?: true;
   readonly report: string | undefined;
   readonly images: string | undefined;
 }
@@ -64,24 +65,29 @@ export function parseOptions(): ReplayOptions {
       "load traces in CSV or JSON, as exported by monitoring tools; several files act as separate tenants",
     )
     .option(repeatsOption, repeatsHelp)
-    .option("--speed <times>", "how many times faster than recorded", "600")
+    .option("--speed <times>", "how many times faster than recorded", numberIn(1, 864), 600)
     .option("--policies <names>", `comma-separated list of ${policyModes.join(", ")}`, "static,reactive,predictive")
     .option("--nodes <count>", "number of nodes, or an autoscaling range such as 2..6", "3")
-    .option("--ceiling <queries>", "capacity of each node in queries/s; with --node-cpu it only scales the load", "120")
-    .option("--fill <share>", "peak total load as a fraction of total capacity", "0.6")
-    .option("--hours <count>", "hours of the trace to measure", "48")
-    .option("--warm-hours <count>", "hours of the trace to replay as warm-up", "12")
-    .option("--past-days <count>", "days of the trace to write to FORESHARD_LOAD as history", "7")
-    .option("--start-day <count>", "day of the trace on which the replay starts", "0")
-    .option("--series <count>", "maximum number of series per trace", "4")
-    .option("--fragments <count>", "fragments per series (default: 12 in total, at least 4 each)")
-    .option("--regions <count>", "client groups per series, each in a different time zone", "4")
-    .option("--lag-hours <count>", "time difference between adjacent regions", "6")
-    .option("--replicas <count>", "replicas per fragment", "1")
-    .option("--fragment-mib <size>", "size of each fragment", "4")
-    .option("--copy-rate <MiB/s>", "maximum rate of fragment copies", "1")
-    .option("--writes <share>", "fraction of queries that are writes", "0.1")
-    .option("--seed <number>", "random seed of the workload", "1")
+    .option(
+      "--ceiling <queries>",
+      "capacity of each node in queries/s; with --node-cpu it only scales the load",
+      numberIn(10, 100_000),
+      120,
+    )
+    .option("--fill <share>", "peak total load as a fraction of total capacity", numberIn(0.01, 3), 0.6)
+    .option("--hours <count>", "hours of the trace to measure", numberIn(0.1, 24 * 365), 48)
+    .option("--warm-hours <count>", "hours of the trace to replay as warm-up", numberIn(0, 24 * 7), 12)
+    .option("--past-days <count>", "days of the trace to write to FORESHARD_LOAD as history", numberIn(0, 30), 7)
+    .option("--start-day <count>", "day of the trace on which the replay starts", numberIn(0, 10_000), 0)
+    .option("--series <count>", "maximum number of series per trace", integerIn(1, 32), 4)
+    .option("--fragments <count>", "fragments per series (default: 12 in total, at least 4 each)", integerIn(1, 64))
+    .option("--regions <count>", "client groups per series, each in a different time zone", integerIn(1, 24), 4)
+    .option("--lag-hours <count>", "time difference between adjacent regions", numberIn(0, 24), 6)
+    .option("--replicas <count>", "replicas per fragment", integerIn(1, 9), 1)
+    .option("--fragment-mib <size>", "size of each fragment", numberIn(0.1, 64), 4)
+    .option("--copy-rate <MiB/s>", "maximum rate of fragment copies", integerIn(1, 10_000), 1)
+    .option("--writes <share>", "fraction of queries that are writes", numberIn(0, 1), 0.1)
+    .option("--seed <number>", "random seed of the workload", integerIn(0, 2 ** 31), 1)
     .option("--shuffle", "shuffle the hours of each trace, which makes the load unpredictable")
     .option("--splits", "allow the planner to split fragments")
     .option("--json", "print the results as JSON")
@@ -89,65 +95,25 @@ export function parseOptions(): ReplayOptions {
     .option("--images <folder>", "write the plots to this folder as SVG files")
     .allowExcessArguments(false)
     .parse();
-  const given = command.opts<
-    Record<string, string> & { trace: string[]; shuffle?: true; splits?: true; json?: true }
-  >();
-  const number = (name: string, min: number, max: number, isWhole = false): number => {
-    const value = Number(given[name]);
-    if (value >= min && value <= max && (!isWhole || Number.isInteger(value))) return value;
-    return refuse(
-      `--${kebab(name)} must be ${isWhole ? "a whole number" : "a number"} from ${min} to ${max}, not ${given[name]}`,
-    );
-  };
-  const policies = String(given.policies).split(",");
-  const isMode = (name: string): name is PolicyMode => policyModes.some((mode) => mode === name);
-  const known = policies.filter(isMode);
-  if (known.length < policies.length || known.length === 0)
+  const given = command.opts<Omit<ReplayOptions, "nodes" | "policies"> & { nodes: string; policies: string }>();
+  const policies = given.policies.split(",");
+  if (!policies.every((name): name is PolicyMode => policyModes.some((mode) => mode === name)))
     refuse(`--policies must be a comma-separated list of ${policyModes.join(", ")}, not ${given.policies}`);
-  const replicas = number("replicas", 1, 9, true);
-  const [, min, max] = /^(\d+)\.\.(\d+)$/.exec(String(given.nodes)) ?? [];
-  const nodes = max === undefined ? number("nodes", 1, 16, true) : Number(max);
-  const minNodes = min === undefined ? undefined : Number(min);
-  if (minNodes !== undefined && !(minNodes >= 1 && minNodes < nodes && nodes <= 16))
-    refuse(`--nodes must be a number or a range such as 2..6, up to 16, not ${given.nodes}`);
-  if (replicas > (minNodes ?? nodes))
-    refuse(`--replicas ${replicas} exceeds --nodes ${given.nodes}; use fewer replicas or more nodes`);
-  return {
-    ...nodeLimitsOf(command.opts()),
-    traces: given.trace,
-    repeats: given.repeats,
-    series: number("series", 1, 32, true),
-    speed: number("speed", 1, 864),
-    policies: known,
-    nodes,
-    minNodes,
-    replicas,
-    ceiling: number("ceiling", 10, 100_000),
-    fill: number("fill", 0.01, 3),
-    fragments: given.fragments === undefined ? undefined : number("fragments", 1, 64, true),
-    regions: number("regions", 1, 24, true),
-    lagHours: number("lagHours", 0, 24),
-    hours: number("hours", 0.1, 24 * 365),
-    warmHours: number("warmHours", 0, 24 * 7),
-    pastDays: number("pastDays", 0, 30),
-    startDay: number("startDay", 0, 10_000),
-    writes: number("writes", 0, 1),
-    fragmentMib: number("fragmentMib", 0.1, 64),
-    copyRate: number("copyRate", 1, 10_000, true),
-    seed: number("seed", 0, 2 ** 31, true),
-    shuffle: given.shuffle === true,
-    splits: given.splits === true,
-    isJson: given.json === true,
-    report: given.report,
-    images: given.images,
-  };
+  const range = nodeRangeOf(given.nodes, 1);
+  if (given.replicas > (range.minNodes ?? range.nodes))
+    refuse(`--replicas ${given.replicas} exceeds --nodes ${given.nodes}; use fewer replicas or more nodes`);
+  return { ...given, ...range, policies };
 }
 
-function kebab(name: string): string {
-  return name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+/** Parses `--nodes`. `fewest` is the smallest fixed count. */
+export function nodeRangeOf(text: string, fewest: number): Pick<ReplayOptions, "nodes" | "minNodes"> {
+  const [, min, max] = /^(?:([1-9]\d*)\.\.)?(\d+)$/.exec(text) ?? [];
+  const [nodes, minNodes] = [Number(max), min === undefined ? undefined : Number(min)];
+  if (nodes >= fewest && nodes <= 16 && (minNodes ?? 0) < nodes) return { nodes, minNodes };
+  return refuse(`--nodes must be a number from ${fewest} to 16, or a range such as 2..5, not ${text}`);
 }
 
-function refuse(why: string): never {
+export function refuse(why: string): never {
   process.stderr.write(`CONFIG: ${why}\n`);
   process.exit(1);
 }
@@ -155,7 +121,7 @@ function refuse(why: string): never {
 /** Reads the traces and divides them into history, warm-up and measurement periods. */
 export async function prepareReplay(choice: ReplayOptions): Promise<PreparedReplay> {
   const grids: OnGrid[] = [];
-  for (const path of choice.traces) {
+  for (const path of choice.trace) {
     const chosen = (await readTraces([path], repeatsOf(choice.repeats))).slice(0, choice.series);
     for (const { name, samples } of chosen) {
       const title = `${basename(path).replace(/\.csv$/, "")}/${name}`;
@@ -211,11 +177,10 @@ function optionsOf(choice: ReplayOptions, demand: Demand, fromMs: number): Trial
     judgedMs: Math.ceil((choice.hours * hourMs) / speed / 1000) * 1000,
     policy: {
       ...policyAt(sampleMs),
-      splits: choice.splits,
+      splits: choice.splits === true,
       ...(minNodes === undefined ? {} : { scaling: { horizonMs: scalingHorizon(sampleMs) } }),
       prices: { copyBytesPerSecond: choice.copyRate * 1024 * 1024 },
     },
-    page: "off",
   };
 }
 

@@ -11,31 +11,12 @@ import { type Meter, windowMs } from "./meter.js";
 import type { PreparedReplay, ReplayOptions } from "./options.js";
 import type { TrialOptions, TrialResult } from "./trial.js";
 
-export interface Score {
-  readonly policy: string;
-  readonly judged: number;
-  readonly late: number;
-  readonly violated: number;
-  readonly withRefusals: number;
-  readonly queries: number;
-  readonly refused: number;
-  readonly failed: number;
-  readonly p99Ms: number;
-  /** Node-hours used, measured in the trace's time rather than wall-clock time. */
-  readonly nodeHours: number;
-  readonly fewestNodes: number;
-  readonly mostNodes: number;
-  readonly moves: number;
-  readonly copiedMiB: number;
-  readonly forecasterCpu: number;
-  readonly leaderCpu: number;
-  readonly series: number;
-  readonly doubted: number;
-}
+type Score = ReturnType<typeof scoreOf>;
 
-export function scoreOf(result: TrialResult, { warmMs, rows, rowBytes, speed }: TrialOptions): Score {
+/** Node-hours are measured in the trace's time. */
+export function scoreOf(result: TrialResult, { warmMs, rows, rowBytes, speed }: TrialOptions) {
   const windows = result.meter.windows().slice(warmMs / windowMs);
-  const sum = (of: (at: (typeof windows)[number]) => number): number => windows.reduce((all, one) => all + of(one), 0);
+  const { queries, refused, failed, p99Ms } = result.meter.since(warmMs / windowMs);
   const moves = movesIn(result, warmMs);
   const polls = result.snapshots.filter(({ elapsedMs }) => elapsedMs > warmMs);
   const counts = polls.map(({ running }) => running);
@@ -50,10 +31,7 @@ export function scoreOf(result: TrialResult, { warmMs, rows, rowBytes, speed }: 
     late: windows.filter(({ isLate }) => isLate).length,
     violated: windows.filter(({ isViolated }) => isViolated).length,
     withRefusals: windows.filter(({ isLate, refused, failed }) => !isLate && refused + failed > 0).length,
-    queries: sum(({ queries }) => queries),
-    refused: sum(({ refused }) => refused),
-    failed: sum(({ failed }) => failed),
-    p99Ms: result.meter.quantile(0.99, warmMs / windowMs),
+    ...{ queries, refused, failed, p99Ms },
     nodeHours: (nodeMs * speed) / 3_600_000,
     fewestNodes: Math.min(...counts),
     mostNodes: Math.max(...counts),
@@ -73,9 +51,9 @@ function movesIn({ moves, beganAtMs }: TrialResult, warmMs: number): readonly Mo
 export function printScores(choice: ReplayOptions, staged: PreparedReplay, results: readonly TrialResult[]): void {
   const scores = results.map((result) => scoreOf(result, staged.options));
   const fewer = fewerThanReactive(scores);
-  printResults(choice.isJson, heads, scores.map(cellsOf), {
+  printResults(choice.json === true, heads, scores.map(cellsOf), {
     traces: staged.names,
-    choice: { ...choice, leastNodes: choice.minNodes, traces: choice.traces.length },
+    choice: { ...choice, leastNodes: choice.minNodes, trace: undefined, traces: choice.trace.length },
     scores,
     fewerThanReactive: fewer ?? null,
     moves: results.map(({ mode, moves, beganAtMs }) => ({
@@ -84,7 +62,7 @@ export function printScores(choice: ReplayOptions, staged: PreparedReplay, resul
     })),
     violations: results.map(({ mode, meter }) => ({ policy: mode, windows: violationsOf(meter, staged.options) })),
   });
-  if (choice.isJson) return;
+  if (choice.json) return;
   printProgress("a violation is a 1 s window in which clients saw a p99 above 50 ms, a rejection or a failure");
   printProgress("copied: data moves multiplied by the fragment size; CPU: fraction of one core");
   if (fewer !== undefined && choice.minNodes === undefined)

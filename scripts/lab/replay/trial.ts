@@ -1,28 +1,27 @@
 // Runs one policy on a fresh cluster with rate-limited nodes, using the same history and queries as other policies.
 // - Scoring starts after `warmMs`, which lets the forecaster read the history.
 // - All started processes have stopped when the run returns or throws.
-// - Initial rows are loaded under `static`, and the resulting load samples are purged because they are not demand.
+// - The load is open-loop and rejected queries are not retried, so a slow cluster receives as many as a fast one.
 
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import {
-  type Client,
-  connect,
-  type ForecastResult,
-  type FragmentInfo,
-  type MoveInfo,
-  type PlanInfo,
-} from "../../../cluster/client/index.js";
+import type { Client, ForecastResult, FragmentInfo, MoveInfo, PlanInfo } from "../../../cluster/client/index.js";
 import type { PolicyMode } from "../../../src/config/policy.js";
-import { streams } from "../../../src/names/subjects.js";
-import { type Cleanup, createCleanup } from "../live/cleanup.js";
-import { withStreams } from "../live/nats-admin.js";
+import { seededRandom } from "../../../src/kernel/random.js";
+import { type Cleanup, withCleanup } from "../live/cleanup.js";
 import { type NodeLimits, nodeLimitsOf } from "../live/node-limits.js";
 import { TrialCluster } from "../live/trial-cluster.js";
-import { backfill } from "./backfill.js";
-import { Callers, keysPerFragment, regionsOf, replayTable, rowOf, userOf } from "./callers.js";
+import { type DatasetOptions, datasetOf } from "../load/dataset.js";
+import { fill } from "../load/fill.js";
+import { Generator } from "../load/generator.js";
+import { connectLibrary } from "../load/peers/library.js";
+import type { ForeshardAddress } from "../load/peers/peer.js";
+import { routerCaller } from "../load/peers/router.js";
+import { Recorder } from "../load/statistics.js";
+import { arrivalsOf } from "./arrivals.js";
 import type { Demand } from "./demand.js";
+import { userOf } from "./demand.js";
+import { playTrace } from "./harness.js";
 import { Meter, windowMs } from "./meter.js";
 
 export interface TrialOptions extends NodeLimits {
@@ -52,8 +51,6 @@ export interface TrialOptions extends NodeLimits {
   readonly judgedMs: number;
   /** Policy fields other than the mode. */
   readonly policy: Readonly<Record<string, unknown>>;
-  /** Address of the dashboard: `HOST:PORT`, or `off`. */
-  readonly page: string;
 }
 
 /** A snapshot of a running replay. */
@@ -71,7 +68,6 @@ export interface Snapshot {
   /** Billable nodes, including those that are starting or draining. */
   readonly running: number;
   readonly meter: Meter;
-  readonly pageUrl: string | undefined;
   /** Fragment ids, in the order of the query streams. */
   readonly fragments: readonly number[];
 }
@@ -91,11 +87,8 @@ export interface TrialResult {
   readonly series: number;
 }
 
-/** Number of load samples in one step of the short-horizon forecast. */
-export const slotSamples = 6;
-const pollIntervalMs = 1000;
-/** Sample intervals to wait until the nodes have reported all earlier load. */
-export const samplesUntilReported = 4;
+const replayTable = "replay";
+const deadlineMs = 2000;
 
 /** `look` receives a snapshot every second and returns whether to continue. */
 export async function runPolicy(
@@ -104,13 +97,7 @@ export async function runPolicy(
   outer: Cleanup,
   look: (snapshot: Snapshot) => boolean,
 ): Promise<TrialResult> {
-  const cleanup = createCleanup();
-  const undo = outer.later(() => cleanup.all());
-  try {
-    return await run(mode, options, cleanup, look);
-  } finally {
-    await undo();
-  }
+  return withCleanup(outer, (cleanup) => run(mode, options, cleanup, look));
 }
 
 async function run(
@@ -122,66 +109,65 @@ async function run(
   const cluster = await start(mode, options, cleanup);
   const client = await cluster.client(cleanup);
   await client.admin.setPolicy({ mode: "static" });
-  const fragments = await prepare(client, cluster.ready.natsUrl, options);
-  const meter = new Meter(Math.ceil((options.warmMs + options.judgedMs) / windowMs));
-  const { natsUrl, pageUrl } = cluster.ready;
-  const callers = await Callers.open({ ...options, natsUrl, meter });
-  cleanup.later(() => callers.close());
-  await sleep(samplesUntilReported * options.sampleMs);
-  await withStreams(cluster, (manager) => manager.streams.purge(streams.load));
-  const slotMs = slotSamples * options.sampleMs;
-  // Start on the boundary of a forecast step; a partial step would under-report the load.
-  await sleep(slotMs - (Date.now() % slotMs));
-  callers.start();
-  const beganAtMs = Date.now();
-  await backfill({ ...options, cluster, fragments, beginsAtMs: beganAtMs, lengthMs: options.pastMs, slotMs });
-  await cluster.signal("f1", "SIGKILL");
-  await client.admin.setPolicy({ ...options.policy, mode });
-
+  const fragments = await prepare(client, cluster, options);
+  const { meter, load, stop } = await openLoad(cleanup, cluster, options);
   const snapshots: Snapshot[] = [];
-  async function watch(untilMs: number): Promise<boolean> {
-    while (callers.elapsedMs() < untilMs) {
-      await sleep(Math.max(1, Math.min(pollIntervalMs, untilMs - callers.elapsedMs())));
-      const [plans, moves, forecast, farForecast, placed, { nodes }] = await Promise.all([
-        client.cluster.plan().catch(() => []),
-        client.cluster.moves(true).catch(() => []),
-        client.cluster.forecast({ table: replayTable }).catch(() => undefined),
-        client.cluster.forecast({ table: replayTable, horizon: "long" }).catch(() => undefined),
-        client.cluster.fragments(replayTable).catch(() => []),
-        client.cluster.nodes().catch(() => ({ nodes: [] })),
-      ]);
-      const elapsedMs = callers.elapsedMs();
-      const up = nodes.flatMap(({ id, state }) => (state === "up" ? [id] : []));
-      const loads = loadsAt(options, up, fragments, placed, elapsedMs);
-      const running = up.length || (snapshots.at(-1)?.running ?? options.nodes);
-      const known = { plan: plans[0], moves, forecast, farForecast, loads, running, meter, pageUrl, fragments };
-      const last = { elapsedMs, beganAtMs, ...known };
-      snapshots.push(last);
-      if (!look(last)) return false;
-    }
-    return true;
+  let before = await cpuOf(cluster);
+  let atBegin: PlanInfo | undefined;
+  async function observe(beganAtMs: number): Promise<void> {
+    const [[plan], moves, forecast, farForecast, placed, { nodes }] = await Promise.all([
+      client.cluster.plan().catch(() => []),
+      client.cluster.moves(true).catch(() => []),
+      client.cluster.forecast({ table: replayTable }).catch(() => undefined),
+      client.cluster.forecast({ table: replayTable, horizon: "long" }).catch(() => undefined),
+      client.cluster.fragments(replayTable).catch(() => []),
+      client.cluster.nodes().catch(() => ({ nodes: [] })),
+    ]);
+    const elapsedMs = Date.now() - beganAtMs;
+    const up = nodes.flatMap(({ id, state }) => (state === "up" ? [id] : []));
+    const loads = loadsAt(options, up, fragments, placed, elapsedMs);
+    const running = up.length || (snapshots.at(-1)?.running ?? options.nodes);
+    const snapshot = { elapsedMs, beganAtMs, plan, moves, forecast, farForecast, loads, running, meter, fragments };
+    snapshots.push(snapshot);
+    if (elapsedMs <= options.warmMs) [before, atBegin] = [await cpuOf(cluster), plan];
+    if (!look(snapshot)) stop();
   }
-  const shouldContinue = await watch(options.warmMs);
-  const atBegin = snapshots.at(-1)?.plan;
-  const before = await cpuOf(cluster);
-  if (shouldContinue) await watch(options.warmMs + options.judgedMs);
+  const schedule = { policy: { ...options.policy, mode }, staticMs: 0, pollMs: windowMs };
+  const { beganAtMs } = await playTrace({ ...options, ...schedule, cluster, client, fragments, load, observe });
+  await observe(beganAtMs);
   const after = await cpuOf(cluster);
   const moves = await client.cluster.moves(true);
-  await callers.close();
-  await client.close();
-  await cluster.stop();
   const share = (name: string): number => ((after.get(name) ?? 0) - (before.get(name) ?? 0)) / options.judgedMs;
-  const [doubted, series] = [atBegin?.doubted?.length ?? 0, atBegin?.series ?? 0];
+  const forecasts = { doubted: atBegin?.doubted?.length ?? 0, series: atBegin?.series ?? 0 };
+  return { mode, meter, beganAtMs, moves, snapshots, forecasterCpu: share("f1"), leaderCpu: share("c1"), ...forecasts };
+}
+
+/** One generator for each stream of the demand, which sends through the routers as its region's user. */
+async function openLoad(cleanup: Cleanup, cluster: TrialCluster, options: TrialOptions) {
+  const { demand, fromMs, speed, seed, writeShare, warmMs, judgedMs } = options;
+  const workload = { name: "replay", mix: { get: 1 - writeShare, put: writeShare }, distribution: "uniform" } as const;
+  const seconds = Math.ceil((warmMs + judgedMs) / 1000);
+  let recorder = new Recorder(0);
+  const sources = await Promise.all(
+    demand.streams.map(async (stream, at) => {
+      const caller = await routerCaller(addressOf(cluster, userOf(stream)), deadlineMs);
+      const rows = { ...rowsOf(stream.fragment, options), seed: seed + at };
+      const generator = new Generator([caller], rows, (answer) => recorder.record(answer));
+      cleanup.later(caller.close);
+      cleanup.later(() => generator.stop());
+      const rateAt = (ms: number): number => demand.rate(stream, fromMs + ms * speed);
+      return { generator, arrivals: arrivalsOf(rateAt, 1000 * seconds, seededRandom(seed).fork(`arrivals ${at}`)) };
+    }),
+  );
   return {
-    mode,
-    meter,
-    beganAtMs,
-    moves,
-    snapshots,
-    forecasterCpu: share("f1"),
-    leaderCpu: share("c1"),
-    doubted,
-    series,
+    meter: new Meter(() => recorder.until(recorder.startMs + 1000 * seconds)),
+    load(): Promise<unknown> {
+      recorder = new Recorder(performance.now());
+      return Promise.all(sources.map(({ generator, arrivals }) => generator.run(workload, { arrivals, seconds })));
+    },
+    stop(): void {
+      for (const { generator } of sources) generator.stop();
+    },
   };
 }
 
@@ -209,13 +195,13 @@ async function cpuOf(cluster: TrialCluster): Promise<ReadonlyMap<string, number>
 }
 
 async function start(mode: PolicyMode, trial: TrialOptions, cleanup: Cleanup): Promise<TrialCluster> {
-  const { minNodes, replicas, ceiling, sampleMs, demand, page } = trial;
+  const { minNodes, replicas, ceiling, sampleMs, demand } = trial;
   // The static policy cannot scale, so it always runs the maximum.
   const nodes = minNodes === undefined || mode === "static" ? trial.nodes : `${minNodes}..${trial.nodes}`;
   const cluster = await TrialCluster.prepare(cleanup, { nodes, isolation: "processes", ...nodeLimitsOf(trial) });
-  const users = regionsOf(demand).map(({ user, pass }) => ({
+  const users = usersOf(demand).map((user) => ({
     user,
-    pass,
+    pass: passOf(user),
     group: user,
     publish: ["foreshard.query.>"],
   }));
@@ -226,7 +212,6 @@ async function start(mode: PolicyMode, trial: TrialOptions, cleanup: Cleanup): P
     replicas,
     ...(trial.nodeCpu === undefined ? { capacity: ceiling } : {}),
     control: 1,
-    page,
     "copy-floor": Math.min(2, trial.copyRate),
     "copy-ceiling": trial.copyRate,
     "sample-interval": `${sampleMs}ms`,
@@ -238,32 +223,37 @@ async function start(mode: PolicyMode, trial: TrialOptions, cleanup: Cleanup): P
 }
 
 /** Creates the table and loads each group's rows as that group. Returns the fragment ids in key order. */
-async function prepare(
-  client: Client,
-  natsUrl: string,
-  { demand: { streams }, replicas, rows, rowBytes }: TrialOptions,
-): Promise<number[]> {
-  const splitAt = streams.slice(1).map((_, at) => [(at + 1) * keysPerFragment]);
-  await client.admin.createTable({ name: replayTable, partitioning: "range", key: "number", splitAt, replicas });
-  for (const { user, pass } of regionsOf({ streams })) {
-    const region = await connect({ servers: natsUrl.replace(/\/\/[^@]*@/, "//"), user, pass });
-    for (const stream of streams) if (userOf(stream) === user) await writeRows(region, stream.fragment, rows, rowBytes);
+async function prepare(client: Client, cluster: TrialCluster, options: TrialOptions): Promise<number[]> {
+  const { demand, replicas, rows, rowBytes } = options;
+  const splitAt = demand.streams.slice(1).map(({ fragment }) => rowsOf(fragment, options).keyPrefix);
+  await client.admin.createTable({ name: replayTable, partitioning: "range", key: "string", splitAt, replicas });
+  for (const user of usersOf(demand)) {
+    const region = await connectLibrary(addressOf(cluster, user));
+    for (const { fragment } of demand.streams.filter((stream) => userOf(stream) === user))
+      await fill(region.table(replayTable), {
+        ...datasetOf(rowsOf(fragment, options)),
+        rows,
+        rowBytes,
+        fragments: 1,
+        writers: 1,
+      });
     await region.close();
   }
   const fragments = await client.cluster.fragments(replayTable);
-  const begins = (key: unknown): number => (Array.isArray(key) ? Number(key[0]) : key === null ? -1 : Number(key));
-  return [...fragments].sort((a, b) => begins(a.from) - begins(b.from)).map(({ id }) => id);
+  return fragments.toSorted((a, b) => String(a.from ?? "").localeCompare(String(b.from ?? ""))).map(({ id }) => id);
 }
 
-const rowsPerBatch = 250;
+function rowsOf(fragment: number, { rows, rowBytes }: TrialOptions): Required<DatasetOptions> {
+  return { rows, documents: rowBytes, keyPrefix: `${String(fragment).padStart(6, "0")}/` };
+}
 
-async function writeRows(client: Client, fragment: number, rows: number, rowBytes: number): Promise<void> {
-  const table = client.table(replayTable);
-  for (let from = 0; from < rows; from += rowsPerBatch) {
-    const ops = Array.from({ length: Math.min(rowsPerBatch, rows - from) }, (_, at) => {
-      const key = fragment * keysPerFragment + from + at;
-      return { op: "put", key, doc: rowOf(key, rowBytes) } as const;
-    });
-    await table.batch(ops, { deadlineMs: 20_000 });
-  }
+const usersOf = ({ streams }: Demand): string[] => [...new Set(streams.map(userOf))];
+const passOf = (user: string): string => `password-of-${user}`;
+
+function addressOf({ login: { servers } }: TrialCluster, user: string): ForeshardAddress {
+  return {
+    kind: "router",
+    table: replayTable,
+    login: { servers, user, pass: passOf(user), inboxPrefix: `_INBOX_${user}` },
+  };
 }

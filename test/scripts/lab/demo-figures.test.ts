@@ -2,12 +2,11 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { compare, type ShownDay, summaryOf } from "../../../scripts/lab/demo/figures.js";
 import { Meter } from "../../../scripts/lab/replay/meter.js";
 import type { Snapshot } from "../../../scripts/lab/replay/trial.js";
+import { type Outcome, secondsOf } from "./load/answers.js";
 
 function dayOf(loads: readonly (readonly number[])[], refused: number): ShownDay {
-  const meter = new Meter(loads.length);
-  for (let at = 0; at < 100; at++)
-    if (at < refused) meter.refused(0);
-    else meter.served(0, 2);
+  const outcomes = Array.from({ length: 100 }, (_, at): Outcome => [0, 2, at < refused ? "OVERLOADED" : undefined]);
+  const meter = new Meter(() => secondsOf(loads.length, outcomes));
   const snapshots = loads.map(
     (each) =>
       ({ loads: new Map(each.map((load, at) => [`n${at}`, load])), running: each.length }) as unknown as Snapshot,

@@ -16,6 +16,7 @@ import type { PeerAddress } from "./peer.js";
 
 const run = promisify(execFile);
 const debianFolder = "/usr/lib/postgresql";
+const stopMs = 300_000;
 const readyMs = 30_000;
 export const postgresHost = "127.0.0.1";
 const password = randomUUID();
@@ -24,16 +25,23 @@ export const postgresUser = "bench";
 export interface Postgres {
   readonly pid: number;
   readonly port: number;
+  readonly dataDir: string;
   /** Arguments that connect a PostgreSQL program to this server. */
   readonly connection: readonly string[];
   /** Runs statements in one session and returns the unaligned output. */
   ask(sql: string): Promise<string>;
+  /** Shuts down after a checkpoint. */
+  stop(): Promise<void>;
 }
 
 export interface PostgresOptions {
   /** Server settings of the form `name=value`. */
   readonly settings?: readonly string[];
   readonly standbyOf?: Postgres;
+  /** Provides an existing data folder at the given path. */
+  readonly restore?: ((dataDir: string) => Promise<void>) | undefined;
+  /** Receives the server's process id before the program is loaded. */
+  beforeStart?(pid: number): void;
 }
 
 /** The program of the newest server that Debian has installed, or else the one on the PATH. */
@@ -53,7 +61,7 @@ export function postgresMissing(): Promise<string | undefined> {
 
 export async function startPostgres(
   cleanup: Cleanup,
-  { settings = [], standbyOf }: PostgresOptions = {},
+  { settings = [], standbyOf, restore, beforeStart }: PostgresOptions = {},
 ): Promise<Postgres> {
   const owner = process.getuid?.() === 0 ? await idsOf("postgres") : undefined;
   const folder = await mkdtemp(join(tmpdir(), "foreshard-postgres-"));
@@ -61,15 +69,18 @@ export async function startPostgres(
   if (owner !== undefined) await chown(folder, owner.uid, owner.gid);
   const data = join(folder, "data");
   const [program, args] = creationCommand(standbyOf);
-  await run(postgresProgram(program), ["-D", data, ...args], { ...owner, cwd: folder });
+  await (restore?.(data) ?? run(postgresProgram(program), ["-D", data, ...args], { ...owner, cwd: folder }));
   const [port = 0] = await freePorts(1);
   const flags = ["listen_addresses=", "shared_buffers=512MB", ...settings].flatMap((setting) => ["-c", setting]);
-  const child = spawn(postgresProgram("postgres"), ["-D", data, "-p", String(port), "-k", folder, ...flags], {
+  const server = [postgresProgram("postgres"), "-D", data, "-p", String(port), "-k", folder, ...flags];
+  const child = spawn("/bin/sh", ["-c", 'read -r _; exec "$@"', "sh", ...server], {
     ...owner,
     cwd: folder,
-    stdio: ["ignore", "ignore", "pipe"],
+    stdio: ["pipe", "ignore", "pipe"],
   });
   cleanup.later(() => endChild(child, "SIGQUIT"));
+  if (child.pid !== undefined) beforeStart?.(child.pid);
+  child.stdin.end();
   let log = "";
   child.stderr.on("data", (chunk: Buffer) => {
     log = `${log}${chunk}`.slice(-2000);
@@ -86,7 +97,7 @@ export async function startPostgres(
     100,
   );
   if (!isUp || hasEnded(child) || child.pid === undefined) throw new Error(`PostgreSQL did not start:\n${log}`);
-  return { pid: child.pid, port, connection, ask };
+  return { pid: child.pid, port, dataDir: data, connection, ask, stop: () => endChild(child, "SIGINT", stopMs) };
 }
 
 /** Creates a table for the load generator, unless it exists. The server must listen on `postgresHost`. */

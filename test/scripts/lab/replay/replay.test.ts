@@ -4,12 +4,13 @@ import { strict as assert } from "node:assert";
 import fc from "fast-check";
 import { dailyDemand, dayMs } from "../../../../scripts/lab/demo/day.js";
 import { clock } from "../../../../scripts/lab/demo/screen.js";
-import { createArrivals, poisson } from "../../../../scripts/lab/replay/arrivals.js";
+import { arrivalsOf, poisson } from "../../../../scripts/lab/replay/arrivals.js";
 import { createDemand } from "../../../../scripts/lab/replay/demand.js";
 import { Meter } from "../../../../scripts/lab/replay/meter.js";
 import { onGrid, shuffled } from "../../../../scripts/lab/replay/recorded.js";
 import { seededRandom } from "../../../../src/kernel/random.js";
 import { samplesOf } from "../../../src/forecast/samples.js";
+import { type Outcome, secondsOf } from "../load/answers.js";
 
 const hourMs = 3_600_000;
 
@@ -102,19 +103,15 @@ describe("replay: demand", () => {
 });
 
 describe("replay: arrivals", () => {
-  it("depend only on the seed, not on polling times, and match the rate", () => {
+  it("depend only on the seed, ascend, and match the rate", () => {
     fc.assert(
-      fc.property(fc.integer(), fc.array(fc.integer({ min: 1, max: 700 }), { maxLength: 20 }), (seed, steps) => {
-        const whole = createArrivals(() => 50, seededRandom(seed)).until(20_000);
-        const piecemeal = createArrivals(() => 50, seededRandom(seed));
-        const pieces: number[] = [];
-        let atMs = 0;
-        for (const step of steps) {
-          atMs += step;
-          pieces.push(...piecemeal.until(atMs));
-        }
-        pieces.push(...piecemeal.until(20_000));
-        assert.deepEqual(pieces, whole);
+      fc.property(fc.integer(), (seed) => {
+        const draw = (): number[] => [...arrivalsOf(() => 50, 20_000, seededRandom(seed))];
+        const whole = draw();
+        assert.deepEqual(
+          draw().sort((a, b) => a - b),
+          whole,
+        );
         assert.ok(Math.abs(whole.length - 1000) < 200);
       }),
       { numRuns: 20 },
@@ -132,13 +129,15 @@ describe("replay: arrivals", () => {
 
 describe("replay: meter", () => {
   it("a rejection, a failure or a high p99 violates a window, unless the generator was late", () => {
-    const meter = new Meter(5);
-    for (let query = 0; query < 400; query++) meter.served((query % 5) * 1000 + query, 5);
-    meter.refused(0);
-    meter.failed(1000);
-    for (let query = 0; query < 5; query++) meter.served(2100, 80);
-    meter.refused(4000);
-    meter.late(4100, 40);
+    const served = Array.from({ length: 400 }, (_, query): Outcome => [query * 12.5, query * 12.5 + 5]);
+    const seconds = secondsOf(5, [
+      ...served,
+      [0, 1, "OVERLOADED"],
+      [1000, 1001, "INTERNAL"],
+      [2100, 2180],
+      [4000, 4001, "OVERLOADED"],
+    ]);
+    const meter = new Meter(() => seconds.map((second, at) => ({ ...second, lagMs: at === 4 ? 40 : 0 })));
     const windows = meter.windows();
     assert.deepEqual(
       windows.map(({ isViolated }) => isViolated),

@@ -5,7 +5,6 @@ import { forEachOf } from "../live/loops.js";
 
 const stepsPerBatch = 500;
 const batchBytes = 256 * 1024;
-const writers = 16;
 const deadlineMs = 60_000;
 
 export interface FillOptions<Doc extends object> {
@@ -15,6 +14,8 @@ export interface FillOptions<Doc extends object> {
   docOf(index: number): Doc;
   /** Approximate row size. */
   readonly rowBytes: number;
+  /** Concurrent batches. Default: 16. */
+  readonly writers?: number;
 }
 
 /** The first row index of each equally sized fragment, followed by the row count. */
@@ -40,7 +41,7 @@ export async function fill<Doc extends object>(table: Table<Doc>, filling: FillO
   });
   // Interleave fragments, because each one appends only one record at a time.
   batches.sort((a, b) => (a.from % (filling.rows / filling.fragments)) - (b.from % (filling.rows / filling.fragments)));
-  await forEachOf(batches.length, writers, async (at) => {
+  await forEachOf(batches.length, filling.writers ?? 16, async (at) => {
     const { from, to } = batches[at] ?? { from: 0, to: 0 };
     const ops = Array.from({ length: to - from }, (_, n) => ({
       op: "put" as const,

@@ -1,0 +1,143 @@
+// The parts of the benchmark of large tables that have no counterpart in PostgreSQL.
+
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../../cluster/nats-server/until.js";
+import { measureRound } from "../comparison/measure.js";
+import { prepareSystem } from "../comparison/systems.js";
+import { type Cleanup, withCleanup } from "../live/cleanup.js";
+import { mebibytes, percent, printProgress } from "../live/figures.js";
+import { type Finding, requirement, target } from "../live/findings.js";
+import { anonymousBytesOf } from "../live/processes.js";
+import { orderKeyOf, orderOf } from "../load/orders.js";
+import { sum } from "../load/statistics.js";
+import { previousCommit } from "../upgrade/release.js";
+import { type Foreshard, openForeshard } from "./foreshard.js";
+import { loadRows } from "./loading.js";
+import { type LargeOptions, tables } from "./subject.js";
+import type { LargeTrial } from "./trial.js";
+
+const pollMs = 1000;
+const scaleOutSeconds = 180;
+/** A node has joined when no move runs and it has this share of the mean number of replicas. */
+const minJoinedShare = 0.75;
+const bulk = { maxRows: 1_000_000, rowsPerWrite: 1000, minRate: 30_000 };
+/** A restart is compared with that of a table of `smallShare` of the rows. It ends when `rows` rows can be read. */
+const restart = { smallShare: 0.01, maxGrowth: 1.25, rows: 200, deadlineMs: 60_000 };
+
+/** Call at the end of a flood of uncached reads. */
+export async function checkHealth({ client }: Foreshard): Promise<Finding[]> {
+  const verdict = await client.cluster.health().then(
+    (report) => report.verdict,
+    (error: unknown) => ({ bottleneck: null, summary: String(error) }),
+  );
+  return [requirement("health names the disks", verdict.summary, verdict.bottleneck === "disk", verdict)];
+}
+
+export function checkScaleOut(trial: LargeTrial<Foreshard>): Promise<Finding[]> {
+  const { servers, setNodeRange, nodePids } = trial.subject;
+  return trial.flooding(async () => {
+    const startMs = performance.now();
+    await setNodeRange(servers, servers + 1);
+    const limitMs = 1000 * Math.min(scaleOutSeconds, trial.options.timeout);
+    // The rate of the flood can be measured only over whole seconds.
+    await sleep(2 * pollMs);
+    const isAdded = await until(async () => (await nodePids()).length > servers, limitMs, pollMs);
+    const measured = `${isAdded ? "within" : "not within"} ${((performance.now() - startMs) / 1000).toFixed(0)} s`;
+    return [requirement("a cluster with a node range adds a node", measured, isAdded)];
+  });
+}
+
+export function checkJoin(trial: LargeTrial<Foreshard>): Promise<Finding[]> {
+  const { servers, setNodeRange, client } = trial.subject;
+  let printed = "";
+  const hasJoined = async (): Promise<boolean> => {
+    const counts = (await client.cluster.nodes()).nodes.map(({ replicas }) => replicas);
+    if (printed !== counts.join()) printProgress(`  replicas per node: ${counts.join(", ")}`);
+    printed = counts.join();
+    const isEven = counts.length > servers && Math.min(...counts) >= (minJoinedShare * sum(counts)) / counts.length;
+    return isEven && (await client.cluster.moves()).length === 0;
+  };
+  return trial.finishes(async () => {
+    await setNodeRange(servers + 1, servers + 1);
+    if (!(await until(() => hasJoined().catch(() => false), 1000 * trial.options.timeout, pollMs)))
+      throw new Error("the new node did not receive its share");
+  });
+}
+
+export async function checkRestart(parent: Cleanup, subject: Foreshard, options: LargeOptions): Promise<Finding[]> {
+  const rows = Math.max(restart.rows, Math.ceil(options.rows * restart.smallShare));
+  const small = await withCleanup(parent, async (cleanup) => {
+    const other = await openForeshard(cleanup, options);
+    await loadRows(cleanup, other, { ...options, rows });
+    return measureRestart(cleanup, other);
+  });
+  const large = await measureRestart(parent, subject);
+  // The gap between heartbeats was intended.
+  await sleep(2 * pollMs).then(subject.checkLeases);
+  const compare = (what: string, field: keyof typeof large, text: (value: number) => string): Finding =>
+    target(
+      `${what} is within ${percent(restart.maxGrowth - 1)} of that with ${rows} rows`,
+      `${text(large[field])} against ${text(small[field])}`,
+      large[field] <= restart.maxGrowth * small[field],
+    );
+  return [
+    compare("restart time", "ms", (ms) => `${ms.toFixed(0)} ms`),
+    compare("a node's heap", "heapBytes", mebibytes),
+  ];
+}
+
+async function measureRestart(cleanup: Cleanup, { cluster, nodePids }: Foreshard) {
+  await cluster.stop();
+  const startMs = performance.now();
+  await cluster.start();
+  const keys = Array.from({ length: restart.rows }, (_, row) => orderKeyOf(row));
+  await (await cluster.client(cleanup)).table(tables.large).getMany(keys, { deadlineMs: restart.deadlineMs });
+  return { ms: performance.now() - startMs, heapBytes: Math.max(...(await nodePids()).map(anonymousBytesOf)) };
+}
+
+/** Imports a file in random key order into the indexed table of a fresh cluster. */
+export async function checkImport(cleanup: Cleanup, options: LargeOptions): Promise<Finding[]> {
+  const { cluster, sumOfTotals } = await openForeshard(cleanup, options);
+  const [rows, file] = [Math.min(options.rows, bulk.maxRows), join(cluster.folder, "orders.jsonl")];
+  let total = 0;
+  for (let first = 0; first < rows; first += bulk.rowsPerWrite) {
+    const length = Math.min(bulk.rowsPerWrite, rows - first);
+    const orders = Array.from({ length }, (_, at) => ({ id: orderKeyOf(first + at), ...orderOf(first + at) }));
+    total += sum(orders.map((order) => order.total));
+    await writeFile(file, orders.map((order) => `${JSON.stringify(order)}\n`).join(""), { flag: "a" });
+  }
+  const startMs = performance.now();
+  await cluster.command("import", tables.large, file, "--key", "id");
+  const rate = (1000 * rows) / (performance.now() - startMs);
+  const stored = await sumOfTotals();
+  return [
+    requirement("the imported rows have the file's sum", `${stored} against ${total}`, stored === total),
+    target(`bulk load reaches ${bulk.minRate} rows/s`, `${rate.toFixed(0)}/s for ${rows} rows`, rate >= bulk.minRate),
+  ];
+}
+
+/** One round of `bench peers` against the previous release, without limits. */
+export async function checkInMemory(cleanup: Cleanup, options: LargeOptions): Promise<Finding[]> {
+  const seconds = Math.min(10, options.seconds);
+  const phases = { rounds: 1, seconds, warmSeconds: seconds, settleSeconds: 0, idleSeconds: 0, rates: [] };
+  const settings = {
+    ...phases,
+    callers: 128,
+    rows: 10_000,
+    valueBytes: 1000,
+    fragments: 16,
+    isolation: "processes" as const,
+  };
+  const measure = async (name: string) => {
+    const { peer } = await prepareSystem(name, settings);
+    return withCleanup(cleanup, (own) => measureRound(own, peer, settings, 1));
+  };
+  const rounds = [await measure(`foreshard@${previousCommit}`), await measure("foreshard")];
+  return ["peak get", "peak put"].map((phase) => {
+    const [before = Number.NaN, now = Number.NaN] = rounds.map((round) => round[phase]?.perSecond);
+    const measured = `${now}/s, ${percent(now / before)} of ${before}/s`;
+    return target(`${phase}s in memory are 90 % of the previous release's`, measured, now >= 0.9 * before);
+  });
+}

@@ -1,0 +1,56 @@
+// What the benchmark of large tables needs from a system, and how it reuses a loaded data folder.
+
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
+import type { Cleanup } from "../live/cleanup.js";
+import { filesUnder } from "../live/disk-usage.js";
+import type { Finding } from "../live/findings.js";
+import type { NodeLimiter, NodeLimits } from "../live/node-limits.js";
+import type { PeerAddress } from "../load/peers/peer.js";
+
+export interface LargeOptions extends NodeLimits {
+  readonly nodeMemory: number;
+  readonly nodeReads: number;
+  readonly rows: number;
+  readonly callers: number;
+  /** The length of a phase of reads, and the time limit of a long operation, in seconds. */
+  readonly seconds: number;
+  readonly timeout: number;
+  /** Further options for Foreshard. */
+  readonly start: string;
+}
+
+export const tables = { large: "orders", cached: "sessions" } as const;
+/** The field that is indexed while the table loads, and the one whose index is built later. */
+export const indexed = { first: "customerId", later: "createdAt" } as const;
+
+/** Puts an existing data folder at the given path. */
+export type Restore = (dataDir: string) => Promise<void>;
+/** Starts a system under the limits. Without `restore`, its tables are empty. */
+export type Open<System = Subject> = (cleanup: Cleanup, options: LargeOptions, restore?: Restore) => Promise<System>;
+
+export interface Subject {
+  readonly dataDir: string;
+  readonly limiter: NodeLimiter;
+  /** The number of servers, each of which has the limits of one node and a copy of the table. */
+  readonly servers: number;
+  addressOf(table: string): Promise<PeerAddress>;
+  /** Of one copy, with its indexes and without the log. */
+  storedBytes(): Promise<number>;
+  sumOfTotals(): Promise<number>;
+  buildIndex(): Promise<unknown>;
+  backUp(folder: string): Promise<unknown>;
+  stop(): Promise<unknown>;
+  /** The major page faults of each event-loop thread so far, by process id. */
+  loopFaults?(): Promise<ReadonlyMap<number, number>>;
+  checkLeases?(): Promise<Finding>;
+}
+
+const run = promisify(execFile);
+
+/** Also evicts the files from the page cache, because pages that others have cached do not count towards a limit. */
+export async function transfer(how: "copy" | "move", from: string, to: string): Promise<void> {
+  await (how === "copy" ? run("cp", ["-aT", "--reflink=auto", from, to]) : run("mv", ["-T", from, to]));
+  for (const { path, bytes } of await filesUnder(to))
+    if (bytes > 0) await run("dd", [`of=${path}`, "oflag=nocache", "conv=notrunc,fdatasync", "count=0"]);
+}

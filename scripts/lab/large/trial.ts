@@ -1,0 +1,166 @@
+// Measures reads of the large table, and how a light client on cached rows fares during heavy work.
+
+import { join } from "node:path";
+import { type Cleanup, withCleanup } from "../live/cleanup.js";
+import { mebibytes, percent, printProgress } from "../live/figures.js";
+import { type Finding, requirement, target } from "../live/findings.js";
+import { observing } from "../live/loops.js";
+import { temporaryFolder } from "../live/trial-cluster.js";
+import { readBackText } from "../load/generator.js";
+import type { Distribution } from "../load/keys.js";
+import { orderTotalOf } from "../load/orders.js";
+import { Clients } from "../load/processes.js";
+import { errorsText, type Summary, sum, summarize, summaryText } from "../load/statistics.js";
+import { gets, mixed } from "../load/workloads.js";
+import { type LargeOptions, type Subject, tables } from "./subject.js";
+
+const deadlineMs = 5000;
+const light = { rows: 200, rate: 100 };
+const progressMs = 10_000;
+/** With fewer device reads, the share of page faults says nothing. */
+const minJudgedReads = 1000;
+
+export class LargeTrial<System extends Subject = Subject> {
+  /** Gets per second. */
+  readonly rates = new Map<Distribution, number>();
+  private readsPerGet = 1;
+  private idle: Summary | undefined;
+
+  private constructor(
+    private readonly cleanup: Cleanup,
+    readonly subject: System,
+    readonly options: LargeOptions,
+    private readonly heavyClient: Clients,
+    private readonly lightClient: Clients,
+  ) {}
+
+  /** Fills the caches with uniform gets. */
+  static async start<System extends Subject>(cleanup: Cleanup, subject: System, options: LargeOptions) {
+    const open = async (table: string, rows: number, isVerified: boolean): Promise<Clients> =>
+      Clients.start(cleanup, await subject.addressOf(table), { rows, documents: "orders", deadlineMs, isVerified });
+    const heavyClient = await open(tables.large, options.rows, false);
+    const trial = new LargeTrial(cleanup, subject, options, heavyClient, await open(tables.cached, light.rows, true));
+    await trial.lightClient.load();
+    await trial.read("uniform");
+    return trial;
+  }
+
+  async gets(): Promise<Finding[]> {
+    const { result, readBytes, reads, findings } = await this.read("uniform");
+    const skewed = (await this.read("zipfian")).result;
+    const kibibytes = readBytes / result.succeeded / 1024;
+    const perGet = `${kibibytes.toFixed(1)} KiB in ${this.readsPerGet.toFixed(2)} reads`;
+    const share = result.goodput / this.readLimit;
+    return [
+      requirement("no uniform get fails", errorsText(result), result.failed === 0, result),
+      requirement("no Zipfian get fails", errorsText(skewed), skewed.failed === 0, skewed),
+      requirement("a uniform get reads at most 32 KiB from the device", perGet, reads > 0 && kibibytes <= 32),
+      target(
+        "uniform gets reach 80 % of the disks' read limit",
+        `${percent(share)} of ${this.readLimit}/s`,
+        share >= 0.8,
+      ),
+      ...findings,
+    ];
+  }
+
+  /** Offers enough gets while `work` runs that those which miss the cache are twice the disks' limit. */
+  async flooding(work: () => Promise<Finding[]>): Promise<Finding[]> {
+    const rate = (2 * this.readLimit) / Math.min(1, Math.max(0.5, this.readsPerGet));
+    const [seconds, findings] = await this.heavyClient.during(gets, { rate }, work);
+    const load = summarize(seconds.slice(0, -1));
+    printProgress(`  uniform gets: ${summaryText(load)}`);
+    const times = (load.sent * Math.min(1, this.readsPerGet)) / this.readLimit;
+    const measured = `${times.toFixed(1)} times; ${load.sent.toFixed(0)}/s sent, ${load.goodput.toFixed(0)}/s served`;
+    return [requirement("uncached gets are twice the disks' limit", measured, times >= 1.8, load), ...findings];
+  }
+
+  sum(): Promise<Finding[]> {
+    let expected = 0;
+    for (let row = 0; row < this.options.rows; row++) expected += orderTotalOf(row);
+    return this.finishes(async () => {
+      const total = await this.subject.sumOfTotals();
+      if (total !== expected) throw new Error(`the sum is ${total} instead of ${expected}`);
+    });
+  }
+
+  backup(): Promise<Finding[]> {
+    return withCleanup(this.cleanup, async (cleanup) => {
+      const folder = join(await temporaryFolder(cleanup), "backup");
+      return this.finishes(() => this.subject.backUp(folder));
+    });
+  }
+
+  /** Runs a long operation beside the light client. One that exceeds the time limit continues in the background. */
+  finishes(operation: () => Promise<unknown>): Promise<Finding[]> {
+    const checkTime = (seconds: number): void => {
+      if (seconds > this.options.timeout) throw new Error(`not within ${this.options.timeout} s`);
+    };
+    return this.besideLightClient(async () => {
+      const startMs = performance.now();
+      const error = await observing(operation(), checkTime).then(() => undefined, String);
+      const seconds = `${((performance.now() - startMs) / 1000).toFixed(1)} s`;
+      return [
+        requirement("it finishes", error === undefined ? seconds : `after ${seconds}: ${error}`, error === undefined),
+      ];
+    });
+  }
+
+  async besideLightClient(work: () => Promise<Finding[]>): Promise<Finding[]> {
+    const { lightClient, options } = this;
+    const pace = { rate: light.rate };
+    this.idle ??= summarize((await lightClient.run(mixed, { ...pace, seconds: options.seconds + 1 })).slice(1));
+    const { result, findings } = await this.metered(() => lightClient.during(mixed, pace, work));
+    const [load, rows] = [summarize(result[0]), await lightClient.readBack()];
+    printProgress(`  light client: ${summaryText(load)}; ${readBackText(rows)}`);
+    return [
+      ...result[1],
+      requirement(
+        "the light client has no failed request or lost write",
+        `${errorsText(load)}, ${rows.lost + rows.unread} lost`,
+        load.succeeded > 0 && load.failed + rows.lost + rows.unread === 0,
+        load,
+      ),
+      target(
+        "its p99 is within three times its idle value",
+        `${load.overallP99Ms.toFixed(0)} ms; idle ${this.idle.p99Ms.toFixed(1)} ms`,
+        load.overallP99Ms <= 3 * this.idle.p99Ms,
+      ),
+      ...findings,
+    ];
+  }
+
+  private get readLimit(): number {
+    return this.options.nodeReads * this.subject.servers;
+  }
+
+  private async read(distribution: Distribution) {
+    const { callers, seconds } = this.options;
+    const phase = await this.metered(() =>
+      this.heavyClient.run({ ...gets, distribution }, { callers, seconds }).then(summarize),
+    );
+    printProgress(`  ${distribution} gets: ${summaryText(phase.result)}`);
+    this.rates.set(distribution, phase.result.goodput);
+    if (distribution === "uniform") this.readsPerGet = phase.reads / Math.max(1, phase.result.succeeded);
+    return phase;
+  }
+
+  /** Counts the device reads during `work`, and checks what must hold in every phase. */
+  private async metered<T>(work: () => Promise<T>) {
+    const { limiter, loopFaults, checkLeases } = this.subject;
+    const [before, faultsBefore] = [limiter.usage(), await loopFaults?.()];
+    const since = (field: keyof typeof before): number => limiter.usage()[field] - before[field];
+    const report = (seconds: number): void =>
+      printProgress(`  ${seconds.toFixed(0)} s: ${since("reads")} device reads, ${mebibytes(since("readBytes"))}`);
+    const result = await observing(work(), report, progressMs);
+    const [reads, readBytes, { oomKills }] = [since("reads"), since("readBytes"), limiter.usage()];
+    const findings = [requirement("no out-of-memory kill so far", String(oomKills), oomKills === 0)];
+    if (checkLeases) findings.push(await checkLeases());
+    if (loopFaults && reads >= minJudgedReads) {
+      const faults = sum([...(await loopFaults())].map(([pid, count]) => count - (faultsBefore?.get(pid) ?? 0)));
+      const criterion = "event loops take under 1 % of the reads as page faults";
+      findings.push(requirement(criterion, `${faults} of ${reads}`, faults < reads / 100));
+    }
+    return { result, reads, readBytes, findings };
+  }
+}
