@@ -50,7 +50,10 @@ async function chaos(options: ChaosOptions, cleanup: Cleanup): Promise<boolean> 
   const impossible = unsupportedFaults(fixture, options);
   for (const [name, why] of impossible) printProgress(`SKIPPED: ${name}: ${why}`);
   const readyIn = secondsText(fixture.cluster.readyMs);
-  const possible = faults.filter(({ name }) => !impossible.has(name));
+  const possible = faults
+    .filter(({ name }) => !impossible.has(name))
+    // While all threads are frozen, a second fault could neither find nor reach its target.
+    .map((kind) => (kind.name === "pause" && isolation === "threads" ? { ...kind, joins: false } : kind));
   printProgress(
     `cluster of ${nodes} nodes and ${natsServers} nats-server(s) ready in ${readyIn}, ${possible.length} kinds of faults, seed ${seed}`,
   );

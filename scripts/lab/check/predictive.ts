@@ -6,7 +6,6 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { Command, Option } from "commander";
-import { limits } from "../../../src/config/limits.js";
 import { reactiveTarget } from "../../../src/scaling/settings.js";
 import { readTraces } from "../../cli/trace-file.js";
 import { Suite } from "../capacity/suite.js";
@@ -63,7 +62,7 @@ const command = new Command("check predictive")
   .option("--past-days <count>", "days of the trace that the forecaster gets as history", integerIn(1), 16)
   .option("--warm-hours <count>", "hours of the trace before the policy and the measurement", integerIn(0), 2)
   .option("--hours <count>", "hours of the trace to measure", positiveNumber, 24)
-  .option("--latency-objective <ms>", "max p99 of a second", positiveNumber, limits.defaultLatencyObjectiveMs)
+  .option("--latency-objective <ms>", "max p99 of a second", positiveNumber, 1000)
   .option("--images <folder>", "write a plot of each trace and run to this folder")
   .option("--results <file>", "save each run to this JSON file, and skip the runs that it already has")
   .option("--json", "print the results as JSON")

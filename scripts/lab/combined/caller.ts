@@ -300,7 +300,7 @@ export class Caller {
     const { run } = this;
     const { action, label, steps, startMs } = request;
     const { user } = this.options;
-    this.count("ok");
+    this.run.count("ok");
     run.expect("errors", !this.writesForbiddenTable(request), () => `${label} wrote to a table that it may only read`);
     const names = request.tables.map(({ name }) => name);
     const features: (Feature | false | undefined)[] = [
@@ -317,7 +317,7 @@ export class Caller {
 
   private failed(request: Request, error: FaultError): void {
     const { run } = this;
-    this.count(error.code);
+    this.run.count(error.code);
     run.outages.record(request.tables, error.code, run.since(request.startMs));
     run.env.log(() => `${request.label} failed: ${error.code} ${error.message}`);
     if (error.retry === "ask") {
@@ -364,9 +364,5 @@ export class Caller {
 
   private writesForbiddenTable(request: Request): boolean {
     return request.steps.some((step) => step.op !== "check" && this.isForbidden(tableOf(request, step)));
-  }
-
-  private count(outcome: string): void {
-    this.run.outcomes.set(outcome, (this.run.outcomes.get(outcome) ?? 0) + 1);
   }
 }

@@ -3,7 +3,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { inspect, isDeepStrictEqual } from "node:util";
+import type { Fields } from "../../../cluster/client/call.js";
 import type { Page, Table } from "../../../cluster/client/index.js";
+import { supports } from "../../../src/config/versions.js";
 import type { Random } from "../../../src/kernel/random.js";
 import { subjects } from "../../../src/names/subjects.js";
 import { anyCase, type Doc, inOrder, type OrderBy, ownerOfMail, periodNames } from "./order-model.js";
@@ -21,6 +23,9 @@ const scalars = [1, 2, 2, 3, -0.5, true, "a", "B", "b", "É", "é", `${long}a`, 
 const values = [...scalars, undefined, null, [1, 2], [], { v: 1 }];
 const mails = ["ada@x", "Ada@X", "ADA@x", "straße@x", "STRASSE@x", "åse@x", "ÅSE@x", "bo@x", "Bo@x", "cy@x"];
 const indexes = [{ fields: ["v"] }, { fields: ["g", "v"] }, { fields: ["v", "g"] }];
+/** Deadlines short enough to end a read before it has finished. */
+const stepDeadlinesMs = [10, 40, 200];
+const maxStepDeadlineMs = 5000;
 const buildTimeoutMs = 90_000;
 
 export class OrderedTable {
@@ -58,6 +63,7 @@ export class OrderedTable {
     if (this.keyOrder.length === 0) await this.create();
     await this.round();
     await this.checkGroups();
+    await this.checkSteps();
   }
 
   private get handle(): Table {
@@ -99,6 +105,7 @@ export class OrderedTable {
     await this.race();
     await this.checkLookup();
     await this.checkPages();
+    if (this.random.next() < 0.5) await this.checkSteps();
     if (this.random.next() < 0.2) await this.checkGroups();
   }
 
@@ -178,6 +185,51 @@ export class OrderedTable {
     const rows = this.keyOrder.map((key) => ({ key, doc: this.rows.get(key) ?? {} }));
     const expected = inOrder(rows.filter(includes), orderBy).map(({ key }) => key);
     this.expect(`the pages of ${text(options)}`, found, expected);
+  }
+
+  /** An aggregate and an ordered scan give exact results, wherever their steps end. */
+  private async checkSteps(): Promise<void> {
+    const { run } = this;
+    const { partitions } = await run.retry(() => run.db.cluster.nodes());
+    if (!partitions.every((partition) => supports(partition, "resumableReads"))) return;
+    const chosen = this.keyOrder
+      .map((key) => ({ key, doc: this.rows.get(key) ?? {} }))
+      .filter(({ doc }) => doc.g === 1);
+    const aggregates = [
+      { fn: "count", as: "count" },
+      { fn: "sum", field: "g", as: "sum" },
+    ];
+    const groups = (await this.readInSteps("aggregate", { aggregates })).flatMap(({ groups = [] }) => groups as Doc[]);
+    this.expect(
+      "the totals in steps",
+      groups.map(({ count, sum }) => `${count} ${sum}`),
+      [`${keys.length} ${chosen.length}`],
+    );
+    const orderBy: OrderBy = { field: "v", direction: pick(this.random, ["asc", "desc"] as const) };
+    const pages = await this.readInSteps("scan", { orderBy, filter: { g: 1 }, limit: 8 });
+    const found = pages.flatMap(({ rows }) => rows as Page<Doc>["rows"]).map(({ key }) => keyText(key));
+    this.expect(
+      "the ordered rows in steps",
+      found,
+      inOrder(chosen, orderBy).map(({ key }) => key),
+    );
+  }
+
+  /** Returns all replies. A step that fails is repeated with the same cursor and a longer deadline. */
+  private async readInSteps(op: string, query: Fields): Promise<Fields[]> {
+    const { run } = this;
+    const replies: Fields[] = [];
+    for (let cursor: unknown; cursor !== null; cursor = replies.at(-1)?.cursor ?? null) {
+      let nextMs = pick(this.random, stepDeadlinesMs);
+      const step = (): Promise<Fields> => {
+        const body = { ...query, ...(cursor !== undefined && { cursor }), partial: true, deadlineMs: nextMs };
+        nextMs = Math.min(maxStepDeadlineMs, 4 * nextMs);
+        return run.env.request(subjects.query(name, op), body);
+      };
+      if (op === "aggregate" && cursor !== undefined) run.count("resumed aggregate");
+      replies.push(await run.retry(step));
+    }
+    return replies;
   }
 
   private drawScope(): { scope: object; includes: (row: { key: string; doc: Doc }) => boolean } {

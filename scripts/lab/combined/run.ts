@@ -99,6 +99,10 @@ export class Run {
     };
   }
 
+  count(outcome: string): void {
+    this.outcomes.set(outcome, (this.outcomes.get(outcome) ?? 0) + 1);
+  }
+
   record(tenant: Tenant, operation: Operation): void {
     tenant.history.push(operation);
     this.env.log(() => shorten(describeOperation(operation)));

@@ -1,4 +1,4 @@
-// Compares the demo's day with and without forecasts. Uses overload rather than latency, which depends on the machine.
+// Compares the demo's day with and without forecasts.
 
 import type { DetailTable } from "../../../cluster/dashboard/topics.js";
 import type { Snapshot, TrialResult } from "../replay/trial.js";
@@ -23,14 +23,12 @@ function figuresOf(
   { result: { meter, snapshots }, course }: ShownDay,
   ceiling: number,
 ): readonly (readonly [string, string])[] {
-  const windows = meter.windows();
-  const asked = windows.reduce((all, { queries }) => all + queries, 0);
-  const lost = windows.reduce((all, { refused, failed }) => all + refused + failed, 0);
+  const { queries, missed } = meter.since(0);
   const isOver = ({ loads }: Snapshot): boolean => [...loads.values()].some((load) => load > ceiling);
   const over = snapshots.filter(isOver).length / Math.max(1, snapshots.length);
   const running = snapshots.reduce((all, one) => all + one.running, 0) / Math.max(1, snapshots.length);
   return [
-    ["queries rejected", `${lost} of ${asked}`],
+    ["queries delayed or rejected", `${missed} of ${queries}`],
     ["time with an overloaded node", `${Math.round(100 * over)} %`],
     ["average node count", running.toFixed(1)],
     ["scale-outs before, after the load rose", `${often(course.cameEarly())}, ${often(course.cameLate())}`],
@@ -42,5 +40,5 @@ const often = (times: number): string => ["never", "once", "twice"][times] ?? `$
 /** Summarises the comparison in one sentence. */
 export function summaryOf({ rows: [refused = []] }: DetailTable): string {
   const [, one = "", other = ""] = refused;
-  return `With forecasts ${one} queries were rejected, without them ${other}.`;
+  return `With forecasts ${one} queries were delayed or rejected, without them ${other}.`;
 }

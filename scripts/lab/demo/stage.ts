@@ -55,10 +55,10 @@ export function createStage(page: ScriptedDashboard, setting: StageSetting): Sta
     const changes = course.changes().map(({ atMs, nodes: count, before }): Mark => {
       return { atMs: clock.at(atMs), kind: "nodes", text: `${count} nodes instead of ${before}`, isAhead: false };
     });
-    const refusals = snapshot.meter.windows().flatMap(({ refused, failed }, at): Mark[] => {
-      const text = `${refused + failed} queries rejected`;
+    const refusals = snapshot.meter.windows().flatMap(({ missed }, at): Mark[] => {
+      const text = `${missed} queries delayed or rejected`;
       const atMs = clock.at(beganAtMs + (at + 0.5) * windowMs);
-      return refused + failed === 0 ? [] : [{ atMs, kind: "trouble", text, isAhead: false }];
+      return missed === 0 ? [] : [{ atMs, kind: "trouble", text, isAhead: false }];
     });
     const marks = [...changes, ...refusals];
     const isToCome = next !== null && !isOther && clock.at(next.atMs) < endMs;
@@ -79,11 +79,11 @@ export function createStage(page: ScriptedDashboard, setting: StageSetting): Sta
       const day = dayOf(snapshot, course, clock);
       if (isOther) other = day;
       const last = meter.window(Math.max(0, Math.floor(elapsedMs / windowMs) - 2));
-      const lost = last.refused + last.failed;
+      const lost = last.missed;
       const found = {
         name: "clients",
         state: "warning",
-        found: `${lost} queries were just rejected`,
+        found: `${lost} queries were just delayed or rejected`,
         remedy: "",
       } as const;
       page.tell("status", { version: packageVersion(), trouble: "", sampleMs: 100, orders: false });
@@ -121,7 +121,7 @@ export function createStage(page: ScriptedDashboard, setting: StageSetting): Sta
           {
             ...{ name: "all regions", perSecond: last.queries, slowMs: Math.round(last.p99Ms) },
             medianMs: Math.round(last.p50Ms * 10) / 10,
-            ...{ refused: 0, again: lost, unknown: 0 },
+            ...{ refused: 0, again: last.refused + last.failed, unknown: 0 },
           },
         ],
         quotas: [],

@@ -48,7 +48,7 @@ export const openForeshard: Open<Foreshard> = async (cleanup, options, restore) 
     storedBytes: async () => (await allocatedBytes(join(dataDir, "nodes"))) / servers,
     async sumOfTotals() {
       const aggregates = [{ fn: "sum", field: "total", as: "sum" }] as const;
-      return Number((await client.table(tables.large).aggregate({ aggregates, deadlineMs })).groups[0]?.sum);
+      return Number((await client.table(tables.large).aggregate({ aggregates })).groups[0]?.sum);
     },
     buildIndex: () => index(indexed.later),
     backUp: (folder) => cluster.command("backup", "--out", folder, "--tables", tables.large),

@@ -141,6 +141,11 @@ export function summarize(seconds: readonly SecondStats[]): Summary {
   };
 }
 
+/** The successful requests that took longer than `ms`. */
+export function countSlowerThan(seconds: readonly SecondStats[], ms: number): number {
+  return sum(Object.entries(merge(seconds).latencies).map(([bucket, count]) => (latencyOf(bucket) > ms ? count : 0)));
+}
+
 export function errorsText({ errors }: Pick<Summary, "errors">): string {
   const counts = Object.entries(errors).map(([code, count]) => `${count} ${code}`);
   return counts.join(", ") || "no errors";
@@ -163,9 +168,13 @@ function quantileMs(histogram: Counts, level: number): number {
   // Integer keys are enumerated in ascending order.
   for (const [bucket, count] of Object.entries(histogram)) {
     left -= count;
-    if (left <= 0) return minMs * Math.exp(Number(bucket) * bucketWidth);
+    if (left <= 0) return latencyOf(bucket);
   }
   return Number.POSITIVE_INFINITY;
+}
+
+function latencyOf(bucket: string): number {
+  return minMs * Math.exp(Number(bucket) * bucketWidth);
 }
 
 function add(counts: Counts, key: string | number, count: number): void {
