@@ -1,4 +1,4 @@
-// Runs every node of a test cluster under limits of CPU, memory and disk reads. The cluster is not told about them.
+// Runs every node of a test cluster under limits of CPU, memory and disk reads.
 // Invariant: a node is in its control group before Node.js starts, also when it is restarted or added later.
 
 import { writeFile } from "node:fs/promises";

@@ -105,7 +105,7 @@ export class TrialCluster {
       cleanup.later(() => wires.close());
     }
     // A new node can get a number above the maximum count while another one is leaving.
-    const nodeNames = 2 * Number(String(options.nodes).split("..").at(-1));
+    const nodeNames = 2 * maxNodesOf(options);
     if (limitedResources(options).length > 0) cluster.limiter = new NodeLimiter(cleanup, nodeNames, options);
     cleanup.later(() => cluster.killAll());
     return cluster;
@@ -182,7 +182,7 @@ export class TrialCluster {
     const child = spawn(process.execPath, [...nodeOptions, startScript, ...this.commandLine(readyFile)], {
       stdio: ["ignore", "pipe", "pipe"],
       detached: true,
-      env: { ...process.env, NODE_OPTIONS: inherited.join(" ").trim() },
+      env: { ...process.env, ...memoryVariable(this.options), NODE_OPTIONS: inherited.join(" ").trim() },
     });
     const log = createWriteStream(this.logFile, { flags: "a" });
     child.stdout.pipe(log, { end: false });
@@ -319,6 +319,16 @@ export class TrialCluster {
     }
     throw new Error(`the cluster was not ready within ${startLimitMs / 1000} s:\n${await logTail(this.logFile)}`);
   }
+}
+
+function maxNodesOf({ nodes }: TrialClusterOptions): number {
+  return Number(String(nodes).split("..").at(-1));
+}
+
+/** The supervisor sizes the heaps, but is outside the nodes' limits. The router and NATS get a node's share each. */
+function memoryVariable(options: TrialClusterOptions): NodeJS.ProcessEnv {
+  const { nodeMemory } = options;
+  return nodeMemory === undefined ? {} : { FORESHARD_MEMORY_MIB: String(nodeMemory * (maxNodesOf(options) + 2)) };
 }
 
 function advertised({ clientAddresses, routeAddresses }: ProxyNetwork): readonly (readonly [string, string])[] {
