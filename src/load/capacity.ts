@@ -93,10 +93,11 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
       use.disk &&
       diskMeter?.observe({
         ...{ spanMs, writeWork, counters: use.disk, isBehind: use.isDiskBehind, isCpuExhausted: available.isExhausted },
+        demandRatio: 1 + unserved / Math.max(1, served),
         turnMs: (((cpu.sharedThread?.used ?? cpu.thread) + cpu.waiting) * spanMs) / Math.max(1, use.turns),
       });
     const isDiskExhausted = disk?.exhaustedBy !== undefined;
-    const isDiskUsed = disk !== undefined && disk.utilization >= minDiskUtilization && work > 0;
+    const isDiskUsed = disk !== undefined && (isDiskExhausted || disk.utilization >= minDiskUtilization) && work > 0;
     diskWork = isDiskUsed ? (work * perSecond) / disk.utilization : Number.POSITIVE_INFINITY;
     const bottleneck = bottleneckOf({
       ...{ use, available, waits, objectiveMs, served, unserved, isDiskExhausted },

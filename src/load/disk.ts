@@ -51,6 +51,8 @@ export interface DiskWindow {
   readonly counters: DiskCounters;
   /** The work of applying writes, as a primary or follower. */
   readonly writeWork: number;
+  /** Offered queries divided by served ones. */
+  readonly demandRatio: number;
   /** Commits have fallen behind. */
   readonly isBehind: boolean;
   /** The mean length of a turn of the event loop, for which a completed read may go unnoticed. */
@@ -132,16 +134,20 @@ export class DiskMeter {
     // Either the number of operations or their bytes may be what is limited.
     const shareOfReads = queue === "reads" ? reads / (reads + traffic.backgroundReadsPerSecond) : 1;
     const share = Math.min(shareOfReads, shareOfBytes(traffic, writeWork));
-    const exhaustedBy = queue !== undefined && share < diskTuning.minRequestShare ? "background" : queue;
+    const mainUse = queue !== undefined && share < diskTuning.minRequestShare ? "background" : queue;
     if (stallOf(counters) === undefined && stallOf(before) === undefined) {
-      this.reads.observe(exhaustedBy === "reads" ? reads / share : reads, exhaustedBy === "reads", spanMs);
-      this.writes.observe(writeWork, exhaustedBy === "writes", spanMs);
+      this.reads.observe(mainUse === "reads" ? reads / share : reads, mainUse === "reads", spanMs);
+      this.writes.observe(writeWork, mainUse === "writes", spanMs);
     }
     this.assumedReadLimit = Math.max(this.assumedReadLimit, diskTuning.assumedHeadroom * reads);
     const utilization = Math.max(
       reads / (this.reads.rate ?? this.assumedReadLimit),
       writeWork / (this.writes.rate ?? Number.POSITIVE_INFINITY),
     );
+    // Background work is not to blame if the requests that it displaces would exceed the limit on their own.
+    const isOverloaded =
+      queue === "reads" && reads * window.demandRatio > (this.reads.rate ?? Number.POSITIVE_INFINITY);
+    const exhaustedBy = isOverloaded ? "reads" : mainUse;
     return { ...traffic, readLimit: this.reads.rate, utilization: Math.min(1, utilization), exhaustedBy };
   }
 }

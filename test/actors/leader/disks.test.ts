@@ -81,6 +81,14 @@ describe("capacity with a limited disk", () => {
     assert.deepEqual([pressure?.bottleneck, pressure?.disk?.readLimit], ["cpu", undefined]);
   });
 
+  it("blames a copy that displaces requests only if those would fit without it", () => {
+    const run = modelledNode();
+    run({ gets: 6000, limit: 3000 });
+    const background = { reads: 2500, readBytes: 10e6, writtenBytes: 0 };
+    const causes = [6000, 1000].map((gets) => run({ gets, limit: 500, background }).pressure?.disk?.exhaustedBy);
+    assert.deepEqual(causes, ["reads", "background"]);
+  });
+
   it("expects a new node to be limited like the others", () => {
     const [busy, empty] = [modelledNode()({ gets: 6000, limit: 3000 }), modelledNode()({ gets: 0, limit: 3000 })];
     assert.equal(withDiskCapacity(empty, diskCapacityOf([busy, empty])).capacityWork, 3000);
