@@ -21,10 +21,10 @@ import { isTenantUser } from "../../src/names/users.js";
 import { type Boundary, createBoundary } from "../platform/boundary.js";
 import { headerOptionsOf } from "./header-lines.js";
 import { type NatsAddress, tlsOptionsOf } from "./nats-address.js";
-import { connectNats, type ReadOptions } from "./nats-client.js";
+import { connectNats, type OnMalformed } from "./nats-client.js";
 import type { Denied, Transport } from "./transport.js";
 
-export interface OpenConnectionOptions extends Pick<ReadOptions, "bytesPerTurn"> {
+export interface OpenConnectionOptions {
   readonly address: NatsAddress;
   /** Shown by the server in its list of connections. */
   readonly name: string;
@@ -50,8 +50,6 @@ const pingsMissed = 2;
 const reconnectMs = 250;
 /** Maximum backoff after authentication failures; every attempt costs the server work. */
 const maxBackoffMs = 5000;
-/** A few thousand small requests, which a router can reject in about 10 ms. */
-const clientBytesPerTurn = 256 * 1024;
 const headerRoomBytes = 1024;
 const connectTimeoutMs = 3000;
 const defaultRetryTimeoutsMs = 30_000;
@@ -61,12 +59,12 @@ const tenantCauses =
 
 export async function openConnection(options: OpenConnectionOptions): Promise<Result<Connection>> {
   try {
-    const { address, boundary = createBoundary(), bytesPerTurn } = options;
+    const { address, boundary = createBoundary() } = options;
     const backoff = createBackoff();
     const onMalformed = (error: unknown): void => boundary.report("reading from NATS", error);
     const nats = await connectRetrying(
       natsOptionsOf(options, backoff),
-      { bytesPerTurn, onMalformed },
+      onMalformed,
       options.retryTimeoutsMs ?? defaultRetryTimeoutsMs,
     );
     // From now on, keep retrying: the server may reject the user only temporarily.
@@ -93,19 +91,18 @@ export function openClientsConnection(
     name: `${id}-clients`,
     waitOnFirstConnect: false,
     boundary: first.boundary,
-    bytesPerTurn: clientBytesPerTurn,
   });
 }
 
 async function connectRetrying(
   options: ConnectionOptions,
-  reading: ReadOptions,
+  onMalformed: OnMalformed,
   retryMs: number,
 ): Promise<NatsConnection> {
   const endMs = performance.now() + retryMs;
   for (;;) {
     try {
-      return await connectNats(options, reading);
+      return await connectNats(options, onMalformed);
     } catch (error) {
       const isTimeout = error instanceof NatsError && (error.code === ErrorCode.Timeout || error.isAuthTimeout());
       if (!isTimeout || performance.now() >= endMs) throw error;

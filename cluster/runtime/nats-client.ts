@@ -15,17 +15,13 @@ import { NodeTransport, nodeResolveHost } from "nats/lib/src/node_transport.js";
 import { type Frame, FrameReader } from "./frame-reader.js";
 import { ReceivedMessage } from "./received-message.js";
 
-export interface ReadOptions {
-  /** After this many bytes, the socket is not read again before the next turn of the event loop. */
-  readonly bytesPerTurn?: number | undefined;
-  /** The server's bytes were malformed. The connection is then reestablished. */
-  onMalformed?(error: unknown): void;
-}
+/** Reports that the server's bytes were malformed. The connection is then reestablished. */
+export type OnMalformed = (error: unknown) => void;
 
 /** Replaces the library's `connect`. */
-export async function connectNats(options: ConnectionOptions, reading: ReadOptions = {}): Promise<NatsConnection> {
+export async function connectNats(options: ConnectionOptions, onMalformed?: OnMalformed): Promise<NatsConnection> {
   const nats: NatsConnectionImpl = Reflect.construct(NatsConnectionImpl, [options]);
-  nats.protocol = new CheckedProtocol(nats, reading);
+  nats.protocol = new CheckedProtocol(nats, onMalformed);
   await nats.protocol.dialLoop();
   void forwardStatus(nats);
   return nats as NatsConnection;
@@ -38,7 +34,7 @@ async function forwardStatus(nats: NatsConnectionImpl): Promise<void> {
 class CheckedProtocol extends ProtocolHandler {
   constructor(
     private readonly nats: NatsConnectionImpl,
-    private readonly reading: ReadOptions,
+    private readonly onMalformed: OnMalformed | undefined,
   ) {
     super(nats.options, nats);
     // The library declares this method private. Its own version takes the socket from a process-wide factory.
@@ -53,7 +49,7 @@ class CheckedProtocol extends ProtocolHandler {
 
   /** Resolves when the server has accepted the login, which its first PONG shows. */
   private beginAttempt(): Promise<void> {
-    const socket = new SingleSocket(this.reading.bytesPerTurn);
+    const socket = new SingleSocket();
     const login = deferred<void>();
     // The attempt may fail before the library waits for it.
     login.catch(() => undefined);
@@ -76,7 +72,7 @@ class CheckedProtocol extends ProtocolHandler {
         reader.read(chunk);
       } catch (error) {
         socket.disconnect();
-        this.reading.onMalformed?.(error);
+        this.onMalformed?.(error);
       }
     };
   }
@@ -92,10 +88,6 @@ class CheckedProtocol extends ProtocolHandler {
 
 class SingleSocket extends NodeTransport {
   private isAbandoned = false;
-
-  constructor(private readonly bytesPerTurn: number | undefined) {
-    super();
-  }
 
   /** Keeps the socket from the start, so that `close` can also end an attempt that the network does not answer. */
   override async dial({ hostname, port }: { hostname: string; port: number }): Promise<Socket> {
@@ -128,23 +120,4 @@ class SingleSocket extends NodeTransport {
   override async *iterate(): AsyncIterableIterator<Uint8Array> {
     for await (const chunk of super.iterate()) if (!this.done && !this.isAbandoned) yield chunk;
   }
-
-  override setupHandlers(): void {
-    super.setupHandlers();
-    if (this.bytesPerTurn !== undefined) limitReads(this.socket, this.bytesPerTurn);
-  }
-}
-
-/** Node would read up to 2 MiB from one socket before it turns to the next. */
-function limitReads(socket: Socket, bytesPerTurn: number): void {
-  let bytes = 0;
-  function nextTurn(): void {
-    if (bytes >= bytesPerTurn) socket.resume();
-    bytes = 0;
-  }
-  socket.on("data", ({ length }: Buffer) => {
-    if (bytes === 0) setImmediate(nextTurn);
-    bytes += length;
-    if (bytes >= bytesPerTurn) socket.pause();
-  });
 }

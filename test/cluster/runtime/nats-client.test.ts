@@ -83,19 +83,12 @@ describe("NATS transport", () => {
     assert.equal(getResolveFn(), dnsResolveFn);
   });
 
-  it("returns to the event loop while a router's clients flood it", async () => {
-    const clients = unwrap(await openClientsConnection(await open(), { servers, inboxPrefix: "_INBOX" }, "r1"));
-    opened.push(clients);
-    const seen = { all: 0, inTurn: 0, maxInTurn: 0 };
-    clients.subscribe("a", () => {
-      if (seen.inTurn++ === 0) setImmediate(() => Object.assign(seen, { inTurn: 0 }));
-      seen.maxInTurn = Math.max(seen.maxInTurn, seen.inTurn);
-      seen.all++;
-    });
-    await clients.nats.flush();
-    server.sockets.at(-1)?.write(`MSG a 1 1024\r\n${"x".repeat(1024)}\r\n`.repeat(8000));
-    assert.ok(await until(() => seen.all === 8000, hangMs));
-    assert.ok(seen.maxInTurn <= 640, `${seen.maxInTurn} KiB in one turn`);
+  it("opens a router's second connection to the server of its first", async () => {
+    const other = new ScriptedServer();
+    opened.push({ close: async () => other.close() });
+    const address = { servers: [await other.listen(), ...servers], inboxPrefix: "_INBOX", isNearestFirst: true };
+    opened.push(unwrap(await openClientsConnection(await open(), address, "r1")));
+    assert.deepEqual([server.open().length, other.sockets.length], [2, 0]);
   });
 
   for (const [what, bytes] of [
