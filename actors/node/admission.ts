@@ -37,10 +37,6 @@ const tuning = {
 
 const kinds = ["read", "write", "scan"] as const;
 
-export function objectiveOf({ latencyObjectiveMs }: NodeConfig): number {
-  return latencyObjectiveMs ?? limits.defaultLatencyObjectiveMs;
-}
-
 export function createAdmissionState(): AdmissionState {
   return {
     queue: new FairQueue<QueuedOps>(({ price, work }) => price || work),

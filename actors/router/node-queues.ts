@@ -363,7 +363,7 @@ export class NodeQueues {
       router,
       point: this.config.reach === "edge" ? this.ports.locations.point(partition) : undefined,
     };
-    const body = encodeExec(this.sendsGroups ? { ...request, groups: batchParts.groups } : request, true);
+    const body = encodeExec(this.sendsGroups ? { ...request, groups: batchParts.groups } : request);
     const timeoutMs = queue.lane === "quick" ? Math.min(timeLeftMs, adaptTimeout(tryMs, queue)) : tryMs;
     const ask = { kind: "ask", subject: queue.subject, body, timeoutMs, ticket } as const;
     return behalf === undefined ? ask : { ...ask, behalf };

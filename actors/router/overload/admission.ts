@@ -24,7 +24,7 @@ import { isRateLimit, type Rejection, rejectionFor, rejections, type ShedCause }
 import type { ShedReports } from "./shed-reports.js";
 import { type Target, type TargetSources, targetsOf } from "./targets.js";
 import { TenantTables } from "./tenants.js";
-import { type AdmissionPolicy, admissionTuning as tuning } from "./tuning.js";
+import { type AdmissionPolicy, detectorTuning, admissionTuning as tuning } from "./tuning.js";
 
 export const admissionTimer = "router/admit";
 export const admissionSweepTimer = "router/admission-sweep";
@@ -50,7 +50,7 @@ interface Group {
   readonly detector: OverloadDetector;
   /** For tenants that exceed their rate. Their backlog says nothing about the rest of the group. */
   readonly limited: OverloadDetector;
-  /** By table. */
+  /** By tenant or table. */
   readonly early: Map<string, EarlyCounts>;
   queuedBytes: number;
 }
@@ -101,8 +101,8 @@ export class Admission implements EarlyShedding {
   private queuedBytes = 0;
   private readonly groups = new Map<string, Group>();
   private readonly tenantTables = new TenantTables();
-  private readonly startsPerTurn = Math.ceil(limits.routerRequests * tuning.startsPerTurn);
-  private budget = this.startsPerTurn;
+  private readonly startsPerTurn: number;
+  private budget: number;
   private isResumeArmed = false;
   private isSweepArmed = false;
   private earliestStartByMs = Number.POSITIVE_INFINITY;
@@ -115,6 +115,8 @@ export class Admission implements EarlyShedding {
     private readonly ports: AdmissionPorts,
   ) {
     const { maxRequests = limits.routerRequests } = ports.config;
+    this.startsPerTurn = Math.ceil(limits.routerRequests * policy.startsPerTurn);
+    this.budget = this.startsPerTurn;
     this.window = new SendWindow(maxRequests, policy.greed, ({ request }) => ports.tracker.hasRoom(request.user));
   }
 
@@ -130,8 +132,7 @@ export class Admission implements EarlyShedding {
     const timeoutMs = timeoutOf(request.body) ?? limits.defaultDeadlineMs;
     const tenant = this.tenantTables.tenantOf(subject, request.body);
     const member = tenant === noTenant ? subject.table : tenant;
-    const isLimited = tenant !== noTenant && this.ports.reports.isRateLimited(tenant, nowMs);
-    const detector = isLimited ? group.limited : group.detector;
+    const detector = this.detectorOf(group, tenant);
     const query = new Query(this, request, group, member, tenant, detector, request.arrivedAtMs ?? nowMs, timeoutMs);
     detector.arrived(timeoutMs, nowMs);
     if (detector.isOverloaded(nowMs)) this.overloadedMs = nowMs;
@@ -143,21 +144,25 @@ export class Admission implements EarlyShedding {
   }
 
   mayShed(subject: string, nowMs: number): boolean {
-    if (nowMs - this.overloadedMs >= tuning.maxWaitMs) return false;
-    const parsed = parseSubject(subject);
-    // The tenant is in the body, and shedding without it would hit all tenants alike.
-    return parsed.isSheddable && !this.tenantTables.covers(parsed);
+    return nowMs - this.overloadedMs < detectorTuning.holdMs && parseSubject(subject).isSheddable;
   }
 
   shedEarly(user: string, nowMs: number, subject: string, body?: unknown): Rejection | undefined {
-    const { name, detector, early } = this.groupOf(user);
-    const timeoutMs = body === undefined ? detector.longestTimeoutMs : timeoutOf(body);
-    if (!detector.isOverloaded(nowMs, timeoutMs)) return undefined;
-    const { table } = parseSubject(subject);
-    let counts = early.get(table);
+    const { tenantTables } = this;
+    const parsed = parseSubject(subject);
+    const tenant = body === undefined ? tenantTables.tenantOfUser(user) : tenantTables.tenantOf(parsed, body);
+    // Shedding without knowing the tenant would hit all tenants alike.
+    if (tenantTables.covers(parsed) !== (tenant !== noTenant)) return undefined;
+    const group = this.groupOf(user);
+    const detector = this.detectorOf(group, tenant);
+    if (!detector.isOverloaded(nowMs, body === undefined ? detector.longestTimeoutMs : timeoutOf(body)))
+      return undefined;
+    const member = tenant === noTenant ? parsed.table : tenant;
+    let counts = group.early.get(member);
     if (counts === undefined) {
-      counts = { group: name, member: table, inMailbox: 0, unreported: 0 };
-      if (early.size < limits.tables) early.set(table, counts);
+      if (group.early.size >= tuning.maxEarlyFlows) group.early.clear();
+      counts = { group: group.name, member, inMailbox: 0, unreported: 0 };
+      group.early.set(member, counts);
     }
     const isFull = this.window.waiting.aheadOf(counts) + counts.inMailbox++ >= this.shortQueueLength(detector);
     if (!isFull || counts.inMailbox % tuning.samplingPeriod === 0) return undefined;
@@ -269,7 +274,7 @@ export class Admission implements EarlyShedding {
 
   /** The queue of an overloaded flow only has to last until the next replies, which come in bursts. */
   private shortQueueLength({ servedPerMs, timeoutMs }: OverloadDetector): number {
-    return Math.max(2 * this.startsPerTurn, servedPerMs * Math.min(tuning.targetWaitMs, timeoutMs / 2));
+    return Math.max(this.startsPerTurn, servedPerMs * Math.min(tuning.targetWaitMs, timeoutMs / 2));
   }
 
   /** Sheds the query if its group is overloaded and its flow has a full queue for one of its nodes. */
@@ -305,16 +310,22 @@ export class Admission implements EarlyShedding {
 
   /** Reports the query's targets in place of those of the requests that were shed early. */
   private reportSample(query: Query, context: Context): void {
-    const { early, detector } = query.owner;
+    const { early } = query.owner;
     const counts = early.get(query.member);
-    if (!detector.isOverloaded(context.nowMs)) early.clear();
+    if (context.nowMs - this.overloadedMs >= detectorTuning.holdMs) early.clear();
     if (counts === undefined) return;
     const weight = Math.min(counts.unreported, tuning.samplingPeriod);
     counts.inMailbox = 0;
     counts.unreported -= weight;
     const bySender = this.cause(context.nowMs) !== "node";
     for (const target of weight === 0 ? [] : this.targetsOf(query, context))
-      this.ports.reports.add({ ...target, count: target.count * weight }, query.group, bySender, context.nowMs);
+      this.ports.reports.add(
+        { ...target, count: target.count * weight },
+        query.group,
+        bySender,
+        context.nowMs,
+        query.tenant,
+      );
   }
 
   /** Why queries are queued here. */
@@ -324,6 +335,10 @@ export class Admission implements EarlyShedding {
 
   private targetsOf({ request }: Query, { random }: Context): readonly Target[] {
     return targetsOf(this.ports, parseSubject(request.subject), request.body, random);
+  }
+
+  private detectorOf(group: Group, tenant: TenantGroup): OverloadDetector {
+    return tenant !== noTenant && this.ports.reports.isRateLimited(tenant, this.nowMs) ? group.limited : group.detector;
   }
 
   private groupOf(user: string): Group {
@@ -341,5 +356,8 @@ export class Admission implements EarlyShedding {
 }
 
 function hasWaitedTooLong({ startByMs, arrivedMs, timeoutMs, detector }: Query, nowMs: number): boolean {
-  return nowMs >= startByMs || (nowMs - arrivedMs > tuning.maxWaitMs && detector.isOverloaded(nowMs, timeoutMs));
+  return (
+    nowMs >= startByMs ||
+    (nowMs - arrivedMs > timeoutMs * detectorTuning.waitShare && detector.isOverloaded(nowMs, timeoutMs))
+  );
 }

@@ -7,10 +7,14 @@ import { noTenant, type TenantGroup, tenantGroup } from "../../../src/load/tenan
 import { decodeKeyValue } from "../../../src/table/key.js";
 import type { TableDef } from "../../../src/table/table.js";
 import { tenantOfKey } from "../../../src/table/tenant.js";
+import { credentialOf } from "../../../src/tenant/credential.js";
 import { clusterTable, type QuerySubject } from "../query-subject.js";
+
+const maxCachedUsers = 1024;
 
 export class TenantTables {
   private readonly tables = new Map<string, TableDef>();
+  private readonly users = new Map<string, TenantGroup>();
 
   update(views: readonly ClusterView[]): void {
     this.tables.clear();
@@ -21,6 +25,17 @@ export class TenantTables {
   /** Whether a query with this subject may belong to a tenant. */
   covers({ table }: QuerySubject): boolean {
     return this.tables.size > 0 && (table === clusterTable || this.tables.has(table));
+  }
+
+  /** The tenant that a user is confined to by a tenant credential, or `noTenant`. */
+  tenantOfUser(user: string): TenantGroup {
+    let tenant = this.users.get(user);
+    if (tenant === undefined) {
+      if (this.users.size >= maxCachedUsers) this.users.clear();
+      tenant = tenantGroup(credentialOf(user)?.tenant);
+      this.users.set(user, tenant);
+    }
+    return tenant;
   }
 
   /** A query with several keys is attributed to the tenant of the first. */

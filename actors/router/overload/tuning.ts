@@ -11,28 +11,31 @@ export interface AdmissionPolicy {
   readonly maxQueued: number;
   /** One flow may hold `greed / (greed + 1)` of the slots for requests in flight. */
   readonly greed: number;
+  /**
+   * Queries started in one turn of the event loop, as a share of `limits.routerRequests`. More make larger batches. But
+   * a router must start far fewer than it reads, or a flood would queue in NATS, where flows do not take turns.
+   */
+  readonly startsPerTurn: number;
 }
 
 export const admissionPolicies: Readonly<Record<RouterConfig["reach"], AdmissionPolicy>> = {
   /** A client serves one application, whose bursts must succeed without retries. */
-  edge: { cause: "client", maxQueued: 262_144, greed: 8 },
+  edge: { cause: "client", maxQueued: 262_144, greed: 8, startsPerTurn: 1 / 4 },
   /** A router is shared. A flow stays below `limits.userShare`, which leaves room for its user's other flows. */
-  core: { cause: "router", maxQueued: 16_384, greed: 2 },
+  core: { cause: "router", maxQueued: 16_384, greed: 2, startsPerTurn: 1 / 8 },
 };
 
 export const admissionTuning = {
-  /** Queries started in one turn of the event loop, as a share of `limits.routerRequests`. */
-  startsPerTurn: 1 / 16,
   /** The cost of a rejection, relative to starting a query. */
   rejectionCost: 1 / 8,
-  /** The intended and the maximum time in the queue under overload. */
-  targetWaitMs: 250,
-  maxWaitMs: 1000,
+  /** The intended time in the queue under overload. Longer queues cost garbage collection. */
+  targetWaitMs: 100,
   sweepIntervalMs: 200,
   /** A request that has waited is not started or sent with less time than this left. */
   executionReserveMs: 100,
   /** At least one in so many requests bypasses early shedding, as a sample of the others. */
   samplingPeriod: 64,
+  maxEarlyFlows: 1024,
   maxIdleGroups: 1024,
 } as const;
 

@@ -6,8 +6,9 @@ import { admissionPolicies } from "../../../../actors/router/overload/tuning.js"
 import type { Arrival } from "../../../../actors/router/request-tracker.js";
 import type { Context } from "../../../../src/kernel/context.js";
 import { seededRandom } from "../../../../src/kernel/random.js";
+import { tenantUserOf } from "../../../../src/tenant/credential.js";
 
-const turnMs = 10;
+const turnMs = 20;
 const key = { partition: "string" };
 
 class BusyRouter {
@@ -28,20 +29,26 @@ class BusyRouter {
     },
   } as unknown as AdmissionPorts);
 
-  constructor() {
+  constructor(private readonly user = "") {
     this.admission.viewChanged();
+  }
+
+  /** Returns how many of 100 gets are rejected before they reach the router. */
+  shedEarly(user: string, body?: object): number {
+    const decide = () => this.admission.shedEarly(user, this.context.nowMs, "foreshard.query.t.get", body);
+    return Array.from({ length: 100 }, decide).filter((rejection) => rejection !== undefined).length;
   }
 
   /** Returns the number of rejected gets. */
   get(tenant: string, count: number): number {
-    const request = { kind: "request", subject: "foreshard.query.t.get", user: "", from: { reply: 0 } } as const;
+    const request = { kind: "request", subject: "foreshard.query.t.get", user: this.user, from: { reply: 0 } } as const;
     const replies = Array.from({ length: count }, () =>
       this.admission.accept({ ...request, body: { key: tenant, deadlineMs: 2000 } }, this.context as Context),
     );
     return replies.flat().length;
   }
 
-  /** Each turn starts 256 queries and receives `perTenant` from each tenant. Returns the number rejected on arrival. */
+  /** Each turn starts 512 queries and receives `perTenant` from each tenant. Returns the number rejected on arrival. */
   flood(seconds: number, tenants: readonly string[], perTenant: number): number {
     let rejected = 0;
     for (let turn = 0; turn < (seconds * 1000) / turnMs; turn++) {
@@ -58,17 +65,26 @@ class BusyRouter {
 describe("a busy router", () => {
   it("sheds only while a flood lasts", () => {
     const router = new BusyRouter();
-    assert.equal(router.flood(1, ["t0"], 200), 0);
-    assert.ok(router.flood(4, ["t0"], 400) > 0);
+    assert.equal(router.flood(1, ["t0"], 400), 0);
+    assert.ok(router.flood(4, ["t0"], 800) > 0);
     router.flood(2, ["t0"], 10);
     assert.equal(router.get("t0", 10_000), 0);
+  });
+
+  it("sheds a flooding tenant early if its credential or a decoded body names it, and no other tenant", () => {
+    const claims = { id: "i", issuedAtMs: 0, expiresAtMs: 1, role: "writer", tables: [] } as const;
+    const [heavy, light] = [tenantUserOf({ ...claims, tenant: "t0" }), tenantUserOf({ ...claims, tenant: "t1" })];
+    const router = new BusyRouter(heavy);
+    router.flood(3, ["t0"], 1000);
+    assert.ok(router.shedEarly(heavy) > 90 && router.shedEarly(heavy, { key: "t0" }) > 90);
+    assert.deepEqual([router.shedEarly(light), router.shedEarly(heavy, { key: "t0", deadlineMs: 60_000 })], [0, 0]);
   });
 
   it("accepts a small burst of a quiet tenant while many others flood it", () => {
     const router = new BusyRouter();
     const tenants = Array.from({ length: 100 }, (_, at) => `t${at}`);
-    router.flood(3, tenants, 4);
-    assert.ok(router.flood(0.5, tenants, 4) > 0, "the router is shedding");
+    router.flood(3, tenants, 8);
+    assert.ok(router.flood(0.5, tenants, 8) > 0, "the router is shedding");
     assert.equal(router.get("quiet", 20), 0);
   });
 });

@@ -20,7 +20,7 @@ describe("the send window for a node", () => {
       const missing = () => ({ op: "get", row: undefined }) as const;
       for (let n = 0; n < 5000; n++) world.request("foreshard.query.u.get", { key: "aix"[n % 3] });
       world.settle();
-      world.pass(20);
+      world.pass(200);
       const slow = world.asks.splice(0);
       const slowFragments = new Set(slow.flatMap((ask) => execOf(ask).parts.map(({ fragment }) => fragment)));
       // Each reply frees slots, so the light reads leave together with heavy ones.
