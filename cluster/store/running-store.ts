@@ -190,7 +190,7 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
     while (writer.needsSweep && !closing && failure === undefined) {
       try {
         await writer.prepareSweep();
-        await exclusively(() => writer.sweep());
+        await exclusively(async () => failure ?? (await writer.sweep()));
         await sleep(sweepPauseMs);
       } catch (error) {
         if (isOutOfSpace(error, dir)) await sleep(sweepRetryMs);

@@ -64,16 +64,17 @@ export class Writer {
       this.isConverted = true;
     }
     const changes = await this.encode(layer.writes);
-    const all = union([...this.cleared.clears, ...layer.clears]);
-    let emptied = union([...layer.clears, ...writtenStretches(layer, this.cleared.clears)]);
+    let deferred = this.cleared.clears;
+    let emptied = union([...layer.clears, ...writtenStretches(layer, deferred)]);
     let deletions = await this.deletionsIn(emptied);
     if (deletions.length === tuning.clearSlice) {
-      emptied = writtenStretches(layer, all);
+      deferred = union([...deferred, ...layer.clears]);
+      emptied = writtenStretches(layer, deferred);
       deletions = await this.deletionsIn(emptied);
     }
     if (deletions.length === tuning.clearSlice) {
       this.isMidBatch = true;
-      await this.commit([{ key: bookkeeping.redo, value: packRedo({ clears: all, writes: layer.writes }) }]);
+      await this.commit([{ key: bookkeeping.redo, value: packRedo({ clears: deferred, writes: layer.writes }) }]);
       for (; deletions.length === tuning.clearSlice; deletions = await this.deletionsIn(emptied))
         await this.commit(deletions);
     }
@@ -82,7 +83,7 @@ export class Writer {
       changes.map(({ key }) => key),
       { keysOnly: true },
     );
-    await this.commitWithCleared([...deletions, ...changes], subtract(all, emptied));
+    await this.commitWithCleared([...deletions, ...changes], subtract(deferred, emptied));
     this.hasClearedRows ||= layer.clears.some(({ from }) => from.charCodeAt(0) === rowKeyspace);
   }
 

@@ -15,6 +15,11 @@ import { asJob, contentsOf, durably, eventually, evict, keyOf, rowsOf } from "./
 const rows = 12_000;
 const majorFaults = (): number => Number(readFileSync("/proc/thread-self/stat", "utf8").split(") ")[1]?.split(" ")[9]);
 
+/** The count includes the program's own pages, of which a few may be uncached. */
+function assertNoFaultsSince(before: number): void {
+  assert.ok(majorFaults() - before <= 3, `${majorFaults() - before} major faults`);
+}
+
 function randomRead(random: Random): StoreRead {
   const first = random.below(rows);
   const [from, to] = [keyOf(0x10, first), keyOf(0x10, first + random.below(60))];
@@ -79,7 +84,7 @@ describe("uncached store reads", () => {
       assert.ok(store.store.isCached?.(read));
       perform(read);
     }
-    assert.equal(majorFaults() - before, 0);
+    assertNoFaultsSince(before);
     assert.ok(io().diskReads > 100);
     for (let n = 0; n < 50; n++) perform(randomRead(random));
     assert.ok(majorFaults() - before > 25);
@@ -88,7 +93,8 @@ describe("uncached store reads", () => {
   it("are loaded ahead of a job, within the background budget", async () => {
     const [before, budget] = [majorFaults(), IoBudget.of()];
     assert.equal((await asJob(dir, contentsOf, budget)).length, rows);
-    assert.ok(majorFaults() - before < 5 && budget.reads > 50, `${majorFaults() - before} faults`);
+    assertNoFaultsSince(before);
+    assert.ok(budget.reads > 50);
   });
 
   it("run concurrently, and leave cached rows readable while the disk stalls", async () => {
@@ -129,7 +135,7 @@ describe("uncached store reads", () => {
     perform(span);
     await durably(store, [], [{ from: keyOf(0x10, 4000), to: keyOf(0x10, 9000) }]);
     await eventually(() => store.figures().entries === entries - 5500);
-    assert.equal(majorFaults() - before, 0);
+    assertNoFaultsSince(before);
     assert.ok(io().backgroundReads > 0);
   });
 });
