@@ -94,7 +94,7 @@ export class Disk {
 
   /** Runs one transaction, which later reads see. The values are in their stored form. */
   async write(changes: readonly StoreWrite[], mode?: "append"): Promise<void> {
-    await this.context.io.transactions.time(write(this.db, changes, mode));
+    await this.context.io.transaction(changes.length, write(this.db, changes, mode));
     this.db.resetReadTxn();
     this.file.advance();
   }

@@ -79,9 +79,15 @@ export class IoAccount {
   cachedReads = 0;
   readonly foregroundReads = new Operations();
   readonly backgroundReads = new Operations();
-  readonly transactions = new Operations();
+  private readonly transactions = new Operations();
+  private allowedMs = 0;
 
   constructor(readonly budget: IoBudget) {}
+
+  transaction(changes: number, writing: Promise<void>): Promise<void> {
+    this.allowedMs = changes * tuning.msPerChange;
+    return this.transactions.time(writing);
+  }
 
   counters(): StoreIo {
     const { cachedReads, foregroundReads, backgroundReads, transactions } = this;
@@ -91,7 +97,11 @@ export class IoAccount {
       readWaitMs: foregroundReads.waitMs,
       readBusyMs: foregroundReads.busyMs,
       backgroundReads: this.budget.reads,
-      stalledMs: Math.max(foregroundReads.stalledMs, backgroundReads.stalledMs, transactions.stalledMs),
+      stalledMs: Math.max(
+        foregroundReads.stalledMs,
+        backgroundReads.stalledMs,
+        transactions.stalledMs - this.allowedMs,
+      ),
     };
   }
 }

@@ -32,6 +32,8 @@ export class PageFile implements CachedPages {
   private nowMs = 0;
   private surveyedAtMs = Number.NEGATIVE_INFINITY;
   private isWhollyCached = false;
+  private stripeStart = 0;
+  private majorFaults = process.resourceUsage().majorPageFault;
 
   constructor(path: string) {
     this.fd = openSync(path, "r");
@@ -96,13 +98,21 @@ export class PageFile implements CachedPages {
   /** Returns false if the pages at which every transaction starts are not cached. */
   private survey(): boolean {
     if (!this.readCached(0, this.scratch) || !this.readCached(1, this.scratch)) return false;
-    const { lastPage, pageBytes, main } = this.meta;
-    // Each flush may rewrite all of a small store, so its file is a few times larger than its contents.
-    const fileBytes = (lastPage + 1) * pageBytes;
-    const isSmall = main.pages * pageBytes < tuning.smallStoreBytes && fileBytes < 4 * tuning.smallStoreBytes;
-    this.isWhollyCached = isSmall && this.residency.has(0, fileBytes);
+    this.checkStripe();
     this.surveyedAtMs = this.nowMs;
     return true;
+  }
+
+  /** Searches are skipped once the whole file has been found cached, until a stripe is not or the process faults. */
+  private checkStripe(): void {
+    const fileBytes = (this.meta.lastPage + 1) * this.meta.pageBytes;
+    const end = Math.min(fileBytes, this.stripeStart + tuning.cache.stripeBytes);
+    const { majorPageFault } = process.resourceUsage();
+    const isCached =
+      majorPageFault === this.majorFaults && this.residency.has(this.stripeStart, end - this.stripeStart);
+    this.majorFaults = majorPageFault;
+    this.isWhollyCached = isCached && (this.isWhollyCached || end === fileBytes);
+    this.stripeStart = isCached && end < fileBytes ? end : 0;
   }
 
   private readCached(number: number, into: Buffer): boolean {

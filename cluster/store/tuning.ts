@@ -3,17 +3,21 @@
 const [KiB, MiB] = [1024, 1024 * 1024];
 
 export const tuning = {
-  /** A store below this size is cached as a whole, so it is neither compressed nor converted. */
+  /** A store below this size is neither compressed nor converted, which would cost CPU and save little. */
   smallStoreBytes: 32 * MiB,
   /** LMDB holds the pages that a transaction changes in memory. They may take this much, or the write buffer's size. */
   minDirtyBytes: 32 * MiB,
   /** Keys that one transaction removes for a range deletion. */
   clearSlice: 1500,
+  /** The time that a slow disk may take for each change of a transaction before any of it counts as a stall. */
+  msPerChange: 0.5,
   /** Work between two turns of the event loop. */
   turn: { entries: 400, bytes: 128 * KiB },
   cache: {
     /** How long a page that was found in the page cache is assumed to stay there. */
     trustMs: 250,
+    /** The part of the file that is checked in each such period, to find out whether all of it is cached. */
+    stripeBytes: 32 * MiB,
     /** Copies of recently examined pages, for the leaves and for each level above them. */
     leafSlots: 1024,
     branchSlots: 512,
