@@ -24,7 +24,7 @@ export interface ValueType<T = unknown> {
   readonly absent?: T;
 }
 
-interface ListType<T> extends ValueType<T[]> {
+export interface ListType<T> extends ValueType<T[]> {
   readonly absent: T[];
 }
 
