@@ -3,7 +3,7 @@
 import type { StoreIo } from "../../src/load/disk.js";
 import { tuning } from "./tuning.js";
 
-const [rateAt, freeFromAt, contendedUntilAt, readsAt, cellCount] = [0, 1, 2, 3, 4] as const;
+const [rateAt, freeFromAt, contendedUntilAt, waitAt, readsAt, cellCount] = [0, 1, 2, 3, 4, 5] as const;
 
 /** Unlike `performance.now`, it has the same origin in all threads. */
 const sharedNowMs = (): number => Number(process.hrtime.bigint()) / 1e6;
@@ -23,17 +23,20 @@ export class IoBudget {
     return this.cell(readsAt);
   }
 
-  /** Lowers the rate for a while, because a request has to wait for the disk. */
-  contend(nowMs = sharedNowMs()): void {
-    this.cells[contendedUntilAt] = nowMs + tuning.background.contendedMs;
+  /** Lowers the rate for a while, because a request has waited for the disk. */
+  contend(waitedMs: number, nowMs = sharedNowMs()): void {
+    const { contendedMs, waitSmoothing } = tuning.background;
+    this.cells[contendedUntilAt] = nowMs + contendedMs;
+    this.cells[waitAt] = this.cell(waitAt) + waitSmoothing * (Math.min(waitedMs, contendedMs) - this.cell(waitAt));
   }
 
   /** Charges one read or write, and returns how many milliseconds it must wait. */
   reserve(bytes: number, nowMs = sharedNowMs()): number {
-    const { contendedShare, minReadBytes } = tuning.background;
-    const rate = this.cell(rateAt) * (nowMs < this.cell(contendedUntilAt) ? contendedShare : 1);
+    const { contendedShare, minReadBytes, readsPerWait } = tuning.background;
+    const aloneMs = (1000 * Math.max(bytes, minReadBytes)) / this.cell(rateAt);
+    const yieldingMs = Math.max(aloneMs / contendedShare, this.cell(waitAt) / readsPerWait);
     const startMs = Math.max(nowMs, this.cell(freeFromAt));
-    this.cells[freeFromAt] = startMs + (1000 * Math.max(bytes, minReadBytes)) / rate;
+    this.cells[freeFromAt] = startMs + (nowMs < this.cell(contendedUntilAt) ? yieldingMs : aloneMs);
     this.cells[readsAt] = this.reads + 1;
     return startMs - nowMs;
   }

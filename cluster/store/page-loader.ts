@@ -62,8 +62,8 @@ export class PageLoader {
 
   private async loadRun(run: Run, background: boolean): Promise<void> {
     const { budget, backgroundReads, foregroundReads } = this.io;
-    if (!background) budget.contend();
-    else if (!this.isClosed) {
+    const startMs = performance.now();
+    if (background && !this.isClosed) {
       const delayMs = budget.reserve(run.count * this.file.meta.pageBytes);
       if (delayMs >= 1) await sleep(delayMs);
     }
@@ -71,6 +71,7 @@ export class PageLoader {
     if (!this.reading.has(run.first))
       this.reading.set(run.first, (background ? backgroundReads : foregroundReads).time(this.readRun(run)));
     await this.reading.get(run.first);
+    if (!background) budget.contend(performance.now() - startMs);
   }
 
   private async readRun(run: Run): Promise<void> {

@@ -145,8 +145,16 @@ describe("background I/O budget", () => {
     const budget = IoBudget.of(1e6);
     const delaysAt = (nowMs: number) => [budget, new IoBudget(budget.cells)].map((one) => one.reserve(1e5, nowMs));
     assert.deepEqual(delaysAt(0), [0, 100]);
-    budget.contend(1000);
+    budget.contend(1, 1000);
     assert.deepEqual(delaysAt(1000), [0, 400]);
     assert.deepEqual(delaysAt(3000), [0, 100]);
+  });
+
+  it("takes an eighth of a slow disk that requests saturate", () => {
+    const budget = IoBudget.of();
+    // 64 queued reads at 100 a second.
+    for (let n = 0; n < 200; n++) budget.contend(640, 0);
+    budget.reserve(4096, 0);
+    assert.equal(Math.round(budget.reserve(4096, 0)), 80);
   });
 });
