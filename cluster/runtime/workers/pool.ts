@@ -10,6 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { MessageChannel } from "node:worker_threads";
 import type { Piscina } from "piscina";
 import { type Fault, fault, isFaultCode } from "../../../src/kernel/fault.js";
+import { closeAddonGate, createAddonGate } from "../../platform/addon-gate.js";
 import { textOrEmpty } from "../../platform/cpu-gauge.js";
 import { cpuLimitReader } from "../../platform/cpu-quota.js";
 import type { Snapshot } from "../../store/store.js";
@@ -53,6 +54,7 @@ export function createCompute(
   let pool: Promise<Piscina> | undefined;
   let closed = false;
   let warming: NodeJS.Timeout | undefined;
+  const addonGate = createAddonGate();
   const stop = new Int32Array(new SharedArrayBuffer(4));
   const activity = new Int32Array(new SharedArrayBuffer(4));
 
@@ -60,6 +62,7 @@ export function createCompute(
     const { Piscina } = await import("piscina");
     const threads = new Piscina({
       filename: new URL("./thread.js", import.meta.url).href,
+      workerData: addonGate,
       minThreads: 1,
       maxThreads: bounds.threads,
       maxQueue: bounds.queue,
@@ -123,6 +126,7 @@ export function createCompute(
       closed = true;
       clearTimeout(warming);
       Atomics.store(stop, 0, 1);
+      await closeAddonGate(addonGate);
       const threads = await pool;
       await threads?.close({ force: true }).catch(() => undefined);
       await threads?.destroy().catch(() => undefined);
