@@ -82,7 +82,8 @@ export class CompactCopy implements Mirror {
     this.target = openDisk(context, this.folder);
     [this.lastKey] = this.target.db.getKeys({ reverse: true, limit: 1 });
     await loader.load(keys, {});
-    await this.follow(keys.map((key) => ({ key, value: db.get(bufferOf(key)) })));
+    // An interrupted swap may have marked the copy.
+    await this.follow([...keys, bookkeeping.converted].map((key) => ({ key, value: db.get(bufferOf(key)) })));
     this.writer.mirror = this;
     return this.failure === undefined;
   }

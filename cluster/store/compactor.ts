@@ -63,6 +63,8 @@ export class Compactor {
   private rewrittenBytes = 0;
   private failuresInRow = 0;
   private checksToSkip = 0;
+  /** A copy did not fit, so `convertedShare` is not relied on again. */
+  private hasRunOutOfRoom = false;
   private isStopping = false;
 
   /** Without `options`, the store is never compacted. */
@@ -124,7 +126,11 @@ export class Compactor {
     const isOutdated = writer.isCompressing && !writer.isConverted;
     if (this.checksToSkip-- > 0 || !(isSparse || isOutdated)) return;
     const freeBytes = this.freeBytes();
-    const { neededBytes } = roomForCopy(file.usedBytes * (isOutdated ? convertedShare : 1), freeBytes, minFreeBytes);
+    const { neededBytes } = roomForCopy(
+      file.usedBytes * (isOutdated && !this.hasRunOutOfRoom ? convertedShare : 1),
+      freeBytes,
+      minFreeBytes,
+    );
     const noRoom = `it needs ${mib(neededBytes)} of free disk space, and there are ${mib(freeBytes)}`;
     if (freeBytes >= neededBytes)
       this.start(this.compact(new CompactCopy(writer), isOutdated ? "conversion" : "freePages"));
@@ -176,7 +182,10 @@ export class Compactor {
 
   private async fill(copy: CompactCopy, reserveBytes: number): Promise<void> {
     while (!copy.isComplete && !this.isStopping) {
-      if (this.freeBytes() < reserveBytes) throw new Error("the disk is nearly full");
+      if (this.freeBytes() < reserveBytes) {
+        this.hasRunOutOfRoom = true;
+        throw new Error("the disk is nearly full");
+      }
       await copy.prepareSlice();
       await this.paced(() => copy.copySlice());
     }

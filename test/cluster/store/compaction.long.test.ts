@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -144,6 +145,22 @@ describe("store compaction under faults", () => {
     await durably(store, rowsOf(0x20, 5000, 1000));
     assertHolds(store, [...rows.filter(isKept), ...rowsOf(0x20, 5000, 1000)]);
     assert.deepEqual(store.store.takeIncidents?.(), []);
+  });
+
+  it("abandons a conversion that does not fit, and tries again only with room for a full copy", async function () {
+    const disk = await smallDisk(this, 192);
+    const rows = Array.from({ length: 400 }, (_, n) => ({ key: rowKey(1, keyOf(1, n)), value: randomBytes(100_000) }));
+    const events: string[] = [];
+    const store = closedLater(await openCompacting(dir, (event) => events.push(event)));
+    await durably(store, rows);
+    await writeFile(join(dir, "ballast"), Buffer.alloc((await disk.freeBytes()) - 40 * MiB));
+    store.store.allowCompression?.();
+    await eventually(() => events.includes("compactionFailed"));
+    for (let n = 0; n < 20; n++) await durably(store, rowsOf(0x20, 1, n));
+    assert.deepEqual(events, ["compactionStarted", "compactionFailed"]);
+    await disk.free();
+    await compacted(store);
+    assertHolds(store, rows);
   });
 
   it("reader threads get the same digest across swaps, and release the old files", async function () {
