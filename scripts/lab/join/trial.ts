@@ -1,8 +1,5 @@
 // A cluster with a hash-partitioned table on three nodes, and a fourth node that joins and leaves it.
 
-import { readFile } from "node:fs/promises";
-import { join } from "node:path";
-import * as z from "zod";
 import type { Client, NodeInfo } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
@@ -13,6 +10,7 @@ import { document, tableName } from "../capacity/testbed.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { median } from "../live/figures.js";
 import { forEachOf } from "../live/loops.js";
+import { deliveredBytes } from "../live/nats-admin.js";
 import { TrialCluster } from "../live/trial-cluster.js";
 import { fill } from "../load/fill.js";
 import { keyOf } from "../load/keys.js";
@@ -47,9 +45,6 @@ const timeoutMs = 120_000;
 const pollMs = 200;
 const deadlineMs = 30_000;
 const writers = 16;
-const connectionList = z.object({
-  connections: z.array(z.object({ name: z.string().optional(), out_bytes: z.number() })),
-});
 
 export class JoinTrial {
   private constructor(
@@ -171,13 +166,7 @@ export class JoinTrial {
     return { replicas: node?.replicas ?? 0, primaries: node?.primaries ?? 0 };
   }
 
-  /** The payload bytes that the NATS server has delivered to the fourth node's connection. */
-  private async bytesReceived(): Promise<number> {
-    const config = await readFile(join(this.cluster.dataDir, "nats", "0", "nats-server.conf"), "utf8");
-    const { http } = z.object({ http: z.string() }).parse(JSON.parse(config));
-    const { connections } = connectionList.parse(await (await fetch(`http://${http}/connz`)).json());
-    const connection = connections.find(({ name }) => name === joiner);
-    if (connection === undefined) throw new Error(`${joiner} is not connected to NATS`);
-    return connection.out_bytes;
+  private bytesReceived(): Promise<number> {
+    return deliveredBytes(this.cluster, new RegExp(`^${joiner}$`));
   }
 }

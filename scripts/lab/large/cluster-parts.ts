@@ -20,7 +20,7 @@ import type { LargeTrial } from "./trial.js";
 
 const pollMs = 1000;
 const scaleOutSeconds = 180;
-/** A node has joined when no move runs and it has this share of the mean number of replicas. */
+/** A node has joined when no move runs and it has this share of an even part of the large table's replicas. */
 const minJoinedShare = 0.75;
 const bulk = { maxRows: 1_000_000, rowsPerWrite: 1000, minRate: 30_000 };
 /** A restart is compared with that of a table of `smallShare` of the rows. It ends when `rows` rows can be read. */
@@ -53,7 +53,10 @@ export function checkJoin(trial: LargeTrial<Foreshard>): Promise<Finding[]> {
   const { servers, setNodeRange, client } = trial.subject;
   let printed = "";
   const hasJoined = async (): Promise<boolean> => {
-    const counts = (await client.cluster.nodes()).nodes.map(({ replicas }) => replicas);
+    const holders = (await client.cluster.fragments(tables.large)).flatMap(({ replicas }) =>
+      replicas.map(({ node }) => node),
+    );
+    const counts = [...new Set(holders)].sort().map((node) => holders.filter((one) => one === node).length);
     if (printed !== counts.join()) printProgress(`  replicas per node: ${counts.join(", ")}`);
     printed = counts.join();
     const isEven = counts.length > servers && Math.min(...counts) >= (minJoinedShare * sum(counts)) / counts.length;

@@ -13,6 +13,9 @@ import type { TrialCluster } from "./trial-cluster.js";
 
 const logPrefix = streams.log(0).slice(0, -1);
 const electionLimitMs = 30_000;
+const connectionList = z.object({
+  connections: z.array(z.object({ name: z.string().default(""), out_bytes: z.number() })),
+});
 const serverConfig = z.object({ server_name: z.string(), listen: z.string(), http: z.string() });
 
 async function credentialsOf(cluster: TrialCluster): Promise<Credentials> {
@@ -103,6 +106,15 @@ export async function specOf(cluster: TrialCluster, server: string): Promise<Ser
   const ports = { port: portOf(listen), monitorPort: portOf(http) };
   const accounts = { credentials, seats: [], streamImports: "all" } as const;
   return { name: server_name, ...ports, ...accounts, folder, durability: "always", maxFileBytes: 0 };
+}
+
+/** The payload bytes that the first server has delivered to the connections with a matching name. */
+export async function deliveredBytes(cluster: TrialCluster, names: RegExp): Promise<number> {
+  const { monitorPort } = await specOf(cluster, "nats-0");
+  const { connections } = connectionList.parse(await (await fetch(`http://${loopback}:${monitorPort}/connz`)).json());
+  const matching = connections.filter(({ name }) => names.test(name));
+  if (matching.length === 0) throw new Error(`no connection to NATS has a name like ${names}`);
+  return matching.reduce((sum, connection) => sum + connection.out_bytes, 0);
 }
 
 function portOf(address: string): number {

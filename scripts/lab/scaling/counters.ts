@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import * as z from "zod";
 import { loopback } from "../../../cluster/nats-server/config.js";
-import { specOf } from "../live/nats-admin.js";
+import { deliveredBytes, specOf } from "../live/nats-admin.js";
 import { namedProcessesOf } from "../live/processes.js";
 import type { TrialCluster } from "../live/trial-cluster.js";
 import type { Clients } from "../load/processes.js";
@@ -18,7 +18,7 @@ export interface Counters {
   readonly clientCpuMs: number;
   /** Requests of the current run. */
   readonly succeeded: number;
-  /** Bytes that the nodes have read, nearly all from sockets: stores are mapped into memory. */
+  /** Payload bytes that NATS has delivered to the nodes. */
   readonly receivedBytes: number;
   /** Messages that NATS has received and delivered. */
   readonly messages: number;
@@ -44,7 +44,7 @@ export async function readCounters(cluster: TrialCluster, load: Clients): Promis
     natsCpuMs: cpuMsOf(pidsOf(/^nats-/)),
     clientCpuMs: sum((await load.family()).map(({ cpuMs }) => cpuMs)),
     succeeded: await load.succeeded(),
-    receivedBytes: sum(nodes.map((pid) => Number(/rchar: (\d+)/.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]))),
+    receivedBytes: await deliveredBytes(cluster, /^n\d+$/),
     messages: server.in_msgs + server.out_msgs,
   };
 }
