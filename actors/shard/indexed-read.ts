@@ -14,6 +14,7 @@ import { findsAllBeforeRebuild } from "../../src/query/former-spellings.js";
 import type { Filter } from "../../src/query/query.js";
 import type { IndexDef, Position, PositionRange } from "../../src/table/table.js";
 import type { IndexedRead, SliceJob } from "./jobs.js";
+import { rowsInSliceBytes } from "./row-slices.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";
 import { shardTuning } from "./tuning.js";
@@ -64,7 +65,7 @@ export function indexedRows(
     indexed.gatheredIn = part;
   }
   if (indexed.gathered === undefined) return giveUp(job);
-  const limit = positionsPerSlice(wanted);
+  const limit = positionsPerSlice(state, wanted);
   const { lookups, gathered } = indexed;
   for (const { index } of lookups) job.indexesUsed.add(index.name);
   const { positions, isAll } =
@@ -89,7 +90,7 @@ export function* indexedPlan(
   const { store } = state.wiring;
   const { prefix } = state.replica;
   const { lookups } = indexed;
-  const limit = positionsPerSlice(wanted);
+  const limit = positionsPerSlice(state, wanted);
   const gathers = mustGather(indexed, part);
   const ranges = gathers ? lookups.flatMap((lookup) => rangeSpans(prefix, lookup)) : [];
   yield [...ranges, ...exactSpans(prefix, lookups, part, reverse, limit)];
@@ -109,8 +110,8 @@ function mustGather({ gatheredIn }: IndexedRead, part: PositionRange): boolean {
   return gatheredIn === undefined || !covers(gatheredIn, part);
 }
 
-function positionsPerSlice(wanted: number): number {
-  return Math.min(limits.sliceRows - 1, Math.max(minPositions, wanted));
+function positionsPerSlice(state: ShardState, wanted: number): number {
+  return Math.min(limits.sliceRows - 1, rowsInSliceBytes(state), Math.max(minPositions, wanted));
 }
 
 function giveUp(job: SliceJob): undefined {

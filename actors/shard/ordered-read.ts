@@ -29,6 +29,7 @@ import { usableIndexes } from "./indexed-read.js";
 import type { IndexSearch, OrderedRead, SliceJob } from "./jobs.js";
 import { lockedFor } from "./locks.js";
 import { examinedBy, matchRow, type Progress, readSlice, slicePlan } from "./range-read.js";
+import { rowsInSliceBytes } from "./row-slices.js";
 import type { ShardState } from "./state.js";
 import { readTimeMs } from "./time.js";
 import { shardTuning } from "./tuning.js";
@@ -187,6 +188,7 @@ function walkEntries(slice: Slice, { walk, pending }: IndexSearch): IndexSearch[
   let rows = 0;
   let bytes = 0;
   let uncached = 0;
+  const maxUncached = Math.min(op.limit + before + 1, rowsInSliceBytes(state));
   walk.advance((position) => {
     if (contains(op, position) && job.isOwn?.(position) !== false) {
       rows++;
@@ -195,7 +197,7 @@ function walkEntries(slice: Slice, { walk, pending }: IndexSearch): IndexSearch[
       if (isOnDisk || lockedFor(state, position, op.read)) pending.set(byteText(position), copyBytes(position));
       else bytes += fetchRow(slice, position);
     }
-    const hasRoom = rows < limits.sliceRows && bytes < limits.sliceBytes && uncached <= op.limit + before;
+    const hasRoom = rows < limits.sliceRows && bytes < limits.sliceBytes && uncached < maxUncached;
     return hasRoom && walk.entries - before < entriesPerRow * limits.sliceRows && !isOver();
   });
   job.entriesSeen += walk.entries - before;

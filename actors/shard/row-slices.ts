@@ -1,4 +1,4 @@
-// Reads a replica's rows for background work, in slices that are bounded in rows and in bytes.
+// Reads a replica's rows in slices that are bounded in rows and in bytes.
 
 import { limits } from "../../src/config/limits.js";
 import { positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
@@ -7,6 +7,11 @@ import { afterBytes, type Bytes } from "../../src/kernel/bytes.js";
 import type { StoreSpan } from "../../src/kernel/effect.js";
 import type { Position } from "../../src/table/table.js";
 import type { ShardState } from "./state.js";
+
+/** How many rows of mean size fill a slice. This bounds loads by key, whose sizes are unknown beforehand. */
+export function rowsInSliceBytes({ replica: { rows, bytes } }: ShardState): number {
+  return Math.ceil((limits.sliceBytes * Math.max(1, rows)) / Math.max(1, bytes));
+}
 
 export function sliceFrom({ replica }: ShardState, cursor: Position, maxRows: number): StoreSpan {
   return spanOf(rowRange(replica.prefix, { from: cursor, to: replica.range.to }), maxRows, limits.sliceBytes);

@@ -42,7 +42,8 @@ export function exactSpans(
   const ranges = lookups.flatMap(({ index, exact }) =>
     exact.map((values) => entryRange(prefix, index.id, values, range)),
   );
-  const each = ranges.length === 1 ? maxCount : Math.max(8, Math.ceil((maxCount * 2) / ranges.length));
+  const each =
+    ranges.length === 1 ? maxCount : Math.max(Math.min(8, maxCount), Math.ceil((maxCount * 2) / ranges.length));
   return ranges.map((keys) => spanOf(keys, each, undefined, reverse));
 }
 

@@ -152,6 +152,20 @@ describe("shard: uncached data", () => {
       }
   });
 
+  it("loads few large rows at a time through an index", () => {
+    start(0, byN);
+    n1.store.cache = undefined;
+    for (let n = 0; n < 12; n++) n1.exec(write("put", `k${n}`, { n: 1, text: "x".repeat(200_000) }, `r${n}`));
+    for (const options of [{ order }, { filter: must(decodeFilter({ n: 1 })) }]) {
+      n1.store.evict();
+      const job = n1.exec(scan({ fields: [["n"]], ...options }));
+      let mostRows = 0;
+      for (; n1.loads[0] !== undefined; n1.load())
+        mostRows = Math.max(mostRows, n1.loads[0].reads.filter((read) => read instanceof Uint8Array).length);
+      assert.deepEqual([rowsOf(n1, job).length, mostRows], [12, 3]);
+    }
+  });
+
   it("looks into the index again after the wait", () => {
     start(3, byN);
     const job = n1.exec(scan({ filter: must(decodeFilter({ n: 1 })) }));
