@@ -36,11 +36,14 @@ export function refuseBeyondRates(state: NodeState, id: number, job: Job, nowMs:
     for (const [index, op] of ops.entries())
       if (job.results[part]?.[index] === undefined && !resolvesTransaction(op))
         places[chargeOf(op, isIndex)].push(index);
+    // A batch beyond one second's rate passes only in part. Its debt would otherwise block the caller for long.
+    const burst = Math.max(1, Math.floor(Math.min(ops.length, ...limits.map(({ perSecond }) => perSecond))));
     for (const kind of ["operation", "part"] as const) {
-      const why = places[kind].length === 0 ? undefined : charge(state, limits, kind, places[kind].length, nowMs);
-      if (why === undefined) continue;
-      for (const index of places[kind])
-        refused.push({ slot: { job: id, part, index }, result: { op: "fault", fault: why } });
+      let why: Fault | undefined;
+      for (const [at, index] of places[kind].entries()) {
+        if (at % burst === 0) why ??= charge(state, limits, kind, Math.min(burst, places[kind].length - at), nowMs);
+        if (why !== undefined) refused.push({ slot: { job: id, part, index }, result: { op: "fault", fault: why } });
+      }
     }
   });
   state.sampling?.refused(refused.length);

@@ -54,6 +54,10 @@ describe("a node that throttles", () => {
       assert.deepEqual(throttled(end(1, true, row), end(2, false, row)), [false, false]);
     });
 
+  it("passes no more of a large batch than one second's rate", () => {
+    assert.deepEqual(throttledBy("rate quota")(put("a", 1), put("b", 1), put("c", 1)), [false, true, true]);
+  });
+
   it("charges a transaction to a rate quota only at its home", () => {
     const throttled = throttledBy("rate quota");
     const part = prepare(1, put("a", 1));
