@@ -108,6 +108,7 @@ export class Admission implements EarlyShedding {
   private earliestStartByMs = Number.POSITIVE_INFINITY;
   /** When queries last waited for replies from nodes rather than for this process. */
   private blockedMs = Number.NEGATIVE_INFINITY;
+  /** When a query was last shed, or arrived for an overloaded group. */
   private overloadedMs = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -155,8 +156,7 @@ export class Admission implements EarlyShedding {
     if (tenantTables.covers(parsed) !== (tenant !== noTenant)) return undefined;
     const group = this.groupOf(user);
     const detector = this.detectorOf(group, tenant);
-    if (!detector.isOverloaded(nowMs, body === undefined ? detector.longestTimeoutMs : timeoutOf(body)))
-      return undefined;
+    const timeoutMs = body === undefined ? detector.longestTimeoutMs : timeoutOf(body);
     const member = tenant === noTenant ? parsed.table : tenant;
     let counts = group.early.get(member);
     if (counts === undefined) {
@@ -164,10 +164,14 @@ export class Admission implements EarlyShedding {
       counts = { group: group.name, member, inMailbox: 0, unreported: 0 };
       group.early.set(member, counts);
     }
-    const isFull = this.window.waiting.aheadOf(counts) + counts.inMailbox++ >= this.shortQueueLength(detector);
+    const { waiting } = this.window;
+    const ahead = waiting.aheadOf(counts) + counts.inMailbox++;
+    const isFull = detector.isOverloaded(nowMs, timeoutMs)
+      ? ahead >= this.shortQueueLength(detector)
+      : waiting.lengthOf(counts) + counts.inMailbox > this.policy.maxQueued;
     if (!isFull || counts.inMailbox % tuning.samplingPeriod === 0) return undefined;
     counts.unreported++;
-    detector.prolong(nowMs);
+    detector.droppedEarly(nowMs);
     return rejections[this.cause(nowMs)];
   }
 
@@ -305,6 +309,7 @@ export class Admission implements EarlyShedding {
     for (const target of targets)
       this.ports.reports.add(target, query.group, cause !== "node", context.nowMs, query.tenant);
     query.detector.finished(true);
+    this.overloadedMs = context.nowMs;
     return [{ kind: "reply", to: query.request.from, body: rejectionFor(cause, obstacle) }];
   }
 

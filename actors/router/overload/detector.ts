@@ -68,8 +68,15 @@ export class OverloadDetector {
     this.minDeficit = Math.min(this.minDeficit, --this.deficit);
   }
 
+  /** Counts a request that was shed before it arrived. */
+  droppedEarly(nowMs: number): void {
+    this.deficit++;
+    this.dropped++;
+    this.prolong(nowMs);
+  }
+
   /** Prolongs an overload, because a request was shed. */
-  prolong(nowMs: number): void {
+  private prolong(nowMs: number): void {
     if (this.isOverloaded(nowMs)) this.overloadedUntilMs = nowMs + holdMs;
   }
 

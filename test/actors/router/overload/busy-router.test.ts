@@ -80,6 +80,12 @@ describe("a busy router", () => {
     assert.deepEqual([router.shedEarly(light), router.shedEarly(heavy, { key: "t0", deadlineMs: 60_000 })], [0, 0]);
   });
 
+  it("sheds early what exceeds the bound of its queue, before an overload is detected", () => {
+    const router = new BusyRouter();
+    assert.equal(router.get("t0", 512 + admissionPolicies.core.maxQueued + 1), 1);
+    assert.deepEqual([router.shedEarly("", { key: "t0" }), router.shedEarly("", { key: "t1" })], [99, 0]);
+  });
+
   it("accepts a small burst of a quiet tenant while many others flood it", () => {
     const router = new BusyRouter();
     const tenants = Array.from({ length: 100 }, (_, at) => `t${at}`);
