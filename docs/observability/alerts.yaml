@@ -79,6 +79,13 @@ groups:
         annotations:
           summary: "The cluster is saturated; the bottleneck is {{ $labels.resource }}"
           action: "foreshard health shows the evidence and the remedy"
+      - alert: ForeshardDegraded
+        expr: max(foreshard_degraded) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Queries keep failing or missing the latency objective, and no bottleneck is known"
+          action: "foreshard health names the symptom and what to check"
       - alert: ForeshardRejecting
         expr: max(foreshard_unexplained_rejections) == 1
         for: 1m

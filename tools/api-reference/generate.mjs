@@ -1,11 +1,12 @@
-// Implements `npm run docs:api`: runs TypeDoc on the built declarations and writes docs/API.md, or the file given as an
-// argument. The page is committed so that it can be read in the repository; a test fails if it is out of date.
+// Implements `npm run docs:api`: runs TypeDoc on the built declarations and writes docs/reference/api, or the folder
+// given as an argument. The pages are committed for reading in the repository; a test fails if they are out of date.
 
-import { copyFile, mkdtemp, rm } from "node:fs/promises";
+import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Application, Converter, ReflectionKind } from "typedoc";
+import { splitReference } from "./split.mjs";
 
 /** Applications get all objects from `connect` and `startCluster`, so constructors are internal. */
 function removeConstructors({ project }) {
@@ -36,7 +37,8 @@ function uncommented(project) {
 }
 
 const pathOf = (file) => fileURLToPath(new URL(file, import.meta.url));
-const target = process.argv[2] ?? pathOf("../../docs/API.md");
+const published = pathOf("../../docs/reference/api");
+const target = process.argv[2] ?? published;
 const out = await mkdtemp(join(tmpdir(), "foreshard-api-"));
 try {
   const app = await Application.bootstrapWithPlugins({ options: pathOf("typedoc.json"), out });
@@ -48,7 +50,10 @@ try {
     app.validate(project);
     for (const one of uncommented(project)) app.logger.warn(`${one.getFriendlyFullName()} has no comment`);
     await app.generateOutputs(project);
-    await copyFile(join(out, "API.md"), target);
+    const pages = splitReference(await readFile(join(out, "API.md"), "utf8"));
+    if (target === published) await rm(published, { recursive: true, force: true });
+    await mkdir(target, { recursive: true });
+    for (const [file, text] of pages) await writeFile(join(target, file), text);
   }
   if (project === undefined || app.logger.hasErrors() || app.logger.hasWarnings()) process.exitCode = 1;
 } finally {

@@ -3,17 +3,18 @@
 
 import { readFile, writeFile } from "node:fs/promises";
 import { Command } from "commander";
-import { pageFile, savedResults, withTables } from "../comparison/page.js";
+import { pageFiles, requireSections, savedResults, withTables } from "../comparison/page.js";
 import { runTrial } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
 
 new Command("bench tables")
-  .description("Fills the marked sections of docs/reference/benchmarks.md from the JSON files in docs/benchmarks.")
+  .description("Fills the marked sections of the manual from the JSON files in docs/benchmarks.")
   .parse();
 
 await runTrial(async () => {
   const saved = savedResults();
-  await writeFile(pageFile, withTables(await readFile(pageFile, "utf8"), saved));
+  requireSections(await Promise.all(pageFiles.map((file) => readFile(file, "utf8"))), saved);
+  for (const file of pageFiles) await writeFile(file, withTables(await readFile(file, "utf8"), saved));
   printProgress(saved.size === 0 ? "docs/benchmarks has no results" : `wrote ${[...saved.keys()].join(", ")}`);
   return true;
 });

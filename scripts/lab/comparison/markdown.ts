@@ -13,8 +13,8 @@ export const originSchema = z.object({
 export type Origin = z.infer<typeof originSchema>;
 type Row = readonly string[];
 
-export function originText({ command, version, commit, date, hardware }: Origin): string {
-  return `\`${command}\` on Foreshard ${version} (${commit}), ${date}: ${hardware}.`;
+export function originText({ command, version, hardware }: Origin): string {
+  return `\`${command}\` on Foreshard ${version}: ${hardware}.`;
 }
 
 export function count(value: number): string {

@@ -1,10 +1,11 @@
-// Generates the marked sections of docs/reference/benchmarks.md from the files in docs/benchmarks.
+// Generates the marked sections of the manual's benchmark pages from the files in docs/benchmarks.
 // Invariant: every section has a file, and every file has a section.
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { currentBuild } from "../upgrade/release.js";
 import { type Backtests, backtestReportOf, backtestsSchema } from "./backtests.js";
+import { excerptOf, parseSelection } from "./excerpt.js";
 import { type Forecasts, forecastReportOf, forecastsSchema } from "./forecasts.js";
 import { type Recorded, recordedReportOf, recordedSchema } from "./recorded.js";
 import { reportOf } from "./report.js";
@@ -14,10 +15,12 @@ import { type SoakResults, soakReportOf, soakSchema } from "./soak.js";
 
 type Saved = Results | Backtests | SoakResults | SavedRuns | Forecasts | Recorded;
 
-export const pageFile = join(currentBuild, "docs", "reference", "benchmarks.md");
+export const pageFiles: readonly string[] = ["reference/benchmarks.md", "benchmarks/results.md"].map((page) =>
+  join(currentBuild, "docs", page),
+);
 const resultsFolder = join(currentBuild, "docs", "benchmarks");
 const endMarker = "<!-- end of results -->";
-const startMarker = (file: string): string => `<!-- results: ${file} -->`;
+const section = /(<!-- results: (\S+)(.*?) -->).*?(<!--.*?-->|$)/gs;
 
 /** Results by file name. */
 export function savedResults(): ReadonlyMap<string, Saved> {
@@ -41,16 +44,21 @@ function readResults(file: string): Saved {
   }
 }
 
+export function requireSections(pages: readonly string[], saved: ReadonlyMap<string, Saved>): void {
+  for (const file of saved.keys()) {
+    const start = `<!-- results: ${file} `;
+    if (!pages.some((page) => page.includes(start)))
+      throw new Error(`the manual has no section for ${file}; add the lines ${start}--> and ${endMarker}`);
+  }
+}
+
 export function withTables(page: string, saved: ReadonlyMap<string, Saved>): string {
-  for (const file of saved.keys())
-    if (!page.includes(startMarker(file)))
-      throw new Error(`the page has no section for ${file}; add the lines ${startMarker(file)} and ${endMarker}`);
-  return page.replace(/<!-- results: (\S+) -->.*?(<!--.*?-->|$)/gs, (_, file: string, nextMarker: string) => {
+  return page.replace(section, (_, marker: string, file: string, selection: string, nextMarker: string) => {
     if (nextMarker !== endMarker) throw new Error(`the section for ${file} must end with ${endMarker}`);
     const results = saved.get(file);
     if (results === undefined)
       throw new Error(`${file} is missing; run its benchmark and save the result as docs/benchmarks/${file}`);
-    return [startMarker(file), textOf(results), endMarker].join("\n\n");
+    return [marker, excerptOf(textOf(results), parseSelection(selection)), endMarker].join("\n\n");
   });
 }
 

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { parse } from "yaml";
 import * as z from "zod";
-import { codeIn, pageText, rowsUnder } from "./pages.js";
+import { codeIn, pageText, rowsIn } from "./pages.js";
 
 const rules = z.object({ groups: z.array(z.object({ rules: z.array(z.object({ expr: z.string() })) })) });
 
@@ -21,7 +21,7 @@ function expressions(): readonly string[] {
 
 /** Labels by metric, as the manual lists them. */
 function listed(): ReadonlyMap<string, readonly string[]> {
-  const cells = rowsUnder(pageText("docs/operate/monitoring.md"), "Metrics").map(([cell]) => codeIn(cell)[0] ?? "");
+  const cells = rowsIn(pageText("docs/reference/metrics.md")).map(([cell]) => codeIn(cell)[0] ?? "");
   return new Map(cells.map((cell) => [cell.replace(/\{.*/, ""), /\{(.*)\}/.exec(cell)?.[1]?.split(",") ?? []]));
 }
 

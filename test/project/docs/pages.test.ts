@@ -44,15 +44,35 @@ describe("manual", () => {
       assert.ok(existsSync(join(root, programs[group][name]?.file ?? "missing")), line);
   });
 
-  it("lists every page in the README, which stays on one screen", () => {
-    const linked = new Set(linksIn("README.md").map(({ file }) => file));
-    const top = pages.filter((page) => /^docs\/[^/]+$/.test(page));
+  it("lists every page in the index, and keeps the README short", () => {
+    const linked = new Set(linksIn("docs/README.md").map(({ file }) => file));
+    const top = pages.filter((page) => /^docs\/[^/]+\/[^/]+$/.test(page));
     assert.ok(top.length > 10, "pages to judge");
     assert.deepEqual(
       top.filter((page) => !linked.has(page)),
       [],
     );
     assert.ok(pageText("README.md").split(/\s+/).length <= 700, "the README has more than 700 words");
+  });
+
+  it("names only source files that exist", () => {
+    const named = pages.flatMap((page) => [
+      ...pageText(page).matchAll(/`((?:src|actors|cluster|scripts|test)\/[\w./-]+)`/g),
+    ]);
+    assert.ok(named.length > 20, "paths to judge");
+    const missing = named
+      .map(([, path = ""]) => path)
+      .filter((path) => !existsSync(join(root, path)) && !existsSync(join(root, `${path}.ts`)));
+    assert.deepEqual(missing, []);
+  });
+
+  it("runs its backup services with options that exist", () => {
+    const help = full.commands.find((command) => command.name() === "backup")?.helpInformation() ?? "";
+    for (const file of ["backup.yaml", "foreshard-backup.service"]) {
+      const options: readonly string[] = pageText(`docs/deploy/${file}`).match(/--[a-z-]+/g) ?? [];
+      assert.ok(options.includes("--continuous"), file);
+      for (const option of options) assert.ok(help.includes(`${option} `), `${file}: ${option}`);
+    }
   });
 
   it("explains every alert", () => {
@@ -65,10 +85,10 @@ describe("manual", () => {
 
   it("starts its containers with options that exist, on files that `foreshard machines` writes", () => {
     const compose = pageText("docs/deploy/compose.yaml");
-    const start = pageText("scripts/cli/start-cluster.ts");
+    const start = pageText("docs/reference/options.md");
     const options = [...compose.matchAll(/^ +- --([a-z-]+)=/gm)].map(([, name = ""]) => name);
     assert.ok(options.length > 15, "options to judge");
-    for (const name of options) assert.ok(start.includes(`"--${name} <`), name);
+    for (const name of options) assert.ok(start.includes(`| \`--${name}\``), name);
     for (const [, file = ""] of compose.matchAll(/\/etc\/foreshard\/([\w.]+)/g))
       assert.ok(["nats.conf", "creds.json"].includes(file), file);
   });

@@ -21,10 +21,15 @@ export function pagePaths(): string[] {
   ];
 }
 
-/** Returns the cells of the table rows that begin with code, under a second-level heading. */
+/** Like `rowsIn`, for the section under a second-level heading. */
 export function rowsUnder(text: string, heading: string): string[][] {
-  const part = text.split(`\n## ${heading}\n`)[1]?.split("\n## ")[0] ?? "";
-  const lines = part.split("\n").filter((line) => line.startsWith("| `"));
+  return rowsIn(text.split(`\n## ${heading}\n`)[1]?.split("\n## ")[0] ?? "");
+}
+
+/** Returns the cells of the table rows that begin with code. Throws if there are none. */
+export function rowsIn(text: string): string[][] {
+  const lines = text.split("\n").filter((line) => line.startsWith("| `"));
+  if (lines.length === 0) throw new Error("the page or section has no table rows to check");
   return lines.map((line) =>
     line
       .replaceAll("\\|", "/")

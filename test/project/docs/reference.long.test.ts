@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { readdirSync, readFileSync } from "node:fs";
+import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { promisify } from "node:util";
+import { isDeepStrictEqual, promisify } from "node:util";
 import * as library from "../../../cluster/index.js";
-import { anchorsOf, pageText, root } from "./pages.js";
+import { anchorsOf, root } from "./pages.js";
 
 const builtIn = [
   ...[
@@ -27,7 +28,7 @@ function undefinedTypes(page: string): readonly string[] {
   const namesOf = (pattern: RegExp, text = page): string[] => [...text.matchAll(pattern)].map(([, name = ""]) => name);
   const known = new Set([
     ...builtIn,
-    ...namesOf(/^### (?:~~)?(\w+)/gm),
+    ...namesOf(/^##? (?:~~)?(\w+)/gm),
     ...namesOf(/^\| (?:<a id="[\w-]+"><\/a> )?`([A-Z]\w*)`/gm),
     ...namesOf(/\binfer (\w+)/g),
     ...namesOf(/\[(\w+) in /g),
@@ -36,30 +37,34 @@ function undefinedTypes(page: string): readonly string[] {
   return [...new Set(namesOf(/`([A-Z][a-z]\w*)`/g, types.join("\n")))].filter((name) => !known.has(name));
 }
 
+function pagesIn(folder: string): Map<string, string> {
+  return new Map(readdirSync(folder).map((file) => [file, readFileSync(join(folder, file), "utf8")]));
+}
+
 describe("API reference", () => {
-  const page = pageText("docs/API.md");
+  const pages = pagesIn(join(root, "docs/reference/api"));
+  const page = [...pages.values()].join("\n");
 
   // The generator fails if a function, class or method has no comment, or if a signature uses an undefined type.
   it("is complete and up to date", async () => {
     const folder = await mkdtemp(join(tmpdir(), "foreshard-reference-"));
     try {
-      const file = join(folder, "API.md");
-      await promisify(execFile)(process.execPath, [join(root, "tools/api-reference/generate.mjs"), file]);
-      assert.ok((await readFile(file, "utf8")) === page, "docs/API.md is out of date: run `npm run docs:api`");
+      await promisify(execFile)(process.execPath, [join(root, "tools/api-reference/generate.mjs"), folder]);
+      assert.ok(isDeepStrictEqual(pagesIn(folder), pages), "the API reference is out of date: run `npm run docs:api`");
     } finally {
       await rm(folder, { recursive: true, force: true });
     }
   });
 
   it("has headings for exports, methods and supporting types", () => {
-    const anchors = anchorsOf("docs/API.md");
+    const anchors = new Set([...pages.keys()].flatMap((file) => [...anchorsOf(`docs/reference/api/${file}`)]));
     for (const name of [...Object.keys(library), "EmbeddedOptions", "deleteRange", "KeyValue", "Fields", "Detail"])
       assert.ok(anchors.has(name.toLowerCase()), name);
   });
 
   it("defines every type that it names", () => {
     assert.deepEqual(undefinedTypes(page), []);
-    assert.deepEqual(undefinedTypes(page.replace("\n### StepTerms\n", "\n")), ["StepTerms"]);
+    assert.deepEqual(undefinedTypes(page.replace("\n## StepTerms\n", "\n")), ["StepTerms"]);
     assert.deepEqual(undefinedTypes("| `limit?` | `number` \\| `Count` | Like `Other`. |"), ["Count"]);
   });
 
@@ -68,7 +73,7 @@ describe("API reference", () => {
   });
 
   it("keeps every member of a union that has comments between its members", () => {
-    const section = page.split("\n### FieldChange\n")[1]?.split("\n### ")[0] ?? "";
+    const section = page.split("\n## FieldChange\n")[1]?.split("\n## ")[0] ?? "";
     for (const operator of ["add", "set", "setIfAbsent", "unset", "least", "greatest", "append", "remove"])
       assert.match(section, new RegExp(`\\b${operator}\`?: `));
   });

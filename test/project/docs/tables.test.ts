@@ -8,15 +8,16 @@ import { promisify } from "node:util";
 import { commandGroups } from "../../../scripts/cli/help.js";
 import { policyLines } from "../../../scripts/cli/policy-fields.js";
 import { program } from "../../../scripts/cli/program.js";
+import { optionsPage } from "../../../scripts/schemas/options.js";
 import { defaultPolicy, fixedNodes, policySchema, splitThresholds } from "../../../src/config/policy.js";
 import { currentPolicyName } from "../../../src/config/renamed-fields.js";
 import { reactiveTarget } from "../../../src/scaling/settings.js";
-import { codeIn, pageText, root, rowsUnder } from "./pages.js";
+import { codeIn, pageText, root, rowsIn } from "./pages.js";
 
 const full = await program();
 
-function firstCodes(page: string, heading: string): string[] {
-  return rowsUnder(pageText(page), heading).map(([cell]) => codeIn(cell)[0] ?? "");
+function firstCodes(page: string): string[] {
+  return rowsIn(pageText(page)).map(([cell]) => codeIn(cell)[0] ?? "");
 }
 
 function textOf(folder: string, ending: string): string {
@@ -32,11 +33,13 @@ describe("reference table", () => {
     const options = [...stdout.matchAll(/^ {2}(?:-\w, )?(--[a-z-]+)/gm)].map(([, name = ""]) => name);
     const own = options.filter((name) => name !== "--help" && name !== "--version");
     assert.ok(own.length > 30, "options to judge");
-    assert.deepEqual(firstCodes("docs/reference/options.md", "Start options").sort(), own.sort());
+    const listed = firstCodes("docs/reference/options.md").filter((name) => name.startsWith("--"));
+    assert.deepEqual([...listed, "--config"].sort(), own.sort());
+    assert.equal(pageText("docs/reference/options.md"), optionsPage(), "run `npm run docs:schemas`");
   });
 
   it("of commands, in the groups of `foreshard --help`", () => {
-    const part = pageText("docs/reference/options.md").split("\n## Commands\n")[1]?.split("\n**Keys**")[0] ?? "";
+    const part = pageText("docs/reference/commands.md").split("\n## Commands\n")[1]?.split("\n## ")[0] ?? "";
     const rows = part.split("\n").filter((line) => /^\| [a-z]/.test(line));
     assert.deepEqual(
       rows.slice(1).map((line) => codeIn(line)),
@@ -61,7 +64,7 @@ describe("reference table", () => {
       Object.keys(policySchema().shape).map(currentPolicyName).sort(),
       "a setting without a default",
     );
-    const rows = rowsUnder(pageText("docs/operate/scaling.md"), "Settings");
+    const rows = rowsIn(pageText("docs/reference/planner-settings.md"));
     const listed = rows.map(([name, value]) => [codeIn(name)[0] ?? "", value] as const);
     const expected = [...known].map(([name, value]) => [name, String(value)] as const);
     assert.deepEqual(new Map(listed), new Map(expected));
@@ -71,7 +74,7 @@ describe("reference table", () => {
   it("of metrics", () => {
     const names = new Set(textOf("dist/cluster", ".js").match(/(?<=")foreshard_[a-z0-9_]+(?=")/g));
     assert.ok(names.size > 50, "metrics to judge");
-    const listed = firstCodes("docs/operate/monitoring.md", "Metrics").map((name) => name.replace(/\{.*/, ""));
+    const listed = firstCodes("docs/reference/metrics.md").map((name) => name.replace(/\{.*/, ""));
     assert.deepEqual(listed.sort(), [...names].sort());
   });
 

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { backtestReportOf, isWithinMargin } from "../../../../scripts/lab/comparison/backtests.js";
 import { forecastReportOf } from "../../../../scripts/lab/comparison/forecasts.js";
 import { isCompared, variantOf } from "../../../../scripts/lab/comparison/names.js";
-import { pageFile, savedResults, withTables } from "../../../../scripts/lab/comparison/page.js";
+import { pageFiles, requireSections, savedResults, withTables } from "../../../../scripts/lab/comparison/page.js";
 import { recordedReportOf } from "../../../../scripts/lab/comparison/recorded.js";
 import { reportOf } from "../../../../scripts/lab/comparison/report.js";
 import type { Results, SystemResult } from "../../../../scripts/lab/comparison/results.js";
@@ -76,13 +76,39 @@ describe("comparison with other stores", () => {
 
     it("rejects a missing file, section or end marker", () => {
       assert.throws(() => withTables(pageWith(""), new Map()), /a.json is missing/);
-      assert.throws(() => withTables("", saved), /no section for a.json/);
+      assert.throws(() => requireSections([""], saved), /no section for a.json/);
       assert.throws(() => withTables(`<!-- results: a.json -->${pageWith("")}`, saved), /must end with/);
     });
 
+    it("shows the selected table, rows and columns, and always the caption", () => {
+      const head = ["what", "target", "ms"];
+      const rows = [
+        ["idle", "1", "2"],
+        ["a|b", "3", "4"],
+      ];
+      const failed = {
+        ...results,
+        args: [],
+        passed: false,
+        tables: [
+          { head: ["other"], rows: [] },
+          { head, rows },
+        ],
+      };
+      const shown = (selection: string): string =>
+        withTables(`<!-- results: a.json ${selection} --><!-- end of results -->`, new Map([["a.json", failed]]));
+      const [, caption = "", ...rest] = shown("table=2 omit=/idle|target/").split("\n\n");
+      assert.match(caption, /It failed/);
+      assert.deepEqual(rest, ["| what | ms |\n|------|----|\n| a\\|b | 4  |", "<!-- end of results -->"]);
+      assert.throws(() => shown("table=3"), /its result has 2/);
+      assert.throws(() => shown("rows=1"), /cannot read "rows=1"/);
+    });
+
     it("agrees with the saved results", () => {
-      const page = readFileSync(pageFile, "utf8");
-      assert.equal(page, withTables(page, savedResults()), "run `npm run bench -- tables`");
+      const pages = pageFiles.map((file) => readFileSync(file, "utf8"));
+      const published = savedResults();
+      requireSections(pages, published);
+      for (const page of pages) assert.equal(page, withTables(page, published), "run `npm run bench -- tables`");
     });
   });
 });

@@ -40,7 +40,7 @@ describe("the limits profile", () => {
   });
 
   it("classifies no documented limit as internal", () => {
-    const page = readFileSync(new URL("../../../../../docs/reference/protocol.md", import.meta.url), "utf8");
+    const page = readFileSync(new URL("../../../../../docs/reference/limits.md", import.meta.url), "utf8");
     const documented = Object.entries(catalogue).filter(([name]) =>
       page.includes(`\n| \`${name}\` | ${Number(Reflect.get(limits, name)).toLocaleString("en")} |`),
     );
