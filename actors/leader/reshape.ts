@@ -14,6 +14,7 @@ import { areNeighbours, isReshaping, replicaOn } from "../../src/ledger/fold.js"
 import { isAboutToEnd } from "../../src/ledger/move.js";
 import type { Merge, Split } from "../../src/ledger/reshape.js";
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
+import type { NodeId } from "../../src/names/subjects.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import type { ReplicaStatus } from "../../src/protocol/control.js";
 import { decodeBound, positionOfBound } from "../../src/table/key.js";
@@ -219,7 +220,7 @@ function recordSplit(state: LeaderState, draft: Draft, { fragment, child }: Spli
   } else if (refused?.child === child) draft.emit({ kind: "splitCancelled", fragment, child, atMs, why: refused.why });
 }
 
-function recordMerge(state: LeaderState, draft: Draft, { left, right }: Merge, atMs: number): void {
+function recordMerge(state: LeaderState, draft: Draft, { left, right, startedMs }: Merge, atMs: number): void {
   const joined = servingStatus(state, draft, left)?.joined;
   if (joined?.right === right) {
     const { lsn, rightLsn, changedLsn } = joined;
@@ -229,6 +230,24 @@ function recordMerge(state: LeaderState, draft: Draft, { left, right }: Merge, a
   const { view } = draft;
   const one = view.fragments.get(left);
   const other = view.fragments.get(right);
-  if (one === undefined || other === undefined || replicaOn(other, one.primary) !== undefined) return;
-  draft.emit({ kind: "replicasAdded", replicas: [{ fragment: right, node: one.primary }], cause: "merge" });
+  if (one === undefined || other === undefined) return;
+  const { primary } = one;
+  if (replicaOn(other, primary) === undefined)
+    draft.emit({ kind: "replicasAdded", replicas: [{ fragment: right, node: primary }], cause: "merge" });
+  else if (Math.abs(atMs - startedMs) >= leaderTuning.sealTimeoutMs && mustFetchSeal(state, view, other, primary))
+    draft.emit({
+      kind: "primariesChanged",
+      changes: [{ fragment: right, epoch: other.epoch + 1, primary }],
+      cause: "merge",
+    });
+}
+
+/**
+ * A sealed primary appends nothing, so it cannot repair a log that has lost the seal. The node that must absorb the
+ * fragment then becomes its primary, which makes it copy from the replica that is furthest ahead.
+ */
+function mustFetchSeal({ sessions }: LeaderState, view: ClusterView, right: FragmentView, node: NodeId): boolean {
+  if (replicaOn(right, node)?.state !== "ready" || view.nodes.get(node)?.draining !== false) return false;
+  const [own, primary] = [sessions.status(node, right.id), sessions.status(right.primary, right.id)];
+  return own?.state === "following" && primary?.state === "following" && own.lsn < primary.lsn;
 }

@@ -43,6 +43,8 @@ export const leaderTuning = {
   confirmStallMs: 2000,
   /** How long the disk must work again before the node gets primaries back. */
   stallRecoveryMs: 10_000,
+  /** How long a merge waits for the seal of its right fragment to arrive through the log. */
+  sealTimeoutMs: 3000,
   maxConcurrentSplits: 64,
 } as const;
 

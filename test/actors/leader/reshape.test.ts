@@ -134,6 +134,19 @@ describe("leader: splits and merges", () => {
     assert.ok(sim.view().splits.has(left), "what was merged is split anew, however soon");
   });
 
+  it("gives a sealed fragment to the absorbing node if the seal does not reach it", () => {
+    const { sim, ids } = cluster(2, 2);
+    const [left = -1, right = -1] = ids;
+    const primaries = () => new Set(ids.map((id) => sim.view().fragments.get(id)?.primary)).size;
+    sim.pass(1000);
+    assert.ok("done" in sim.admin(merge(left, right)));
+    report(sim, right, { state: "following", lsn: 101 });
+    sim.pass(2000);
+    assert.equal(primaries(), 2);
+    sim.pass(2000);
+    assert.equal(primaries(), 1);
+  });
+
   it("a merge of neighbours on other nodes is refused, and the moves that bring them together are named", () => {
     const { sim, ids } = cluster(8);
     const sets = ids.map(
