@@ -1,12 +1,14 @@
 // Entry point of a worker thread that runs several hosts, each on its own port.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { parentPort } from "node:worker_threads";
+import { parentPort, workerData } from "node:worker_threads";
+import { loadAddonsThrough } from "../../platform/addon-gate.js";
 import { endOfPort } from "./endpoint.js";
 import { crashLimitMs, type ServedHost, serveHost } from "./inside.js";
 import type { HostClosed, ThreadCommand } from "./shared-thread.js";
 
 if (parentPort === null) throw new Error("this module must run in a worker thread");
+loadAddonsThrough(workerData);
 const hosts = new Map<number, ServedHost>();
 let isAborting = false;
 

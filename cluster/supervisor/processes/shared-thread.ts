@@ -109,7 +109,7 @@ class SharedThread {
     this.isEnding = true;
     this.abortReason = why;
     this.send({ kind: "abort", why });
-    setTimeout(() => void this.thread.worker.terminate(), abortTimeoutMs).unref();
+    setTimeout(this.thread.terminate, abortTimeoutMs).unref();
   }
 
   private send(command: ThreadCommand): void {
