@@ -80,9 +80,18 @@ export async function* contentsOf(parts: readonly Part[]): Rows {
   yield* latestRows(history, await loadHash());
 }
 
-/** Yields the latest version of each row. The files are read again for each share of the changed keys. */
+/**
+ * Yields the latest version of each row, and empty blocks in between so that the caller can cancel. The files are read
+ * again for each share of the changed keys.
+ */
 export async function* latestRows(history: History, hash: Hash, perShare = changesPerShare): Rows {
-  const shares = Math.max(1, Math.ceil(history.changeCount / perShare));
+  // The order of the rows depends on the number of shares, and must not change while a continuous backup grows.
+  let count = 0;
+  for await (const block of history.changeCount > perShare ? history.changes() : []) {
+    count += block.length;
+    yield [];
+  }
+  const shares = Math.max(1, Math.ceil(count / perShare));
   for (let share = 0; share < shares; share++)
     yield* rowsOfShare(history, (id) => shares === 1 || hash.h32(Buffer.from(id, "latin1")) % shares === share);
 }
@@ -96,7 +105,6 @@ async function* rowsOfShare({ folder, rowFiles, changes }: History, isInShare: (
       ordinal++;
       if (isInShare(id) && version >= (latest.get(id)?.version ?? 0)) latest.set(id, { version, ordinal });
     }
-    // Lets the caller cancel.
     yield [];
   }
   for (const file of rowFiles)

@@ -6,6 +6,7 @@ import { rm } from "node:fs/promises";
 import * as z from "zod";
 import type { Client } from "../../cluster/client/index.js";
 import { withRetries } from "../rows/retry.js";
+import { timeText } from "./continuous/coverage.js";
 import { readChecked, refusal, writeChecked } from "./manifest.js";
 
 const tableSchema = z.object({
@@ -26,7 +27,7 @@ export class RestoreCheckpoint {
     private readonly client: Client,
     readonly path: string,
     /** The time as of which a continuous backup is restored. */
-    public atMs: number | undefined,
+    private atMs: number | undefined,
     /** By the names of the new tables. */
     readonly tables: Map<string, TableProgress>,
   ) {}
@@ -41,6 +42,14 @@ export class RestoreCheckpoint {
       path,
       own.length > 0 ? saved?.atMs : undefined,
       new Map(own.map((table) => [table.name, table])),
+    );
+  }
+
+  /** The time of the first run, if there was one. The latest time would be a different one in each run. */
+  timeFor(wantedMs: number | undefined): number | undefined {
+    if (this.atMs === undefined || (wantedMs ?? this.atMs) === this.atMs) return this.atMs;
+    throw refusal(
+      `${this.path} records a restore as of ${timeText(this.atMs)}: omit --at to continue it, or drop its tables`,
     );
   }
 

@@ -59,10 +59,12 @@ export async function checkRestore(client: Client | undefined, options: CheckOpt
 export async function restoreBackup(client: Client, options: RestoreOptions): Promise<readonly Restored[]> {
   const checkpoint =
     options.checkpoint === undefined ? undefined : await RestoreCheckpoint.open(client, options.checkpoint);
-  // A relative time, or none, would select a later state in each run.
-  const selection = { ...options, atMs: checkpoint?.atMs ?? options.atMs };
+  const selection = { ...options, atMs: checkpoint?.timeFor(options.atMs) ?? options.atMs };
   const plan = await planRestore(client, selection, [...(checkpoint?.tables.keys() ?? [])]);
-  await checkpoint?.begin(plan.atMs, new Map(plan.tables.map(({ options, digest }) => [options.name, digest])));
+  await checkpoint?.begin(
+    selection.atMs ?? plan.atMs,
+    new Map(plan.tables.map(({ options, digest }) => [options.name, digest])),
+  );
   if (plan.atMs !== undefined) options.onTime?.(plan.atMs);
   const run = { ...runOf(client, plan, options), checkpoint };
   for (const text of plan.notes) run.note(text);

@@ -92,16 +92,20 @@ async function openFolder(
 ): Promise<BackupCheckpoint> {
   const selection = JSON.stringify([tables?.toSorted(), last?.manifest.id]);
   const saved = await readCheckpoint(folder);
-  if (saved !== undefined) {
+  // A backup that failed before it had opened its tables has nothing to keep.
+  if (saved !== undefined && (saved.tables.length > 0 || saved.draft !== undefined)) {
     if (resumes === true && saved.selection === selection) return saved;
     throw refusal(
       `${folder} holds an unfinished backup: continue it with --resume and the same --tables and --since, or choose a new folder`,
     );
   }
   await mkdir(folder, { recursive: true });
-  if ((await readdir(folder)).length > 0) throw refusal(`${folder} is not empty: choose a new folder`);
+  if (saved === undefined && (await readdir(folder)).length > 0)
+    throw refusal(`${folder} is not empty: choose a new folder`);
   await syncFolder(dirname(resolve(folder)));
-  return { format: 1, selection, beganMs: Date.now(), tables: [] };
+  const first: BackupCheckpoint = { format: 1, selection, beganMs: Date.now(), tables: [] };
+  await writeCheckpoint(folder, first);
+  return first;
 }
 
 /** Returns the manifest without digests. */

@@ -14,6 +14,8 @@ import type { LongCommand } from "./long-command.js";
 
 export interface ExportJob extends LongCommand {
   readonly table: TableInfo;
+  /** Identifies the cluster. A cursor names its table by a number, which repeats in another one. */
+  readonly clusterCreatedMs?: unknown;
   readonly options: ScanOptions;
   /** `-` is standard output. */
   readonly file: string;
@@ -108,7 +110,9 @@ async function readCheckpoint(job: ExportJob): Promise<Checkpoint | undefined> {
   const saved = await readChecked(checkpointOf(job), checkpointSchema, [1], startAgain);
   if (saved === undefined) return undefined;
   if (saved.layout !== layoutOf(job))
-    throw new UsageError(`the export began with another table, format or columns; use the same ones, or ${startAgain}`);
+    throw new UsageError(
+      `the export began with another cluster, table, format or columns; use the same ones, or ${startAgain}`,
+    );
   const { size } = await stat(draftOf(job.file)).catch(() => ({ size: 0 }));
   if (size < saved.bytes) throw new UsageError(`${draftOf(job.file)} is missing or truncated; ${startAgain}`);
   return saved;
@@ -122,6 +126,6 @@ function checkpointOf({ file }: ExportJob): string {
   return `${file}.foreshard-export`;
 }
 
-function layoutOf({ table, form, fields }: ExportJob): string {
-  return JSON.stringify([table.name, form, fields]);
+function layoutOf({ clusterCreatedMs, table, form, fields }: ExportJob): string {
+  return JSON.stringify([clusterCreatedMs, table.name, form, fields]);
 }

@@ -34,8 +34,10 @@ async function exportRows(name: string, file: string, flags: ExportFlags): Promi
   const job = { options: rangeOptions(flags), file, form, fields, resumes: flags.resume === true, onWarning };
   const isShown = flags.json !== true && file !== "-";
   const { rows, left } = await withClient(flags, async (client) => {
-    const { table } = await client.cluster.table(name);
-    return runLongCommand("export", isShown, (command) => runExport(client, { ...job, ...command, table }));
+    const { table, clusterCreatedMs }: Pick<ExportJob, "table" | "clusterCreatedMs"> = await client.cluster.table(name);
+    return runLongCommand("export", isShown, (command) =>
+      runExport(client, { ...job, ...command, table, clusterCreatedMs }),
+    );
   });
   if (left.length > 0) note(leftOut(left));
   note(flags.json === true ? JSON.stringify({ table: name, rows }) : `${rows} rows written`);

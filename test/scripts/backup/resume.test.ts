@@ -77,6 +77,18 @@ describe("an interrupted", function () {
         assert.deepEqual([tables[0]?.rows, again.rows() === 300], [300, isReplaced]);
       }));
 
+  it("incremental backup reuses a folder that already holds some changes", () =>
+    simulate(async ({ db, root, folder }) => {
+      await fill(db, 1);
+      const options = { ...small, folder, since: await backUp(db, root), ...observe(/copied/) };
+      await fill(db, 50);
+      const signal = Object.assign(new AbortController().signal, {
+        throwIfAborted: () => assert.ok(!existsSync(join(folder, "t.changes.00001.bin")), "interrupted"),
+      });
+      await assert.rejects(takeBackup(db, { ...options, signal }), /interrupted/);
+      assert.equal((await takeBackup(db, { ...options, resumes: true })).tables[0]?.rows, 50);
+    }));
+
   it("restore continues its own table from the same backup, and no other", () =>
     simulate(async ({ db, root }) => {
       await fill(db, 200, large);
@@ -114,6 +126,7 @@ describe("an interrupted", function () {
       await assert.rejects(restoreBackup(db, { ...options, ...observe(/written/, 1) }), /interrupted/);
       await fill(db, 30);
       await site.stopBackup();
+      await assert.rejects(restoreBackup(db, { ...options, atMs: site.nowMs() - 500 }), /omit --at to continue/);
       await restoreBackup(db, options);
       assert.equal((await rowsOf(db, "copy")).length, 20);
     }));
@@ -128,7 +141,8 @@ describe("an interrupted", function () {
         await runExport(db, { ...job, ...observe(/rows/), file: whole });
         await assert.rejects(runExport(db, { ...job, ...observe(/rows/, 1500) }), /interrupted/);
         appendFileSync(`${file}.part`, "torn");
-        await assert.rejects(runExport(db, { ...job, ...observe(/rows/), form: "tsv" }), /another table, format/);
+        for (const other of [{ form: "tsv" }, { clusterCreatedMs: 1 }] as const)
+          await assert.rejects(runExport(db, { ...job, ...observe(/rows/), ...other }), /began with another/);
         assert.deepEqual(await runExport(db, { ...job, ...observe(/rows/) }), { rows: 2100, left: [] });
         assert.equal(readFileSync(file, "utf8"), readFileSync(whole, "utf8"));
         assert.deepEqual(readdirSync(root).sort(), ["continued", "whole"]);
