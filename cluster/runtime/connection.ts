@@ -184,6 +184,8 @@ function watch(nats: NatsConnection, address: NatsAddress, boundary: Boundary, b
   let up = true;
   /** Includes the attempt in progress. */
   let attemptsSinceRejection = Number.POSITIVE_INFINITY;
+  /** Rejections and JSON replies repeat their headers. */
+  let last = { headers: "", options: headerOptionsOf("") };
   const changes = new Set<(up: boolean) => void>();
   const errors = new Set<(what: string, denied: Denied | undefined) => void>();
   const turn = (now: boolean): void => {
@@ -220,8 +222,10 @@ function watch(nats: NatsConnection, address: NatsAddress, boundary: Boundary, b
         },
       });
     },
-    publish: (subject, payload, reply = "", headers = "") =>
-      nats.publish(subject, payload, { reply, ...headerOptionsOf(headers) }),
+    publish(subject, payload, reply = "", headers = "") {
+      if (headers !== last.headers) last = { headers, options: headerOptionsOf(headers) };
+      nats.publish(subject, payload, { reply, ...last.options });
+    },
     maxBodyBytes: () => (nats.info?.max_payload ?? 1024 * 1024) - headerRoomBytes,
     isUp: () => up && !nats.isClosed(),
     rejection: () =>

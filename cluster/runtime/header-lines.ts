@@ -19,5 +19,7 @@ export function headerBlockOf(lines: HeaderLines): string {
 
 /** Options for the library's `publish` and `respond`, which only call `encode`. */
 export function headerOptionsOf(lines: HeaderLines): { readonly headers?: MsgHdrs } {
-  return lines === "" ? {} : { headers: { encode: () => Buffer.from(headerBlockOf(lines)) } as unknown as MsgHdrs };
+  if (lines === "") return {};
+  const block = Buffer.from(headerBlockOf(lines));
+  return { headers: { encode: () => block } as unknown as MsgHdrs };
 }

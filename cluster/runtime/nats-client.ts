@@ -31,14 +31,23 @@ async function forwardStatus(nats: NatsConnectionImpl): Promise<void> {
   for await (const status of nats.protocol.status()) for (const listener of nats.listeners) listener.push(status);
 }
 
+/** Each write is a system call and wakes the server. The library would write after 32 KiB. */
+const maxUnsentBytes = 256 * 1024;
+
 class CheckedProtocol extends ProtocolHandler {
   constructor(
     private readonly nats: NatsConnectionImpl,
     private readonly onMalformed: OnMalformed | undefined,
   ) {
     super(nats.options, nats);
+    this.pendingLimit = maxUnsentBytes;
     // The library declares this method private. Its own version takes the socket from a process-wide factory.
     Object.assign(this, { prepare: this.beginAttempt });
+  }
+
+  /** The library's TextEncoder allocates memory for each line, whereas Buffer uses a pool. */
+  override sendCommand(command: string | Uint8Array, ...payloads: Uint8Array[]): void {
+    super.sendCommand(typeof command === "string" ? Buffer.from(command) : command, ...payloads);
   }
 
   /** The library's resolver is also process-wide. */
