@@ -63,14 +63,26 @@ export async function runExport(client: Client, job: ExportJob): Promise<Exporte
   if (form === "json") return writeRows(client, job, arrayLines(table, saved !== undefined), saved);
   const separator = form === "tsv" ? "\t" : ",";
   const lines = csvLines(table, fields === undefined ? { separator } : { fields, separator }, saved?.csv);
-  const first = await writeRows(client, job, lines, saved);
   // If later rows needed more columns, export the file again with those columns.
-  if (first.left.length === 0 || file === "-") return first;
-  if (fields === undefined) return writeRows(client, job, csvLines(table, lines.wider()));
-  return lines.lacksExpiry() ? writeRows(client, job, csvLines(table, { fields, hasEnds: true, separator })) : first;
+  const isFinal = (): boolean =>
+    file === "-" || (fields === undefined ? lines.leftOut().length === 0 : !lines.lacksExpiry());
+  const first = await writeRows(client, job, lines, saved, isFinal);
+  if (isFinal()) return first;
+  return writeRows(
+    client,
+    job,
+    csvLines(table, fields === undefined ? lines.wider() : { fields, hasEnds: true, separator }),
+  );
 }
 
-async function writeRows(client: Client, job: ExportJob, lines: Lines, saved?: Checkpoint): Promise<Exported> {
+/** The file gets its name only if `isFinal` holds after the last row. */
+async function writeRows(
+  client: Client,
+  job: ExportJob,
+  lines: Lines,
+  saved?: Checkpoint,
+  isFinal = (): boolean => true,
+): Promise<Exported> {
   const { table, options, signal, stepChars = defaultStepChars } = job;
   const file = job.file === "-" ? undefined : new FileSink(job.file, saved?.bytes ?? 0);
   const sink = file ?? standardOutput();
@@ -95,7 +107,7 @@ async function writeRows(client: Client, job: ExportJob, lines: Lines, saved?: C
       unsavedChars = 0;
     }
     await sink.write(lines.end());
-    await sink.finish();
+    await (isFinal() ? sink.finish() : sink.discard());
   } catch (error) {
     await (canResume ? file?.close() : sink.discard());
     if (canResume) job.onWarning(`continue with --resume (progress is saved in ${checkpointOf(job)})`);

@@ -138,6 +138,10 @@ describe("an interrupted", function () {
       for (const form of ["csv", "json"] as const) {
         const [whole, file] = [join(root, "whole"), join(root, "continued")];
         const job = { table, form, file, options: {}, fields: undefined, resumes: true, stepChars: 1, onWarning() {} };
+        if (form === "csv") {
+          await assert.rejects(runExport(db, { ...job, ...observe(/rows/, 2101), file: whole }), /interrupted/);
+          assert.equal(existsSync(whole), false, "the first pass lacks a column");
+        }
         await runExport(db, { ...job, ...observe(/rows/), file: whole });
         await assert.rejects(runExport(db, { ...job, ...observe(/rows/, 1500) }), /interrupted/);
         appendFileSync(`${file}.part`, "torn");
