@@ -1,6 +1,6 @@
 // Entry point of a Piscina thread. Lowers its priority below the request threads, then loads the compute worker.
 
-import { workerData } from "piscina";
+import { isWorkerThread, workerData } from "piscina";
 import { loadAddonsThrough } from "../../platform/addon-gate.js";
 import { load, programFile } from "../../platform/entry-file.js";
 import { lowerThreadPriority } from "../../platform/thread-priority.js";
@@ -8,7 +8,7 @@ import { lowerThreadPriority } from "../../platform/thread-priority.js";
 const behindRequests = 5;
 
 lowerThreadPriority(behindRequests);
-loadAddonsThrough(workerData);
+if (isWorkerThread) loadAddonsThrough(workerData);
 
 const compute = (await load(programFile("cluster/runtime/workers/compute.js").href)) as typeof import("./compute.js");
 

@@ -226,6 +226,9 @@ describe("store on LMDB", () => {
     if (!mount(dir, 4)) return this.skip();
     const complaints: unknown[] = [];
     const complain = (why: unknown): void => void complaints.push(why);
+    // The library prints each failed transaction.
+    const { error } = console;
+    Object.assign(console, { error: () => undefined });
     process.on("unhandledRejection", complain);
     try {
       const store = await opened(dir);
@@ -249,6 +252,7 @@ describe("store on LMDB", () => {
       assert.deepEqual([...(again.store.get(key(1)) ?? [])], [1]);
       await again.close(true);
     } finally {
+      Object.assign(console, { error });
       process.off("unhandledRejection", complain);
       spawnSync("umount", [dir]);
     }
