@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import * as z from "zod";
-import { type Client, connect } from "../../../cluster/client/index.js";
+import { type Client, connect } from "../../../cluster/index.js";
 import { freePorts } from "../../../cluster/nats-server/ports.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import type { Cleanup } from "./cleanup.js";

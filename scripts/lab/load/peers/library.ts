@@ -2,13 +2,16 @@
 
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { type Client, connect } from "../../../../cluster/client/index.js";
+import type { Client, connect } from "../../../../cluster/index.js";
 import type { Doc } from "../dataset.js";
 import type { Caller, ForeshardAddress } from "./peer.js";
 
+/** Loads what an application gets from `import "foreshard"`, and nothing of any other build. */
 export async function connectLibrary({ login, build }: ForeshardAddress): Promise<Client> {
   const library: { connect: typeof connect } =
-    build === undefined ? { connect } : await import(pathToFileURL(join(build, "dist/cluster/index.js")).href);
+    build === undefined
+      ? await import("../../../../cluster/index.js")
+      : await import(pathToFileURL(join(build, "dist/cluster/index.js")).href);
   const credentials = `${encodeURIComponent(login.user)}:${encodeURIComponent(login.pass)}`;
   return library.connect({ servers: login.servers.map((server) => `nats://${credentials}@${server}`) });
 }
