@@ -101,8 +101,8 @@ export class Admission implements EarlyShedding {
   private queuedBytes = 0;
   private readonly groups = new Map<string, Group>();
   private readonly tenantTables = new TenantTables();
-  private readonly startsPerTurn: number;
-  private budget: number;
+  private readonly startsPerTurn = Math.ceil(limits.routerRequests * tuning.startsPerTurn);
+  private budget = this.startsPerTurn;
   private isResumeArmed = false;
   private isSweepArmed = false;
   private earliestStartByMs = Number.POSITIVE_INFINITY;
@@ -116,8 +116,6 @@ export class Admission implements EarlyShedding {
     private readonly ports: AdmissionPorts,
   ) {
     const { maxRequests = limits.routerRequests } = ports.config;
-    this.startsPerTurn = Math.ceil(limits.routerRequests * policy.startsPerTurn);
-    this.budget = this.startsPerTurn;
     this.window = new SendWindow(maxRequests, policy.greed, ({ request }) => ports.tracker.hasRoom(request.user));
   }
 

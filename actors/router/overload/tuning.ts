@@ -11,21 +11,21 @@ export interface AdmissionPolicy {
   readonly maxQueued: number;
   /** One flow may hold `greed / (greed + 1)` of the slots for requests in flight. */
   readonly greed: number;
-  /**
-   * Queries started in one turn of the event loop, as a share of `limits.routerRequests`. More make larger batches. But
-   * a router must start far fewer than it reads, or a flood would queue in NATS, where flows do not take turns.
-   */
-  readonly startsPerTurn: number;
 }
 
 export const admissionPolicies: Readonly<Record<RouterConfig["reach"], AdmissionPolicy>> = {
   /** A client serves one application, whose bursts must succeed without retries. */
-  edge: { cause: "client", maxQueued: 262_144, greed: 8, startsPerTurn: 1 / 4 },
+  edge: { cause: "client", maxQueued: 262_144, greed: 8 },
   /** A router is shared. A flow stays below `limits.userShare`, which leaves room for its user's other flows. */
-  core: { cause: "router", maxQueued: 16_384, greed: 2, startsPerTurn: 1 / 8 },
+  core: { cause: "router", maxQueued: 16_384, greed: 2 },
 };
 
 export const admissionTuning = {
+  /**
+   * Queries started in one turn of the event loop, as a share of `limits.routerRequests`. More make larger batches. But
+   * a router must start far fewer than it reads, or a flood would queue in NATS, where flows do not take turns.
+   */
+  startsPerTurn: 1 / 4,
   /** The cost of a rejection, relative to starting a query. */
   rejectionCost: 1 / 8,
   /** The intended time in the queue under overload. Longer queues cost garbage collection. */

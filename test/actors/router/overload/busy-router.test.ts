@@ -8,7 +8,7 @@ import type { Context } from "../../../../src/kernel/context.js";
 import { seededRandom } from "../../../../src/kernel/random.js";
 import { tenantUserOf } from "../../../../src/tenant/credential.js";
 
-const turnMs = 20;
+const turnMs = 100;
 const key = { partition: "string" };
 
 class BusyRouter {
@@ -48,7 +48,7 @@ class BusyRouter {
     return replies.flat().length;
   }
 
-  /** Each turn starts 512 queries and receives `perTenant` from each tenant. Returns the number rejected on arrival. */
+  /** Each turn starts 1,024 queries and receives `perTenant` from each tenant. Returns the number rejected on arrival. */
   flood(seconds: number, tenants: readonly string[], perTenant: number): number {
     let rejected = 0;
     for (let turn = 0; turn < (seconds * 1000) / turnMs; turn++) {
@@ -65,8 +65,8 @@ class BusyRouter {
 describe("a busy router", () => {
   it("sheds only while a flood lasts", () => {
     const router = new BusyRouter();
-    assert.equal(router.flood(1, ["t0"], 400), 0);
-    assert.ok(router.flood(4, ["t0"], 800) > 0);
+    assert.equal(router.flood(1, ["t0"], 800), 0);
+    assert.ok(router.flood(4, ["t0"], 1600) > 0);
     router.flood(2, ["t0"], 10);
     assert.equal(router.get("t0", 10_000), 0);
   });
@@ -75,22 +75,22 @@ describe("a busy router", () => {
     const claims = { id: "i", issuedAtMs: 0, expiresAtMs: 1, role: "writer", tables: [] } as const;
     const [heavy, light] = [tenantUserOf({ ...claims, tenant: "t0" }), tenantUserOf({ ...claims, tenant: "t1" })];
     const router = new BusyRouter(heavy);
-    router.flood(3, ["t0"], 1000);
+    router.flood(3, ["t0"], 2000);
     assert.ok(router.shedEarly(heavy) > 90 && router.shedEarly(heavy, { key: "t0" }) > 90);
     assert.deepEqual([router.shedEarly(light), router.shedEarly(heavy, { key: "t0", deadlineMs: 60_000 })], [0, 0]);
   });
 
   it("sheds early what exceeds the bound of its queue, before an overload is detected", () => {
     const router = new BusyRouter();
-    assert.equal(router.get("t0", 512 + admissionPolicies.core.maxQueued + 1), 1);
+    assert.equal(router.get("t0", 1024 + admissionPolicies.core.maxQueued + 1), 1);
     assert.deepEqual([router.shedEarly("", { key: "t0" }), router.shedEarly("", { key: "t1" })], [99, 0]);
   });
 
   it("accepts a small burst of a quiet tenant while many others flood it", () => {
     const router = new BusyRouter();
     const tenants = Array.from({ length: 100 }, (_, at) => `t${at}`);
-    router.flood(3, tenants, 8);
-    assert.ok(router.flood(0.5, tenants, 8) > 0, "the router is shedding");
+    router.flood(3, tenants, 16);
+    assert.ok(router.flood(0.5, tenants, 16) > 0, "the router is shedding");
     assert.equal(router.get("quiet", 20), 0);
   });
 });

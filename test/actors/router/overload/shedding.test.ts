@@ -149,7 +149,7 @@ describe("overload", () => {
     const causes = new Set<unknown>();
     world.turnMs = 250;
     for (let turn = 0; turn < 14; turn++) {
-      for (let index = 0; index < 1400; index++) {
+      for (let index = 0; index < 2800; index++) {
         const rejection = shedding.mayShed(subject, world.nowMs())
           ? shedding.shedEarly("", world.nowMs(), subject)
           : undefined;
