@@ -165,7 +165,7 @@ export class Admission implements EarlyShedding {
     const { waiting } = this.window;
     const ahead = waiting.aheadOf(counts) + counts.inMailbox++;
     const isFull = detector.isOverloaded(nowMs, timeoutMs)
-      ? ahead >= this.shortQueueLength(detector)
+      ? ahead >= this.shortQueueLength(detector, waiting.lengthOf(counts) + counts.inMailbox)
       : waiting.lengthOf(counts) + counts.inMailbox > this.policy.maxQueued;
     if (!isFull || counts.inMailbox % tuning.samplingPeriod === 0) return undefined;
     counts.unreported++;
@@ -270,13 +270,15 @@ export class Admission implements EarlyShedding {
     return (
       !waiting.hasRoom(query, this.policy.maxQueued) ||
       !isWithinShare(flowBytes, owner.queuedBytes, 2 * limits.routerBytes - this.queuedBytes) ||
-      (detector.isOverloaded(this.nowMs, timeoutMs) && waiting.aheadOf(query) >= this.shortQueueLength(detector))
+      (detector.isOverloaded(this.nowMs, timeoutMs) &&
+        waiting.aheadOf(query) >= this.shortQueueLength(detector, waiting.lengthOf(query)))
     );
   }
 
   /** The queue of an overloaded flow only has to last until the next replies, which come in bursts. */
-  private shortQueueLength({ servedPerMs, timeoutMs }: OverloadDetector): number {
-    return Math.max(this.startsPerTurn, servedPerMs * Math.min(tuning.targetWaitMs, timeoutMs / 2));
+  private shortQueueLength({ servedPerMs, timeoutMs }: OverloadDetector, ownQueued: number): number {
+    const factor = ownQueued < tuning.smallBurst.queries ? tuning.smallBurst.waitFactor : 1;
+    return factor * Math.max(this.startsPerTurn, servedPerMs * Math.min(tuning.targetWaitMs, timeoutMs / 2));
   }
 
   /** Sheds the query if its group is overloaded and its flow has a full queue for one of its nodes. */

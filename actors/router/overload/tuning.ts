@@ -30,6 +30,8 @@ export const admissionTuning = {
   rejectionCost: 1 / 8,
   /** The intended time in the queue under overload. Longer queues cost garbage collection. */
   targetWaitMs: 100,
+  /** A flow with fewer queued queries may wait longer, so that its bursts are not cut while many others flood. */
+  smallBurst: { queries: 32, waitFactor: 4 },
   sweepIntervalMs: 200,
   /** A request that has waited is not started or sent with less time than this left. */
   executionReserveMs: 100,
