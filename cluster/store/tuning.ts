@@ -1,10 +1,12 @@
 // The tuning values of a store's file, its cache and its background work.
 
+import { memoryLimitMiB } from "../platform/memory.js";
+
 const [KiB, MiB] = [1024, 1024 * 1024];
 
 export const tuning = {
-  /** A store below this size is neither compressed nor converted, which would cost CPU and save little. */
-  smallStoreBytes: 32 * MiB,
+  /** A smaller store fits in the cache, even beside those of a few other nodes, so it is not worth compressing. */
+  smallStoreBytes: Math.max(32, memoryLimitMiB() / 8) * MiB,
   /** LMDB holds the pages that a transaction changes in memory. They may take this much, or the write buffer's size. */
   minDirtyBytes: 32 * MiB,
   /** Keys that one transaction removes for a range deletion. */

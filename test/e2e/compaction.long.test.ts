@@ -25,7 +25,7 @@ describe("compaction in a cluster", () => {
     cleanups.push(() => cluster.stop());
     const db = await connect(cluster.url);
     cleanups.push(() => db.close());
-    const doc = { text: randomBytes(100_000).toString("base64") };
+    const doc = { text: randomBytes(75_000).toString("base64") };
     for (const [name, rows] of Object.entries({ kept: 300, dropped: 600 })) {
       await db.admin.createTable({ name, fragments: 2 });
       await forEachOf(rows, 8, (n) => db.table(name).put(`r${n}`, doc, { deadlineMs: hangMs }));

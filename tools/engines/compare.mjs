@@ -100,7 +100,7 @@ async function measure(cleanup, task) {
     nodeReads: 3000,
     nodeBandwidth: 125,
   });
-  const env = { ...process.env, UV_THREADPOOL_SIZE: "32" };
+  const env = { ...process.env, UV_THREADPOOL_SIZE: "32", FORESHARD_MEMORY_MIB: values.memory };
   const child = fork(new URL(import.meta.url), process.argv.slice(2), { env, execArgv: ["--max-semi-space-size=8"] });
   const exited = once(child, "exit");
   cleanup.later(() => child.kill() && exited);

@@ -23,6 +23,7 @@ import {
   eventually,
   keyOf,
   keyspace,
+  largeFrom,
   openCompacting,
   rowsOf,
 } from "./compaction-support.js";
@@ -38,6 +39,7 @@ describe("store compaction under faults", () => {
     return store;
   };
   const kept = rowsOf(0x10, 20_000, 500);
+  largeFrom(32 * MiB);
 
   beforeEach(async () => {
     dir = await mkdtemp(join(tmpdir(), "foreshard-compaction-"));
