@@ -67,8 +67,8 @@ export class Residency {
 
   constructor(private readonly fd: number) {}
 
-  /** Never waits for the disk. */
-  has(offset: number, length: number): boolean {
+  /** Whether all but `exceptBytes` of this part are cached. Never waits for the disk. */
+  has(offset: number, length: number, exceptBytes = 0): boolean {
     if (system === undefined) return true;
     const end = offset + length;
     if (end > this.mappedBytes) {
@@ -80,8 +80,9 @@ export class Residency {
     const pages = Math.ceil((end - start) / system.pageBytes);
     if (pages > this.flags.length) this.flags = Buffer.allocUnsafeSlow(2 * pages);
     if (this.address === mapFailed || system.mincore(this.address + start, end - start, this.flags) !== 0) return true;
-    for (let page = 0; page < pages; page++) if (((this.flags[page] as number) & 1) === 0) return false;
-    return true;
+    let uncached = 0;
+    for (let page = 0; page < pages; page++) if (((this.flags[page] as number) & 1) === 0) uncached++;
+    return uncached * system.pageBytes <= exceptBytes;
   }
 
   close(): void {

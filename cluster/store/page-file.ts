@@ -108,8 +108,11 @@ export class PageFile implements CachedPages {
     const fileBytes = (this.meta.lastPage + 1) * this.meta.pageBytes;
     const end = Math.min(fileBytes, this.stripeStart + tuning.cache.stripeBytes);
     const { majorPageFault } = process.resourceUsage();
+    // LMDB never writes a page that it frees in the transaction that added it, so that page is never cached.
+    const unwrittenBytes = Math.min(fileBytes, tuning.cache.stripeBytes) * tuning.cache.unwrittenShare;
     const isCached =
-      majorPageFault === this.majorFaults && this.residency.has(this.stripeStart, end - this.stripeStart);
+      majorPageFault === this.majorFaults &&
+      this.residency.has(this.stripeStart, end - this.stripeStart, unwrittenBytes);
     this.majorFaults = majorPageFault;
     this.isWhollyCached = isCached && (this.isWhollyCached || end === fileBytes);
     this.stripeStart = isCached && end < fileBytes ? end : 0;

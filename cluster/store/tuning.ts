@@ -20,6 +20,7 @@ export const tuning = {
     trustMs: 250,
     /** The part of the file that is checked in each such period, to find out whether all of it is cached. */
     stripeBytes: 32 * MiB,
+    unwrittenShare: 0.005,
     /** Copies of recently examined pages, for the leaves and for each level above them. */
     leafSlots: 1024,
     branchSlots: 512,
