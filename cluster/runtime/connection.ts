@@ -21,10 +21,10 @@ import { isTenantUser } from "../../src/names/users.js";
 import { type Boundary, createBoundary } from "../platform/boundary.js";
 import { headerOptionsOf } from "./header-lines.js";
 import { type NatsAddress, tlsOptionsOf } from "./nats-address.js";
-import { connectNats, type OnMalformed } from "./nats-client.js";
+import { connectNats, type ReadOptions } from "./nats-client.js";
 import type { Denied, Transport } from "./transport.js";
 
-export interface OpenConnectionOptions {
+export interface OpenConnectionOptions extends Pick<ReadOptions, "isDataProofOfLife"> {
   readonly address: NatsAddress;
   /** Shown by the server in its list of connections. */
   readonly name: string;
@@ -59,12 +59,12 @@ const tenantCauses =
 
 export async function openConnection(options: OpenConnectionOptions): Promise<Result<Connection>> {
   try {
-    const { address, boundary = createBoundary() } = options;
+    const { address, boundary = createBoundary(), isDataProofOfLife } = options;
     const backoff = createBackoff();
     const onMalformed = (error: unknown): void => boundary.report("reading from NATS", error);
     const nats = await connectRetrying(
       natsOptionsOf(options, backoff),
-      onMalformed,
+      { onMalformed, isDataProofOfLife },
       options.retryTimeoutsMs ?? defaultRetryTimeoutsMs,
     );
     // From now on, keep retrying: the server may reject the user only temporarily.
@@ -91,18 +91,19 @@ export function openClientsConnection(
     name: `${id}-clients`,
     waitOnFirstConnect: false,
     boundary: first.boundary,
+    isDataProofOfLife: true,
   });
 }
 
 async function connectRetrying(
   options: ConnectionOptions,
-  onMalformed: OnMalformed,
+  reading: ReadOptions,
   retryMs: number,
 ): Promise<NatsConnection> {
   const endMs = performance.now() + retryMs;
   for (;;) {
     try {
-      return await connectNats(options, onMalformed);
+      return await connectNats(options, reading);
     } catch (error) {
       const isTimeout = error instanceof NatsError && (error.code === ErrorCode.Timeout || error.isAuthTimeout());
       if (!isTimeout || performance.now() >= endMs) throw error;

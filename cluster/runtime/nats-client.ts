@@ -14,14 +14,19 @@ import { ProtocolHandler } from "nats/lib/nats-base-client/protocol.js";
 import { NodeTransport, nodeResolveHost } from "nats/lib/src/node_transport.js";
 import { type Frame, FrameReader } from "./frame-reader.js";
 import { ReceivedMessage } from "./received-message.js";
+import { SendBuffer } from "./send-buffer.js";
 
-/** Reports that the server's bytes were malformed. The connection is then reestablished. */
-export type OnMalformed = (error: unknown) => void;
+export interface ReadOptions {
+  /** Any received bytes count as the answer to a ping, which may itself be queued behind a flood of requests. */
+  readonly isDataProofOfLife?: boolean | undefined;
+  /** The server's bytes were malformed. The connection is then reestablished. */
+  onMalformed?(error: unknown): void;
+}
 
 /** Replaces the library's `connect`. */
-export async function connectNats(options: ConnectionOptions, onMalformed?: OnMalformed): Promise<NatsConnection> {
+export async function connectNats(options: ConnectionOptions, reading: ReadOptions = {}): Promise<NatsConnection> {
   const nats: NatsConnectionImpl = Reflect.construct(NatsConnectionImpl, [options]);
-  nats.protocol = new CheckedProtocol(nats, onMalformed);
+  nats.protocol = new CheckedProtocol(nats, reading);
   await nats.protocol.dialLoop();
   void forwardStatus(nats);
   return nats as NatsConnection;
@@ -35,19 +40,30 @@ async function forwardStatus(nats: NatsConnectionImpl): Promise<void> {
 const maxUnsentBytes = 256 * 1024;
 
 class CheckedProtocol extends ProtocolHandler {
+  /** The library allocates memory for each line, and copies all parts again before a write. */
+  private readonly buffer = process.env.FORESHARD_SEND_BUFFER === "off" ? undefined : new SendBuffer();
+
   constructor(
     private readonly nats: NatsConnectionImpl,
-    private readonly onMalformed: OnMalformed | undefined,
+    private readonly reading: ReadOptions,
   ) {
     super(nats.options, nats);
-    this.pendingLimit = maxUnsentBytes;
+    if (this.buffer !== undefined) Object.assign(this, { outbound: this.buffer });
     // The library declares this method private. Its own version takes the socket from a process-wide factory.
     Object.assign(this, { prepare: this.beginAttempt });
   }
 
-  /** The library's TextEncoder allocates memory for each line, whereas Buffer uses a pool. */
   override sendCommand(command: string | Uint8Array, ...payloads: Uint8Array[]): void {
-    super.sendCommand(typeof command === "string" ? Buffer.from(command) : command, ...payloads);
+    const { buffer } = this;
+    if (buffer === undefined) return super.sendCommand(command, ...payloads);
+    if (buffer.size() === 0) queueMicrotask(() => this.sendBuffered());
+    buffer.fill(command);
+    for (const payload of payloads) buffer.fill(payload);
+    if (buffer.size() >= maxUnsentBytes) this.sendBuffered();
+  }
+
+  private sendBuffered(): void {
+    if (this.connected && this.infoReceived && this.outbound.size() > 0) this.transport.send(this.outbound.drain());
   }
 
   /** The library's resolver is also process-wide. */
@@ -77,11 +93,12 @@ class CheckedProtocol extends ProtocolHandler {
     const { parser } = this;
     const reader = new FrameReader({ message: (frame) => this.deliver(frame), line: parser.parse.bind(parser) });
     parser.parse = (chunk: Buffer) => {
+      if (this.reading.isDataProofOfLife === true) this.heartbeats._reset();
       try {
         reader.read(chunk);
       } catch (error) {
         socket.disconnect();
-        this.onMalformed?.(error);
+        this.reading.onMalformed?.(error);
       }
     };
   }

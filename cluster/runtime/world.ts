@@ -219,7 +219,10 @@ export function createWorld(spec: WorldSpec): HostWorld {
     if (denied === undefined || !(isClientSubject(denied.subject) || isCopySubject(denied.subject)))
       log("warn", "natsError", { what });
   }
-  const unsubscribers = [connection.onError(onNatsError), spec.clients?.onError(onNatsError)];
+  const unsubscribers = Object.entries({ cluster: connection, clients: spec.clients }).flatMap(([name, transport]) => [
+    transport?.onError(onNatsError),
+    transport?.onChange((up) => log("info", up ? "natsReconnected" : "natsDisconnected", { connection: name })),
+  ]);
 
   return {
     kernel,

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type ConnectionOptions, connect, type NatsConnection } from "nats";
+import { type ConnectionOptions, connect, DebugEvents, type NatsConnection } from "nats";
 import { getResolveFn, newTransport, setTransportFactory } from "nats/lib/nats-base-client/transport.js";
 import { NodeTransport } from "nats/lib/src/node_transport.js";
 import { until } from "../../../cluster/nats-server/until.js";
@@ -53,6 +53,19 @@ describe("NATS transport", () => {
     const payload = new Uint8Array(1_000_000);
     for (let sent = 0; sent < 32; sent++) nats.publish("a", payload);
     assert.ok(await until(() => server.sockets.length > 1, hangMs));
+  });
+
+  it("stays connected while requests arrive ahead of the answers to its pings, and leaves after silence", async () => {
+    const nats = await dial({ pingInterval: 20, maxPingOut: 3 }, (options) =>
+      connectNats(options, { isDataProofOfLife: true }),
+    );
+    const socket = server.sockets[0]?.pause();
+    let pings = 0;
+    for await (const { type } of nats.status()) {
+      if (type !== DebugEvents.PingTimer) break;
+      if (++pings <= 10) socket?.write("MSG a 1 0\r\n\r\n");
+    }
+    assert.ok(pings > 10, `left after ${pings} pings`);
   });
 
   it("retries a host's first connection after a timeout", async () => {
