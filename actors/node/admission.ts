@@ -211,7 +211,7 @@ function start(state: NodeState, entry: QueuedOps, nowMs: number): Effects {
 function pushBack(state: NodeState, entry: QueuedOps, nowMs: number): Effects {
   const { id, job, part } = entry;
   const { retryAfterMs } = tuning;
-  const message = `node ${state.config.id} ${obstacleOf(state, entry)}; retry in ${retryAfterMs} ms`;
+  const message = `node ${state.config.id} ${obstacleOf(state, entry)}; try again later`;
   const why = nowMs >= job.deadlineAtMs ? deadlinePassed() : fault("OVERLOADED", message, { retryAfterMs });
   const places = openPlacesOf(entry);
   const cell = job.cells[part]?.cell;

@@ -111,9 +111,13 @@ function loadFault(state: NodeState, exec: ExecRequest, headroom: number): Fault
     state.opsUnderWay > 0 &&
     (state.opsUnderWay + count > headroom * limits.nodeOps || state.bytesUnderWay > headroom * limits.nodeBytes);
   if (full)
-    return fault("OVERLOADED", `node ${state.config.id} has ${state.opsUnderWay} outstanding operations; retry later`, {
-      retryAfterMs: fullRetryMs,
-    });
+    return fault(
+      "OVERLOADED",
+      `node ${state.config.id} has ${state.opsUnderWay} outstanding operations; try again later`,
+      {
+        retryAfterMs: fullRetryMs,
+      },
+    );
   return undefined;
 }
 
@@ -164,7 +168,7 @@ function shareFault(
   if (held === 0 || held + countOf(exec) <= limits.nodeOps * share) return undefined;
   return fault(
     "OVERLOADED",
-    `this user has reached the limit of outstanding operations on this node (${held}); retry later`,
+    `this user has reached the limit of outstanding operations on this node (${held}); try again later`,
     {
       retryAfterMs: 50,
     },
