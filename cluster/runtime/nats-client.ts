@@ -14,7 +14,6 @@ import { ProtocolHandler } from "nats/lib/nats-base-client/protocol.js";
 import { NodeTransport, nodeResolveHost } from "nats/lib/src/node_transport.js";
 import { type Frame, FrameReader } from "./frame-reader.js";
 import { ReceivedMessage } from "./received-message.js";
-import { SendBuffer } from "./send-buffer.js";
 
 export interface ReadOptions {
   /** Any received bytes count as the answer to a ping, which may itself be queued behind a flood of requests. */
@@ -40,30 +39,19 @@ async function forwardStatus(nats: NatsConnectionImpl): Promise<void> {
 const maxUnsentBytes = 256 * 1024;
 
 class CheckedProtocol extends ProtocolHandler {
-  /** The library allocates memory for each line, and copies all parts again before a write. */
-  private readonly buffer = process.env.FORESHARD_SEND_BUFFER === "off" ? undefined : new SendBuffer();
-
   constructor(
     private readonly nats: NatsConnectionImpl,
     private readonly reading: ReadOptions,
   ) {
     super(nats.options, nats);
-    if (this.buffer !== undefined) Object.assign(this, { outbound: this.buffer });
+    this.pendingLimit = maxUnsentBytes;
     // The library declares this method private. Its own version takes the socket from a process-wide factory.
     Object.assign(this, { prepare: this.beginAttempt });
   }
 
+  /** The library's TextEncoder allocates memory for each line, whereas Buffer uses a pool. */
   override sendCommand(command: string | Uint8Array, ...payloads: Uint8Array[]): void {
-    const { buffer } = this;
-    if (buffer === undefined) return super.sendCommand(command, ...payloads);
-    if (buffer.size() === 0) queueMicrotask(() => this.sendBuffered());
-    buffer.fill(command);
-    for (const payload of payloads) buffer.fill(payload);
-    if (buffer.size() >= maxUnsentBytes) this.sendBuffered();
-  }
-
-  private sendBuffered(): void {
-    if (this.connected && this.infoReceived && this.outbound.size() > 0) this.transport.send(this.outbound.drain());
+    super.sendCommand(typeof command === "string" ? Buffer.from(command) : command, ...payloads);
   }
 
   /** The library's resolver is also process-wide. */
