@@ -16,7 +16,7 @@ const keys = Array.from({ length: 100 }, (_, n) => n);
 function documentedEntries(): string[] {
   const page = readFileSync(new URL("../../../docs/operate/recovery.md", import.meta.url), "utf8");
   const table = page.split("\n\n").find((block) => block.includes("| if only this is lost |")) ?? "";
-  const rows = table.split("\n").slice(2);
+  const rows = table.trimEnd().split("\n").slice(2);
   return rows.flatMap((row) => (row.split("|")[1] ?? "").split(",").map((name) => name.trim().replaceAll("`", "")));
 }
 
