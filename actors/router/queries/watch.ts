@@ -203,7 +203,10 @@ function read(watch: Watch, log: WatchedLog, waitMs: number, share: Share, conte
       bytes: 256,
       attemptTimeoutMs: waitMs + services.config.timing.askTimeoutMs,
       find,
-      abandonReason: () => (find() === undefined ? fragmentGone : undefined),
+      abandonReason({ lastFault }) {
+        if (find() === undefined) return fragmentGone;
+        return isPushedBack(waitMs, lastFault) ? lastFault : undefined;
+      },
       opFor: () => ({
         op: "changes",
         afterLsn: mark.lsn,
@@ -220,6 +223,11 @@ function read(watch: Watch, log: WatchedLog, waitMs: number, share: Share, conte
     },
     context,
   );
+}
+
+/** Repeating a waiting read would restart its wait and miss the deadline, so the poll treats it as having no changes. */
+function isPushedBack(waitMs: number, why: Fault | undefined): boolean {
+  return waitMs > 0 && why?.code === "OVERLOADED";
 }
 
 function onRead(
@@ -239,7 +247,7 @@ function onRead(
   watch.immediate.delete(log.mark.fragment);
   watch.cutShort.delete(log.mark.fragment);
   if ("fault" in outcome) {
-    if (services.locations.fragment(table, log.successor) !== undefined)
+    if (!isPushedBack(waitMs, outcome.fault) && services.locations.fragment(table, log.successor) !== undefined)
       return rejectForFragment(services, pending, outcome);
   } else if (outcome.result.op === "changes") {
     const refusal = collect(watch, log, outcome.result);

@@ -78,6 +78,19 @@ describe("callers of a router", () => {
     assert.deepEqual(model.reported, []);
   });
 
+  it("get an empty reply to a long poll whose waiting reads are pushed back", () => {
+    const { world } = new LoadModel("core");
+    const busy = { op: "fault", fault: fault("OVERLOADED", "too many watchers", { retryAfterMs: 1000 }) } as const;
+    const id = world.ask("foreshard.query.t.watch", { waitMs: 3000 });
+    for (let elapsedMs = 0; elapsedMs < 6000; elapsedMs += 100) {
+      world.serveAll((op) =>
+        op.op === "changes" && op.waitMs > 0 ? busy : { op: "changes", changes: [], lastLsn: 7, lastSeq: 70 },
+      );
+      world.pass(100);
+    }
+    assert.deepEqual(world.body(id).changes, []);
+  });
+
   it("wait for a node's configured capacity", () => {
     const cluster = new SimulatedCluster(undefined, { ceilingQps: 20, routerRequests: 100 });
     cluster.create("t");
