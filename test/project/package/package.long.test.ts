@@ -98,7 +98,10 @@ describe("package", function () {
     const [, example] = /^```js\n(\/\/ orders\.test\.mjs\n[\s\S]*?)^```$/m.exec(page) ?? [];
     assert.ok(example !== undefined, "the page shows an embedded cluster");
     await project.write("orders.test.mjs", example);
-    assert.match(await project.run(process.execPath, ["--test", "orders.test.mjs"]), /^# pass 1$/m);
+    assert.match(
+      await project.run(process.execPath, ["--test", "--test-reporter=tap", "orders.test.mjs"]),
+      /^# pass 1$/m,
+    );
   });
 
   it("bundles nats-server, which npm would omit on Node 20", async () => {
@@ -121,7 +124,7 @@ describe("package", function () {
     const { scripts } = await project.manifest();
     await project.run("sh", ["-c", `cd clone && ${scripts.prepare}`], {}, 280_000);
     const packed = JSON.parse(
-      await project.run("sh", ["-c", "cd clone && npm pack --ignore-scripts --dry-run --json"]),
+      await project.run("sh", ["-c", "cd clone && npm pack --ignore-scripts --dry-run --json --silent"]),
     );
     const files = packed[0].files.map(({ path }: { path: string }) => path);
     for (const file of ["dist/cluster/index.js", "dist/cluster/index.d.ts", "dist/scripts/start.js"])
