@@ -60,6 +60,8 @@ function configOf(spec: ServerSpec) {
     logfile_size_limit: 16 * MiB,
     logfile_max_num: 3,
     max_payload: MiB,
+    // Every reply has a new subject, so this cache would mostly be filled and pruned.
+    disable_sublist_cache: true,
     max_control_line: 4096,
     max_connections: 10_000 + maxTenantConnections,
     max_subscriptions: 100_000,
