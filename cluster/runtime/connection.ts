@@ -21,7 +21,7 @@ import { isTenantUser } from "../../src/names/users.js";
 import { type Boundary, createBoundary } from "../platform/boundary.js";
 import { headerOptionsOf } from "./header-lines.js";
 import { type NatsAddress, tlsOptionsOf } from "./nats-address.js";
-import { connectNats, type ReadOptions } from "./nats-client.js";
+import { connectNats, type ReadOptions, rejectionsOf } from "./nats-client.js";
 import type { Denied, Transport } from "./transport.js";
 
 export interface OpenConnectionOptions extends Pick<ReadOptions, "isDataProofOfLife"> {
@@ -227,6 +227,7 @@ function watch(nats: NatsConnection, address: NatsAddress, boundary: Boundary, b
       if (headers !== last.headers) last = { headers, options: headerOptionsOf(headers) };
       nats.publish(subject, payload, { reply, ...last.options });
     },
+    rejections: () => rejectionsOf(nats),
     maxBodyBytes: () => (nats.info?.max_payload ?? 1024 * 1024) - headerRoomBytes,
     isUp: () => up && !nats.isClosed(),
     rejection: () =>

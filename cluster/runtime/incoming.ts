@@ -82,6 +82,11 @@ export function openClientImports(connection: Transport): ClientImports {
   };
 }
 
+/** What precedes the client's inbox in the reply subject. Undefined if the inbox itself must be rewritten. */
+export function replyPrefixOf({ account, user }: Origin): string | undefined {
+  return account === tenantAccount ? undefined : `${clientSubjects.replyPrefix(account, user)}.`;
+}
+
 function parseRoute(prefixed: string): Route {
   const accountEnd = prefixed.indexOf(".", accountStart);
   const userEnd = prefixed.indexOf(".", accountEnd + 1);

@@ -14,6 +14,7 @@ import { ProtocolHandler } from "nats/lib/nats-base-client/protocol.js";
 import { NodeTransport, nodeResolveHost } from "nats/lib/src/node_transport.js";
 import { type Frame, FrameReader } from "./frame-reader.js";
 import { ReceivedMessage } from "./received-message.js";
+import { RepeatedRejections } from "./repeated-rejections.js";
 
 export interface ReadOptions {
   /** Any received bytes count as the answer to a ping, which may itself be queued behind a flood of requests. */
@@ -31,6 +32,12 @@ export async function connectNats(options: ConnectionOptions, reading: ReadOptio
   return nats as NatsConnection;
 }
 
+/** Defined while a received chunk is being delivered. */
+export function rejectionsOf(nats: NatsConnection): RepeatedRejections | undefined {
+  const { protocol } = nats as NatsConnectionImpl;
+  return protocol instanceof CheckedProtocol ? protocol.rejections : undefined;
+}
+
 async function forwardStatus(nats: NatsConnectionImpl): Promise<void> {
   for await (const status of nats.protocol.status()) for (const listener of nats.listeners) listener.push(status);
 }
@@ -39,6 +46,8 @@ async function forwardStatus(nats: NatsConnectionImpl): Promise<void> {
 const maxUnsentBytes = 256 * 1024;
 
 class CheckedProtocol extends ProtocolHandler {
+  rejections: RepeatedRejections | undefined;
+
   constructor(
     private readonly nats: NatsConnectionImpl,
     private readonly reading: ReadOptions,
@@ -51,6 +60,7 @@ class CheckedProtocol extends ProtocolHandler {
 
   /** The library's TextEncoder allocates memory for each line, whereas Buffer uses a pool. */
   override sendCommand(command: string | Uint8Array, ...payloads: Uint8Array[]): void {
+    this.rejections?.flush();
     super.sendCommand(typeof command === "string" ? Buffer.from(command) : command, ...payloads);
   }
 
@@ -80,18 +90,24 @@ class CheckedProtocol extends ProtocolHandler {
   private readFrames(socket: SingleSocket): void {
     const { parser } = this;
     const reader = new FrameReader({ message: (frame) => this.deliver(frame), line: parser.parse.bind(parser) });
+    const isOff = process.env.FORESHARD_FAST_REJECTIONS === "off";
+    const rejections = isOff ? undefined : new RepeatedRejections((messages) => super.sendCommand(messages));
     parser.parse = (chunk: Buffer) => {
       if (this.reading.isDataProofOfLife === true) this.heartbeats._reset();
+      this.rejections = rejections;
       try {
         reader.read(chunk);
       } catch (error) {
         socket.disconnect();
         this.reading.onMalformed?.(error);
       }
+      this.rejections = undefined;
+      rejections?.endChunk();
     };
   }
 
   private deliver(frame: Readonly<Frame>): void {
+    if (this.rejections?.reject(frame) === true) return;
     const subscription = this.subscriptions.get(frame.sid);
     if (subscription === undefined) return;
     subscription.received++;
