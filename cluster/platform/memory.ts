@@ -68,6 +68,14 @@ export function planMemory(limitMiB: number, { nodes, routers, natsServers }: Pr
   };
 }
 
+/**
+ * V8's flags for a host process without heap limits. V8 counts message buffers towards the heap, so by default a busy
+ * node's small heap is collected several times a second. Any heap size in NODE_OPTIONS turns the flags off.
+ */
+export function ampleHeapFlags(nodeOptions: string = process.env.NODE_OPTIONS ?? ""): readonly string[] {
+  return /space[-_]size/.test(nodeOptions) ? [] : ["--heap-growing-percent=300", "--min-semi-space-size=16"];
+}
+
 function clamp(value: number, min: number, max: number): number {
   return Math.floor(Math.min(max, Math.max(min, value)));
 }

@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { withoutStores } from "../../platform/child-stdio.js";
 import { entryFile } from "../../platform/entry-file.js";
 import type { HeapLimits } from "../../platform/memory.js";
+import { ampleHeapFlags } from "../../platform/memory.js";
 import type { HostHandle } from "./handle.js";
 import { handleTo } from "./remote.js";
 
@@ -16,7 +17,9 @@ const fileThreads = 32;
 export function openProcess(name: string, moduleUrl: string, heap?: HeapLimits, v8Threads?: number): HostHandle {
   const execArgv = [
     // The young generation is three times the size of a semi-space.
-    ...(heap ? [`--max-old-space-size=${heap.oldMiB}`, `--max-semi-space-size=${heap.youngMiB / 3}`] : []),
+    ...(heap
+      ? [`--max-old-space-size=${heap.oldMiB}`, `--max-semi-space-size=${heap.youngMiB / 3}`]
+      : ampleHeapFlags()),
     ...(v8Threads === undefined ? [] : [`--v8-pool-size=${v8Threads}`]),
   ];
   const env = { UV_THREADPOOL_SIZE: String(fileThreads), ...process.env };
