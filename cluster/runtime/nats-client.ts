@@ -4,8 +4,10 @@
 // - A connection has at most one socket, and only that socket's bytes reach the parser. The library leaves an attempt
 //   open after its timeout; when that socket closes later, it dials again beside the working one.
 // - A message that does not end at its declared size is not delivered. The library does not check this.
+// - Reads and writes bypass the library's promises and copies, unless FORESHARD_DIRECT_SOCKET=off.
 
 import { once } from "node:events";
+import { writeSync } from "node:fs";
 import { createConnection, type Socket } from "node:net";
 import { type ConnectionOptions, deferred, type NatsConnection, type ServerInfo } from "nats";
 import type { Server } from "nats/lib/nats-base-client/core.js";
@@ -15,6 +17,7 @@ import { NodeTransport, nodeResolveHost } from "nats/lib/src/node_transport.js";
 import { type Frame, FrameReader } from "./frame-reader.js";
 import { ReceivedMessage } from "./received-message.js";
 import { RepeatedRejections } from "./repeated-rejections.js";
+import { SendBuffer } from "./send-buffer.js";
 
 export interface ReadOptions {
   /** Any received bytes count as the answer to a ping, which may itself be queued behind a flood of requests. */
@@ -47,21 +50,35 @@ const maxUnsentBytes = 256 * 1024;
 
 class CheckedProtocol extends ProtocolHandler {
   rejections: RepeatedRejections | undefined;
+  private readonly direct = process.env.FORESHARD_DIRECT_SOCKET === "off" ? undefined : new SendBuffer();
 
   constructor(
     private readonly nats: NatsConnectionImpl,
     private readonly reading: ReadOptions,
   ) {
     super(nats.options, nats);
-    this.pendingLimit = maxUnsentBytes;
+    if (this.direct !== undefined) Object.assign(this, { outbound: this.direct });
     // The library declares this method private. Its own version takes the socket from a process-wide factory.
     Object.assign(this, { prepare: this.beginAttempt });
   }
 
-  /** The library's TextEncoder allocates memory for each line, whereas Buffer uses a pool. */
   override sendCommand(command: string | Uint8Array, ...payloads: Uint8Array[]): void {
     this.rejections?.flush();
-    super.sendCommand(typeof command === "string" ? Buffer.from(command) : command, ...payloads);
+    this.enqueue(command, payloads);
+  }
+
+  private enqueue(command: string | Uint8Array, payloads: readonly Uint8Array[]): void {
+    const { direct } = this;
+    if (direct === undefined) return super.sendCommand(command, ...payloads);
+    if (direct.size() === 0) void Promise.resolve().then(() => this.write(direct));
+    direct.fill(command);
+    for (const payload of payloads) direct.fill(payload);
+    if (direct.size() >= maxUnsentBytes) this.write(direct);
+  }
+
+  private write(buffer: SendBuffer): void {
+    if (!this.connected || !this.infoReceived || buffer.size() === 0) return;
+    if ((this.transport as SingleSocket).writeDirectly(buffer.drain())) buffer.reuse();
   }
 
   /** The library's resolver is also process-wide. */
@@ -91,7 +108,7 @@ class CheckedProtocol extends ProtocolHandler {
     const { parser } = this;
     const reader = new FrameReader({ message: (frame) => this.deliver(frame), line: parser.parse.bind(parser) });
     const isOff = process.env.FORESHARD_FAST_REJECTIONS === "off";
-    const rejections = isOff ? undefined : new RepeatedRejections((messages) => super.sendCommand(messages));
+    const rejections = isOff ? undefined : new RepeatedRejections((messages) => this.enqueue(messages, []));
     parser.parse = (chunk: Buffer) => {
       if (this.reading.isDataProofOfLife === true) this.heartbeats._reset();
       this.rejections = rejections;
@@ -104,6 +121,7 @@ class CheckedProtocol extends ProtocolHandler {
       this.rejections = undefined;
       rejections?.endChunk();
     };
+    if (this.direct !== undefined) socket.onChunk = parser.parse;
   }
 
   private deliver(frame: Readonly<Frame>): void {
@@ -117,7 +135,25 @@ class CheckedProtocol extends ProtocolHandler {
 }
 
 class SingleSocket extends NodeTransport {
+  /** If set, this receives the chunks in place of `iterate`. */
+  onChunk: ((chunk: Buffer) => void) | undefined;
   private isAbandoned = false;
+
+  /** Returns whether the socket has no bytes left to send. The stream takes the remainder, and reports any error. */
+  writeDirectly(bytes: Uint8Array): boolean {
+    const { socket } = this;
+    if (this.done || socket === undefined) return false;
+    const isFree = !this.isEncrypted() && socket.writable && socket.writableLength === 0;
+    const fd: number = isFree ? (Reflect.get(socket, "_handle")?.fd ?? -1) : -1;
+    let written = 0;
+    try {
+      if (fd >= 0) written = writeSync(fd, bytes);
+    } catch {
+      // The socket's buffer is full, or the connection has failed.
+    }
+    if (written < bytes.length) this.send(bytes.subarray(written));
+    return written === bytes.length;
+  }
 
   /** Keeps the socket from the start, so that `close` can also end an attempt that the network does not answer. */
   override async dial({ hostname, port }: { hostname: string; port: number }): Promise<Socket> {
@@ -148,6 +184,16 @@ class SingleSocket extends NodeTransport {
   }
 
   override async *iterate(): AsyncIterableIterator<Uint8Array> {
+    // The library parses in microtasks, so by the next macrotask no chunk is left that a later one could overtake.
+    setImmediate(() => this.readDirectly());
     for await (const chunk of super.iterate()) if (!this.done && !this.isAbandoned) yield chunk;
+  }
+
+  private readDirectly(): void {
+    const { socket, onChunk } = this;
+    if (onChunk === undefined || socket === undefined) return;
+    socket.removeAllListeners("data").on("data", (chunk: Buffer) => {
+      if (!this.done && !this.isAbandoned) onChunk(chunk);
+    });
   }
 }
