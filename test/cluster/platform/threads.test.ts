@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { ampleHeapFlags } from "../../../cluster/platform/memory.js";
 import { planNatsThreads, planNodeThreads, planV8Threads } from "../../../cluster/platform/threads.js";
 import { openProcess } from "../../../cluster/supervisor/processes/process-handle.js";
 
@@ -21,11 +22,18 @@ describe("V8's threads", () => {
     try {
       assert.ok((await host.start({}, 30_000)).ok);
       const stats = await host.stats(30_000);
-      assert.equal(stats.ok && stats.value.options, "--v8-pool-size=1");
+      assert.equal(stats.ok && stats.value.options, [...ampleHeapFlags(), "--v8-pool-size=1"].join(" "));
     } finally {
       await host.stop(false, 5000);
     }
   }).timeout(60_000);
+});
+
+describe("V8's heap flags", () => {
+  it("give way to a heap size in NODE_OPTIONS", () => {
+    assert.ok(ampleHeapFlags("--enable-source-maps").includes("--heap-growing-percent=300"));
+    assert.deepEqual(ampleHeapFlags("--max_semi_space_size=4"), []);
+  });
 });
 
 describe("nats-server's threads", () => {

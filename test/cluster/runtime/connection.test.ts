@@ -137,10 +137,7 @@ describe("NATS connection", () => {
     unwrap(await ensureStreams(inbox, { partitions: 1, logGroups: 1, replicas: 1 }));
     const file = join(serverFolder(folder, 0), "nats-server.conf");
     const text = await readFile(file, "utf8");
-    await writeFile(
-      file,
-      text.replace('"max_payload": 1048576,\n  "max_control', '"max_payload": 131072,\n  "max_control'),
-    );
+    await writeFile(file, text.replace(/^ {2}"max_payload": \d+/m, '  "max_payload": 131072'));
     const [server] = engine.servers();
     assert.ok(server !== undefined);
     process.kill(server.pid, "SIGHUP");
