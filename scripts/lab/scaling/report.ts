@@ -4,8 +4,8 @@ import type { CheckedLine } from "../live/figures.js";
 import { errorsText, sum } from "../load/statistics.js";
 import type { Measurement, Throughput } from "./measure.js";
 
-/** The request, three replicas and the stored copy with which the primary verifies its append make 5. */
-const maxAmplification = 6;
+/** The request and three replicas make 4. */
+const maxAmplification = 5;
 const maxReplicaDeviation = 0.25;
 /** Required share of linear scaling: three times the nodes serve 2.4 times the load. */
 const minEfficiency = 0.8;
