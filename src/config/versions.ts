@@ -88,6 +88,16 @@ export const featureVersions = {
   compression: 4,
   /** Aggregates and ordered scans continue over several requests. */
   resumableReads: 4,
+  /** Stores maintain digests of key ranges as rows change. */
+  rangeDigests: 4,
+  /** Replicas record which rows change, so that a parked copy catches up without reading the others. */
+  changeTracking: 4,
+  /** A replica loads a fragment's hot rows before it becomes primary. */
+  cacheWarming: 4,
+  /** Splits by size, and ahead of a key that grows with time. */
+  plannedSplits: 4,
+  /** The scaler's overload budget. */
+  overloadBudget: 4,
 } as const;
 export type Feature = keyof typeof featureVersions;
 
