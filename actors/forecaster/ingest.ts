@@ -107,7 +107,8 @@ function readPast(state: ForecasterState, wallMs: number, attempt = 1): Effects 
 }
 
 /** Adopts all owned series, including those found only in the history. Each is rebuilt from its history, if any. */
-export function onReplayed(state: ForecasterState, replayed: Replayed, { wallMs }: Context): Effects {
+export function onReplayed(state: ForecasterState, replayed: Replayed, context: Context): Effects {
+  const { wallMs } = context;
   const { pasts, records, isPartial } = replayed;
   const { again = false, attempt = 1 } = state.replay ?? {};
   state.replay = undefined;
@@ -128,7 +129,7 @@ export function onReplayed(state: ForecasterState, replayed: Replayed, { wallMs 
   }
   const fields = { records, series: state.pendingWork.adoptions.length };
   const effects: Effect[] = [...warnings, { kind: "log", level: "info", event: "pastRead", fields }];
-  return again ? [...effects, ...readPast(state, wallMs)] : effects;
+  return [...effects, ...(again ? readPast(state, wallMs) : publishTotal(state, context))];
 }
 
 function tableOf(state: ForecasterState, key: SeriesKey): number | undefined {

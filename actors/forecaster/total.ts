@@ -5,7 +5,7 @@
 //   therefore needs no other state.
 
 import { dependsOnGap } from "../../src/forecast/gaps.js";
-import { horizonNames, horizonSteps } from "../../src/forecast/horizons.js";
+import { daySlots, horizonNames, horizonSteps } from "../../src/forecast/horizons.js";
 import { forecast, record } from "../../src/forecast/series.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
@@ -13,13 +13,14 @@ import { none } from "../../src/kernel/effect.js";
 import { type Slot, seriesKey, totalIn } from "../../src/load/aggregator.js";
 import { nodesIn, type Past } from "../../src/load/past.js";
 import { subjects } from "../../src/names/subjects.js";
-import type { ForecastNews } from "../../src/protocol/forecast.js";
+import type { ForecastNews, TotalNews } from "../../src/protocol/forecast.js";
 import { encodeNews } from "../../src/protocol/forecast-codec.js";
 import { rememberedHorizons } from "../../src/scaling/settings.js";
 import { type RebuildInput, readOutput } from "./fits.js";
 import { specialDaysOf } from "./special-days.js";
 import type { ForecasterState, TotalMemory } from "./state.js";
 import { stateNews } from "./status.js";
+import { totalHistoryOf } from "./total-history.js";
 
 export function createTotal(): TotalMemory {
   return { means: new Map(), nodes: new Map(), running: undefined, said: undefined };
@@ -32,7 +33,6 @@ const minSlots = 2;
 const minCoverage = 0.5;
 /** Long-horizon slots per step if the policy sets no horizon: half an hour of 5-minute slots. */
 const defaultSlots = 6;
-const daySlots = 288;
 
 /** Records a closed or corrected slot. */
 export function noteTotal({ total, horizons }: ForecasterState, index: number, slot: Slot): void {
@@ -41,9 +41,9 @@ export function noteTotal({ total, horizons }: ForecasterState, index: number, s
   const mean = totalIn(slot, horizon.slotMs);
   if (!Number.isNaN(mean)) total.means.set(slot.slot, mean);
   total.nodes.set(slot.slot, nodesIn(slot.heardMs));
-  for (const old of total.nodes.keys()) if (old <= slot.slot - 2 * daySlots) total.nodes.delete(old);
-  if (total.means.size <= 2 * horizon.historySlots) return;
-  for (const old of [...total.means.keys()]) if (old <= slot.slot - horizon.historySlots) total.means.delete(old);
+  if (total.nodes.size <= horizon.historySlots + daySlots) return;
+  for (const column of [total.means, total.nodes])
+    for (const old of column.keys()) if (old <= slot.slot - horizon.historySlots) column.delete(old);
 }
 
 /** Merges in replayed history; values observed live take precedence. */
@@ -52,7 +52,7 @@ export function restoreTotal({ total }: ForecasterState, pasts: readonly Past[])
   stretch?.values.forEach((mean, at) => {
     const slot = stretch.first + at;
     if (!Number.isNaN(mean) && !total.means.has(slot)) total.means.set(slot, mean);
-    if (!total.nodes.has(slot) && at >= stretch.values.length - daySlots) total.nodes.set(slot, stretch.nodes[at] ?? 0);
+    if (!total.nodes.has(slot)) total.nodes.set(slot, stretch.nodes[at] ?? 0);
   });
 }
 
@@ -80,7 +80,7 @@ export function publishTotal(state: ForecasterState, context: Context): Effects 
   const each = horizonMs === undefined ? defaultSlots : Math.max(1, Math.round(horizonMs / horizonSteps / eachMs));
   const slotMs = each * eachMs;
   const { said, running } = total;
-  const known = said?.slotMs === slotMs ? publish(state, context, { total: said }) : none;
+  const known = said?.slotMs === slotMs ? publishWithHistory(state, context, said) : none;
   const peaks = peaksOf(total.means, each, horizons[long]?.historySlots ?? 0);
   const origin = peaks.first + peaks.values.length - 1;
   const isPublished = said?.slotMs === slotMs && said.origin >= origin;
@@ -160,7 +160,11 @@ export function onTotalFitted(
     peak: running.peak,
     ...(guess && { guess }),
   };
-  return publish(state, context, { total: total.said });
+  return publishWithHistory(state, context, total.said);
+}
+
+function publishWithHistory(state: ForecasterState, context: Context, total: TotalNews): Effects {
+  return publish(state, context, { total: { ...total, history: totalHistoryOf(state) } });
 }
 
 function publish(state: ForecasterState, context: Context, content: Pick<ForecastNews, "total" | "day">): Effects {

@@ -22,6 +22,11 @@ export function carveHistory(from: Carver, shape: Shape): History {
   return { cap, values: from.f32(cap), seen: from.u8(Math.ceil(cap / 8)), marks: from.f64(3) };
 }
 
+/** A history that is not part of a series' block. */
+export function createHistory(cap: number): History {
+  return { cap, values: new Float32Array(cap), seen: new Uint8Array(Math.ceil(cap / 8)), marks: new Float64Array(3) };
+}
+
 export function historyCount(history: History): number {
   return Math.min(history.marks[0] ?? 0, history.cap);
 }

@@ -15,6 +15,8 @@ const samplesPerSlot = { short: 6, long: 30 } as const;
 /** By default one day (short) and eight weeks (long). */
 const historySlots = { short: 1440, long: 16_128 } as const;
 export const horizonSteps = 12;
+/** Slots of the long horizon in a day, at the default sample interval. */
+export const daySlots = 288;
 
 export function horizonsOf(sampleIntervalMs: number): readonly Horizon[] {
   return horizonNames.map((name) => ({

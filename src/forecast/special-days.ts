@@ -4,9 +4,10 @@
 // - Without such a day the forecast is a guess: the usual load with a wide interval.
 // - After the clocks change, the upper quantiles cover a load that follows either local time or UTC.
 
+import { lazily } from "../kernel/lazily.js";
 import { dayMs } from "../text/time-zone.js";
 import type { CalendarIndex, SpecialPeriod } from "./calendar.js";
-import { type History, valueAt } from "./history.js";
+import { type History, lastSlot, valueAt } from "./history.js";
 import { medianIndex, quantileCount, repairRow } from "./quantiles.js";
 import type { SeriesForecast } from "./series.js";
 
@@ -37,6 +38,7 @@ const usualSeasons = 3;
 /** The weeks that `usual-pattern.ts` consults, and in which a change of the clocks therefore matters. */
 const patternWeeks = 5;
 const daysConsulted = 3;
+const clearlyHigher = 1.1;
 /** Periods that are remembered after they have left the series' history. */
 const maxOldPeriods = 64;
 /** Slots over which the load so far is compared with the expected one. */
@@ -80,15 +82,46 @@ export class SpecialDays {
   correct(history: History, { origin, steps, max }: SeriesForecast): boolean {
     const learned: ValueAt = (slot) => valueAt(history, slot);
     const before = steps.slice();
+    const level = lazily(() => this.levelBefore(learned, origin + 1));
     let isGuess = false;
     for (let step = 1; origin >= 0 && step * quantileCount <= steps.length; step++) {
       const row = steps.subarray((step - 1) * quantileCount, step * quantileCount);
       const period = this.periodOf(origin + step);
       this.coverClockChange(learned, origin + step, row);
-      if (period !== undefined && !this.expect(learned, period, origin, origin + step, row)) isGuess = true;
+      if (period !== undefined && !this.expect(level, period, origin, origin + step, row)) isGuess = true;
     }
     if (steps.some((value, at) => value !== before[at])) correctMax(max, before, steps);
     return isGuess;
+  }
+
+  /**
+   * The load to provide for in the `count` slots after `history`; NaN in ordinary ones. A guess is never below the
+   * usual load. In the week after the clocks change, a slot is special if its load is clearly higher by local time.
+   */
+  expectedLoads(history: History, count: number): Float32Array {
+    const { calendar, startMs, slotMs } = this.grid;
+    const learned: ValueAt = (slot) => valueAt(history, slot);
+    const origin = lastSlot(history);
+    const level = lazily(() => this.levelBefore(learned, origin + 1));
+    return new Float32Array(count).map((_, step) => {
+      const slot = origin + 1 + step;
+      const atMs = startMs + slot * slotMs;
+      const period = this.periodOf(slot);
+      const shiftMs = calendar.offsetAt(atMs) - calendar.offsetAt(atMs - 7 * dayMs);
+      if (period === undefined && shiftMs === 0) return Number.NaN;
+      const usual = this.usualLoad(learned, slot, learned(origin));
+      if (period === undefined) {
+        const byUtc = this.usualLoad(learned, slot - Math.round(shiftMs / slotMs), usual);
+        return usual > clearlyHigher * byUtc ? usual : Number.NaN;
+      }
+      const row = new Float64Array(quantileCount).fill(usual);
+      const isKnown = this.expect(level, period, origin, slot, row);
+      return Math.max(row[medianIndex] ?? 0, isKnown ? 0 : usual);
+    });
+  }
+
+  private usualLoad(learned: ValueAt, slot: number, fallback: number): number {
+    return firstKnown(this.usualAt(learned, slot, 7), this.usualAt(learned, slot, 1), fallback);
   }
 
   private periodOf(slot: number): SpecialPeriod | undefined {
@@ -100,7 +133,7 @@ export class SpecialDays {
     const period = this.periodOf(slot);
     if (period === undefined) return value;
     const day = this.observed.get(period) ?? this.begin(learned, period, slot);
-    const usual = firstKnown(this.usualAt(learned, slot, 7), this.usualAt(learned, slot, 1), value);
+    const usual = this.usualLoad(learned, slot, value);
     day.actual[slot - day.first] = value >= 0 ? value : Number.NaN;
     day.usual[slot - day.first] = usual;
     // A gap must stay one, because it prevents scale-in.
@@ -157,14 +190,20 @@ export class SpecialDays {
     const { calendar, startMs, slotMs } = this.grid;
     const atMs = startMs + slot * slotMs;
     if (calendar.offsetAt(atMs) === calendar.offsetAt(atMs - patternWeeks * 7 * dayMs)) return;
-    const local = firstKnown(this.usualAt(learned, slot, 7), this.usualAt(learned, slot, 1), 0);
+    const local = this.usualLoad(learned, slot, 0);
     for (let q = medianIndex + 1; q < quantileCount; q++) row[q] = Math.max(row[q] ?? 0, local);
   }
 
   /** Replaces the usual forecast in `row` with that of a special period. Returns false if it is a guess. */
-  private expect(learned: ValueAt, period: SpecialPeriod, origin: number, slot: number, row: Float64Array): boolean {
+  private expect(
+    levelNow: () => number,
+    period: SpecialPeriod,
+    origin: number,
+    slot: number,
+    row: Float64Array,
+  ): boolean {
     const today = this.observed.get(period);
-    const level = today?.level ?? this.levelBefore(learned, origin + 1);
+    const level = today?.level ?? levelNow();
     const floor = floorShare * level;
     const usual = row[medianIndex] ?? 0;
     const earlier = this.earlierAt(period, slot, level);

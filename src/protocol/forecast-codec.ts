@@ -4,6 +4,7 @@
 import * as z from "zod";
 import { horizonNames } from "../forecast/horizons.js";
 import { quantileCount } from "../forecast/quantiles.js";
+import type { TotalHistory } from "../forecast/total-history.js";
 import { decoderOf } from "../kernel/decoder.js";
 import type { Result } from "../kernel/fault.js";
 import { listed, maybe } from "../kernel/listed.js";
@@ -20,6 +21,7 @@ export function encodeNews({ total, day, curves, ...news }: ForecastNews): unkno
     // Earlier versions reject a longer list for the total.
     ...(total?.guess === undefined ? {} : { totalGuess: total.guess }),
     ...(total?.peak === undefined ? {} : { totalPeak: total.peak }),
+    ...(total?.history === undefined ? {} : { totalHistory: historyWire(total.history) }),
     ...(day === undefined
       ? {}
       : { day: dayNews.cells({ ...day, loads: bytesOf(day.loads), nodes: bytesOf(day.nodes) }) }),
@@ -29,6 +31,17 @@ export function encodeNews({ total, day, curves, ...news }: ForecastNews): unkno
 
 function totalWire(total: TotalNews): unknown {
   return totalNews.cells({ ...total, steps: bytesOf(total.steps), record: recordWire(total.record) });
+}
+
+function historyWire({ slotMs, first, loads, nodes, usual, expected }: TotalHistory): unknown {
+  return {
+    slotMs,
+    first,
+    loads: bytesOf(loads),
+    nodes: bytesOf(nodes),
+    ...(usual && { usual: bytesOf(usual) }),
+    ...(expected && { expected: bytesOf(expected) }),
+  };
 }
 
 function recordWire(record: RecordNews): unknown {
@@ -109,6 +122,18 @@ const seriesNews = listed({
 });
 const totalNews = listed({ slotMs: z.number().positive(), origin: count, steps: row, record: recordNews.schema });
 const dayNews = listed({ slotMs: z.number().positive(), first: count, loads: floats, nodes: floats });
+/** NaN marks a missing value. */
+const rates = floats.refine((given) => !given.some((value) => value < 0 || value === Number.POSITIVE_INFINITY));
+const historySchema = z
+  .object({
+    slotMs: z.number().positive(),
+    first: count,
+    loads: rates,
+    nodes: rates,
+    usual: rates.optional(),
+    expected: rates.optional(),
+  })
+  .refine(({ loads, nodes, usual = loads }) => nodes.length === loads.length && usual.length === loads.length);
 const forecasterSchema = z.object({
   id: name,
   incarnation: word,
@@ -141,11 +166,16 @@ const newsSchema = z
     total: totalNews.schema.optional(),
     totalGuess: word.optional(),
     totalPeak: z.number().min(0).optional(),
+    totalHistory: historySchema.optional(),
     day: dayNews.schema.optional(),
     curves: curvesSchema.optional(),
   })
-  .transform(({ totalGuess: guess, totalPeak: peak, ...news }) => {
-    const added = { ...(guess === undefined ? {} : { guess }), ...(peak === undefined ? {} : { peak }) };
+  .transform(({ totalGuess: guess, totalPeak: peak, totalHistory: history, ...news }) => {
+    const added = {
+      ...(guess === undefined ? {} : { guess }),
+      ...(peak === undefined ? {} : { peak }),
+      ...(history && { history }),
+    };
     return news.total === undefined ? news : { ...news, total: { ...news.total, ...added } };
   });
 const aliveSchema = z.object({ id: name, incarnation: word, leaving: z.boolean() });

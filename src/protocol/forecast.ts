@@ -2,6 +2,7 @@
 
 import type { SeriesRecord } from "../forecast/accuracy.js";
 import type { HorizonName } from "../forecast/horizons.js";
+import type { TotalHistory } from "../forecast/total-history.js";
 import type { LoadCurves } from "../load/curves.js";
 import type { FragmentId } from "../names/subjects.js";
 
@@ -43,6 +44,8 @@ export interface TotalNews {
   readonly guess?: string | undefined;
   /** The highest load of the last `rememberedHorizons`, in queries per second. Ignored by earlier versions. */
   readonly peak?: number | undefined;
+  /** Up to the latest slot of the long horizon, even if the forecast is older. Ignored by earlier versions. */
+  readonly history?: TotalHistory | undefined;
 }
 
 /** Total load and node count over the last day. */

@@ -49,6 +49,25 @@ describe("the total of all series", () => {
     assert.equal(new Set(heard.map(({ by }) => by)).size, 1, "by one of them");
   });
 
+  it("carries the history up to the latest slot, and the load that profiles announce", () => {
+    const ensemble = new Ensemble().begin("f1");
+    const heard = listen(ensemble);
+    ensemble.append({ kind: "policyChanged", policy: policy(), by: "ada", atMs: 1 });
+    ensemble.live(200, () => ({ "0/shop": 100 }));
+    const before = heard.at(-1)?.history;
+    assert.ok(before !== undefined);
+    assert.deepEqual([before.slotMs, before.loads.at(-1), before.expected], [30_000, 100, undefined]);
+    assert.ok((before.nodes.at(-1) ?? 0) >= 1);
+    const hourly = { schedule: "30 * * * *", timeZone: "UTC", durationMs: 60_000, expiresMs: 2 ** 50 };
+    const targets = [{ table: "orders", positions: [] }];
+    const profile = { name: "report", group: "office", targets, rates: { get: 400 }, factor: 0, ...hourly };
+    ensemble.append({ kind: "profilePut", profile });
+    ensemble.live(30, () => ({ "0/shop": 100 }));
+    const after = heard.at(-1)?.history;
+    assert.equal(after?.loads.length, before.loads.length + 1);
+    assert.deepEqual(new Set(after.expected), new Set([Number.NaN, 500]));
+  });
+
   it("reads its history again if a stream stalled", () => {
     const ensemble = new Ensemble();
     ensemble.live(100, waves);
