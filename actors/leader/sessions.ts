@@ -7,6 +7,7 @@ import type { Timing } from "../../src/config/limits.js";
 import type { NodeCapacity } from "../../src/load/capacity.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import type { Heartbeat, HostDied, ReplicaStatus } from "../../src/protocol/control.js";
+import { type TrackedSpace, trackSpace } from "../../src/storage/space.js";
 import type { LeaseLengths } from "./lease-length.js";
 import { leaderTuning, leaseTuning } from "./tuning.js";
 
@@ -29,6 +30,7 @@ export interface Session {
   /** How far the node has followed the ledger. */
   viewSeq: number;
   freeBytes: number | undefined;
+  space?: TrackedSpace | undefined;
   diskFull: boolean;
   /** The disk is stalled, or was recently. */
   isStalled: boolean;
@@ -104,6 +106,7 @@ export function createSessions(
       session.isIdle = heartbeat.isIdle === true;
       session.viewSeq = heartbeat.viewSeq;
       session.freeBytes = heartbeat.freeBytes;
+      session.space = heartbeat.disk?.space && trackSpace(session.space, heartbeat.disk.space, nowMs);
       session.diskFull = heartbeat.diskFull === true;
       session.power = heartbeat.power;
       noteStall(session, heartbeat, nowMs);

@@ -1,19 +1,37 @@
-// Tells the leader which ledger a node's disk belongs to, and sends it the stored view on request.
+// Tells the leader how full a node's disk is and which ledger it belongs to, and sends it the stored view on request.
 // The view travels in heartbeats, because a leader has no permission to send requests to nodes.
 
 import { metadataRange } from "../../src/fragment/layout.js";
 import { isEmptyRange } from "../../src/fragment/store.js";
 import { type Bytes, emptyBytes } from "../../src/kernel/bytes.js";
 import { cutSnapshot } from "../../src/ledger/snapshot.js";
+import { partitionOfFragment } from "../../src/names/subjects.js";
 import type { DiskReport } from "../../src/protocol/control.js";
+import type { NodeSpace } from "../../src/storage/space.js";
 import type { NodeState, PartitionState } from "./state.js";
 
 const partBytes = 128 * 1024;
 
-export function diskReport({ shared, wiring }: NodeState, { stored, upload }: PartitionState): DiskReport {
+export function diskReport(state: NodeState, { stored, upload, tail }: PartitionState): DiskReport {
+  const { shared, wiring } = state;
   const { marks, hasCopy, isComplete } = stored;
   const hasReplicas = shared.statuses.size > 0 || !isEmptyRange(wiring.store, metadataRange);
-  return { marks, hasCopy, isComplete, hasReplicas, part: upload && (upload.parts[upload.index] ?? emptyBytes) };
+  const part = upload && (upload.parts[upload.index] ?? emptyBytes);
+  const space = spaceOf(state, tail.view.partition);
+  return { marks, hasCopy, isComplete, hasReplicas, part, ...(space && { space }) };
+}
+
+function spaceOf({ shared, wiring: { store } }: NodeState, partition: number): NodeSpace | undefined {
+  const space = store.diskSpace?.();
+  if (space === undefined) return undefined;
+  let [rowBytes, foreignBytes, isSettled] = [0, 0, space.isSettled];
+  for (const { fragment, bytes, transfer } of shared.statuses.values()) {
+    rowBytes += bytes;
+    if (partitionOfFragment(fragment) !== partition) foreignBytes += bytes;
+    isSettled &&= transfer === undefined;
+  }
+  const { cachedReads = 0, diskReads = 0 } = store.io?.() ?? {};
+  return { ...space, isSettled, rowBytes, foreignBytes, parkedBytes: 0, reads: cachedReads + diskReads };
 }
 
 /** Selects the part of the stored view that the next heartbeat carries. Returns true if the selection has changed. */

@@ -24,6 +24,7 @@ export type {
   HealthVerdict,
   LogCoverage,
   NodeHealth,
+  StorageOutlook,
   Symptom,
 } from "../../src/health/report.js";
 export type { Fault, FaultCode } from "../../src/kernel/fault.js";

@@ -7,6 +7,7 @@
 import { type Bytes, joinBytes } from "../kernel/bytes.js";
 import type { StoreClear, StoreRead, StoreSpan } from "../kernel/effect.js";
 import type { StoreIo } from "../load/disk.js";
+import type { StoreSpace } from "../storage/space.js";
 
 export interface StoreEntry {
   readonly key: Bytes;
@@ -32,6 +33,14 @@ export interface Compression {
   expand(bytes: Bytes): Bytes | undefined;
 }
 
+/** Directs the background work on a store's range digests (`range-digests.ts`). No result depends on it. */
+export interface DigestControl {
+  /** Starts maintaining digests, with bucket boundaries at both ends of these row keys. */
+  align(rows: StoreClear): void;
+  /** Computes the buckets of these row keys again. */
+  rebuild(rows: StoreClear): void;
+}
+
 export interface Store {
   get(key: Bytes): Bytes | undefined;
   /** Lazily yields the entries with from <= key < to, in ascending or descending key order. */
@@ -44,6 +53,7 @@ export interface Store {
   salvage?(from: Bytes, to: Bytes): Iterable<StoreEntry>;
   /** Free disk space, measured within the last few seconds. Absent if the store cannot measure it. */
   freeBytes?(): number;
+  diskSpace?(): StoreSpace | undefined;
   space?(): Space;
   /** Whether so many commits wait for the disk that new writes should wait too. */
   needsBackpressure?(): boolean;
@@ -52,6 +62,7 @@ export interface Store {
   allowCompression?(): void;
   /** Used for the chunks of copies. */
   readonly compression?: Compression;
+  readonly digests?: DigestControl;
   /** Returns the incidents since the last call. */
   takeIncidents?(): readonly StoreIncident[];
 }

@@ -88,6 +88,25 @@ export interface LogCoverage {
   readonly limitBytes?: number;
 }
 
+/** Disk space and its forecast. Sizes are those on disk, of all replicas. Free pages and parked rows count as free. */
+export interface StorageOutlook {
+  readonly dataBytes: number;
+  /** What the present nodes hold with their disks 75 % full, after a lost node has been rebuilt. */
+  readonly plannedBytes: number;
+  /** The expected growth in the next day, and the length of the history behind it, which is 0 if it is too short. */
+  readonly bytesPerDay: number;
+  readonly historyMs: number;
+  /** The time until the data exceeds `plannedBytes`, and until the first disk is full. Null if that is not expected. */
+  readonly shortInMs: number | null;
+  readonly fullInMs: number | null;
+  /** The fewest nodes for the present data. Null if all nodes share one file system. */
+  readonly nodesNeeded: number | null;
+  /** One entry for each file system. */
+  readonly disks: readonly { readonly nodes: readonly string[]; readonly bytes: number; readonly usedShare: number }[];
+  /** Up to 20 tables of the first control partition, the fastest growing first. */
+  readonly tables: readonly { readonly table: string; readonly bytes: number; readonly bytesPerDay: number }[];
+}
+
 export interface HealthReport {
   readonly verdict: HealthVerdict;
   /** The nodes that are up. */
@@ -95,4 +114,6 @@ export interface HealthReport {
   /** The length of the leases that nodes get now. This and `log` are absent before release 0.4. */
   readonly leaseMs?: number;
   readonly log?: LogCoverage;
+  /** Absent until the nodes have reported their disks and replicas. */
+  readonly storage?: StorageOutlook;
 }

@@ -11,6 +11,7 @@ import { bytesSchema, incidentSchema } from "../ledger/event.js";
 import { viewMarksSchema } from "../ledger/standing.js";
 import { nodeCapacitySchema, peerCapacitySchema } from "../load/capacity-report.js";
 import { demandSchema } from "../load/demand.js";
+import { nodeSpaceSchema } from "../storage/space.js";
 import { amount, check, count, name, progress, share, verified, word } from "./fields.js";
 import { quotaReport, quotaShares } from "./quota-shares.js";
 
@@ -83,13 +84,15 @@ const status = z.object({
 export const statusFields = status.shape;
 export type ReplicaStatus = Immutable<z.output<typeof status>>;
 
-/** Describes the view on a node's disk; see `ledger/stored-view.ts`. */
+/** Describes a node's disk and the view on it; see `ledger/stored-view.ts`. */
 const disk = z.object({
   marks: viewMarksSchema.optional(),
   hasCopy: z.boolean(),
   isComplete: z.boolean(),
   /** In any control partition. */
   hasReplicas: z.boolean(),
+  /** Absent if the store cannot measure it. */
+  space: nodeSpaceSchema.optional().catch(undefined),
   /** The requested part of the view's snapshot; empty if it cannot be read. */
   part: bytesSchema.optional(),
 });

@@ -330,7 +330,7 @@ export const operations = {
   health: atLeaders({
     description: "show whether the cluster is saturated, its bottleneck, and each node's load and capacity",
     body: z.strictObject({}),
-    answer: "{verdict, nodes, leaseMs, log}",
+    answer: "{verdict, nodes, leaseMs, log, storage}",
     leaders: "first",
     toReply: (_body, [answer]) => answer?.health ?? {},
   }),

@@ -1,0 +1,52 @@
+// Measures a store's file and its file system for storage planning, at most once a second.
+
+import { readFileSync, statfsSync, statSync } from "node:fs";
+import { hostname } from "node:os";
+import { performance } from "node:perf_hooks";
+import type { StoreSpace } from "../../src/storage/space.js";
+import { memoryLimitMiB } from "../platform/memory.js";
+import type { Writer } from "./writer.js";
+
+const everyMs = 1000;
+/** What `planMemory` leaves to the page cache. */
+const cacheShare = 0.6;
+
+/** The returned function gives the last known figures on an error. */
+export function diskSpaceOf(writer: Writer): () => StoreSpace | undefined {
+  const { dir } = writer.disk.context;
+  const volume = `${kernelId()}/${statSync(dir).dev}`;
+  const cacheBytes = Math.round(cacheShare * memoryLimitMiB() * 2 ** 20);
+  let space: Omit<StoreSpace, "usedBytes" | "isSettled"> | undefined;
+  let readAtMs = Number.NEGATIVE_INFINITY;
+  function measure(): void {
+    readAtMs = performance.now();
+    try {
+      const { blocks, bfree, bavail, bsize } = statfsSync(dir);
+      // Like `df`, this leaves out the blocks that are reserved for the superuser.
+      const totalBytes = (blocks - bfree + bavail) * bsize;
+      if (totalBytes > 0 && Number.isSafeInteger(totalBytes))
+        space = {
+          volume,
+          cacheBytes,
+          totalBytes,
+          freeBytes: bavail * bsize,
+          fileBytes: writer.disk.file.allocatedBytes(),
+        };
+    } catch {
+      // The folder is being removed, or the file replaced.
+    }
+  }
+  return () => {
+    if (performance.now() - readAtMs >= everyMs) measure();
+    return space && { ...space, usedBytes: writer.disk.usedBytes, isSettled: writer.cleared.empty };
+  };
+}
+
+/** Device numbers are unique within a kernel, even across its containers. */
+function kernelId(): string {
+  try {
+    return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+  } catch {
+    return hostname();
+  }
+}

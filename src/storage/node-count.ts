@@ -1,0 +1,71 @@
+// The fewest nodes whose disks hold the data, and whose memory holds the working set.
+
+import { storageTuning } from "./tuning.js";
+
+export interface Disks {
+  /** The space that replicas may take on each present node, and on an added one. */
+  readonly nodeBytes: readonly number[];
+  readonly newNodeBytes: number;
+  /** Replicas of each byte, on average. */
+  readonly replicas: number;
+}
+
+/**
+ * The size of all replicas that `count` nodes hold, even after the largest is lost and rebuilt on the others. With no
+ * more nodes than replicas, nothing can be rebuilt. A scale-in is assumed to keep the smallest disks.
+ */
+export function capacityBytes({ nodeBytes, newNodeBytes, replicas }: Disks, count: number): number {
+  const added = Array.from({ length: Math.max(0, count - nodeBytes.length) }, () => newNodeBytes);
+  const canRebuild = replicas > 1 && count - 1 >= replicas - 1e-9;
+  const sizes = [...nodeBytes, ...added].sort((a, b) => a - b).slice(0, canRebuild ? count - 1 : count);
+  // A node holds at most one replica of each byte, so the other replicas must fit without the largest nodes.
+  let rest = sizes.reduce((sum, size) => sum + size, 0);
+  let bytes = rest;
+  for (let others = replicas - 1; others > 1e-9; others--) {
+    rest -= sizes.pop() ?? 0;
+    bytes = Math.min(bytes, (rest * replicas) / others);
+  }
+  return bytes;
+}
+
+/** `dataBytes` is the disk space of all replicas. Returns the present count if added nodes bring no space. */
+export function nodesForData(disks: Disks, dataBytes: number): number {
+  const { nodeBytes, newNodeBytes, replicas } = disks;
+  const fits = (count: number): boolean =>
+    capacityBytes(disks, count) >= dataBytes * (count < nodeBytes.length ? storageTuning.scaleInMargin : 1);
+  const added = newNodeBytes > 0 ? Math.min(maxAddedNodes, Math.ceil(dataBytes / newNodeBytes + replicas) + 1) : 0;
+  let [low, high] = [1, nodeBytes.length + added];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (fits(middle)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}
+
+const maxAddedNodes = 1000;
+
+export interface Caches {
+  readonly nodes: number;
+  /** One node's cache, and the reads per second that its disk sustains. */
+  readonly cacheBytes: number;
+  readonly readLimit: number;
+  /** Reads per second on all nodes, and those of them that miss the cache. */
+  readonly reads: number;
+  readonly misses: number;
+}
+
+/**
+ * The fewest nodes, up to the present count, that are sure to sustain the current reads with their smaller cache.
+ * A cache keeps the most used pages, so losing a share of it loses at most that share of the hits. If the working set
+ * is small, the hit rate stays high and allows the next step.
+ */
+export function nodesForWorkingSet({ nodes, cacheBytes, readLimit, reads, misses }: Caches, dataBytes: number): number {
+  const cachedBytes = Math.min(dataBytes, nodes * cacheBytes);
+  for (let count = 1; count < nodes; count++) {
+    if (count * cacheBytes >= cachedBytes) return count;
+    const hits = (Math.max(0, reads - misses) * count * cacheBytes) / cachedBytes;
+    if (reads - hits <= count * readLimit * storageTuning.readShare) return count;
+  }
+  return nodes;
+}
