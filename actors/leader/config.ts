@@ -28,6 +28,8 @@ export interface LeaderConfig extends HostSettings {
   readonly logRetainBytes: number;
   /** Records that a log stream keeps whatever its size; absent: 1,000. */
   readonly logTailKept?: number;
+  /** The smallest fragment whose next primary warms its cache before a planned handover; absent: 1 MiB. */
+  readonly minWarmedBytes?: number;
   /** Overrides how soon a fragment's log follows its primary to another stream. */
   readonly logMovePace?: LogMovePace | undefined;
 }

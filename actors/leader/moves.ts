@@ -11,13 +11,13 @@ import { subjects } from "../../src/names/subjects.js";
 import type { Draft } from "./draft.js";
 import type { PhaseDecision } from "./moves/context.js";
 import { moveContextOf } from "./moves/context.js";
+import { MovesMemory } from "./moves/memory.js";
 import { phases } from "./moves/phases.js";
 import { inTime } from "./moves/timeout.js";
-import type { LeaderState, MovesMemory } from "./state.js";
+import type { LeaderState } from "./state.js";
 
 export function createMovesMemory(): MovesMemory {
-  const settling = { rebuiltMs: Number.NEGATIVE_INFINITY, formerlyOn: new Map(), lastEndedMove: 0 };
-  return { asked: new Map(), waiting: new Map(), planAtMs: 0, ...settling };
+  return new MovesMemory();
 }
 
 export function advanceMoves(state: LeaderState, draft: Draft, context: Context): void {

@@ -34,6 +34,8 @@ export const nodeCapacitySchema = z.object({
   /** The CPU quota in cores at the time of the heartbeat. The other figures change only with each sample. */
   cpuLimit: positive.optional(),
   pressure: pressureSchema.optional(),
+  /** The fraction of the maximum concurrent moves that the current request latency allows. Absent before 0.4. */
+  movePace: positive.max(1).optional(),
 });
 
 export type NodeCapacity = Readonly<z.output<typeof nodeCapacitySchema>>;

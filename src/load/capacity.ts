@@ -27,6 +27,8 @@ export interface CapacityMeter {
   setObjective(ms: number | undefined): void;
   /** Updates `power.cpuLimit`. */
   readCpuLimit(): void;
+  /** Updates `power.movePace`. */
+  paceMoves(hasMoves: boolean): void;
   readonly delays: Delays;
   readonly power: NodeCapacity;
   /** The capacity of the CPU, regardless of the disk and of a configured limit. */
@@ -139,7 +141,7 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
 
   /** The report without any slowdown. */
   function healthy(): NodeCapacity {
-    const common = { ...load, machine: resources?.machine, cpuLimit, pressure };
+    const common = { ...load, machine: resources?.machine, cpuLimit, pressure, movePace: delays.pacer.pace };
     if (configured !== undefined)
       return { ...common, capacityQps: configured.qps, basis: "configured", source: "configured", uncertainty: 1 };
     const capacityWork = Math.min(diskWork, cores * efficiency.workPerCore);
@@ -166,6 +168,7 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
     setObjective(ms = formerObjectiveMs) {
       objectiveMs = ms;
     },
+    paceMoves: (hasMoves) => delays.pacer.closeWindow(hasMoves, objectiveMs),
     readCpuLimit() {
       cpuLimit = resources?.cpuLimit?.();
     },

@@ -1,6 +1,8 @@
 // Histograms of a node's queueing delay and request latency in one interval, and the count of its failures.
 
 import { type Fault, retryOf } from "../kernel/fault.js";
+import { LatencyHistogram } from "./latency-histogram.js";
+import { MovePacer } from "./move-pacer.js";
 
 export interface DelaySummary {
   readonly queueP99Ms: number;
@@ -8,20 +10,19 @@ export interface DelaySummary {
   readonly failures: number;
 }
 
-const bucketsPerDoubling = 8;
-const buckets = 17 * bucketsPerDoubling;
-
 export class Delays {
-  private readonly queue = new Float64Array(buckets);
-  private readonly latency = new Float64Array(buckets);
+  readonly pacer = new MovePacer();
+  private readonly queue = new LatencyHistogram();
+  private readonly latency = new LatencyHistogram();
   private failures = 0;
 
   admitted(waitedMs: number): void {
-    add(this.queue, waitedMs, 1);
+    this.queue.add(waitedMs, 1);
   }
 
   replied(latencyMs: number, operations: number): void {
-    add(this.latency, latencyMs, operations);
+    this.latency.add(latencyMs, operations);
+    this.pacer.replied(latencyMs, operations);
   }
 
   /** Counts a fault unless it is the caller's doing, a redirection, or overload, which is counted as shed demand. */
@@ -34,27 +35,13 @@ export class Delays {
   /** Summarises the interval and starts the next. */
   take(): DelaySummary {
     const summary = {
-      queueP99Ms: quantile(this.queue, 0.99),
-      latencyP99Ms: quantile(this.latency, 0.99),
+      queueP99Ms: this.queue.quantile(0.99),
+      latencyP99Ms: this.latency.quantile(0.99),
       failures: this.failures,
     };
     this.failures = 0;
-    this.queue.fill(0);
-    this.latency.fill(0);
+    this.queue.clear();
+    this.latency.clear();
     return summary;
   }
-}
-
-function add(counts: Float64Array, ms: number, count: number): void {
-  const bucket = Math.min(buckets - 1, Math.round(Math.log2(1 + Math.max(0, ms)) * bucketsPerDoubling));
-  counts[bucket] = (counts[bucket] ?? 0) + count;
-}
-
-function quantile(counts: Float64Array, level: number): number {
-  let rank = level * counts.reduce((sum, count) => sum + count, 0);
-  for (const [bucket, count] of counts.entries()) {
-    rank -= count;
-    if (rank <= 0) return 2 ** (bucket / bucketsPerDoubling) - 1;
-  }
-  return 0;
 }

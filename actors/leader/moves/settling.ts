@@ -4,8 +4,8 @@
 import type { Move } from "../../../src/ledger/move.js";
 import type { ClusterView } from "../../../src/ledger/view.js";
 import type { NodeId } from "../../../src/names/subjects.js";
-import type { MovesMemory } from "../state.js";
 import { moveTuning } from "../tuning.js";
+import type { MovesMemory } from "./memory.js";
 
 const maxDrainedNodes = 256;
 

@@ -230,6 +230,13 @@ class Host implements World {
       case "log":
         sim.lines.push({ atMs: sim.nowMs, member: this.member, event: effect.event });
         return;
+      case "ask": {
+        const { subject, body, ticket, timeoutMs } = effect;
+        sim.asked.push({ subject, body });
+        const outcome =
+          sim.answerMs < timeoutMs ? ({ kind: "answer", body: {} } as const) : ({ kind: "timeout" } as const);
+        return this.later({ kind: "answered", ticket, outcome }, Math.min(sim.answerMs, timeoutMs));
+      }
       case "compute": {
         const { job, input, ticket } = effect;
         sim.jobs.push({ job, input, done: (outcome) => this.later({ kind: "computed", ticket, outcome }) });
@@ -277,6 +284,9 @@ export class Sim {
   readonly streams = new Streams();
   /** Messages that leaders have published. */
   readonly published: { readonly subject: string; readonly body: unknown }[] = [];
+  /** Requests that leaders have sent to nodes, which reply after `answerMs`. */
+  readonly asked: { readonly subject: string; readonly body: unknown }[] = [];
+  answerMs = 1;
   readonly jobs: Job[] = [];
   readonly hosts = new Map<string, Host>();
   readonly nodes = new Map<string, ScriptedNode>();

@@ -1,0 +1,131 @@
+// Loads the rows that a fragment's primary has recently accessed, before this node takes over that role.
+// - No result depends on it, so any failure only ends the warming.
+// - One background prefetch runs at a time, sized by the node's pace. Fragments take turns, newest keys first.
+
+import { rowKey } from "../../src/fragment/layout.js";
+import { isCached, type Store } from "../../src/fragment/store.js";
+import type { Bytes } from "../../src/kernel/bytes.js";
+import {
+  type AskOutcome,
+  type Effect,
+  type Effects,
+  none,
+  type ReplyTo,
+  type Request,
+  type Ticket,
+} from "../../src/kernel/effect.js";
+import { rejected } from "../../src/kernel/rejected.js";
+import type { Tickets } from "../../src/kernel/tickets.js";
+import type { MovePacer } from "../../src/load/move-pacer.js";
+import { RecentKeys } from "../../src/load/recent-keys.js";
+import { type FragmentId, type NodeId, subjects } from "../../src/names/subjects.js";
+import {
+  decodeRecentKeys,
+  decodeWarmingRequest,
+  isAboutWarming,
+  maxRecentKeys,
+  type RecentKeysAnswer,
+  type WarmingRequest,
+} from "../../src/protocol/warming.js";
+import type { FragmentOps } from "../../src/query/exec.js";
+
+const readsAtOnce = 64;
+const checksPerStep = 256;
+const maxJobs = 1024;
+const askTimeoutMs = 1000;
+
+type Replicas = ReadonlyMap<FragmentId, { readonly prefix: number; readonly assignment: { readonly primary: NodeId } }>;
+
+interface Job {
+  readonly prefix: number;
+  readonly from: ReplyTo;
+  readonly untilMs: number;
+  /** The positions that remain, newest last. */
+  readonly positions: Bytes[];
+}
+
+export class CacheWarmer {
+  private readonly recent = new RecentKeys();
+  private readonly asking = new Map<Ticket, Job>();
+  private readonly queue: Job[] = [];
+  private loading: { readonly ticket: Ticket; readonly job: Job } | undefined;
+
+  constructor(
+    private readonly store: Store,
+    private readonly tickets: Tickets,
+    private readonly pacer: Pick<MovePacer, "pace">,
+  ) {}
+
+  /** Records the keys of the operations at `places`. */
+  note({ fragment, ops }: FragmentOps, places: readonly number[]): void {
+    for (const place of places) {
+      const op = ops[place];
+      if (op?.op === "get") this.recent.add(fragment, op.position);
+      else if (op?.op === "write") for (const { position } of op.steps) this.recent.add(fragment, position);
+      else if (op?.op === "scan") this.recent.add(fragment, op.reverse ? (op.to ?? op.from) : op.from);
+    }
+  }
+
+  /** This and the other handlers return undefined for messages that are not about warming. */
+  onRequest({ body, from }: Request, replicas: Replicas, nowMs: number): Effects | undefined {
+    if (!isAboutWarming(body)) return undefined;
+    const request = decodeWarmingRequest(body);
+    if (!request.ok) return [rejected("peer request", request.fault.message), reply(from, { fault: request.fault })];
+    const { fragment } = request.value;
+    if (request.value.kind === "recentKeys")
+      return [reply(from, { positions: this.recent.of(fragment, maxRecentKeys) } satisfies RecentKeysAnswer)];
+    const replica = replicas.get(fragment);
+    if (replica === undefined || this.asking.size + this.queue.length >= maxJobs) return [reply(from)];
+    const ticket = this.tickets.next();
+    this.asking.set(ticket, { prefix: replica.prefix, from, untilMs: nowMs + request.value.withinMs, positions: [] });
+    const question: WarmingRequest = { kind: "recentKeys", fragment };
+    const subject = subjects.peer(replica.assignment.primary);
+    return [{ kind: "ask", subject, body: question, timeoutMs: askTimeoutMs, ticket }];
+  }
+
+  onAnswered(ticket: Ticket, outcome: AskOutcome, nowMs: number): Effects | undefined {
+    const job = this.asking.get(ticket);
+    if (job === undefined) return undefined;
+    this.asking.delete(ticket);
+    const answer = outcome.kind === "answer" ? decodeRecentKeys(outcome.body) : undefined;
+    if (answer?.ok !== true) return [reply(job.from)];
+    this.queue.push({ ...job, positions: [...answer.value.positions].reverse() });
+    return this.loading === undefined ? this.loadNext(nowMs) : none;
+  }
+
+  onPrefetched(ticket: Ticket, nowMs: number): Effects | undefined {
+    if (this.loading?.ticket !== ticket) return undefined;
+    this.queue.push(this.loading.job);
+    this.loading = undefined;
+    return this.loadNext(nowMs);
+  }
+
+  private loadNext(nowMs: number): Effects {
+    const effects: Effect[] = [];
+    for (let job = this.queue.shift(); job !== undefined; job = this.queue.shift()) {
+      if (job.positions.length > 0 && nowMs < job.untilMs) {
+        const ticket = this.tickets.next();
+        this.loading = { ticket, job };
+        // A prefetch without reads continues in a later step.
+        return [...effects, { kind: "prefetch", reads: this.takeUncached(job), background: true, ticket }];
+      }
+      effects.push(reply(job.from));
+    }
+    return effects;
+  }
+
+  private takeUncached({ prefix, positions }: Job): Bytes[] {
+    const reads: Bytes[] = [];
+    for (let checks = 0; checks < checksPerStep && reads.length < readsAtOnce * this.pacer.pace; checks++) {
+      const position = positions.pop();
+      if (position === undefined) break;
+      const key = rowKey(prefix, position);
+      if (!isCached(this.store, key)) reads.push(key);
+    }
+    return reads;
+  }
+}
+
+function reply(to: ReplyTo, body: object = {}): Effect {
+  return { kind: "reply", to, body };
+}

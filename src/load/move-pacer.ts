@@ -1,0 +1,62 @@
+// Paces a node's part in moves by its request latency, with additive increase and multiplicative decrease.
+// - The baseline is the p99 without moves. Moves may raise it by less than a factor of two.
+// - Latency that persists at the minimum pace is not caused by the moves, and becomes part of the baseline. The moves
+//   that relieve an overloaded node are therefore slowed only briefly.
+
+import { LatencyHistogram } from "./latency-histogram.js";
+
+export const minPace = 1 / 8;
+/** A node that serves requests starts slowly, because the first window is measured only afterwards. */
+const startPace = 1 / 4;
+const increase = 1 / 8;
+const decrease = 1 / 2;
+const allowedSlowdown = 1.75;
+/** Lower latency slows no move. A single garbage collection or synced write can take this long. */
+const minLimitMs = 10;
+/** A node without a baseline, such as a new one, allows this fraction of the latency objective. */
+const objectiveShare = 1 / 4;
+const minBaselineRequests = 50;
+/** Per window with requests, so the baseline covers about the last 50. */
+const baselineDecay = 0.98;
+/** Slow windows at the minimum pace before the baseline follows. Running moves need this time to end or slow down. */
+const windowsBeforeAdapting = 4;
+
+export class MovePacer {
+  /** The fraction of the maximum number of concurrent moves that the node accepts. */
+  pace = 1;
+  private readonly window = new LatencyHistogram();
+  private readonly baseline = new LatencyHistogram();
+  private isSlow = false;
+  private hasCopied = false;
+  private slowAtMinPace = 0;
+
+  replied(latencyMs: number, operations: number): void {
+    this.window.add(latencyMs, operations);
+  }
+
+  /** Call for each chunk that the node sends or receives. Returns whether the copy should slow down. */
+  onChunk(): boolean {
+    this.hasCopied = true;
+    return this.isSlow;
+  }
+
+  /** Call a few times per second. */
+  closeWindow(hasMoves: boolean, objectiveMs: number): void {
+    const { window } = this;
+    const isMoving = hasMoves || this.hasCopied;
+    this.hasCopied = false;
+    this.isSlow = isMoving && window.quantile(0.99) > this.limitMs(objectiveMs);
+    if (this.pace > startPace || !isMoving) this.slowAtMinPace = 0;
+    else if (this.isSlow) this.slowAtMinPace++;
+    if (window.total > 0 && (!isMoving || this.slowAtMinPace > windowsBeforeAdapting))
+      this.baseline.merge(window, baselineDecay);
+    if (!isMoving) this.pace = window.total > 0 ? startPace : 1;
+    else this.pace = this.isSlow ? Math.max(minPace, this.pace * decrease) : Math.min(1, this.pace + increase);
+    window.clear();
+  }
+
+  private limitMs(objectiveMs: number): number {
+    const usualMs = allowedSlowdown * this.baseline.quantile(0.99);
+    return Math.max(minLimitMs, usualMs, this.baseline.total < minBaselineRequests ? objectiveShare * objectiveMs : 0);
+  }
+}
