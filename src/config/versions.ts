@@ -98,6 +98,8 @@ export const featureVersions = {
   plannedSplits: 4,
   /** The scaler's overload budget. */
   overloadBudget: 4,
+  /** The ledger records the sizes of tables. */
+  sizeHistory: 4,
 } as const;
 export type Feature = keyof typeof featureVersions;
 
