@@ -1,0 +1,149 @@
+// The policies that predictive scaling is compared with: the Kubernetes autoscaler's algorithm and a weekly timetable.
+// - Their decisions use past load only, but their settings are tuned in hindsight, which favors them.
+
+import {
+  defaultTargetOptions,
+  type Recommendation,
+  type TargetOptions,
+  targetNodes,
+} from "../../../src/scaling/target.js";
+import { formatDuration } from "../../../src/text/duration.js";
+import { dayMs } from "../../../src/text/time-zone.js";
+import { cheapestFixedSize } from "./hindsight.js";
+import { allowedViolations, epsilon, hourMs, type NodeRun, type Scaler, type Scenario, simulate } from "./model.js";
+
+/** A policy with all settings fixed but the utilization that it aims for. */
+export interface Variant {
+  readonly settings: string;
+  scalerAt(target: number): Scaler;
+}
+
+export interface Tuned {
+  readonly variant: Variant;
+  readonly target: number;
+  readonly run: NodeRun;
+}
+
+export function kubernetesScaler(options: TargetOptions): Scaler {
+  let asked: readonly Recommendation[] = [];
+  return ({ load, serving, ordered, nowMs, storageNodes }) => {
+    const answer = targetNodes(options, load, serving, ordered, nowMs, asked);
+    const latest = answer.asked[answer.asked.length - 1];
+    // Only the maximum matters, so recommendations that a later one covers are dropped.
+    asked = answer.asked.filter((one) => one === latest || one.nodes > (latest?.nodes ?? 0));
+    return Math.max(answer.wanted, storageNodes);
+  };
+}
+
+export function defaultKubernetes({ least, most }: Scenario): Variant {
+  return kubernetesVariant({ ...defaultTargetOptions, least, most });
+}
+
+function kubernetesVariant({ tolerance, stabilisationMs, least, most }: Omit<TargetOptions, "target">): Variant {
+  return {
+    settings: `tolerance ${100 * tolerance} %, scale-in after ${formatDuration(stabilisationMs)}, at least ${least} nodes`,
+    scalerAt: (target) => kubernetesScaler({ target, tolerance, stabilisationMs, least, most }),
+  };
+}
+
+const stabilisationsMs = [defaultTargetOptions.stabilisationMs, hourMs / 2, 2 * hourMs, 6 * hourMs, dayMs];
+/** Minimum sizes, from the replica count (0) to the cheapest fixed cluster (1). */
+const floorShares = [0, 0.2, 0.45, 0.7, 0.9, 1];
+
+export function kubernetesVariants(scenario: Scenario): Variant[] {
+  const { least, most } = scenario;
+  const fixed = Math.min(most, cheapestFixedSize(scenario, allowedViolations(scenario)));
+  const floors = new Set(floorShares.map((share) => Math.round(least + share * (fixed - least))));
+  return [...floors].flatMap((floor) =>
+    stabilisationsMs.flatMap((stabilisationMs) =>
+      [defaultTargetOptions.tolerance, 0].map((tolerance) =>
+        kubernetesVariant({ tolerance, stabilisationMs, least: floor, most }),
+      ),
+    ),
+  );
+}
+
+const timetableSources = [
+  { name: "last week's load", daysAgo: [7] },
+  { name: "the same weekday in the last three weeks", daysAgo: [7, 14, 21] },
+  { name: "the last seven days", daysAgo: [1, 2, 3, 4, 5, 6, 7] },
+];
+const timetableMarginsMs = [0, hourMs / 2, 2 * hourMs];
+/** The utilization above which a timetable adds nodes that it had not planned. */
+const backstops = [Number.POSITIVE_INFINITY, 0.9, 0.8, 0.65];
+
+export function timetableVariants(scenario: Scenario): Variant[] {
+  const { load, stepMs, resize } = scenario;
+  const stepsOf = (ms: number): number => Math.ceil(ms / stepMs);
+  const lead = stepsOf(resize.startMs + resize.moveMs);
+  const recent = windowMaxima(load, Math.max(lead, stepsOf(hourMs / 2)), 0);
+  return timetableSources.flatMap(({ name, daysAgo }) =>
+    timetableMarginsMs.flatMap((marginMs) => {
+      const lags = daysAgo.map((days) => stepsOf(days * dayMs));
+      const margin = stepsOf(marginMs);
+      const coming = earlierPeaks(load, lags, margin - 1, 1 + lead + margin);
+      // A node stays if it would be needed again before it could drain and return.
+      const later = earlierPeaks(load, lags, margin - 1, 1 + lead + margin + stepsOf(resize.moveMs));
+      return backstops.map((backstop) => ({
+        settings: [
+          `from ${name}`,
+          ...(marginMs > 0 ? [`${formatDuration(marginMs)} early and late`] : []),
+          ...(backstop < 1 ? [`reacting above ${Math.round(100 * backstop)} %`] : []),
+        ].join(", "),
+        scalerAt:
+          (target: number): Scaler =>
+          ({ step, ordered, storageNodes }) => {
+            const kept = Math.min(ordered, (later[step] ?? 0) / target);
+            const planned = step < (lags[0] ?? 0) ? ordered : Math.max(kept, (coming[step] ?? 0) / target);
+            return Math.ceil(Math.max(planned, (recent[step] ?? 0) / backstop, storageNodes) - epsilon);
+          },
+      }));
+    }),
+  );
+}
+
+/** For each step, the highest load around the steps that lie `lags` earlier. It never reads beyond the step itself. */
+function earlierPeaks(load: Float64Array, lags: readonly number[], before: number, after: number): Float64Array {
+  const maxima = windowMaxima(load, before, Math.min(after, ...lags));
+  return load.map((_, step) =>
+    lags.reduce((max, lag) => (lag > step ? max : Math.max(max, maxima[step - lag] ?? 0)), 0),
+  );
+}
+
+function windowMaxima(load: Float64Array, before: number, after: number): Float64Array {
+  return load.map((_, step) => {
+    const last = Math.min(load.length - 1, step + after);
+    let max = 0;
+    for (let at = Math.max(0, step - before); at <= last; at++) max = Math.max(max, load[at] ?? 0);
+    return max;
+  });
+}
+
+/** In percent. Above 100, a policy relies on its minimum size or its backstop. */
+const targetRange = { low: 10, high: 138 };
+
+/**
+ * Searches each variant by bisection for the highest target within the budget, and returns the cheapest. If none meets
+ * the budget, it returns the one with the least overload.
+ */
+export function tune(scenario: Scenario, variants: readonly Variant[]): Tuned {
+  const allowed = allowedViolations(scenario);
+  let best: Tuned | undefined;
+  for (const variant of variants)
+    for (let { low, high } = targetRange; high - low > 1; ) {
+      const percent = (low + high) >> 1;
+      const run = simulate(scenario, variant.scalerAt(percent / 100), allowed);
+      if (run.violations > allowed) high = percent;
+      else {
+        low = percent;
+        if (best === undefined || run.nodeHours < best.run.nodeHours) best = { variant, target: percent / 100, run };
+      }
+    }
+  const target = targetRange.low / 100;
+  return (
+    best ??
+    variants
+      .map((variant) => ({ variant, target, run: simulate(scenario, variant.scalerAt(target)) }))
+      .reduce((one, other) => (other.run.violations < one.run.violations ? other : one))
+  );
+}
