@@ -5,14 +5,7 @@
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Command, Option } from "commander";
-import {
-  checkHealth,
-  checkImport,
-  checkInMemory,
-  checkJoin,
-  checkRestart,
-  checkScaleOut,
-} from "../large/cluster-parts.js";
+import { checkHealth, checkInMemory, checkJoin, checkRestart, checkScaleOut } from "../large/cluster-parts.js";
 import { type Foreshard, openForeshard } from "../large/foreshard.js";
 import { loadFindings, loadOnce } from "../large/loading.js";
 import { openPostgres } from "../large/postgres.js";
@@ -26,13 +19,14 @@ import { withNodeLimitOptions } from "../live/node-limits.js";
 import { temporaryFolder } from "../live/trial-cluster.js";
 import { postgresMissing } from "../load/peers/postgres.js";
 
-const partNames = ["load", "gets", "flood", "sum", "index", "backup", "restart", "scale", "join", "import", "memory"];
+const partNames = ["load", "gets", "flood", "sum", "index", "backup", "restart", "scale", "join", "memory"];
 
 const limits = { nodeMemory: 768, nodeReads: 3000, nodeBandwidth: 125 };
 const options = withNodeLimitOptions(new Command("bench large"), limits)
   .description("Measures a table that is much larger than memory, beside PostgreSQL. Needs an otherwise idle machine.")
   .addOption(new Option("--parts <names...>", "parts to run").choices(partNames).default(partNames, "all"))
   .option("--rows <count>", "rows of 1 kB", wholeNumber, 5_000_000)
+  .option("--inserts <count>", "rows inserted singly before and after the bulk load (default: a tenth)", wholeNumber)
   .option("--data <folder>", "keep the loaded tables here, and reuse them in later runs with the same --rows")
   .option("--callers <count>", "concurrent inserts or gets", wholeNumber, 256)
   .option("--seconds <count>", "length of the warm-up and of each phase of reads", wholeNumber, 30)
@@ -82,7 +76,7 @@ async function measure<System extends Subject>(
     const loaded = await loadOnce(cleanup, open, options, folder);
     printProgress(`  the table was loaded at ${loaded.origin}`);
     await findings.collect("load", async () => loadFindings(loaded, options));
-    rates.set("inserts", loaded.goodput);
+    rates.set("inserts into the large table", loaded.lastRate);
     if (chosen.length === 0) return [];
     printProgress("starting with an empty cache");
     const subject = await open(cleanup, options, (to) =>
@@ -101,9 +95,8 @@ await runTrial(async (cleanup) => {
   const missing = options.postgres ? await postgresMissing() : undefined;
   if (missing !== undefined) throw new Error(`${missing}. To run without it, add --no-postgres`);
   const { findings, rates } = await measure(cleanup, "foreshard", openForeshard, foreshardParts);
-  for (const [part, check] of Object.entries({ import: checkImport, memory: checkInMemory }))
-    if (options.parts.includes(part))
-      await findings.collect(part, () => withCleanup(cleanup, (own) => check(own, options)));
+  if (options.parts.includes("memory"))
+    await findings.collect("memory", () => withCleanup(cleanup, (own) => checkInMemory(own, options)));
   if (!options.postgres) return findings.print(options.json === true, { options });
   const other = await measure(cleanup, "postgres", openPostgres, commonParts);
   await findings.collect("three nodes against one server", async () =>

@@ -1,7 +1,5 @@
 // The parts of the benchmark of large tables that have no counterpart in PostgreSQL.
 
-import { writeFile } from "node:fs/promises";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cluster/nats-server/until.js";
 import { measureRound } from "../comparison/measure.js";
@@ -10,7 +8,7 @@ import { type Cleanup, withCleanup } from "../live/cleanup.js";
 import { mebibytes, percent, printProgress } from "../live/figures.js";
 import { type Finding, requirement, target } from "../live/findings.js";
 import { anonymousBytesOf } from "../live/processes.js";
-import { orderKeyOf, orderOf } from "../load/orders.js";
+import { orderKeyOf } from "../load/orders.js";
 import { sum } from "../load/statistics.js";
 import { previousCommit } from "../upgrade/release.js";
 import { type Foreshard, openForeshard } from "./foreshard.js";
@@ -22,7 +20,6 @@ const pollMs = 1000;
 const scaleOutSeconds = 180;
 /** A node has joined when no move runs and it has this share of an even part of the large table's replicas. */
 const minJoinedShare = 0.75;
-const bulk = { maxRows: 1_000_000, rowsPerWrite: 1000, minRate: 30_000 };
 /** A restart is compared with that of a table of `smallShare` of the rows. It ends when `rows` rows can be read. */
 const restart = { smallShare: 0.01, maxGrowth: 1.25, rows: 200, deadlineMs: 60_000 };
 
@@ -98,27 +95,6 @@ async function measureRestart(cleanup: Cleanup, { cluster, nodePids }: Foreshard
   const keys = Array.from({ length: restart.rows }, (_, row) => orderKeyOf(row));
   await (await cluster.client(cleanup)).table(tables.large).getMany(keys, { deadlineMs: restart.deadlineMs });
   return { ms: performance.now() - startMs, heapBytes: Math.max(...(await nodePids()).map(anonymousBytesOf)) };
-}
-
-/** Imports a file in random key order into the indexed table of a fresh cluster. */
-export async function checkImport(cleanup: Cleanup, options: LargeOptions): Promise<Finding[]> {
-  const { cluster, sumOfTotals } = await openForeshard(cleanup, options);
-  const [rows, file] = [Math.min(options.rows, bulk.maxRows), join(cluster.folder, "orders.jsonl")];
-  let total = 0;
-  for (let first = 0; first < rows; first += bulk.rowsPerWrite) {
-    const length = Math.min(bulk.rowsPerWrite, rows - first);
-    const orders = Array.from({ length }, (_, at) => ({ id: orderKeyOf(first + at), ...orderOf(first + at) }));
-    total += sum(orders.map((order) => order.total));
-    await writeFile(file, orders.map((order) => `${JSON.stringify(order)}\n`).join(""), { flag: "a" });
-  }
-  const startMs = performance.now();
-  await cluster.command("import", tables.large, file, "--key", "id");
-  const rate = (1000 * rows) / (performance.now() - startMs);
-  const stored = await sumOfTotals();
-  return [
-    requirement("the imported rows have the file's sum", `${stored} against ${total}`, stored === total),
-    target(`bulk load reaches ${bulk.minRate} rows/s`, `${rate.toFixed(0)}/s for ${rows} rows`, rate >= bulk.minRate),
-  ];
 }
 
 /** One round of `bench peers` against the previous release, without limits. */

@@ -45,6 +45,8 @@ export const openForeshard: Open<Foreshard> = async (cleanup, options, restore) 
   return {
     ...{ cluster, client, dataDir, limiter, servers, nodePids, setNodeRange },
     addressOf: async (table) => ({ kind: "library", login: cluster.login, table }),
+    lineOf: (id, doc) => JSON.stringify({ id, ...doc }),
+    bulkLoad: (file) => cluster.command("import", tables.large, file, "--key", "id", "--drop-key"),
     storedBytes: async () => (await allocatedBytes(join(dataDir, "nodes"))) / servers,
     async sumOfTotals() {
       const aggregates = [{ fn: "sum", field: "total", as: "sum" }] as const;

@@ -1,19 +1,29 @@
 // Loads the large table under the limits, and keeps the data folder with the measurements of the load.
+// Rows are inserted one by one into the empty and into the nearly complete table. Those in between come from a file,
+// through the system's own bulk loader. All keys are in random order.
 
 import { existsSync } from "node:fs";
-import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { appendFile, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Cleanup, withCleanup } from "../live/cleanup.js";
 import { mebibytes, percent, printProgress } from "../live/figures.js";
 import { type Finding, requirement, target } from "../live/findings.js";
 import { nodeLimitsOf } from "../live/node-limits.js";
-import { orderOf } from "../load/orders.js";
+import { temporaryFolder } from "../live/trial-cluster.js";
+import { orderKeyOf, orderOf } from "../load/orders.js";
 import { Clients } from "../load/processes.js";
 import { errorsText, type Summary, sum, summarize, summaryText } from "../load/statistics.js";
 import { type LargeOptions, type Open, type Subject, tables, transfer } from "./subject.js";
 
-export interface Loaded extends Pick<Summary, "goodput" | "failed" | "errors"> {
-  readonly rowsBySecond: readonly number[];
+interface LoadRates extends Pick<Summary, "failed" | "errors"> {
+  readonly inserts: number;
+  /** In rows per second. */
+  readonly firstRate: number;
+  readonly bulkRate: number | undefined;
+  readonly lastRate: number;
+}
+
+export interface Loaded extends LoadRates {
   readonly storedBytes: number;
   readonly oomKills: number;
   /** When and under which limits the table was loaded. */
@@ -22,14 +32,38 @@ export interface Loaded extends Pick<Summary, "goodput" | "failed" | "errors"> {
 
 const deadlineMs = 60_000;
 const sampledRows = 2000;
+const bulk = { rowsPerWrite: 1000, targetRate: 30_000 };
 
-export async function loadRows(cleanup: Cleanup, subject: Subject, { rows, callers }: LargeOptions) {
-  const clients = await Clients.start(cleanup, await subject.addressOf(tables.large), {
-    rows,
-    documents: "orders",
-    deadlineMs,
-  });
-  return clients.load(callers).finally(() => clients.end());
+export async function loadRows(cleanup: Cleanup, subject: Subject, options: LargeOptions): Promise<LoadRates> {
+  const { rows, callers } = options;
+  const inserts = Math.min(options.inserts ?? Math.ceil(rows / 10), Math.floor(rows / 2));
+  const address = await subject.addressOf(tables.large);
+  const insertUpTo = async (end: number) => {
+    const clients = await Clients.start(cleanup, address, { rows: end, documents: "orders", deadlineMs });
+    const seconds = await clients.load(callers, end - inserts).finally(() => clients.end());
+    printProgress(`  inserts: ${summaryText(summarize(seconds))}`);
+    return seconds;
+  };
+  const first = await insertUpTo(inserts);
+  const bulkRate = await withCleanup(cleanup, (own) => bulkLoad(own, subject, inserts, rows - inserts));
+  const last = await insertUpTo(rows);
+  const { failed, errors } = summarize([...first, ...last]);
+  return { failed, errors, inserts, firstRate: summarize(first).goodput, bulkRate, lastRate: summarize(last).goodput };
+}
+
+async function bulkLoad(cleanup: Cleanup, subject: Subject, from: number, to: number): Promise<number | undefined> {
+  if (from === to) return undefined;
+  const file = join(await temporaryFolder(cleanup), "orders.jsonl");
+  for (let row = from; row < to; ) {
+    let lines = "";
+    for (const end = Math.min(to, row + bulk.rowsPerWrite); row < end; row++)
+      lines += `${subject.lineOf(orderKeyOf(row), orderOf(row))}\n`;
+    await appendFile(file, lines);
+  }
+  printProgress(`  loading ${to - from} rows from a file`);
+  const startMs = performance.now();
+  await subject.bulkLoad(file);
+  return (1000 * (to - from)) / (performance.now() - startMs);
 }
 
 /** Leaves the data in `folder`/data. If an earlier run has completed that folder, returns its measurements. */
@@ -40,15 +74,12 @@ export async function loadOnce(parent: Cleanup, open: Open, options: LargeOption
   await mkdir(folder, { recursive: true });
   return withCleanup(parent, async (cleanup) => {
     const subject = await open(cleanup, options);
-    const seconds = await loadRows(cleanup, subject, options);
     const loaded = {
-      ...summarize(seconds),
-      rowsBySecond: seconds.map(({ completed }) => completed),
+      ...(await loadRows(cleanup, subject, options)),
       storedBytes: await subject.storedBytes(),
       oomKills: subject.limiter.usage().oomKills,
       origin: `${new Date().toISOString()} with ${JSON.stringify(nodeLimitsOf(options))}`,
     };
-    printProgress(`  ${summaryText(loaded)}`);
     await subject.stop();
     await transfer("move", subject.dataDir, data);
     await writeFile(file, JSON.stringify(loaded));
@@ -57,11 +88,9 @@ export async function loadOnce(parent: Cleanup, open: Open, options: LargeOption
 }
 
 export function loadFindings(loaded: Loaded, { rows, nodeMemory }: LargeOptions): Finding[] {
-  const { failed, oomKills, rowsBySecond, storedBytes } = loaded;
+  const { failed, oomKills, storedBytes, inserts, firstRate: first, bulkRate, lastRate: last } = loaded;
   const sizes = Array.from({ length: sampledRows }, (_, row) => JSON.stringify(orderOf(row)).length);
   const jsonBytes = (rows * sum(sizes)) / sampledRows;
-  const compared = Math.min(1_000_000, Math.ceil(rows / 5));
-  const [first, last] = [initialRate(rowsBySecond, compared), initialRate(rowsBySecond.toReversed(), compared)];
   const exceedsMemory = (kind: typeof target, what: string, bytes: number, min: number): Finding => {
     const times = bytes / nodeMemory / 2 ** 20;
     const remedy = times < min ? `; use --rows ${Math.ceil((rows * min) / times)}` : "";
@@ -73,24 +102,23 @@ export function loadFindings(loaded: Loaded, { rows, nodeMemory }: LargeOptions)
     exceedsMemory(requirement, "a stored replica is", storedBytes, 3),
     exceedsMemory(target, "the documents are", jsonBytes, 10),
     target(
-      `the last ${compared} rows load at half the rate of the first`,
+      `the last ${inserts} rows load at half the rate of the first`,
       `${last.toFixed(0)}/s, ${percent(last / first)} of ${first.toFixed(0)}/s`,
       last >= first / 2,
     ),
+    ...(bulkRate === undefined
+      ? []
+      : [
+          target(
+            `bulk load reaches ${bulk.targetRate} rows/s`,
+            `${bulkRate.toFixed(0)}/s`,
+            bulkRate >= bulk.targetRate,
+          ),
+        ]),
     target(
       "a replica takes at most 0.8 of the JSON size",
       `${(storedBytes / jsonBytes).toFixed(2)}, ${mebibytes(storedBytes)}`,
       storedBytes <= 0.8 * jsonBytes,
     ),
   ];
-}
-
-/** The rate at which the first `rows` rows were completed. */
-function initialRate(rowsBySecond: readonly number[], rows: number): number {
-  let left = rows;
-  for (const [second, count] of rowsBySecond.entries()) {
-    if (count >= left) return rows / (second + left / count);
-    left -= count;
-  }
-  return Number.NaN;
 }

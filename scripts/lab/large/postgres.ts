@@ -24,6 +24,8 @@ export const openPostgres: Open = async (cleanup, options, restore) => {
     servers: 1,
     stop,
     addressOf: (table) => documentTable(server, table),
+    lineOf: (key, doc) => `${key}\t${JSON.stringify(doc)}`,
+    bulkLoad: (file) => ask(`\\copy ${tables.large} from '${file}'`),
     storedBytes: async () => Number(await ask(`select pg_total_relation_size('${tables.large}')`)),
     sumOfTotals: async () => Number(await ask(`select sum((doc->'total')::bigint) from ${tables.large}`)),
     buildIndex: () => index(indexed.later),

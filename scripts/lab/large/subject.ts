@@ -12,6 +12,8 @@ export interface LargeOptions extends NodeLimits {
   readonly nodeMemory: number;
   readonly nodeReads: number;
   readonly rows: number;
+  /** The rows that are inserted one by one before the bulk load, and again after it. The default is a tenth. */
+  readonly inserts?: number;
   readonly callers: number;
   /** The length of a phase of reads, and the time limit of a long operation, in seconds. */
   readonly seconds: number;
@@ -35,6 +37,9 @@ export interface Subject {
   /** The number of servers, each of which has the limits of one node and a copy of the table. */
   readonly servers: number;
   addressOf(table: string): Promise<PeerAddress>;
+  /** A row as a line of a file for `bulkLoad`. */
+  lineOf(key: string, doc: object): string;
+  bulkLoad(file: string): Promise<unknown>;
   /** Of one copy, with its indexes and without the log. */
   storedBytes(): Promise<number>;
   sumOfTotals(): Promise<number>;

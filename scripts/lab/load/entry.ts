@@ -30,7 +30,7 @@ const service = {
   async connect(address: PeerAddress, options: GeneratorOptions): Promise<void> {
     generator = new Generator([await open(address, options.deadlineMs)], options);
   },
-  load: (callers: number) => generator.load(callers),
+  load: (callers: number, firstRow: number) => generator.load(callers, firstRow),
   run: (workload: Workload, steps: readonly Step[]) => generator.run(workload, ...steps),
   stop: () => generator.stop(),
   succeeded: () => generator.succeeded(),

@@ -74,14 +74,14 @@ export class Generator {
     this.revisions = Array.from({ length: isVerified ? rows : 0 }, () => ({ sent: 0, acknowledged: 0, isBusy: false }));
   }
 
-  /** Inserts the rows. Every failed attempt is recorded, and then repeated. */
-  async load(callers: number): Promise<readonly SecondStats[]> {
+  /** Inserts the rows from `firstRow` on. Every failed attempt is recorded, and then repeated. */
+  async load(callers: number, firstRow = 0): Promise<readonly SecondStats[]> {
     const { rows, deadlineMs, share: [index, count] = [0, 1] } = this.options;
     this.recorder = new Recorder(performance.now(), deadlineMs);
-    await forEachOf(Math.ceil((rows - index) / count), callers, (at) =>
+    await forEachOf(Math.ceil((rows - firstRow - index) / count), callers, (at) =>
       withRetries(() => {
         const nowMs = performance.now();
-        return this.track(this.insert(this.connection(at), at * count + index), 0, true, nowMs, nowMs);
+        return this.track(this.insert(this.connection(at), firstRow + at * count + index), 0, true, nowMs, nowMs);
       }),
     );
     return this.recorder.until(performance.now());

@@ -46,7 +46,7 @@ export class Clients {
   }
 
   /** Inserts the rows, and prints the progress of a long load. */
-  async load(callers = 64): Promise<readonly SecondStats[]> {
+  async load(callers = 64, firstRow = 0): Promise<readonly SecondStats[]> {
     let last = { rows: 0, seconds: 0 };
     const report = async (seconds: number): Promise<void> => {
       const rows = await this.succeeded();
@@ -54,7 +54,7 @@ export class Clients {
       printProgress(`  ${rows} rows after ${seconds.toFixed(0)} s, now ${rate.toFixed(0)}/s`);
       last = { rows, seconds };
     };
-    const loading = this.callAll("load", () => [Math.ceil(callers / this.children.length)]);
+    const loading = this.callAll("load", () => [Math.ceil(callers / this.children.length), firstRow]);
     return mergeRuns(await observing(loading, report, progressMs));
   }
 
