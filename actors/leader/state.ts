@@ -110,6 +110,8 @@ export interface LeaderState {
   dirty: boolean;
   balanceAtMs: number;
   repairAtMs: number;
+  /** When the sizes of tables are next compared with their history. */
+  sizesAtMs?: number;
   /** When the last snapshot was begun. */
   snapshotAtMs: number;
   /** When this member last appended a ledger record. */

@@ -17,6 +17,7 @@ import { historyIdSchema } from "./history.js";
 import { incidentSchema } from "./incidents.js";
 import { moveCauses, moveOutcomes, movePhases, strategies } from "./move.js";
 import { revocationSchema } from "./revocations.js";
+import { sizesSampledSchema } from "./sizes.js";
 
 export { type Incident, type IncidentKind, incidentSchema } from "./incidents.js";
 
@@ -237,6 +238,7 @@ const event = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("calendarChanged"), calendar: calendarSchema.optional() }),
   /** The first control partition stores backup reports and revocations too. */
   z.object({ kind: z.literal("backupReported"), report: backupReportSchema }),
+  sizesSampledSchema,
   z.object({ kind: z.literal("backupRemoved"), name: z.string() }),
   z.object({ kind: z.literal("credentialsRevoked"), ...revocationSchema.shape }),
   /** Requests a `split` record from the primary, and allocates the child's id. */

@@ -3,6 +3,7 @@
 import type { IndexDef } from "../table/table.js";
 import type { LedgerEvent } from "./event.js";
 import { addRevocation } from "./revocations.js";
+import { applySizes } from "./sizes.js";
 import type { ClusterView } from "./view.js";
 
 type Of<K extends LedgerEvent["kind"]> = Extract<LedgerEvent, { kind: K }>;
@@ -20,6 +21,7 @@ export const settingsAppliers = {
   quotaSet(view: ClusterView, { quota }: Of<"quotaSet">): void {
     view.quotas.set(quota.group, quota);
   },
+  sizesSampled: applySizes,
   leaseChanged(view: ClusterView, { leaseMs }: Of<"leaseChanged">): void {
     view.leaseMs = leaseMs;
   },

@@ -34,6 +34,7 @@ import { profileWire, tableWire } from "./record.js";
 import { type Base, merges, pastReshape, splits, taken } from "./reshape.js";
 import { revocationsSchema, revocationsWire } from "./revocations.js";
 import { setIndexes } from "./settings.js";
+import { sizeHistoriesSchema } from "./sizes.js";
 import type { ClusterView, FragmentView, PolicyView, ReplicaView } from "./view.js";
 
 const count = z.int().min(0);
@@ -133,6 +134,7 @@ const viewSchema = z.object({
   calendar: calendarSchema.optional(),
   backups: z.array(backupReportSchema).default([]),
   revocations: revocationsSchema,
+  sizes: sizeHistoriesSchema.optional(),
   nextMove: count.default(1),
   moves: z.array(moving).default([]),
   pastMoves: z.array(pastMoveSchema).default([]),
@@ -207,6 +209,7 @@ export function encodeSnapshot(view: ClusterView): Bytes {
     ...(view.calendar === undefined ? {} : { calendar: calendarSchema.parse(view.calendar) }),
     ...(view.backups.size > 0 && { backups: sorted(view.backups).map(([, one]) => backupReportSchema.parse(one)) }),
     ...(view.revocations.size > 0 && { revocations: revocationsWire(view.revocations) }),
+    ...(view.sizes !== undefined && { sizes: view.sizes }),
   });
 }
 

@@ -17,6 +17,7 @@ import type { LogHistory } from "./log-history.js";
 import type { MoveView, PastMove } from "./move.js";
 import type { AbsorbedFragment, Base, Merge, PastReshape, Split } from "./reshape.js";
 import type { Revocations } from "./revocations.js";
+import type { SizeHistories } from "./sizes.js";
 
 export interface NodeView {
   readonly id: NodeId;
@@ -137,6 +138,8 @@ export interface ClusterView {
   readonly backups: Map<string, BackupReport>;
   /** Revoked tenant credentials. Empty in a client's view. */
   readonly revocations: Revocations;
+  /** The size history of tables. Only the first control partition records it. */
+  sizes?: SizeHistories | undefined;
   nextMove: number;
   /** Running moves, by id. */
   readonly moves: Map<number, MoveView>;

@@ -37,6 +37,7 @@ type Newer =
   | "clusterVersionRaised"
   | "credentialsRevoked"
   | "leaseChanged"
+  | "sizesSampled"
   | "nodeTargetChanged"
   | "tableAltered"
   | `backup${string}`
