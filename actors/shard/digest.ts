@@ -28,7 +28,8 @@ export function digestTimeoutMs(sizeBytes: number): number {
 }
 
 /** Starts computing digests. Call right after applying the `verify` record at `lsn`. */
-export function startDigest(state: ShardState, lsn: number): Effects {
+export function startDigest(state: ShardState, record: { readonly lsn: number } | number): Effects {
+  const lsn = typeof record === "number" ? record : record.lsn;
   state.checks.digest = undefined;
   const { mode, assignment, checks } = state;
   const { pair } = assignment;

@@ -29,6 +29,7 @@ import type { LogHistory } from "../../src/ledger/log-history.js";
 import type { AbsorbedFragment, Base, Split } from "../../src/ledger/reshape.js";
 import type { KeyLoad } from "../../src/load/keys.js";
 import type { Mix } from "../../src/load/mix.js";
+import type { MovePacer } from "../../src/load/move-pacer.js";
 import type { FindShared, FragmentReader } from "../../src/log/fragment-reader.js";
 import type { SequenceSearch } from "../../src/log/sequence-search.js";
 import type { SharedFound } from "../../src/log/shared-reader.js";
@@ -81,6 +82,8 @@ export interface SharedState {
   cpuLimit?: number | undefined;
   /** Receives the work that shards measure. Set by the node. */
   work?: WorkSink;
+  /** Paces copies by the node's request latency. Set by the node. */
+  pacer?: MovePacer;
   /** Key samples of local primaries. Written by the shards. */
   readonly keys: Map<FragmentId, KeyLoad>;
   /** Fast paths for gets, called in the node's own step. Written by the shards. */
@@ -163,7 +166,7 @@ export interface Assignment {
   readonly copyDeadlineMs?: number;
   /** Set for the destination of a copy-on-write move. Sources are in order of preference. */
   readonly sparse?: { readonly sources: readonly NodeId[] } | undefined;
-  /** Set while a move waits for the digests of these two nodes. */
+  /** Set while a move waits for the digests of these two nodes: its source, then its destination. */
   readonly pair?: { readonly move: number; readonly nodes: readonly NodeId[] } | undefined;
   /** The log position at which the fragment was split off. */
   readonly base?: Base | undefined;

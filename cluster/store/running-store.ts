@@ -14,6 +14,7 @@ import { type Fault, fault } from "../../src/kernel/fault.js";
 import { InvariantViolation, invariant } from "../../src/kernel/invariant.js";
 import type { CompactCopy } from "./compact-copy.js";
 import { type CompactionOptions, Compactor } from "./compactor.js";
+import { diskSpaceOf } from "./disk-space.js";
 import { freeSpaceOf, isOutOfSpace, minFreeBytes } from "./free-space.js";
 import type { Identity } from "./identity.js";
 import type { NodeStore, Snapshot } from "./node-store.js";
@@ -299,6 +300,7 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
         writer.mayCompress = true;
       },
       freeBytes,
+      diskSpace: diskSpaceOf(writer),
       space,
       takeIncidents: () => compactor.takeIncidents(),
     },
