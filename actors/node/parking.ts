@@ -78,7 +78,7 @@ export function unparkRows(
   const commit: Commit =
     primary !== state.config.id && livePeers.length > 0
       ? { kind: "commit", writes: [list, metadataWrite({ ...emptyReplica(id, prefix, range), copying: true })] }
-      : { kind: "commit", writes: [list, ...sweepOf(state, prefix)], clears: [rowRange(prefix, range)] };
+      : { kind: "commit", writes: [list, ...sweepOf(state, prefix, [range])], clears: [rowRange(prefix, range)] };
   const message: ShardReport = { kind: "reshaped", fragment: id, gone: [] };
   return [commit, { kind: "tell", to: "node", message }];
 }
@@ -155,14 +155,25 @@ function discard(state: NodeState, gone: readonly ParkedRange[]): Effects {
       .reduce<readonly PositionRange[]>((left, { range }) => withoutRange(left, range), [parked.range])
       .map((range) => rowRange(prefix, range));
   });
-  const sweeps = [...new Set(gone.map(prefixOfParked))].flatMap((prefix) => sweepOf(state, prefix));
+  const sweeps = [...new Set(gone.map(prefixOfParked))].flatMap((prefix) =>
+    sweepOf(
+      state,
+      prefix,
+      gone.filter((one) => prefixOfParked(one) === prefix).map(({ range }) => range),
+    ),
+  );
   const kept = state.parking.ranges.filter((one) => !gone.includes(one));
   return [{ kind: "commit", writes: [setRanges(state, kept), ...sweeps], clears }];
 }
 
 /** Parked rows may still have index entries, which become orphans when the rows are deleted. */
-function sweepOf({ wiring: { store }, shared }: NodeState, prefix: number): StoreWrite[] {
-  return isEmptyRange(store, indexesRange(prefix)) ? [] : [requestOrphanSweep({ store, shared }, prefix)];
+function sweepOf(
+  { wiring: { store }, shared }: NodeState,
+  prefix: number,
+  ranges: readonly PositionRange[],
+): StoreWrite[] {
+  const rows = ranges.map((range) => rowRange(prefix, range));
+  return isEmptyRange(store, indexesRange(prefix)) ? [] : requestOrphanSweep({ store, shared }, prefix, rows);
 }
 
 function setRanges({ parking }: NodeState, ranges: readonly ParkedRange[]): StoreWrite {

@@ -8,7 +8,6 @@
 import { defaultCopyBounds } from "../../src/fragment/copy-rate.js";
 import {
   fragmentOfKey,
-  hasOrphansKey,
   indexesRange,
   isRowKey,
   metadataKey,
@@ -21,7 +20,8 @@ import { decodeReplicaMetadata, emptyReplica, metadataWrite, type Replica } from
 import { clearsAmong, clearsOf, readReplica, replicasWithPrefix } from "../../src/fragment/reshape.js";
 import { isSuperseded } from "../../src/fragment/superseded.js";
 import { prepareIndexes } from "../../src/indexes/entries.js";
-import type { Effect, Effects, Level } from "../../src/kernel/effect.js";
+import { orphanKeys } from "../../src/indexes/orphans.js";
+import type { Effect, Effects, Level, StoreClear } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
 import { invariant } from "../../src/kernel/invariant.js";
 import { childFailed } from "../../src/kernel/kernel.js";
@@ -154,7 +154,7 @@ function copyAgain(state: NodeState, replica: Replica): Effects {
   return [
     ...stopShard(state, fragment),
     { kind: "commit", writes: [metadataWrite({ ...emptyReplica(fragment, prefix, range), copying: true })], clears },
-    ...removeEntries(state, new Set([fragment]), new Set([prefix])),
+    ...removeEntries(state, new Set([fragment]), new Map([[prefix, []]])),
     { kind: "tell", to: "node", message },
   ];
 }
@@ -246,7 +246,7 @@ function removeOthers(
 ): { readonly effects: Effects; readonly removed: ReadonlySet<FragmentId> } {
   const effects: Effect[] = [];
   const removed = new Set<FragmentId>();
-  const prefixes = new Set<number>();
+  const cleared = new Map<number, readonly StoreClear[]>();
   const kept = new Set<FragmentId>();
   const stored = localPrefixes(state, new Set());
   for (const { key, value } of state.wiring.store.range(metadataRange.from, metadataRange.to, false)) {
@@ -260,10 +260,12 @@ function removeOthers(
     }
     removed.add(fragment);
     const replica = decodeReplicaMetadata(fragment, value);
-    if (replica !== undefined) prefixes.add(replica.prefix);
-    effects.push(...remove(state, view, fragment, replica, stored));
+    const removal = remove(state, view, fragment, replica, stored);
+    const clears = removal.flatMap((effect) => (effect.kind === "commit" ? (effect.clears ?? []) : []));
+    if (replica !== undefined) cleared.set(replica.prefix, clears.concat(cleared.get(replica.prefix) ?? []));
+    effects.push(...removal);
   }
-  effects.push(...removeEntries(state, removed, prefixes));
+  effects.push(...removeEntries(state, removed, cleared));
   for (const fragment of [...state.shards.keys()]) {
     if (partitionOfFragment(fragment) === view.partition && !wanted.has(fragment) && !kept.has(fragment))
       effects.push(...stopShard(state, fragment));
@@ -300,16 +302,15 @@ function awaitsMerge(
 function removeEntries(
   { wiring, shared }: NodeState,
   removed: ReadonlySet<FragmentId>,
-  prefixes: ReadonlySet<number>,
+  cleared: ReadonlyMap<number, readonly StoreClear[]>,
 ): Effects {
   const effects: Effect[] = [];
-  for (const prefix of prefixes) {
+  for (const [prefix, clears] of cleared) {
     const entries = indexesRange(prefix);
     if (first(wiring.store.range(entries.from, entries.to, false)) === undefined) continue;
     const isShared = replicasWithPrefix(wiring.store, prefix).some(({ fragment }) => !removed.has(fragment));
-    if (isShared) effects.push({ kind: "commit", writes: [requestOrphanSweep({ ...wiring, shared }, prefix)] });
-    else
-      effects.push({ kind: "commit", writes: [{ key: hasOrphansKey(prefix), value: undefined }], clears: [entries] });
+    if (isShared) effects.push({ kind: "commit", writes: requestOrphanSweep({ ...wiring, shared }, prefix, clears) });
+    else effects.push({ kind: "commit", writes: [], clears: [entries, orphanKeys(prefix)] });
   }
   return effects;
 }

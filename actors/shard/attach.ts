@@ -126,5 +126,6 @@ export function empty(state: ShardState): readonly StoreClear[] {
   Object.assign(replica, { rows: 0, bytes: 0, missing: [], baseLsn: 0, place: undefined });
   Object.assign(replica, { changedLsn: 0, sealed: false, cut: undefined, joined: undefined });
   state.deferred.push(...transition(state, "emptied"));
-  return [...clearsOf(state.wiring.store, replica, replica.range), ...emptyIndexes(state)];
+  const clears = clearsOf(state.wiring.store, replica, replica.range);
+  return [...clears, ...emptyIndexes(state, clears)];
 }

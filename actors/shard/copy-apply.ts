@@ -22,7 +22,7 @@ import type { Effect, Effects, StoreClear, StoreWrite } from "../../src/kernel/e
 import type { CopyChunk, Shape } from "../../src/protocol/peer.js";
 import { emptyFor, replaceRows } from "./copy-delta.js";
 import type { CopyRun } from "./copy-runs.js";
-import { maintainIndexes } from "./indexes.js";
+import { leaveOrphans, maintainIndexes } from "./indexes.js";
 import { receiveWindowEntry } from "./request-window.js";
 import { notifyLeft } from "./reshape.js";
 import type { ShardReport, ShardState } from "./state.js";
@@ -130,18 +130,19 @@ function adopt(state: ShardState, copy: CopyRun, shape: Shape): Adopted | undefi
   replica.range = range;
   if (!changed && others.length === 0) return { writes: [], clears: emptied, notifications: [] };
   const gone = others.map(({ fragment }) => fragment);
-  if (others.length > 0 && replica.indexes.length > 0) state.indexing.leavesOrphans = true;
+  // Removed fragments may extend beyond the range. Clear those rows too, unless another replica owns them.
+  const clears = [
+    ...emptied,
+    rowRange(replica.prefix, range),
+    markRange(replica.prefix, range),
+    ...others.flatMap((other) => clearsOf(wiring.store, other, other.range)),
+  ];
+  leaveOrphans(state, clears);
   for (const fragment of gone) wiring.shared.gone.add(fragment);
   const message: ShardReport = { kind: "reshaped", fragment: config.fragment, gone };
   return {
     writes: gone.map((fragment) => ({ key: metadataKey(fragment), value: undefined })),
-    // Removed fragments may extend beyond the range. Clear those rows too, unless another replica owns them.
-    clears: [
-      ...emptied,
-      rowRange(replica.prefix, range),
-      markRange(replica.prefix, range),
-      ...others.flatMap((other) => clearsOf(wiring.store, other, other.range)),
-    ],
+    clears,
     notifications: [{ kind: "tell", to: config.parent, message }],
   };
 }

@@ -14,6 +14,7 @@ import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
 import type { CopyChunk, HeldRows } from "../../src/protocol/peer.js";
 import { empty } from "./attach.js";
 import type { CopyRun, Delta } from "./copy-runs.js";
+import { leaveOrphans } from "./indexes.js";
 import { inBackground, startLoad } from "./loading.js";
 import type { ShardState } from "./state.js";
 import { reportIncident } from "./status.js";
@@ -103,7 +104,7 @@ export function replaceRows(
   const lastCompared = compared.at(-1)?.key;
   const rest = { from: lastCompared === undefined ? from : afterBytes(lastCompared), to };
   const clears = isEmptyRange(state.wiring.store, rest) ? [] : [rest];
-  if (deletions.length + clears.length > 0 && state.replica.indexes.length > 0) state.indexing.leavesOrphans = true;
+  if (deletions.length + clears.length > 0) leaveOrphans(state, [keysAfter(state, emptyBytes)]);
   return { kept, deletions, clears };
 }
 

@@ -6,31 +6,23 @@
 
 import { adjustCoverage, advanceCoverage, completeCoverage } from "../../src/fragment/index-coverage.js";
 import {
+  clearedRows,
   documentStart,
   hasOrphansKey,
   indexesRange,
-  indexOfKey,
-  indexPrefixBytes,
   indexRange,
   isRowKey,
-  rowKey,
 } from "../../src/fragment/layout.js";
 import type { RowChange } from "../../src/fragment/record.js";
 import { isCompleteReplica, metadataWrite } from "../../src/fragment/replica.js";
 import { hasOthers } from "../../src/fragment/reshape.js";
-import { type ReadPlan, type Store, spanOf, walk } from "../../src/fragment/store.js";
-import { entryValues, type Indexes, positionStart } from "../../src/indexes/entries.js";
+import { isEmptyRange, type ReadPlan, type Store } from "../../src/fragment/store.js";
+import type { Indexes } from "../../src/indexes/entries.js";
 import { entriesOf, indexWrites } from "../../src/indexes/maintenance.js";
-import { afterBytes, type Bytes, byteText, compareBytes, sameBytes } from "../../src/kernel/bytes.js";
+import { OrphanSlice, orphanKeys, orphanMark, orphanWrites } from "../../src/indexes/orphans.js";
+import { type Bytes, byteText, compareBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
-import {
-  type Effect,
-  type Effects,
-  none,
-  type StoreClear,
-  type StoreSpan,
-  type StoreWrite,
-} from "../../src/kernel/effect.js";
+import { type Effects, none, type StoreClear, type StoreSpan, type StoreWrite } from "../../src/kernel/effect.js";
 import { afterLoad, inBackground } from "./loading.js";
 import { noteIndexedWrites } from "./ordered-read.js";
 import { sliceFrom, walkSlice } from "./row-slices.js";
@@ -93,13 +85,20 @@ export function adjustIndexes(state: ShardState): Effects {
 }
 
 /** Marks an emptied replica's indexes as complete. Old entries are cleared with the rows or swept later. */
-export function emptyIndexes(state: ShardState): readonly StoreClear[] {
-  const { replica, wiring, indexing } = state;
+export function emptyIndexes(state: ShardState, clears: readonly StoreClear[]): readonly StoreClear[] {
+  const { replica, wiring } = state;
   replica.indexes = completeCoverage(indexesOf(state)?.defs ?? []);
   if (replica.indexes.length === 0) return [];
   if (!hasOthers(wiring.store, replica)) return [indexesRange(replica.prefix)];
-  indexing.leavesOrphans = true;
+  leaveOrphans(state, clears);
   return [];
+}
+
+/** Call in a step that clears rows without their index entries. */
+export function leaveOrphans({ replica, wiring, deferred }: ShardState, clears: readonly StoreClear[]): void {
+  if (replica.indexes.length === 0) return;
+  const rows = clears.filter((keys) => isRowKey(keys.from) && !isEmptyRange(wiring.store, keys));
+  if (rows.length > 0) deferred.push({ kind: "commit", writes: requestOrphanSweep(wiring, replica.prefix, rows) });
 }
 
 /** Schedules the next batch of an index build or of the removal of orphaned entries. Called after each step. */
@@ -107,16 +106,11 @@ export function armIndexing(state: ShardState): Effects {
   const { indexing, replica, stepAtMs, wiring } = state;
   // `clear()` allocates even if the map is empty.
   if (indexing.written.size > 0) indexing.written.clear();
-  const strays: Effect[] = [];
-  if (indexing.leavesOrphans) {
-    indexing.leavesOrphans = false;
-    strays.push({ kind: "commit", writes: [requestOrphanSweep(wiring, replica.prefix)] });
-  }
   if (wiring.shared.strays.size > 0) startOrphanSweep(state);
-  if (indexing.isArmed || indexing.ticket !== 0 || replica.indexes.length === 0 || !hasWork(state)) return strays;
+  if (indexing.isArmed || indexing.ticket !== 0 || replica.indexes.length === 0 || !hasWork(state)) return none;
   indexing.isArmed = true;
   const afterMs = Math.max(1, wiring.shared.indexingAtMs - stepAtMs);
-  return [...strays, wake("indexing", afterMs)];
+  return [wake("indexing", afterMs)];
 }
 
 function hasWork({ replica, indexing }: ShardState): boolean {
@@ -144,12 +138,13 @@ function runSlice(state: ShardState): Effects {
   indexing.isArmed = false;
   const indexes = indexesOf(state);
   if (indexes === undefined || !hasWork(state)) return none;
-  const writes = state.replica.indexes.some(isUnfinished) ? buildSlice(state, indexes) : sweepSlice(state, indexes);
+  const isBuilding = state.replica.indexes.some(isUnfinished);
+  const changes = isBuilding ? { writes: buildSlice(state, indexes) } : sweepSlice(state, indexes);
   if (!hasWork(state) || indexing.slices === 0) publishStatus(state);
-  if (++indexing.slices < slicesAtOnce) return [{ kind: "commit", writes }];
+  if (++indexing.slices < slicesAtOnce) return [{ kind: "commit", ...changes }];
   indexing.slices = 0;
   indexing.ticket = state.tickets.commits.issue("indexing");
-  return [{ kind: "commit", writes, ticket: indexing.ticket, soon: true }];
+  return [{ kind: "commit", ...changes, ticket: indexing.ticket, soon: true }];
 }
 
 /** Called when all index entries written so far are on disk. */
@@ -199,14 +194,16 @@ function buildSlice(state: ShardState, indexes: Indexes): StoreWrite[] {
   return [...writes, metadataWrite(replica)];
 }
 
-/** Requests a sweep for the table's orphaned index entries, which one local shard will run. */
+/** Requests a sweep for the index entries of the rows among `clears`, which one local shard will run. */
 export function requestOrphanSweep(
   { shared, store }: Pick<ShardWiring, "shared" | "store">,
   prefix: number,
-): StoreWrite {
+  clears: readonly StoreClear[],
+): StoreWrite[] {
+  const ranges = clearedRows(clears);
+  if (ranges.length === 0) return [];
   shared.strays.set(prefix, 0);
-  // Changing the value makes a running sweep repeat.
-  return { key: hasOrphansKey(prefix), value: Uint8Array.of(((store.get(hasOrphansKey(prefix))?.[0] ?? 0) + 1) % 256) };
+  return orphanWrites(store, prefix, ranges);
 }
 
 /** Starts the scan for orphaned index entries, unless another shard is running it. */
@@ -216,55 +213,26 @@ function startOrphanSweep({ indexing, replica, wiring }: ShardState): void {
   const isFree = searcher === 0 || (searcher === replica.fragment && indexing.sweep === undefined);
   if (!isFree || replica.indexes.length === 0 || !isCompleteReplica(replica)) return;
   strays.set(replica.prefix, replica.fragment);
-  indexing.sweep = { cursor: indexesRange(replica.prefix).from, mark: markOf(wiring.store, replica.prefix) };
+  indexing.sweep = { cursor: indexesRange(replica.prefix).from, mark: orphanMark(wiring.store, replica.prefix) };
 }
 
-function markOf(store: Store, prefix: number): number | undefined {
-  return store.get(hasOrphansKey(prefix))?.[0];
-}
-
-function entriesFrom(store: Store, prefix: number, cursor: Bytes): readonly Bytes[] {
-  const keys: Bytes[] = [];
-  walk(
-    store,
-    cursor,
-    indexesRange(prefix).to,
-    (entry, keyLength) => keys.push(entry.slice(0, keyLength)) < rowsPerSlice,
-  );
-  return keys;
-}
-
-function* sweepPlan({ indexing: { sweep }, replica: { prefix }, wiring }: ShardState, { defs }: Indexes): ReadPlan {
-  if (sweep === undefined) return;
-  yield [spanOf({ from: sweep.cursor, to: indexesRange(prefix).to }, rowsPerSlice)];
-  yield entriesFrom(wiring.store, prefix, sweep.cursor).flatMap((key) => {
-    const def = defs.find(({ id }) => id === indexOfKey(key));
-    return def === undefined ? [] : [rowKey(prefix, key.subarray(positionStart(def, key)))];
-  });
+function sweepPlan({ indexing: { sweep }, replica, wiring }: ShardState, indexes: Indexes): ReadPlan {
+  return sweep === undefined ? [] : OrphanSlice.plan(wiring.store, replica.prefix, indexes, sweep.cursor);
 }
 
 /** Deletes the orphans among the next index entries, for all local replicas of the table. */
-function sweepSlice({ indexing, replica, wiring }: ShardState, indexes: Indexes): StoreWrite[] {
+function sweepSlice(
+  { indexing, replica: { prefix }, wiring: { store, shared } }: ShardState,
+  indexes: Indexes,
+): { readonly writes: StoreWrite[]; readonly clears?: readonly StoreClear[] } {
   const { sweep } = indexing;
-  if (sweep === undefined) return [];
-  const keys = entriesFrom(wiring.store, replica.prefix, sweep.cursor);
-  const last = keys.at(-1);
-  if (keys.length === rowsPerSlice && last !== undefined) sweep.cursor = afterBytes(last);
-  else indexing.sweep = undefined;
-  const gone = keys.filter((key) => !matchesRow(wiring.store, replica.prefix, indexes, key));
-  const writes = gone.map((key): StoreWrite => ({ key, value: undefined }));
-  if (indexing.sweep !== undefined) return writes;
-  const isSame = markOf(wiring.store, replica.prefix) === sweep.mark;
-  if (isSame) wiring.shared.strays.delete(replica.prefix);
-  else wiring.shared.strays.set(replica.prefix, 0);
-  return isSame ? [...writes, { key: hasOrphansKey(replica.prefix), value: undefined }] : writes;
-}
-
-function matchesRow(store: Store, prefix: number, { defs, extract }: Indexes, key: Bytes): boolean {
-  const def = defs.find(({ id }) => id === indexOfKey(key));
-  if (def === undefined) return false;
-  const start = positionStart(def, key);
-  const row = store.get(rowKey(prefix, key.subarray(start)));
-  const values = key.subarray(indexPrefixBytes, start);
-  return row !== undefined && entryValues(def, extract.from(row, documentStart)).some((one) => sameBytes(one, values));
+  if (sweep === undefined) return { writes: [] };
+  const slice = new OrphanSlice(store, prefix, indexes, sweep.cursor);
+  const writes = slice.deletions();
+  indexing.sweep = slice.next && { ...sweep, cursor: slice.next };
+  if (indexing.sweep !== undefined) return { writes };
+  const isSame = orphanMark(store, prefix) === sweep.mark;
+  if (isSame) shared.strays.delete(prefix);
+  else shared.strays.set(prefix, 0);
+  return { writes, clears: isSame ? [orphanKeys(prefix)] : [] };
 }

@@ -6,7 +6,7 @@
 //   0x05 prefix position               a sparse replica's state at this position is authoritative (`sparse.ts`)
 //   0x06 prefix                        some rows expire (`expiry.ts`)
 //   0x07 prefix index value… position  an index entry (`indexes/value-key.ts`)
-//   0x08 prefix                        there may be orphaned index entries
+//   0x08 prefix [0 position]           there may be orphaned index entries, in these ranges (`indexes/orphans.ts`)
 //   0x09 prefix position               there may be a transaction entry at this position (`lock-entry.ts`)
 //   0x0b                               the ranges of parked rows (`parked.ts`)
 //   0x0c                               the node's capacity estimate (float64)
@@ -102,6 +102,16 @@ export function rowRange(prefix: number, range: PositionRange): { readonly from:
     from: rowKey(prefix, range.from),
     to: range.to === undefined ? rowKey(prefix + 1, emptyBytes) : rowKey(prefix, range.to),
   };
+}
+
+/** The ranges of rows among the cleared keys of one table. */
+export function clearedRows(clears: readonly { readonly from: Bytes; readonly to: Bytes }[]): PositionRange[] {
+  return clears
+    .filter(({ from }) => isRowKey(from))
+    .map(({ from, to }) => ({
+      from: positionOfRowKey(from),
+      to: to.length === rowKeyBytes(emptyBytes) ? undefined : positionOfRowKey(to),
+    }));
 }
 
 export function markKey(prefix: number, position: Position): Bytes {

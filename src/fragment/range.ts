@@ -44,6 +44,29 @@ export function withoutRange(ranges: readonly PositionRange[], gone: PositionRan
   });
 }
 
+/** Sorts the ranges and joins those that overlap. */
+export function coalesce(ranges: readonly PositionRange[]): readonly PositionRange[] {
+  const joined: PositionRange[] = [];
+  for (const range of ranges.toSorted((a, b) => compareBytes(a.from, b.from))) {
+    const last = joined.at(-1);
+    if (last === undefined || !contains(last, range.from)) joined.push(range);
+    else if (!covers(last, range)) joined[joined.length - 1] = { from: last.from, to: range.to };
+  }
+  return joined;
+}
+
+/** Finds the range that contains `position` among sorted, disjoint ones. */
+export function rangeAround(sorted: readonly PositionRange[], position: Position): PositionRange | undefined {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (compareBytes((sorted[middle] as PositionRange).from, position) <= 0) low = middle + 1;
+    else high = middle;
+  }
+  const range = sorted[low - 1];
+  return range !== undefined && contains(range, position) ? range : undefined;
+}
+
 function endsAt({ to }: PositionRange, end: Position): boolean {
   return to !== undefined && sameBytes(to, end);
 }

@@ -8,7 +8,7 @@ const exceptions: readonly RegExp[] = [
   // The lock entries of running transactions, when a replica opens, quota counting restarts or a table is dropped.
   /^loadLocks < createShard|load < loadedRows|dependsOn/,
   // One seek, to learn whether a range is empty, when a copy starts or a replica is removed or parked.
-  /^startDelta|removeEntries|^sweepOf/,
+  /^startDelta|^leaveOrphans|removeEntries|^sweepOf/,
   // The marks that a running copy-on-write move has written.
   /^lacks|^merge < onPullAnswer/,
   // The values of one chunk, if a replica is copied while a unique index is being validated.
