@@ -6,9 +6,10 @@ import type { Indexes } from "../../src/indexes/entries.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
 import { QuotaMeter } from "../../src/quota/meter.js";
 import { ScanScheduler } from "./scan-scheduler.js";
+import type { SharedCopyState } from "./shared-copies.js";
 import type { ShardState, SharedState } from "./state.js";
 
-export function createSharedState(): SharedState {
+export function createSharedState(): SharedState & SharedCopyState {
   return {
     leaseUntilMs: [],
     assignedEpochs: new Map(),
@@ -40,6 +41,7 @@ export function createSharedState(): SharedState {
     scans: new ScanScheduler(),
     scrubLimiter: new RateLimiter(),
     backlogs: new Map(),
+    rowsRead: 0,
   };
 }
 
