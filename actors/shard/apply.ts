@@ -51,7 +51,7 @@ function applyChecked(state: ShardState, record: FragmentRecord, seq: number): E
   remember(state, record, seq);
   if (record.kind !== "data") effects.push(...afterReshape(state, record), ...rangeTransition(state, record));
   if (!keepsStatus) publishStatus(state);
-  if (record.kind === "verify") effects.push(...startDigest(state, record.lsn));
+  if (record.kind === "verify") effects.push(...startDigest(state, record));
   effects.push(...serveWatchers(state));
   if (replica.sealed) effects.push(...dismissWatchers(state));
   return effects;
