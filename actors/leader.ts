@@ -34,6 +34,7 @@ import { createLease } from "./leader/lease.js";
 import { leaseLengths } from "./leader/lease-length.js";
 import type { LogSpace } from "./leader/log-budget.js";
 import { LogMover } from "./leader/log-moves.js";
+import { onWarmed, takeWarmingRequests } from "./leader/moves/warming.js";
 import { announceMoves, createMovesMemory } from "./leader/moves.js";
 import { OpenIncidents } from "./leader/open-incidents.js";
 import { createPlannerMemory, onForecasts } from "./leader/planner.js";
@@ -128,7 +129,7 @@ function step(state: LeaderState, message: LeaderMessage, context: Context): Eff
   if (state.leadership.kind !== "standby" && !state.lease.holds(context.nowMs))
     effects.push(...leave(state, leaseOver));
   effects.push(...handle(state, message, context));
-  effects.push(...writeNextRecord(state, context));
+  effects.push(...writeNextRecord(state, context), ...takeWarmingRequests(state));
   if (state.stopped && state.lease.isLeft) effects.push({ kind: "stop", id: leaderActorId(state.config.partition) });
   return effects;
 }
@@ -245,6 +246,7 @@ function onWorld(state: LeaderState, message: WorldMessage, context: Context): E
   if (trim !== undefined) return trim;
   if (state.leadership.kind === "entering") return onEntering(state, state.leadership, message, context) ?? none;
   if (message.kind === "woke" && message.name === tickTimer) return onTick(state, context);
+  if (message.kind === "answered") return onWarmed(state, message);
   if (message.kind === "computed") return onTrialResult(state, message, context) ?? none;
   if (message.kind === "appended") return onNoted(state, message) ?? none;
   return none;

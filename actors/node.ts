@@ -20,8 +20,9 @@ import { type FragmentId, subjects } from "../src/names/subjects.js";
 import { decodePeerRequest, type PeerAnswer } from "../src/protocol/peer.js";
 import { accessOf } from "./node/access.js";
 import { admissionTimer, createAdmissionState, onAdmissionTimer, startQueued } from "./node/admission.js";
+import { CacheWarmer } from "./node/cache-warmer.js";
 import { answerForClosed, closeReplica, reopenTimerPrefix } from "./node/closed-replicas.js";
-import { hasCopiedSince } from "./node/copying.js";
+import { hasCopiedSince, hasRecentMoves } from "./node/copying.js";
 import { createDemandReporter } from "./node/demand.js";
 import { DiskReads, diskReadsTimer } from "./node/disk-reads.js";
 import { onExec } from "./node/exec.js";
@@ -89,6 +90,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
     subscriptions: noSubscriptions(),
     sharedWriters: new Map(),
     sharedReader: new SharedReader(tickets, wiring.hash),
+    warmer: new CacheWarmer(wiring.store, tickets, power.delays.pacer),
     diskReads: new DiskReads(),
     jobs: new IdMap(),
     nextJob: 1,
@@ -126,6 +128,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
     quotasFingerprint: "",
     leaving: false,
   };
+  state.shared.pacer = power.delays.pacer;
   state.shared.work = workSinkOf(state);
   return { mailboxLimit: limits.mailbox, step: (message, context) => dispatch(handlers, state, message, context) };
 }
@@ -150,7 +153,8 @@ const handlers: Handlers<NodeState, NodeMessage> = {
     noteActivity(state, context, onTail(state, message, context) ?? onDelivery(state, message, context)),
   followNews: (state, message, context) => onTail(state, message, context) ?? onNews(state, message),
   load: (state, load, { nowMs }) => onLoad(state, load, nowMs),
-  prefetched: (state, { ticket }, { nowMs }) => state.diskReads.onPrefetched(ticket, nowMs),
+  prefetched: (state, { ticket }, { nowMs }) =>
+    state.warmer.onPrefetched(ticket, nowMs) ?? state.diskReads.onPrefetched(ticket, nowMs),
   flushShared: (state, { subject }) => state.sharedWriters.get(subject)?.flush() ?? [],
   findShared: (state, { query }) => state.sharedReader.find(query),
   logRead: (state, message, context) =>
@@ -159,7 +163,10 @@ const handlers: Handlers<NodeState, NodeMessage> = {
   streamRead: (state, message, context) =>
     onTail(state, message, context) ?? onStreamEnd(state, message.ticket, message.outcome),
   answered: (state, { ticket, outcome }, context) =>
-    state.sampling?.answered(ticket, outcome) ?? onBeatAnswer(state, ticket, outcome, context) ?? leaveIfDrained(state),
+    state.warmer.onAnswered(ticket, outcome, context.nowMs) ??
+    state.sampling?.answered(ticket, outcome) ??
+    onBeatAnswer(state, ticket, outcome, context) ??
+    leaveIfDrained(state),
   woke: (state, message, context) => onWoke(state, message, context),
   childFailed: (state, { id, error }, { nowMs }) => closeReplica(state, id, error, nowMs),
   countsSuspect: (state, { fragment }) => recountTable(state, fragment),
@@ -201,7 +208,8 @@ function onRequest(state: NodeState, request: Request, context: Context): Effect
   const { id } = state.config;
   const access = accessOf(state, request.subject);
   if (access !== undefined || request.subject === subjects.exec(id)) return onExec(state, request, access, context);
-  if (request.subject === subjects.peer(id)) return onPeer(state, request, context);
+  if (request.subject === subjects.peer(id))
+    return state.warmer.onRequest(request, state.shards, context.nowMs) ?? onPeer(state, request, context);
   const why = fault("UNKNOWN_OPERATION", `node ${id} does not answer at this subject`);
   return [{ kind: "reply", to: request.from, body: { fault: why } }];
 }
@@ -237,8 +245,7 @@ function recountTable({ shards }: NodeState, fragment: FragmentId): Effects {
 }
 
 function onWoke(state: NodeState, message: Extract<NodeMessage, { kind: "woke" }>, context: Context): Effects {
-  if (message.name === beatTimer)
-    return [...beat(state, context), ...checkDurability(state, context), ...leaveIfDrained(state)];
+  if (message.name === beatTimer) return onBeatTimer(state, context);
   if (message.name === urgentTimer) return urgentBeat(state, context);
   if (message.name === admissionTimer) return onAdmissionTimer(state, context);
   if (message.name === subscriptionsTimer) return reviewSubscriptions(state);
@@ -251,6 +258,11 @@ function onWoke(state: NodeState, message: Extract<NodeMessage, { kind: "woke" }
   if (message.name.startsWith(reopenTimerPrefix))
     return reopenReplica(state, Number(message.name.slice(reopenTimerPrefix.length)));
   return onTail(state, message, context) ?? onSharedAnswer(state, message) ?? [];
+}
+
+function onBeatTimer(state: NodeState, context: Context): Effects {
+  state.power.paceMoves(state.partitions.some(({ tail }) => hasRecentMoves(tail.view, context.wallMs)));
+  return [...beat(state, context), ...checkDurability(state, context), ...leaveIfDrained(state)];
 }
 
 function onSampleTimer(state: NodeState, context: Context): Effects {

@@ -14,7 +14,7 @@ import type { ClusterView } from "../../src/ledger/view.js";
 import type { LoadCurves } from "../../src/load/curves.js";
 import type { MeanPrice } from "../../src/load/demand.js";
 import type { Mix } from "../../src/load/mix.js";
-import type { FragmentId, NodeId } from "../../src/names/subjects.js";
+import type { NodeId } from "../../src/names/subjects.js";
 import type { Advice } from "../../src/plan/advise.js";
 import type { Plan, PlanInput } from "../../src/plan/plan.js";
 import type { RelativeSpeeds } from "../../src/plan/relative-speeds.js";
@@ -30,6 +30,7 @@ import type { ForecastCache } from "../forecaster/forecast-cache.js";
 import type { LeaderConfig } from "./config.js";
 import type { Lease } from "./lease.js";
 import type { LogMover } from "./log-moves.js";
+import type { MovesMemory } from "./moves/memory.js";
 import type { OpenIncidents } from "./open-incidents.js";
 import type { CpuLimitWatch } from "./planner/cpu-limits.js";
 import type { Demands } from "./planner/demands.js";
@@ -123,20 +124,6 @@ export interface LeaderState {
   nonce: string;
   /** The actor was stopped and no longer competes for the lease. */
   stopped: boolean;
-}
-
-/** Soft state of moves, which the next leader does not need. */
-export interface MovesMemory {
-  /** The phase and time of the last request to compare replicas, by move. */
-  readonly asked: Map<number, { readonly name: string; readonly atMs: number }>;
-  /** What each move is waiting for, for display. */
-  readonly waiting: Map<number, string>;
-  planAtMs: number;
-  /** Wall-clock time at which a lost replica was last being rebuilt. */
-  rebuiltMs: number;
-  /** The fragments that were drained from each node, with their destinations, up to move `lastEndedMove`. */
-  readonly formerlyOn: Map<NodeId, Map<FragmentId, NodeId>>;
-  lastEndedMove: number;
 }
 
 export interface Round {

@@ -47,6 +47,7 @@ export function dispatchPart(
       places.map((index) => ({ slot: { job: id, part, index }, result: { op: "fault", fault: why } })),
     );
   }
+  state.warmer.note(ops, places);
   const left = readNow(state, job, part, ops, places, nowMs);
   const expedited = slot.assignment.primary === state.config.id ? none : expedite(state, nowMs);
   if (left.length === 0)

@@ -40,6 +40,7 @@ import type { FragmentOps, OpResult } from "../../src/query/exec.js";
 import type { Marks } from "../../src/quota/meter.js";
 import type { TableDef } from "../../src/table/table.js";
 import type { Assignment, ShardReport, SharedState } from "../shard/state.js";
+import type { CacheWarmer } from "./cache-warmer.js";
 import type { DiskReads } from "./disk-reads.js";
 import type { Sampling } from "./sampling.js";
 import type { ShedDemandMeter } from "./shed-demand.js";
@@ -269,6 +270,7 @@ export interface NodeState {
   readonly subscriptions: Subscriptions;
   /** Writers that batch the records of several fragments, by subject. */
   readonly sharedWriters: Map<string, SharedWriter>;
+  readonly warmer: CacheWarmer;
   readonly diskReads: DiskReads;
   readonly sharedReader: SharedReader;
   readonly jobs: IdMap<Job>;

@@ -28,7 +28,8 @@ export type MovePhase = (typeof movePhases)[number];
 export const moveOutcomes = ["done", "cancelled", "rolledBack", "failed"] as const;
 export type MoveOutcome = (typeof moveOutcomes)[number];
 
-export const moveCauses = ["operator", "drain", "join", "plan", "merge"] as const;
+/** `split` places the empty range ahead of a growing key, and needs the feature `plannedSplits`. */
+export const moveCauses = ["operator", "drain", "join", "plan", "merge", "split"] as const;
 export type MoveCause = (typeof moveCauses)[number];
 
 export interface Move {
