@@ -47,6 +47,7 @@ import type { AttachRun, CopyRun, SourceSearch } from "./copy-runs.js";
 import type { OwnedRows } from "./growth.js";
 import type { Done, Loaded, LoadRequest, WorkSink } from "./jobs.js";
 import type { LockView } from "./lock-table.js";
+import type { OpeningTurns } from "./opening-turns.js";
 import type { ScanScheduler } from "./scan-scheduler.js";
 import type { ShardTickets } from "./tickets.js";
 
@@ -84,6 +85,8 @@ export interface SharedState {
   work?: WorkSink;
   /** Paces copies by the node's request latency. Set by the node. */
   pacer?: MovePacer;
+  /** Limits how many replicas open at once. Set by the node. */
+  openings?: OpeningTurns;
   /** Key samples of local primaries. Written by the shards. */
   readonly keys: Map<FragmentId, KeyLoad>;
   /** Fast paths for gets, called in the node's own step. Written by the shards. */
