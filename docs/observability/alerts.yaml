@@ -158,6 +158,20 @@ groups:
         annotations:
           summary: "{{ $labels.node }} has {{ $value }} bytes left on its disk"
           action: "Free disk space: JetStream stops writing on a full disk"
+      - alert: ForeshardDiskFullSoon
+        expr: min(foreshard_storage_full_seconds) < 7 * 86400
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "A disk will be full in {{ $value | humanizeDuration }}"
+          action: "Add nodes or enlarge the disks; foreshard advise"
+      - alert: ForeshardStorageShort
+        expr: max(foreshard_storage_bytes / foreshard_storage_planned_bytes) > 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The disks have too little room left for growth and for rebuilding a lost node"
+          action: "Add nodes or enlarge the disks; foreshard advise"
       - alert: ForeshardBackupBehind
         expr: max by (backup) (foreshard_backup_lag_seconds) > 60
         for: 5m

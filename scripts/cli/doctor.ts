@@ -80,7 +80,7 @@ async function examine(options: CommonOptions, versions: readonly string[]): Pro
     const publications = client.cluster.publications().catch(() => undefined);
     const backups = client.cluster.backups().catch(() => []);
     const [findings, health] = await Promise.all([findingsOf(client, options, versions), fetchHealth(client.cluster)]);
-    const checks = checksOf({ ...findings, verdict: health.verdict });
+    const checks = checksOf({ ...findings, verdict: health.verdict, storage: health.storage });
     return { checks: [...checks, ...publicationChecks(await publications), ...backupChecks(await backups)], health };
   } catch (error) {
     if (faultOf(error).detail?.ledgerLost === true)

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { type Client, FaultError, type HealthReport } from "../../cluster/client/index.js";
 import { capacityRange, cpuText, logText, verdictLines } from "../../cluster/monitoring/messages/health.js";
 import { delayedVerdict, unknownVerdict } from "../../src/health/verdict.js";
+import { storageSentences } from "../../src/storage/texts.js";
 import { exitCodes } from "./failure.js";
 import { commandOf } from "./operation-command.js";
 import { write, writeJson, writeList } from "./output.js";
@@ -57,6 +58,7 @@ async function health(options: CommonOptions): Promise<void> {
     "SHED/S": ({ shedQps }) => shedQps?.toFixed(0),
     BOTTLENECK: ({ bottleneck }) => bottleneck,
   });
+  if (report.storage !== undefined) await write(`\n${storageSentences(report.storage).join("\n")}\n`);
   if (report.leaseMs !== undefined) await write(`\nNode leases last ${report.leaseMs / 1000} s.\n`);
   if (report.log !== undefined) await write(`${logText(report.log)}.\n`);
 }

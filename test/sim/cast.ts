@@ -9,9 +9,12 @@ import type { Actor } from "../../src/kernel/effect.js";
 import type { Sharing } from "../../src/log/shared-writer.js";
 import type { HostSettings } from "../../src/options/derived.js";
 import type { Jobs, StoreJobs } from "./compute.js";
+import type { DiskConditions } from "./disk.js";
 
 export interface Shape {
   readonly leaderSettings?: (member: string) => HostSettings;
+  /** Without it, disks are unlimited. */
+  readonly diskOf?: (node: string) => DiskConditions;
   readonly nodes: number;
   readonly routers: number;
   readonly control: number;

@@ -3,6 +3,7 @@
 // - Ledger data is fetched again only when the ledger has advanced.
 
 import type { z } from "zod";
+import type { StorageOutlook } from "../../../src/health/report.js";
 import { type Fields, isFields } from "../../../src/kernel/fields.js";
 import type { ClusterView, NodeView } from "../../../src/ledger/view.js";
 import { type QuotaLine, quotaLine } from "../../../src/protocol/admin.js";
@@ -13,6 +14,7 @@ import { askCluster, nodesAnswer } from "../../runtime/ask-cluster.js";
 import type { Inbox } from "../../runtime/inbox.js";
 import { type BackupHealth, backupHealth } from "../health/backups.js";
 import { type PublicationHealth, publicationHealth } from "../health/publications.js";
+import { storageOutlookSchema } from "../health/storage.js";
 import { collectorTuning, thresholds } from "../tuning.js";
 import {
   type IncidentLine,
@@ -47,6 +49,8 @@ export interface StatePoller {
   /** Their lags keep growing while the cluster does not reply. */
   backups(): readonly BackupHealth[];
   quotas(): readonly QuotaLine[];
+  /** The last forecast that the leader reported. */
+  storage(): StorageOutlook | undefined;
   natsStatus(): NatsStatus | undefined;
   /** Rows locked for at least `longLockMs`; undefined if unknown. */
   longLocks(): readonly LockLine[] | undefined;
@@ -66,6 +70,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
   let quotas: readonly QuotaLine[] = [];
   let publications: readonly PublicationHealth[] = [];
   let backups = { list: [] as readonly BackupHealth[], atMs: 0 };
+  let storage: StorageOutlook | undefined;
   let plan: unknown;
   let natsStatus: NatsStatus | undefined;
   let longLocks: readonly LockLine[] | undefined;
@@ -133,7 +138,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
     moves = (await listOf("moves", "moves", moveLine)) ?? moves;
     if (!changed && nowMs - slowAtMs < collectorTuning.slowEveryMs) return;
     slowAtMs = nowMs;
-    const [past, found, declared, allowed, published, planned, nats, locks, reported] = await Promise.all([
+    const [past, found, declared, allowed, published, planned, nats, locks, reported, health] = await Promise.all([
       listOf("moves", "moves", moveLine, { history: true }),
       listOf("incidents", "incidents", incidentLine),
       listOf("profiles", "profiles", profileLine),
@@ -143,6 +148,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
       ask("natsStatus"),
       listOf("transactions", "rows", lockLine, { heldMs: thresholds.longLockMs }),
       listOf("backups", "backups", backupHealth),
+      ask("health"),
     ]);
     pastMoves = past ?? pastMoves;
     incidents = found ?? incidents;
@@ -151,6 +157,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
     publications = published ?? publications;
     if (reported !== undefined) backups = { list: reported, atMs: performance.now() };
     plan = planned;
+    storage = storageOutlookSchema.safeParse(health?.storage).data ?? storage;
     natsStatus = natsStatusSchema.safeParse(nats).data;
     longLocks = locks;
   }
@@ -177,6 +184,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
     backups: () => backups.list.map((one) => ({ ...one, lagMs: one.lagMs + performance.now() - backups.atMs })),
     natsStatus: () => natsStatus,
     longLocks: () => longLocks,
+    storage: () => storage,
     plan: () => plan,
   };
 }

@@ -11,11 +11,13 @@ import type {
   NodeInfo,
   PartitionInfo,
   ScalingInfo,
+  StorageOutlook,
   TableInfo,
 } from "../../client/index.js";
 import { thresholds } from "../tuning.js";
 import { type Check, check } from "./check-result.js";
 import { incidentCheck } from "./incidents.js";
+import { storageChecks } from "./storage.js";
 
 export type { Check };
 
@@ -45,6 +47,7 @@ export interface Findings {
   readonly held?: readonly Pick<LockInfo, "table" | "fragment" | "heldMs">[] | undefined;
   /** Undefined if autoscaling is off. */
   readonly scaling?: ScalingInfo | undefined;
+  readonly storage?: StorageOutlook | undefined;
   /** How far the cluster's clock is ahead of the local one; undefined if unknown. */
   readonly skewMs: number | undefined;
 }
@@ -63,6 +66,7 @@ export function checksOf(findings: Findings): Check[] {
     forecasters(findings),
     versions(findings),
     clock(findings),
+    ...storageChecks(findings.storage, (findings.scaling?.most ?? 0) > findings.nodes.length),
     ...measured(findings),
   ];
 }

@@ -17,6 +17,7 @@ import { natsMetrics } from "./nats-metrics.js";
 import { operationMetrics } from "./operation-metrics.js";
 import { publicationMetrics } from "./publication-metrics.js";
 import { quotaMetrics } from "./quota-metrics.js";
+import { storageMetrics } from "./storage-metrics.js";
 import { createTableNames } from "./tables.js";
 
 export interface Metrics {
@@ -42,6 +43,7 @@ export function createMetrics(monitor: ClusterMonitor, page: () => PageCounts): 
     natsMetrics(metricSet, monitor),
     publicationMetrics(metricSet, monitor),
     backupMetrics(metricSet, monitor),
+    storageMetrics(metricSet, monitor.poller),
     quotaMetrics(metricSet, monitor),
   ];
   const build = metricSet.gauge("foreshard_build_info", "Always 1; the labels give the running version", [

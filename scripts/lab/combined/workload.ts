@@ -15,7 +15,7 @@ import type { Feature } from "./features.js";
 import { checkFeed, type Feed, openPublication, openWatch } from "./feeds.js";
 import { type Interval, type Operation, type Rules, rowId } from "./model.js";
 import { OrderedQueries } from "./ordered.js";
-import { drainRepeatedly } from "./parking.js";
+import { resizeRepeatedly } from "./parking.js";
 import { changePlacement } from "./placement.js";
 import { PointInTime } from "./point-in-time.js";
 import { checkQuota, setRowQuota } from "./quotas.js";
@@ -94,7 +94,7 @@ export class CombinedWorkload {
     if (!run.has("faults")) run.healthySinceMs = run.now();
     for (const caller of this.callers) spawn(this.drive(caller));
     for (const kind of ["split", "merge", "move"] as const) if (run.has(kind)) spawn(changePlacement(run, kind));
-    if (run.has("park")) spawn(drainRepeatedly(run));
+    if (run.has("park")) spawn(resizeRepeatedly(run));
     for (const table of run.tables) {
       if (run.has("index")) for (const field of ["flag", "n"]) spawn(maintainIndex(run, table, field, false));
       if (run.has("unique")) for (const field of uniqueFields) spawn(maintainIndex(run, table, field, true));

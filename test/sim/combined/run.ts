@@ -25,6 +25,7 @@ import { checkPrimaries } from "../check/primaries.js";
 import { checkReplicas } from "../check/replicas.js";
 import { followLedgers } from "../check/views.js";
 import { witnessOf } from "../check/witness.js";
+import type { DiskConditions } from "../disk.js";
 import { Faults } from "../faults.js";
 import { calm } from "../network.js";
 import { calmProfile, type FaultKind, faultsRandom, narrowed, type Profile, profileOf } from "../profile.js";
@@ -68,6 +69,7 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
       : {}),
     ...(readsLog(features) ? { logRetainBytes: 64 * 1024 * 1024 } : {}),
     ...(mutant === undefined && { leaderSettings: (member: string) => leaderSettings(seed, member, features) }),
+    ...(mutant === undefined && { diskOf: (node: string) => smallDisk(seed, node) }),
     routerRequests: pick(random.fork("queues"), [16, 60]),
     holdVersion: mutant === undefined && random.fork("version").next() < 0.3,
     sampleIntervalMs: mutant === undefined ? pick(random.fork("sampling"), [0, 500]) : 0,
@@ -163,6 +165,11 @@ function smallLimits(random: Random): object {
     nodeOps: pick(random, [200, limits.nodeOps]),
     routerRequests: pick(random.fork("send windows"), [32, limits.routerRequests]),
   };
+}
+
+/** Some disks are so small that parked rows give way, and replicas move to the larger ones. */
+function smallDisk(seed: number, node: string): DiskConditions {
+  return { totalBytes: pick(seededRandom(seed).fork(`disk ${node}`), [40e3, 200e3, 2e6, 2e6, 2e6]), isEnforced: false };
 }
 
 /** Leaders may differ in their lease length, as while that option is being changed. */
