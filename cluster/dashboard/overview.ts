@@ -110,6 +110,7 @@ function findingsOf(monitor: ClusterMonitor): Findings {
     ownVersion: packageVersion(),
     metrics: metricsFor(monitor),
     ...(scaling === undefined ? {} : { scaling }),
+    storage: poller.storage(),
     held: poller.longLocks(),
     skewMs: 0,
   };

@@ -166,7 +166,7 @@ groups:
           summary: "A disk will be full in {{ $value | humanizeDuration }}"
           action: "Add nodes or enlarge the disks; foreshard advise"
       - alert: ForeshardStorageShort
-        expr: max(foreshard_storage_bytes / foreshard_storage_planned_bytes) > 1
+        expr: max(foreshard_storage_bytes) > max(foreshard_storage_planned_bytes)
         for: 30m
         labels: { severity: warning }
         annotations:

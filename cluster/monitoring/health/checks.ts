@@ -1,6 +1,7 @@
 // The health checks of `foreshard doctor` and the dashboard: pure functions that return a finding and a remedy.
 // - A check without data reports `unknown`, never `well`.
 
+import { fieldsOf } from "../../../src/kernel/fields.js";
 import type {
   ForecasterInfo,
   FragmentInfo,
@@ -66,7 +67,7 @@ export function checksOf(findings: Findings): Check[] {
     forecasters(findings),
     versions(findings),
     clock(findings),
-    ...storageChecks(findings.storage, (findings.scaling?.most ?? 0) > findings.nodes.length),
+    ...storageChecks(findings.storage, Number(fieldsOf(findings.scaling).most) > findings.nodes.length),
     ...measured(findings),
   ];
 }

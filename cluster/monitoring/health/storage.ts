@@ -19,11 +19,11 @@ export const storageOutlookSchema: z.ZodType<StorageOutlook> = z.object({
 
 const namedTables = 3;
 
-/** `mayGrow`: autoscaling can add nodes, so a shortage that is still ahead needs no action. */
+/** `mayGrow`: autoscaling can add nodes, so a shortage that is still ahead is only a note. */
 export function storageChecks(outlook: StorageOutlook | undefined, mayGrow: boolean): Check[] {
   if (outlook === undefined) return [];
   const isHandled = mayGrow && outlook.nodesNeeded !== null && outlook.shortInMs !== 0 && outlook.fullInMs !== 0;
-  const remedy = isHandled ? "" : storageRemedy(outlook);
+  const remedy = storageRemedy(outlook);
   const evidence = outlook.tables
     .filter(({ bytesPerDay }) => bytesPerDay > 0)
     .slice(0, namedTables)
@@ -31,5 +31,7 @@ export function storageChecks(outlook: StorageOutlook | undefined, mayGrow: bool
       ({ table, bytes, bytesPerDay }) =>
         `${table} takes ${sizeText(bytes)}, and grows by ${sizeText(bytesPerDay)} a day`,
     );
-  return [{ ...check("storage", remedy === "" ? "well" : "warning", storageSummary(outlook), remedy), evidence }];
+  return [
+    { ...check("storage", isHandled || remedy === "" ? "well" : "warning", storageSummary(outlook), remedy), evidence },
+  ];
 }

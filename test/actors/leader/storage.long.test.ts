@@ -1,0 +1,121 @@
+// Storage planning in a simulated cluster whose disks can fill.
+
+import assert from "node:assert/strict";
+import { limits } from "../../../src/config/limits.js";
+import { defaultCopyBounds } from "../../../src/fragment/copy-rate.js";
+import type { StorageOutlook } from "../../../src/health/report.js";
+import type { Fields } from "../../../src/kernel/fields.js";
+import { followLedgers } from "../../sim/check/views.js";
+import { witnessOf } from "../../sim/check/witness.js";
+import { override } from "../../sim/combined/virtual-time.js";
+import { storedBytes } from "../../sim/disk.js";
+import { NodeStarter } from "../../sim/node-starter.js";
+import { SimulatedCluster } from "../router/simulated-cluster.js";
+
+const diskBytes = 4e6;
+const doc = { text: "x".repeat(8000) };
+/** A fifth of a percent of a disk in each step. */
+const stepMs = 400;
+
+class GrowingCluster extends SimulatedCluster {
+  rows = 0;
+  /** The highest share that any disk has reached, including parked rows. */
+  fullest = 0;
+
+  constructor(
+    nodes: number,
+    private readonly sizeOf = (_node: string): number => diskBytes,
+  ) {
+    super(undefined, {
+      ...{ nodes, control: 2, copyBounds: defaultCopyBounds, verify: { bytesPerSecond: 1e9, everyMs: 3_600_000 } },
+      diskOf: (node) => ({ totalBytes: sizeOf(node), isEnforced: true }),
+    });
+    this.ok("_cluster", "createTable", { name: "events", fragments: 24 });
+  }
+
+  autoscale(): void {
+    const { world } = this;
+    new NodeStarter(world, world.random.fork("starter"), followLedgers(witnessOf(world.log), 1)).start();
+    this.ok("_cluster", "policy", { policy: { mode: "reactive", scaling: { minNodes: 3, maxNodes: 9 } } });
+  }
+
+  step(): void {
+    this.pass(stepMs);
+    for (const { name, store } of this.world.seatsOf("node"))
+      if (store !== undefined) this.fullest = Math.max(this.fullest, storedBytes(store) / this.sizeOf(name));
+  }
+
+  growTo(rows: number): void {
+    while (this.rows < rows) {
+      this.ok("events", "put", { key: `k${this.rows++}`, doc });
+      this.step();
+    }
+  }
+
+  get outlook(): StorageOutlook {
+    return this.ok("_cluster", "health", {}).storage as StorageOutlook;
+  }
+
+  get holders(): number {
+    return (this.ok("_cluster", "nodes", {}).nodes as Fields[]).filter(({ replicas }) => replicas !== 0).length;
+  }
+
+  assertSound(): void {
+    assert.deepEqual(this.world.thrown, []);
+    assert.ok(this.fullest > 0.6 && this.fullest < 0.85, `the fullest disk reached ${this.fullest}`);
+  }
+}
+
+describe("storage planning in the simulator", function () {
+  this.timeout(180_000);
+  let restoreLimits: () => void;
+  before(() => {
+    restoreLimits = override(limits, { diskFloorBytes: diskBytes / 100, copyFloorBytes: diskBytes / 400 });
+  });
+  after(() => restoreLimits());
+
+  it("predicts when the disks of a fixed cluster fill, also after an election", () => {
+    const cluster = new GrowingCluster(3);
+    const { world } = cluster;
+    cluster.growTo(200);
+    for (const seat of world.seatsOf("control")) world.crash(seat, "by the test");
+    cluster.growTo(220);
+    const [{ fullInMs, historyMs }, predictedAtMs] = [cluster.outlook, world.clock.nowMs];
+    assert.ok(historyMs > 200 * stepMs, `${historyMs} ms of history`);
+    assert.throws(() => cluster.growTo(600), /disk of node n\d is full/);
+    const actualMs = (cluster.rows - 220) * (predictedAtMs / 220);
+    assert.ok(Math.abs(Number(fullInMs) / actualMs - 1) < 0.15, `predicted ${fullInMs} ms; it took ${actualMs} ms`);
+  });
+
+  it("adds nodes before a disk is 85 % full, and scales in only as far as the data fits", () => {
+    const cluster = new GrowingCluster(3);
+    cluster.autoscale();
+    cluster.growTo(200);
+    assert.equal(cluster.holders, 3);
+    cluster.growTo(560);
+    assert.ok(cluster.holders >= 6, `${cluster.holders} nodes`);
+    cluster.assertSound();
+    for (const [rows, nodes] of [
+      [420, 5],
+      [300, 3],
+    ] as const) {
+      while (cluster.rows > rows) cluster.ok("events", "delete", { key: `k${--cluster.rows}` });
+      for (let left = 1500; left > 0 && cluster.holders > nodes; left--) cluster.step();
+      for (let left = 50; left > 0; left--) cluster.step();
+      assert.equal(cluster.holders, nodes);
+      cluster.assertSound();
+    }
+  });
+
+  it("moves replicas off a small disk, and never back", () => {
+    const cluster = new GrowingCluster(4, (node) => (node === "n1" ? diskBytes / 4 : diskBytes));
+    cluster.growTo(300);
+    cluster.assertSound();
+    const moves = cluster.ok("_cluster", "moves", { history: true }).moves as Fields[];
+    assert.ok(moves.some(({ why }) => /^the disk of n1 is 8\d % full$/.test(String(why))));
+    assert.deepEqual(
+      moves.filter(({ to, strategy }) => to === "n1" && strategy !== "leader-only"),
+      [],
+    );
+  });
+});
