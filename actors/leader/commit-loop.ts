@@ -26,6 +26,7 @@ import { recordReports, repairReplicas } from "./replicas.js";
 import { recordReshapes } from "./reshape.js";
 import { scaleNodes } from "./scaling.js";
 import type { LeaderState } from "./state.js";
+import { recordSizes } from "./storage.js";
 import { tasksOf } from "./tasks.js";
 import { leaderTuning } from "./tuning.js";
 
@@ -57,6 +58,7 @@ export function writeNextRecord(state: LeaderState, context: Context): Effects {
     repairReplicas(state, draft, context);
     recordChoice(state, draft, context);
     planAhead(state, draft, context);
+    recordSizes(state, draft, context);
     scaleNodes(state, draft, context);
     recordSightings(state, draft, context);
     recordUnreadable(draft, context);

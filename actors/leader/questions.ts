@@ -13,6 +13,7 @@ import { planReport } from "./planner/report.js";
 import { pendingPropagation } from "./propagation.js";
 import { quotaLines } from "./quotas.js";
 import type { LeaderState } from "./state.js";
+import { storageOutlook } from "./storage.js";
 import { verifyLines } from "./verify.js";
 
 type Answer = Result<Partial<Done>>;
@@ -25,7 +26,10 @@ export function answerQuestion(state: LeaderState, request: AdminRequest, contex
       return ok({ moves: moveLines(state, request.history) });
     case "health": {
       const [leaseMs, log] = [leaseLengths(state.config, view).grantedMs, state.trimmer.coverage(context.wallMs)];
-      return ok({ health: { ...clusterHealth(view, state.sessions), leaseMs, ...(log && { log }) } });
+      const storage = storageOutlook(state, context);
+      return ok({
+        health: { ...clusterHealth(view, state.sessions), leaseMs, ...(log && { log }), ...(storage && { storage }) },
+      });
     }
     case "recovery":
       return ok({ recovery: state.recovery.status(context.nowMs) });
