@@ -66,6 +66,8 @@ const status = z.object({
   progress: progress.optional(),
   /** Sent while the replica needs rows from another one: the chunks received so far, and the last failure. */
   transfer: z.object({ chunks: count, problem: z.string().max(1024).optional() }).optional(),
+  /** Sent by a primary whose written keys grow with time: one of the latest. */
+  tail: bytesSchema.optional(),
   /** The requested split, once it is in the log. */
   cut: z.object({ child: count, at: bytesSchema, lsn: count, hash: bytesSchema }).optional(),
   /** The share of recently sampled load above the split key. */
@@ -93,6 +95,8 @@ const disk = z.object({
   hasReplicas: z.boolean(),
   /** Absent if the store cannot measure it. */
   space: nodeSpaceSchema.optional().catch(undefined),
+  /** Rows that this process has read for copies, catch-ups and comparisons. */
+  rowsRead: count.optional(),
   /** The requested part of the view's snapshot; empty if it cannot be read. */
   part: bytesSchema.optional(),
 });

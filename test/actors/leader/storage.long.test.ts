@@ -5,8 +5,6 @@ import { limits } from "../../../src/config/limits.js";
 import { defaultCopyBounds } from "../../../src/fragment/copy-rate.js";
 import type { StorageOutlook } from "../../../src/health/report.js";
 import type { Fields } from "../../../src/kernel/fields.js";
-import { followLedgers } from "../../sim/check/views.js";
-import { witnessOf } from "../../sim/check/witness.js";
 import { override } from "../../sim/combined/virtual-time.js";
 import { storedBytes } from "../../sim/disk.js";
 import { NodeStarter } from "../../sim/node-starter.js";
@@ -35,8 +33,8 @@ class GrowingCluster extends SimulatedCluster {
 
   autoscale(): void {
     const { world } = this;
-    new NodeStarter(world, world.random.fork("starter"), followLedgers(witnessOf(world.log), 1)).start();
-    this.ok("_cluster", "policy", { policy: { mode: "reactive", scaling: { minNodes: 3, maxNodes: 9 } } });
+    new NodeStarter(world, world.random.fork("starter"), this.views).start();
+    this.ok("_cluster", "setPolicy", { policy: { mode: "reactive", scaling: { minNodes: 3, maxNodes: 9 } } });
   }
 
   step(): void {

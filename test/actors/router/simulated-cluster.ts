@@ -4,12 +4,15 @@ import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
 import { defaultTiming } from "../../../src/config/limits.js";
 import type { Fields } from "../../../src/kernel/fields.js";
+import type { ClusterView } from "../../../src/ledger/view.js";
 import { subjects } from "../../../src/names/subjects.js";
 import { decodeExec } from "../../../src/protocol/exec-codec.js";
 import type { Phase } from "../../../src/query/phase.js";
 import { realCast } from "../../sim/actors.js";
 import type { CacheConditions } from "../../sim/cache.js";
 import type { Cast, Shape } from "../../sim/cast.js";
+import { followLedgers } from "../../sim/check/views.js";
+import { witnessOf } from "../../sim/check/witness.js";
 import { profileOf } from "../../sim/profile.js";
 import { waitFor } from "../../sim/run.js";
 import { Trace } from "../../sim/trace.js";
@@ -18,6 +21,7 @@ import { hash } from "./scripted-world.js";
 
 export class SimulatedCluster {
   readonly world: World;
+  readonly views: () => readonly ClusterView[];
   /** Messages with such a phase time out without reaching the node. */
   loses: (phase: Phase, fragment: number) => boolean = () => false;
   lost = 0;
@@ -32,6 +36,7 @@ export class SimulatedCluster {
       ...changes,
     };
     this.world = new World({ seed: 7, shape, cast, cache, trace: new Trace(undefined) });
+    this.views = followLedgers(witnessOf(this.world.log), shape.partitions);
     const { network } = this.world;
     const ask = network.ask.bind(network);
     network.ask = (from, subject, body, timeoutMs, settle) => {
