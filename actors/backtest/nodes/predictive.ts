@@ -1,0 +1,24 @@
+// Runs the leader's scaling controller in a backtest. A load of 1 is a node's usable capacity, as for every rival.
+
+import type { SpecialCalendar } from "../../../src/forecast/calendar.js";
+import { CalendarIndex } from "../../../src/forecast/calendar.js";
+import { daySlots } from "../../../src/forecast/horizons.js";
+import { SpecialTotal } from "../../../src/forecast/total-history.js";
+import { ScalingController } from "../../../src/scaling/controller.js";
+import type { Conditions, Scaler } from "./model.js";
+
+export function predictiveScaler(
+  { stepMs, startMs, least, most, budget, resize }: Conditions,
+  calendar?: SpecialCalendar,
+): Scaler {
+  const controller = new ScalingController(stepMs);
+  const conditions = { ...resize, nodeLoad: 1, least, most, overloadBudget: budget };
+  const special = calendar && new SpecialTotal({ calendar: new CalendarIndex(calendar), startMs, slotMs: stepMs });
+  const floors = new Float64Array(daySlots);
+  return ({ load, ordered: present, serving, isResizing, storageNodes }) => {
+    controller.observe(load, special?.take(load));
+    floors.fill(storageNodes);
+    return controller.decide(conditions, { present, serving, isResizing, floors, expected: special?.expected() })
+      .wanted;
+  };
+}

@@ -1,0 +1,130 @@
+// Runs the planner on the load history with a model of the cluster, to learn whether scaling pays and what price of
+// overload meets the budget. It then continues slot by slot, whatever the real cluster does.
+
+import { nodesFor, resizeSlots, type ScalingConditions, withinBounds } from "./conditions.js";
+import { DayPlanner } from "./day-plan.js";
+import { ForecastErrors } from "./forecast-errors.js";
+import type { LoadRegression } from "./regression.js";
+import { calmSlots, safeNodes } from "./safety.js";
+import { daySlots, T } from "./settings.js";
+import { SlotRing } from "./slot-ring.js";
+import { cheapestFixed, type Usage } from "./usage.js";
+
+export interface Review {
+  readonly pays: boolean;
+  readonly days: number;
+  readonly scaled: Usage;
+  /** The cheapest fixed cluster that is within the budget, or has no more overload than scaling. */
+  readonly fixed: Usage & { readonly nodes: number };
+}
+
+const reviewEverySlots = 36;
+
+export class Replay {
+  /** The next slot to replay. */
+  next: number;
+  /** Undefined until a day has been replayed. */
+  review: Review | undefined;
+  readonly planner: DayPlanner;
+  /** Looks only as far ahead as affects the first resize, which makes the replay several times faster. */
+  private readonly nearPlanner: DayPlanner;
+  private readonly errors: ForecastErrors;
+  /** Per slot: the nodes that the load needed, those paid for, and 1 if they were overloaded. NaN if not scored. */
+  private readonly needed = new SlotRing();
+  private readonly paid = new SlotRing();
+  private readonly overloaded = new SlotRing();
+  /** The model is resized from one count to the other until `readyAt`. */
+  private from = 0;
+  private to = 0;
+  private readyAt = 0;
+  private calmAt = 0;
+  private peakLoad = 0;
+  /** The overloaded share of roughly the last week. */
+  private recentOverload: number;
+
+  constructor(
+    private readonly regression: LoadRegression,
+    private readonly slotMs: number,
+    /** The conditions at the start. */
+    readonly conditions: ScalingConditions,
+  ) {
+    this.next = Math.max(0, regression.length - (T.win + 1) * daySlots);
+    this.errors = new ForecastErrors(
+      regression,
+      Math.min(daySlots, resizeSlots(conditions, slotMs, 1, 2) + 1 + T.extra),
+    );
+    this.nearPlanner = new DayPlanner(regression, this.errors, slotMs, Math.min(daySlots, 12 + 6 * this.errors.lead));
+    this.planner = T.near ? this.nearPlanner : new DayPlanner(regression, this.errors, slotMs);
+    this.recentOverload = conditions.overloadBudget;
+  }
+
+  /** The cost of an overloaded slot, in node-slots. It rises while the budget is exceeded. */
+  price({ nodeLoad, overloadBudget }: ScalingConditions): number {
+    const correction = Math.min(T.fbmax, Math.max(0.5, (this.recentOverload / overloadBudget) ** T.fb));
+    return Math.max(1, this.peakLoad / nodeLoad) * Math.max(2, (T.price * correction) / overloadBudget);
+  }
+
+  /** Replays up to `slots` further slots. */
+  advance(conditions: ScalingConditions, slots: number): void {
+    for (const end = Math.min(this.regression.length, this.next + slots); this.next < end; this.next++) {
+      const slot = this.next;
+      const load = this.regression.loads.at(slot);
+      this.errors.learn(slot);
+      this.peakLoad = Math.max(load || 0, this.peakLoad * (1 - 1 / (7 * daySlots)));
+      if (!this.errors.isReady) continue;
+      if (this.to === 0) this.to = withinBounds(conditions, nodesFor(conditions, this.peakLoad));
+      this.score(conditions, slot, load);
+      if (!Number.isNaN(load)) this.resize(conditions, slot, load);
+      if (slot % reviewEverySlots === 0) this.review = this.reviewed(conditions, slot + 1);
+    }
+  }
+
+  private score(conditions: ScalingConditions, slot: number, load: number): void {
+    if (slot >= this.readyAt) this.from = this.to;
+    const { from, to } = this;
+    const capacity = from === to ? to : Math.min(from, to) * (1 - conditions.copyShare);
+    const overloaded = Number(load > capacity * conditions.nodeLoad);
+    this.needed.set(slot, nodesFor(conditions, load));
+    this.paid.set(slot, Math.max(from, to));
+    this.overloaded.set(slot, overloaded);
+    // No price would prevent an overload of the largest cluster.
+    if (this.needed.at(slot) <= conditions.most)
+      this.recentOverload += (overloaded - this.recentOverload) / (7 * daySlots);
+    if (overloaded > 0) this.calmAt = slot + calmSlots;
+  }
+
+  private resize(conditions: ScalingConditions, origin: number, load: number): void {
+    if (origin + 1 < this.readyAt) return;
+    const present = withinBounds(conditions, this.to);
+    const [first] = this.nearPlanner.plan({ conditions, origin, present, price: this.price(conditions) });
+    const planned = first?.inSlots === 0 ? first.nodes : present;
+    const safe = safeNodes(nodesFor(conditions, load), present);
+    this.from = present;
+    this.to = withinBounds(conditions, Math.max(planned, safe, origin < this.calmAt ? present : 0));
+    if (this.to !== present) this.readyAt = origin + 1 + resizeSlots(conditions, this.slotMs, present, this.to);
+  }
+
+  private reviewed(conditions: ScalingConditions, end: number): Review | undefined {
+    const first = Math.max(0, end - T.win * daySlots);
+    const needed = this.needed.sorted(first, end);
+    if (needed.length < daySlots) return undefined;
+    let paid = 0;
+    let overloaded = 0;
+    for (let slot = first; slot < end; slot++) {
+      if (Number.isNaN(this.needed.at(slot))) continue;
+      paid += this.paid.at(slot);
+      overloaded += this.overloaded.at(slot);
+    }
+    const scaled = { nodeHours: (paid * this.slotMs) / 3_600_000, overloadShare: overloaded / needed.length };
+    const fixed = cheapestFixed(
+      needed,
+      Math.max(conditions.overloadBudget, scaled.overloadShare),
+      conditions,
+      this.slotMs,
+    );
+    const pays = T.force
+      ? T.force > 0
+      : scaled.nodeHours <= fixed.nodeHours * (1 - (this.review?.pays === true ? T.off : T.on));
+    return { pays, days: needed.length / daySlots, scaled, fixed };
+  }
+}
