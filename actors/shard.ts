@@ -25,7 +25,7 @@ import { createComponents } from "./shard/components.js";
 import { onChunksRead, onCopyRequest } from "./shard/copy-source.js";
 import { armExpiry } from "./shard/deadlines.js";
 import { deliverInOrder, onNextDelivery } from "./shard/deliveries.js";
-import { onDigest, onDigestRequest } from "./shard/digest.js";
+import { alignDigests, onDigest, onDigestRequest } from "./shard/digest.js";
 import { diskFullFault } from "./shard/disk-space.js";
 import { demote, onAppended, onSharedAppended } from "./shard/flight.js";
 import { checkLogEnd, drainBuffer, onFollowTimer, onTailRecord, readAhead, rebuild, resync } from "./shard/follow.js";
@@ -220,6 +220,7 @@ function onCheckpoint(state: ShardState, context: Context): Effects {
 function onAssign(state: ShardState, assignment: Assignment, context: Context): Effects {
   const { table = state.config.table } = assignment;
   if (table !== state.config.table) state.config = { ...state.config, table };
+  alignDigests(state, assignment);
   const { indexes, epoch } = state.assignment;
   const mayDiffer = assignment.indexes !== indexes || (epoch === 0 && state.replica.indexes.length > 0);
   const adjusted = mayDiffer ? adjustIndexes(state) : none;
@@ -338,8 +339,6 @@ function onPeer(
   context: Context,
 ): Effects {
   switch (request.kind) {
-    case "copy":
-      return onCopyRequest(state, request, from);
     case "window":
       return afterLoad(state, sourcePlan(state, request), forReplication, context, () =>
         onWindowRequest(state, request, from),
@@ -362,6 +361,8 @@ function onPeer(
     case "position":
       state.promisedEpoch = Math.max(state.promisedEpoch, request.epoch);
       return [{ kind: "reply", to: from, body: positionAnswer(state) }];
+    default:
+      return onCopyRequest(state, request, from);
   }
 }
 

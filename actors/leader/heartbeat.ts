@@ -13,6 +13,7 @@ import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import type { Heartbeat, HeartbeatAnswer, Renewal } from "../../src/protocol/control.js";
 import { leaseLengths } from "./lease-length.js";
 import { isOutdated } from "./members.js";
+import { takeComparisons } from "./moves/digests.js";
 import { answerQuotas } from "./quotas.js";
 import type { Session } from "./sessions.js";
 import type { LeaderState } from "./state.js";
@@ -78,9 +79,8 @@ export function answerRenewal(state: LeaderState, renewal: Renewal, context: Con
 function grant(state: LeaderState, session: Session, timeMs: number, { nowMs }: Context): HeartbeatAnswer {
   invariant(state.leadership.kind === "leading" && state.lease.holds(nowMs), "only the leader grants leases");
   const checkpoint = [...session.checkpoint];
-  const verify = [...session.verify];
+  const verify = takeComparisons(state.tail.view, session);
   session.checkpoint.clear();
-  session.verify.clear();
   const leaseMs = leaseLengths(state.config, state.tail.view).grantedMs;
   invariant(session.leaseUntilMs > nowMs + leaseMs, "a lease ends later for the leader than for its node");
   return answer(state, { timeMs, leaseMs, wantAll: !session.hasReportStarted, checkpoint, verify });

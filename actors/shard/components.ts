@@ -131,8 +131,10 @@ export interface Feed {
 /** Replica comparison, repair and log scrubbing. */
 export interface Checks {
   wantVerify: boolean;
-  /** The latest `verify` record that was the first of its move. */
+  /** The latest `verify` record that compared only the source and destination of a move. */
   paired: { readonly move: number; readonly lsn: number } | undefined;
+  /** The last move whose source and destination had different digests. */
+  mismatchedMove: number | undefined;
   /** This replica's digests as of the last `verify` record. */
   digest: DigestRun | undefined;
   /** The primary's running comparison of replicas. */
@@ -196,8 +198,6 @@ export interface Indexing {
   rows: number;
   /** Descriptions of uniqueness violations, by index. */
   readonly duplicates: Map<number, string>;
-  /** This step clears rows without their index entries. */
-  leavesOrphans: boolean;
 }
 
 /** A primary's count of its rows below `cursor`, or of all rows once `cursor` is undefined; see `recount.ts`. */
@@ -211,7 +211,7 @@ export interface Recount {
 /** Counts the rows and bytes that a split will give away. Concurrent writes below `cursor` adjust the count. */
 export interface SplitCount {
   readonly child: FragmentId;
-  /** The split key. It is undefined during the search for the median, which is `left` rows ahead. */
+  /** The split key. It is undefined during the search for the median, which is `left` bytes ahead. */
   at: Position | undefined;
   left: number;
   cursor: Position;
@@ -280,6 +280,7 @@ export function createComponents(bounds: CopyBounds): Components {
     checks: {
       wantVerify: false,
       paired: undefined,
+      mismatchedMove: undefined,
       digest: undefined,
       comparison: undefined,
       verified: undefined,
@@ -326,7 +327,6 @@ function createIndexing(): Indexing {
     written: new Map(),
     read: new Map(),
     sweep: undefined,
-    leavesOrphans: false,
     rows: 0,
     duplicates: new Map(),
   };

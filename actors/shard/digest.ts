@@ -1,13 +1,18 @@
 // Computes a replica's digests as of the latest `verify` record and serves them to peers.
 // Only complete replicas have digests. They are kept until the next `verify` record or a timeout.
-// At the first `verify` record of a move, only its source and destination compute them.
+// - At a quick `verify` record, only the source and destination of the move do, from their maintained digests. Before
+//   cluster version 4, those two scan their rows at the move's first record instead.
+// - A scan also checks the maintained digests, and has the store rebuild the wrong ones.
 
 import * as z from "zod";
+import { supports } from "../../src/config/versions.js";
 import { type DigestRequest, type DigestTree, digestJob, partsOf } from "../../src/fragment/digest.js";
+import { rowRange } from "../../src/fragment/layout.js";
+import type { FragmentRecord } from "../../src/fragment/record.js";
 import { isCompleteReplica } from "../../src/fragment/replica.js";
 import type { Effects, ReplyTo, Ticket, WorldMessage } from "../../src/kernel/effect.js";
 import type { DigestAnswer, PeerAnswer, PeerRequest } from "../../src/protocol/peer.js";
-import type { ShardState } from "./state.js";
+import type { Assignment, ShardState } from "./state.js";
 import { wake } from "./timers.js";
 import { shardTuning } from "./tuning.js";
 
@@ -20,6 +25,8 @@ const treeSchema = z.object({
   leaves: z.array(z.object({ from: bytes, digest: z.string() })),
   window: z.string(),
   counts: z.string(),
+  wrongBuckets: z.array(z.object({ from: bytes, to: bytes })),
+  rowsRead: z.number(),
 }) satisfies z.ZodType<DigestTree>;
 
 /** The time that the digests of a fragment of this size may take. */
@@ -27,13 +34,24 @@ export function digestTimeoutMs(sizeBytes: number): number {
   return Math.max(0, sizeBytes) / minBytesPerMs;
 }
 
-/** Starts computing digests. Call right after applying the `verify` record at `lsn`. */
-export function startDigest(state: ShardState, record: { readonly lsn: number } | number): Effects {
-  const lsn = typeof record === "number" ? record : record.lsn;
+/** Has the store maintain the digest of this replica's range. */
+export function alignDigests({ replica, wiring }: ShardState, assignment: Assignment): void {
+  if (supports(assignment, "rangeDigests")) wiring.store.digests?.align(rowRange(replica.prefix, replica.range));
+}
+
+/** Whether the primary's next `verify` record is a quick one. */
+export function isQuickComparison({ assignment, checks }: ShardState): boolean {
+  const { pair } = assignment;
+  return pair !== undefined && pair.move !== checks.mismatchedMove && supports(assignment, "rangeDigests");
+}
+
+/** Starts computing digests. Call right after applying the `verify` record. */
+export function startDigest(state: ShardState, { lsn, isQuick }: FragmentRecord): Effects {
   state.checks.digest = undefined;
   const { mode, assignment, checks } = state;
   const { pair } = assignment;
-  if (pair !== undefined && pair.move !== checks.paired?.move) {
+  const isPaired = isQuick || (!supports(assignment, "rangeDigests") && pair?.move !== checks.paired?.move);
+  if (pair !== undefined && isPaired) {
     checks.paired = { move: pair.move, lsn };
     if (!pair.nodes.includes(state.config.node)) return [];
   }
@@ -41,11 +59,16 @@ export function startDigest(state: ShardState, record: { readonly lsn: number } 
   if (readsUp || !isCompleteReplica(state.replica)) return [];
   const ticket = state.tickets.next();
   state.checks.digest = { lsn, ticket, tree: undefined };
-  const input: DigestRequest = { fragment: state.config.fragment, lsn };
+  const input: DigestRequest = { fragment: state.config.fragment, lsn, ...(isQuick && { sumOf: sumSource(state) }) };
   return [
     { kind: "compute", job: digestJob, input, ticket, onStore: true },
     wake("digest", ttlMs + digestTimeoutMs(state.replica.bytes)),
   ];
+}
+
+/** Maintained digests do not show damage on the disk, so a destination that will be the only replica reads its rows. */
+function sumSource({ assignment: { peers, pair }, config }: ShardState): DigestRequest["sumOf"] {
+  return peers.length <= 1 && pair?.nodes[0] !== config.node ? "rows" : "buckets";
 }
 
 /** Returns false for a stale result. */
@@ -59,7 +82,16 @@ export function onDigest(
   const tree = outcome.ok ? treeSchema.safeParse(outcome.output) : undefined;
   if (tree?.success === true && tree.data.lsn === run.lsn) run.tree = tree.data;
   else state.checks.digest = undefined;
+  state.wiring.shared.rowsRead += run.tree?.rowsRead ?? 0;
+  rebuildWrongBuckets(state, run.tree?.wrongBuckets ?? []);
   return true;
+}
+
+function rebuildWrongBuckets({ wiring, config, deferred }: ShardState, wrong: DigestTree["wrongBuckets"]): void {
+  if (wrong.length === 0) return;
+  for (const rows of wrong) wiring.store.digests?.rebuild(rows);
+  const fields = { fragment: config.fragment, ranges: wrong.length };
+  deferred.push({ kind: "log", level: "warn", event: "digestsWrong", fields });
 }
 
 export function forgetDigest(state: ShardState): Effects {

@@ -154,7 +154,7 @@ function onStored(state: ShardState, flight: Flight, seq: number): Effects {
   if (flight.answers.length > 0) effects.push(report(state, flight.answers));
   const { mode } = state;
   if (mode.kind === "opening" && record.epoch === mode.epoch) effects.push(...startServing(state, record));
-  if (mode.kind === "serving" && record.kind === "verify") effects.push(...startComparison(state));
+  if (mode.kind === "serving" && record.kind === "verify") effects.push(...startComparison(state, record));
   // The next record must see this commit, which becomes visible in the next step.
   if (record.kind !== "data" || hasMoreToLog(state))
     effects.push({ kind: "tell", to: state.config.self, message: { kind: "pump" } });

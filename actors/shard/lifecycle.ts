@@ -123,6 +123,7 @@ const componentRules: { readonly [Name in Composite]: Record<keyof Components[Na
     wantVerify: whileServing,
     verified: whileServing,
     paired: keep,
+    mismatchedMove: keep,
     // A repair outlasts the demotion and the copy that it causes.
     damage: keep,
     // A scrub checks the role after each read.
@@ -158,7 +159,6 @@ const componentRules: { readonly [Name in Composite]: Record<keyof Components[Na
     rows: keep,
     // A duplicate aborts the build, even if its rows have since moved.
     duplicates: keep,
-    leavesOrphans: keep,
   },
   claims: {
     // A backfill records its range. It continues after a split and restarts after a merge.

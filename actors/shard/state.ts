@@ -49,10 +49,11 @@ import type { Done, Loaded, LoadRequest, WorkSink } from "./jobs.js";
 import type { LockView } from "./lock-table.js";
 import type { OpeningTurns } from "./opening-turns.js";
 import type { ScanScheduler } from "./scan-scheduler.js";
+import type { SharedCopyState } from "./shared-copies.js";
 import type { ShardTickets } from "./tickets.js";
 
 /** State that a node and its shards share and access synchronously. */
-export interface SharedState {
+export interface SharedState extends SharedCopyState {
   /** Lease expiry by control partition, on the host's monotonic clock. Written by the node. */
   readonly leaseUntilMs: number[];
   /** The epoch of each shard's latest reassignment, which may still be in its mailbox. Written by the node. */

@@ -3,9 +3,10 @@
 // - Repair needs a majority of all replicas, not just of those that replied. Otherwise only an incident is raised.
 // - An outvoted replica is copied again. An outvoted primary first loses its role to a member of the majority.
 // - Replicas that time out are left out of the result.
-// - The first comparison of a move involves only its source and destination (see `digest.ts`).
+// - A move compares only its source and destination (see `digest.ts`), unless they have differed.
 
 import { maxDifferences, narrow, startSearch } from "../../src/fragment/digest.js";
+import type { FragmentRecord } from "../../src/fragment/record.js";
 import { emptyBytes } from "../../src/kernel/bytes.js";
 import type { AskOutcome, Effect, Effects, Ticket } from "../../src/kernel/effect.js";
 import { type NodeId, subjects } from "../../src/names/subjects.js";
@@ -31,10 +32,11 @@ export function wantComparison(state: ShardState): Effects {
 }
 
 /** Starts comparing replicas, once the primary has stored and applied its `verify` record. */
-export function startComparison(state: ShardState): Effects {
+export function startComparison(state: ShardState, { lsn, isQuick }: FragmentRecord): Effects {
   const peers = new Map<NodeId, PeerDigest>();
-  const { lsn } = state.replica;
   const pair = state.checks.paired?.lsn === lsn ? state.assignment.pair?.nodes : undefined;
+  // The move has ended meanwhile. A vote needs scans, because a maintained digest may be wrong while its rows are not.
+  if (isQuick && pair === undefined) return giveUp(state);
   for (const peer of state.assignment.livePeers)
     if (pair?.includes(peer) !== false) peers.set(peer, { ticket: 0, answer: undefined, done: false });
   const sinceMs = state.stepAtMs;
@@ -188,15 +190,17 @@ function evaluate(state: ShardState, run: Comparison): Effects {
 
 /**
  * Compares the source and destination of a move. If they differ, no result is reported, because two replicas cannot show
- * which is wrong. The leader then requests another comparison, which includes all replicas.
+ * which is wrong. The leader then requests another comparison, in which all replicas scan their rows.
  */
 function evaluatePair(state: ShardState, run: Comparison, pair: readonly NodeId[]): Effects {
   const own = state.config.node;
   const tree = state.checks.digest?.tree;
   if ((pair.includes(own) && tree === undefined) || [...run.peers.values()].some((peer) => !peer.done)) return [];
   const [first, second] = pair.map((node) => (node === own ? tree : run.peers.get(node)?.answer)?.root);
-  if (first === undefined || first !== second) return giveUp(state);
-  return finish(state, run, { agree: pair, odd: [], majority: false });
+  if (first === undefined || second === undefined) return giveUp(state);
+  if (first === second) return finish(state, run, { agree: pair, odd: [], majority: false });
+  state.checks.mismatchedMove = state.checks.paired?.move;
+  return giveUp(state);
 }
 
 function voteOf(state: ShardState, run: Comparison, ownRoot: string): Vote {

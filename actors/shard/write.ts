@@ -26,6 +26,7 @@ import {
 } from "./answer.js";
 import { exchangeRule, withoutClaims } from "./claims.js";
 import { nextStampMs, nextTimeMs, submitMark } from "./control-records.js";
+import { isQuickComparison } from "./digest.js";
 import type { GrowthGuard } from "./growth.js";
 import { growthGuard } from "./growth-guard.js";
 import { storeForBatch } from "./indexes.js";
@@ -146,7 +147,14 @@ function checkpoint(state: ShardState, epoch: number, context: Context): Effects
 /** Logs a replica comparison ahead of queued writes, because constant load would otherwise starve it. */
 function verify(state: ShardState, epoch: number, context: Context): Effects {
   state.checks.wantVerify = false;
-  return submitMark(state, "verify", epoch, state.replica.seq, context);
+  return submitMark(
+    state,
+    "verify",
+    epoch,
+    state.replica.seq,
+    context,
+    isQuickComparison(state) ? { isQuick: true } : {},
+  );
 }
 
 function nextBatch(state: ShardState, { nowMs }: Context, watch: GrowthGuard | undefined): Batch {

@@ -7,7 +7,6 @@
 // - A snapshot contains exactly the commits made before it was requested. Later ones stay in the overlay until
 //   `release`, or for at most `holdMs`.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { limits } from "../../src/config/limits.js";
 import type { Space } from "../../src/fragment/store.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
@@ -26,6 +25,7 @@ import { salvageIn } from "./salvage.js";
 import { fileStatsOf } from "./stats.js";
 import { deadline } from "./transactions.js";
 import { tuning } from "./tuning.js";
+import { Upkeep } from "./upkeep.js";
 import type { Writer } from "./writer.js";
 
 /**
@@ -74,7 +74,6 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
   let busy = false;
   /** A flush became due during other work on the file. */
   let isOverdue = false;
-  let sweeping: Promise<void> | undefined;
   /** While a compaction replaces the file, the snapshot requests that wait for it. */
   let afterSwap: ((snapshot: Snapshot | Fault) => void)[] | undefined;
   let timer: NodeJS.Timeout | undefined;
@@ -90,6 +89,7 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
   let onSpace: (isFull: boolean) => void = () => undefined;
   const freeBytes = freeSpaceOf(dir);
   const compactor = new Compactor({ dir, writer, exclusively, unobserved, breakDown }, startup.compaction);
+  const upkeep = new Upkeep({ writer, exclusively, breakDown, isStopped: () => closing || failure !== undefined });
   const overlay = (): readonly Layer[] => (writer.cleared.empty ? layers : [writer.cleared, ...layers]);
   const prefetcher = new Prefetcher(() => writer.disk, overlay);
 
@@ -177,27 +177,8 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
       else breakDown(error);
     }
     resume();
-    startSweep();
+    upkeep.start();
     prefetcher.refresh().catch(breakDown);
-  }
-  function startSweep(): void {
-    if (!writer.needsSweep) return;
-    sweeping ??= sweep().finally(() => {
-      sweeping = undefined;
-    });
-  }
-  async function sweep(): Promise<void> {
-    const { sweepPauseMs, sweepRetryMs } = tuning.background;
-    while (writer.needsSweep && !closing && failure === undefined) {
-      try {
-        await writer.prepareSweep();
-        await exclusively(async () => failure ?? (await writer.sweep()));
-        await sleep(sweepPauseMs);
-      } catch (error) {
-        if (isOutOfSpace(error, dir)) await sleep(sweepRetryMs);
-        else breakDown(error);
-      }
-    }
   }
   function occupy(): void {
     invariant(!busy, "the store's file has one writer at a time");
@@ -285,7 +266,7 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
   writer.disk.keepReader();
   if (startup.copy === "discarded") compactor.interrupted();
   else if (startup.copy !== undefined) compactor.resume(startup.copy);
-  startSweep();
+  upkeep.start();
   return {
     store: {
       get: (key) => getIn(writer.disk, overlay(), key),
@@ -296,6 +277,7 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
       io: () => io.counters(),
       needsBackpressure,
       compression: context.zstd,
+      digests: writer.digests.control(() => upkeep.start()),
       allowCompression() {
         writer.mayCompress = true;
       },
@@ -361,7 +343,7 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
       abandoned = !flush;
       clearTimeout(timer);
       const limit = deadline(closeTimeoutMs);
-      await Promise.race([Promise.all([compactor.stop(), sweeping]), limit.reached]);
+      await Promise.race([Promise.all([compactor.stop(), upkeep.ended()]), limit.reached]);
       await Promise.race([writing, limit.reached]);
       if (flush && failure === undefined) begin();
       await Promise.race([writing, limit.reached]);

@@ -9,6 +9,7 @@ import { rowKeyspace } from "../../src/fragment/layout.js";
 import { type Bytes, byteText } from "../../src/kernel/bytes.js";
 import type { StoreSpan, StoreWrite } from "../../src/kernel/effect.js";
 import { checksumBytes, writeChecksum } from "./checksum.js";
+import type { StoreDigests } from "./digests.js";
 import type { Disk } from "./disk.js";
 import { type EntryTable, hashOfKey } from "./entry-table.js";
 import { bookkeeping, compressedFormat, convertedMark, packCleared, packRedo, unpackRedo } from "./identity.js";
@@ -37,7 +38,10 @@ export class Writer {
   private hasClearedRows = false;
 
   /** Compaction replaces `disk`. */
-  constructor(public disk: Disk) {
+  constructor(
+    public disk: Disk,
+    readonly digests: StoreDigests,
+  ) {
     this.isConverted = disk.db.doesExist(bookkeeping.converted);
   }
 
@@ -49,8 +53,13 @@ export class Writer {
     return !this.isMidBatch && (!this.cleared.empty || this.hasClearedRows);
   }
 
+  get needsScan(): boolean {
+    return !this.isMidBatch && this.digests.buckets.hasWork;
+  }
+
   /** Finishes the batch that a crash interrupted, and restores `cleared`. */
   async recover(): Promise<void> {
+    await this.digests.load(this);
     const redo = this.disk.db.get(bookkeeping.redo);
     if (redo === undefined) return;
     this.isMidBatch = true;
@@ -78,12 +87,14 @@ export class Writer {
       for (; deletions.length === tuning.clearSlice; deletions = await this.deletionsIn(emptied))
         await this.commit(deletions);
     }
-    // LMDB would read the pages that it changes one after another.
+    // LMDB would read the pages that it changes one after another. Digests also need the old values.
     await this.disk.loader.load(
       changes.map(({ key }) => key),
-      { keysOnly: true },
+      { keysOnly: !this.digests.buckets.isActive },
     );
-    await this.commitWithCleared([...deletions, ...changes], subtract(deferred, emptied));
+    const buckets = await this.digests.update(this, layer);
+    await this.commitWithCleared([...deletions, ...changes, ...buckets], subtract(deferred, emptied));
+    this.digests.committed();
     this.hasClearedRows ||= layer.clears.some(({ from }) => from.charCodeAt(0) === rowKeyspace);
   }
 
@@ -101,6 +112,14 @@ export class Writer {
     const last = deletions[tuning.clearSlice - 1];
     const left = last === undefined ? [] : subtract(this.cleared.clears, [{ from: "", to: byteText(last.key) }]);
     await this.commitWithCleared(deletions, left);
+  }
+
+  /** Computes the digest of one key range from its rows. */
+  async scan(): Promise<void> {
+    if (!this.needsScan) return;
+    const buckets = await this.digests.scan(this);
+    if (buckets.length > 0) await this.commit(buckets);
+    this.digests.committed();
   }
 
   /** Runs one transaction. The values are in their stored form. */

@@ -5,13 +5,15 @@
 // - Comparison is top-down: each differing range is divided into at most `fanOut` parts, down to leaves.
 
 import { compareBytes } from "../kernel/bytes.js";
+import type { StoreClear } from "../kernel/effect.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
 import type { FragmentId } from "../names/subjects.js";
 import type { Position, PositionRange } from "../table/table.js";
 import { createIncrementalHash, type IncrementalHash } from "./incremental-hash.js";
 import { metadataKey, positionOfRowKey, rowRange, windowRange } from "./layout.js";
-import { decodeReplicaMetadata, isCompleteReplica } from "./replica.js";
+import { BucketAudit, bucketsIn, rangeDigest } from "./range-digests.js";
+import { decodeReplicaMetadata, isCompleteReplica, type Replica } from "./replica.js";
 import { type Store, walk } from "./store.js";
 
 /** Name of the job that computes a `DigestTree` on a node's store. */
@@ -26,6 +28,8 @@ export interface DigestRequest {
   readonly fragment: FragmentId;
   /** The replica must be at exactly this LSN. */
   readonly lsn: number;
+  /** Asks for a single leaf with the additive digest (`range-digests.ts`). Both sources give the same root. */
+  readonly sumOf?: "buckets" | "rows" | undefined;
 }
 
 /** A leaf of the hash tree, which covers the rows from `from` up to the next leaf. */
@@ -44,6 +48,9 @@ export interface DigestTree {
   readonly window: string;
   /** The replica's recorded rows, bytes and epoch. */
   readonly counts: string;
+  /** The row keys whose maintained digests differ from the rows that were read. */
+  readonly wrongBuckets: readonly StoreClear[];
+  readonly rowsRead: number;
 }
 
 /** The digest of the leaves from `from` up to the next part. `leaf` is set if it cannot be subdivided. */
@@ -53,10 +60,10 @@ export interface Part {
   readonly leaf: boolean;
 }
 
-/** Scans the replica, polling `stopped` at each leaf. UNAVAILABLE if it is incomplete or at another LSN. */
+/** Polls `stopped` while it reads rows. UNAVAILABLE if the replica is incomplete or at another LSN. */
 export function digestTree(
   store: Store,
-  { fragment, lsn }: DigestRequest,
+  { fragment, lsn, sumOf }: DigestRequest,
   hash: Hash,
   stopped: () => boolean = () => false,
 ): Result<DigestTree> {
@@ -64,13 +71,31 @@ export function digestTree(
   const replica = stored === undefined ? undefined : decodeReplicaMetadata(fragment, stored);
   if (replica === undefined || replica.lsn !== lsn || !isCompleteReplica(replica))
     return fail("UNAVAILABLE", `the local replica of fragment ${fragment} is incomplete or not at LSN ${lsn}`);
+  const rows =
+    sumOf === undefined ? scanRows(store, replica, hash, stopped) : sumRows(store, replica, sumOf, hash, stopped);
+  if (stopped()) return fail("UNAVAILABLE", "the host is stopping");
+  const incremental = createIncrementalHash(hash);
+  const window = windowDigest(store, fragment, incremental);
+  const counts = `${replica.rows} rows, ${replica.bytes} bytes, epoch ${replica.epoch}`;
+  incremental.update(replica.hash);
+  incremental.text(counts);
+  incremental.text(window);
+  return ok({ lsn, root: digestOf(rows.leaves, incremental), window, counts, ...rows });
+}
+
+type RowDigests = Pick<DigestTree, "leaves" | "wrongBuckets" | "rowsRead">;
+
+function scanRows(store: Store, replica: Replica, hash: Hash, stopped: () => boolean): RowDigests {
   const incremental = createIncrementalHash(hash);
   const leaves: Leaf[] = [];
   const mask = 2 ** bitsFor(replica.rows) - 1;
-  const { from, to } = rowRange(replica.prefix, replica.range);
+  const rows = rowRange(replica.prefix, replica.range);
+  const audit = new BucketAudit(bucketsIn(store, rows), hash);
+  let rowsRead = 0;
   let start = replica.range.from;
-  walk(store, from, to, (entry, keyLength) => {
-    const position = positionOfRowKey(entry.subarray(0, keyLength));
+  walk(store, rows.from, rows.to, (entry, keyLength) => {
+    const key = entry.subarray(0, keyLength);
+    const position = positionOfRowKey(key);
     if ((hash.h32(position) & mask) === 0 && compareBytes(position, start) !== 0) {
       leaves.push({ from: start, digest: incremental.digest() });
       start = new Uint8Array(position);
@@ -78,16 +103,26 @@ export function digestTree(
     }
     incremental.update(position);
     incremental.update(entry.subarray(keyLength));
+    audit.visit(entry, key);
+    rowsRead++;
     return true;
   });
-  if (stopped()) return fail("UNAVAILABLE", "the host is stopping");
   leaves.push({ from: start, digest: incremental.digest() });
-  const window = windowDigest(store, fragment, incremental);
-  const counts = `${replica.rows} rows, ${replica.bytes} bytes, epoch ${replica.epoch}`;
-  incremental.update(replica.hash);
-  incremental.text(counts);
-  incremental.text(window);
-  return ok({ lsn, root: digestOf(leaves, incremental), leaves, window, counts });
+  return { leaves, wrongBuckets: audit.wrong, rowsRead };
+}
+
+function sumRows(
+  store: Store,
+  { prefix, range }: Replica,
+  sumOf: DigestRequest["sumOf"],
+  hash: Hash,
+  stopped: () => boolean,
+): RowDigests {
+  const rows = rowRange(prefix, range);
+  const buckets = sumOf === "buckets" ? bucketsIn(store, rows) : [];
+  const total = rangeDigest(store, rows, buckets, hash, stopped);
+  const rowsRead = buckets.reduce((left, { digest }) => left - digest.rows, total.rows);
+  return { leaves: [{ from: range.from, digest: total.text }], wrongBuckets: [], rowsRead };
 }
 
 function windowDigest(store: Store, fragment: FragmentId, incremental: IncrementalHash): string {

@@ -31,6 +31,8 @@ import { SectionReader, sectionsBytes, writeSections } from "./sections.js";
 export type RecordKind = (typeof kinds)[number];
 /** The index of each kind is its code in a record. */
 const kinds = ["data", "epoch", "checkpoint", "rebase", "verify", "split", "seal", "absorb", "redirect"] as const;
+/** The code of a `verify` record with `isQuick`. */
+const quickVerifyCode = 9;
 
 /** A change of one row or lock entry. Without a document it is a deletion. */
 export interface RowChange {
@@ -69,6 +71,8 @@ export interface FragmentRecord {
   readonly mark?: Mark | undefined;
   /** If set, later records may share log messages with other fragments. Such a record is called an anchor. */
   readonly continuation?: Continuation | undefined;
+  /** Set in a `verify` record that asks for the maintained digests instead of a scan. From cluster version 4. */
+  readonly isQuick?: true;
   /** This record's own hash. */
   readonly hash: Bytes;
 }
@@ -147,7 +151,7 @@ export function encodeRecord(record: RecordBody, hash: Hash): { readonly bytes: 
   const flags =
     continuationFlags(record.continuation) | (tagged ? taggedFlag : 0) | (record.timeMs === undefined ? 0 : timedFlag);
   view.setUint32(0, magic);
-  view.setUint8(4, kinds.indexOf(record.kind) | flags);
+  view.setUint8(4, (record.isQuick ? quickVerifyCode : kinds.indexOf(record.kind)) | flags);
   view.setUint8(5, record.writer.length);
   view.setUint16(6, marks.length);
   view.setFloat64(8, record.fragment);
@@ -196,11 +200,13 @@ export function decodeRecord(bytes: Bytes, hash: Hash): Result<FragmentRecord> {
   if (end < headBytes + 1 || view.getUint32(0) !== magic) return fail("UNDECODABLE", "not a log record");
   if (view.getBigUint64(end) !== hash.h64(bytes.subarray(0, end)))
     return fail("UNDECODABLE", "the record's checksum does not match");
-  const kind = kinds[view.getUint8(4) & ~(anchorFlag | taggedFlag | replicaSetFlag | timedFlag)];
+  const code = view.getUint8(4) & ~(anchorFlag | taggedFlag | replicaSetFlag | timedFlag);
+  const kind = code === quickVerifyCode ? "verify" : kinds[code];
   if (kind === undefined)
     return fail("UNDECODABLE", "the record has an unknown type; it may have been written by a newer version");
   try {
-    return ok(readBody(bytes, view, kind, end));
+    const record = readBody(bytes, view, kind, end);
+    return ok(code === quickVerifyCode ? { ...record, isQuick: true } : record);
   } catch (error) {
     if (error instanceof RangeError) return fail("UNDECODABLE", `the record is malformed: ${error.message}`);
     throw error;

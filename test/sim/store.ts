@@ -1,10 +1,15 @@
 // A node's simulated store: a sorted map whose commits are visible at once and durable after a flush.
 // - A crash undoes all commits that are not durable, newest first.
 // - `committed` is sent only for durable commits, in order.
+// - Range digests change with each commit, and each flush runs one of their background scans.
 
 import { deflateRawSync, inflateRawSync } from "node:zlib";
+import { allRows, DigestBuckets } from "../../src/fragment/digest-buckets.js";
+import { isRowKey } from "../../src/fragment/layout.js";
+import { bucketRange } from "../../src/fragment/range-digests.js";
 import type { Compression, Space, Store, StoreEntry, StoreIncident } from "../../src/fragment/store.js";
 import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
+import { testHash } from "../hash.js";
 
 interface Undo {
   readonly key: string;
@@ -42,7 +47,11 @@ export const simCompression: Compression = {
   expand: (bytes) => new Uint8Array(inflateRawSync(bytes)),
 };
 
+/** Small, so that buckets are often divided and merged. */
+const bucketSize = { rows: 6, bytes: 512 * 1024 };
+
 export class SimStore implements Store {
+  readonly digests = new DigestBuckets(testHash, bucketSize);
   private values = new Map<string, Uint8Array>();
   private keys: string[] = [];
   private pending: Pending[] = [];
@@ -126,7 +135,10 @@ export class SimStore implements Store {
   /** Applies one transaction. The next flush calls `durable`. */
   commit(writes: readonly StoreWrite[], clears: readonly StoreClear[], durable: (() => void) | undefined): void {
     const undo: Undo[] = [];
+    const { digests } = this;
+    digests.applyRequests();
     for (const { from, to } of clears) {
+      if (digests.isActive) digests.clear({ from, to });
       const low = this.find(spell(from));
       const high = this.find(spell(to));
       for (const key of this.keys.splice(low, Math.max(0, high - low))) {
@@ -136,17 +148,39 @@ export class SimStore implements Store {
       }
     }
     for (const { key, value } of writes) {
-      const name = spell(key);
-      undo.push({ key: name, before: this.values.get(name), flip: this.damage.get(name) });
-      this.mended(name);
-      this.set(name, value === undefined ? undefined : value.slice());
+      if (digests.isActive && isRowKey(key))
+        digests.write(key, value, () => (this.damage.has(spell(key)) ? new Uint8Array() : this.get(key)));
+      undo.push(this.write({ key, value }));
     }
+    for (const write of digests.takeWrites()) undo.push(this.write(write));
     this.pending.push({ undo, durable });
     this.commits++;
   }
 
+  private write({ key, value }: StoreWrite): Undo {
+    const name = spell(key);
+    const undo = { key: name, before: this.values.get(name), flip: this.damage.get(name) };
+    this.mended(name);
+    this.set(name, value?.slice());
+    return undo;
+  }
+
+  private scanBucket(): void {
+    const scan = this.digests.nextScan();
+    if (scan !== undefined) for (const row of this.salvage(scan.span.from, scan.span.to)) if (!scan.visit(row)) break;
+    scan?.end();
+    this.digests.applyRequests();
+    for (const write of this.digests.takeWrites()) this.write(write);
+  }
+
+  private reopenDigests(): void {
+    const { from, to } = bucketRange(allRows);
+    this.digests.load(this.salvage(from, to));
+  }
+
   /** Makes all commits durable. */
   flush(): void {
+    if (this.digests.hasWork) this.scanBucket();
     const done = this.pending;
     this.pending = [];
     for (const { durable } of done) durable?.();
@@ -164,6 +198,7 @@ export class SimStore implements Store {
         }
       }
     this.pending = [];
+    this.reopenDigests();
   }
 
   /** A copy of what is on the disk now, unflushed commits included (call after `crash` or `flush`). */
@@ -178,6 +213,7 @@ export class SimStore implements Store {
     this.keys = [...this.values.keys()].sort(byteOrder);
     this.pending = [];
     for (const key of [...this.damage.keys()]) this.mended(key);
+    this.reopenDigests();
   }
 
   wipe(storeId: string): void {

@@ -13,6 +13,7 @@ import { type CacheConditions, CacheCounts, SimCache } from "./cache.js";
 import type { Cast, Shape } from "./cast.js";
 import { Clock, HostClock } from "./clock.js";
 import { ComputePool, calmCompute } from "./compute.js";
+import { mountDisk } from "./disk.js";
 import { calmHost, Host, type HostConditions } from "./host.js";
 import { LogServer } from "./log.js";
 import { Network } from "./network.js";
@@ -201,6 +202,8 @@ export class World {
   private startNode(seat: Seat, host: Host, incarnation: string): void {
     const { store } = seat;
     if (store === undefined) throw new Error(`${seat.name} has no disk`);
+    const disk = this.options.shape.diskOf?.(seat.name);
+    if (disk !== undefined && seat.starts === 1) mountDisk(store, disk, () => this.clock.nowMs);
     store.bootCount++;
     // A node that reads a corrupt value exits, and the operator then removes its folder.
     store.onDamage = () =>
@@ -232,10 +235,13 @@ export class World {
     if (cache === undefined) return store;
     const random = this.random.fork(`cache ${host.incarnation}`);
     host.cache = new SimCache(store, cache, () => this.clock.nowMs, random, this.cacheCounts, store.bare);
+    const { diskSpace }: Store = store;
     const unmeasured = { cachedReads: 0, diskReads: 0, readWaitMs: 0, readBusyMs: 0, backgroundReads: 0 };
     return {
       ...host.cache.reads,
       compression: simCompression,
+      digests: store.digests,
+      ...(diskSpace && { diskSpace }),
       freeBytes: () => store.freeBytes(),
       space: () => store.space(),
       takeIncidents: () => store.takeIncidents(),

@@ -1,7 +1,10 @@
 // Has the primary compare a move's source and destination, and interprets the result.
 // Only a comparison made after the phase began counts. The request is repeated until there is one.
 
+import type { ClusterView } from "../../../src/ledger/view.js";
+import type { FragmentId } from "../../../src/names/subjects.js";
 import type { Verified } from "../../../src/protocol/fields.js";
+import type { Session } from "../sessions.js";
 import { moveTuning } from "../tuning.js";
 import { type MoveContext, statusOf } from "./context.js";
 
@@ -39,6 +42,16 @@ function readComparison(moveContext: MoveContext, { lsn, agree, differ }: Verifi
   if (silent.length === 0) return { kind: "equal", lsn };
   ask(moveContext);
   return { kind: "unknown", why: `the digest of ${silent.join(" and ")}` };
+}
+
+/**
+ * Removes the comparisons to request from a node now. That of a moving fragment waits until the node has seen the
+ * move's phase, because all replicas would otherwise scan their rows.
+ */
+export function takeComparisons({ moves, moving }: ClusterView, { verify, viewSeq }: Session): FragmentId[] {
+  const due = [...verify].filter((id) => (moves.get(moving.get(id) ?? 0)?.phases.at(-1)?.seq ?? 0) <= viewSeq);
+  for (const id of due) verify.delete(id);
+  return due;
 }
 
 function ask({ state, fragment, move, context }: MoveContext): void {

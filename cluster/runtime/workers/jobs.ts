@@ -53,9 +53,10 @@ function fragmentDigest(input: unknown, hash: Hash, store: Store, stopped: () =>
 }
 
 function decodeRequest(input: unknown): DigestRequest | undefined {
-  if (typeof input !== "object" || input === null || !("fragment" in input) || !("lsn" in input)) return undefined;
-  const { fragment, lsn } = input;
-  return typeof fragment === "number" && typeof lsn === "number" ? { fragment, lsn } : undefined;
+  if (!isFields(input)) return undefined;
+  const { fragment, lsn, sumOf } = input;
+  if (sumOf !== undefined && sumOf !== "buckets" && sumOf !== "rows") return undefined;
+  return typeof fragment === "number" && typeof lsn === "number" ? { fragment, lsn, sumOf } : undefined;
 }
 
 /** XXH64 over the length and hash of each chunk in `{chunks: bytes[]}`, as 16 hex digits. */

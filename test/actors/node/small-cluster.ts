@@ -107,6 +107,7 @@ export class SmallCluster {
   private storeOf(node: string, store: Store): Store {
     return {
       space: () => this.space.get(node) ?? "ok",
+      ...(store.digests && { digests: store.digests }),
       get: (key) => {
         this.onRead(node, key);
         return store.get(key);

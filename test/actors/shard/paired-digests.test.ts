@@ -1,10 +1,16 @@
 import assert from "node:assert/strict";
 import { protocolVersion } from "../../../src/config/versions.js";
+import { allRows } from "../../../src/fragment/digest-buckets.js";
 import type { DigestAnswer } from "../../../src/protocol/peer.js";
-import { fragment, put, servingAlone } from "./replica-world.js";
+import { bucketFaults } from "../../sim/check/digests.js";
+import { fragment, type Node, put, servingAlone } from "./replica-world.js";
+
+function finishScans({ store }: Node): void {
+  while (store.digests.hasWork) store.commit({ kind: "commit", writes: [] });
+}
 
 /** Three replicas with `n1` as primary, during a move between the nodes of `pair`. */
-function moving(...pair: readonly string[]) {
+function moving(pair: readonly string[], clusterVersion = protocolVersion) {
   const { log, n1, n2, n3 } = servingAlone();
   const all = [n1, n2, n3];
   for (const key of ["a", "b", "c"]) n1.exec(put(key, 1));
@@ -14,8 +20,9 @@ function moving(...pair: readonly string[]) {
     const roles = { epoch: 1, primary: "n1", activatedLsn: 0, peers, livePeers: peers };
     node.tell({
       kind: "assign",
-      assignment: { ...roles, clusterVersion: protocolVersion, pair: { move: 1, nodes: pair } },
+      assignment: { ...roles, clusterVersion, pair: { move: 1, nodes: pair } },
     });
+    finishScans(node);
   }
   /** Returns the nodes that computed digests. */
   function compare(): string[] {
@@ -31,22 +38,24 @@ function moving(...pair: readonly string[]) {
     const isReady = (answer: unknown): boolean => (answer as { digest: DigestAnswer }).digest.state === "ready";
     return all.filter((node) => isReady(node.answerTo(ask))).map(({ id }) => id);
   }
-  return { n1, n3, compare };
+  return { n1, n3, compare, rowsRead: () => all.map(({ shared }) => shared.rowsRead) };
 }
 
 describe("shard: comparing the source and destination of a move", () => {
-  for (const pair of [
-    ["n1", "n3"],
-    ["n2", "n3"],
-  ]) {
-    it(`only ${pair.join(" and ")} compute digests`, () => {
-      const { n1, compare } = moving(...pair);
+  for (const [version, ...pair] of [
+    [3, "n1", "n3"],
+    [3, "n2", "n3"],
+    [4, "n1", "n3"],
+    [4, "n2", "n3"],
+  ] as const) {
+    it(`version ${version}: only ${pair.join(" and ")} compute digests`, () => {
+      const { n1, compare } = moving(pair, version);
       assert.deepEqual(compare(), pair);
       assert.deepEqual(n1.verified, { lsn: n1.lsn, agree: pair, differ: [] });
     });
 
-    it(`if ${pair.join(" and ")} differ, the next comparison lets all replicas vote`, () => {
-      const { n1, n3, compare } = moving(...pair);
+    it(`version ${version}: if ${pair.join(" and ")} differ, the next comparison lets all replicas vote`, () => {
+      const { n1, n3, compare } = moving(pair, version);
       n3.corrupt("b");
       compare();
       assert.deepEqual([n1.verified, n1.incidents], [undefined, []]);
@@ -55,4 +64,26 @@ describe("shard: comparing the source and destination of a move", () => {
       assert.deepEqual([n1.incidents, n3.state], [["replicaDiverged noticed"], "copying"]);
     });
   }
+
+  it("reads no rows, even if it is repeated or the destination has not seen the move's phase", () => {
+    const { n1, n3, compare, rowsRead } = moving(["n1", "n3"]);
+    const peers = ["n1", "n2"];
+    const roles = { epoch: 1, primary: "n1", activatedLsn: 0, peers, livePeers: peers };
+    n3.tell({ kind: "assign", assignment: { ...roles, clusterVersion: protocolVersion } });
+    compare();
+    compare();
+    assert.deepEqual([n1.verified, rowsRead()], [{ lsn: n1.lsn, agree: ["n1", "n3"], differ: [] }, [0, 0, 0]]);
+  });
+
+  it("rebuilds a wrong maintained digest, and replaces no replica for it", () => {
+    const { n1, compare, rowsRead } = moving(["n1", "n3"]);
+    const [row = assert.fail()] = n1.store.range(allRows.from, allRows.to, false);
+    n1.store.digests.write(row.key, Uint8Array.of(1), () => row.value);
+    compare();
+    assert.deepEqual([n1.verified, bucketFaults(n1.store).length], [undefined, 1]);
+    compare();
+    finishScans(n1);
+    assert.deepEqual(n1.verified, { lsn: n1.lsn, agree: ["n1", "n2", "n3"], differ: [] });
+    assert.deepEqual([n1.incidents, bucketFaults(n1.store), rowsRead()], [[], [], [3, 3, 3]]);
+  });
 });

@@ -135,6 +135,7 @@ class MapStore implements Store {
   free = Number.POSITIVE_INFINITY;
   freeBytes = (): number => this.free;
   private readonly sorted = new SimStore("replica");
+  readonly digests = this.sorted.digests;
   compression?: Compression;
   cache: SimCache | undefined;
   evict(): void {

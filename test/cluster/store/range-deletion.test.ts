@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { StoreDigests } from "../../../cluster/store/digests.js";
 import { type Disk, openDisk } from "../../../cluster/store/disk.js";
 import { releaseFreePages } from "../../../cluster/store/free-pages.js";
 import { packCleared, unpackRedo } from "../../../cluster/store/identity.js";
@@ -13,6 +14,7 @@ import { Writer } from "../../../cluster/store/writer.js";
 import { loadZstd } from "../../../cluster/store/zstd.js";
 import type { StoreClear, StoreWrite } from "../../../src/kernel/effect.js";
 import { seededRandom } from "../../../src/kernel/random.js";
+import { testHash } from "../../hash.js";
 import { SimStore } from "../../sim/store.js";
 import { asJob, contentsOf, keyOf, keyspace, rowsOf } from "./compaction-support.js";
 
@@ -22,6 +24,7 @@ describe("range deletions and free pages", () => {
   let disk: Disk;
   let writer: Writer;
 
+  const openWriter = (): Writer => new Writer(disk, new StoreDigests(testHash));
   function flush(writes: readonly StoreWrite[], clears: readonly StoreClear[]): Promise<void> {
     const layer = new Layer();
     layer.add(writes, clears);
@@ -37,7 +40,7 @@ describe("range deletions and free pages", () => {
     Object.assign(tuning, { clearSlice: 6 });
     dir = await mkdtemp(join(tmpdir(), "foreshard-deletion-"));
     disk = openDisk({ dir, io: new IoAccount(IoBudget.of()), zstd: await loadZstd(), onDamage: () => undefined });
-    writer = new Writer(disk);
+    writer = openWriter();
   });
   afterEach(async () => {
     Object.assign(tuning, { clearSlice });
@@ -73,7 +76,7 @@ describe("range deletions and free pages", () => {
       writer.mirror = { journal: () => undefined, follow: async () => assert.ok(random.next() > 0.2, crash) };
       await flush(writes, clears).catch((error: unknown) => {
         assert.equal(error, crash);
-        writer = new Writer(disk);
+        writer = openWriter();
         return writer.recover();
       });
       writer.mirror = undefined;

@@ -22,6 +22,7 @@ import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
 import { partitionOfFragment } from "../../../src/names/subjects.js";
 import type { SimStore } from "../store.js";
 import type { World } from "../world.js";
+import { bucketFaults } from "./digests.js";
 
 interface Copy {
   readonly node: string;
@@ -119,6 +120,8 @@ export function checkReplicas(world: World, views: readonly ClusterView[], hash:
     }
   }
   for (const view of views) violations.push(...boundFaults(world, view));
+  for (const { name, store } of world.seatsOf("node"))
+    if (store !== undefined) violations.push(...bucketFaults(store.bare, store.flips).map((why) => `${name}: ${why}`));
   return { checker: "replicas agree", unit: "pairs of replicas", judged, needed: 1, violations };
 }
 

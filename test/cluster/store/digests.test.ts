@@ -1,0 +1,103 @@
+import assert from "node:assert/strict";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { StoreDigests } from "../../../cluster/store/digests.js";
+import { openDisk } from "../../../cluster/store/disk.js";
+import { IoAccount, IoBudget } from "../../../cluster/store/io.js";
+import { Layer } from "../../../cluster/store/overlay.js";
+import { getIn, rangeIn } from "../../../cluster/store/reads.js";
+import { openStore } from "../../../cluster/store/store.js";
+import { tuning } from "../../../cluster/store/tuning.js";
+import { Writer } from "../../../cluster/store/writer.js";
+import { loadZstd } from "../../../cluster/store/zstd.js";
+import { allRows } from "../../../src/fragment/digest-buckets.js";
+import { rowKey } from "../../../src/fragment/layout.js";
+import { bucketsIn } from "../../../src/fragment/range-digests.js";
+import type { Store } from "../../../src/fragment/store.js";
+import type { StoreWrite } from "../../../src/kernel/effect.js";
+import { seededRandom } from "../../../src/kernel/random.js";
+import { testHash } from "../../hash.js";
+import { must } from "../../results.js";
+import { bucketFaults } from "../../sim/check/digests.js";
+import { asJob, durably, eventually, largeFrom } from "./compaction-support.js";
+
+const keyOf = (n: number): Uint8Array => rowKey(7, Uint8Array.of(n >> 8, n));
+const rowOf = (n: number, version: number): StoreWrite => ({ key: keyOf(n), value: new Uint8Array(300).fill(version) });
+const countedRows = (store: Store): number => bucketsIn(store, allRows).reduce((sum, one) => sum + one.digest.rows, 0);
+
+describe("the range digests of a store's file", () => {
+  const { clearSlice } = tuning;
+  let dir: string;
+  largeFrom(1);
+
+  beforeEach(async () => {
+    Object.assign(tuning, { clearSlice: 6 });
+    dir = await mkdtemp(join(tmpdir(), "foreshard-digests-"));
+  });
+  afterEach(async () => {
+    Object.assign(tuning, { clearSlice });
+    await rm(dir, { recursive: true, force: true });
+  });
+
+  it("stay exact under deferred deletions, failed transactions and crashes", async () => {
+    const random = seededRandom(5);
+    const disk = openDisk({ dir, io: new IoAccount(IoBudget.of()), zstd: await loadZstd(), onDamage: () => undefined });
+    const open = (): Writer => new Writer(disk, new StoreDigests(testHash, { rows: 8, bytes: 1e6 }));
+    let writer = open();
+    const store: Store = {
+      get: (key) => getIn(disk, [writer.cleared], key),
+      range: (from, to, reverse) => rangeIn(disk, [writer.cleared], from, to, reverse),
+    };
+    const full = new Error("the disk is full");
+    let failures = 0;
+    /** Fails some transactions before they begin. Returns whether `work` succeeded. */
+    async function attempt(work: () => Promise<void>): Promise<boolean> {
+      writer.mirror = { journal: () => (random.next() < 0.2 ? assert.fail(full) : undefined), follow: async () => {} };
+      const error = await work().catch((error: unknown) => error);
+      writer.mirror = undefined;
+      if (error !== undefined) assert.equal(error, full, `failure ${++failures}`);
+      return error === undefined;
+    }
+    writer.digests.buckets.align(allRows);
+    await writer.scan();
+    await writer.scan();
+    for (let round = 1; round <= 80; round++) {
+      const [first, from] = [random.below(60), random.below(80)];
+      const rows = Array.from({ length: 1 + random.below(30) }, () => rowOf(first + random.below(40), round));
+      const layer = new Layer();
+      layer.add(
+        rows.map((row) => (random.next() < 0.1 ? { ...row, value: undefined } : row)),
+        random.next() < 0.3 ? [{ from: keyOf(from), to: keyOf(from + random.below(50)) }] : [],
+      );
+      if (!(await attempt(() => writer.flush(layer)))) {
+        const crashes = random.next() < 0.5;
+        if (crashes) writer = open();
+        await (crashes ? writer.recover() : writer.flush(layer));
+        writer.digests.buckets.align(allRows);
+      }
+      for (let scans = 0; scans < 3; scans++) await attempt(() => writer.scan());
+      if (random.next() < 0.3) await writer.sweep();
+      assert.deepEqual(bucketFaults(store), [], `round ${round}`);
+    }
+    while (writer.needsScan) await writer.scan();
+    assert.ok(failures > 10 && countedRows(store) > 0);
+    assert.equal(countedRows(store), [...store.range(allRows.from, allRows.to, false)].length);
+    await disk.close();
+  });
+
+  it("are computed for compressed rows on request, and maintained after a restart without one", async () => {
+    const first = must(await openStore(dir, () => "id"));
+    first.store.allowCompression?.();
+    const rows = Array.from({ length: 900 }, (_, n) => rowOf(n, 1));
+    await durably(first, rows);
+    assert.equal(countedRows(first.store), 0);
+    first.store.digests?.align({ from: keyOf(0), to: keyOf(1000) });
+    await eventually(() => countedRows(first.store) === 900);
+    await first.close(true);
+    const second = must(await openStore(dir, () => "id"));
+    await durably(second, [rowOf(800, 2), rowOf(950, 2)]);
+    assert.deepEqual(await asJob(dir, (store) => [countedRows(store), bucketFaults(store)]), [901, []]);
+    await second.close(true);
+  });
+});
