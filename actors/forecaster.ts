@@ -252,7 +252,7 @@ function onTail(state: ForecasterState, message: WorldMessage, context: Context)
 }
 
 function onEvent(state: ForecasterState, partition: number, event: LedgerEvent, context: Context): void {
-  if (event.kind === "fragmentSplit") inheritSplit(state, event.fragment, event.child, context);
+  if (event.kind === "fragmentSplit") inheritSplit(state, event, context);
   if (event.kind === "fragmentsMerged") inheritMerge(state, event.left, event.right, context);
   if (event.kind === "tableDropped") dropTable(state, partition, event.table, context.nowMs);
 }

@@ -103,6 +103,7 @@ function initialState(config: LeaderConfig, { hash, logSpace }: LeaderWiring): L
     incidents: [],
     openIncidents: new OpenIncidents(sessions),
     moves: createMovesMemory(),
+    sizing: { nextAtMs: 0, fragments: new Map() },
     planner: createPlannerMemory(config),
     scaling: createScalingMemory(),
     trial: createTrialMemory(),
@@ -256,6 +257,7 @@ function onLeaseNews(state: LeaderState, news: "won" | "lost" | undefined, conte
   if (news === undefined) return none;
   if (news === "lost") return state.leadership.kind === "standby" ? none : leave(state, leaseOver);
   state.sessions.begin(context.nowMs);
+  state.sizing.fragments.clear();
   state.incidents.length = 0;
   return enter(state, context);
 }

@@ -56,6 +56,7 @@ import { readStoredCapacity, storeCapacity } from "./node/stored-capacity.js";
 import { noSubscriptions, onStreamEnd, reviewSubscriptions, subscriptionsTimer } from "./node/subscriptions.js";
 import { createVerifyRound, onVerifyDone, verifyTick, verifyTimer } from "./node/verify.js";
 import { onLoad, workSinkOf } from "./node/work.js";
+import { OpeningTurns } from "./shard/opening-turns.js";
 import { createSharedState } from "./shard/shared-state.js";
 
 export type { NodeConfig, NodeMessage, NodeWiring };
@@ -129,6 +130,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
     leaving: false,
   };
   state.shared.pacer = power.delays.pacer;
+  state.shared.openings = new OpeningTurns();
   state.shared.work = workSinkOf(state);
   return { mailboxLimit: limits.mailbox, step: (message, context) => dispatch(handlers, state, message, context) };
 }
@@ -145,7 +147,7 @@ const handlers: Handlers<NodeState, NodeMessage> = {
   stop: (state, message, context) => onStop(state, message, context),
   request: (state, message, context) => noteActivity(state, context, onRequest(state, message, context)),
   execDone: (state, { done }, context) => onDone(state, done, context.nowMs).concat(startQueued(state, context)),
-  statusUrgent: (state, _message, context) => armUrgent(state, context),
+  statusUrgent: (state, _message, context) => onStatusUrgent(state, context),
   reshaped: (state, { fragment, gone }) => onReshaped(state, fragment, gone),
   scrubDone: (state, { fragment }) => onScrubDone(state, fragment),
   verifyDone: (state, { fragment }) => onVerifyDone(state, fragment),
@@ -260,9 +262,27 @@ function onWoke(state: NodeState, message: Extract<NodeMessage, { kind: "woke" }
   return onTail(state, message, context) ?? onSharedAnswer(state, message) ?? [];
 }
 
+/** While many replicas are opening, the regular heartbeats report them, because each report causes a ledger record. */
+function onStatusUrgent(state: NodeState, context: Context): Effects {
+  const openings = nextOpenings(state, context);
+  return state.shared.openings?.hasQueue ? openings : [...openings, ...armUrgent(state, context)];
+}
+
+function nextOpenings({ shared, shards }: NodeState, { nowMs }: Context): Effects {
+  return (shared.openings?.advance(shared.statuses, nowMs) ?? []).flatMap(({ fragment, timer }): Effects => {
+    const to = shards.get(fragment)?.actor;
+    return to === undefined ? [] : [{ kind: "tell", to, message: { kind: "woke", name: timer } }];
+  });
+}
+
 function onBeatTimer(state: NodeState, context: Context): Effects {
   state.power.paceMoves(state.partitions.some(({ tail }) => hasRecentMoves(tail.view, context.wallMs)));
-  return [...beat(state, context), ...checkDurability(state, context), ...leaveIfDrained(state)];
+  return [
+    ...beat(state, context),
+    ...checkDurability(state, context),
+    ...nextOpenings(state, context),
+    ...leaveIfDrained(state),
+  ];
 }
 
 function onSampleTimer(state: NodeState, context: Context): Effects {

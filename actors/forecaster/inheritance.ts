@@ -1,28 +1,27 @@
 // Carries load history over to the series of split and merged fragments.
 // - The owner of each resulting series uses the parents' full history if it has it, else their last published values.
-// - A split divides the history by key range width; a merge adds the histories.
+// - A split divides the history by the measured load, or else equally; a merge adds the histories.
 
 import type { Context } from "../../src/kernel/context.js";
+import type { LedgerEvent } from "../../src/ledger/event.js";
 import { partsOfKey, type SeriesKey, seriesKey } from "../../src/load/aggregator.js";
-import { mergeValues, type Stretch, shareOf, splitValues, widthOf } from "../../src/load/inherit.js";
-import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
+import { mergeValues, type Stretch, splitValues } from "../../src/load/inherit.js";
+import type { FragmentId } from "../../src/names/subjects.js";
 import { adopt, dropEntry } from "./adopt.js";
 import { enqueue } from "./fits.js";
 import { observedHistory } from "./special-days.js";
 import type { ForecasterState } from "./state.js";
 
-/** Handles the split of `fragment`, whose upper part is now `child`. The view already contains both. */
-export function inheritSplit(state: ForecasterState, fragment: FragmentId, child: FragmentId, context: Context): void {
-  const halves = [fragment, child];
-  const fragments = state.tails[partitionOfFragment(fragment)]?.view.fragments;
-  const widths = halves.map((heir) => {
-    const known = fragments?.get(heir);
-    return known === undefined ? 0 : widthOf(known.from, known.to);
-  });
+/** Handles the split of `fragment`, whose upper part is now `child`. */
+export function inheritSplit(
+  state: ForecasterState,
+  { fragment, child, upperLoad = 0.5 }: Extract<LedgerEvent, { kind: "fragmentSplit" }>,
+  context: Context,
+): void {
   for (const [group, table] of groupsOf(state, [fragment])) {
     const pasts = state.horizons.map((_, index) => pastOf(state, seriesKey(fragment, group), index));
-    for (const [index, heir] of halves.entries()) {
-      const share = shareOf([], widths, index);
+    for (const heir of [fragment, child]) {
+      const share = heir === child ? upperLoad : 1 - upperLoad;
       const shares = pasts.map(({ first, values }) => ({ first, values: splitValues(values, share) }));
       passHistory(state, seriesKey(heir, group), table, shares, context);
     }

@@ -5,14 +5,15 @@
 //   node has a replica of the right fragment.
 
 import { limits } from "../../src/config/limits.js";
+import { supports } from "../../src/config/versions.js";
 import { compareBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import { type Fault, fail, fault, ok, type Result } from "../../src/kernel/fault.js";
 import { capacityFault } from "../../src/ledger/capacity.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
+import { type LedgerEvent, type SplitCause, splitCauses } from "../../src/ledger/event.js";
 import { areNeighbours, isReshaping, replicaOn } from "../../src/ledger/fold.js";
 import { isAboutToEnd } from "../../src/ledger/move.js";
-import type { Merge, Split } from "../../src/ledger/reshape.js";
+import { type Merge, requesters, type Split } from "../../src/ledger/reshape.js";
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
 import type { NodeId } from "../../src/names/subjects.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
@@ -211,20 +212,32 @@ function servingStatus({ sessions }: LeaderState, { view }: Draft, id: number): 
   return status?.state === "serving" ? status : undefined;
 }
 
-function recordSplit(state: LeaderState, draft: Draft, { fragment, child }: Split, atMs: number): void {
+/** Undefined for a user. */
+function causeOf(by: string): SplitCause | undefined {
+  return splitCauses.find((cause) => requesters[cause] === by);
+}
+
+function recordSplit(state: LeaderState, draft: Draft, { fragment, child, by }: Split, atMs: number): void {
   const status = servingStatus(state, draft, fragment);
-  const { cut, refused, upperLoad } = status ?? {};
+  const { cut, refused, upperLoad = by === requesters.growth ? 0 : undefined } = status ?? {};
   if (cut?.child === child) {
     const split = { fragment, child, at: cut.at, baseLsn: cut.lsn, baseHash: cut.hash, atMs };
-    draft.emit({ kind: "fragmentSplit", ...split, ...(upperLoad === undefined ? {} : { upperLoad }) });
+    const cause = supports(draft.view, "plannedSplits") ? causeOf(by) : undefined;
+    draft.emit({
+      kind: "fragmentSplit",
+      ...split,
+      ...(cause && { cause }),
+      ...(upperLoad === undefined ? {} : { upperLoad }),
+    });
   } else if (refused?.child === child) draft.emit({ kind: "splitCancelled", fragment, child, atMs, why: refused.why });
 }
 
-function recordMerge(state: LeaderState, draft: Draft, { left, right, startedMs }: Merge, atMs: number): void {
-  const joined = servingStatus(state, draft, left)?.joined;
+function recordMerge(state: LeaderState, draft: Draft, { left, right, by, startedMs }: Merge, atMs: number): void {
+  const { joined, bytes = 0 } = servingStatus(state, draft, left) ?? {};
   if (joined?.right === right) {
     const { lsn, rightLsn, changedLsn } = joined;
-    draft.emit({ kind: "fragmentsMerged", left, right, lsn, rightLsn, changedLsn, atMs });
+    const size = causeOf(by) === undefined && supports(draft.view, "plannedSplits") && { mergedBytes: bytes };
+    draft.emit({ kind: "fragmentsMerged", left, right, lsn, rightLsn, changedLsn, atMs, ...size });
     return;
   }
   const { view } = draft;

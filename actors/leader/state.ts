@@ -38,6 +38,7 @@ import type { LoadForecast } from "./planner/load-forecast.js";
 import type { SmallImbalances } from "./planner/small-imbalances.js";
 import type { Recovery } from "./recovery.js";
 import type { Sessions } from "./sessions.js";
+import type { SizingMemory } from "./sizing/memory.js";
 import type { SnapshotWriter } from "./snapshots.js";
 import type { Trimmer } from "./trim.js";
 import type { Upgrade } from "./upgrade.js";
@@ -97,6 +98,7 @@ export interface LeaderState {
   readonly incidents: Incident[];
   readonly openIncidents: OpenIncidents;
   readonly moves: MovesMemory;
+  readonly sizing: SizingMemory;
   readonly planner: PlannerMemory;
   scaling: ScalingMemory;
   readonly trial: TrialMemory;

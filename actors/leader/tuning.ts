@@ -112,6 +112,34 @@ invariant(
 invariant(moveTuning.perCluster < limits.movesUnderWay, "automatic moves leave room for manual ones");
 invariant(moveTuning.minUptimeMs < moveTuning.settlingMs, "a new node qualifies for moves before placement stops");
 
+/** Shares are of the maximum size of a fragment. */
+export const sizingTuning = {
+  /** Pause between rounds, which visit every fragment. */
+  pauseMs: 250,
+  pauseMsPerFragment: 0.5,
+  /** Neighbours up to this size together are merged. A growing key gets its next range beyond it. */
+  smallShare: 0.25,
+  /** The intended final size of a range that a growing key fills. */
+  targetShare: 0.75,
+  /** The next range begins at least this much growth ahead of the writes, which leaves time to place it. */
+  minLeadShare: 0.25,
+  /** A key is extrapolated over at most this multiple of the observed growth. */
+  maxExtrapolation: 6,
+  /** How long after its split the next range may be moved. */
+  placementMs: 300_000,
+  /** The factor by which a fragment must grow after a user's merge or a rejected split before it is split by size. */
+  regrowth: 1.5,
+  /** The halves of a split by load stay on different nodes until a daily peak would have recurred. */
+  loadSplitKeptMs: 25 * 3_600_000,
+  maxConcurrentMerges: 4,
+} as const;
+
+invariant(sizingTuning.smallShare < 0.5, "the half of a split by size is not small");
+invariant(
+  sizingTuning.targetShare + sizingTuning.minLeadShare <= 1,
+  "a range that is split ahead stays within the limit",
+);
+
 export const logTuning = {
   /** The default history per log group, which is kept after all replicas have applied it. */
   retainBytes: 32 * 1024 * 1024,

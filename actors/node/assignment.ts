@@ -1,11 +1,12 @@
 // Extracts the part of the cluster view that a shard needs, so that most view changes do not reach it.
 
 import { supports } from "../../src/config/versions.js";
-import { mergedInto } from "../../src/ledger/lineage.js";
+import { type MergedFragment, mergedInto } from "../../src/ledger/lineage.js";
 import { logLocationOf } from "../../src/ledger/log-moves.js";
 import type { MovePhase } from "../../src/ledger/move.js";
 import type { ClusterView, FragmentView, NodeView } from "../../src/ledger/view.js";
 import { replicaSetId } from "../../src/log/replica-set.js";
+import type { FragmentId } from "../../src/names/subjects.js";
 import type { Assignment } from "../shard/state.js";
 import type { NodeState } from "./state.js";
 
@@ -19,7 +20,7 @@ export function assignmentOf(
   older: readonly NodeView[],
 ): Assignment {
   const peers = fragment.replicas.map(({ node }) => node).filter((node) => node !== state.config.id);
-  const merged = fragment.reshaped ? mergedInto(view.taken, [fragment.id]) : [];
+  const merged = fragment.reshaped ? mergesOf(state, view, fragment) : [];
   const history = view.logHistories.get(fragment.id);
   const hasSets = supports(view, "replicaSetSubjects");
   return {
@@ -50,6 +51,17 @@ export function assignmentOf(
     table: view.tables.get(fragment.table),
     indexes: view.tables.get(fragment.table)?.indexes,
   };
+}
+
+/** Computed for all fragments at once, because each lookup passes over all remembered merges. */
+function mergesOf(state: NodeState, view: ClusterView, { id }: FragmentView): readonly MergedFragment[] {
+  if (state.lineage?.view !== view || state.lineage.seq !== view.seq) {
+    const merges = new Map<FragmentId, MergedFragment[]>();
+    for (const merge of mergedInto(view.taken, [...view.fragments.keys()]))
+      if (!merges.get(merge.successor)?.push(merge)) merges.set(merge.successor, [merge]);
+    state.lineage = { view, seq: view.seq, merges };
+  }
+  return state.lineage.merges.get(id) ?? [];
 }
 
 function copyDeadlineOf(state: NodeState, view: ClusterView, fragment: FragmentView): number {

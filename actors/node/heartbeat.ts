@@ -114,7 +114,7 @@ function beatTo(state: NodeState, partition: number, context: Context, maxInFlig
   own.reported = undefined;
   const all = own.reportAll;
   own.reportAll = false;
-  const report = takeStatuses(shared, partition, all, own.unreported);
+  const report = takeStatuses(shared, partition, all, own.unreported, state.shards);
   const fragments = report.statuses.map(({ fragment }) => fragment);
   if (report.statuses.some(isWorking)) state.activeAtMs = context.nowMs;
   const incidents = shared.incidents

@@ -1,8 +1,9 @@
-// Finds the key that caused most of this node's load in a sample interval, for the health verdict.
+// Finds the key, or the tail of a growing key, that caused most of this node's load in a sample interval, for the health verdict.
 
 import { type HotKey, minHotKeyShare } from "../../src/health/signals.js";
 import { type Bytes, compareBytes } from "../../src/kernel/bytes.js";
 import type { CountedCell } from "../../src/load/counter.js";
+import { isHotTail } from "../../src/load/key-trend.js";
 import { loadKinds } from "../../src/load/kinds.js";
 import type { FragmentId } from "../../src/names/subjects.js";
 import type { NodeState } from "./state.js";
@@ -23,6 +24,8 @@ export function hotKeyOf({ shared, shards }: NodeState, cells: readonly CountedC
     // Use the key sample, which reflects a change of load much sooner than the counters of `KeyLoad.heaviest`.
     const share = (load / total) * largestShare(shared.keys.get(fragment)?.sample() ?? []);
     if (share >= minHotKeyShare) return { table, fragment, share };
+    if (isHotTail(shards.get(fragment)?.trend?.tail, shared.mixes.get(fragment)))
+      return { table, fragment, share: load / total, isTail: true };
   }
   return undefined;
 }

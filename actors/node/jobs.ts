@@ -17,6 +17,7 @@ import type { Reader } from "../shard/state.js";
 import { recheckRead } from "./credentials.js";
 import { expedite } from "./expedite.js";
 import type { Counted, Job, NodeState } from "./state.js";
+import { noteWrittenKeys } from "./tails.js";
 
 export function holdFor({ opsOfUsers }: NodeState, { user }: Job, count: number): void {
   if (user === undefined) return;
@@ -55,6 +56,7 @@ export function dispatchPart(
   const { epoch } = ops;
   const chosen =
     left.length === ops.ops.length && isInOrder(left) ? ops.ops : left.flatMap((place) => ops.ops[place] ?? []);
+  noteWrittenKeys(slot, chosen, nowMs);
   const { deadlineAtMs, seenMs } = job;
   const message = { kind: "exec", job: id, part, epoch, ops: chosen, places: left, deadlineAtMs, seenMs } as const;
   return [{ kind: "tell", to: slot.actor, message }, ...expedited];

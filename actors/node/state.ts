@@ -20,12 +20,15 @@ import type {
 import type { Hash } from "../../src/kernel/hash.js";
 import type { IdMap } from "../../src/kernel/id-map.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
+import type { MergedFragment } from "../../src/ledger/lineage.js";
 import type { StoredView } from "../../src/ledger/stored-view.js";
 import type { Tail } from "../../src/ledger/tail.js";
+import type { ClusterView } from "../../src/ledger/view.js";
 import type { CapacityLimit, CapacityMeter } from "../../src/load/capacity.js";
 import type { Cell } from "../../src/load/counter.js";
 import type { Gauges } from "../../src/load/gauges.js";
 import type { ClientGroups } from "../../src/load/group.js";
+import type { KeyTrend } from "../../src/load/key-trend.js";
 import type { MixMeter } from "../../src/load/mix.js";
 import type { ResourceGauge } from "../../src/load/resources.js";
 import type { Tally } from "../../src/load/tally.js";
@@ -124,6 +127,7 @@ export interface ShardSlot {
   failures: number;
   failedAtMs: number;
   needsCopy: boolean;
+  trend?: KeyTrend;
   /**
    * Highest epoch whose primary asked for this replica's log position. The replica has thereby promised not to serve
    * older epochs, which must hold even if the shard fails (I7).
@@ -303,6 +307,8 @@ export interface NodeState {
   readonly admission: AdmissionState;
   /** The quota definitions last read from the ledger. */
   quotasFingerprint: string;
+  /** The merged fragments of a view, by their successor. */
+  lineage?: { readonly view: ClusterView; readonly seq: number; readonly merges: Map<FragmentId, MergedFragment[]> };
   leaving: boolean;
 }
 

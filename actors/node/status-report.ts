@@ -4,6 +4,7 @@ import { pack } from "../../src/kernel/msgpack.js";
 import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
 import type { Heartbeat } from "../../src/protocol/control.js";
 import type { SharedState } from "../shard/state.js";
+import type { ShardSlot } from "./state.js";
 import { nodeTuning } from "./tuning.js";
 
 const { maxStatuses, maxBytes, minStatuses } = nodeTuning.statusReports;
@@ -14,11 +15,15 @@ export function takeStatuses(
   partition: number,
   all: boolean,
   unreported: Set<FragmentId>,
+  shards?: ReadonlyMap<FragmentId, ShardSlot>,
 ): Pick<Heartbeat, "statuses" | "all" | "more"> {
   const due = [...(all ? shared.statuses.keys() : shared.changed)]
     .filter((fragment) => partitionOfFragment(fragment) === partition)
     .flatMap((fragment) => shared.statuses.get(fragment) ?? []);
-  const statuses = due.slice(0, maxStatuses);
+  const statuses = due.slice(0, maxStatuses).map((status) => {
+    const tail = status.state === "serving" ? shards?.get(status.fragment)?.trend?.tail : undefined;
+    return tail === undefined ? status : { ...status, tail };
+  });
   while (statuses.length > minStatuses && pack(statuses).length > maxBytes) statuses.length >>= 1;
   for (const { fragment } of statuses) shared.changed.delete(fragment);
   if (all)

@@ -69,6 +69,7 @@ export function promote(state: ShardState): Effects {
   state.mode = mode;
   const effects = transition(state, "opening");
   publishStatus(state);
+  if (state.wiring.shared.openings?.take(state.config.fragment, "open", state.stepAtMs) === false) return effects;
   return [...effects, cancel("follow"), ...readTail(state, mode), ...askPeers(state, mode), wake("open", retryMs)];
 }
 

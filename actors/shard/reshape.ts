@@ -19,6 +19,7 @@ import { afterBytes, type Bytes, compareBytes } from "../../src/kernel/bytes.js"
 import type { Context } from "../../src/kernel/context.js";
 import type { Effects, StoreClear, StoreWrite } from "../../src/kernel/effect.js";
 import { invariant } from "../../src/kernel/invariant.js";
+import { requesters } from "../../src/ledger/reshape.js";
 import type { Shape } from "../../src/protocol/peer.js";
 import type { Position } from "../../src/table/table.js";
 import type { SplitCount } from "./components.js";
@@ -73,7 +74,7 @@ export function prepare(state: ShardState): Effects {
     refuseSplit(state, "a table-wide unique index requires all rows to be in one fragment; drop the index first");
     return [];
   }
-  const at = split.at ?? cutByLoad(state);
+  const at = split.at ?? (isBySize(state) ? undefined : cutByLoad(state));
   if (at === "indivisible") {
     refuseSplit(
       state,
@@ -89,13 +90,17 @@ export function prepare(state: ShardState): Effects {
   state.reshaping.splitCount = {
     child: split.child,
     at,
-    left: Math.floor(replica.rows / 2),
+    left: replica.bytes / 2,
     cursor: start,
     rows: 0,
     bytes: 0,
     done: false,
   };
   return again(state);
+}
+
+function isBySize({ assignment }: ShardState): boolean {
+  return assignment.split?.by === requesters.size;
 }
 
 function again(state: ShardState): Effects {
@@ -107,7 +112,7 @@ export function splitCountPlan(state: ShardState): ReadPlan {
   return splitCount?.done === false ? [[sliceFrom(state, splitCount.cursor, limits.sliceRows)]] : [];
 }
 
-/** Processes one batch of rows in order to find the median key and count the rows after it. */
+/** Processes one batch of rows in order to find the median key by bytes and count the rows after it. */
 export function onSplitCount(state: ShardState): Effects {
   const { wiring } = state;
   const { splitCount } = state.reshaping;
@@ -117,8 +122,10 @@ export function onSplitCount(state: ShardState): Effects {
   let scanned = 0;
   for (const { key, value } of wiring.store.range(from, to, false)) {
     const position = positionOfRowKey(key);
+    const rowBytes = position.length + value.length;
+    const isPastMedian = splitCount.left <= rowBytes / 2;
     // Never split between a row and its lock entries.
-    if (splitCount.at === undefined && splitCount.left <= 0 && !isLockEntry(value, documentStart)) {
+    if (splitCount.at === undefined && isPastMedian && !isLockEntry(value, documentStart)) {
       const at = cutBefore(state, position);
       if (at !== undefined) {
         splitCount.at = at;
@@ -127,10 +134,10 @@ export function onSplitCount(state: ShardState): Effects {
         return again(state);
       }
     }
-    if (splitCount.at === undefined) splitCount.left--;
+    if (splitCount.at === undefined) splitCount.left -= rowBytes;
     else {
       splitCount.rows++;
-      splitCount.bytes += position.length + value.length;
+      splitCount.bytes += rowBytes;
     }
     splitCount.cursor = afterBytes(position);
     bytes += value.length;
@@ -142,7 +149,7 @@ export function onSplitCount(state: ShardState): Effects {
 function counted(state: ShardState, survey: SplitCount): Effects {
   const { config, replica } = state;
   if (survey.at === undefined) {
-    const at = config.table.partitioning === "hash" ? middleOfHashes(replica) : undefined;
+    const at = config.table.partitioning === "hash" && !isBySize(state) ? middleOfHashes(replica) : undefined;
     if (at === undefined || !isInside(replica, at)) {
       refuseSplit(state, "the fragment has too few keys to be split; specify a split key");
       return [];

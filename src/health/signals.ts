@@ -15,6 +15,8 @@ export const hotKeySchema = z.object({
   fragment: amount,
   /** Fraction of the node's load, from 0 to 1. */
   share: amount,
+  /** The load is on the latest values of a key that grows with time, rather than on one key. */
+  isTail: z.boolean().optional(),
 });
 export type HotKey = Readonly<z.output<typeof hotKeySchema>>;
 

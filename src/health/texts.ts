@@ -4,8 +4,8 @@ import type { Pressure } from "../load/pressure.js";
 import type { Bottleneck, DiskHealth, HealthVerdict, NodeHealth } from "./report.js";
 import type { HotKey, SaturatedSender } from "./signals.js";
 
-/** A bottleneck, with the ways in which a disk can be one. Plain `disk` concerns writes. */
-export type Limit = Bottleneck | "diskReads" | "diskBackground" | "diskStalled";
+/** A bottleneck, with the ways in which a disk or key can be one. Plain `disk` concerns writes. */
+export type Limit = Bottleneck | "diskReads" | "diskBackground" | "diskStalled" | "hotTail";
 
 interface Advice {
   readonly addNodes: HealthVerdict["addNodes"];
@@ -44,6 +44,11 @@ export const adviceFor: Readonly<Record<Limit, Advice>> = {
     effectOfNodes: "More nodes would not help, because a key cannot be split",
     action: "Find the key with foreshard hot; cache it, read it from followers, or spread its writes over several keys",
   },
+  hotTail: {
+    addNodes: "no",
+    effectOfNodes: "More nodes would not help, because all new keys fall into one range",
+    action: "Put a hash prefix before the key, such as a device id modulo 16, or use a hash table",
+  },
   router: { ...doesNotHelp, action: "Start more routers (--routers), or use the client library" },
   client: { ...doesNotHelp, action: "Give the application more CPU, or run it in more processes" },
 };
@@ -69,6 +74,7 @@ export function summaryOf(limit: Limit, affected: readonly string[]): string {
     diskStalled: `The disk is stalled on ${names}`,
     nats: `NATS is too slow to store the writes of ${names}`,
     hotKey: `A hot key saturates ${names}`,
+    hotTail: `Writes to a key that grows with time saturate ${names}`,
     router: affected.length === 1 ? `Router ${names} is saturated` : `Routers ${names} are saturated`,
     client: `Client processes are saturated (group ${names})`,
   }[limit];
@@ -100,7 +106,9 @@ export function nodeEvidence(
   return [
     `saturated for ${Math.round(saturatedMs / 1000)} s`,
     ...(bottleneck === "hotKey" && hotKey !== undefined
-      ? [`one key in ${hotKey.table}/${hotKey.fragment} causes ${percent(hotKey.share)} of the load`]
+      ? [
+          `${hotKey.isTail ? "the growing key" : "one key"} in ${hotKey.table}/${hotKey.fragment} causes ${percent(hotKey.share)} of the load`,
+        ]
       : []),
     ...(bottleneck === "nats" ? [`log appends take ${Math.round(appendMs)} ms`] : []),
     ...(bottleneck === "disk" && pressure.disk !== undefined ? [diskText(pressure.disk)] : []),

@@ -129,10 +129,12 @@ function withHotKeyFollowers(assessed: readonly Assessed[]): readonly Assessed[]
 
 function nodeCauses(assessed: readonly Assessed[]): Cause[] {
   const byLimit = new Map<Limit, Cause>();
+  const hasHotTail = assessed.some(({ node, bottleneck }) => bottleneck === "hotKey" && node.hotKey?.isTail);
   for (const { node, bottleneck } of assessed) {
     if (bottleneck === null) continue;
     const pressure = node.saturation ?? node.pressure;
-    const limit = bottleneck === "disk" ? diskLimitOf({ ...node, pressure }) : bottleneck;
+    const isTail = bottleneck === "hotKey" && (node.hotKey === undefined ? hasHotTail : node.hotKey.isTail);
+    const limit = bottleneck === "disk" ? diskLimitOf({ ...node, pressure }) : isTail ? "hotTail" : bottleneck;
     const { affected = [], shedQps = 0, evidence = [] } = byLimit.get(limit) ?? {};
     byLimit.set(limit, {
       bottleneck,

@@ -43,6 +43,7 @@ interface Slot {
   /** Replies that are withheld until their result is durable (I1), by correlation id. */
   readonly held: IdMap<Held[]>;
   waiting: number;
+  hasChildren: boolean;
   isStopped: boolean;
 }
 
@@ -80,8 +81,11 @@ export class Kernel {
       random: this.random.fork(id),
       held: new IdMap(),
       waiting: 0,
+      hasChildren: false,
       isStopped: false,
     });
+    const above = parent === undefined ? undefined : this.slots.get(parent);
+    if (above !== undefined) above.hasChildren = true;
   }
 
   has(id: ActorId): boolean {
@@ -236,6 +240,6 @@ export class Kernel {
     slot.isStopped = true;
     for (const [ticket] of slot.held.entries()) this.settle(slot, ticket, why);
     this.world.forget(id);
-    for (const [child, { parent }] of [...this.slots]) if (parent === id) this.stop(child, why);
+    if (slot.hasChildren) for (const [child, { parent }] of [...this.slots]) if (parent === id) this.stop(child, why);
   }
 }

@@ -76,6 +76,10 @@ const protocolVersion = count.optional();
 /** The id of the history that begins with this record, from cluster version 4 on. */
 const history = historyIdSchema.optional();
 
+/** Why the cluster split a fragment of its own accord. `growth`: ahead of a key that grows with time. */
+export const splitCauses = ["load", "size", "growth"] as const;
+export type SplitCause = (typeof splitCauses)[number];
+
 const fragment = z
   .tuple([count, bytesSchema, bytesSchema.nullable(), count, z.array(name).min(1)])
   .transform(([id, from, to, group, nodes]) => ({
@@ -262,6 +266,8 @@ const event = z.discriminatedUnion("kind", [
     baseHash: bytesSchema,
     atMs: z.number(),
     upperLoad: z.number().min(0).max(1).optional(),
+    /** Needs the feature `plannedSplits`, like `mergedBytes`. */
+    cause: z.enum(splitCauses).optional(),
   }),
   /** Requests that the right fragment be sealed and then absorbed by the left one. */
   z.object({ kind: z.literal("mergeStarted"), left: count, right: count, by: word, startedMs: z.number() }),
@@ -273,6 +279,7 @@ const event = z.discriminatedUnion("kind", [
     lsn: count,
     rightLsn: count,
     changedLsn: count,
+    mergedBytes: count.optional(),
     atMs: z.number(),
   }),
   /** Requests that the primary end the log's current segment. */

@@ -270,13 +270,16 @@ const appliers: Appliers = {
   splitCancelled(view, { fragment, child, atMs, why }) {
     if (view.splits.get(fragment)?.child === child) endSplit(view, fragment, "cancelled", atMs, why);
   },
-  fragmentSplit(view, { fragment, child, at, baseLsn, baseHash, atMs, upperLoad }) {
+  fragmentSplit(view, { fragment, child, at, baseLsn, baseHash, atMs, upperLoad, cause }) {
     const parent = view.fragments.get(fragment);
     if (parent === undefined || view.fragments.has(child) || !isInside(parent, at)) return;
     // Replace the parent object: pending requests must check their replies against the old bounds.
-    view.fragments.set(fragment, { ...parent, to: at, reshaped: true });
+    const lower = withUpperBound(parent, at);
+    const { splitCause: _splitCause, ...upper } = withUpperBound(parent, parent.to);
+    view.fragments.set(fragment, lower);
     view.fragments.set(child, {
-      ...parent,
+      ...upper,
+      ...(cause !== undefined && { splitCause: cause }),
       id: child,
       from: at,
       epoch: 1,
@@ -284,7 +287,6 @@ const appliers: Appliers = {
       activatedLsn: baseLsn,
       replicas: parent.replicas.map((replica) => ({ ...replica })),
       base: { parent: fragment, lsn: baseLsn, hash: baseHash },
-      reshaped: true,
     });
     for (const { node } of parent.replicas) hold(view, node, child);
     view.nextFragment = Math.max(view.nextFragment, numberOf(child) + 1);
@@ -298,7 +300,7 @@ const appliers: Appliers = {
     view.merges.set(left, { left, right, by, startedMs });
     view.merging.set(right, left);
   },
-  fragmentsMerged(view, { left, right, lsn, rightLsn, changedLsn, atMs }) {
+  fragmentsMerged(view, { left, right, lsn, rightLsn, changedLsn, atMs, mergedBytes }) {
     const known = view.fragments.get(left);
     const gone = view.fragments.get(right);
     if (known === undefined || gone === undefined || !areNeighbours(view, left, right)) return;
@@ -316,7 +318,7 @@ const appliers: Appliers = {
         why: "",
       });
     }
-    view.fragments.set(left, { ...known, to: gone.to, reshaped: true });
+    view.fragments.set(left, { ...withUpperBound(known, gone.to), ...(mergedBytes !== undefined && { mergedBytes }) });
     view.order.set(
       known.table,
       (view.order.get(known.table) ?? []).filter((id) => id !== right),
@@ -330,6 +332,10 @@ const appliers: Appliers = {
   logStreamSeen: (view, { group, created }) => applyStreamEntry(view, group, created),
   incidentReported: (view, { incident }) => addIncident(view, incident),
 };
+
+function withUpperBound({ mergedBytes: _mergedBytes, ...kept }: FragmentView, to: FragmentView["to"]): FragmentView {
+  return { ...kept, to, reshaped: true };
+}
 
 function addFragment(view: ClusterView, table: number, made: NewFragment): void {
   const [primary] = made.replicas;

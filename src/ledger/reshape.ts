@@ -7,9 +7,18 @@ import type { Bytes } from "../kernel/bytes.js";
 import type { Immutable } from "../kernel/immutable.js";
 import { listed, maybe } from "../kernel/listed.js";
 import type { FragmentId } from "../names/subjects.js";
-import { bytesSchema } from "./event.js";
+import { bytesSchema, type SplitCause } from "./event.js";
 
 const count = z.int().min(0);
+
+export const defaultFragmentBytes = 512 * 2 ** 20;
+
+/** The requesters recorded for automatic splits and merges. */
+export const requesters: Readonly<Record<SplitCause, string>> = {
+  load: "planner",
+  size: "fragment size",
+  growth: "key growth",
+};
 
 /** The origin of a split's child, whose log continues after the parent's record at `lsn`. */
 export interface Base {
@@ -23,7 +32,7 @@ export const splits = listed({
   fragment: count,
   /** The child's id is not reused, even if the split is cancelled. */
   child: count,
-  /** The split key. If undefined, the primary chooses it by load. */
+  /** The split key. If undefined, the primary chooses it by load, or by size for that requester. */
   at: maybe(bytesSchema),
   by: z.string(),
   startedMs: z.number(),

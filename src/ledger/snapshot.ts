@@ -24,6 +24,7 @@ import {
   moveSchema,
   profileSchema,
   quotaSchema,
+  splitCauses,
   tableSchema,
 } from "./event.js";
 import { emptyView, hold } from "./fold.js";
@@ -144,6 +145,8 @@ const viewSchema = z.object({
   // The split origin of each merged fragment, as [fragment, parent, LSN]. It is separate from `taken`, because release
   // 0.2 rejects longer entries there.
   takenBases: z.array(z.tuple([count, count, count])).default([]),
+  splitCauses: z.array(z.tuple([count, z.enum(splitCauses)])).default([]),
+  mergedBytes: z.array(z.tuple([count, count])).default([]),
   pastReshapes: z.array(pastReshape).default([]),
 });
 
@@ -200,6 +203,8 @@ export function encodeSnapshot(view: ClusterView): Bytes {
     merges: sorted(view.merges).map(([, value]) => merges.cells(value)),
     taken: view.taken.map(taken.cells),
     pastReshapes: view.pastReshapes.map(pastReshapeWire),
+    ...optionalField(view, "splitCause", "splitCauses"),
+    ...optionalField(view, "mergedBytes", "mergedBytes"),
     ...(takenBases.length === 0 ? {} : { takenBases }),
     ...(view.logHistories.size > 0 && {
       logHistories: sorted(view.logHistories).map(([, log]) => logHistoryWire(log)),
@@ -211,6 +216,12 @@ export function encodeSnapshot(view: ClusterView): Bytes {
     ...(view.revocations.size > 0 && { revocations: revocationsWire(view.revocations) }),
     ...(view.sizes !== undefined && { sizes: view.sizes }),
   });
+}
+
+/** Lists a field by the fragments that have it. */
+function optionalField(view: ClusterView, field: keyof FragmentView, name: string): object {
+  const entries = sorted(view.fragments).flatMap(([id, one]) => (one[field] === undefined ? [] : [[id, one[field]]]));
+  return entries.length === 0 ? {} : { [name]: entries };
 }
 
 function settingsWire(view: ClusterView): object {
@@ -236,6 +247,8 @@ export function decodeSnapshot(bytes: Bytes): Result<ClusterView> {
     splits,
     merges,
     takenBases,
+    splitCauses: causes,
+    mergedBytes: merged,
     indexes,
     ...plain
   } = checked.value;
@@ -256,6 +269,8 @@ export function decodeSnapshot(bytes: Bytes): Result<ClusterView> {
     merges: new Map(merges.map((merge) => [merge.left, merge])),
     taken: plain.taken.map((merge) => ({ ...merge, ...bases.get(merge.right) })),
   };
+  for (const [id, splitCause] of causes) Object.assign(view.fragments.get(id) ?? {}, { splitCause });
+  for (const [id, mergedBytes] of merged) Object.assign(view.fragments.get(id) ?? {}, { mergedBytes });
   for (const stored of indexes) setIndexes(view, stored.table, stored);
   for (const [number, text] of logStreams) applyStreamEntry(view, number, text);
   index(view);

@@ -11,7 +11,7 @@ import type { Quota } from "../quota/quota.js";
 import type { ScalingOrder } from "../scaling/order.js";
 import type { TableDef } from "../table/table.js";
 import type { BackupReport } from "./backup-reports.js";
-import type { Incident, Loss } from "./event.js";
+import type { Incident, Loss, SplitCause } from "./event.js";
 import type { History, LedgerPoint } from "./history.js";
 import type { LogHistory } from "./log-history.js";
 import type { MoveView, PastMove } from "./move.js";
@@ -66,6 +66,10 @@ export interface FragmentView {
   readonly base: Base | undefined;
   /** The bounds have changed since the log began, so an empty replica cannot be built from the log alone. */
   readonly reshaped: boolean;
+  /** Why the cluster chose the lower bound. Absent if a user did, or if it predates cluster version 4. */
+  readonly splitCause?: SplitCause;
+  /** The size that a user's merge resulted in, until the bounds change again. */
+  readonly mergedBytes?: number;
 }
 
 export interface PolicyView {

@@ -2,14 +2,6 @@
 // - The children of a split add up to the parent.
 // - A merged fragment gets the sum, with gaps where no parent has a value.
 
-/** A child's fraction (0 to 1) of its parent's load: by observed load if any, otherwise by key range width. */
-export function shareOf(observed: readonly number[], widths: readonly number[], child: number): number {
-  const seen = sum(observed);
-  if (seen > 0) return (observed[child] ?? 0) / seen;
-  const wide = sum(widths);
-  return wide > 0 ? (widths[child] ?? 0) / wide : 1 / Math.max(1, widths.length);
-}
-
 /** The child's history; gaps (NaN) are preserved. */
 export function splitValues(parent: ArrayLike<number>, share: number): Float32Array {
   return Float32Array.from({ length: parent.length }, (_, at) => (parent[at] ?? Number.NaN) * share);
@@ -49,8 +41,4 @@ function fractionOf(position: Uint8Array): number {
   let fraction = 0;
   for (let at = 0; at < 6; at++) fraction += (position[at] ?? 0) / 256 ** (at + 1);
   return fraction;
-}
-
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0);
 }

@@ -3,6 +3,7 @@
 
 import { defaultTiming, limits } from "../config/limits.js";
 import { defaultParkedHours } from "../fragment/parked.js";
+import { defaultFragmentBytes } from "../ledger/reshape.js";
 import { balancingModes } from "../nats/balancer.js";
 import * as types from "./value-types.js";
 
@@ -232,6 +233,12 @@ const background = {
     type: types.oneOf(balancingModes),
     default: "on",
     help: "balance stream leaders and move streams to added NATS servers; `leaders` never moves streams",
+  },
+  fragmentSize: {
+    type: types.sizeOrOff("16KiB", "1TiB", "512MiB"),
+    default: `${defaultFragmentBytes / 2 ** 20}MiB`,
+    help: "size at which a fragment is split; such fragments are merged again at a quarter of it",
+    setting: "fragmentBytes",
   },
   parkedHours: {
     type: types.whole(0, 8760),

@@ -58,6 +58,17 @@ export function limit(maximum: number): ValueType<number | undefined> {
   return { ...count, decoder: count.decoder.transform((value) => value || undefined) };
 }
 
+/** Decodes to bytes, and `off` to 0. A number is taken as bytes. */
+export function sizeOrOff(min: string, max: string, example: string): ValueType<number> {
+  const range = `${min} to ${max}, or off`;
+  const decoder = decoderOf(`from ${range}, such as ${example}`, (given) =>
+    readBoolean(String(given)) === false
+      ? 0
+      : within(numberIn(given, readSize), readSize(min) ?? 0, readSize(max) ?? 0),
+  );
+  return { placeholder: "size", range, decoder, json: { anyOf: [{ type: "string" }, { type: "integer" }] } };
+}
+
 /** Decodes to milliseconds. A number in a file is taken as milliseconds. */
 export function duration(min: string, max: string, example: string): ValueType<number> {
   const [minimum, maximum, range] = [readDuration(min), readDuration(max), `${min} to ${max}`];

@@ -209,7 +209,7 @@ describe("forecasters", () => {
     for (const members of [["f1"], ["f1", "f2", "f3"]]) {
       const ensemble = new Ensemble().begin(...members);
       ensemble.live(150, () => ({ "0/shop": 80, "16/shop": 10 }));
-      const split = { at: Uint8Array.of(0x40), baseLsn: 1, baseHash: new Uint8Array(8), atMs: 0 };
+      const split = { at: Uint8Array.of(0x02), upperLoad: 0.75, baseLsn: 1, baseHash: new Uint8Array(8), atMs: 0 };
       ensemble.append({ kind: "fragmentSplit", fragment: 0, child: 32, ...split });
       ensemble.live(14, () => ({ "0/shop": 40, "32/shop": 40, "16/shop": 10 }));
       const halves = ensemble.member("f1").ask({ fragments: [0, 32] }).series;

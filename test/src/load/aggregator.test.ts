@@ -1,7 +1,7 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import fc from "fast-check";
 import { createLoadAggregator, partsOfKey, rateIn, seriesKey } from "../../../src/load/aggregator.js";
-import { mergeValues, shareOf, splitValues, widthOf } from "../../../src/load/inherit.js";
+import { mergeValues, splitValues, widthOf } from "../../../src/load/inherit.js";
 import { noLoad, type Sample } from "../../../src/load/sample.js";
 import { hashRange } from "../../../src/table/key.js";
 
@@ -115,24 +115,12 @@ describe("load aggregator", () => {
 });
 
 describe("load history after splits and merges", () => {
-  it("is divided by observed load, or else by key range width", () => {
-    strictEqual(shareOf([30, 10], [0.5, 0.5], 0), 0.75);
-    strictEqual(shareOf([0, 0], [0.25, 0.75], 1), 0.75);
-    strictEqual(shareOf([0, 0], [0, 0], 1), 0.5);
+  it("is divided into parts that add up", () => {
     const value = fc.double({ min: 0, max: 1e6, noNaN: true });
     const values = fc.array(fc.oneof(value, fc.constant(Number.NaN)), { maxLength: 20 });
     fc.assert(
-      fc.property(values, fc.array(value, { minLength: 1, maxLength: 5 }), (parent, observed) => {
-        const heirs = observed.map((_, child) =>
-          splitValues(
-            parent,
-            shareOf(
-              observed,
-              observed.map(() => 1),
-              child,
-            ),
-          ),
-        );
+      fc.property(values, fc.double({ min: 0, max: 1, noNaN: true }), (parent, upper) => {
+        const heirs = [1 - upper, upper].map((share) => splitValues(parent, share));
         const whole = mergeValues(heirs.map((child) => ({ first: 7, values: child })));
         strictEqual(parent.length === 0 || whole.first === 7, true);
         parent.forEach((was, at) => {

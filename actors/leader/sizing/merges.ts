@@ -1,0 +1,68 @@
+// Merges neighbours that have stayed small and quiet, after moving the smaller one to the other's nodes.
+// - Only a bound that the cluster chose is removed.
+// - The empty range ahead of a growing key stays.
+// - One replica moves at a time, and only while nothing else moves.
+
+import { splitThresholds } from "../../../src/config/policy.js";
+import { requesters } from "../../../src/ledger/reshape.js";
+import { capacityOf } from "../capacity.js";
+import { mergeFragments } from "../reshape.js";
+import { sizingTuning } from "../tuning.js";
+import { attempt, attemptMove, isBusy, mayMove, nodesOf, type Sized, type SizingRound } from "./round.js";
+
+const { smallShare, loadSplitKeptMs, maxConcurrentMerges } = sizingTuning;
+
+export function mergeSmall(round: SizingRound, left: Sized, right: Sized): void {
+  const { state, draft, context, policy } = round;
+  const { memory, fragment, table } = right;
+  memory.smallSinceMs = isMergeable(round, left, right) ? (memory.smallSinceMs ?? context.nowMs) : undefined;
+  const waitMs = Math.max(policy.splitCoolDownMs, fragment.splitCause === "load" ? loadSplitKeptMs : 0);
+  if (memory.smallSinceMs === undefined || context.nowMs - memory.smallSinceMs < waitMs) return;
+  if (draft.view.merges.size >= maxConcurrentMerges || isBusy(round, left) || isBusy(round, right)) return;
+  const request = { table: table.name, left: left.fragment.id, right: fragment.id, by: requesters.size };
+  if (onlyOn(left, right).length === 0)
+    attempt(round, mergeFragments(state, draft, { kind: "mergeFragments", ...request }, context.wallMs));
+  else if (left.status.bytes < right.status.bytes) bringTogether(round, left, right);
+  else bringTogether(round, right, left);
+}
+
+function isMergeable(round: SizingRound, left: Sized, right: Sized): boolean {
+  const { splitCause, replicasWanted } = right.fragment;
+  if (splitCause === undefined || replicasWanted !== left.fragment.replicasWanted) return false;
+  if (splitCause === "growth" && right.status.rows === 0 && left.status.tail !== undefined && left.status.rows > 0)
+    return false;
+  return (
+    left.status.bytes + right.status.bytes <= smallShare * Math.min(left.maxBytes, right.maxBytes) &&
+    loadShareOf(round, left) + loadShareOf(round, right) < splitThresholds(round.policy).join
+  );
+}
+
+/** The share of its primary's capacity that the fragment uses; 0 if that is not measured. */
+function loadShareOf({ state }: SizingRound, { fragment: { id, primary }, status }: Sized): number {
+  const { work = 0, qps = 0 } = status.demand ?? state.planner.demands.get(id) ?? {};
+  const capacityWork = state.sessions.get(primary)?.power?.capacityWork;
+  const [load, capacity] = capacityWork
+    ? [work, capacityWork / state.config.partitions]
+    : [qps, capacityOf(state, primary)];
+  return capacity > 0 ? load / capacity : 0;
+}
+
+function onlyOn(one: Sized, other: Sized): string[] {
+  return nodesOf(one).filter((node) => !nodesOf(other).includes(node));
+}
+
+function bringTogether(round: SizingRound, moved: Sized, kept: Sized): void {
+  const { moves, pastMoves } = round.draft.view;
+  const [sources, targets] = [onlyOn(moved, kept), onlyOn(kept, moved)];
+  if (moves.size > 0 || sources.length !== targets.length || !mayMove(round, moved)) return;
+  // A fragment between two small neighbours must not go back and forth.
+  const hasLeft = (node: string): boolean =>
+    pastMoves.some(
+      ({ fragment, from, endedMs }) =>
+        fragment === moved.fragment.id && from === node && round.context.wallMs - endedMs < round.policy.coolDownMs,
+    );
+  if (targets.some(hasLeft)) return;
+  const why = `the fragment is to be merged with its small neighbour ${kept.fragment.id}`;
+  for (const from of sources)
+    for (const to of targets) if (attemptMove(round, moved, { from, to, cause: "merge", why })) return;
+}
