@@ -9,6 +9,7 @@ import type { Heartbeat, Renewal, ReplicaStatus } from "../../../src/protocol/co
 export interface NodeStatus {
   heardAtMs: number;
   freeBytes: number | undefined;
+  rowsRead?: number | undefined;
   leaving: boolean;
   power: NodeCapacity | undefined;
   signals?: Heartbeat["signals"];
@@ -62,6 +63,7 @@ export function createReplicas(holds: (node: NodeId, fragment: FragmentId) => bo
       if (heartbeat.power !== undefined) node.power = heartbeat.power;
       node.signals = heartbeat.signals;
       node.diskFull = heartbeat.diskFull === true;
+      node.rowsRead = heartbeat.disk?.rowsRead;
       if (heartbeat.freeBytes !== undefined) node.freeBytes = heartbeat.freeBytes;
       const [first] = heartbeat.statuses;
       if (heartbeat.all && first !== undefined) {

@@ -7,7 +7,7 @@ import { defaultTiming } from "../../../src/config/limits.js";
 import { unpack } from "../../../src/kernel/msgpack.js";
 import type { NodeCapacity } from "../../../src/load/capacity-report.js";
 import { subjects } from "../../../src/names/subjects.js";
-import { decodeHeartbeat, type Heartbeat, isRenewal } from "../../../src/protocol/control.js";
+import { type DiskReport, decodeHeartbeat, type Heartbeat, isRenewal } from "../../../src/protocol/control.js";
 import type { Cleanup } from "./cleanup.js";
 import { type Finding, requirement } from "./findings.js";
 import { connectCore } from "./nats-admin.js";
@@ -16,6 +16,8 @@ import type { TrialCluster } from "./trial-cluster.js";
 export class Heartbeats {
   /** The load and capacity in each node's latest heartbeat. */
   readonly reports = new Map<string, NodeCapacity>();
+  /** The latest report of each process, including those that have ended. */
+  readonly disks = new Map<string, DiskReport>();
   /** Nodes that have based an estimate on observed saturation. */
   readonly saturatedNodes = new Set<string>();
   private readonly lastMs = new Map<string, number>();
@@ -54,10 +56,16 @@ export class Heartbeats {
     return requirement("no node loses its lease", measured, passed, { lost, maxGapMs });
   }
 
-  private receive({ node, power }: Pick<Heartbeat, "node" | "power">): void {
+  private receive({
+    node,
+    incarnation,
+    power,
+    disk,
+  }: Pick<Heartbeat, "node" | "incarnation" | "power" | "disk">): void {
     const nowMs = performance.now();
     this.maxGapMs = Math.max(this.maxGapMs, nowMs - (this.lastMs.get(node) ?? nowMs));
     this.lastMs.set(node, nowMs);
+    if (disk !== undefined) this.disks.set(`${node} ${incarnation}`, disk);
     if (power !== undefined) this.reports.set(node, power);
     if (power?.source === "saturation") this.saturatedNodes.add(node);
   }

@@ -1,0 +1,168 @@
+// Resizes a loaded cluster through its autoscaler, so that released nodes stop and later return with their folders.
+
+import type { Client } from "../../../cluster/client/index.js";
+import { until } from "../../../cluster/nats-server/until.js";
+import { type LargeOptions, type Restore, tables } from "../large/subject.js";
+import type { Cleanup } from "../live/cleanup.js";
+import { mebibytes, printProgress, secondsText } from "../live/figures.js";
+import { type Finding, requirement } from "../live/findings.js";
+import { Heartbeats } from "../live/heartbeats.js";
+import { observing } from "../live/loops.js";
+import { type NodeLimiter, nodeLimitsOf } from "../live/node-limits.js";
+import { TrialCluster } from "../live/trial-cluster.js";
+import { readBackText } from "../load/generator.js";
+import { Clients } from "../load/processes.js";
+import { errorsText, type SecondStats, sum, summarize, summaryText } from "../load/statistics.js";
+import { mixed } from "../load/workloads.js";
+import { Changes } from "./changes.js";
+
+export const nodeCounts = { small: 3, large: 6 } as const;
+
+export interface ResizeOptions extends LargeOptions {
+  readonly changes: number;
+  readonly rate: number;
+  readonly hotRows: number;
+}
+
+export interface Resize {
+  readonly ms: number;
+  /** By all nodes. Device reads include those of the steady load. */
+  readonly rowsRead: number;
+  readonly deviceReads: number;
+  readonly deviceBytes: number;
+  /** The size of the rows on the nodes that were added. */
+  readonly addedBytes: number;
+  readonly p99Ms: number;
+}
+
+const pollMs = 250;
+const progressMs = 10_000;
+/** A resize has ended when no move has started for this long. The nodes report their counters meanwhile. */
+const quietMs = 3000;
+/** Every node must have this share of an even part of the replicas. */
+const minShare = 0.75;
+
+export class ResizeTrial {
+  private readonly seconds: SecondStats[] = [];
+  private readonly changes: Changes;
+
+  private constructor(
+    private readonly options: ResizeOptions,
+    private readonly cluster: TrialCluster,
+    private readonly limiter: NodeLimiter,
+    private readonly client: Client,
+    private readonly heartbeats: Heartbeats,
+    private readonly load: Clients,
+  ) {
+    this.changes = new Changes(client.table(tables.large), options.hotRows, options.rows);
+  }
+
+  static async start(cleanup: Cleanup, options: ResizeOptions, restore: Restore): Promise<ResizeTrial> {
+    const cluster = await TrialCluster.prepare(cleanup, {
+      nodes: `${nodeCounts.small}..${nodeCounts.large}`,
+      // The scrubber reads every row whether or not the cluster is resized.
+      more: ["--scrub-rate", "0", ...(options.start.match(/\S+/g) ?? [])],
+      ...nodeLimitsOf(options),
+    });
+    if (cluster.limiter === undefined) throw new Error("the nodes have no limits");
+    await restore(cluster.dataDir);
+    await cluster.start();
+    const [client, heartbeats] = [await cluster.client(cleanup), await Heartbeats.watch(cleanup, cluster)];
+    const load = await Clients.start(
+      cleanup,
+      { kind: "library", login: cluster.login, table: tables.large },
+      { rows: options.hotRows, documents: "orders", deadlineMs: 5000, isVerified: true },
+    );
+    const trial = new ResizeTrial(options, cluster, cluster.limiter, client, heartbeats, load);
+    await trial.scaleTo(nodeCounts.small);
+    // Reading the hot rows puts them into the caches.
+    await load.readBack();
+    return trial;
+  }
+
+  /** The p99 and the busiest node's utilization, after a warm-up. */
+  async steady(): Promise<{ readonly p99Ms: number; readonly utilization: number }> {
+    const { rate, seconds } = this.options;
+    const measured = (await this.load.run(mixed, { rate, seconds: 2 * seconds })).slice(seconds);
+    const { nodes } = await this.client.cluster.health();
+    this.seconds.push(...measured);
+    printProgress(`  steady: ${summaryText(summarize(measured))}`);
+    return { p99Ms: summarize(measured).p99Ms, utilization: Math.max(...nodes.map((node) => node.utilization)) };
+  }
+
+  async change(): Promise<void> {
+    await this.underLoad(() => this.changes.apply(this.options.changes));
+  }
+
+  async resize(count: number): Promise<Resize> {
+    const { limiter, heartbeats } = this;
+    const [usage, rowsBefore, known] = [limiter.usage(), this.rowsRead(), new Set(heartbeats.disks.keys())];
+    const [seconds, ms] = await this.underLoad(() => this.scaleTo(count));
+    const load = summarize(seconds.slice(0, Math.ceil(ms / 1000)));
+    const resize = {
+      ms,
+      rowsRead: this.rowsRead() - rowsBefore,
+      deviceReads: limiter.usage().reads - usage.reads,
+      deviceBytes: limiter.usage().readBytes - usage.readBytes,
+      addedBytes: sum([...heartbeats.disks].map(([id, { space }]) => (known.has(id) ? 0 : (space?.rowBytes ?? 0)))),
+      p99Ms: load.overallP99Ms,
+    };
+    const reads = `${resize.rowsRead} rows read, ${resize.deviceReads} device reads of ${mebibytes(resize.deviceBytes)}`;
+    printProgress(`  to ${count} nodes in ${secondsText(ms)}: ${reads}; ${summaryText(load)}`);
+    return resize;
+  }
+
+  async verify(): Promise<Finding[]> {
+    const [load, hot, changed] = [summarize(this.seconds), await this.load.readBack(), await this.changes.check()];
+    const error = await this.cluster.command("verify", tables.large).then(() => undefined, String);
+    const { oomKills } = this.limiter.usage();
+    for (const { node, what, note } of await this.client.cluster.incidents())
+      printProgress(`  incident: ${node} ${what}: ${note}`);
+    return [
+      requirement("no request fails", errorsText(load), load.succeeded > 0 && load.failed === 0, load),
+      requirement("no write of the steady load is lost", readBackText(hot), hot.lost + hot.unread === 0),
+      requirement(
+        "no change is lost, and no deleted row returns",
+        `${changed.wrong} of ${changed.rows} rows are wrong`,
+        changed.rows > 0 && changed.wrong === 0,
+      ),
+      requirement("foreshard verify passes", error ?? "all replicas agree", error === undefined),
+      requirement("no out-of-memory kill", String(oomKills), oomKills === 0),
+    ];
+  }
+
+  private rowsRead(): number {
+    return sum([...this.heartbeats.disks.values()].map(({ rowsRead = Number.NaN }) => rowsRead));
+  }
+
+  private async underLoad<T>(work: () => Promise<T>): Promise<[readonly SecondStats[], T]> {
+    const result = await this.load.during(mixed, { rate: this.options.rate }, work);
+    this.seconds.push(...result[0]);
+    return result;
+  }
+
+  /** Returns the time until the last replica has moved. It also waits until released nodes have stopped. */
+  private async scaleTo(count: number): Promise<number> {
+    const { admin, cluster } = this.client;
+    const startMs = performance.now();
+    let [endMs, state] = [startMs, ""];
+    const hasEnded = async (): Promise<boolean> => {
+      const [fragments, moves, { nodes }] = await Promise.all([
+        cluster.fragments(tables.large),
+        cluster.moves(),
+        cluster.nodes(),
+      ]);
+      const holders = fragments.flatMap(({ replicas }) => replicas.map(({ node }) => node));
+      const held = [...new Set(holders)].sort().map((node) => holders.filter((one) => one === node).length);
+      const isEven = held.length === count && Math.min(...held) >= (minShare * holders.length) / count;
+      if (!isEven || moves.some(({ cause }) => cause === "join" || cause === "drain")) endMs = performance.now();
+      state = `${nodes.length} nodes with ${held.join(", ")} replicas; ${moves.length} moves`;
+      return nodes.length === count && performance.now() - endMs >= quietMs;
+    };
+    await admin.setPolicy({ scaling: { minNodes: count, maxNodes: count } });
+    const ended = until(hasEnded, 1000 * this.options.timeout, pollMs);
+    if (await observing(ended, (seconds) => printProgress(`  ${seconds.toFixed(0)} s: ${state}`), progressMs))
+      return endMs - startMs;
+    throw new Error(`not at ${count} nodes within ${this.options.timeout} s: ${state}`);
+  }
+}
