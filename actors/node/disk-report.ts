@@ -18,7 +18,7 @@ export function diskReport(state: NodeState, { stored, upload, tail }: Partition
   const hasReplicas = shared.statuses.size > 0 || !isEmptyRange(wiring.store, metadataRange);
   const part = upload && (upload.parts[upload.index] ?? emptyBytes);
   const space = spaceOf(state, tail.view.partition);
-  return { marks, hasCopy, isComplete, hasReplicas, part, ...(space && { space }) };
+  return { marks, hasCopy, isComplete, hasReplicas, part, rowsRead: shared.rowsRead, ...(space && { space }) };
 }
 
 function spaceOf({ shared, wiring: { store } }: NodeState, partition: number): NodeSpace | undefined {

@@ -24,6 +24,7 @@ export function clusterMetrics({ gauge, counter }: MetricSet, monitor: ClusterMo
   const wanted = gauge("foreshard_nodes_wanted", "Desired node count, including draining nodes", ["kept"]);
   const beats = gauge("foreshard_heartbeat_age_seconds", "Time since the last heartbeat", ["node"]);
   const free = gauge("foreshard_node_disk_free_bytes", "Free disk space", ["node"]);
+  const rowsRead = counter("foreshard_node_copy_rows_read_total", "Rows read for copies and comparisons", ["node"]);
   const copies = gauge("foreshard_replicas", "Replicas by state", ["node", "state"]);
   const lag = gauge("foreshard_replication_lag_records", "Log records that the slowest replica lacks", ["table"]);
   const tables = gauge("foreshard_tables", "Number of tables");
@@ -61,6 +62,7 @@ export function clusterMetrics({ gauge, counter }: MetricSet, monitor: ClusterMo
     for (const [node, status] of monitor.replicas.nodes()) {
       beats((nowMs - status.heardAtMs) / 1000, { node });
       if (status.freeBytes !== undefined) free(status.freeBytes, { node });
+      if (status.rowsRead !== undefined) rowsRead(status.rowsRead, { node });
       for (const [state, count] of monitor.replicas.states(node)) copies(count, { node, state });
     }
   }
