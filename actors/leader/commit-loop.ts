@@ -25,6 +25,7 @@ import { balance, movePrimaries } from "./primaries.js";
 import { recordReports, repairReplicas } from "./replicas.js";
 import { recordReshapes } from "./reshape.js";
 import { scaleNodes } from "./scaling.js";
+import { sizeFragments } from "./sizing.js";
 import type { LeaderState } from "./state.js";
 import { recordSizes } from "./storage.js";
 import { tasksOf } from "./tasks.js";
@@ -58,6 +59,7 @@ export function writeNextRecord(state: LeaderState, context: Context): Effects {
     repairReplicas(state, draft, context);
     recordChoice(state, draft, context);
     planAhead(state, draft, context);
+    sizeFragments(state, draft, context);
     recordSizes(state, draft, context);
     scaleNodes(state, draft, context);
     recordSightings(state, draft, context);

@@ -33,12 +33,15 @@ export function storageFloor(state: LeaderState, view: ClusterView, context: Con
   const [dataBytes, staying] = [forecast.dataBytesIn(0), stayingNodes(view)];
   const perDay = forecast.dataBytesIn(dayMs) - dataBytes;
   const forCache = nodesForWorkingSet(cachesOf(state, staying), dataBytes);
+  const spaces = staying.flatMap((id) => state.sessions.get(id)?.space ?? []);
+  const isMeasured = spaces.some(({ isSettled, expansion }) => isSettled || expansion !== undefined);
   return {
     nodesAt: (aheadMs) => forecast.nodesIn(aheadMs),
     why: `the disks must hold ${sizeText(dataBytes)}${perDay > 0 ? `, growing by ${sizeText(perDay)} a day` : ""}`,
-    keep: sizes.areComplete
-      ? { nodes: forCache, why: "the working set may not fit in the memory of fewer nodes" }
-      : { nodes: staying.length, why: "the size of some fragments is unknown" },
+    keep:
+      sizes.areComplete && isMeasured
+        ? { nodes: forCache, why: "the working set may not fit in the memory of fewer nodes" }
+        : { nodes: staying.length, why: "the size of some fragments is unknown" },
   };
 }
 

@@ -36,20 +36,36 @@ export type NodeSpace = Readonly<z.output<typeof nodeSpaceSchema>>;
 export interface TrackedSpace extends NodeSpace {
   /** Disk space per byte of rows, when it could last be measured. */
   readonly expansion: number | undefined;
+  /** A measurement that a later one must confirm, because deleted rows leave the counts before they leave the file. */
+  readonly unconfirmed?: { readonly expansion: number; readonly atMs: number };
   readonly readRate: { readonly perSecond: number; readonly reads: number; readonly atMs: number };
 }
 
 export function trackSpace(before: TrackedSpace | undefined, report: NodeSpace, atMs: number): TrackedSpace {
-  const { rowBytes, parkedBytes, usedBytes, totalBytes, isSettled, reads } = report;
-  const isMeasurable = isSettled && rowBytes + parkedBytes >= storageTuning.measurableShare * totalBytes;
+  const { reads } = report;
   const last = before?.readRate ?? { perSecond: 0, reads, atMs };
   const spanMs = atMs - last.atMs;
   return {
     ...report,
-    expansion: isMeasurable ? usedBytes / (rowBytes + parkedBytes) : before?.expansion,
+    ...expansionOf(before, report, atMs),
     readRate:
       spanMs < storageTuning.readRateMs ? last : { perSecond: (1000 * (reads - last.reads)) / spanMs, reads, atMs },
   };
+}
+
+function expansionOf(
+  before: TrackedSpace | undefined,
+  report: NodeSpace,
+  atMs: number,
+): Pick<TrackedSpace, "expansion" | "unconfirmed"> {
+  const rowBytes = report.rowBytes + report.parkedBytes;
+  if (!report.isSettled || rowBytes < storageTuning.measurableShare * report.totalBytes)
+    return { expansion: before?.expansion };
+  const now = { expansion: report.usedBytes / rowBytes, atMs };
+  const { expansion = now.expansion, unconfirmed = now } = before ?? {};
+  return atMs - unconfirmed.atMs < storageTuning.confirmExpansionMs
+    ? { expansion, unconfirmed }
+    : { expansion: Math.min(unconfirmed.expansion, now.expansion), unconfirmed: now };
 }
 
 export interface VolumeSize {

@@ -23,6 +23,8 @@ export const storageTuning = {
   /** Disk space per byte of rows, until a node's rows take `measurableShare` of its disk. */
   assumedExpansion: 1.3,
   measurableShare: 0.001,
+  /** Longer than a store buffers its commits. */
+  confirmExpansionMs: 3000,
   /** Sizes are recorded whenever they have changed by this share of all disk space, and otherwise at these intervals. */
   sampleShare: 0.005,
   minSampleMs: 300_000,

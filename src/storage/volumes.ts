@@ -18,7 +18,7 @@ export interface Volumes {
 }
 
 export function volumesOf(reports: ReadonlyMap<NodeId, TrackedSpace>): Volumes {
-  const expansion = meanExpansion(reports.values());
+  const expansion = meanExpansion([...reports.values()]);
   const byId = new Map<string, { nodes: NodeId[]; totalBytes: number; availableBytes: number; dataBytes: number }>();
   const of = new Map<NodeId, Volume>();
   for (const [node, report] of reports) {
@@ -33,12 +33,13 @@ export function volumesOf(reports: ReadonlyMap<NodeId, TrackedSpace>): Volumes {
   return { of, expansion };
 }
 
-function meanExpansion(reports: Iterable<TrackedSpace>): number {
+function meanExpansion(reports: readonly TrackedSpace[]): number {
+  const measured = reports.filter(({ expansion, rowBytes }) => expansion !== undefined && rowBytes > 0);
   let [rows, stored] = [0, 0];
-  for (const { rowBytes, expansion } of reports) {
-    if (expansion === undefined) continue;
+  for (const { rowBytes, usedBytes, expansion } of measured.length > 0 ? measured : reports) {
     rows += rowBytes;
-    stored += rowBytes * expansion;
+    stored +=
+      expansion === undefined ? Math.min(usedBytes, rowBytes * storageTuning.assumedExpansion) : rowBytes * expansion;
   }
   return rows === 0 ? storageTuning.assumedExpansion : stored / rows;
 }

@@ -11,8 +11,8 @@ import { NodeStarter } from "../../sim/node-starter.js";
 import { SimulatedCluster } from "../router/simulated-cluster.js";
 
 const diskBytes = 4e6;
-const doc = { text: "x".repeat(8000) };
-/** A fifth of a percent of a disk in each step. */
+const doc = { text: "x".repeat(16_000) };
+/** A row is written in each step, and takes 0.4 % of a disk. */
 const stepMs = 400;
 
 class GrowingCluster extends SimulatedCluster {
@@ -75,27 +75,27 @@ describe("storage planning in the simulator", function () {
   it("predicts when the disks of a fixed cluster fill, also after an election", () => {
     const cluster = new GrowingCluster(3);
     const { world } = cluster;
-    cluster.growTo(200);
+    cluster.growTo(100);
     for (const seat of world.seatsOf("control")) world.crash(seat, "by the test");
-    cluster.growTo(220);
+    cluster.growTo(120);
     const [{ fullInMs, historyMs }, predictedAtMs] = [cluster.outlook, world.clock.nowMs];
-    assert.ok(historyMs > 200 * stepMs, `${historyMs} ms of history`);
-    assert.throws(() => cluster.growTo(600), /disk of node n\d is full/);
-    const actualMs = (cluster.rows - 220) * (predictedAtMs / 220);
+    assert.ok(historyMs > 100 * stepMs, `${historyMs} ms of history`);
+    assert.throws(() => cluster.growTo(290), /disk of node n\d is full/);
+    const actualMs = (cluster.rows - 120) * (predictedAtMs / 120);
     assert.ok(Math.abs(Number(fullInMs) / actualMs - 1) < 0.15, `predicted ${fullInMs} ms; it took ${actualMs} ms`);
   });
 
   it("adds nodes before a disk is 85 % full, and scales in only as far as the data fits", () => {
     const cluster = new GrowingCluster(3);
     cluster.autoscale();
-    cluster.growTo(200);
+    cluster.growTo(80);
     assert.equal(cluster.holders, 3);
-    cluster.growTo(560);
+    cluster.growTo(280);
     assert.ok(cluster.holders >= 6, `${cluster.holders} nodes`);
     cluster.assertSound();
     for (const [rows, nodes] of [
-      [420, 5],
-      [300, 3],
+      [205, 5],
+      [150, 3],
     ] as const) {
       while (cluster.rows > rows) cluster.ok("events", "delete", { key: `k${--cluster.rows}` });
       for (let left = 1500; left > 0 && cluster.holders > nodes; left--) cluster.step();
@@ -107,7 +107,7 @@ describe("storage planning in the simulator", function () {
 
   it("moves replicas off a small disk, and never back", () => {
     const cluster = new GrowingCluster(4, (node) => (node === "n1" ? diskBytes / 4 : diskBytes));
-    cluster.growTo(300);
+    cluster.growTo(140);
     cluster.assertSound();
     const moves = cluster.ok("_cluster", "moves", { history: true }).moves as Fields[];
     assert.ok(moves.some(({ why }) => /^the disk of n1 is 8\d % full$/.test(String(why))));

@@ -84,8 +84,13 @@ describe("the storage outlook", () => {
   });
 
   it("does not take rows that are being deleted for overhead", () => {
-    const sweeping = { ...space, rowBytes: GiB, isSettled: false };
-    assert.equal(trackSpace(trackSpace(undefined, space, 0), sweeping, 1).expansion, 2);
+    let tracked = trackSpace(undefined, space, 0);
+    const reports = [{}, { isSettled: false }, { isSettled: false }, { usedBytes: 3 * GiB }, { usedBytes: 3 * GiB }];
+    const expansions = reports.map((changes, at) => {
+      tracked = trackSpace(tracked, { ...space, rowBytes: GiB, ...changes }, 5000 * (at + 1));
+      return tracked.expansion;
+    });
+    assert.deepEqual(expansions, [2, 2, 2, 2, 3]);
   });
 
   it("asks for no nodes that would share the same file system", () => {
