@@ -13,6 +13,11 @@ import { logTuning } from "./tuning.js";
 /** The free space for one copy of the log, or undefined if it is unknown. */
 export type LogSpace = () => number | undefined;
 
+/** For copies, the log may take this share of the sum of its size and the free space. */
+const copyDiskShare = 0.5;
+/** If the free space is unknown, a stream may reach this multiple of the default history instead. */
+const copyLagFactor = 64;
+
 interface Tracked {
   stream: StreamState;
   /** All records below this sequence are older than the retention time. */
@@ -65,6 +70,13 @@ export class LogBudget {
     const partOf = (total: number): number => Math.max(total / this.tracked.size, total - othersBytes);
     const bytes = Math.min(partOf(this.sizeLimit()), Math.max(defaultBytes, partOf(this.diskLimit())));
     return { bytes, expiredBelow: own?.expiredBelow ?? 0 };
+  }
+
+  /** Whether the stream may grow further for the copies that need its records. */
+  hasRoomForCopies(group: number): boolean {
+    const free = this.freeBytes();
+    if (free !== undefined) return this.totalBytes() < copyDiskShare * (this.totalBytes() + free);
+    return (this.tracked.get(group)?.stream.bytes ?? 0) < copyLagFactor * this.config.logRetainBytes;
   }
 
   /** Undefined until a stream has been polled. */

@@ -14,6 +14,7 @@ import { moveContextOf } from "./moves/context.js";
 import { MovesMemory } from "./moves/memory.js";
 import { phases } from "./moves/phases.js";
 import { inTime } from "./moves/timeout.js";
+import { forgetWarmed } from "./moves/warming.js";
 import type { LeaderState } from "./state.js";
 
 export function createMovesMemory(): MovesMemory {
@@ -34,6 +35,7 @@ export function advanceMoves(state: LeaderState, draft: Draft, context: Context)
     );
   }
   forgetEnded(state.moves, draft.view);
+  forgetWarmed(state, context.nowMs);
 }
 
 function carryOut(
@@ -61,13 +63,14 @@ function carryOut(
       return;
     case "end":
       draft.emit({ kind: "moveEnded", move: move.id, outcome: decision.outcome, atMs, why: decision.why });
+      if (decision.outcome === "done" && draft.view.moves.size === 0) state.moves.planAtMs = 0;
       return;
   }
 }
 
-function forgetEnded({ asked, waiting }: MovesMemory, { moves }: ClusterView): void {
-  for (const id of asked.keys()) if (!moves.has(id)) asked.delete(id);
-  for (const id of waiting.keys()) if (!moves.has(id)) waiting.delete(id);
+function forgetEnded({ asked, waiting, light, deferred }: MovesMemory, { moves }: ClusterView): void {
+  for (const byMove of [asked, waiting, light, deferred])
+    for (const id of byMove.keys()) if (!moves.has(id)) byMove.delete(id);
 }
 
 /** Publishes move events after their record is stored, and therefore at most once. */

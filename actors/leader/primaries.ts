@@ -2,19 +2,22 @@
 // - Every change starts a new epoch. A live predecessor remains a replica until the successor, which must fence it, is
 //   activated (I7).
 // - Only a ready replica is chosen.
+// - A planned handover waits briefly while the successor warms its cache (`moves/warming.ts`).
 
 import type { Context } from "../../src/kernel/context.js";
 import { isReshaping } from "../../src/ledger/fold.js";
 import { replicasOn } from "../../src/ledger/lookup.js";
 import type { FragmentView } from "../../src/ledger/view.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
-import { balancePrimaries } from "../../src/placement/handovers.js";
+import { balancePrimaries, isReadyOn, type Shift } from "../../src/placement/handovers.js";
 import { type Counts, countOn, countsOf, leadsTooMany } from "../../src/placement/load.js";
 import { choosePrimary, type Suitability } from "../../src/placement/promote.js";
 import { swapPrimaries } from "../../src/placement/swaps.js";
 import type { Draft } from "./draft.js";
 import type { Returns } from "./members.js";
+import { concurrentMovesOf } from "./moves/pace.js";
 import { fillingNodes, isSettling } from "./moves/settling.js";
+import { warmedFor, warmUp } from "./moves/warming.js";
 import { balancesByCount, policyOf } from "./planner.js";
 import { furthestEpoch, loadsOf } from "./replicas.js";
 import { scalerName } from "./scaling/absent-nodes.js";
@@ -53,6 +56,7 @@ export function movePrimaries(state: LeaderState, draft: Draft, returns: Returns
     if (primary === undefined) continue;
     countOn(counts, fragment.primary).primaries--;
     countOn(counts, primary).primaries++;
+    if (isPlanned(cause) && !warmUp(state, fragment, primary)) continue;
     const epoch = Math.max(fragment.epoch, furthestEpoch(state, fragment)) + 1;
     const changes = causes.get(cause) ?? [];
     changes.push({ fragment: fragment.id, epoch, primary });
@@ -62,6 +66,10 @@ export function movePrimaries(state: LeaderState, draft: Draft, returns: Returns
   for (const [cause, changes] of causes) draft.emit({ kind: "primariesChanged", changes, cause });
   refill(state, draft, returns);
   return left <= 0;
+}
+
+function isPlanned(cause: Cause): boolean {
+  return cause === "draining" || cause === "leaving";
 }
 
 /** A scale-in is not urgent. Its primaries leave in step with the replicas, while the node still serves requests. */
@@ -108,7 +116,8 @@ function successor(
   const eligible = cause === "diverged" ? { ...suitability, able } : suitability;
   const canWrite: Suitability["able"] = (node, one) =>
     eligible.able(node, one) && !hasDiskTrouble(state.sessions.get(node));
-  const writable = choosePrimary(view, fragment, counts, { ...eligible, able: canWrite });
+  const warmed = isPlanned(cause) ? warmedFor(state, fragment) : undefined;
+  const writable = choosePrimary(view, fragment, counts, { ...eligible, able: canWrite, warmed });
   // A primary with a full disk still serves reads.
   const best = writable ?? choosePrimary(view, fragment, counts, eligible);
   switch (cause) {
@@ -169,35 +178,61 @@ function refill({ sessions }: LeaderState, draft: Draft, { replaced }: Returns):
   }
 }
 
-/** Moves primaries to caught-up replicas on nodes that have too few, at a limited rate. */
-export function balance(state: LeaderState, draft: Draft, { nowMs, wallMs }: Context): void {
-  if (nowMs < state.balanceAtMs) return;
+/** Moves primaries to caught-up replicas on nodes that have too few, in batches. Each goes as soon as it is warm. */
+export function balance(state: LeaderState, draft: Draft, context: Context): void {
+  const { moves } = state;
+  const { nowMs } = context;
+  const waiting = moves.shifts.flatMap(({ id, epoch, to }) => {
+    const fragment = draft.view.fragments.get(id);
+    return fragment?.epoch === epoch && mayHandOver(state, draft, fragment, to, nowMs) ? { fragment, to } : [];
+  });
+  const shifts = waiting.length > 0 || nowMs < state.balanceAtMs ? waiting : planShifts(state, draft, context);
+  const due = new Set(shifts.filter(({ fragment, to }) => warmUp(state, fragment, to)));
+  moves.shifts = shifts.filter((one) => !due.has(one)).map(({ fragment: { id, epoch }, to }) => ({ id, epoch, to }));
+  const changes = [...due].map(({ fragment, to }) => ({
+    fragment: fragment.id,
+    epoch: fragment.epoch + 1,
+    primary: to,
+  }));
+  if (changes.length > 0) draft.emit({ kind: "primariesChanged", changes, cause: "balance" satisfies Cause });
+}
+
+function planShifts(state: LeaderState, draft: Draft, { nowMs, wallMs }: Context): Shift[] {
+  const { view } = draft;
   state.balanceAtMs = nowMs + leaderTuning.balancePauseMs;
-  const { consolidation, horizonMs } = policyOf(draft.view);
-  const hasResized = !consolidation.act && isSettling(state.moves, draft.view, wallMs, horizonMs);
-  const isForAll = hasResized || balancesByCount(state, draft.view, wallMs);
+  const { consolidation, horizonMs, prices } = policyOf(view);
+  const hasResized = !consolidation.act && isSettling(state.moves, view, wallMs, horizonMs, "primaries");
+  const isForAll = hasResized || balancesByCount(state, view, wallMs);
   // A new node gets its share even while the planner places primaries by load.
-  const filling = fillingNodes(draft.view, wallMs, "primaries");
-  if (!isForAll && (filling.size === 0 || consolidation.act)) return;
-  const able = suitabilityOf(state, draft.view.nodes, new Set()).able;
-  const settled = (node: NodeId): boolean => {
-    const session = state.sessions.get(node);
-    return session !== undefined && !hasDiskTrouble(session) && nowMs - session.sinceMs >= leaderTuning.minUptimeMs;
-  };
-  const movable = (fragment: FragmentView, to: NodeId): boolean =>
+  const filling = fillingNodes(state.moves, view, wallMs, "primaries");
+  if (!isForAll && (filling.size === 0 || consolidation.act)) return [];
+  const movable = (fragment: FragmentView, to: NodeId): boolean => mayHandOver(state, draft, fragment, to, nowMs);
+  const [limit, loadOf] = [Math.max(4, Math.ceil(view.fragments.size / 64)), loadsOf(state)];
+  const mayGain = (node: NodeId): boolean =>
+    (isForAll || filling.has(node)) && takesPrimaries(state, draft, node, nowMs);
+  const shifts = balancePrimaries(view, countsOf(view), limit, movable, { mayGain, loadOf });
+  if (shifts.length === 0) return hasResized ? swapPrimaries(view, limit, movable, loadOf) : [];
+  // The last handovers of a resize go as fast as latency allows. Running moves would undo many of them.
+  if (filling.size > 0 && view.moves.size === 0) {
+    const paces = shifts.map(({ to }) => concurrentMovesOf(state.sessions.get(to)?.power, prices.copyShare));
+    state.balanceAtMs = nowMs + leaderTuning.balancePauseMs / Math.min(...paces);
+  }
+  return shifts;
+}
+
+function takesPrimaries({ sessions }: LeaderState, { view }: Draft, node: NodeId, nowMs: number): boolean {
+  const [known, session] = [view.nodes.get(node), sessions.get(node)];
+  if (known?.state !== "up" || known.draining || session === undefined) return false;
+  return !session.leaving && !hasDiskTrouble(session) && nowMs - session.sinceMs >= leaderTuning.minUptimeMs;
+}
+
+function mayHandOver(state: LeaderState, draft: Draft, fragment: FragmentView, to: NodeId, nowMs: number): boolean {
+  return (
     fragment.activatedEpoch === fragment.epoch &&
     !draft.view.moving.has(fragment.id) &&
     !isReshaping(draft.view, fragment.id) &&
-    settled(to) &&
-    able(to, fragment) &&
-    draft.view.nodes.get(to)?.draining === false &&
-    state.sessions.status(to, fragment.id)?.state === "following";
-  const [limit, loadOf] = [Math.max(4, Math.ceil(draft.view.fragments.size / 64)), loadsOf(state)];
-  const mayGain = (node: NodeId): boolean =>
-    (isForAll || filling.has(node)) && settled(node) && draft.view.nodes.get(node)?.draining === false;
-  let shifts = balancePrimaries(draft.view, countsOf(draft.view), limit, movable, { mayGain, loadOf });
-  if (shifts.length === 0 && hasResized) shifts = swapPrimaries(draft.view, limit, movable, loadOf);
-  if (shifts.length === 0) return;
-  const changes = shifts.map(({ fragment, to }) => ({ fragment: fragment.id, epoch: fragment.epoch + 1, primary: to }));
-  draft.emit({ kind: "primariesChanged", changes, cause: "balance" satisfies Cause });
+    isReadyOn(fragment, to) &&
+    takesPrimaries(state, draft, to, nowMs) &&
+    state.sessions.status(to, fragment.id)?.state === "following"
+  );
 }

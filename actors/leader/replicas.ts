@@ -4,12 +4,13 @@ import type { Context } from "../../src/kernel/context.js";
 import { replicaOn } from "../../src/ledger/fold.js";
 import type { FragmentView, ReplicaView } from "../../src/ledger/view.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
-import type { LoadOf } from "../../src/placement/layout.js";
+import type { FormerlyOn, LoadOf } from "../../src/placement/layout.js";
 import { countsOf } from "../../src/placement/load.js";
 import { repair } from "../../src/placement/repair.js";
 import type { ReplicaStatus } from "../../src/protocol/control.js";
 import { createRing, type Ring } from "../../src/ring/ring.js";
 import { isFull } from "./capacity.js";
+import { DiskRoom } from "./disk-room.js";
 import type { Draft } from "./draft.js";
 import { takesWork } from "./sessions.js";
 import type { LeaderState } from "./state.js";
@@ -69,6 +70,7 @@ export function repairReplicas(state: LeaderState, draft: Draft, { nowMs, wallMs
   if (nowMs < state.repairAtMs) return;
   state.repairAtMs = nowMs + leaderTuning.repairPauseMs;
   const { rebuildAfterMs } = state.config.timing;
+  const room = new DiskRoom(state, draft);
   const { add, remove } = repair(draft.view, countsOf(draft.view), {
     ring: ringOf(state, draft),
     lost: (node) => {
@@ -78,6 +80,8 @@ export function repairReplicas(state: LeaderState, draft: Draft, { nowMs, wallMs
     inFlight: leaderTuning.rebuildsPerNode,
     limit: leaderTuning.repairsAtOnce,
     isFull: (node) => isFull(state, node, 0),
+    hasRoom: (node, fragment) => room.fits(node, fragment, "max"),
+    formerlyOn: parkedOf(state),
     loadOf: loadsOf(state),
   });
   if (add.length > 0) draft.emit({ kind: "replicasAdded", replicas: add, cause: "repair" });
@@ -103,6 +107,17 @@ export function loadsOf({ sessions, planner }: LeaderState): LoadOf {
     // A new primary has not measured the demand yet.
     const { work = 0, followerShare = 0 } = status?.demand ?? planner.demands.get(id) ?? {};
     return { bytes: status?.bytes ?? 0, work, followerWork: work * followerShare };
+  };
+}
+
+/** What the nodes report as parked, which also holds after splits, merges and elections. Valid for one round. */
+export function parkedOf({ moves, sessions }: LeaderState): FormerlyOn {
+  const known = new Map<NodeId, ReadonlyMap<FragmentId, NodeId>>();
+  return (node) => {
+    const successors = moves.formerlyOn.get(node);
+    if (!known.has(node))
+      known.set(node, new Map(sessions.get(node)?.parked?.map((id) => [id, successors?.get(id) ?? ""])));
+    return known.get(node);
   };
 }
 

@@ -2,6 +2,7 @@
 // - Trimming keeps records that replicas do not have on disk, the last record on each fragment's subject (which fences
 //   appends), and the stream's last `logTailKept` records.
 // - A replica that is down for long or too far behind is ignored, and will be copied again (I6).
+// - A copy that makes progress is not ignored, unless the log would fill its disk.
 // - If only one of three or more replicas keeps up, the log is the second copy and is kept much longer.
 // - A merged fragment's records are kept until the replicas have applied the merge.
 // - After a log has moved, its previous segment is kept until the replicas have passed it.
@@ -21,6 +22,7 @@ import { groupOfSegment, segmentOf, segmentStart } from "../../src/names/log-seg
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import { streams } from "../../src/names/subjects.js";
 import type { LeaderConfig } from "./config.js";
+import { CopyWatch } from "./copy-watch.js";
 import { type History, LogBudget, type LogSpace } from "./log-budget.js";
 import { LogRetention } from "./log-retention.js";
 import { isUnavailable, PinnedStreams } from "./pinned-streams.js";
@@ -28,6 +30,9 @@ import type { Sessions } from "./sessions.js";
 import { StreamPolls } from "./stream-polls.js";
 import { logTuning } from "./tuning.js";
 import { createUnusedStreams } from "./unused-streams.js";
+
+/** A copy without progress for this long is treated like any lagging replica. */
+const copyStalledMs = 60_000;
 
 export interface Trimmer {
   /** The last observed creation time of each log stream. */
@@ -47,6 +52,7 @@ export function createTrimmer(config: LeaderConfig, tickets: Tickets, logSpace?:
   const retention = new LogRetention(polls.groups.length);
   const budget = new LogBudget(config, tickets, logSpace);
   const pins = new PinnedStreams();
+  const copies = new CopyWatch();
   const unused = createUnusedStreams(tickets);
   return {
     sightings,
@@ -69,10 +75,13 @@ export function createTrimmer(config: LeaderConfig, tickets: Tickets, logSpace?:
       const stream = message.outcome.state;
       sightings.set(group, stream.created);
       retention.observe(group, stream, view);
-      const look = { group, stream, view, sessions, wallMs: context.wallMs };
       const shares = retention.sharesOf(group, view);
       const reads = budget.observe(group, stream, context.wallMs);
       const history = budget.historyOf(group, shares * config.logRetainBytes);
+      const hasRoom = budget.hasRoomForCopies(group);
+      const keepsLogFor = (node: NodeId, id: FragmentId): boolean =>
+        copies.stalledMs(node, id, sessions.status(node, id), context.nowMs) < copyStalledMs && hasRoom;
+      const look = { group, stream, view, sessions, keepsLogFor, wallMs: context.wallMs };
       pins.observe(group, stream.bytes > history.bytes ? unavailableIn(look) : [], context.nowMs);
       const trimmed = trim(config, look, shares, history);
       return [...trimmed, ...reads, ...unused.observe(group, stream, view)];
@@ -85,6 +94,8 @@ interface TrimContext {
   readonly stream: StreamState;
   readonly view: ClusterView;
   readonly sessions: Sessions;
+  /** Whether a copy to the node keeps its records even in a crowded stream. */
+  readonly keepsLogFor: (node: NodeId, fragment: FragmentId) => boolean;
   readonly wallMs: number;
 }
 
@@ -170,7 +181,7 @@ function heldSeq(
 
 function neededSeq(
   { timing }: LeaderConfig,
-  { view, sessions, wallMs }: TrimContext,
+  { view, sessions, keepsLogFor, wallMs }: TrimContext,
   fragment: FragmentView,
   { node, state }: ReplicaView,
   crowded: boolean,
@@ -182,14 +193,18 @@ function neededSeq(
   if (!primary && known?.state === "down")
     return crowded || wallMs - known.downSinceMs > timing.rebuildAfterMs ? free : 0;
   const status = sessions.status(node, fragment.id);
-  if (status === undefined) return state === "joining" && !primary ? free : 0;
+  if (status === undefined) return state === "joining" && !primary && sessions.get(node)?.hasFullReport ? free : 0;
   switch (status.state) {
     case "copying":
       // After its first chunk, a copy needs the log from the source's position at that time.
-      return primary || (status.durableSeq > 0 && !crowded) ? status.durableSeq : free;
+      return primary || (status.durableSeq > 0 && (keepsLogFor(node, fragment.id) || !crowded))
+        ? status.durableSeq
+        : free;
     case "faulted":
       return primary ? status.durableSeq : free;
     case "behind":
+      // A new replica replays what was logged during its copy.
+      if (state === "joining" && keepsLogFor(node, fragment.id)) return status.durableSeq;
       return crowded && !primary ? free : status.durableSeq;
     case "opening":
     case "serving":

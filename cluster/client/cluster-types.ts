@@ -107,6 +107,18 @@ export interface MoveInfo {
     readonly lagLsn: number;
     readonly bytesPerSecond: number;
   };
+  /** Estimated time until the copy is complete, once its rate is known. */
+  readonly remainingMs?: number;
+  /** What remains of the join or drain that the move is part of, including the moves that have not started. */
+  readonly resize?: {
+    /** The node that is being filled or drained. */
+    readonly node: string;
+    readonly replicas: number;
+    /** The size of these replicas. Parked rows count here and in the rate, although they are not sent. */
+    readonly bytes: number;
+    readonly bytesPerSecond: number;
+    readonly remainingMs?: number;
+  };
   /** Set once the move has ended. */
   readonly outcome?: "done" | "cancelled" | "rolledBack" | "failed";
   readonly endedMs?: number;

@@ -206,6 +206,8 @@ function moveRow(line: MoveLine): MoveRow {
   return {
     ...common,
     progress: told,
+    remainingMs: line.remainingMs ?? null,
+    resize: line.resize ?? null,
     outcome: line.outcome ?? null,
     endedMs: line.endedMs ?? null,
     end: line.end ?? null,

@@ -139,6 +139,9 @@ export interface MoveRow {
     readonly totalBytes: number;
     readonly bytesPerSecond: number;
   } | null;
+  readonly remainingMs: number | null;
+  /** What remains of the join or drain that the move is part of. */
+  readonly resize: { readonly node: string; readonly bytes: number; readonly remainingMs?: number | undefined } | null;
   readonly outcome: string | null;
   readonly endedMs: number | null;
   readonly end: string | null;

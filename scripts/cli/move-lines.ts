@@ -1,6 +1,7 @@
 // Parses the arguments of move commands and formats moves for display.
 
 import type { MoveInfo } from "../../cluster/client/index.js";
+import { partitionOfFragment } from "../../src/names/subjects.js";
 import { formatDuration } from "../../src/text/duration.js";
 import { UsageError } from "./failure.js";
 
@@ -66,6 +67,26 @@ export function moveCells(move: MoveInfo): readonly string[] {
     move.by === "" ? move.cause : `${move.by} (${move.cause})`,
     move.why,
   ];
+}
+
+/** One line for each node that is being filled or drained. Control partitions move their fragments in parallel. */
+export function resizeLines(moves: readonly MoveInfo[]): string[] {
+  const byNode = new Map<string, Map<number, NonNullable<MoveInfo["resize"]>>>();
+  for (const { resize, cause, fragment } of moves) {
+    if (resize === undefined) continue;
+    const name = `${cause === "drain" ? "draining" : "filling"} ${resize.node}`;
+    byNode.set(name, (byNode.get(name) ?? new Map()).set(partitionOfFragment(fragment), resize));
+  }
+  return [...byNode].map(([name, byPartition]) => {
+    const parts = [...byPartition.values()];
+    const total = (field: "replicas" | "bytes" | "bytesPerSecond"): number =>
+      parts.reduce((sum, part) => sum + part[field], 0);
+    const remainingMs = Math.max(...parts.map((part) => part.remainingMs ?? Number.POSITIVE_INFINITY));
+    const left = `${name}: ${bytesText(total("bytes"))} left in ${total("replicas")} replica${total("replicas") === 1 ? "" : "s"}`;
+    return Number.isFinite(remainingMs)
+      ? `${left}, about ${formatDuration(remainingMs)} at ${bytesText(total("bytesPerSecond"))}/s`
+      : left;
+  });
 }
 
 export const pastHeads = ["MOVE", "FRAGMENT", "FROM", "TO", "STRATEGY", "ENDED", "OUTCOME", "TOOK", "BY", "WHY", "END"];

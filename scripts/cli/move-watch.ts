@@ -3,10 +3,12 @@
 import { setTimeout as pause } from "node:timers/promises";
 import cliProgress from "cli-progress";
 import type { Client, MoveInfo } from "../../cluster/client/index.js";
-import { bytesText, shareDone, timeLeft } from "./move-lines.js";
+import { bytesText, resizeLines, shareDone, timeLeft } from "./move-lines.js";
 import { write, writeJson } from "./output.js";
 
 const pauseMs = 500;
+/** What remains of a resize is shown at every so many polls. */
+const pollsPerSummary = 20;
 
 export interface Watched {
   readonly json: boolean;
@@ -22,12 +24,13 @@ export async function watchMoves(client: Client, { json, shown, over }: Watched)
   const before = new Set((await client.cluster.moves(true)).map(({ move }) => move));
   const ended: MoveInfo[] = [];
   try {
-    for (;;) {
+    for (let poll = 1; ; poll++) {
       const active = (await client.cluster.moves()).filter(shown);
       const past = (await client.cluster.moves(true)).filter((move) => shown(move) && !before.has(move.move));
       for (const move of past) before.add(move.move);
       ended.push(...past);
       await screen.show(active, past);
+      if (!json && poll % pollsPerSummary === 0) for (const line of resizeLines(active)) await screen.print(line);
       if (await over(active)) return ended;
       await pause(pauseMs);
     }
@@ -38,6 +41,7 @@ export async function watchMoves(client: Client, { json, shown, over }: Watched)
 
 interface Screen {
   show(active: readonly MoveInfo[], ended: readonly MoveInfo[]): Promise<void>;
+  print(line: string): Promise<void>;
   end(): void;
 }
 
@@ -56,6 +60,7 @@ function lines(json: boolean): Screen {
       }
       for (const move of ended) await printStep(move, move.outcome ?? "ended", move.end ?? "");
     },
+    print: (line) => write(`${line}\n`),
     end: () => undefined,
   };
 }
@@ -86,6 +91,7 @@ function bars(): Screen {
         known.get(move.move)?.update(1000, { name: nameOf(move), phase: move.outcome ?? "", amounts: move.end ?? "" });
       }
     },
+    print: async (line) => multi.log(`${line}\n`),
     end: () => multi.stop(),
   };
 }

@@ -12,6 +12,7 @@ import {
   moveHeads,
   pastCells,
   pastHeads,
+  resizeLines,
 } from "./move-lines.js";
 import { watchMoves } from "./move-watch.js";
 import { commandOf } from "./operation-command.js";
@@ -122,6 +123,7 @@ async function moves({ watch, history, ...options }: WatchOptions & { readonly h
     if (found.length === 0) return note(history === true ? "nothing has moved yet" : "nothing is moving");
     if (history === true) return writeTable(pastHeads, found.map(pastCells));
     await writeTable(moveHeads, found.map(moveCells));
+    for (const line of resizeLines(found)) note(line);
   });
 }
 

@@ -5,7 +5,7 @@ import type { ClusterView, FragmentView } from "../ledger/view.js";
 import type { FragmentId, NodeId } from "../names/subjects.js";
 import type { Ring } from "../ring/ring.js";
 import { Destinations } from "./destination.js";
-import { Layout, type LoadOf } from "./layout.js";
+import { type FormerlyOn, Layout, type LoadOf } from "./layout.js";
 import type { Counts } from "./load.js";
 import type { Transfer } from "./rebalance.js";
 import { workPerByte } from "./skew.js";
@@ -13,10 +13,13 @@ import { workPerByte } from "./skew.js";
 export interface DrainRules {
   readonly ring: Ring;
   readonly isMovable: (fragment: FragmentView) => boolean;
-  readonly mayTake: (node: NodeId, fragment: FragmentView) => boolean;
+  readonly mayTake: (node: NodeId, fragment: FragmentView, from: NodeId) => boolean;
   /** Whether the node cannot start another move now. A replica waits for its best destination. */
   readonly isBusy: (node: NodeId) => boolean;
   readonly loadOf: LoadOf;
+  readonly formerlyOn?: FormerlyOn | undefined;
+  /** Nodes with ample disk space are preferred. */
+  readonly hasRoom?: (node: NodeId, fragment: FragmentView, from: NodeId) => boolean;
 }
 
 /** How many replicas of one node may be passed over in a call because their destination is busy. */
@@ -29,7 +32,7 @@ const maxWaiting = 32;
 export function* drainTransfers(
   view: ClusterView,
   counts: Counts,
-  { ring, isMovable, mayTake, isBusy, loadOf }: DrainRules,
+  { ring, isMovable, mayTake, isBusy, loadOf, formerlyOn, hasRoom = () => true }: DrainRules,
 ): Generator<Pick<Transfer, "fragment" | "from" | "to">> {
   const sources = [...view.nodes.values()]
     .filter(({ id, draining, state }) => draining && state === "up" && !isBusy(id) && view.held.get(id)?.size)
@@ -37,7 +40,7 @@ export function* drainTransfers(
   if (sources.length === 0) return;
   const layout = Layout.of(view, counts, loadOf);
   const replicaCounts = [...layout.fragments.values()].map(({ nodes }) => nodes.length);
-  const destinations = new Destinations(layout, ring, replicaCounts);
+  const destinations = new Destinations(layout, ring, replicaCounts, formerlyOn);
   const started = new Set<FragmentId>();
   for (const from of sources.sort()) {
     const fragments = replicasOn(view, from).filter((fragment) => !started.has(fragment.id) && isMovable(fragment));
@@ -49,7 +52,8 @@ export function* drainTransfers(
       const placement = layout.fragments.get(fragment.id);
       if (placement === undefined || isBusy(from) || waiting >= maxWaiting) break;
       const others = placement.nodes.filter((node) => view.nodes.get(node)?.draining === false);
-      const to = destinations.choose(placement, others, (node) => mayTake(node, fragment));
+      const choice = { from, hasRoom: (node: NodeId) => hasRoom(node, fragment, from) };
+      const to = destinations.choose(placement, others, (node) => mayTake(node, fragment, from), choice);
       if (to === undefined) continue;
       if (isBusy(to)) {
         waiting++;

@@ -28,6 +28,9 @@ export interface ReplicaSet {
 
 export type LoadOf = (fragment: FragmentView) => FragmentLoad;
 
+/** The fragments of which a node has parked rows, each with the node that took the replica, or "" if that is unknown. */
+export type FormerlyOn = (node: NodeId) => ReadonlyMap<FragmentId, NodeId> | undefined;
+
 export class Layout {
   readonly fragments = new Map<FragmentId, Placement>();
   readonly skew: Skew;

@@ -1,7 +1,7 @@
 // Chooses primaries. The choice affects speed and balance but not safety: the log is authoritative, and every ready
 // replica can catch up.
-// Order of preference: not draining; within `lagLsn` records of the most advanced replica; fewest primaries per weight;
-// node name.
+// Order of preference: not draining; within `lagLsn` records of the most advanced replica; a warm cache; fewest
+// primaries per weight; node name.
 
 import type { ClusterView, FragmentView, NodeView } from "../ledger/view.js";
 import type { NodeId } from "../names/subjects.js";
@@ -13,6 +13,8 @@ export interface Suitability {
   readonly able: (node: NodeId, fragment: FragmentView) => boolean;
   /** Last LSN that the replica reported; 0 when unknown. */
   readonly lsnOf: (node: NodeId, fragment: FragmentView) => number;
+  /** The node that has loaded the hot rows, if any. */
+  readonly warmed?: NodeId | undefined;
 }
 
 /** LSN differences up to this are ignored, because nodes report in heartbeats of different ages. */
@@ -23,7 +25,7 @@ export function choosePrimary(
   view: ClusterView,
   fragment: FragmentView,
   counts: Counts,
-  { able, lsnOf }: Suitability,
+  { able, lsnOf, warmed }: Suitability,
 ): NodeId | undefined {
   const candidates = fragment.replicas.flatMap(({ node, state }) => {
     const known = view.nodes.get(node);
@@ -33,6 +35,7 @@ export function choosePrimary(
   const rank = (node: NodeView): Rank => [
     Number(node.draining),
     Number(furthest - lsnOf(node.id, fragment) > lagLsn),
+    Number(node.id !== warmed),
     countOn(counts, node.id).primaries / node.weight,
   ];
   return bestOf(candidates, rank)

@@ -1,5 +1,7 @@
 // Chooses replicas to move to nodes that have too few, such as one that has just joined.
 // - A node is filled from below half of its share up to its share: a join moves no more than that.
+// - Parked rows are used first, also by passing replicas on through other nodes. Such a chain is an augmenting path,
+//   so nothing is copied in full while the parked rows still allow an even layout.
 // - Smaller imbalances are corrected only on request, because operators and the planner may have caused them.
 
 import type { ClusterView, FragmentView } from "../ledger/view.js";
@@ -27,6 +29,9 @@ export interface TransferRules extends Pick<TransferGoal, "formerlyOn"> {
   /** How many transfers are planned ahead. */
   readonly limit: number;
   readonly mayTake: (node: NodeId) => boolean;
+  /** Whether the node may also take fragments of which it has no parked rows. Default: it may. */
+  readonly mayCopyTo?: (node: NodeId) => boolean;
+  readonly hasRoom?: (to: NodeId, fragment: FragmentView, from: NodeId) => boolean;
   /** A fragment that is already moving may be included, but none of its transfers is returned. */
   readonly mayGive: (node: NodeId, fragment: FragmentView) => boolean;
   /** Whether the node is already being filled, in which case filling continues. */
@@ -77,28 +82,46 @@ class Planner {
       countOn(this.counts, node).replicas > min ? node : [],
     );
     if (receivers.every(isBusy) || donors.every(isBusy)) return [];
-    const turn = Math.ceil(limit / Math.min(receivers.length, receiversAtOnce));
-    return firstOfEach(planTransfers(this.layout, this.goalFor(receivers), limit, turn));
+    const warm = this.ontoParked(receivers);
+    const cold = receivers.filter((node) => this.mayCopyTo(node));
+    if (cold.length === 0) return firstOfEach(warm);
+    const turn = Math.ceil(limit / Math.min(cold.length, receiversAtOnce));
+    return firstOfEach([...warm, ...planTransfers(this.layout, this.goalFor(cold), limit - warm.length, turn)]);
+  }
+
+  private ontoParked(receivers: readonly NodeId[]): Step[] {
+    const { limit, formerlyOn, mayTake, isBusy = () => false } = this.rules;
+    const returning = receivers.filter((node) => formerlyOn?.(node)?.size);
+    if (returning.length === 0) return [];
+    const nodes = [...this.bounds.keys()];
+    const busy = new Set(nodes.filter(isBusy));
+    const mustWait = ({ fragment, from }: Step): boolean => busy.has(from) || this.view.moving.has(fragment.id);
+    const goal = { ...this.goalFor(returning), formerlyOn, mustWait };
+    const direct = planTransfers(this.layout, goal, limit, 1);
+    return [...direct, ...planChains(this.layout, goal, limit - direct.length, nodes.filter(mayTake))];
   }
 
   passOn(): Step[] {
-    const receivers = [...this.bounds.keys()].filter(this.rules.mayTake);
+    const receivers = [...this.bounds.keys()].filter((node) => this.mayCopyTo(node));
     return firstOfEach(planChains(this.layout, this.goalFor(receivers), this.rules.limit));
   }
 
   /** Separates replicas that an urgent rebuild, or a lack of zones at the time, put in one zone. */
   spreadOverZones(): Step[] {
-    const { ring, limit, mayTake } = this.rules;
+    const { ring, limit, formerlyOn } = this.rules;
     if (ring.nodes.every(({ zone }) => zone === "")) return [];
     const { layout } = this;
-    const destinations = new Destinations(layout, ring, replicaCounts(this.view));
+    const destinations = new Destinations(layout, ring, replicaCounts(this.view), formerlyOn);
     const steps: Step[] = [];
     for (const fragment of layout.fragments.values()) {
       const crowding = (node: NodeId): number => layout.inZoneOf(node, fragment.nodes, node);
       const [from] = bestOf(fragment.nodes, (node) => [-crowding(node), -layout.replicasOn(node)]);
       if (from === undefined || crowding(from) === 0 || !this.mayGive(from, fragment)) continue;
       const others = fragment.nodes.filter((node) => node !== from);
-      const isBetter = (node: NodeId): boolean => layout.inZoneOf(node, others) < crowding(from) && mayTake(node);
+      const isBetter = (node: NodeId): boolean =>
+        layout.inZoneOf(node, others) < crowding(from) &&
+        this.mayCopyTo(node) &&
+        this.hasRoom({ fragment, from, to: node });
       const to = destinations.choose(fragment, others, isBetter);
       if (to === undefined) continue;
       layout.move(fragment, from, to);
@@ -114,8 +137,22 @@ class Planner {
   }
 
   private goalFor(receivers: readonly NodeId[]): TransferGoal {
-    const { ring, formerlyOn } = this.rules;
-    return { ring, bounds: this.bounds, receivers, formerlyOn, mayGive: (node, one) => this.mayGive(node, one) };
+    return {
+      ring: this.rules.ring,
+      bounds: this.bounds,
+      receivers,
+      mayGive: (node, one) => this.mayGive(node, one),
+      hasRoom: this.rules.hasRoom && ((step) => this.hasRoom(step)),
+    };
+  }
+
+  private mayCopyTo(node: NodeId): boolean {
+    return this.rules.mayTake(node) && this.rules.mayCopyTo?.(node) !== false;
+  }
+
+  private hasRoom({ fragment: { id }, from, to }: Step): boolean {
+    const fragment = this.view.fragments.get(id);
+    return fragment !== undefined && this.rules.hasRoom?.(to, fragment, from) !== false;
   }
 
   private mayGive(node: NodeId, { id }: Placement): boolean {

@@ -12,7 +12,7 @@ import type { ClusterView, FragmentView, ReplicaView } from "../ledger/view.js";
 import type { FragmentId, NodeId } from "../names/subjects.js";
 import type { Ring, RingNode } from "../ring/ring.js";
 import { Destinations } from "./destination.js";
-import { Layout, type LoadOf } from "./layout.js";
+import { type FormerlyOn, Layout, type LoadOf } from "./layout.js";
 import { type Counts, countOn } from "./load.js";
 
 /** Draining never leaves fewer replicas than this, unless fewer are configured. */
@@ -28,6 +28,9 @@ export interface RepairRules {
   readonly limit: number;
   /** Whether the node lacks disk space, so that it is not worth waiting for. */
   readonly isFull?: (node: NodeId) => boolean;
+  /** Nodes with ample disk space are preferred. */
+  readonly hasRoom?: (node: NodeId, fragment: FragmentView) => boolean;
+  readonly formerlyOn?: FormerlyOn;
   readonly loadOf?: LoadOf;
 }
 
@@ -59,7 +62,7 @@ export function repair(view: ClusterView, counts: Counts, rules: RepairRules): R
     for (let more = 0; more < missing; more++) {
       placeMissing ??= missingReplicas(view, counts, rules);
       // A move's source is excluded, or it would regain its replica mid-move.
-      const node = placeMissing(fragment.id, moving?.from, (id) => (filling.get(id) ?? 0) >= rules.inFlight);
+      const node = placeMissing(fragment, moving?.from, (id) => (filling.get(id) ?? 0) >= rules.inFlight);
       if (node === undefined) break;
       add.push({ fragment: fragment.id, node });
       filling.set(node, (filling.get(node) ?? 0) + 1);
@@ -101,22 +104,23 @@ function fillingOf(view: ClusterView): Map<NodeId, number> {
 }
 
 type PlaceMissing = (
-  fragment: FragmentId,
+  fragment: FragmentView,
   excluded: NodeId | undefined,
   isBusy: (node: NodeId) => boolean,
 ) => NodeId | undefined;
 
 /** Returns a function that picks a node for a missing replica, and updates `counts`. */
 function missingReplicas(view: ClusterView, counts: Counts, rules: RepairRules): PlaceMissing {
-  const { ring, lost, isFull = () => false, loadOf } = rules;
+  const { ring, lost, isFull = () => false, hasRoom = () => true, loadOf } = rules;
   const layout = Layout.of(view, counts, loadOf);
   const wanted = [...view.fragments.values()].map((fragment) => wantedReplicas(view, fragment));
-  const destinations = new Destinations(layout, ring, wanted);
-  return (id, excluded, isBusy) => {
-    const fragment = layout.fragments.get(id);
+  const destinations = new Destinations(layout, ring, wanted, rules.formerlyOn);
+  return (known, excluded, isBusy) => {
+    const fragment = layout.fragments.get(known.id);
     if (fragment === undefined) return undefined;
     const others = fragment.nodes.filter((node) => !lost(node));
-    const to = destinations.choose(fragment, others, (node) => node !== excluded && !isBusy(node));
+    const choice = { hasRoom: (node: NodeId) => hasRoom(node, known) };
+    const to = destinations.choose(fragment, others, (node) => node !== excluded && !isBusy(node), choice);
     if (to === undefined) return undefined;
     const isInBetterZone = ({ id: node }: RingNode): boolean =>
       node !== excluded && !isFull(node) && layout.inZoneOf(node, others) < layout.inZoneOf(to, others);

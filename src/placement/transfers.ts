@@ -3,10 +3,11 @@
 //   transfers cannot oscillate.
 // - A transfer never spreads a fragment less evenly over the zones.
 // - Within the bounds, even bytes and work come first, then few replica sets, then the ring's preference.
+// - A node takes a parked fragment back from the node that it went to, which restores the earlier replica sets.
 
-import type { FragmentId, NodeId } from "../names/subjects.js";
+import type { NodeId } from "../names/subjects.js";
 import { firstAccepted, type Ring } from "../ring/ring.js";
-import type { Layout, Placement, ReplicaSet } from "./layout.js";
+import type { FormerlyOn, Layout, Placement, ReplicaSet } from "./layout.js";
 import { bestOf, type Rank } from "./rank.js";
 import { type Bounds, sum } from "./shares.js";
 
@@ -16,8 +17,12 @@ export interface TransferGoal {
   readonly bounds: ReadonlyMap<NodeId, Bounds>;
   readonly receivers: readonly NodeId[];
   readonly mayGive: (node: NodeId, fragment: Placement) => boolean;
-  /** Fragments that the node held before it was drained, each with the node that took it. */
-  readonly formerlyOn?: ((node: NodeId) => ReadonlyMap<FragmentId, NodeId> | undefined) | undefined;
+  /** Whether the receiver has the disk space. Default: it has. */
+  readonly hasRoom?: ((step: Step) => boolean) | undefined;
+  /** If present, only transfers onto parked rows are planned. */
+  readonly formerlyOn?: FormerlyOn | undefined;
+  /** Whether a transfer onto parked rows would have to wait for a running move. Others are then preferred. */
+  readonly mustWait?: (step: Step) => boolean;
 }
 
 export interface Step {
@@ -34,6 +39,7 @@ interface Candidate extends Step {
 const maxDonors = 12;
 const maxSetsPerDonor = 16;
 const maxFragmentsPerDonor = 48;
+const maxParkedPerDonor = 12;
 
 /**
  * Applies up to `limit` transfers to the layout, and returns them. Receivers take turns of `turn` transfers in a fixed
@@ -48,25 +54,25 @@ export function planTransfers(layout: Layout, goal: TransferGoal, limit: number,
       for (let left = Math.min(turn, limit - steps.length); left > 0; left--) {
         const step = search.best(search.donorsTo(to), to);
         if (step === undefined) break;
-        layout.move(step.fragment, step.from, to);
+        search.apply(step);
         steps.push(step);
       }
   }
   return steps;
 }
 
-/** Like `planTransfers`, for nodes whose bounds can be met only by passing replicas on through other nodes. */
-export function planChains(layout: Layout, goal: TransferGoal, limit: number): Step[] {
+/** Like `planTransfers`, for nodes whose bounds can be met only by passing replicas on through the nodes `via`. */
+export function planChains(layout: Layout, goal: TransferGoal, limit: number, via = goal.receivers): Step[] {
   const steps: Step[] = [];
   const search = new TransferSearch(layout, goal);
   for (const receiver of goal.receivers)
     while (steps.length < limit) {
-      const chain = search.chainTo(receiver);
+      const chain = search.chainTo(receiver, via);
       if (chain.length === 0) break;
       for (const [from, to] of chain) {
         const step = search.best([from], to);
         if (step === undefined) return steps;
-        layout.move(step.fragment, from, to);
+        search.apply(step);
         steps.push(step);
       }
     }
@@ -80,6 +86,7 @@ class TransferSearch {
   private readonly weights: ReadonlyMap<NodeId, number>;
   /** Varies the sample of a large set from one search to the next. */
   private searches = 0;
+  private readonly moved = new Set<Placement>();
 
   constructor(
     private readonly layout: Layout,
@@ -88,6 +95,11 @@ class TransferSearch {
     this.weights = new Map(goal.ring.nodes.map(({ id, weight }) => [id, weight]));
     const primaries = sum(goal.ring.nodes.map(({ id }) => layout.primariesOn(id)));
     this.primariesPerWeight = primaries / sum([...this.weights.values()]);
+  }
+
+  apply({ fragment, from, to }: Step): void {
+    this.layout.move(fragment, from, to);
+    this.moved.add(fragment);
   }
 
   private fullness(node: NodeId): number {
@@ -108,30 +120,36 @@ class TransferSearch {
     const { ring, bounds, receivers } = this.goal;
     const needed = sum(receivers.map((node) => Math.max(0, -this.above(node, "min"))));
     const excess = sum([...bounds.keys()].map((node) => Math.max(0, this.above(node, "max"))));
-    const best = bestOf(this.candidates(donors, to), (candidate) => this.rank(candidate, excess >= needed));
+    const candidates = this.goal.formerlyOn ? this.parkedCandidates(donors, to) : this.candidates(donors, to);
+    const best = bestOf(candidates, (candidate) => this.rank(candidate, excess >= needed));
     const isPreferred = ({ fragment, from }: Step): boolean =>
       firstAccepted(ring, fragment.id, ({ id }) => id === to || id === from)?.id === to;
     return best.find(isPreferred) ?? best[0];
   }
 
   /** The shortest chain from a donor to the receiver, last hop first, by breadth-first search. Empty if none exists. */
-  chainTo(receiver: NodeId): readonly Hop[] {
+  chainTo(receiver: NodeId, via: readonly NodeId[]): readonly Hop[] {
     const donors = this.donorsTo(receiver);
     if (donors.length === 0) return [];
     const chains = new Map<NodeId, readonly Hop[]>([[receiver, []]]);
     for (const [to, chain] of chains) {
-      const donor = donors.find((from) => this.canPass(from, to));
+      const canPass = this.canPassTo(to);
+      const donor = donors.find(canPass);
       if (donor !== undefined) return [...chain, [donor, to]];
-      for (const from of this.goal.receivers)
-        if (!chains.has(from) && this.canPass(from, to)) chains.set(from, [...chain, [from, to]]);
+      for (const from of via) if (!chains.has(from) && canPass(from)) chains.set(from, [...chain, [from, to]]);
     }
     return [];
   }
 
-  private canPass(from: NodeId, to: NodeId): boolean {
-    return [...this.layout.setsOn(from)].some(
-      (set) => this.fits(set, from, to) && this.sample(set, from, 1).length > 0,
-    );
+  private canPassTo(to: NodeId): (from: NodeId) => boolean {
+    if (this.goal.formerlyOn === undefined)
+      return (from) =>
+        [...this.layout.setsOn(from)].some(
+          (set) => this.fits(set, from, to) && this.sample(set, from, to, 1).length > 0,
+        );
+    const givers = new Set<NodeId>();
+    for (const { from } of this.ontoParked(to, (step) => !givers.has(step.from))) givers.add(from);
+    return (from) => givers.has(from);
   }
 
   private above(node: NodeId, bound: keyof Bounds): number {
@@ -139,7 +157,7 @@ class TransferSearch {
   }
 
   private candidates(donors: readonly NodeId[], to: NodeId): Candidate[] {
-    const found = this.formerReplicas(new Set(donors), to);
+    const found: Candidate[] = [];
     let donorsLeft = maxDonors;
     for (const from of donors) {
       const sets = [...this.layout.setsOn(from)].filter((set) => this.fits(set, from, to));
@@ -148,7 +166,7 @@ class TransferSearch {
       const sampleSize = Math.ceil(maxFragmentsPerDonor / Math.min(maxSetsPerDonor, sets.length));
       let setsLeft = maxSetsPerDonor;
       for (const set of tried) {
-        const sample = this.sample(set, from, sampleSize);
+        const sample = this.sample(set, from, to, sampleSize);
         for (const fragment of sample) found.push({ fragment, from, to, set });
         if (sample.length > 0 && --setsLeft === 0) break;
       }
@@ -157,26 +175,49 @@ class TransferSearch {
     return found;
   }
 
-  private formerReplicas(donors: ReadonlySet<NodeId>, to: NodeId): Candidate[] {
-    const found: Candidate[] = [];
+  /** A sample from each donor. Transfers that undo an earlier one come first, and then those that can start now. */
+  private parkedCandidates(donors: readonly NodeId[], to: NodeId): Candidate[] {
+    const successors = this.goal.formerlyOn?.(to);
+    const isDonor = new Set(donors);
+    const found = new Map<NodeId, Candidate[]>();
+    let bestTier = Number.POSITIVE_INFINITY;
+    const tierOf = (step: Step): number =>
+      2 * Number(successors?.get(step.fragment.id) !== step.from) +
+      Number(this.moved.has(step.fragment) || this.goal.mustWait?.(step) === true);
+    const isWanted = (step: Step): boolean => {
+      const limit = (found.get(step.from)?.length ?? 0) < maxParkedPerDonor ? bestTier : bestTier - 1;
+      return limit >= 0 && isDonor.has(step.from) && tierOf(step) <= limit;
+    };
+    for (const candidate of this.ontoParked(to, isWanted)) {
+      if (tierOf(candidate) < bestTier) found.clear();
+      bestTier = tierOf(candidate);
+      found.set(candidate.from, [...(found.get(candidate.from) ?? []), candidate]);
+    }
+    return [...found.values()].flat();
+  }
+
+  private *ontoParked(to: NodeId, isWanted: (step: Step) => boolean): Generator<Candidate> {
     for (const id of this.goal.formerlyOn?.(to)?.keys() ?? []) {
       const fragment = this.layout.fragments.get(id);
       if (fragment === undefined || fragment.nodes.includes(to)) continue;
-      const set = this.layout.setOf(fragment.nodes);
-      for (const from of fragment.nodes)
-        if (set !== undefined && donors.has(from) && this.fits(set, from, to) && this.goal.mayGive(from, fragment))
-          found.push({ fragment, from, to, set });
-      if (found.length >= maxFragmentsPerDonor) break;
+      for (const from of fragment.nodes) {
+        const step = { fragment, from, to };
+        const set = isWanted(step) ? this.layout.setOf(fragment.nodes) : undefined;
+        if (set !== undefined && this.fits(set, from, to) && this.isAllowed(step)) yield { ...step, set };
+      }
     }
-    return found;
   }
 
-  private sample({ fragments }: ReplicaSet, from: NodeId, size: number): Placement[] {
+  private isAllowed(step: Step): boolean {
+    return this.goal.mayGive(step.from, step.fragment) && this.goal.hasRoom?.(step) !== false;
+  }
+
+  private sample({ fragments }: ReplicaSet, from: NodeId, to: NodeId, size: number): Placement[] {
     const sample: Placement[] = [];
     const start = fragments.length > size ? this.searches * size : 0;
     for (let at = 0; at < fragments.length && sample.length < size; at++) {
       const fragment = fragments[(start + at) % fragments.length];
-      if (fragment !== undefined && this.goal.mayGive(from, fragment)) sample.push(fragment);
+      if (fragment !== undefined && this.isAllowed({ fragment, from, to })) sample.push(fragment);
     }
     return sample;
   }
@@ -195,11 +236,9 @@ class TransferSearch {
     const { fragment, from, to, set } = candidate;
     const [primary = ""] = fragment.nodes;
     const portion = primary === from ? "primary" : "follower";
-    const successor = this.goal.formerlyOn?.(to)?.get(fragment.id);
     return [
       this.crowding(set, from, to),
       Number(isTight && this.above(from, "max") <= 0),
-      successor === undefined ? 2 : Number(successor !== from),
       // Only the receiver's own choices can correct its skew, whereas a donor has other receivers.
       this.layout.skew.costOfTaking(to, fragment.load, portion),
       this.layout.skew.costOfGiving(from, fragment.load, portion),

@@ -82,7 +82,7 @@ export const leaderRequests = [
   /** Sent to every leader. `change` holds the policy fields to override. */
   z.object({ kind: z.literal("setPolicy"), change: z.unknown(), by: word }),
   /** Returns the actions and reasons of the last planning round. */
-  z.object({ kind: z.literal("showPlan") }),
+  z.object({ kind: z.literal("showPlan"), history: z.boolean().optional() }),
   z.object({ kind: z.literal("listMoves"), history: z.boolean() }),
   /** Starts a verification of a table or fragment if `begin`. Replies at once with the latest results. */
   z.object({ kind: z.literal("verify"), table: z.string(), fragment: count.nullable(), begin: z.boolean() }),
@@ -161,6 +161,12 @@ export const moveLine = z.object({
   /** What the phase waits for. */
   waitsFor: z.string(),
   progress: progress.optional(),
+  /** Estimated time until the copy is complete. */
+  remainingMs: count.optional(),
+  /** What remains of the join or drain that the move is part of, in its control partition. */
+  resize: z
+    .object({ node: z.string(), replicas: count, bytes: count, bytesPerSecond: count, remainingMs: count.optional() })
+    .optional(),
   /** Set once the move has finished. */
   outcome: z.enum(moveOutcomes).optional(),
   endedMs: z.number().optional(),

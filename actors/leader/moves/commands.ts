@@ -14,7 +14,7 @@ import type { Draft } from "../draft.js";
 import { takesWork } from "../sessions.js";
 import type { LeaderState } from "../state.js";
 import { handOverTo, isActivated, isUp, type MoveContext, moveContextOf } from "./context.js";
-import { withoutDestination } from "./steps.js";
+import { isWarm, withoutDestination } from "./steps.js";
 
 type Command<K extends AdminRequest["kind"]> = Extract<AdminRequest, { kind: K }>;
 type Answer = Result<readonly LedgerEvent[]>;
@@ -79,7 +79,9 @@ export function startOf(
     entry,
     move: { ...move, phase: entry.phase, phases: [entry] },
   };
-  return [started, handOverTo(moveContext, move.to)];
+  if (isWarm(moveContext)) return [started, handOverTo(moveContext, move.to)];
+  state.moves.deferred.add(move.id);
+  return [started];
 }
 
 /** A primary that checks a unique index against its own rows cannot accept writes while some are missing. */
@@ -240,6 +242,7 @@ export function onCancelCommand(
     atMs: context.wallMs,
     why: `by ${command.by}`,
   };
+  if (move.phase === "handingOver" && state.moves.deferred.has(move.id)) return ok([ended]);
   switch (move.phase) {
     case "copying":
     case "verifying":

@@ -2,14 +2,18 @@
 
 import type { Effect, Ticket } from "../../../src/kernel/effect.js";
 import type { FragmentId, NodeId } from "../../../src/names/subjects.js";
+import { CopyWatch } from "../copy-watch.js";
+import { Arrivals } from "./arrivals.js";
 
 interface Warming {
   readonly to: NodeId;
   /** The epoch that the handover will end. */
   readonly epoch: number;
   readonly ticket: Ticket;
-  readonly untilMs: number;
+  /** False while the request is outstanding. */
   isDone: boolean;
+  /** Set by the first sweep after the request. */
+  sinceMs?: number;
 }
 
 export class MovesMemory {
@@ -17,11 +21,21 @@ export class MovesMemory {
   readonly asked = new Map<number, { readonly name: string; readonly atMs: number }>();
   /** What each move is waiting for, for display. */
   readonly waiting = new Map<number, string>();
+  /** The moves that were expected to copy little; see `budget.ts`. */
+  readonly light = new Set<number>();
+  /** The leader-only moves whose handover waits for the destination's cache. */
+  readonly deferred = new Set<number>();
+  /** The handovers for balance that wait for the same. `epoch` is the one that they end. */
+  shifts: readonly { readonly id: FragmentId; readonly epoch: number; readonly to: NodeId }[] = [];
+  readonly copies = new CopyWatch();
+  readonly arrivals = new Arrivals();
   planAtMs = 0;
   /** Wall-clock time at which a lost replica was last being rebuilt. */
   rebuiltMs = Number.NEGATIVE_INFINITY;
   /** The fragments that each node gave up, with their destinations, up to move `lastEndedMove`. */
   readonly formerlyOn = new Map<NodeId, Map<FragmentId, NodeId>>();
+  /** When a join last moved a replica to each node, on the wall clock. */
+  readonly filledMs = new Map<NodeId, number>();
   lastEndedMove = 0;
   readonly warming = new Map<FragmentId, Warming>();
   /** Warming requests that are sent at the end of the step. */

@@ -1,11 +1,14 @@
-// Limits how many moves of a join or drain a node takes part in at once, because they compete with requests for CPU.
-// - A node can always take part in one, so a resize ends however slow the nodes are.
+// Limits how many copies of a join or drain a node takes part in at once, by the pace that it derives from its request
+// latency (`load/move-pacer.ts`).
 // - A node with more demand than capacity is not limited: only the moves can relieve it.
 
 import { type NodeCapacity, utilizationOf } from "../../../src/load/capacity-report.js";
 import { moveTuning } from "../tuning.js";
 
-/** `latency` is the p99 as a fraction of the objective. `copyShare` is the fraction of the capacity that a copy takes. */
+/**
+ * An estimate for nodes that report no pace: those of release 0.3, and those of a backtest. `latency` is the p99 as a
+ * fraction of the objective. `copyShare` is the fraction of the capacity that a copy takes.
+ */
 export function concurrentMovesAt(utilization: number, latency: number, copyShare: number): number {
   if (utilization >= 1) return moveTuning.perNode;
   const byLatency = Math.round((moveTuning.perNode * moveTuning.relaxedLatency) / latency);
@@ -20,6 +23,7 @@ export function copyShareAt(copyShare: number, cpuLimit = 1): number {
 }
 
 export function concurrentMovesOf(report: NodeCapacity | undefined, copyShare: number): number {
+  if (report?.movePace !== undefined) return moveTuning.perNode * (utilizationOf(report) >= 1 ? 1 : report.movePace);
   if (report?.pressure === undefined) return moveTuning.perNode;
   const { pressure } = report;
   const latency =

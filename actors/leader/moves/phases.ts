@@ -23,7 +23,7 @@ import {
 } from "./context.js";
 import { onAttaching, onPulling, roleLostEarly } from "./copy-on-write.js";
 import { digestsOf } from "./digests.js";
-import { destinationBroken, fail, handOver, isAble, withoutDestination } from "./steps.js";
+import { destinationBroken, fail, handOver, isAble, isWarm, withoutDestination } from "./steps.js";
 
 export const phases: { readonly [P in MovePhase]: (moveContext: MoveContext) => PhaseDecision } = {
   copying: (moveContext) =>
@@ -52,6 +52,8 @@ function onVerifying(moveContext: MoveContext): PhaseDecision {
   const broken = destinationBroken(moveContext);
   if (broken !== undefined) return broken;
   if (!isReady(moveContext, move.to)) return fail(moveContext, `${move.to} lost its copy`);
+  const movesRole = fragment.primary !== move.to && (fragment.primary === move.from || move.role);
+  const isWarming = movesRole && !isWarm(moveContext);
   const sourceCounts = hasReplica(moveContext, move.from) && !isLost(moveContext, move.from);
   const digests = digestsOf(moveContext, sourceCounts);
   if (digests.kind === "unknown") return wait(digests.why);
@@ -59,18 +61,28 @@ function onVerifying(moveContext: MoveContext): PhaseDecision {
   if (!isActivated(moveContext)) return wait(`${fragment.primary} to serve`);
   const note = `digests agree at LSN ${digests.lsn}`;
   if (fragment.primary === move.to) return advance("handingOver", digests.lsn, note);
-  if (fragment.primary === move.from || move.role) return handOver(moveContext, note);
-  return decommission(moveContext, note);
+  if (isWarming) return wait(`${move.to} to warm its cache`);
+  return movesRole ? handOver(moveContext, note) : decommission(moveContext, note);
 }
 
 function onHandingOver(moveContext: MoveContext): PhaseDecision {
   const { move, fragment } = moveContext;
   if (!isActivated(moveContext)) return wait(`${fragment.primary} to serve`);
+  if (fragment.primary !== move.to && moveContext.state.moves.deferred.has(move.id)) return onDeferred(moveContext);
   if (fragment.primary !== move.to)
     return move.strategy === "copy-on-write" ? roleLostEarly(moveContext) : roleLost(moveContext);
   if (move.strategy === "leader-only") return end("done", `${move.to} serves`);
   const next = move.strategy === "copy-on-write" ? "pulling" : "verifyingAgain";
   return advance(next, fragment.activatedLsn, `${move.to} serves from LSN ${fragment.activatedLsn}`);
+}
+
+/** Makes the first handover of a leader-only move. A new leader treats one that is still missing as undone. */
+function onDeferred(moveContext: MoveContext): PhaseDecision {
+  const { state, move } = moveContext;
+  if (!isWarm(moveContext)) return wait(`${move.to} to warm its cache`);
+  state.moves.deferred.delete(move.id);
+  if (!isReady(moveContext, move.to) || !isAble(moveContext, move.to)) return roleLost(moveContext);
+  return wait(`${move.to} to serve`, handOverTo(moveContext, move.to));
 }
 
 /** Handles a failover that promoted a replica other than the destination. */

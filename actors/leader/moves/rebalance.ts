@@ -1,114 +1,138 @@
 // Starts moves by replica count: off draining nodes, and onto nodes that hold less than their share.
-// - Concurrency is limited (`pace.ts`). Operators' moves count towards the limits but may exceed them.
+// - Concurrency is limited (`budget.ts`). Operators' moves count towards the limits but may exceed them.
 // - No balancing moves start while lost replicas are being rebuilt.
 
 import type { Context } from "../../../src/kernel/context.js";
 import { isReshaping } from "../../../src/ledger/fold.js";
 import type { Move, MoveCause } from "../../../src/ledger/move.js";
 import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
-import type { FragmentId, NodeId } from "../../../src/names/subjects.js";
+import type { NodeId } from "../../../src/names/subjects.js";
 import { drainTransfers } from "../../../src/placement/drain.js";
-import { type Counts, countsOf } from "../../../src/placement/load.js";
+import type { FormerlyOn } from "../../../src/placement/layout.js";
+import { type Counts, countOn, countsOf } from "../../../src/placement/load.js";
 import { rebalance } from "../../../src/placement/rebalance.js";
+import type { Ring } from "../../../src/ring/ring.js";
 import { isFull, lacksRoomFor } from "../capacity.js";
+import { DiskRoom, rowBytesOf } from "../disk-room.js";
 import type { Draft } from "../draft.js";
 import { policyOf } from "../planner.js";
-import { loadsOf, ringOf } from "../replicas.js";
+import { loadsOf, parkedOf, ringOf } from "../replicas.js";
+import { scalerName } from "../scaling/absent-nodes.js";
 import type { LeaderState } from "../state.js";
 import { moveTuning } from "../tuning.js";
+import { MoveBudget } from "./budget.js";
 import { startOf } from "./commands.js";
-import { concurrentMovesOf } from "./pace.js";
-import { fillingNodes, isSettling, rememberDrained } from "./settling.js";
+import { fillingNodes, isSettling, rememberMoves } from "./settling.js";
+
+/** A smaller fragment is copied in one chunk. */
+const tinyBytes = 256 * 1024;
+
+interface Round {
+  readonly state: LeaderState;
+  readonly draft: Draft;
+  readonly context: Context;
+  readonly ring: Ring;
+  readonly budget: MoveBudget;
+  readonly room: DiskRoom;
+  readonly counts: Counts;
+  readonly formerlyOn: FormerlyOn;
+}
 
 export function planMoves(state: LeaderState, draft: Draft, context: Context): void {
   if (context.nowMs < state.moves.planAtMs) return;
   state.moves.planAtMs = context.nowMs + moveTuning.planPauseMs;
-  rememberDrained(state.moves, draft.view);
-  const budget = createBudget(state, draft.view);
-  const counts = countsOf(draft.view);
-  emptyNodes(state, draft, context, budget, counts);
-  fillNodes(state, draft, context, budget, counts);
-}
-
-interface Budget {
-  left(): number;
-  has(node: NodeId): boolean;
-  spend(from: NodeId, to: NodeId): void;
-}
-
-function createBudget({ sessions, config: { partitions } }: LeaderState, view: ClusterView): Budget {
-  const { copyShare } = policyOf(view).prices;
-  const maxOn = (node: NodeId): number =>
-    Math.max(1, Math.floor(concurrentMovesOf(sessions.get(node)?.power, copyShare) / partitions));
-  const busy = new Map<NodeId, number>();
-  let left = Math.max(1, Math.floor(moveTuning.perCluster / partitions));
-  const spend = (from: NodeId, to: NodeId): void => {
-    left--;
-    for (const node of [from, to]) busy.set(node, (busy.get(node) ?? 0) + 1);
+  const ring = ringOf(state, draft);
+  rememberMoves(state.moves, draft.view);
+  // After an election, a node that has not reported yet may have parked rows.
+  if (context.nowMs < state.sessions.inheritedUntilMs() && ring.nodes.some(({ id }) => !state.sessions.get(id))) return;
+  state.moves.arrivals.observe(ring, draft.view, state.sessions, context.nowMs);
+  const budget = new MoveBudget(state, draft.view, context.wallMs);
+  const room = new DiskRoom(state, draft);
+  const round = {
+    state,
+    draft,
+    context,
+    ring,
+    budget,
+    room,
+    counts: countsOf(draft.view),
+    formerlyOn: parkedOf(state),
   };
-  for (const { from, to } of view.moves.values()) spend(from, to);
-  return { left: () => left, has: (node) => (busy.get(node) ?? 0) < maxOn(node), spend };
+  emptyNodes(round);
+  relieveDisks(round);
+  fillNodes(round);
 }
 
-function emptyNodes(state: LeaderState, draft: Draft, context: Context, budget: Budget, counts: Counts): void {
+function emptyNodes(round: Round): void {
+  const { state, draft, ring, budget, room, counts, formerlyOn } = round;
+  const drainerOf = (node: NodeId): string => draft.view.nodes.get(node)?.drainedBy ?? "";
   const transfers = drainTransfers(draft.view, counts, {
-    ring: ringOf(state, draft),
+    ring,
     isMovable: (fragment) => isMovable(draft, fragment),
-    mayTake: (node, fragment) => !lacksRoomFor(state, node, fragment),
-    isBusy: (node) => budget.left() <= 0 || !budget.has(node),
+    // An operator's drain may fill disks further than a scale-in.
+    mayTake: (node, fragment, from) =>
+      drainerOf(from) === scalerName ? room.fits(node, fragment, "max", from) : !lacksRoomFor(state, node, fragment),
+    hasRoom: (node, fragment, from) => room.fits(node, fragment, "max", from),
+    isBusy: budget.isBusy,
+    formerlyOn,
     loadOf: loadsOf(state),
   });
-  for (const { fragment, from, to } of transfers) {
-    const by = draft.view.nodes.get(from)?.drainedBy ?? "";
-    begin(state, draft, context, budget, { fragment, from, to, cause: "drain", by, why: `${from} is being drained` });
+  for (const { fragment, from, to } of transfers)
+    begin(round, { fragment, from, to, cause: "drain", by: drainerOf(from), why: `${from} is being drained` });
+}
+
+function relieveDisks(round: Round): void {
+  const { state, draft, ring, budget, room, counts } = round;
+  const rules = { nodes: ring.nodes, isMovable: (one: FragmentView) => isMovable(draft, one), isBusy: budget.isBusy };
+  for (const relief of room.relief(rules)) {
+    begin(round, { ...relief, cause: "join", by: state.config.member });
+    countOn(counts, relief.from).replicas--;
+    countOn(counts, relief.to).replicas++;
   }
 }
 
-function fillNodes(state: LeaderState, draft: Draft, context: Context, budget: Budget, counts: Counts): void {
+function fillNodes(round: Round): void {
+  const { state, draft, context, ring, budget, room, counts, formerlyOn } = round;
   const { view } = draft;
   const { consolidation, horizonMs } = policyOf(view);
   if (isRebuilding(view)) {
     state.moves.rebuiltMs = context.wallMs;
     return;
   }
-  if (budget.left() <= 0 || consolidation.act) return;
-  const settled = (node: NodeId): boolean => {
-    const session = state.sessions.get(node);
-    return session?.hasFullReport === true && context.nowMs - session.sinceMs >= moveTuning.minUptimeMs;
-  };
-  const ring = ringOf(state, draft);
+  if (consolidation.act) return;
   const open = new Set(ring.nodes.map(({ id }) => id));
   const isComplete = [...view.held].every(([node, { size }]) => size === 0 || open.has(node));
-  const filling = fillingNodes(view, context.wallMs, "replicas");
-  const parked = new Set(ring.nodes.flatMap(({ id }) => state.sessions.get(id)?.parked ?? []));
+  const filling = fillingNodes(state.moves, view, context.wallMs, "replicas");
+  const isParked = ({ id }: FragmentView): boolean => ring.nodes.some((node) => formerlyOn(node.id)?.has(id));
   const transfers = rebalance(view, counts, {
     ring,
     limit: moveTuning.plannedMoves,
-    mayTake: (node) => settled(node) && !isFull(state, node, 0),
+    mayTake: (node) => state.sessions.get(node)?.hasFullReport === true && !isFull(state, node, 0),
+    mayCopyTo: (node) => mayCopyTo(round, node),
+    hasRoom: (to, fragment, from) => room.fits(to, fragment, "planned", from),
     // A parked fragment is worth waiting for, for example while its primary changes.
-    mayGive: (_, fragment) => view.moving.has(fragment.id) || parked.has(fragment.id) || isMovable(draft, fragment),
+    mayGive: (_, fragment) => view.moving.has(fragment.id) || isMovable(draft, fragment) || isParked(fragment),
     isFilling: (node) => filling.has(node),
-    evensAll: isComplete && isSettling(state.moves, view, context.wallMs, horizonMs),
-    isBusy: (node) => !budget.has(node),
-    formerlyOn: (node) => formerReplicasOf(state, node),
+    evensAll: isComplete && isSettling(state.moves, view, context.wallMs, horizonMs, "replicas"),
+    isBusy: budget.isBusy,
+    formerlyOn,
     loadOf: loadsOf(state),
   });
   for (const { fragment, from, to, held, share } of transfers) {
-    if (budget.left() <= 0 || !budget.has(from) || !budget.has(to)) continue;
-    if (!isMovable(draft, fragment) || lacksRoomFor(state, to, fragment)) continue;
+    if (budget.isBusy(from) || budget.isBusy(to)) continue;
+    if (!isMovable(draft, fragment) || !room.fits(to, fragment, "planned", from)) continue;
     const why =
       held < share
         ? `${to} holds ${held} replicas, below its fair share of ${Math.round(share)}`
         : "replicas are spread unevenly over the nodes or zones";
-    begin(state, draft, context, budget, { fragment, from, to, cause: "join", by: state.config.member, why });
+    begin(round, { fragment, from, to, cause: "join", by: state.config.member, why });
   }
 }
 
-/** What the node reports as parked, which also holds after splits, merges and elections. Otherwise what it gave up. */
-function formerReplicasOf({ moves, sessions }: LeaderState, node: NodeId): ReadonlyMap<FragmentId, NodeId> | undefined {
-  const successors = moves.formerlyOn.get(node);
-  const parked = sessions.get(node)?.parked;
-  return parked === undefined ? successors : new Map(parked.map((id) => [id, successors?.get(id) ?? ""]));
+/** A full copy is too costly for a node that may be flapping, or whose share may be about to shrink. */
+function mayCopyTo({ state: { sessions, moves }, context: { nowMs } }: Round, node: NodeId): boolean {
+  if (nowMs - (sessions.get(node)?.sinceMs ?? nowMs) < moveTuning.minUptimeMs) return false;
+  return moves.arrivals.isNew(node) || !moves.arrivals.areExpected(nowMs);
 }
 
 /** Whether any replica is joining outside a move. */
@@ -134,9 +158,11 @@ interface MoveOptions {
   readonly why: string;
 }
 
-function begin(state: LeaderState, draft: Draft, context: Context, budget: Budget, options: MoveOptions): void {
+function begin({ state, draft, context, budget, formerlyOn }: Round, options: MoveOptions): void {
   const { fragment, from, to, cause, by, why } = options;
-  budget.spend(from, to);
+  const isLight = formerlyOn(to)?.has(fragment.id) === true || (rowBytesOf(state, fragment) ?? tinyBytes) < tinyBytes;
+  budget.spend(from, to, isLight);
+  if (isLight) state.moves.light.add(draft.view.nextMove);
   const move: Move = {
     id: draft.view.nextMove,
     fragment: fragment.id,

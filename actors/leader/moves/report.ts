@@ -4,22 +4,25 @@ import type { Move, MoveView, PastMove } from "../../../src/ledger/move.js";
 import { moveNumber } from "../../../src/ledger/move.js";
 import type { MoveLine } from "../../../src/protocol/admin.js";
 import type { LeaderState } from "../state.js";
+import { remainingMsOf, resizeProgress } from "./progress.js";
 
 /** Running moves, newest last. With `history`, the finished moves, which fit in one message. */
 export function moveLines(state: LeaderState, history: boolean): readonly MoveLine[] {
   const { view } = state.tail;
   if (history) return view.pastMoves.map((move) => pastLine(state, move));
-  return [...view.moves.values()].sort((a, b) => a.id - b.id).map((move) => line(state, move));
+  const resizeOf = resizeProgress(state);
+  return [...view.moves.values()].sort((a, b) => a.id - b.id).map((move) => line(state, move, resizeOf(move)));
 }
 
-function line(state: LeaderState, move: MoveView): MoveLine {
+function line(state: LeaderState, move: MoveView, resize: MoveLine["resize"]): MoveLine {
   const progress = state.sessions.status(move.to, move.fragment)?.progress;
   return {
     ...plain(state, move),
     phase: move.phase,
     phases: move.phases.map(({ phase, atMs, note }) => ({ phase, atMs, note })),
     waitsFor: state.moves.waiting.get(move.id) ?? "",
-    ...(progress === undefined ? {} : { progress }),
+    ...(progress && { progress, ...remainingMsOf(progress.totalBytes - progress.bytes, progress.bytesPerSecond) }),
+    ...(resize && { resize }),
   };
 }
 

@@ -7,9 +7,15 @@ import type { NodeId } from "../../../src/names/subjects.js";
 import { moveTuning } from "../tuning.js";
 import type { MovesMemory } from "./memory.js";
 
-const maxDrainedNodes = 256;
+const maxRememberedNodes = 256;
 
 const isByCount = ({ cause }: Move): boolean => cause === "join" || cause === "drain";
+
+type Balanced = "replicas" | "primaries";
+
+function isDeliberate(move: Move, what: Balanced): boolean {
+  return !isByCount(move) && (what === "primaries" || move.strategy !== "leader-only");
+}
 
 function movesSince({ moves, pastMoves }: ClusterView, sinceMs: number): Move[] {
   return [...pastMoves.filter(({ endedMs }) => endedMs > sinceMs), ...moves.values()];
@@ -19,12 +25,17 @@ function movesSince({ moves, pastMoves }: ClusterView, sinceMs: number): Move[] 
  * The nodes that are being filled, or whose drain was just cancelled. Filling with `what` ends when an operator or the
  * planner takes some away.
  */
-export function fillingNodes(view: ClusterView, wallMs: number, what: "replicas" | "primaries"): ReadonlySet<NodeId> {
-  const filling = new Set<NodeId>();
+export function fillingNodes(
+  { filledMs }: MovesMemory,
+  view: ClusterView,
+  wallMs: number,
+  what: Balanced,
+): ReadonlySet<NodeId> {
+  for (const [node, atMs] of filledMs) if (wallMs - atMs >= moveTuning.settlingMs) filledMs.delete(node);
+  const filling = new Set(filledMs.keys());
   const recent = movesSince(view, wallMs - moveTuning.settlingMs);
   for (const { cause, from, to } of recent.filter(isByCount)) filling.add(cause === "join" ? to : from);
-  for (const move of recent)
-    if (!isByCount(move) && (what === "primaries" || move.strategy !== "leader-only")) filling.delete(move.from);
+  for (const move of recent) if (isDeliberate(move, what)) filling.delete(move.from);
   return filling;
 }
 
@@ -35,26 +46,33 @@ export function isResizing({ moves, nodes, held }: ClusterView, hasJustJoined: (
   );
 }
 
-/** Whether all nodes are to be evened out. Other moves prevent that for `respectMs`. */
-export function isSettling({ rebuiltMs }: MovesMemory, view: ClusterView, wallMs: number, respectMs: number): boolean {
+/** Whether all nodes are to be evened out. Other moves of `what` prevent that for `respectMs`. */
+export function isSettling(
+  { rebuiltMs }: MovesMemory,
+  view: ClusterView,
+  wallMs: number,
+  respectMs: number,
+  what: Balanced,
+): boolean {
   const hasChanged =
     wallMs - rebuiltMs < moveTuning.settlingMs || movesSince(view, wallMs - moveTuning.settlingMs).some(isByCount);
-  return hasChanged && movesSince(view, wallMs - respectMs).every(isByCount);
+  return hasChanged && movesSince(view, wallMs - respectMs).every((move) => !isDeliberate(move, what));
 }
 
-/** Remembers what drained nodes held, for longer than the ledger keeps moves. A returning node may still have it. */
-export function rememberDrained(memory: MovesMemory, { pastMoves, fragments }: ClusterView): void {
+/** Remembers where replicas went, for longer than the ledger keeps moves. */
+export function rememberMoves(memory: MovesMemory, { pastMoves, fragments }: ClusterView): void {
   const { formerlyOn } = memory;
   const ended = pastMoves.slice(pastMoves.findIndex(({ id }) => id === memory.lastEndedMove) + 1);
   if (ended.length === 0) return;
-  for (const { id, cause, outcome, fragment, from, to } of ended) {
+  for (const { id, cause, outcome, fragment, from, to, strategy, endedMs } of ended) {
     memory.lastEndedMove = id;
-    if (outcome !== "done") continue;
-    if (cause === "drain") formerlyOn.set(from, (formerlyOn.get(from) ?? new Map()).set(fragment, to));
+    if (outcome !== "done" || strategy === "leader-only") continue;
+    if (cause === "join") memory.filledMs.set(to, endedMs);
+    formerlyOn.set(from, (formerlyOn.get(from) ?? new Map()).set(fragment, to));
     formerlyOn.get(to)?.delete(fragment);
   }
   for (const [node, held] of formerlyOn) {
     for (const fragment of held.keys()) if (!fragments.has(fragment)) held.delete(fragment);
-    if (held.size === 0 || formerlyOn.size > maxDrainedNodes) formerlyOn.delete(node);
+    if (held.size === 0 || formerlyOn.size > maxRememberedNodes) formerlyOn.delete(node);
   }
 }

@@ -18,6 +18,13 @@ import {
   statusOf,
   wait,
 } from "./context.js";
+import { warmUp } from "./warming.js";
+
+/** Starts to warm the destination's cache. Returns whether the handover need not wait for that any longer. */
+export function isWarm({ state, fragment, move, context }: MoveContext): boolean {
+  const isLate = move.deadlineMs > 0 && context.wallMs >= move.deadlineMs;
+  return isLate || warmUp(state, fragment, move.to);
+}
 
 /** Makes the destination primary once it has caught up. */
 export function handOver(moveContext: MoveContext, note: string): PhaseDecision {

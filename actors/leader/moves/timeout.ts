@@ -1,4 +1,5 @@
 // Times out move phases according to fragment size and copy rate. A stuck move would block planning and splits.
+// - A copy is timed from its last progress, so one that advances is never aborted.
 // - A move fails before the handover, rolls back after it, and counts as done during decommissioning.
 // - Waiting for a primary to open never times out; failover resolves that (I7).
 
@@ -20,24 +21,25 @@ import {
 import { fail, isAble } from "./steps.js";
 
 /** Timeout of the current phase. */
-export function phaseLimitMs(moveContext: MoveContext): number {
+function phaseLimitMs(moveContext: MoveContext): number {
   const { state, draft, fragment, move } = moveContext;
   const bytes = Math.max(
     statusOf(moveContext, fragment.primary)?.bytes ?? 0,
     statusOf(moveContext, move.from)?.bytes ?? 0,
   );
-  const usual = policyOf(draft.view).prices.copyBytesPerSecond;
-  const measured = statusOf(moveContext, move.to)?.progress?.bytesPerSecond ?? 0;
-  const pace = measured > 0 ? Math.min(usual, Math.max(measured, usual / moveTuning.maxSlowdown)) : usual;
-  const copyMs = (1000 * bytes) / pace;
+  const copyMs = (1000 * bytes) / policyOf(draft.view).prices.copyBytesPerSecond;
   return moveTuning.minRebuildPeriods * state.config.timing.rebuildAfterMs + moveTuning.timeoutFactor * copyMs;
 }
 
 /** Returns `waited`, or the decision that replaces it after the timeout. */
 export function inTime(moveContext: MoveContext, waited: Extract<PhaseDecision, { kind: "wait" }>): PhaseDecision {
-  const { context, entry, move } = moveContext;
+  const { state, context, entry, move } = moveContext;
   const limitMs = phaseLimitMs(moveContext);
-  if (waited.events.length > 0 || context.wallMs - entry.atMs <= limitMs) return waited;
+  const isCopying = move.phase === "copying" || move.phase === "pulling";
+  const stalledMs = isCopying
+    ? state.moves.copies.stalledMs(move.to, move.fragment, statusOf(moveContext, move.to), context.nowMs)
+    : Number.POSITIVE_INFINITY;
+  if (waited.events.length > 0 || Math.min(stalledMs, context.wallMs - entry.atMs) <= limitMs) return waited;
   const why = `waited more than ${Math.round(limitMs / 1000)} s for ${waited.for}`;
   if (!isActivated(moveContext))
     return wait(`${waited.for}; longer than the ${Math.round(limitMs / 1000)} s that this should take`);
@@ -54,7 +56,7 @@ export function inTime(moveContext: MoveContext, waited: Extract<PhaseDecision, 
     case "rollingBack":
       return isReady(moveContext, move.to) ? end("failed", `${why}; ${move.to} keeps the role`) : waited;
     case "handingOver":
-      return waited;
+      return move.strategy === "leader-only" ? fail(moveContext, why) : waited;
   }
 }
 

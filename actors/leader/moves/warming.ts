@@ -8,31 +8,25 @@ import { type NodeId, subjects } from "../../../src/names/subjects.js";
 import type { WarmingRequest } from "../../../src/protocol/warming.js";
 import type { LeaderState } from "../state.js";
 
-export const warmingMs = 3000;
+const warmingMs = 3000;
 /** A smaller fragment is loaded by its first few requests. */
 const defaultMinBytes = 1024 * 1024;
 /** A node that was warmed longer ago is warmed again. */
 const validMs = 30_000;
 
 /** Starts warming `to` if necessary, and returns whether the handover may proceed. */
-export function warmUp(
-  state: LeaderState,
-  fragment: FragmentView,
-  to: NodeId,
-  nowMs: number,
-  withinMs = warmingMs,
-): boolean {
+export function warmUp(state: LeaderState, fragment: FragmentView, to: NodeId): boolean {
   const { id, epoch, primary } = fragment;
   const { warming, requests } = state.moves;
   const known = warming.get(id);
-  if (known?.epoch === epoch) return known.isDone || known.to !== to || nowMs >= known.untilMs;
+  if (known?.epoch === epoch) return known.isDone || known.to !== to;
   const { bytes = 0 } = state.sessions.status(primary, id) ?? {};
   if (bytes < (state.config.minWarmedBytes ?? defaultMinBytes) || !supports(state.tail.view, "cacheWarming"))
     return true;
   const ticket = state.tickets.next();
-  warming.set(id, { to, epoch, ticket, untilMs: nowMs + withinMs, isDone: false });
-  const body: WarmingRequest = { kind: "warm", fragment: id, withinMs };
-  requests.push({ kind: "ask", subject: subjects.peer(to), body, timeoutMs: withinMs, ticket });
+  warming.set(id, { to, epoch, ticket, isDone: false });
+  const body: WarmingRequest = { kind: "warm", fragment: id, withinMs: warmingMs };
+  requests.push({ kind: "ask", subject: subjects.peer(to), body, timeoutMs: warmingMs, ticket });
   return false;
 }
 
@@ -43,14 +37,17 @@ export function warmedFor({ moves }: LeaderState, { id, epoch }: FragmentView): 
 }
 
 export function forgetWarmed({ moves: { warming } }: LeaderState, nowMs: number): void {
-  for (const [id, { untilMs }] of warming) if (nowMs - untilMs > validMs) warming.delete(id);
+  for (const [id, one] of warming) {
+    one.sinceMs ??= nowMs;
+    if (nowMs - one.sinceMs > validMs) warming.delete(id);
+  }
 }
 
 export function takeWarmingRequests({ moves: { requests } }: LeaderState): Effects {
   return requests.length === 0 ? none : requests.splice(0);
 }
 
-/** Any outcome ends the wait. */
+/** Any outcome, including the timeout, ends the wait. */
 export function onWarmed(state: LeaderState, { ticket }: Extract<WorldMessage, { kind: "answered" }>): Effects {
   for (const warming of state.moves.warming.values()) if (warming.ticket === ticket) warming.isDone = true;
   state.dirty = true;

@@ -135,14 +135,19 @@ function fragmentButton({ table, fragment }: MoveRow, choose: (id: number) => vo
 }
 
 export function moveUnderWay(move: MoveRow, choose: (id: number) => void): HTMLElement {
-  const { from, to, strategy, phase, waitsFor, progress, why, cause, startedMs } = move;
+  const { from, to, strategy, phase, waitsFor, progress, remainingMs, resize, why, cause, startedMs } = move;
   const item = make("div", { class: "item" });
   item.append(`move ${move.move}: `, fragmentButton(move, choose), ` from ${from} to ${to} `);
   item.append(make("span", { class: "tag" }, strategy), make("span", { class: "tag" }, phase));
   if (progress !== null && progress.totalBytes > 0) {
     const share = progress.bytes / progress.totalBytes;
-    item.append(bar(share, `${percent(share)} of ${size(progress.totalBytes)}, ${size(progress.bytesPerSecond)}/s`));
-    item.append(` ${percent(share)} of ${size(progress.totalBytes)}, ${size(progress.bytesPerSecond)}/s`);
+    const left = remainingMs === null ? "" : `, ${ago(remainingMs)} left`;
+    const text = `${percent(share)} of ${size(progress.totalBytes)}, ${size(progress.bytesPerSecond)}/s${left}`;
+    item.append(bar(share, text), ` ${text}`);
+  }
+  if (resize !== null) {
+    const time = resize.remainingMs === undefined ? "" : `, about ${ago(resize.remainingMs)}`;
+    item.append(make("p", { class: "muted" }, `${cause} of ${resize.node}: ${size(resize.bytes)} left${time}`));
   }
   const reason = why === "" ? cause : why;
   item.append(

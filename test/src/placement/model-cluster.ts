@@ -27,9 +27,10 @@ export class ModelCluster {
   readonly loads = new Map<number, FragmentLoad>();
   ring: Ring = createRing([], testHash);
   /** The copies and handovers of the last change, in the order in which they started. */
-  copies: { readonly fragment: number; readonly to: string }[] = [];
+  copies: { readonly fragment: number; readonly to: string; readonly isWarm?: boolean }[] = [];
   handovers = 0;
-  private readonly formerlyOn = new Map<string, Map<number, string>>();
+  /** Parked rows. */
+  readonly formerlyOn = new Map<string, Map<number, string>>();
   private readonly filling = new Set<string>();
   private readonly random: Random;
 
@@ -139,7 +140,8 @@ export class ModelCluster {
     const before = view.moves.size;
     const isBusy = (node: string): boolean =>
       [...view.moves.values()].filter(({ from, to }) => from === node || to === node).length >= maxMovesPerNode;
-    const common = { ring, loadOf, isBusy, mayTake: () => true };
+    const formerlyOn = (node: string) => this.formerlyOn.get(node);
+    const common = { ring, loadOf, isBusy, formerlyOn, mayTake: () => true };
     const isMovable = ({ id }: FragmentView): boolean => !view.moving.has(id);
     for (const transfer of drainTransfers(view, countsOf(view), { ...common, isMovable }))
       this.start(transfer, "drain");
@@ -150,7 +152,6 @@ export class ModelCluster {
       mayGive: () => true,
       isFilling: (node) => this.filling.has(node),
       evensAll: this.copies.length > 0,
-      formerlyOn: (node) => this.formerlyOn.get(node),
     });
     for (const transfer of transfers) if (!isBusy(transfer.from) && !isBusy(transfer.to)) this.start(transfer, "join");
     return view.moves.size - before;
@@ -162,9 +163,8 @@ export class ModelCluster {
     const move = { id: this.view.nextMove, fragment: id, from, to, role: primary === from, cause, ...rest };
     this.apply({ kind: "moveStarted", move });
     this.apply({ kind: "replicasAdded", replicas: [{ fragment: id, node: to }], cause: "move" });
-    this.copies.push({ fragment: id, to });
+    this.copies.push({ fragment: id, to, isWarm: this.formerlyOn.get(to)?.delete(id) === true });
     if (cause === "join") this.filling.add(to);
-    else this.formerlyOn.set(from, (this.formerlyOn.get(from) ?? new Map()).set(id, to));
   }
 
   private finishMoves(): void {
@@ -174,6 +174,7 @@ export class ModelCluster {
       this.apply({ kind: "replicasReady", replicas: [{ fragment, node: to }] });
       if (role) this.handOver(known, to);
       this.apply({ kind: "replicasRemoved", replicas: [{ fragment, node: from }], cause: "move" });
+      this.formerlyOn.set(from, (this.formerlyOn.get(from) ?? new Map()).set(fragment, to));
       this.apply({ kind: "moveEnded", move: id, outcome: "done", atMs: 0, why: "" });
     }
   }

@@ -1,0 +1,40 @@
+// The nodes of one resize arrive, or are drained, some seconds apart. In between, fair shares are too large, and
+// reaching them would take full copies that the next node makes unnecessary. Those copies therefore wait briefly.
+// They do not wait if no node has parked rows, if the cluster is as large as it ever was, or for a node that is new.
+
+import type { ClusterView } from "../../../src/ledger/view.js";
+import type { NodeId } from "../../../src/names/subjects.js";
+import type { Ring } from "../../../src/ring/ring.js";
+import type { Sessions } from "../sessions.js";
+
+/** How long further nodes are expected after the last change. Shorter than `moveTuning.settlingMs`. */
+const arrivalMs = 15_000;
+
+export class Arrivals {
+  private ring: Ring | undefined;
+  private maxNodes = 0;
+  private changedMs = Number.NEGATIVE_INFINITY;
+  private hadParkedRows = false;
+  private readonly newNodes = new Set<NodeId>();
+
+  observe(ring: Ring, view: ClusterView, sessions: Sessions, nowMs: number): void {
+    if (ring !== this.ring) [this.ring, this.changedMs, this.hadParkedRows] = [ring, nowMs, false];
+    this.maxNodes = Math.max(this.maxNodes, view.nodes.size, view.scaling?.nodes ?? 0);
+    for (const node of this.newNodes) if (!view.nodes.has(node)) this.newNodes.delete(node);
+    for (const { id } of ring.nodes) {
+      const hasParked = (sessions.get(id)?.parked?.length ?? 0) > 0;
+      this.hadParkedRows ||= hasParked;
+      if (hasParked) this.newNodes.delete(id);
+      else if (!view.held.get(id)?.size) this.newNodes.add(id);
+    }
+  }
+
+  /** Whether the node joined empty, and has parked nothing since. */
+  isNew(node: NodeId): boolean {
+    return this.newNodes.has(node);
+  }
+
+  areExpected(nowMs: number): boolean {
+    return this.hadParkedRows && (this.ring?.nodes.length ?? 0) < this.maxNodes && nowMs - this.changedMs < arrivalMs;
+  }
+}
