@@ -13,8 +13,9 @@ const isByCount = ({ cause }: Move): boolean => cause === "join" || cause === "d
 
 type Balanced = "replicas" | "primaries";
 
-function isDeliberate(move: Move, what: Balanced): boolean {
-  return !isByCount(move) && (what === "primaries" || move.strategy !== "leader-only");
+/** Whether the move may have made placement uneven on purpose. */
+function isDeliberate({ cause, strategy }: Move, what: Balanced): boolean {
+  return (cause === "operator" || cause === "plan") && (what === "primaries" || strategy !== "leader-only");
 }
 
 function movesSince({ moves, pastMoves }: ClusterView, sinceMs: number): Move[] {
