@@ -127,6 +127,8 @@ export const sizingTuning = {
   maxExtrapolation: 6,
   /** How long after its split the next range may be moved. */
   placementMs: 300_000,
+  /** The next move of that range starts within this time, if there is one. */
+  nextMoveMs: 3000,
   /** The factor by which a fragment must grow after a user's merge or a rejected split before it is split by size. */
   regrowth: 1.5,
   /** The halves of a split by load stay on different nodes until a daily peak would have recurred. */

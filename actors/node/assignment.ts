@@ -45,7 +45,7 @@ export function assignmentOf(
         : new Map(merged.map(({ right, group }) => [right, logLocationOf(view, right, group)])),
     segmentStart: history?.start,
     movesLog: history?.next !== undefined,
-    replicaSet: hasSets ? replicaSetId([state.config.id, ...peers], state.wiring.hash) : undefined,
+    replicaSet: hasSets ? replicaSetOf(state, fragment, peers) : undefined,
     seal: view.merging.has(fragment.id),
     mayShare: older.every((node) => node.state === "down" && !peers.includes(node.id)),
     table: view.tables.get(fragment.table),
@@ -62,6 +62,17 @@ function mergesOf(state: NodeState, view: ClusterView, { id }: FragmentView): re
     state.lineage = { view, seq: view.seq, merges };
   }
   return state.lineage.merges.get(id) ?? [];
+}
+
+/** This runs for every replica at every ledger record, so an unchanged set is not hashed again. */
+function replicaSetOf({ shards, config, wiring }: NodeState, { id }: FragmentView, peers: readonly string[]): number {
+  const known = shards.get(id)?.assignment;
+  const kept = known !== undefined && sameNodes(known.peers, peers) ? known.replicaSet : undefined;
+  return kept ?? replicaSetId([config.id, ...peers], wiring.hash);
+}
+
+function sameNodes(a: readonly string[], b: readonly string[]): boolean {
+  return a.length === b.length && a.every((node, at) => node === b[at]);
 }
 
 function copyDeadlineOf(state: NodeState, view: ClusterView, fragment: FragmentView): number {
@@ -95,8 +106,8 @@ export function sameAssignment(a: Assignment, b: Assignment): boolean {
     a.activatedEpoch === b.activatedEpoch &&
     a.activatedLsn === b.activatedLsn &&
     a.copyDeadlineMs === b.copyDeadlineMs &&
-    a.peers.join() === b.peers.join() &&
-    a.livePeers.join() === b.livePeers.join() &&
+    sameNodes(a.peers, b.peers) &&
+    sameNodes(a.livePeers, b.livePeers) &&
     a.sparse?.sources.join() === b.sparse?.sources.join() &&
     a.pair?.move === b.pair?.move &&
     a.reshaped === b.reshaped &&

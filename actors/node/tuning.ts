@@ -14,7 +14,8 @@ export const nodeTuning = {
     retryAfterMs: 100,
   },
   statusReports: {
-    maxStatuses: 4000,
+    /** The lease depends on the heartbeat, so it must be quick to encode and decode. */
+    maxStatuses: 1000,
     /** Leaves room for the rest of the heartbeat in one NATS message. */
     maxBytes: 512 * 1024,
     /** Up to this many statuses are sent without checking their encoded size. */

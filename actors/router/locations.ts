@@ -5,7 +5,7 @@ import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import type { Random } from "../../src/kernel/random.js";
 import { type LedgerPoint, pointOf, tableIdentity } from "../../src/ledger/history.js";
-import { fragmentAt, fragmentsIn, tableNamed } from "../../src/ledger/lookup.js";
+import { FragmentIndex, fragmentsIn, tableNamed } from "../../src/ledger/lookup.js";
 import type { AbsorbedFragment } from "../../src/ledger/reshape.js";
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
 import { isName, type NodeId, partitionOfTable } from "../../src/names/subjects.js";
@@ -87,6 +87,7 @@ export function createLocations(source: ViewSource, hash: Hash): Locations {
   // This runs for every request, so hashing is skipped if there is only one partition.
   const partitionOf = (name: string): number =>
     source.partitions() <= 1 ? 0 : partitionOfTable(hash.h32(utf8.encode(name)), source.partitions());
+  const index = new FragmentIndex();
   /** Consecutive requests for a table share one result. */
   let latest: Located | undefined;
   return {
@@ -106,7 +107,7 @@ export function createLocations(source: ViewSource, hash: Hash): Locations {
     },
     fragmentAt(table, position) {
       const view = viewOf(table);
-      return view === undefined ? undefined : fragmentAt(view, table.def.id, position);
+      return view === undefined ? undefined : index.at(view, table.def.id, position);
     },
     fragmentsIn(table, from, to) {
       const view = viewOf(table);

@@ -1,6 +1,6 @@
 // Read-only queries on a cluster view.
 
-import { compareBytes } from "../kernel/bytes.js";
+import { compareBytes, emptyBytes } from "../kernel/bytes.js";
 import type { NodeId } from "../names/subjects.js";
 import type { Position, PositionRange, TableDef } from "../table/table.js";
 import type { ClusterView, FragmentView } from "./view.js";
@@ -21,6 +21,40 @@ export function fragmentAt(view: ClusterView, tableId: number, position: Positio
   const order = view.order.get(tableId) ?? [];
   const id = order[slotOf(view, order, position)];
   return id === undefined ? undefined : view.fragments.get(id);
+}
+
+/**
+ * Like `fragmentAt`, for the request path. It first searches an array of the bounds' leading bytes, because each step
+ * through thousands of fragments would otherwise cost several cache misses.
+ */
+export class FragmentIndex {
+  /** A split or merge replaces the table's `order`, and a fragment's lower bound never changes. */
+  private readonly leads = new WeakMap<readonly number[], Float64Array>();
+
+  at(view: ClusterView, tableId: number, position: Position): FragmentView | undefined {
+    const order = view.order.get(tableId);
+    if (order === undefined) return undefined;
+    let leads = this.leads.get(order);
+    if (leads?.length !== order.length) {
+      leads = Float64Array.from(order, (id) => leadOf(view.fragments.get(id)?.from ?? emptyBytes));
+      this.leads.set(order, leads);
+    }
+    const lead = leadOf(position);
+    let low = 0;
+    for (let high = leads.length; low < high; ) {
+      const middle = (low + high) >>> 1;
+      if ((leads[middle] ?? 0) < lead) low = middle + 1;
+      else high = middle;
+    }
+    const isTie = low < leads.length && leads[low] === lead;
+    return isTie ? fragmentAt(view, tableId, position) : view.fragments.get(order[low - 1] ?? -1);
+  }
+}
+
+function leadOf(position: Position): number {
+  let lead = 0;
+  for (let at = 0; at < 6; at++) lead = lead * 256 + (at < position.length ? (position[at] ?? 0) : 0);
+  return lead;
 }
 
 /** Fragments that overlap `range`, in the order of their ranges. */

@@ -196,22 +196,31 @@ function selectNamed({ groups }: Row, maxNamed: number): void {
 
 function cellsOf(fragment: FragmentId, { table, groups }: Row): CountedCell[] {
   const cells: CountedCell[] = [];
-  const pooled = new Float64Array(cellLength);
+  let pooled: Cell | undefined;
   for (const [group, { cell, named }] of groups) {
     if (named && group !== otherGroup) {
       if (workIn(cell) > 0) cells.push({ fragment, table, group, ...countsOf(cell) });
-    } else for (let at = 0; at < cell.length; at++) pooled[at] = (pooled[at] ?? 0) + (cell[at] ?? 0);
+    } else {
+      pooled ??= new Float64Array(cellLength);
+      for (let at = 0; at < cell.length; at++) add(pooled, at, cell[at] ?? 0);
+    }
     cell.fill(0);
   }
-  if (workIn(pooled) > 0) cells.push({ fragment, table, group: otherGroup, ...countsOf(pooled) });
+  if (pooled !== undefined && workIn(pooled) > 0)
+    cells.push({ fragment, table, group: otherGroup, ...countsOf(pooled) });
   return cells;
 }
 
 function countsOf(cell: Cell): Omit<CountedCell, "fragment" | "table" | "group"> {
-  const ops = everyKind.flatMap((kind) => {
-    const [count = 0, bytes = 0, serviceMs = 0] = cell.subarray(kind * perKind, kind * perKind + perKind);
-    return count === 0 ? [] : [{ kind, count, bytes, serviceMs }];
-  });
+  const of = (kind: number, offset: number): number => cell[kind * perKind + offset] ?? 0;
+  const ops = everyKind
+    .filter((kind) => of(kind, field.count) > 0)
+    .map((kind) => ({
+      kind,
+      count: of(kind, field.count),
+      bytes: of(kind, field.bytes),
+      serviceMs: of(kind, field.serviceMs),
+    }));
   const unserved = Math.round(sumOf(cell, field.unserved));
   if (unserved > 0) ops.push({ kind: unservedKind, count: unserved, bytes: 0, serviceMs: 0 });
   const [anyCopy = 0, anyCopyWork = 0, applyWork = 0] = cell.subarray(anyCopyAt);

@@ -90,6 +90,16 @@ describe("health verdict", () => {
       deepStrictEqual(seen, [symptom, "ok", "ok", symptom, "warning", "warning", "ok"]);
     });
 
+  it("recommends a hash prefix for a hot tail and its followers", () => {
+    const hotKey = { table: "events", fragment: 16, share: 1, isTail: true };
+    const { verdict } = assessHealth([
+      { ...saturated("n1"), hotKey },
+      { ...saturated("n2"), qps: 5 },
+    ]);
+    deepStrictEqual([verdict.addNodes, verdict.affected], ["no", ["n1", "n2"]]);
+    match(verdict.remedy, /hash prefix/);
+  });
+
   it("is not ok while a fragment has no primary", () => {
     match(assessHealth([idle("n1")], 2).verdict.summary, /^Requests fail for 2 fragments/);
   });

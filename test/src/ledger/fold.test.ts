@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { pack } from "../../../src/kernel/msgpack.js";
 import type { LedgerEvent, LedgerRecord } from "../../../src/ledger/event.js";
 import { emptyView, fold } from "../../../src/ledger/fold.js";
-import { fragmentAt, fragmentsIn, replicasOn, tableNamed } from "../../../src/ledger/lookup.js";
+import { FragmentIndex, fragmentAt, fragmentsIn, replicasOn, tableNamed } from "../../../src/ledger/lookup.js";
 import { firstPhase, mayFollow } from "../../../src/ledger/move.js";
 import { decodeLedgerRecord, encodeLedgerRecord } from "../../../src/ledger/record.js";
 import {
@@ -217,6 +217,7 @@ describe("ledger lookup", () => {
         );
         assert.equal(holders.length, 1);
         assert.equal(fragmentAt(view, 1, at), holders[0]);
+        assert.equal(new FragmentIndex().at(view, 1, at), holders[0]);
       }),
     );
     assert.equal(fragmentAt(view, 2, Uint8Array.of(1)), undefined);
