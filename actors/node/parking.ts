@@ -1,43 +1,41 @@
-// Parks the rows of the replicas that a draining node gives up, and discards them when they are no longer useful.
-// - A replica that starts on parked rows is stored as incomplete first, so it serves nothing until a copy has compared
-//   every row with another replica (`shard/copy-delta.ts`). If it has no one to copy from, the rows are deleted first.
-// - The list of parked ranges changes in the same commit as the metadata and the rows. It is also kept in memory,
-//   because one step may park a range and start a replica on it.
+// Parks the rows of the replicas that a node gives up, and discards them when they are no longer useful.
+// - A replica that starts on parked rows is stored as incomplete first, so it serves nothing until a copy has brought
+//   them up to date (`shard/copy-delta.ts`). If it has no one to copy from, the rows are deleted first.
+// - The list of parked ranges changes in the same commit as the metadata and the rows.
 // - Discarding never deletes a row in the range of a local replica.
 
 import { limits } from "../../src/config/limits.js";
 import { supports } from "../../src/config/versions.js";
-import {
-  indexesRange,
-  isRowKey,
-  metadataKey,
-  metadataRange,
-  rowRange,
-  tablePrefix,
-} from "../../src/fragment/layout.js";
+import { indexesRange, metadataKey, metadataRange, otherIndexRanges, tablePrefix } from "../../src/fragment/layout.js";
 import {
   defaultParkedHours,
   isParked,
   type ParkedRange,
-  parkedWrite,
+  parkedBaselines,
   prefixOfParked,
   readParked,
   withoutParked,
 } from "../../src/fragment/parked.js";
-import { withoutRange } from "../../src/fragment/range.js";
-import { emptyReplica, metadataWrite, type Replica } from "../../src/fragment/replica.js";
-import { replicasWithPrefix } from "../../src/fragment/reshape.js";
+import { overlapsAny, withoutRange } from "../../src/fragment/range.js";
+import { baselinesOf, emptyReplica, metadataWrite, type Replica } from "../../src/fragment/replica.js";
+import { replicasWithPrefix, rowClears } from "../../src/fragment/reshape.js";
 import { isEmptyRange, type Store } from "../../src/fragment/store.js";
+import { orphanKeys } from "../../src/indexes/orphans.js";
 import type { Context } from "../../src/kernel/context.js";
-import { type Effect, type Effects, none, type StoreWrite } from "../../src/kernel/effect.js";
+import { type Effect, type Effects, none, type StoreClear } from "../../src/kernel/effect.js";
 import type { Incident } from "../../src/ledger/event.js";
 import { includes, marksOf } from "../../src/ledger/standing.js";
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
 import type { FragmentId } from "../../src/names/subjects.js";
+import { isShortOfSpace } from "../../src/storage/space.js";
 import type { PositionRange } from "../../src/table/table.js";
+import { trackingTuning } from "../../src/tracking/tuning.js";
+import { exceptRows } from "../shard/copy-range.js";
 import { requestOrphanSweep } from "../shard/indexes.js";
+import { historyOf, parkedIn, parkedOf, setParked } from "../shard/shared-copies.js";
 import type { Assignment, ShardReport } from "../shard/state.js";
 import { reportIncident } from "../shard/status.js";
+import { hasCopiedSince } from "./copying.js";
 import type { NodeState, Parking } from "./state.js";
 
 type Commit = Extract<Effect, { kind: "commit" }>;
@@ -45,26 +43,54 @@ type Commit = Extract<Effect, { kind: "commit" }>;
 const hourMs = 3_600_000;
 /** Ranges at this share of the retention limit expire with older ones, so that one drain leads to one incident. */
 const expiresEarly = 0.9;
+/** A node that is short of space discards this share of its parked ranges, then measures again. */
+const discardedShare = 0.25;
+const urgentFreeShare = 0.15;
+/** During a resize, most index entries may be parked for a short time. */
+const resizeEndsAfterMs = 30_000;
 
 export function createParking(store: Store): Parking {
   return { ranges: readParked(store), wallMs: 0, fragments: new Map(), hasReportedForeign: false };
 }
 
-/** Changes the commit that removes a replica, so that it keeps the rows if the node is being drained. */
+/** Changes the commit that removes a replica, so that it keeps the rows while there is space. */
 export function parkRows(state: NodeState, view: ClusterView, replica: Replica | undefined, removal: Commit): Commit {
-  const { partition } = view;
-  const isWanted = view.nodes.get(state.config.id)?.draining === true && retentionMs(state) > 0;
-  if (replica === undefined || !isWanted || !supports(view, "parkedRows") || isShortOfSpace(state)) return removal;
-  const table = [...view.tables.keys()].find((id) => tablePrefix(partition, id) === replica.prefix);
-  if (table === undefined || (replica.rows === 0 && !replica.copying)) return removal;
+  if (replica === undefined) return removal;
   const { range, prefix } = replica;
-  const { ranges, wallMs: parkedAtMs } = state.parking;
-  const list = setRanges(state, [...withoutParked(ranges, prefix, range), { partition, table, range, parkedAtMs }]);
-  const clears = removal.clears?.filter(({ from }) => !isRowKey(from)) ?? [];
-  return { kind: "commit", writes: [...removal.writes, list], clears };
+  const parked = parkedRangeOf(state, view, replica);
+  if (parked === undefined && !isParked(rangesOf(state), prefix, range)) return removal;
+  const list = setParked(state.shared, withoutParked(rangesOf(state), prefix, range).concat(parked ?? []));
+  const { writes, clears = [] } = removal;
+  return {
+    kind: "commit",
+    writes: [...writes, list],
+    clears: parked === undefined ? clears : exceptRows(clears, parked.baselines !== undefined),
+  };
 }
 
-/** Prepares the store for a new replica whose range has parked rows. If so, the replica starts in a later step. */
+/** Before cluster version 4, only a draining node parks rows. */
+function parkedRangeOf(state: NodeState, view: ClusterView, replica: Replica): ParkedRange | undefined {
+  const { partition } = view;
+  const isTracked = supports(view, "changeTracking");
+  const isWanted = isTracked || (supports(view, "parkedRows") && view.nodes.get(state.config.id)?.draining === true);
+  if (!isWanted || retentionMs(state) === 0 || isShortOfSpace(state.wiring.store)) return undefined;
+  const table = [...view.tables.keys()].find((id) => tablePrefix(partition, id) === replica.prefix);
+  if (table === undefined || (replica.rows === 0 && !replica.copying)) return undefined;
+  const parked = { partition, table, range: replica.range, parkedAtMs: state.parking.wallMs, bytes: replica.bytes };
+  if (!isTracked) return parked;
+  return { ...parked, baselines: hasFailedComparison(state, view, replica.fragment) ? [] : baselinesOf(replica) };
+}
+
+/** Whether the last move of the fragment to this node was undone after its digests were requested. */
+function hasFailedComparison({ config }: NodeState, view: ClusterView, id: FragmentId): boolean {
+  const move = [...view.pastMoves, ...view.moves.values()].findLast(
+    ({ fragment, to }) => fragment === id && to === config.id,
+  );
+  if (move === undefined || ("outcome" in move && move.outcome === "done")) return false;
+  return move.phases.some(({ phase }) => phase === "verifying");
+}
+
+/** Prepares the store for a new replica whose range has parked rows. If so, the replica must start in a later step. */
 export function unparkRows(
   state: NodeState,
   view: ClusterView,
@@ -72,43 +98,107 @@ export function unparkRows(
   { primary, livePeers }: Assignment,
 ): Effects | undefined {
   const [prefix, range] = [tablePrefix(view.partition, table), { from, to }];
-  const { ranges } = state.parking;
+  const ranges = rangesOf(state);
   if (!isParked(ranges, prefix, range) || state.wiring.store.get(metadataKey(id)) !== undefined) return undefined;
-  const list = setRanges(state, withoutParked(ranges, prefix, range));
-  const commit: Commit =
-    primary !== state.config.id && livePeers.length > 0
-      ? { kind: "commit", writes: [list, metadataWrite({ ...emptyReplica(id, prefix, range), copying: true })] }
-      : { kind: "commit", writes: [list, ...sweepOf(state, prefix, [range])], clears: [rowRange(prefix, range)] };
-  const message: ShardReport = { kind: "reshaped", fragment: id, gone: [] };
-  return [commit, { kind: "tell", to: "node", message }];
+  const list = setParked(state.shared, withoutParked(ranges, prefix, range));
+  if (primary === state.config.id || livePeers.length === 0) {
+    const clears = rowClears(prefix, range);
+    return [{ kind: "commit", writes: [list], clears }, ...removeEntries(state, prefix, clears, true)];
+  }
+  const replica = {
+    ...emptyReplica(id, prefix, range),
+    copying: true,
+    baselines: parkedBaselines(ranges, prefix, range),
+  };
+  return [{ kind: "commit", writes: [list, metadataWrite(replica)] }];
 }
 
-/** Discards parked rows that have expired, belong to a dropped table or take space that the node needs. */
+/** Call when a replica starts. No shard has removed an index that was dropped while the table had only parked rows. */
+export function clearDroppedIndexes(state: NodeState, prefix: number): Effects {
+  if (!isParked(rangesOf(state), prefix)) return none;
+  const ids = state.shared.indexes.get(prefix)?.defs.map(({ id }) => id) ?? [];
+  return [{ kind: "commit", writes: [], clears: otherIndexRanges(prefix, ids) }];
+}
+
+/** Discards parked rows and change history that have expired or take space that the node needs. */
 export function discardParked(state: NodeState, { wallMs }: Context): Effects {
-  const { parking, config } = state;
-  parking.wallMs = wallMs;
-  if (parking.ranges.length === 0) return none;
-  const rows = `the rows parked on ${config.id}`;
-  if (isShortOfSpace(state)) {
-    report(state, "parkedDiscarded", "healed", `${rows} were deleted, because its disk is nearly full`);
-    return discard(state, parking.ranges);
+  state.parking.wallMs = wallMs;
+  return [...discard(state, unwantedRanges(state, wallMs)), ...trimHistory(state, wallMs)];
+}
+
+function unwantedRanges(state: NodeState, wallMs: number): readonly ParkedRange[] {
+  const ranges = rangesOf(state);
+  if (ranges.length === 0) return ranges;
+  const explain = (why: string): void =>
+    report(state, "parkedDiscarded", "healed", `rows parked on ${state.config.id} were deleted, because ${why}`);
+  const crowding = inTheWay(state.wiring.store, ranges);
+  if (crowding.length === ranges.length) explain("its disk is nearly full");
+  if (crowding.length > 0) return crowding;
+  const obstructing = takeObstructing(state, wallMs);
+  if (obstructing.length > 0) {
+    explain("their index entries slowed queries down");
+    return obstructing;
   }
-  const olderThan = (ageMs: number) => parking.ranges.filter(({ parkedAtMs }) => wallMs - parkedAtMs >= ageMs);
-  if (olderThan(retentionMs(state)).length === 0) return discard(state, parking.ranges.filter(isDropped(state)));
-  const limit = `${retentionMs(state) / hourMs} hours (--parked-hours)`;
-  report(state, "parkedDiscarded", "healed", `${rows} were deleted, because they reached the limit of ${limit}`);
-  return discard(state, olderThan(retentionMs(state) * expiresEarly));
+  const olderThan = (ageMs: number) => ranges.filter(({ parkedAtMs }) => wallMs - parkedAtMs >= ageMs);
+  if (olderThan(retentionMs(state)).length === 0) return ranges.filter(isDropped(state));
+  explain(`they reached the limit of ${retentionMs(state) / hourMs} hours (--parked-hours)`);
+  return olderThan(retentionMs(state) * expiresEarly);
+}
+
+function takeObstructing(state: NodeState, wallMs: number): readonly ParkedRange[] {
+  const { shared, partitions, config } = state;
+  if (shared.obstructed.size === 0) return [];
+  const ranges = rangesOf(state).filter((one) => shared.obstructed.has(prefixOfParked(one)));
+  shared.obstructed.clear();
+  return partitions.some(({ tail }) => hasCopiedSince(tail.view, config.id, wallMs - resizeEndsAfterMs)) ? [] : ranges;
+}
+
+/** The oldest ranges give way first, and all at once if there is no time to see what that frees. */
+function inTheWay(store: Store, ranges: readonly ParkedRange[]): readonly ParkedRange[] {
+  if (!isShortOfSpace(store)) return [];
+  const space = store.diskSpace?.();
+  if (space === undefined || space.freeBytes < Math.max(limits.diskFloorBytes, urgentFreeShare * space.totalBytes))
+    return ranges;
+  return space.isSettled ? ranges.slice(0, Math.ceil(ranges.length * discardedShare)) : [];
+}
+
+function trimHistory(state: NodeState, wallMs: number): Effects {
+  const {
+    shared,
+    wiring: { store },
+  } = state;
+  const { rowsShare, minBytes, minHours, generations } = trackingTuning.retention;
+  const history = historyOf({ shared, store });
+  let rowBytes = 0;
+  if (history.bytes >= minBytes / generations) {
+    // The size of the replicas is unknown until they have started.
+    if (state.partitions.some(({ tail, stored }) => stored.marks?.point.seq !== tail.view.seq)) return none;
+    rowBytes = parkedBytes(state);
+    for (const { bytes, progress } of shared.statuses.values()) rowBytes += progress?.totalBytes ?? bytes;
+  }
+  return history.trim(
+    wallMs,
+    Math.max(retentionMs(state), minHours * hourMs),
+    Math.max(minBytes, rowsShare * rowBytes),
+  );
+}
+
+/** The approximate size of the parked rows, uncompressed and without their indexes. */
+export function parkedBytes(state: NodeState): number {
+  return rangesOf(state).reduce((sum, { bytes = 0 }) => sum + Math.max(0, bytes), 0);
 }
 
 /** The fragments of a control partition in whose range this node has parked rows. */
-export function parkedFragments({ parking }: NodeState, view: ClusterView): readonly FragmentId[] | undefined {
-  if (parking.ranges.length === 0) return undefined;
-  const known = parking.fragments.get(view.partition);
+export function parkedFragments(state: NodeState, view: ClusterView): readonly FragmentId[] | undefined {
+  const ranges = rangesOf(state);
+  if (ranges.length === 0) return undefined;
+  const known = state.parking.fragments.get(view.partition);
   if (known?.seq === view.seq) return known.ids;
+  const access = { shared: state.shared, store: state.wiring.store };
   const ids = [...view.fragments.values()]
-    .filter((fragment) => isParked(parking.ranges, tablePrefix(view.partition, fragment.table), fragment))
+    .filter((fragment) => overlapsAny(parkedIn(access, tablePrefix(view.partition, fragment.table)), fragment))
     .map(({ id }) => id);
-  parking.fragments.set(view.partition, { seq: view.seq, ids });
+  state.parking.fragments.set(view.partition, { seq: view.seq, ids });
   return ids;
 }
 
@@ -131,7 +221,7 @@ export function onForeignStore(state: NodeState, view: ClusterView): Effects {
   report(state, "parkedDiscarded", "healed", `${found}; any parked rows were deleted, and it joins empty`);
   const forget: Commit = { kind: "commit", writes: state.partitions.flatMap(({ stored }) => stored.erase()) };
   const message: ShardReport = { kind: "reshaped", fragment: partition, gone: [] };
-  return [...discard(state, parking.ranges), forget, { kind: "tell", to: "node", message }];
+  return [...discard(state, rangesOf(state)), forget, { kind: "tell", to: "node", message }];
 }
 
 function isDropped({ partitions }: NodeState): (parked: ParkedRange) => boolean {
@@ -149,45 +239,50 @@ function isDropped({ partitions }: NodeState): (parked: ParkedRange) => boolean 
 
 function discard(state: NodeState, gone: readonly ParkedRange[]): Effects {
   if (gone.length === 0) return none;
-  const clears = gone.flatMap((parked) => {
-    const prefix = prefixOfParked(parked);
-    return replicasWithPrefix(state.wiring.store, prefix)
-      .reduce<readonly PositionRange[]>((left, { range }) => withoutRange(left, range), [parked.range])
-      .map((range) => rowRange(prefix, range));
-  });
-  const sweeps = [...new Set(gone.map(prefixOfParked))].flatMap((prefix) =>
-    sweepOf(
-      state,
-      prefix,
-      gone.filter((one) => prefixOfParked(one) === prefix).map(({ range }) => range),
-    ),
+  const list = setParked(
+    state.shared,
+    rangesOf(state).filter((one) => !gone.includes(one)),
   );
-  const kept = state.parking.ranges.filter((one) => !gone.includes(one));
-  return [{ kind: "commit", writes: [setRanges(state, kept), ...sweeps], clears }];
+  const tables = [...new Set(gone.map(prefixOfParked))].map((prefix) => {
+    const replicas = replicasWithPrefix(state.wiring.store, prefix);
+    const ranges = gone.filter((one) => prefixOfParked(one) === prefix).map(({ range }) => range);
+    const unowned = replicas.reduce<readonly PositionRange[]>((left, { range }) => withoutRange(left, range), ranges);
+    const clears = unowned.flatMap((range) => rowClears(prefix, range));
+    return { clears, entries: removeEntries(state, prefix, clears, replicas.length > 0) };
+  });
+  return [
+    { kind: "commit", writes: [list], clears: tables.flatMap(({ clears }) => clears) },
+    ...tables.flatMap(({ entries }) => entries),
+  ];
 }
 
-/** Parked rows may still have index entries, which become orphans when the rows are deleted. */
-function sweepOf(
-  { wiring: { store }, shared }: NodeState,
+/** Clears a table's index entries and history with its last local rows, and otherwise requests a sweep for orphans. */
+export function removeEntries(
+  state: NodeState,
   prefix: number,
-  ranges: readonly PositionRange[],
-): StoreWrite[] {
-  const rows = ranges.map((range) => rowRange(prefix, range));
-  return isEmptyRange(store, indexesRange(prefix)) ? [] : requestOrphanSweep({ store, shared }, prefix, rows);
+  clears: readonly StoreClear[],
+  hasReplicas: boolean,
+): Effects {
+  const access = { shared: state.shared, store: state.wiring.store };
+  if (!hasReplicas && !isParked(rangesOf(state), prefix)) {
+    state.shared.strays.delete(prefix);
+    const history = historyOf(access).keysOfTable(prefix);
+    return [{ kind: "commit", writes: [], clears: [indexesRange(prefix), orphanKeys(prefix), ...history] }];
+  }
+  if (isEmptyRange(access.store, indexesRange(prefix))) return none;
+  return [{ kind: "commit", writes: requestOrphanSweep(access, prefix, clears) }];
 }
 
-function setRanges({ parking }: NodeState, ranges: readonly ParkedRange[]): StoreWrite {
+/** The parked ranges, oldest first. Shards change them too, which invalidates what the node has derived from them. */
+function rangesOf({ parking, shared, wiring: { store } }: NodeState): readonly ParkedRange[] {
+  const ranges = parkedOf({ shared, store });
+  if (ranges !== parking.ranges) parking.fragments.clear();
   parking.ranges = ranges;
-  parking.fragments.clear();
-  return parkedWrite(ranges);
+  return ranges;
 }
 
 function retentionMs({ config }: NodeState): number {
   return (config.parkedHours ?? defaultParkedHours) * hourMs;
-}
-
-function isShortOfSpace({ wiring }: NodeState): boolean {
-  return (wiring.store.freeBytes?.() ?? Number.POSITIVE_INFINITY) < limits.diskFloorBytes;
 }
 
 function report({ shared, config }: NodeState, subtype: string, outcome: Incident["outcome"], note: string): void {

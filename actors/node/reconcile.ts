@@ -8,7 +8,6 @@
 import { defaultCopyBounds } from "../../src/fragment/copy-rate.js";
 import {
   fragmentOfKey,
-  indexesRange,
   isRowKey,
   metadataKey,
   metadataRange,
@@ -17,10 +16,9 @@ import {
 } from "../../src/fragment/layout.js";
 import { intersect } from "../../src/fragment/range.js";
 import { decodeReplicaMetadata, emptyReplica, metadataWrite, type Replica } from "../../src/fragment/replica.js";
-import { clearsAmong, clearsOf, readReplica, replicasWithPrefix } from "../../src/fragment/reshape.js";
+import { clearsAmong, clearsOf, readReplica } from "../../src/fragment/reshape.js";
 import { isSuperseded } from "../../src/fragment/superseded.js";
 import { prepareIndexes } from "../../src/indexes/entries.js";
-import { orphanKeys } from "../../src/indexes/orphans.js";
 import type { Effect, Effects, Level, StoreClear } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
 import { invariant } from "../../src/kernel/invariant.js";
@@ -32,7 +30,6 @@ import { nodeSupports } from "../../src/ledger/node-versions.js";
 import { lossOf, standingOf } from "../../src/ledger/standing.js";
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
 import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
-import { requestOrphanSweep } from "../shard/indexes.js";
 import type { Assignment, ShardReport } from "../shard/state.js";
 import { reportIncident } from "../shard/status.js";
 import { createShard } from "../shard.js";
@@ -41,7 +38,7 @@ import { reportClosed, unregisterShard } from "./closed-replicas.js";
 import { failPartsOf } from "./jobs.js";
 import { sharedWritersIn, updateSharedWriters } from "./log.js";
 import { isAssignedToOther } from "./name-owner.js";
-import { onForeignStore, parkRows, unparkRows } from "./parking.js";
+import { clearDroppedIndexes, onForeignStore, parkRows, removeEntries, unparkRows } from "./parking.js";
 import { applyQuotas } from "./quotas.js";
 import type { NodeState, PartitionState, ShardSlot } from "./state.js";
 import { isNew, subscribe } from "./subscriptions.js";
@@ -70,7 +67,18 @@ export function reconcile(state: NodeState, partition: number, record?: Uint8Arr
     effects.push(...settle(state, view, fragment, assignmentOf(state, view, fragment, older), prefixes));
   updateSharedWriters(state);
   effects.push(...subscribe(state));
-  return effects;
+  const again = effects.findLast(isReconcileAgain);
+  return effects.filter((effect) => effect === again || !isReconcileAgain(effect));
+}
+
+/** Requests a step that sees this one's commits. One serves all fragments of the partition. */
+function reconcileAgain(fragment: FragmentId): Effect {
+  const message: ShardReport = { kind: "reshaped", fragment, gone: [] };
+  return { kind: "tell", to: "node", message };
+}
+
+function isReconcileAgain(effect: Effect): boolean {
+  return effect.kind === "tell" && "kind" in effect.message && effect.message.kind === "reshaped";
 }
 
 /** Updates the index definitions of all shards at once, so that none reads an index that another is clearing. */
@@ -145,17 +153,19 @@ function settle(
 
 /** Restarts the replica as an incomplete one. Its rows stay until a copy has compared them. */
 function copyAgain(state: NodeState, replica: Replica): Effects {
-  const { fragment, prefix, range, lsn } = replica;
+  const { fragment, prefix, range, lsn, indexes } = replica;
   const node = state.config.id;
   const note = `the replica on ${node} had reached LSN ${lsn}, but the log lost its last writes and was continued without them; it will be copied from another replica`;
   reportIncident(state.shared, { node, what: "replicaDiverged", outcome: "noticed", fragments: [fragment], note });
   const clears = clearsOf(state.wiring.store, replica, range).filter(({ from }) => !isRowKey(from));
-  const message: ShardReport = { kind: "reshaped", fragment, gone: [] };
   return [
     ...stopShard(state, fragment),
-    { kind: "commit", writes: [metadataWrite({ ...emptyReplica(fragment, prefix, range), copying: true })], clears },
-    ...removeEntries(state, new Set([fragment]), new Map([[prefix, []]])),
-    { kind: "tell", to: "node", message },
+    {
+      kind: "commit",
+      writes: [metadataWrite({ ...emptyReplica(fragment, prefix, range), copying: true, indexes })],
+      clears,
+    },
+    reconcileAgain(fragment),
   ];
 }
 
@@ -181,8 +191,9 @@ function mayStart(state: NodeState, view: ClusterView, fragment: FragmentView, p
 function start(state: NodeState, view: ClusterView, fragment: FragmentView, assignment: Assignment): Effects {
   const table = view.tables.get(fragment.table);
   if (table === undefined) return [];
+  const dropped = clearDroppedIndexes(state, tablePrefix(view.partition, table.id));
   const unparking = unparkRows(state, view, fragment, assignment);
-  if (unparking !== undefined) return unparking;
+  if (unparking !== undefined) return [...dropped, ...unparking, reconcileAgain(fragment.id)];
   const slot: ShardSlot = {
     fragment: fragment.id,
     actor: `shard/${fragment.id}`,
@@ -199,7 +210,7 @@ function start(state: NodeState, view: ClusterView, fragment: FragmentView, assi
   state.shards.set(fragment.id, slot);
   // The present primary scrubs the log in this round. Doing so again after a move would transfer all of it once more.
   if (isNew(state)(slot)) state.scrub.done.add(fragment.id);
-  return spawn(state, slot, view, fragment);
+  return [...dropped, ...spawn(state, slot, view, fragment)];
 }
 
 function spawn(state: NodeState, slot: ShardSlot, view: ClusterView, fragment: FragmentView): Effects {
@@ -246,10 +257,9 @@ function removeOthers(
 ): { readonly effects: Effects; readonly removed: ReadonlySet<FragmentId> } {
   const effects: Effect[] = [];
   const removed = new Set<FragmentId>();
-  const cleared = new Map<number, readonly StoreClear[]>();
+  const cleared = new Map<number, StoreClear[]>();
   const kept = new Set<FragmentId>();
-  const stored = localPrefixes(state, new Set());
-  for (const { key, value } of state.wiring.store.range(metadataRange.from, metadataRange.to, false)) {
+  for (const { key } of state.wiring.store.range(metadataRange.from, metadataRange.to, false)) {
     const fragment = fragmentOfKey(key);
     if (partitionOfFragment(fragment) !== view.partition || wanted.has(fragment)) continue;
     if (isPendingChild(view, wanted, fragment)) continue;
@@ -259,13 +269,18 @@ function removeOthers(
       continue;
     }
     removed.add(fragment);
-    const replica = decodeReplicaMetadata(fragment, value);
-    const removal = remove(state, view, fragment, replica, stored);
-    const clears = removal.flatMap((effect) => (effect.kind === "commit" ? (effect.clears ?? []) : []));
-    if (replica !== undefined) cleared.set(replica.prefix, clears.concat(cleared.get(replica.prefix) ?? []));
-    effects.push(...removal);
   }
-  effects.push(...removeEntries(state, removed, cleared));
+  const remaining = localPrefixes(state, removed);
+  for (const fragment of removed) {
+    const replica = readReplica(state.wiring.store, fragment);
+    const removal = remove(state, view, fragment, replica, remaining);
+    effects.push(...stopShard(state, fragment), removal);
+    if (replica === undefined) continue;
+    if (!cleared.has(replica.prefix)) cleared.set(replica.prefix, []);
+    cleared.get(replica.prefix)?.push(...(removal.clears ?? []));
+  }
+  for (const [prefix, clears] of cleared)
+    effects.push(...removeEntries(state, prefix, clears, remaining(prefix).length > 0));
   for (const fragment of [...state.shards.keys()]) {
     if (partitionOfFragment(fragment) === view.partition && !wanted.has(fragment) && !kept.has(fragment))
       effects.push(...stopShard(state, fragment));
@@ -298,35 +313,13 @@ function awaitsMerge(
   return wanted.has(taken.left) || awaitsMerge(state, view, wanted, taken.left, depth + 1);
 }
 
-/** Clears index entries with a table's last local replica, and otherwise requests a sweep for orphans. */
-function removeEntries(
-  { wiring, shared }: NodeState,
-  removed: ReadonlySet<FragmentId>,
-  cleared: ReadonlyMap<number, readonly StoreClear[]>,
-): Effects {
-  const effects: Effect[] = [];
-  for (const [prefix, clears] of cleared) {
-    const entries = indexesRange(prefix);
-    if (first(wiring.store.range(entries.from, entries.to, false)) === undefined) continue;
-    const isShared = replicasWithPrefix(wiring.store, prefix).some(({ fragment }) => !removed.has(fragment));
-    if (isShared) effects.push({ kind: "commit", writes: requestOrphanSweep({ ...wiring, shared }, prefix, clears) });
-    else effects.push({ kind: "commit", writes: [], clears: [entries, orphanKeys(prefix)] });
-  }
-  return effects;
-}
-
-function first<T>(values: Iterable<T>): T | undefined {
-  for (const value of values) return value;
-  return undefined;
-}
-
 function remove(
   state: NodeState,
   view: ClusterView,
   fragment: FragmentId,
   replica: Replica | undefined,
-  stored: Prefixes,
-): Effects {
+  remaining: Prefixes,
+): Extract<Effect, { kind: "commit" }> {
   invariant(
     state.partitions[view.partition]?.stored.marks?.point.seq === view.seq,
     "a replica is deleted only under the stored view",
@@ -336,15 +329,9 @@ function remove(
     "an assigned replica is not deleted",
   );
   const clears =
-    replica === undefined ? [windowRange(fragment)] : clearsAmong(stored(replica.prefix), replica, replica.range);
-  return [
-    ...stopShard(state, fragment),
-    parkRows(state, view, replica, {
-      kind: "commit",
-      writes: [{ key: metadataKey(fragment), value: undefined }],
-      clears,
-    }),
-  ];
+    replica === undefined ? [windowRange(fragment)] : clearsAmong(remaining(replica.prefix), replica, replica.range);
+  const writes = [{ key: metadataKey(fragment), value: undefined }];
+  return parkRows(state, view, replica, { kind: "commit", writes, clears });
 }
 
 /** After a range change, stops the absorbed shards and starts those that were blocked. */

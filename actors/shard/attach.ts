@@ -8,6 +8,7 @@
 // - The transfer is throttled like a copy.
 
 import { adjustCopyRate, costBytes, spend, waitMs } from "../../src/fragment/copy-rate.js";
+import { completeCoverage } from "../../src/fragment/index-coverage.js";
 import { sameRange } from "../../src/fragment/range.js";
 import { zeroHash } from "../../src/fragment/record.js";
 import { metadataWrite } from "../../src/fragment/replica.js";
@@ -23,6 +24,7 @@ import { transition } from "./lifecycle.js";
 import { armLoopLag, loopLagOf } from "./loop-lag.js";
 import { readPeerAnswer } from "./peer-answer.js";
 import { receiveWindowEntry } from "./request-window.js";
+import { indexesOf } from "./shared-state.js";
 import { digestOf } from "./sparse-source.js";
 import type { ShardState } from "./state.js";
 import { publishStatus } from "./status.js";
@@ -121,11 +123,25 @@ function askPaced(state: ShardState, attach: AttachRun, { entries }: WindowSlice
 
 /** Resets the replica and sets `copying`. Returns the key ranges to clear in the same commit. */
 export function empty(state: ShardState): readonly StoreClear[] {
+  resetReplica(state);
+  const clears = clearsOf(state.wiring.store, state.replica, state.replica.range);
+  return [...clears, ...emptyIndexes(state, clears)];
+}
+
+/** The indexes count as complete, because a copy derives the entries of its rows. */
+export function resetReplica(state: ShardState): void {
   const { replica } = state;
   Object.assign(replica, { lsn: 0, seq: 0, epoch: 0, hash: zeroHash, copying: true, wholeLsn: 0, stampMs: 0 });
-  Object.assign(replica, { rows: 0, bytes: 0, missing: [], baseLsn: 0, place: undefined });
+  Object.assign(replica, {
+    rows: 0,
+    bytes: 0,
+    missing: [],
+    baseLsn: 0,
+    place: undefined,
+    wholeHash: undefined,
+    baselines: [],
+  });
   Object.assign(replica, { changedLsn: 0, sealed: false, cut: undefined, joined: undefined });
+  replica.indexes = completeCoverage(indexesOf(state)?.defs ?? []);
   state.deferred.push(...transition(state, "emptied"));
-  const clears = clearsOf(state.wiring.store, replica, replica.range);
-  return [...clears, ...emptyIndexes(state, clears)];
 }

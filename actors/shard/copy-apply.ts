@@ -3,26 +3,18 @@
 import { matchesPart, readChunk, rowsPart } from "../../src/fragment/chunk.js";
 import { costBytes, spend } from "../../src/fragment/copy-rate.js";
 import { comparedPerCopied } from "../../src/fragment/delta.js";
-import {
-  markRange,
-  metadataKey,
-  positionOfRowKey,
-  rowKeyBytes,
-  rowRange,
-  writeRowKey,
-} from "../../src/fragment/layout.js";
-import { sameRange } from "../../src/fragment/range.js";
+import { positionOfRowKey, rowKeyBytes, writeRowKey } from "../../src/fragment/layout.js";
 import { type CopyProgress, metadataWrite } from "../../src/fragment/replica.js";
-import { clearsOf, overlapping } from "../../src/fragment/reshape.js";
 import { SealedWrite } from "../../src/fragment/sealed-write.js";
 import type { StoreEntry } from "../../src/fragment/store.js";
 import { resumableCursor } from "../../src/fragment/window-transfer.js";
-import { type Bytes, emptyBytes, joinBytes } from "../../src/kernel/bytes.js";
-import type { Effect, Effects, StoreClear, StoreWrite } from "../../src/kernel/effect.js";
-import type { CopyChunk, Shape } from "../../src/protocol/peer.js";
-import { emptyFor, replaceRows } from "./copy-delta.js";
+import { type Bytes, copyBytes, emptyBytes, joinBytes } from "../../src/kernel/bytes.js";
+import type { Effect, Effects, StoreWrite } from "../../src/kernel/effect.js";
+import type { CopyChunk } from "../../src/protocol/peer.js";
+import { replaceRows } from "./copy-delta.js";
+import { deletionsOf, indexChunk } from "./copy-indexes.js";
+import { type Adopted, adopt } from "./copy-range.js";
 import type { CopyRun } from "./copy-runs.js";
-import { leaveOrphans, maintainIndexes } from "./indexes.js";
 import { receiveWindowEntry } from "./request-window.js";
 import { notifyLeft } from "./reshape.js";
 import type { ShardReport, ShardState } from "./state.js";
@@ -46,27 +38,33 @@ export function takeChunk(state: ShardState, copy: CopyRun, chunk: CopyChunk): T
   if (adopted === undefined) return "another local fragment still overlaps this key range";
   copy.range = replica.range;
   const start = replica.place ?? beginningAt(chunk);
+  if (chunk.lsn >= replica.wholeLsn && copy.isTracked) replica.wholeHash = copyBytes(chunk.hash);
   replica.wholeLsn = Math.max(replica.wholeLsn, chunk.lsn);
   copy.lagLsn = replica.wholeLsn - start.lsn;
-  copy.totalRows = chunk.rows;
-  copy.totalBytes = chunk.bytes;
+  copy.totalRows = copy.delta?.changes?.totalRows ?? chunk.rows;
+  copy.totalBytes = Math.round(chunk.bytes * (copy.totalRows / Math.max(1, chunk.rows)));
   const matches = entries.value.at(-1)?.key[0] === matchesPart ? entries.value.pop()?.value : undefined;
-  const { kept, deletions, clears } = replaceRows(state, copy, chunk, matches);
+  const replacement = replaceRows(state, copy, chunk, matches);
+  const { kept, outdated, clears } = replacement;
   const keptBytes = kept.reduce((sum, { key, value }) => sum + positionOfRowKey(key).length + value.length, 0);
   replica.rows += kept.length;
   replica.bytes += keptBytes;
   spend(copy.pace, costBytes(chunk.block.length + keptBytes / comparedPerCopied, entries.value.length + kept.length));
   const received = writesOf(state, copy, entries.value);
+  const rows = [...deletionsOf(outdated), ...received];
+  // Kept rows may have lost their lock keys, so these are derived as for received rows.
+  const derived = [
+    ...trackTtlAndLocks(state, [...rows, ...kept]),
+    ...indexChunk(state, copy, chunk, received, replacement),
+  ];
+  if (chunk.done || copy.delta === undefined) replica.baselines = [];
   if (chunk.done) {
     const { cursor: _cursor, stampMs, ...reached } = start;
     Object.assign(replica, reached, { copying: false, place: undefined });
     if (stampMs > 0) replica.stampMs = stampMs;
     state.replication.stampedAtMs = state.stepAtMs;
-  } else replica.place = { ...start, cursor: durableCursor(chunk.nextCursor) };
-  const writes = [...adopted.writes, ...deletions, ...received, metadataWrite(replica)];
-  // Kept rows have lost their locks and index entries, so these are derived as for received rows.
-  const rows = kept.length === 0 ? received : [...received, ...kept];
-  writes.push(...trackTtlAndLocks(state, rows), ...maintainIndexes(state, rows, true));
+  } else replica.place = copy.unwritten === undefined ? { ...start, cursor: durableCursor(chunk.nextCursor) } : start;
+  const writes = [...adopted.writes, ...rows, ...derived, metadataWrite(replica)];
   const notifications = chunk.done
     ? [...adopted.notifications, ...notifyLeft(state), ...releaseMerged(state)]
     : adopted.notifications;
@@ -107,45 +105,7 @@ function beginningAt({
   };
 }
 
-interface Adopted {
-  readonly writes: readonly StoreWrite[];
-  readonly clears: readonly StoreClear[];
-  readonly notifications: Effects;
-}
-
 const nothingNew: Adopted = { writes: [], clears: [], notifications: [] };
-
-/**
- * Empties the replica, adopts the source's range and removes merged fragments within it. Returns undefined if a live
- * local fragment overlaps the range, which means that the source or this node's view is stale.
- */
-function adopt(state: ShardState, copy: CopyRun, shape: Shape): Adopted | undefined {
-  const { replica, wiring, config } = state;
-  const range = { from: shape.from.slice(), to: shape.to?.slice() };
-  const others = overlapping(wiring.store, replica.fragment, replica.prefix, range);
-  if (others.some(({ fragment }) => !wiring.shared.retired.has(fragment))) return undefined;
-  const changed = !sameRange(range, replica.range);
-  if (changed || others.length > 0) copy.delta = undefined;
-  const emptied = emptyFor(state, copy);
-  replica.range = range;
-  if (!changed && others.length === 0) return { writes: [], clears: emptied, notifications: [] };
-  const gone = others.map(({ fragment }) => fragment);
-  // Removed fragments may extend beyond the range. Clear those rows too, unless another replica owns them.
-  const clears = [
-    ...emptied,
-    rowRange(replica.prefix, range),
-    markRange(replica.prefix, range),
-    ...others.flatMap((other) => clearsOf(wiring.store, other, other.range)),
-  ];
-  leaveOrphans(state, clears);
-  for (const fragment of gone) wiring.shared.gone.add(fragment);
-  const message: ShardReport = { kind: "reshaped", fragment: config.fragment, gone };
-  return {
-    writes: gone.map((fragment) => ({ key: metadataKey(fragment), value: undefined })),
-    clears,
-    notifications: [{ kind: "tell", to: config.parent, message }],
-  };
-}
 
 /** Builds a chunk's store writes. Values and sealed rows point into the message, and other row keys share a block. */
 function writesOf(state: ShardState, copy: CopyRun, entries: readonly StoreEntry[]): StoreWrite[] {

@@ -1,33 +1,41 @@
 // The destination's side of a copy over rows that are already in its store: parked ones, or those of an outdated replica.
-// Invariant: a chunk replaces the whole key range that it covers. A local row in that range remains only if the source
-// has matched its fingerprint, so no deleted row survives. Rows beyond the cursor belong to an incomplete replica and
-// are never served.
+// Where the change history has reached a baseline, only the changed positions are compared; elsewhere all rows are.
+// Invariant: a compared row remains only if the source has matched its fingerprint, so no deleted row survives. Rows
+// beyond the cursor belong to an incomplete replica and are never served.
 
 import { supports } from "../../src/config/versions.js";
-import { rowsPart } from "../../src/fragment/chunk.js";
+import type { Baseline } from "../../src/fragment/baseline.js";
+import { rangeAfter } from "../../src/fragment/chunk.js";
 import { entriesWithin } from "../../src/fragment/copy-rate.js";
 import { comparedPerCopied, fingerprintsOf, isMatched, maxFingerprints } from "../../src/fragment/delta.js";
-import { isRowKey, positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
+import { positionOfRowKey, rowKey, rowRange } from "../../src/fragment/layout.js";
+import { contains, intersect } from "../../src/fragment/range.js";
+import type { Replica } from "../../src/fragment/replica.js";
 import { isEmptyRange, type StoreEntry, salvage, spanOf } from "../../src/fragment/store.js";
 import { afterBytes, type Bytes, compareBytes, emptyBytes, joinBytes } from "../../src/kernel/bytes.js";
-import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
+import type { StoreClear } from "../../src/kernel/effect.js";
 import type { CopyChunk, HeldRows } from "../../src/protocol/peer.js";
-import { empty } from "./attach.js";
-import type { CopyRun, Delta } from "./copy-runs.js";
+import type { Position, PositionRange } from "../../src/table/table.js";
+import { trackingTuning } from "../../src/tracking/tuning.js";
+import type { Changes, CopyRun, Delta, Stretch } from "./copy-runs.js";
 import { leaveOrphans } from "./indexes.js";
 import { inBackground, startLoad } from "./loading.js";
 import type { ShardState } from "./state.js";
 import { reportIncident } from "./status.js";
 import { wake } from "./timers.js";
 
+const { minRows, maxRows, timeoutShare } = trackingTuning.requests;
+
 /** What a chunk does to the local rows in its range. */
 export interface Replacement {
   readonly kept: readonly StoreEntry[];
-  readonly deletions: readonly StoreWrite[];
+  readonly outdated: readonly StoreEntry[];
   readonly clears: readonly StoreClear[];
 }
 
-const nothingReplaced: Replacement = { kept: [], deletions: [], clears: [] };
+const nothingReplaced: Replacement = { kept: [], outdated: [], clears: [] };
+/** Requests a chunk without rows, which leaves the cursor at the start. */
+export const noRows: HeldRows = { fingerprints: emptyBytes, until: emptyBytes, positions: [] };
 
 /** Undefined if the copy has no local rows to compare. A replica that lost a vote is copied in full. */
 export function startDelta(state: ShardState): Delta | undefined {
@@ -38,50 +46,103 @@ export function startDelta(state: ShardState): Delta | undefined {
   return isEmpty ? undefined : { offered: [], isDamaged: false };
 }
 
-/** Like `empty`, but keeps the rows if the copy will compare them. */
-export function emptyFor(state: ShardState, { delta }: CopyRun): readonly StoreClear[] {
-  return empty(state).filter(({ from }) => delta === undefined || !isRowKey(from));
+/** The baselines whose rows have entries in all indexes, except for those that will be built from the start. */
+export function indexedBaselines({ baselines, indexes }: Replica): readonly Baseline[] {
+  return baselines.filter((one) =>
+    indexes.every(({ index, cursor }) => cursor?.length === 0 || one.indexes.includes(index)),
+  );
 }
 
 /** Whether the rows for `offerRows` are still being loaded. The copy's timer fires when they are cached. */
-export function awaitsLocalRows(state: ShardState, { delta, cursor }: CopyRun, maxBytes: number): boolean {
-  if (delta === undefined) return false;
+export function awaitsLocalRows(state: ShardState, copy: CopyRun, maxBytes: number): boolean {
+  const { delta, cursor } = copy;
+  if (delta === undefined || state.replica.place === undefined) return false;
   if (delta.load?.cursor === cursor) return !delta.load.isDone;
-  const rows = spanOf(keysAfter(state, cursor), rowsPerOffer(maxBytes) + 1, maxBytes * (comparedPerCopied + 1));
-  const load = { cursor, isDone: false };
+  const stretch = nextStretch(state, delta, cursor, maxBytes);
+  const count = stretch.positions === undefined ? rowsPerOffer(stretch, maxBytes) + 1 : 1;
+  const reads = keysOf(state, cursor, stretch).map((keys) => spanOf(keys, count, maxBytes * (comparedPerCopied + 1)));
+  const load = { cursor, stretch, isDone: false };
   delta.load = load;
-  load.isDone = !startLoad(state, [[rows]], inBackground, () => {
+  load.isDone = !startLoad(state, [reads], inBackground, () => {
     load.isDone = true;
     return [wake("copy", 0)];
   });
   return !load.isDone;
 }
 
-function rowsPerOffer(maxBytes: number): number {
-  return Math.min(maxFingerprints, entriesWithin(maxBytes));
+function nextStretch({ replica }: ShardState, { changes }: Delta, cursor: Bytes, maxBytes: number): Stretch {
+  const rest = rangeAfter(replica.range, cursor);
+  const tracked = rest && changes?.ranges.find((range) => intersect(range, rest) !== undefined);
+  if (changes === undefined || rest === undefined || tracked === undefined) return { until: null };
+  if (cursor.length <= 1) return { until: null, maxRows: trackingTuning.sampledRows };
+  if (!contains(tracked, rest.from)) return { until: tracked.from };
+  const { rows = 0, bytes = 0 } = replica.place ?? {};
+  const count = Math.max(1, Math.min(changes.rowsPerRequest, Math.ceil((maxBytes * rows) / Math.max(1, bytes))));
+  const positions = nextChanged(changes, rest, count).filter((position) => contains(tracked, position));
+  if (positions.length === count) return { positions, until: positions.at(-1) ?? null };
+  // A cursor includes its position, so the first position after the range is compared as well.
+  const { to } = tracked;
+  return to !== undefined && contains(rest, to)
+    ? { positions: [...positions, to], until: to }
+    : { positions, until: null };
 }
 
-/** Describes the local rows after the cursor. Once there are none, the copy continues as an ordinary one. */
+function nextChanged(changes: Changes, rest: PositionRange, count: number): readonly Position[] {
+  for (;;) {
+    changes.next = changes.next.filter((position) => contains(rest, position));
+    if (changes.next.length >= count || changes.positions.peek() === undefined) return changes.next.slice(0, count);
+    changes.next.push(...changes.positions.take(count));
+  }
+}
+
+/** Adapts the number of changed rows in a request to the time that the last one took. */
+export function noteLatency({ config }: ShardState, { delta }: CopyRun, tookMs: number): void {
+  if (delta?.changes === undefined) return;
+  const factor = tookMs < config.timing.askTimeoutMs * timeoutShare ? 2 : 1 / 2;
+  delta.changes.rowsPerRequest = Math.min(maxRows, Math.max(minRows, delta.changes.rowsPerRequest * factor));
+}
+
+function keysOf(state: ShardState, cursor: Bytes, { positions, until }: Stretch): readonly StoreClear[] {
+  const { prefix } = state.replica;
+  if (positions !== undefined) return positions.map((from) => rowRange(prefix, { from, to: afterBytes(from) }));
+  const { from, to } = keysAfter(state, cursor);
+  return [{ from, to: until === null ? to : rowKey(prefix, afterBytes(until)) }];
+}
+
+function rowsPerOffer(stretch: Stretch, maxBytes: number): number {
+  return Math.min(stretch.maxRows ?? maxFingerprints, entriesWithin(maxBytes));
+}
+
+/** Describes the next local rows. Once there are none, the copy continues as an ordinary one. */
 export function offerRows(state: ShardState, copy: CopyRun, maxBytes: number): HeldRows | undefined {
   const { delta } = copy;
-  if (delta === undefined) return undefined;
-  const maxRows = rowsPerOffer(maxBytes);
+  if (delta?.load === undefined) return undefined;
+  const { stretch } = delta.load;
+  const { positions } = stretch;
   const rows: StoreEntry[] = [];
+  let { until } = stretch;
   let bytes = 0;
-  let until: Bytes | null = null;
-  for (const row of salvage(state.wiring.store, keysAfter(state, copy.cursor))) {
-    if (rows.length >= maxRows || bytes >= maxBytes * comparedPerCopied) {
+  for (const row of storedRows(state, keysOf(state, copy.cursor, stretch))) {
+    if (rows.length >= rowsPerOffer(stretch, maxBytes) || bytes >= maxBytes * comparedPerCopied) {
       until = positionOfRowKey((rows.at(-1) ?? row).key);
       break;
     }
-    if (row.value.length === 0) reportDamage(state, delta);
+    if (row.value.length === 0) onDamagedRow(state, delta);
     rows.push(row);
     bytes += row.value.length;
   }
+  state.wiring.shared.rowsRead += positions?.length ?? rows.length;
   delta.offered = rows;
-  if (rows.length === 0) copy.delta = undefined;
+  if (rows.length === 0 && positions === undefined && until === null) {
+    copy.delta = undefined;
+    return undefined;
+  }
   const contents = rows.map(({ key, value }) => joinBytes(positionOfRowKey(key), value));
-  return rows.length === 0 ? undefined : { fingerprints: fingerprintsOf(contents, state.wiring.hash), until };
+  return { fingerprints: fingerprintsOf(contents, state.wiring.hash), until, ...(positions && { positions }) };
+}
+
+function* storedRows({ wiring }: ShardState, ranges: readonly StoreClear[]): Generator<StoreEntry> {
+  for (const keys of ranges) yield* salvage(wiring.store, keys);
 }
 
 /** `matches` is the source's bitmap. It is absent if no rows were offered or the source is of an older version. */
@@ -94,31 +155,30 @@ export function replaceRows(
   if (delta === undefined) return nothingReplaced;
   const { from, to: last } = keysAfter(state, cursor);
   const to = done ? last : keysAfter(state, nextCursor).from;
-  const compared = matches === undefined ? [] : delta.offered.filter(({ key }) => compareBytes(key, to) < 0);
-  const kept: StoreEntry[] = [];
-  const deletions: StoreWrite[] = [];
-  for (const [at, row] of compared.entries()) {
-    if (isMatched(matches ?? emptyBytes, at)) kept.push(row);
-    else deletions.push({ key: row.key, value: undefined });
+  if (matches === undefined) {
+    const clears = compareBytes(from, to) < 0 ? [{ from, to }] : [];
+    leaveOrphans(state, clears);
+    return { ...nothingReplaced, clears };
   }
-  const lastCompared = compared.at(-1)?.key;
-  const rest = { from: lastCompared === undefined ? from : afterBytes(lastCompared), to };
-  const clears = isEmptyRange(state.wiring.store, rest) ? [] : [rest];
-  if (deletions.length + clears.length > 0) leaveOrphans(state, [keysAfter(state, emptyBytes)]);
-  return { kept, deletions, clears };
+  const compared = delta.offered.filter(({ key }) => compareBytes(key, to) < 0);
+  const outdated = compared.filter((_row, at) => !isMatched(matches, at));
+  // The index entries of a damaged row cannot be derived from it.
+  if (outdated.some(({ value }) => value.length === 0)) leaveOrphans(state, [{ from, to }]);
+  return { kept: compared.filter((_row, at) => isMatched(matches, at)), outdated, clears: [] };
 }
 
 /** The keys of the replica's rows after a cursor. The range is empty once the cursor has left the rows. */
 function keysAfter({ replica: { prefix, range } }: ShardState, cursor: Bytes): StoreClear {
-  const all = rowRange(prefix, range);
-  if (cursor.length === 0) return all;
-  if (cursor[0] !== rowsPart) return { from: all.to, to: all.to };
-  return rowRange(prefix, { from: afterBytes(cursor.subarray(1)), to: range.to });
+  const rest = rangeAfter(range, cursor);
+  const { to } = rowRange(prefix, range);
+  return rest === undefined ? { from: to, to } : rowRange(prefix, rest);
 }
 
-function reportDamage({ wiring, config: { node, fragment } }: ShardState, delta: Delta): void {
+/** Other rows may be damaged too, so all remaining ones are compared. */
+function onDamagedRow({ wiring, config: { node, fragment } }: ShardState, delta: Delta): void {
   if (delta.isDamaged) return;
   delta.isDamaged = true;
+  delta.changes = undefined;
   const note = `rows that ${node} had kept of fragment ${fragment} are damaged; they are copied from another replica`;
   const kind = { what: "storeCorrupt", subtype: "parkedDamaged", outcome: "noticed" } as const;
   reportIncident(wiring.shared, { ...kind, node, fragments: [fragment], note });

@@ -21,7 +21,7 @@ const { chunksPerJob, minChunks, keptMs, onLoopMs, timeoutShare } = shardTuning.
 
 const bytes = z.custom<Bytes>((value) => value instanceof Uint8Array);
 const output = z.object({
-  chunks: z.array(z.object({ block: bytes, digest: bytes, nextCursor: bytes.nullable() })).min(1),
+  chunks: z.array(z.object({ block: bytes, digest: bytes, nextCursor: bytes.nullable(), rowsRead: z.number() })).min(1),
 }) satisfies z.ZodType<{ chunks: readonly ChunkContents[] }>;
 
 export function originOf(replica: Replica): ChunkOrigin {
@@ -95,6 +95,7 @@ export function onJobDone(
   const read = outcome.ok ? output.safeParse(outcome.output).data : undefined;
   if (read === undefined) readOnLoop(state, session);
   else ahead.chunks.push(...read.chunks.map((contents) => ({ ...contents, origin })));
+  for (const { rowsRead } of read?.chunks ?? []) state.wiring.shared.rowsRead += rowsRead;
   ahead.job = undefined;
   ahead.dueAtMs = state.stepAtMs + keptMs;
   return session;

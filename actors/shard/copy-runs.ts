@@ -6,9 +6,11 @@ import type { StoreEntry } from "../../src/fragment/store.js";
 import type { Assembly } from "../../src/fragment/window-transfer.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
 import type { ReplyTo, Ticket } from "../../src/kernel/effect.js";
+import type { KeySorter } from "../../src/kernel/key-sorter.js";
 import type { NodeId } from "../../src/names/subjects.js";
 import type { CopyChunk, PeerRequest, PullRange, WindowSlice } from "../../src/protocol/peer.js";
 import type { Position, PositionRange } from "../../src/table/table.js";
+import type { HistoryWalk } from "../../src/tracking/history-walk.js";
 
 /** The destination's state of a running copy. */
 export interface CopyRun extends Assembly {
@@ -16,7 +18,7 @@ export interface CopyRun extends Assembly {
   /** Identifies this destination's chunk numbering to the source. */
   readonly session: string;
   /** Outstanding chunks with their advance charge to the rate limit, chunks to retry, and out-of-order chunks. */
-  readonly flights: Map<Ticket, { readonly chunk: number; readonly chargedBytes: number }>;
+  readonly flights: Map<Ticket, { readonly chunk: number; readonly chargedBytes: number; readonly askedAtMs: number }>;
   readonly retries: Set<number>;
   readonly arrived: Map<number, CopyChunk>;
   /** Where chunk `nextTake` begins. */
@@ -36,18 +38,54 @@ export interface CopyRun extends Assembly {
   totalRows: number;
   totalBytes: number;
   readonly startedAtMs: number;
-  /** Chunks applied so far. */
+  /** Commits so far: chunks, pages of history and batches of index entries. */
   taken: number;
   readonly durable: CopyDurable;
   /** Set while the store may have rows beyond the cursor. */
   delta: Delta | undefined;
+  /** The cluster version allowed change tracking when the copy started. */
+  readonly isTracked: boolean;
+  /** The local rows may be wrong, so all of them are compared. */
+  isSuspect: boolean;
+  /** No chunk is requested while this is set. */
+  history: HistoryFetch | undefined;
+  /** Index entries of applied chunks. No chunk is applied while they are due. */
+  unwritten: { readonly entries: KeySorter; isDue: boolean } | undefined;
+}
+
+export interface HistoryFetch {
+  readonly walk: HistoryWalk;
+  ticket: Ticket;
+  peer: NodeId;
+  /** The peers that do not have the next page. */
+  lacking: readonly NodeId[];
+}
+
+/** The ranges in which only some positions have changed. */
+export interface Changes {
+  readonly ranges: readonly PositionRange[];
+  readonly positions: KeySorter;
+  /** Taken from `positions`, but not yet passed by the cursor. */
+  next: Position[];
+  rowsPerRequest: number;
+  /** The rows that the whole copy handles, if no other range remains. */
+  readonly totalRows: number | undefined;
+}
+
+/** What the next chunk may cover: the rows up to and including `until`, or only those at `positions`. */
+export interface Stretch {
+  readonly until: Position | null;
+  readonly positions?: readonly Position[];
+  /** A lower limit than usual on the local rows. */
+  readonly maxRows?: number;
 }
 
 export interface Delta {
   /** The local rows whose fingerprints were sent with the outstanding request. */
   offered: readonly StoreEntry[];
   /** The loading of the local rows after `cursor`. */
-  load?: { readonly cursor: Bytes; isDone: boolean };
+  load?: { readonly cursor: Bytes; readonly stretch: Stretch; isDone: boolean };
+  changes?: Changes | undefined;
   /** A damaged local row has been reported. */
   isDamaged: boolean;
 }

@@ -11,8 +11,9 @@ import { chunkPlan, readChunkAt } from "../../src/fragment/chunk-reader.js";
 import { isCompleteReplica } from "../../src/fragment/replica.js";
 import { type Bytes, emptyBytes } from "../../src/kernel/bytes.js";
 import type { Effect, Effects, ReplyTo, WorldMessage } from "../../src/kernel/effect.js";
-import type { PeerAnswer } from "../../src/protocol/peer.js";
+import type { PeerAnswer, PeerRequest } from "../../src/protocol/peer.js";
 import { replicaIncomplete } from "./answer.js";
+import { onHistoryRequest } from "./change-history.js";
 import {
   armReadAhead,
   expireReadAhead,
@@ -31,7 +32,12 @@ import { shardTuning } from "./tuning.js";
 
 const { maxSessions, maxStartCursors, maxWaiting } = shardTuning.copySources;
 
-export function onCopyRequest(state: ShardState, request: CopyRequest, from: ReplyTo): Effects {
+export function onCopyRequest(
+  state: ShardState,
+  request: Extract<PeerRequest, { kind: "copy" | "history" }>,
+  from: ReplyTo,
+): Effects {
+  if (request.kind === "history") return onHistoryRequest(state, request.upTo, from);
   if (!isSource(state)) return [reply(from, { fault: replicaIncomplete(state) })];
   const session = copySessionFor(state, request);
   // The destination has long given up the older requests.
@@ -101,6 +107,7 @@ function readNow(
   session.ahead = undefined;
   const compresses = supports(assignment, "compression");
   const contents = readChunkAt(wiring.store, replica, cursor, { maxBytes, held, compresses }, wiring.hash);
+  wiring.shared.rowsRead += contents.rowsRead;
   return { chunk: { ...contents, origin: originOf(replica) }, effects: [] };
 }
 

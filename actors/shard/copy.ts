@@ -10,8 +10,10 @@
 // - The number of chunks that are applied but not on disk is bounded.
 // - The fragment's timestamp is copied too: a merge needs it, and the stored request ids may not contain it.
 // - Rows that the store already has are compared instead of transferred, one chunk at a time (`copy-delta.ts`).
+//   This includes those of a copy that restarts, so it then transfers only what has changed.
 
 import { limits } from "../../src/config/limits.js";
+import { supports } from "../../src/config/versions.js";
 import { chunkDigest, expandBlock } from "../../src/fragment/chunk.js";
 import {
   adjustCopyRate,
@@ -26,14 +28,17 @@ import { sameRange } from "../../src/fragment/range.js";
 import { metadataWrite } from "../../src/fragment/replica.js";
 import { type Bytes, emptyBytes, sameBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
-import type { AskOutcome, Effect, Effects, Ticket } from "../../src/kernel/effect.js";
+import type { AskOutcome, Effect, Effects, StoreClear, Ticket } from "../../src/kernel/effect.js";
 import { type NodeId, subjects } from "../../src/names/subjects.js";
 import type { CopyChunk, PeerRequest } from "../../src/protocol/peer.js";
 import { empty } from "./attach.js";
 import { type Commit, takeChunk } from "./copy-apply.js";
-import { awaitsLocalRows, emptyFor, offerRows, startDelta } from "./copy-delta.js";
+import { awaitsLocalRows, noRows, noteLatency, offerRows, startDelta } from "./copy-delta.js";
 import { copyFailed } from "./copy-failure.js";
-import type { CopyRun } from "./copy-runs.js";
+import { askHistory, startHistory, takeHistory } from "./copy-history.js";
+import { awaitsEntries, writeEntries } from "./copy-indexes.js";
+import { emptyExceptRows, emptyFor } from "./copy-range.js";
+import type { CopyRun, HistoryFetch } from "./copy-runs.js";
 import { armLoopLag, hasWholeCore, loopLagOf } from "./loop-lag.js";
 import { readPeerAnswer } from "./peer-answer.js";
 import type { ShardState } from "./state.js";
@@ -72,7 +77,12 @@ export function startCopy(state: ShardState, source: NodeId): { readonly copy: C
     taken: 0,
     durable: { ticket: 0, reaches: 0, taken: 0, askedAtMs: 0, minLatencyMs: Number.POSITIVE_INFINITY, lateMs: 0 },
     delta: startDelta(state),
+    isTracked: supports(state.assignment, "changeTracking"),
+    isSuspect: false,
+    history: undefined,
+    unwritten: undefined,
   };
+  if (replica.baselines.length > 0) startHistory(state, copy);
   if (replica.place === undefined && (replica.copying || replica.lsn === 0)) {
     const clears = emptyFor(state, copy);
     return { copy, effects: [{ kind: "commit", writes: [metadataWrite(replica)], clears }, ...askMore(state, copy)] };
@@ -83,12 +93,16 @@ export function startCopy(state: ShardState, source: NodeId): { readonly copy: C
 /** Requests chunks until the window is full or the rate limit is reached. */
 function askMore(state: ShardState, copy: CopyRun): Effects {
   const effects: Effect[] = [...armLoopLag(state)];
+  if (copy.unwritten?.isDue === true) return [...effects, wake("copy", awaitsDisk(copy) ? diskCheckMs : 0)];
   for (;;) {
     const chunk = nextToAsk(copy);
     // A full disk never completes the commit that the copy waits for.
     if (chunk === undefined) return awaitsDisk(copy) ? [...effects, wake("copy", diskCheckMs)] : effects;
     const pauseMs = waitMs(copy.pace, state.stepAtMs);
     if (pauseMs > 0) return [...effects, wake("copy", Math.max(1, Math.ceil(pauseMs)))];
+    const { history } = copy;
+    if (history?.walk.next !== undefined)
+      return history.ticket === 0 ? [...effects, askHistory(state, history, history.walk.next)] : effects;
     if (awaitsLocalRows(state, copy, chunkBytesOf(copy.pace))) return effects;
     copy.retries.delete(chunk);
     if (chunk === copy.nextAsk) copy.nextAsk++;
@@ -99,7 +113,7 @@ function askMore(state: ShardState, copy: CopyRun): Effects {
 /** Picks the next chunk: retries first, once their start is known. A session's first chunk is requested alone. */
 function nextToAsk(copy: CopyRun): number | undefined {
   for (const chunk of copy.retries) if (startCursorOf(copy, chunk) !== undefined) return chunk;
-  if ((copy.taken === 0 || copy.delta !== undefined) && copy.nextAsk > copy.nextTake) return undefined;
+  if ((copy.nextTake === 0 || copy.delta !== undefined) && copy.nextAsk > copy.nextTake) return undefined;
   if (awaitsDisk(copy)) return undefined;
   const isOpen = copy.nextAsk - copy.nextTake < windowChunks && (copy.last === undefined || copy.nextAsk <= copy.last);
   return isOpen ? copy.nextAsk : undefined;
@@ -118,8 +132,8 @@ function ask(state: ShardState, copy: CopyRun, chunk: number): Effect {
   // Rows are compared only once the first chunk has confirmed the range, so that chunk is as small as possible.
   const isProbe = copy.delta !== undefined && state.replica.place === undefined;
   const maxBytes = isProbe ? 0 : (copy.delta === undefined ? sealedChunkBytesOf : chunkBytesOf)(copy.pace);
-  const held = isProbe ? undefined : offerRows(state, copy, maxBytes);
-  copy.flights.set(ticket, { chunk, chargedBytes: maxBytes });
+  const held = isProbe && copy.isTracked ? noRows : offerRows(state, copy, maxBytes);
+  copy.flights.set(ticket, { chunk, chargedBytes: maxBytes, askedAtMs: state.stepAtMs });
   spend(copy.pace, maxBytes);
   const body: PeerRequest = {
     kind: "copy",
@@ -147,6 +161,12 @@ export function onCopyDurable(state: ShardState, copy: CopyRun): CopyStep {
   return { kind: "more", effects: [...commit, ...askMore(state, copy)] };
 }
 
+function progress(state: ShardState, copy: CopyRun, commit: Commit): Effect {
+  copy.taken++;
+  state.replication.copiedChunks++;
+  return asked(state, copy, commit);
+}
+
 /** Requests a durability notification for all chunks so far, unless one is outstanding. */
 function asked({ tickets, stepAtMs }: ShardState, copy: CopyRun, commit: Commit): Effect {
   const { durable } = copy;
@@ -159,7 +179,21 @@ function asked({ tickets, stepAtMs }: ShardState, copy: CopyRun, commit: Commit)
 
 export function onCopyTimer(state: ShardState, copy: CopyRun): CopyStep {
   if (awaitsDisk(copy) && isDiskSpaceLow(state)) return giveUp(state);
-  return { kind: "more", effects: askMore(state, copy) };
+  if (awaitsDisk(copy) || copy.unwritten?.isDue !== true) return { kind: "more", effects: askMore(state, copy) };
+  const writes = writeEntries(state, copy, copy.unwritten.entries);
+  return applyArrived(state, copy, [progress(state, copy, { kind: "commit", writes })]);
+}
+
+/** Only the source is asked again. Another peer that fails counts as lacking the page. */
+function onHistoryAnswer(state: ShardState, copy: CopyRun, fetch: HistoryFetch, outcome: AskOutcome): CopyStep {
+  fetch.ticket = 0;
+  const answer = outcome.kind === "answer" ? readPeerAnswer(state, outcome.body) : undefined;
+  const page = answer?.ok === true && "history" in answer.value ? answer.value.history : undefined;
+  if (page === undefined && fetch.peer === copy.source)
+    return again(state, copy, undefined, `${copy.source} did not send its change history`);
+  copy.tries = 0;
+  const writes = takeHistory(state, copy, fetch, page ?? emptyBytes);
+  return applyArrived(state, copy, writes.length === 0 ? [] : [progress(state, copy, { kind: "commit", writes })]);
 }
 
 export function onCopyAnswer(
@@ -169,9 +203,11 @@ export function onCopyAnswer(
   outcome: AskOutcome,
   context: Context,
 ): CopyStep {
+  if (copy.history?.ticket === ticket) return onHistoryAnswer(state, copy, copy.history, outcome);
   const flight = copy.flights.get(ticket);
   if (flight === undefined) return { kind: "more", effects: [] };
-  const { chunk: number, chargedBytes } = flight;
+  const { chunk: number, chargedBytes, askedAtMs } = flight;
+  noteLatency(state, copy, state.stepAtMs - askedAtMs);
   copy.flights.delete(ticket);
   spend(copy.pace, -chargedBytes);
   if (outcome.kind !== "answer") return again(state, copy, number, `${copy.source} did not answer`);
@@ -192,10 +228,10 @@ export function onCopyAnswer(
   return arrive(state, copy, { ...chunk, block }, context);
 }
 
-function again(state: ShardState, copy: CopyRun, chunk: number, why: string): CopyStep {
+function again(state: ShardState, copy: CopyRun, chunk: number | undefined, why: string): CopyStep {
   copy.tries++;
   if (copy.tries >= triesPerChunk) return failed(state, why, [cancel("copy")]);
-  copy.retries.add(chunk);
+  if (chunk !== undefined) copy.retries.add(chunk);
   return { kind: "more", effects: askMore(state, copy) };
 }
 
@@ -211,14 +247,13 @@ function giveUp(state: ShardState): CopyStep {
   const note = `the copy of fragment ${fragment} to ${node} was abandoned, because ${why}; its other replicas are unaffected`;
   const kind = { what: "replicaRebuilt", subtype: "copyAbandoned", outcome: "noticed" } as const;
   reportIncident(state.wiring.shared, { ...kind, node, fragments: [fragment], note });
-  return failed(state, why, [...restartCopy(state), cancel("copy")]);
+  return failed(state, why, [...restartCopy(state, empty(state)), cancel("copy")]);
 }
 
 function failed(state: ShardState, why: string, effects: Effects): CopyStep {
   return { kind: "failed", effects: [...effects, ...copyFailed(state, why)] };
 }
 
-/** Applies chunks in order, buffering those that arrive early. */
 function arrive(state: ShardState, copy: CopyRun, chunk: CopyChunk, context: Context): CopyStep {
   copy.tries = 0;
   if (chunk.done) copy.last = chunk.chunk;
@@ -227,23 +262,28 @@ function arrive(state: ShardState, copy: CopyRun, chunk: CopyChunk, context: Con
   // Index entries are derived on the event loop.
   const isOffLoop = chunk.isOffLoop === true && hasWholeCore(state) && state.replica.indexes.length === 0;
   adjustFloor(copy.pace, isOffLoop, copy.durable.lateMs);
-  copy.pace.neededBytesPerS = neededBytesPerS(state, chunk, context);
-  const effects: Effect[] = [];
+  copy.pace.neededBytesPerS = neededBytesPerS(state, copy.delta?.changes ? copy.totalBytes : chunk.bytes, context);
+  return applyArrived(state, copy, []);
+}
+
+/** Applies chunks in order, and leaves those that have arrived early. Adds to `effects`. */
+function applyArrived(state: ShardState, copy: CopyRun, effects: Effect[]): CopyStep {
   for (let next = copy.arrived.get(copy.nextTake); next !== undefined; next = copy.arrived.get(copy.nextTake)) {
     if (!sameBytes(next.cursor, copy.cursor)) {
       askAgain(copy, copy.nextTake);
       break;
     }
+    if (awaitsEntries(state, copy, next)) break;
+    const isFirst = state.replica.place === undefined;
     const problem = checkChunk(state, copy, next);
     if (problem !== undefined) return failed(state, problem.why, [...effects, ...problem.effects]);
     const taken = takeChunk(state, copy, next);
     if (typeof taken === "string") return failed(state, taken, effects);
-    copy.taken++;
-    state.replication.copiedChunks++;
-    effects.push(asked(state, copy, taken.commit), ...taken.notifications);
+    effects.push(progress(state, copy, taken.commit), ...taken.notifications);
     copy.arrived.delete(copy.nextTake);
     copy.nextTake++;
     copy.cursor = next.nextCursor;
+    if (isFirst) startHistory(state, copy);
     if (!next.done) continue;
     state.replication.copyFailure = undefined;
     return { kind: "done", effects: [...effects, cancel("copy")] };
@@ -265,7 +305,7 @@ function askAgain(copy: CopyRun, chunk: number): void {
 }
 
 /** The rate needed to finish by the deadline. */
-function neededBytesPerS({ replica, assignment }: ShardState, { bytes }: CopyChunk, { wallMs }: Context): number {
+function neededBytesPerS({ replica, assignment }: ShardState, bytes: number, { wallMs }: Context): number {
   const deadlineMs = assignment.copyDeadlineMs ?? 0;
   if (deadlineMs === 0) return 0;
   const leftS = Math.max(0.1, (deadlineMs - wallMs) / 1000);
@@ -283,11 +323,10 @@ function checkChunk(state: ShardState, copy: CopyRun, chunk: CopyChunk): ChunkEr
   if (place !== undefined && chunk.lsn < place.lsn)
     return { why: `${copy.source} is behind the starting LSN of this copy`, effects: [] };
   if (copy.range === undefined || sameRange(copy.range, chunk.shape)) return undefined;
-  // The data copied so far is unusable.
-  return { why: `the range of the fragment on ${copy.source} has changed`, effects: restartCopy(state) };
+  const clears = copy.isTracked ? emptyExceptRows(state, copy) : empty(state);
+  return { why: `the range of the fragment on ${copy.source} has changed`, effects: restartCopy(state, clears) };
 }
 
-function restartCopy(state: ShardState): Effects {
-  const clears = empty(state);
+function restartCopy(state: ShardState, clears: readonly StoreClear[]): Effects {
   return [{ kind: "commit", writes: [metadataWrite(state.replica)], clears }];
 }

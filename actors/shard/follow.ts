@@ -2,7 +2,8 @@
 // - A follower that diverges from the log reports it and is copied again.
 // - An empty replica prefers a copy to a long log. If copies keep failing and the log is complete, it replays the log,
 //   which may be the only remaining source.
-// - An interrupted copy resumes only if the log still has the records needed to finish it.
+// - An interrupted copy resumes only if the log still has the records needed to finish it. Otherwise, or if the log is
+//   trimmed before a finished copy has replayed it, a new copy catches those rows up.
 // - A lagging NATS server may serve reads, so a read that is known to be stale is retried a bounded number of times.
 
 import { type FragmentRecord, lsnBefore } from "../../src/fragment/record.js";
@@ -32,7 +33,9 @@ export function resync(state: ShardState): Effects {
   // A damaged replica is copied without consulting the log.
   if (state.checks.damage !== undefined) state.replica.copying = true;
   publishStatus(state);
-  return mustCopy(state) ? copyFromPeer(state, mode) : readTail(state, mode);
+  if (mustCopy(state)) return copyFromPeer(state, mode);
+  const mustWait = state.wiring.shared.openings?.take(state.config.fragment, "follow", state.stepAtMs) === false;
+  return mustWait ? none : readTail(state, mode);
 }
 
 /** Looks for records that the subscription passed before it included this replica's subjects. */
@@ -48,7 +51,9 @@ export function rebuild(state: ShardState): Effects {
   if (state.mode.kind !== "behind" || !livePeers.includes(primary) || isDiskSpaceLow(state)) return [];
   const mode = behind();
   state.mode = mode;
-  return copyFrom(state, mode, primary);
+  const effects = copyFrom(state, mode, primary);
+  if (mode.copy !== undefined) mode.copy.isSuspect = true;
+  return effects;
 }
 
 export function behind(): Behind {

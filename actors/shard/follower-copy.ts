@@ -1,6 +1,7 @@
 // Decides whether, when and from which replica a follower is copied.
 
 import { lsnBefore } from "../../src/fragment/record.js";
+import { baselinesOf } from "../../src/fragment/replica.js";
 import type { AskOutcome, Effects, ReadOutcome, Ticket } from "../../src/kernel/effect.js";
 import type { NodeId } from "../../src/names/subjects.js";
 import { readRecord } from "./apply.js";
@@ -61,8 +62,10 @@ export function onFollowPlace(state: ShardState, mode: Behind, outcome: ReadOutc
   if (isCopying(mode)) return [];
   const { replica } = state;
   const next = outcome.kind === "record" ? readRecord(state, outcome.record) : undefined;
-  if (replica.place !== undefined && next !== undefined && lsnBefore(next) > replica.place.lsn)
+  if (replica.place !== undefined && next !== undefined && lsnBefore(next) > replica.place.lsn) {
+    replica.baselines = baselinesOf(replica);
     replica.place = undefined;
+  }
   return chooseSource(state, mode);
 }
 

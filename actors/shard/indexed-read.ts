@@ -14,6 +14,7 @@ import { findsAllBeforeRebuild } from "../../src/query/former-spellings.js";
 import type { Filter } from "../../src/query/query.js";
 import type { IndexDef, Position, PositionRange } from "../../src/table/table.js";
 import type { IndexedRead, SliceJob } from "./jobs.js";
+import { parkedFilter } from "./parked-entries.js";
 import { rowsInSliceBytes } from "./row-slices.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";
@@ -61,7 +62,9 @@ export function indexedRows(
   const { planned } = indexed;
   const { wiring, replica } = state;
   if (mustGather(indexed, part)) {
-    indexed.gathered = planned ? planned.gathered : gatherSpans(wiring.store, replica.prefix, indexed.lookups, part);
+    indexed.gathered = planned
+      ? planned.gathered
+      : gatherSpans(wiring.store, replica.prefix, indexed.lookups, part, parkedFilter(state));
     indexed.gatheredIn = part;
   }
   if (indexed.gathered === undefined) return giveUp(job);
@@ -92,9 +95,10 @@ export function* indexedPlan(
   const { lookups } = indexed;
   const limit = positionsPerSlice(state, wanted);
   const gathers = mustGather(indexed, part);
-  const ranges = gathers ? lookups.flatMap((lookup) => rangeSpans(prefix, lookup)) : [];
+  const isParked = parkedFilter(state);
+  const ranges = gathers ? lookups.flatMap((lookup) => rangeSpans(prefix, lookup, isParked !== undefined)) : [];
   yield [...ranges, ...exactSpans(prefix, lookups, part, reverse, limit)];
-  const gathered = gathers ? gatherSpans(store, prefix, lookups, part) : indexed.gathered;
+  const gathered = gathers ? gatherSpans(store, prefix, lookups, part, isParked) : indexed.gathered;
   const found = gathered && nextPositions(store, prefix, lookups, gathered, part, reverse, limit);
   indexed.planned = { gathered, found };
   if (found === undefined) yield* sequential;

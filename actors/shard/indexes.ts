@@ -13,6 +13,7 @@ import {
   indexRange,
   isRowKey,
 } from "../../src/fragment/layout.js";
+import { isParked } from "../../src/fragment/parked.js";
 import type { RowChange } from "../../src/fragment/record.js";
 import { isCompleteReplica, metadataWrite } from "../../src/fragment/replica.js";
 import { hasOthers } from "../../src/fragment/reshape.js";
@@ -26,6 +27,7 @@ import { type Effects, none, type StoreClear, type StoreSpan, type StoreWrite } 
 import { afterLoad, inBackground } from "./loading.js";
 import { noteIndexedWrites } from "./ordered-read.js";
 import { sliceFrom, walkSlice } from "./row-slices.js";
+import { parkedOf } from "./shared-copies.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState, ShardWiring } from "./state.js";
 import { publishStatus } from "./status.js";
@@ -35,8 +37,12 @@ import { findDuplicates, uniquePlan, unvalidatedDefs } from "./unique.js";
 
 const { rowsPerSlice, sliceEveryMs, slicesAtOnce } = shardTuning.indexBuilds;
 
-/** Index updates to commit together with `writes`. `areNew`: none of the rows exist in the store. */
-export function maintainIndexes(state: ShardState, writes: readonly StoreWrite[], areNew = false): StoreWrite[] {
+/** Index updates to commit together with `writes`. `replaced` gives the old rows, if the caller knows them. */
+export function maintainIndexes(
+  state: ShardState,
+  writes: readonly StoreWrite[],
+  replaced?: (key: Bytes) => Bytes | undefined,
+): StoreWrite[] {
   const indexes = indexesOf(state);
   if (indexes === undefined) return [];
   const { written, read } = state.indexing;
@@ -45,7 +51,7 @@ export function maintainIndexes(state: ShardState, writes: readonly StoreWrite[]
     if (written.has(name)) return written.get(name);
     return read.has(name) ? read.get(name) : state.wiring.store.get(key);
   };
-  const entries = indexWrites(indexes, state.replica.prefix, writes, areNew ? undefined : before);
+  const entries = indexWrites(indexes, state.replica.prefix, writes, replaced ?? before);
   for (const { key, value } of writes) if (isRowKey(key)) written.set(byteText(key), value);
   if (entries.length > 0) noteIndexedWrites(state, writes);
   if (findDuplicates(state, indexes, writes, before)) entries.push(metadataWrite(state.replica));
@@ -84,12 +90,12 @@ export function adjustIndexes(state: ShardState): Effects {
   return [{ kind: "commit", writes: [metadataWrite(replica)], clears }];
 }
 
-/** Marks an emptied replica's indexes as complete. Old entries are cleared with the rows or swept later. */
+/** Clears the entries of an emptied replica with its rows or, if the table has other rows here, has them swept later. */
 export function emptyIndexes(state: ShardState, clears: readonly StoreClear[]): readonly StoreClear[] {
   const { replica, wiring } = state;
-  replica.indexes = completeCoverage(indexesOf(state)?.defs ?? []);
   if (replica.indexes.length === 0) return [];
-  if (!hasOthers(wiring.store, replica)) return [indexesRange(replica.prefix)];
+  if (!hasOthers(wiring.store, replica) && !isParked(parkedOf(wiring), replica.prefix))
+    return [indexesRange(replica.prefix)];
   leaveOrphans(state, clears);
   return [];
 }

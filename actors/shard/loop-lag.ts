@@ -1,5 +1,6 @@
-// Measures event-loop lag during copies, as the delay of a timer.
+// Measures the strain on a node during copies: its request latency, and its event-loop lag as the delay of a timer.
 
+import { strainedLateMs } from "../../src/fragment/copy-rate.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effects } from "../../src/kernel/effect.js";
 import type { LoopLag } from "./components.js";
@@ -9,8 +10,14 @@ import { shardTuning } from "./tuning.js";
 
 const { everyMs, keptMs, freshness } = shardTuning.loopLag;
 
-export function loopLagOf({ replication: { loopLag } }: ShardState): number {
-  return loopLag.lateMs;
+/** Where request latency is measured, event-loop lag only has to leave room for heartbeats. */
+const pacedLagWeight = 1 / 4;
+
+/** Call for each chunk. Slow requests count as the lag that reduces the copy rate. */
+export function loopLagOf(state: ShardState): number {
+  const { pacer } = state.wiring.shared;
+  const weight = pacer !== undefined && hasWholeCore(state) ? pacedLagWeight : 1;
+  return Math.max(weight * state.replication.loopLag.lateMs, pacer?.onChunk() === true ? strainedLateMs : 0);
 }
 
 /** Under a smaller CPU quota, a worker thread takes its time from the event loop. */

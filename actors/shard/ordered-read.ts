@@ -13,6 +13,7 @@ import { decodeLockEntry, lockPosition } from "../../src/fragment/lock-entry.js"
 import { projectBytes } from "../../src/fragment/project-row.js";
 import { contains } from "../../src/fragment/range.js";
 import { isCached, type ReadPlan } from "../../src/fragment/store.js";
+import { maxGathered } from "../../src/indexes/lookup.js";
 import { planOrder } from "../../src/indexes/order-plan.js";
 import { OrderWalk } from "../../src/indexes/order-walk.js";
 import { sortKeyOf } from "../../src/indexes/sort-key.js";
@@ -28,6 +29,7 @@ import type { Position, PositionRange } from "../../src/table/table.js";
 import { usableIndexes } from "./indexed-read.js";
 import type { IndexSearch, OrderedRead, SliceJob } from "./jobs.js";
 import { lockedFor } from "./locks.js";
+import { parkedFilter } from "./parked-entries.js";
 import { examinedBy, matchRow, type Progress, readSlice, slicePlan } from "./range-read.js";
 import { rowsInSliceBytes } from "./row-slices.js";
 import type { ShardState } from "./state.js";
@@ -189,7 +191,9 @@ function walkEntries(slice: Slice, { walk, pending }: IndexSearch): IndexSearch[
   let bytes = 0;
   let uncached = 0;
   const maxUncached = Math.min(op.limit + before + 1, rowsInSliceBytes(state));
+  const countParked = before < maxGathered ? undefined : parkedFilter(state, limits.sliceRows);
   walk.advance((position) => {
+    countParked?.(position);
     if (contains(op, position) && job.isOwn?.(position) !== false) {
       rows++;
       const isOnDisk = !isCached(state.wiring.store, rowKey(state.replica.prefix, position));

@@ -237,7 +237,10 @@ function merge(state: ShardState, run: PullRun, pulled: PulledRows, context: Con
   if (run.background || !isSparse(replica)) state.replication.copyFailure = undefined;
   if (!isSparse(replica)) pulls.runs.clear();
   publishStatus(state);
-  const derived = [...trackTtlAndLocks(state, merged.writes), ...maintainIndexes(state, merged.writes, true)];
+  const derived = [
+    ...trackTtlAndLocks(state, merged.writes),
+    ...maintainIndexes(state, merged.writes, () => undefined),
+  ];
   const writes = [...merged.writes, metadataWrite(replica), ...derived];
   const commit: Effect = { kind: "commit", writes, clears: merged.clears };
   // Waiters are retried in the next step, when the commit is visible.

@@ -1,6 +1,50 @@
-// The part of a node's shared state that copies use.
+// The part of a node's shared state that copies use. What is stored is read on first use and then kept in memory,
+// because one step may change it several times.
+
+import { type ParkedRange, parkedWrite, prefixOfParked, readParked } from "../../src/fragment/parked.js";
+import { coalesce } from "../../src/fragment/range.js";
+import type { Store } from "../../src/fragment/store.js";
+import type { StoreWrite } from "../../src/kernel/effect.js";
+import type { PositionRange } from "../../src/table/table.js";
+import { ChangeHistory } from "../../src/tracking/change-history.js";
 
 export interface SharedCopyState {
   /** Rows that this process has read for copies, catch-ups and digests. */
   rowsRead: number;
+  history?: ChangeHistory;
+  parked?: readonly ParkedRange[];
+  /** Derived from `parked`, by table prefix. */
+  readonly parkedByTable: Map<number, readonly PositionRange[]>;
+  /** Prefixes of tables whose parked rows have slowed a query since the last heartbeat. */
+  readonly obstructed: Set<number>;
+}
+
+interface Access {
+  readonly shared: SharedCopyState;
+  readonly store: Store;
+}
+
+export function historyOf({ shared, store }: Access): ChangeHistory {
+  shared.history ??= new ChangeHistory(store);
+  return shared.history;
+}
+
+export function parkedOf({ shared, store }: Access): readonly ParkedRange[] {
+  shared.parked ??= readParked(store);
+  return shared.parked;
+}
+
+/** A table's parked ranges in key order. */
+export function parkedIn(access: Access, prefix: number): readonly PositionRange[] {
+  const known = access.shared.parkedByTable.get(prefix);
+  if (known !== undefined) return known;
+  const ranges = coalesce(parkedOf(access).flatMap((one) => (prefixOfParked(one) === prefix ? one.range : [])));
+  access.shared.parkedByTable.set(prefix, ranges);
+  return ranges;
+}
+
+export function setParked(shared: SharedCopyState, ranges: readonly ParkedRange[]): StoreWrite {
+  shared.parked = ranges;
+  shared.parkedByTable.clear();
+  return parkedWrite(ranges);
 }

@@ -6,10 +6,9 @@ import type { Indexes } from "../../src/indexes/entries.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
 import { QuotaMeter } from "../../src/quota/meter.js";
 import { ScanScheduler } from "./scan-scheduler.js";
-import type { SharedCopyState } from "./shared-copies.js";
 import type { ShardState, SharedState } from "./state.js";
 
-export function createSharedState(): SharedState & SharedCopyState {
+export function createSharedState(): SharedState {
   return {
     leaseUntilMs: [],
     assignedEpochs: new Map(),
@@ -42,6 +41,8 @@ export function createSharedState(): SharedState & SharedCopyState {
     scrubLimiter: new RateLimiter(),
     backlogs: new Map(),
     rowsRead: 0,
+    parkedByTable: new Map(),
+    obstructed: new Set(),
   };
 }
 

@@ -112,7 +112,9 @@ function progressOf(state: ShardState): CopyProgress | undefined {
 
 function copyProgress({ replica, stepAtMs }: ShardState, copy: CopyRun): CopyProgress {
   const spentMs = stepAtMs - copy.startedAtMs;
-  const { totalRows, totalBytes, lagLsn } = copy;
+  const { lagLsn } = copy;
+  // The totals of a catch-up are estimates, and a resumed copy may count some rows twice.
+  const [totalRows, totalBytes] = [Math.max(copy.totalRows, replica.rows), Math.max(copy.totalBytes, replica.bytes)];
   return {
     ...{ rows: Math.max(0, replica.rows), bytes: Math.max(0, replica.bytes), totalRows, totalBytes, lagLsn },
     bytesPerSecond: spentMs <= 0 ? 0 : Math.round((Math.max(0, replica.bytes - copy.bytesBefore) / spentMs) * 1000),

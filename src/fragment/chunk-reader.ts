@@ -17,7 +17,7 @@ import {
 } from "./chunk.js";
 import { entriesWithin } from "./copy-rate.js";
 import { comparedPerCopied, maxFingerprints, RowMatcher } from "./delta.js";
-import { metadataKey, rowRange } from "./layout.js";
+import { metadataKey, rowKey, rowRange } from "./layout.js";
 import { maxPageBytes, maxPayloadBytes } from "./message-sizes.js";
 import { contains } from "./range.js";
 import { decodeReplicaMetadata, isCompleteReplica, type Replica } from "./replica.js";
@@ -39,13 +39,21 @@ export interface ChunkContents {
   readonly digest: Bytes;
   /** Null after the last chunk. */
   readonly nextCursor: Bytes | null;
+  readonly rowsRead: number;
+}
+
+interface Held {
+  readonly fingerprints: Bytes;
+  readonly until: Bytes | null;
+  /** If set, no other rows are read. */
+  readonly positions?: readonly Bytes[] | undefined;
 }
 
 export interface ChunkOptions {
   readonly compresses?: boolean | undefined;
   readonly maxBytes: number;
   /** The destination's own rows, which are left out (`delta.ts`). */
-  readonly held?: { readonly fingerprints: Bytes; readonly until: Bytes | null } | undefined;
+  readonly held?: Held | undefined;
   /** If set, rows are sealed for a store with this key prefix. */
   readonly sealing?: { readonly prefix: number; readonly seal: Seal } | undefined;
 }
@@ -98,7 +106,10 @@ export function* chunkPlan(
   const maxEntries = entriesWithin(maxBytes);
   const after = cursor.subarray(1);
   const isInWindow = cursor[0] === windowKeyspace;
-  if (!isInWindow) {
+  if (!isInWindow && held?.positions !== undefined) {
+    yield held.positions.map((position) => rowKey(prefix, position));
+    if (held.until !== null) return;
+  } else if (!isInWindow) {
     const from = after.length === 0 ? range.from : afterBytes(after);
     const keys = rowRange(prefix, { from, to: held?.until ? afterBytes(held.until) : range.to });
     // Rows that the destination has are read, but take no room in the chunk.
@@ -132,14 +143,14 @@ export function readChunkAt(
   const maxBytes = boundedBytes(options.maxBytes);
   const writer = chunkWriter(held === undefined ? maxBytes + spareBytes : spareBytes);
   const matcher = held === undefined ? undefined : new RowMatcher(held.fingerprints, hash);
-  const reading: Reading = { store, writer, maxBytes, matcher, sealing };
+  const reading: Reading = { store, writer, maxBytes, matcher, sealing, rowsRead: 0 };
   const keyspace = cursor[0] ?? rowsPart;
   const after = cursor.subarray(1);
-  const inRows = keyspace === rowsPart ? rowsAfter(replica, after, held?.until ?? undefined, reading) : undefined;
+  const inRows = keyspace === rowsPart ? rowsAfter(replica, after, held, reading) : undefined;
   const next = inRows ?? windowAfter(replica, keyspace === windowKeyspace ? after : emptyBytes, reading);
   if (matcher !== undefined) writer.add(matchesPart, emptyBytes, matcher.bitmap);
   const block = compressBlock(writer.block(), options.compresses === true ? store.compression : undefined);
-  return { block, digest: chunkDigest(block, hash), nextCursor: next ?? null };
+  return { block, digest: chunkDigest(block, hash), nextCursor: next ?? null, rowsRead: reading.rowsRead };
 }
 
 interface Reading {
@@ -148,12 +159,19 @@ interface Reading {
   readonly maxBytes: number;
   readonly matcher: RowMatcher | undefined;
   readonly sealing: ChunkOptions["sealing"];
+  rowsRead: number;
 }
 
 /** The chunk ends at the position `until`, if that is in the replica's range. */
-function rowsAfter(replica: Replica, after: Bytes, until: Bytes | undefined, reading: Reading): Bytes | undefined {
+function rowsAfter(replica: Replica, after: Bytes, held: Held | undefined, reading: Reading): Bytes | undefined {
   const { prefix, range } = replica;
   const from = after.length === 0 ? range.from : afterBytes(after);
+  const until = held?.until ?? undefined;
+  if (held?.positions !== undefined) {
+    const asked = { from, to: until && afterBytes(until) };
+    const positions = held.positions.filter((position) => contains(range, position) && contains(asked, position));
+    return collectAt(reading, prefix, positions) ?? (until && joinBytes(Uint8Array.of(rowsPart), until));
+  }
   if (until === undefined || !contains({ from, to: range.to }, until))
     return collect(reading, rowRange(prefix, { from, to: range.to }));
   const keys = rowRange(prefix, { from, to: afterBytes(until) });
@@ -172,16 +190,32 @@ function windowAfter({ fragment }: Replica, after: Bytes, { store, writer, maxBy
 }
 
 /** Returns the next cursor if the chunk is full, or undefined at the end of the keys. */
-function collect({ store, writer, maxBytes, matcher, sealing }: Reading, { from, to }: StoreClear): Bytes | undefined {
-  const maxEntries = entriesWithin(maxBytes);
+function collect(reading: Reading, { from, to }: StoreClear): Bytes | undefined {
   let next: Bytes | undefined;
-  walk(store, from, to, (entry, keyLength) => {
-    if (matcher?.match(entry.subarray(rowPrefix)) === true) return true;
-    if (sealing === undefined) writer.add(rowsPart, entry.subarray(rowPrefix, keyLength), entry.subarray(keyLength));
-    else writer.addSealed(entry, keyLength, sealing.prefix, sealing.seal);
-    if (writer.bytes < maxBytes && writer.count < maxEntries) return true;
-    next = joinBytes(Uint8Array.of(rowsPart), entry.subarray(rowPrefix, keyLength));
-    return false;
+  walk(reading.store, from, to, (entry, keyLength) => {
+    reading.rowsRead++;
+    next = addRow(reading, entry, keyLength);
+    return next === undefined;
   });
   return next;
+}
+
+function collectAt(reading: Reading, prefix: number, positions: readonly Bytes[]): Bytes | undefined {
+  for (const position of positions) {
+    reading.rowsRead++;
+    const key = rowKey(prefix, position);
+    const value = reading.store.get(key);
+    const next = value && addRow(reading, joinBytes(key, value), key.length);
+    if (next !== undefined) return next;
+  }
+  return undefined;
+}
+
+/** Returns the next cursor if this row fills the chunk. */
+function addRow({ writer, maxBytes, matcher, sealing }: Reading, entry: Bytes, keyLength: number): Bytes | undefined {
+  if (matcher?.match(entry.subarray(rowPrefix)) === true) return undefined;
+  if (sealing === undefined) writer.add(rowsPart, entry.subarray(rowPrefix, keyLength), entry.subarray(keyLength));
+  else writer.addSealed(entry, keyLength, sealing.prefix, sealing.seal);
+  if (writer.bytes < maxBytes && writer.count < entriesWithin(maxBytes)) return undefined;
+  return joinBytes(Uint8Array.of(rowsPart), entry.subarray(rowPrefix, keyLength));
 }

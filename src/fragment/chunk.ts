@@ -7,10 +7,12 @@
 // From cluster version 4, a block may be compressed. It then begins with a byte that no key length begins with.
 // Corruption yields a fault, never an exception: the block's digest (XXH64) is verified before entries are read.
 
-import { type Bytes, joinBytes, write32 } from "../kernel/bytes.js";
+import { afterBytes, type Bytes, joinBytes, write32 } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
+import type { PositionRange } from "../table/table.js";
 import { rowKeyspace } from "./layout.js";
+import { intersect } from "./range.js";
 import { type Seal, SealedWrite, sealBytes } from "./sealed-write.js";
 import type { Compression, StoreEntry } from "./store.js";
 import { isPieceKey } from "./window-transfer.js";
@@ -24,6 +26,12 @@ const compressedMark = 0xff;
 const headBytes = 6;
 /** The key prefix and the checksum. */
 const sealedRowExtraBytes = 4 + sealBytes;
+
+/** The part of `range` that a copy has yet to read at `cursor`. */
+export function rangeAfter(range: PositionRange, cursor: Bytes): PositionRange | undefined {
+  if ((cursor[0] ?? rowsPart) !== rowsPart) return undefined;
+  return cursor.length <= 1 ? range : intersect(range, { from: afterBytes(cursor.subarray(1)), to: undefined });
+}
 
 /** Appends entries to a block. `bytes` is their size, with sealed rows counted like plain ones. */
 export interface ChunkWriter {

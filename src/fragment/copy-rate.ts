@@ -37,10 +37,10 @@ export interface CopyRate {
 const startBytesPerS = 8 * mib;
 const adjustEveryMs = 50;
 /** The measured delay is a moving average, so one stall is reported several times. It must count only once. */
-const decreaseEveryMs = 250;
+const decreaseEveryMs = 400;
 /** The event-loop delay of an idle node stays below this. */
 const idleDelayMs = 4;
-const strainedLateMs = 12;
+export const strainedLateMs = 12;
 const growth = 1.25;
 const stepBytesPerS = mib;
 /** A busy node is never idle, so the rate must also recover, slowly, while the delay is moderate. */

@@ -8,15 +8,18 @@
 //   0x07 prefix index value… position  an index entry (`indexes/value-key.ts`)
 //   0x08 prefix [0 position]           there may be orphaned index entries, in these ranges (`indexes/orphans.ts`)
 //   0x09 prefix position               there may be a transaction entry at this position (`lock-entry.ts`)
+//   0x0a prefix position               the digest of a key range (`range-digests.ts`)
 //   0x0b                               the ranges of parked rows (`parked.ts`)
+//   0x0b 1                             the generations of the change history (`tracking/change-history.ts`)
 //   0x0c                               the node's capacity estimate (float64)
+//   0x0d generation prefix fragment lsn [lsn]  the summaries of one record, or of several (`tracking/summary.ts`)
 //   0x10 prefix position               a row: version (float64, big-endian), then the encoded document
 // - A table's replicas share one numeric prefix ("shelf"), so a split or merge changes only metadata. The metadata
 //   records the prefix, because earlier versions gave each replica its own.
 // - All keys are binary and compare as bytes.
 
 import { limits } from "../config/limits.js";
-import { allocate, type Bytes, emptyBytes, write32 } from "../kernel/bytes.js";
+import { allocate, type Bytes, emptyBytes, sameBytes, write32 } from "../kernel/bytes.js";
 import type { FragmentId } from "../names/subjects.js";
 import type { Position, PositionRange } from "../table/table.js";
 
@@ -27,6 +30,7 @@ const expiryKeyspace = 0x06;
 const indexKeyspace = 0x07;
 const orphanKeyspace = 0x08;
 const lockKeyspace = 0x09;
+export const historyKeyspace = 0x0d;
 export const rowKeyspace = 0x10;
 const numberBytes = 8;
 /** The offset of the document in a row's value. */
@@ -34,6 +38,7 @@ export const documentStart = numberBytes;
 const prefixBytes = 4;
 
 export const parkedKey: Bytes = Uint8Array.of(0x0b);
+export const generationsKey: Bytes = Uint8Array.of(0x0b, 1);
 export const capacityKey: Bytes = Uint8Array.of(0x0c);
 
 export const metadataRange = {
@@ -53,6 +58,24 @@ export function windowKey(fragment: FragmentId, lsn: number): Bytes {
   key[0] = windowKeyspace;
   writeNumber(key, 1, fragment);
   writeNumber(key, 1 + numberBytes, lsn);
+  return key;
+}
+
+export function historyKey(
+  generation: number,
+  prefix: number,
+  fragment: FragmentId,
+  firstLsn: number,
+  lastLsn = firstLsn,
+): Bytes {
+  const start = 1 + 2 * prefixBytes;
+  const key = new Uint8Array(start + (lastLsn === firstLsn ? 2 : 3) * numberBytes);
+  key[0] = historyKeyspace;
+  write32(key, 1, generation);
+  write32(key, 1 + prefixBytes, prefix);
+  writeNumber(key, start, fragment);
+  writeNumber(key, start + numberBytes, firstLsn);
+  if (lastLsn !== firstLsn) writeNumber(key, start + 2 * numberBytes, lastLsn);
   return key;
 }
 
@@ -153,6 +176,18 @@ export function indexesRange(prefix: number): { readonly from: Bytes; readonly t
   return { from: indexKey(prefix, 0, emptyBytes, emptyBytes), to: indexKey(prefix + 1, 0, emptyBytes, emptyBytes) };
 }
 
+/** The index entries under a prefix that belong to none of the indexes `ids`. */
+export function otherIndexRanges(
+  prefix: number,
+  ids: readonly number[],
+): { readonly from: Bytes; readonly to: Bytes }[] {
+  const kept = ids.toSorted((a, b) => a - b).map((id) => indexRange(prefix, id));
+  const { from, to } = indexesRange(prefix);
+  return [from, ...kept.map((range) => range.to)]
+    .map((start, at) => ({ from: start, to: kept[at]?.from ?? to }))
+    .filter((gap) => !sameBytes(gap.from, gap.to));
+}
+
 /** The index that an entry belongs to. */
 export function indexOfKey(key: Bytes): number {
   return new DataView(key.buffer, key.byteOffset, key.byteLength).getUint32(1 + prefixBytes);
@@ -178,6 +213,10 @@ export function lockIndexRange(prefix: number, range: PositionRange): { readonly
     from: lockIndexKey(prefix, range.from),
     to: range.to === undefined ? lockIndexKey(prefix + 1, emptyBytes) : lockIndexKey(prefix, range.to),
   };
+}
+
+export function isLockIndexKey(key: Bytes): boolean {
+  return key[0] === lockKeyspace;
 }
 
 export function isRowKey(key: Bytes): boolean {
@@ -235,7 +274,7 @@ export function readRow(value: Bytes): Row {
 }
 
 /** Writes an integer up to 2^53 as eight big-endian bytes, which sort in numeric order. */
-function writeNumber(into: Bytes, at: number, value: number): void {
+export function writeNumber(into: Bytes, at: number, value: number): void {
   write32(into, at, Math.floor(value / 4294967296));
   write32(into, at + 4, value % 4294967296);
 }

@@ -57,14 +57,25 @@ export function coalesce(ranges: readonly PositionRange[]): readonly PositionRan
 
 /** Finds the range that contains `position` among sorted, disjoint ones. */
 export function rangeAround(sorted: readonly PositionRange[], position: Position): PositionRange | undefined {
+  const range = sorted[countUpTo(sorted, position) - 1];
+  return range !== undefined && contains(range, position) ? range : undefined;
+}
+
+/** Whether `range` overlaps any of the sorted, disjoint ranges. */
+export function overlapsAny(sorted: readonly PositionRange[], range: PositionRange): boolean {
+  const count = countUpTo(sorted, range.from);
+  return sorted.slice(Math.max(0, count - 1), count + 1).some((near) => intersect(near, range) !== undefined);
+}
+
+/** The number of ranges that start at or before `position`. */
+function countUpTo(sorted: readonly PositionRange[], position: Position): number {
   let [low, high] = [0, sorted.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (compareBytes((sorted[middle] as PositionRange).from, position) <= 0) low = middle + 1;
     else high = middle;
   }
-  const range = sorted[low - 1];
-  return range !== undefined && contains(range, position) ? range : undefined;
+  return low;
 }
 
 function endsAt({ to }: PositionRange, end: Position): boolean {

@@ -7,15 +7,18 @@
 // - A sparse replica is also incomplete, but follows the log. As primary it serves the rows it has and waits for the
 // others (see `sparse.ts`).
 
-import { type Bytes, sameBytes } from "../kernel/bytes.js";
+import { type Bytes, copyBytes, sameBytes } from "../kernel/bytes.js";
 import type { StoreWrite } from "../kernel/effect.js";
 import { packTransient, unpack } from "../kernel/msgpack.js";
 import { segmentOf, segmentStart } from "../names/log-segments.js";
 import type { FragmentId } from "../names/subjects.js";
 import type { PositionRange } from "../table/table.js";
+import { type Baseline, baselinesWithin, encodeBaselines, readBaselines } from "./baseline.js";
+import { rangeAfter } from "./chunk.js";
 import { type IdleRun, idleRunsAfter, readIdleRuns } from "./idle-runs.js";
 import { type Coverage, encodeCoverage, readCoverage } from "./index-coverage.js";
 import { metadataKey, rowKey } from "./layout.js";
+import { withoutRange } from "./range.js";
 import { type FragmentRecord, lsnBefore, versionOf, zeroHash } from "./record.js";
 import { RowWrite } from "./row-write.js";
 import { type Missing, markWrites } from "./sparse.js";
@@ -35,6 +38,10 @@ export interface Replica {
   place: CopyProgress | undefined;
   /** A copied replica is complete once `lsn` reaches this. */
   wholeLsn: number;
+  /** The hash of the record at `wholeLsn`, if a chunk has named it. */
+  wholeHash: Bytes | undefined;
+  /** During a copy, what is known about the stored rows beyond its cursor. */
+  baselines: readonly Baseline[];
   /** The timestamp of the record at `lsn`. */
   stampMs: number;
   rows: number;
@@ -106,6 +113,8 @@ export function emptyReplica(fragment: FragmentId, prefix: number, range: Positi
     copying: false,
     place: undefined,
     wholeLsn: 0,
+    wholeHash: undefined,
+    baselines: [],
     stampMs: 0,
     rows: 0,
     bytes: 0,
@@ -131,6 +140,23 @@ export function isSparse({ missing }: Replica): boolean {
 /** Whether the stored rows are consistent as of `lsn`, so that the replica can follow the log and be primary. */
 export function isConsistent({ copying, lsn, wholeLsn }: Replica): boolean {
   return !copying && lsn >= wholeLsn;
+}
+
+/** The rows beyond the stored cursor of a copy. */
+export function uncopiedRange({ range, place }: Replica): PositionRange | undefined {
+  return place === undefined ? range : rangeAfter(range, place.cursor);
+}
+
+/** What a new copy may assume about the replica's rows. */
+export function baselinesOf(replica: Replica): readonly Baseline[] {
+  const uncopied = replica.copying ? uncopiedRange(replica) : undefined;
+  const earlier = uncopied === undefined ? [] : baselinesWithin(replica.baselines, uncopied);
+  const [range] = uncopied === undefined ? [replica.range] : withoutRange([replica.range], uncopied);
+  const { lsn, hash } = replica.place ?? replica;
+  const newestHash = lsn >= replica.wholeLsn ? hash : replica.wholeHash;
+  if (range === undefined || lsn === 0 || newestHash === undefined || isSparse(replica)) return earlier;
+  const indexes = replica.indexes.filter(({ cursor }) => cursor === undefined).map(({ index }) => index);
+  return [{ range, lsn, hash: copyBytes(hash), newestHash: copyBytes(newestHash), indexes }, ...earlier];
 }
 
 /**
@@ -210,6 +236,8 @@ export function metadataWrite(replica: Replica): StoreWrite {
     to,
   };
   if (place !== undefined) stored.place = encodeCopyProgress(place);
+  if (lsn < wholeLsn && replica.wholeHash !== undefined) stored.wholeHash = replica.wholeHash;
+  if (replica.baselines.length > 0) stored.baselines = encodeBaselines(replica.baselines);
   if (missing.length > 0) {
     stored.missing = missing.map((range) => [range.from, range.to ?? null]);
     stored.baseLsn = replica.baseLsn;
@@ -257,6 +285,8 @@ export function decodeReplicaMetadata(fragment: FragmentId, value: Bytes): Repli
     copying: copying === true,
     place: decodeCopyProgress(stored.place),
     wholeLsn: wholeLsn as number,
+    wholeHash: stored.wholeHash instanceof Uint8Array ? stored.wholeHash : undefined,
+    baselines: readBaselines(stored.baselines),
     stampMs: stampMs as number,
     rows: rows as number,
     bytes: bytes as number,

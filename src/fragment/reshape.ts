@@ -239,6 +239,10 @@ export function clearsAmong(
     .filter((other) => other.fragment !== fragment && intersect(other.range, range) !== undefined)
     .map((other) => other.range);
   const own = others.reduce<readonly PositionRange[]>(withoutRange, [range]);
-  const ranges = own.flatMap((part) => [rowRange(prefix, part), markRange(prefix, part), lockIndexRange(prefix, part)]);
-  return [...ranges, windowRange(fragment)];
+  return [...own.flatMap((part) => rowClears(prefix, part)), windowRange(fragment)];
+}
+
+/** The rows of a range, with their marks and lock keys. */
+export function rowClears(prefix: number, range: PositionRange): StoreClear[] {
+  return [rowRange(prefix, range), markRange(prefix, range), lockIndexRange(prefix, range)];
 }

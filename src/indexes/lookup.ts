@@ -14,6 +14,8 @@ import { prefixEnd } from "./value-key.js";
 
 /** Maximum entries collected for a range. */
 export const maxGathered = 4096;
+/** Entries of parked rows that do not count towards that limit. */
+const maxSkipped = 3 * maxGathered;
 
 /** The entries with exactly these values, for the rows in `range`. */
 export function entryRange(prefix: number, index: number, values: Bytes, { from, to }: PositionRange): StoreClear {
@@ -24,11 +26,11 @@ export function entryRange(prefix: number, index: number, values: Bytes, { from,
 }
 
 /** The entries that `gatherSpans` reads. */
-export function rangeSpans(prefix: number, { index, spans }: Lookup): readonly StoreSpan[] {
+export function rangeSpans(prefix: number, { index, spans }: Lookup, hasParked = false): readonly StoreSpan[] {
   const keyOf = (values: Bytes): Bytes => indexKey(prefix, index.id, values, emptyBytes);
   return spans
     .filter(({ from, to }) => compareBytes(from, to) < 0)
-    .map(({ from, to }) => spanOf({ from: keyOf(from), to: keyOf(to) }, maxGathered));
+    .map(({ from, to }) => spanOf({ from: keyOf(from), to: keyOf(to) }, maxGathered + (hasParked ? maxSkipped : 0)));
 }
 
 /** The entries that `nextPositions` reads. */
@@ -53,15 +55,19 @@ export function gatherSpans(
   prefix: number,
   lookups: readonly Lookup[],
   range: PositionRange,
+  isParked?: (position: Position) => boolean,
 ): readonly Position[] | undefined {
   const found: Position[] = [];
   let left = maxGathered;
+  let skipped = 0;
   for (const lookup of lookups)
     for (const { from, to } of rangeSpans(prefix, lookup)) {
       walk(store, from, to, (entry, keyLength) => {
         const key = entry.subarray(0, keyLength);
         const position = key.subarray(positionStart(lookup.index, key));
+        const maySkip = isParked?.(position) === true;
         if (contains(range, position)) found.push(position.slice());
+        else if (maySkip && ++skipped <= maxSkipped) return true;
         return --left > 0;
       });
       if (left <= 0) return undefined;

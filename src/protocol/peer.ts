@@ -39,6 +39,8 @@ const heldRows = z.object({
   fingerprints: bytes.refine(({ length }) => length <= maxFingerprints * fingerprintBytes),
   /** The position of the last of these rows, where the chunk should end. Null if the destination has no others. */
   until: bytes.nullable(),
+  /** From cluster version 4: only these positions are compared, in ascending order. The others have not changed. */
+  positions: z.array(bytes).max(maxFingerprints).optional(),
 });
 export type HeldRows = Immutable<z.output<typeof heldRows>>;
 
@@ -79,6 +81,12 @@ const request = z.discriminatedUnion("kind", [
     held: heldRows.optional(),
     /** The destination's key prefix. If it is present, the source may send sealed rows (`fragment/chunk.ts`). */
     prefix: whole.optional(),
+  }),
+  /** Requests a page of the table's change history that starts at a record of this fragment or of an ancestor. */
+  z.object({
+    kind: z.literal("history"),
+    fragment: whole,
+    upTo: z.object({ fragment: whole, lsn: whole, hash: bytes }),
   }),
   /**
    * Starts a copy-on-write replica: requests the log position and the request ids after `after` (initially empty).
@@ -253,6 +261,8 @@ const found = z.union([
   z.object({ chunk }),
   /** The chunk's start is unknown: an earlier chunk was not requested yet, or the session was dropped. */
   z.object({ early: z.object({ fragment: whole, chunk: whole }) }),
+  /** See `src/tracking/summary.ts`. Empty if the node does not have the requested record. */
+  z.object({ history: bytes }),
   z.object({ window }),
   z.object({ pulled }),
   z.object({ digest }),

@@ -29,8 +29,8 @@ interface Interval {
   readonly atMs: number;
 }
 
-/** Request windows, copy marks, index entries, the lock index and rows. A store keeps the rest in memory. */
-const largeKeyspaces = [0x03, 0x05, 0x07, 0x09, 0x10];
+/** Request windows, copy marks, index entries, the lock index, change history and rows. The rest stays in memory. */
+const largeKeyspaces = [0x03, 0x05, 0x07, 0x09, 0x0d, 0x10];
 /** A disk reads whole blocks, so some entries after a span are loaded with it. */
 const spareEntries = 8;
 /** How long an announcement explains a read. */

@@ -156,11 +156,32 @@ describe("parked rows", () => {
     assert.deepEqual([fragments, statuses, readReplica(n1.disk, 0)], [[0], [], undefined]);
   });
 
-  it("are not kept after other moves, without retention, or before the cluster version is raised", () => {
+  it("are not kept without retention, in cluster version 2, or after other moves in version 3", () => {
     const [moved, disabled, old] = [holding(), holding({ parkedHours: 0 }), holding({ clusterVersion: 2 })];
     moved.fold(removal);
     for (const n1 of [disabled, old]) n1.fold(drain, removal);
     assert.deepEqual([moved.hasRow, disabled.hasRow, old.hasRow], [false, false, false]);
+  });
+
+  it("stay after any removal from cluster version 4, and keep their log position through a restart", () => {
+    const first = holding({ clusterVersion: 4 });
+    first.fold(removal);
+    const n1 = new Process(first.disk);
+    n1.fold(...ledger(5, 4));
+    n1.fold(removal);
+    n1.fold({ kind: "replicasAdded", replicas, cause: "move" });
+    assert.deepEqual([n1.hasRow, readReplica(n1.disk, 0)?.baselines.map(({ lsn }) => lsn)], [true, [9]]);
+  });
+
+  it("give way when the disk is more than 80 % full", () => {
+    const n1 = parked();
+    const kept = [79e9, 81e9].map((usedBytes) => {
+      const size = { totalBytes: 100e9, freeBytes: 100e9 - usedBytes, fileBytes: usedBytes, usedBytes };
+      Object.assign(n1.disk, { diskSpace: () => ({ ...size, volume: "v", isSettled: true, cacheBytes: 0 }) });
+      n1.heartbeat();
+      return n1.hasRow;
+    });
+    assert.deepEqual(kept, [true, false]);
   });
 
   it("become an incomplete replica when the fragment returns, and then do not expire", () => {

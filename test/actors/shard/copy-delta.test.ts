@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readChunk, rowsPart } from "../../../src/fragment/chunk.js";
 import { defaultCopyBounds } from "../../../src/fragment/copy-rate.js";
-import { rowRange, windowRange } from "../../../src/fragment/layout.js";
+import { historyKeyspace, rowRange, windowRange } from "../../../src/fragment/layout.js";
 import { readReplica } from "../../../src/fragment/reshape.js";
 import { emptyBytes, toHex } from "../../../src/kernel/bytes.js";
 import { seededRandom } from "../../../src/kernel/random.js";
@@ -9,15 +9,17 @@ import type { CopyChunk, PeerRequest } from "../../../src/protocol/peer.js";
 import { FakeLog, fragment, Node, put, write } from "./replica-world.js";
 
 const rows = 300;
+const byN = { id: 1, name: "byN", fields: [["n"]] };
 const remove = (key: string) => write("delete", key, {}, `delete-${key}`);
 
 /** `n2` has missed `change`, and the log no longer has those records. */
-function outdated(change: (n1: Node) => void, clusterVersion?: number): { n1: Node; n2: Node } {
+function outdated(change: (n1: Node) => void, clusterVersion?: number): { log: FakeLog; n1: Node; n2: Node } {
   const log = new FakeLog();
   const [n1, n2] = ["n1", "n2"].map((id) => new Node(id, log, { ...defaultCopyBounds, chunkBytes: 4096 })) as [
     Node,
     Node,
   ];
+  for (const node of [n1, n2]) node.index(byN);
   n1.assign(1, "n1", []);
   n1.lease(1e9);
   n1.exec(...Array.from({ length: rows }, (_, n) => put(`k${n}`, n)));
@@ -29,7 +31,7 @@ function outdated(change: (n1: Node) => void, clusterVersion?: number): { n1: No
   n2.restart();
   n2.assign(1, "n1", ["n1"], clusterVersion === undefined ? {} : { clusterVersion });
   assert.equal(n2.state, "copying");
-  return { n1, n2 };
+  return { log, n1, n2 };
 }
 
 /** Answers up to `limit` requests, and returns the number of rows sent. An old source ignores the fingerprints. */
@@ -38,6 +40,7 @@ function copy(destination: Node, source: Node, { limit = 1000, isOldSource = fal
   for (let round = 0, answered = 0; round < 1000 && answered < limit && !destination.is("following"); round++) {
     const [ask] = destination.asks;
     if (ask === undefined) {
+      destination.loadAll();
       destination.pass(5);
       continue;
     }
@@ -63,6 +66,14 @@ function contents({ store }: Node): string[] {
 function assertSame(n2: Node, n1: Node, what = ""): void {
   assert.deepEqual([n2.state, n2.lsn, n2.rows], ["following", n1.lsn, n1.rows], what);
   assert.deepEqual(contents(n2), contents(n1), what);
+  // Clearing rows, as before cluster version 4, leaves their entries to the sweep.
+  n2.pass(100);
+  assert.deepEqual(n2.indexFaults(), [], what);
+}
+
+function loseHistory({ store }: Node): void {
+  const clears = [{ from: Uint8Array.of(historyKeyspace), to: Uint8Array.of(historyKeyspace + 1) }];
+  store.commit({ kind: "commit", writes: [], clears });
 }
 
 function changeFew(n1: Node): void {
@@ -78,6 +89,72 @@ describe("shard: copying over existing rows", () => {
     assert.equal(n2.stores("k150"), false);
   });
 
+  it("reads only the changed rows and a sample, also from an uncached store", () => {
+    const { n1, n2 } = outdated(changeFew);
+    n1.store.evict();
+    n2.store.evict();
+    copy(n2, n1);
+    for (const { shared, store } of [n1, n2]) {
+      assert.ok(shared.rowsRead >= 6 && shared.rowsRead <= 14, `${shared.rowsRead} rows were read`);
+      assert.deepEqual([...(store.cache?.counts.unplanned ?? ["no cache"])], []);
+    }
+    assertSame(n2, n1);
+  });
+
+  it("compares all rows if an index was created meanwhile, and so derives its entries", () => {
+    const { n1, n2 } = outdated(changeFew);
+    n2.restart();
+    n2.index(byN, { ...byN, id: 2, name: "again" });
+    n2.assign(1, "n1", ["n1"]);
+    copy(n2, n1);
+    assert.deepEqual(n2.indexFaults(), []);
+    assertSame(n2, n1);
+  });
+
+  it("continues from a source that was itself copied later, after the first one is lost", () => {
+    const { log, n1, n2 } = outdated(changeFew);
+    const n3 = new Node("n3", log, { ...defaultCopyBounds, chunkBytes: 4096 });
+    n3.assign(1, "n1", ["n1"]);
+    copy(n3, n1);
+    copy(n2, n1, { limit: 3 });
+    n2.assign(1, "n1", ["n3"]);
+    for (let tries = 0; tries < 6; tries++) {
+      n2.timeOut();
+      n2.pass(400);
+    }
+    assert.equal(n2.asks[0]?.subject, "foreshard.node.n3.peer");
+    copy(n2, n3);
+    assert.ok(n3.shared.rowsRead > 0 && n3.shared.rowsRead <= 6, `${n3.shared.rowsRead} rows were read`);
+    assertSame(n2, n1);
+  });
+
+  it("catches up a finished copy whose log has been trimmed", () => {
+    const { log, n1 } = outdated((primary) => primary.exec(put("k1", -1)));
+    const n3 = new Node("n3", log, { ...defaultCopyBounds, chunkBytes: 4096 });
+    n3.index(byN);
+    n3.assign(1, "n1", ["n1"]);
+    copy(n3, n1, { limit: 4 });
+    changeFew(n1);
+    n1.tell({ kind: "checkpoint" });
+    log.trim(log.records.at(-1)?.seq ?? 0);
+    copy(n3, n1);
+    assert.ok(n1.shared.rowsRead > rows && n1.shared.rowsRead < rows + 20, `${n1.shared.rowsRead} rows were read`);
+    assertSame(n3, n1);
+  });
+
+  it("derives the index entries that an interrupted first copy had not written", () => {
+    const { log, n1 } = outdated(changeFew);
+    const n3 = new Node("n3", log, { ...defaultCopyBounds, chunkBytes: 4096 });
+    n3.index(byN);
+    n3.assign(1, "n1", ["n1"]);
+    copy(n3, n1, { limit: 4 });
+    assert.deepEqual([n3.stores("k1"), n3.entries], [true, 0]);
+    n3.restart();
+    n3.assign(1, "n1", ["n1"]);
+    copy(n3, n1);
+    assertSame(n3, n1);
+  });
+
   it("serves no row until all are compared", () => {
     const { n1, n2 } = outdated(changeFew);
     copy(n2, n1, { limit: 2 });
@@ -85,7 +162,7 @@ describe("shard: copying over existing rows", () => {
   });
 
   it("copies everything from a source of an older version", () => {
-    const { n1, n2 } = outdated(changeFew);
+    const { n1, n2 } = outdated(changeFew, 3);
     assert.equal(copy(n2, n1, { isOldSource: true }), n1.rows);
     assertSame(n2, n1);
   });
@@ -96,8 +173,9 @@ describe("shard: copying over existing rows", () => {
     assert.equal(n2.stores("k99"), false);
   });
 
-  it("replaces a row that differs although its version is the same", () => {
+  it("replaces a row that differs although its version is the same, if all rows are compared", () => {
     const { n1, n2 } = outdated(changeFew);
+    loseHistory(n1);
     n2.corrupt("k123");
     copy(n2, n1);
     assertSame(n2, n1);
@@ -106,15 +184,17 @@ describe("shard: copying over existing rows", () => {
   it("converges after any changes, also across a restart", () => {
     for (let seed = 1; seed <= 12; seed++) {
       const random = seededRandom(seed);
+      const clusterVersion = seed % 4 === 0 ? 3 : 4;
       const [deleted, added] = [random.below(5) / 4, random.below(3) * 150];
       const { n1, n2 } = outdated((primary) => {
         const keys = Array.from({ length: rows }, (_, n) => `k${n}`).filter(() => random.next() < deleted);
         const fresh = Array.from({ length: added + 1 }, (_, n) => put(`k${random.below(3 * rows)}`, -n));
         primary.exec(...keys.map(remove), ...(deleted === 1 && added === 0 ? [] : fresh));
-      });
-      copy(n2, n1, { limit: random.below(4) });
+      }, clusterVersion);
+      if (seed % 4 === 1) loseHistory(n1);
+      copy(n2, n1, { limit: random.below(7) });
       n2.restart();
-      n2.assign(1, "n1", ["n1"]);
+      n2.assign(1, "n1", ["n1"], { clusterVersion });
       copy(n2, n1, { isOldSource: seed % 4 === 0 });
       assertSame(n2, n1, `seed ${seed}`);
     }

@@ -29,6 +29,17 @@ function trimmed(
   return { log, n1, n2, n3 };
 }
 
+/** Transfers the first chunk and the change history. */
+function begin(destination: Node, source: Node): void {
+  destination.letAnswer(source);
+  destination.pass(10);
+  assert.deepEqual(
+    destination.asks.map(({ body }) => (body as { kind: string }).kind),
+    ["history"],
+  );
+  destination.letAnswer(source);
+}
+
 function assertSame(a: Node, b: Node): void {
   for (const n of [0, 1, 999, 1500, rows - 1]) assert.deepEqual(a.sees(`k${n}`), b.sees(`k${n}`), `k${n}`);
   const count = (node: Node) => {
@@ -188,7 +199,7 @@ describe("shard: copying", () => {
 
   it("retries an unresponsive source, then restarts the copy", () => {
     const { n1, n2 } = trimmed();
-    n2.letAnswer(n1);
+    begin(n2, n1);
     for (let tries = 0; tries < 5; tries++) {
       n2.timeOut();
       n2.pass(20);
@@ -239,7 +250,7 @@ describe("shard: copying", () => {
     assert.ok(log.records.length > 0);
   });
 
-  it("restarts immediately after a crash if the log lacks the records needed to finish", () => {
+  it("catches up the copied rows after a crash if the log lacks the records needed to finish", () => {
     const { log, n1, n2 } = trimmed();
     n2.letAnswer(n1);
     n2.pass(10);
@@ -250,7 +261,8 @@ describe("shard: copying", () => {
     const [first] = n2.asks;
     assert.ok(first !== undefined);
     assert.equal((first.body as { cursor: Uint8Array }).cursor.length, 0, "from the start");
-    assert.equal(finish(n2, n1), 3, "no chunk twice");
+    finish(n2, n1);
+    assert.ok(n1.shared.rowsRead >= rows && n1.shared.rowsRead < rows + 20, `${n1.shared.rowsRead} rows were read`);
     assert.deepEqual([n2.state, n2.lsn], ["following", n1.lsn]);
     assertSame(n2, n1);
   });
@@ -324,7 +336,7 @@ describe("shard: copying", () => {
 
   it("restarts if the source's range changes", () => {
     const { n1, n2 } = trimmed();
-    n2.letAnswer(n1);
+    begin(n2, n1);
     n2.pass(7);
     const [ask] = n2.asks;
     assert.ok(ask !== undefined);
@@ -341,7 +353,7 @@ describe("shard: copying", () => {
     const where = { rows: 0, bytes: 0, lsn: 9, seq: 9, epoch: 1, hash: new Uint8Array(8), lateMs: 0 };
     n2.answer(ask, { chunk: { ...narrower, ...where, digest: chunkDigest(block, testHash) } });
     n2.pass(400);
-    const [anew] = n2.asks;
+    const anew = n2.asks.at(-1);
     assert.ok(anew !== undefined);
     const { chunk, cursor } = anew.body as { chunk: number; cursor: Uint8Array };
     assert.deepEqual([chunk, cursor.length], [0, 0]);
@@ -353,8 +365,8 @@ describe("shard: copying", () => {
 
   it("applies reordered chunks in order, and recovers a session that the source evicted", () => {
     const { n1, n2 } = trimmed();
-    n2.letAnswer(n1);
-    n2.pass(24);
+    begin(n2, n1);
+    n2.pass(14);
     assert.equal(n2.asks.length, 2, "the other two of three chunks are in flight concurrently");
     const late = n2.asks.shift();
     n1.restart();
@@ -369,7 +381,7 @@ describe("shard: copying", () => {
 
   it("loses no row if a repeated chunk ends at a different key", () => {
     const { n1, n2 } = trimmed();
-    n2.letAnswer(n1);
+    begin(n2, n1);
     n2.pass(20);
     const [second] = n2.asks;
     assert.ok(second !== undefined && (second.body as { chunk: number }).chunk === 1);

@@ -6,13 +6,13 @@ import type { CacheCounts } from "../cache.js";
 /** The reads that may block, by the functions that make them. None grows with the size of a table. */
 const exceptions: readonly RegExp[] = [
   // The lock entries of running transactions, when a replica opens, quota counting restarts or a table is dropped.
-  /^loadLocks < createShard|load < loadedRows|dependsOn/,
+  /^loadLocks < (createShard|adopt)|load < loadedRows|dependsOn/,
   // One seek, to learn whether a range is empty, when a copy starts or a replica is removed or parked.
-  /^startDelta|^leaveOrphans|removeEntries|^sweepOf/,
+  /^startDelta|^leaveOrphans|removeEntries/,
   // The marks that a running copy-on-write move has written.
   /^lacks|^merge < onPullAnswer/,
   // The values of one chunk, if a replica is copied while a unique index is being validated.
-  /findDuplicates < maintainIndexes < (takeChunk|merge)/,
+  /findDuplicates < maintainIndexes < (indexChunk|merge)/,
 ];
 
 /** A plan misses some reads if the replica changes while it is loaded. */

@@ -1,10 +1,11 @@
 // Injected bugs in parking rows and in copying over them.
 
-import { isRowKey, parkedKey } from "../../../src/fragment/layout.js";
-import { sameBytes } from "../../../src/kernel/bytes.js";
+import { indexesRange, isRowKey, parkedKey } from "../../../src/fragment/layout.js";
+import { type Bytes, joinBytes, sameBytes } from "../../../src/kernel/bytes.js";
 import type { Effect } from "../../../src/kernel/effect.js";
 import { fieldsOf } from "../../../src/kernel/fields.js";
-import { type Mutant, onEffects } from "./tools.js";
+import { encodeSummary, readSummaries } from "../../../src/tracking/summary.js";
+import { type Mutant, onEffects, replied } from "./tools.js";
 
 export const parking: readonly Mutant[] = [
   {
@@ -14,6 +15,28 @@ export const parking: readonly Mutant[] = [
     tamper: onEffects("shard/", (effect, { message }) => {
       if (effect.kind !== "commit" || !isChunk(message)) return effect;
       return { ...effect, writes: effect.writes.filter(({ key, value }) => value !== undefined || !isRowKey(key)) };
+    }),
+  },
+  {
+    name: "catchUpSkipsChange",
+    what: "a catch-up misses the changes of every other record",
+    features: ["park"],
+    tamper: onEffects(
+      "shard/",
+      replied((body) => (body.history instanceof Uint8Array ? { history: withoutSome(body.history) } : body)),
+    ),
+  },
+  {
+    name: "staleIndexEntryKept",
+    what: "a copy over parked rows keeps the index entries of the rows that it replaces",
+    features: ["park", "index"],
+    tamper: onEffects("shard/", (effect, { message }) => {
+      if (effect.kind !== "commit" || !isChunk(message)) return effect;
+      const [keyspace] = indexesRange(0).from;
+      return {
+        ...effect,
+        writes: effect.writes.filter(({ key, value }) => value !== undefined || key[0] !== keyspace),
+      };
     }),
   },
   {
@@ -33,6 +56,13 @@ export const parking: readonly Mutant[] = [
     tamper: onEffects("node", (effect) => (isDiscard(effect) ? { ...effect, clears: [] } : effect)),
   },
 ];
+
+function withoutSome(page: Bytes): Bytes {
+  const summaries = Array.from(readSummaries(page), (summary) =>
+    summary.lsn % 2 === 0 ? summary.bytes : encodeSummary({ ...summary, changes: [] }, summary.link),
+  );
+  return joinBytes(...summaries);
+}
 
 function isChunk(message: object): boolean {
   return "chunk" in fieldsOf(fieldsOf(fieldsOf(message).outcome).body);

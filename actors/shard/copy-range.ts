@@ -1,0 +1,105 @@
+// Prepares a replica's store for a copy, and gives the replica the range of its source.
+// If splits or merges have changed the range, the rows of the local replicas involved are parked first, and those of the
+// new range are then taken back. A sibling that starts later finds the others.
+
+import type { Baseline } from "../../src/fragment/baseline.js";
+import { isLockIndexKey, isRowKey, metadataKey, tablePrefix } from "../../src/fragment/layout.js";
+import { isParked, parkedBaselines, withoutParked } from "../../src/fragment/parked.js";
+import { sameRange } from "../../src/fragment/range.js";
+import { baselinesOf, type Replica } from "../../src/fragment/replica.js";
+import { clearsOf, overlapping, rowClears } from "../../src/fragment/reshape.js";
+import { copyBytes } from "../../src/kernel/bytes.js";
+import type { Effects, StoreClear, StoreWrite } from "../../src/kernel/effect.js";
+import { partitionOfFragment } from "../../src/names/subjects.js";
+import type { Shape } from "../../src/protocol/peer.js";
+import type { PositionRange } from "../../src/table/table.js";
+import { empty, resetReplica } from "./attach.js";
+import type { CopyRun } from "./copy-runs.js";
+import { leaveOrphans } from "./indexes.js";
+import { loadLocks } from "./locks.js";
+import { parkedOf, setParked } from "./shared-copies.js";
+import type { ShardReport, ShardState } from "./state.js";
+
+export interface Adopted {
+  readonly writes: readonly StoreWrite[];
+  readonly clears: readonly StoreClear[];
+  readonly notifications: Effects;
+}
+
+/** Like `empty`, but keeps the rows if the copy will compare them. */
+export function emptyFor(state: ShardState, copy: CopyRun): readonly StoreClear[] {
+  return copy.delta === undefined ? empty(state) : emptyExceptRows(state, copy);
+}
+
+export function emptyExceptRows(state: ShardState, { isTracked }: CopyRun): readonly StoreClear[] {
+  const { replica, wiring } = state;
+  const baselines = isTracked ? baselinesOf(replica) : [];
+  resetReplica(state);
+  replica.baselines = baselines;
+  return exceptRows(clearsOf(wiring.store, replica, replica.range), isTracked);
+}
+
+/** Rows that a catch-up will not read also keep their lock keys. */
+export function exceptRows(clears: readonly StoreClear[], isTracked: boolean): StoreClear[] {
+  return clears.filter(({ from }) => !isRowKey(from) && !(isTracked && isLockIndexKey(from)));
+}
+
+/**
+ * Empties the replica, adopts the source's range and removes merged fragments within it. Returns undefined if a live
+ * local fragment overlaps the range, which means that the source or this node's view is stale.
+ */
+export function adopt(state: ShardState, copy: CopyRun, shape: Shape): Adopted | undefined {
+  const { replica, wiring, config } = state;
+  const range = { from: copyBytes(shape.from), to: shape.to && copyBytes(shape.to) };
+  const others = overlapping(wiring.store, replica.fragment, replica.prefix, range);
+  if (others.some(({ fragment }) => !wiring.shared.retired.has(fragment))) return undefined;
+  const isSame = sameRange(range, replica.range) && others.length === 0;
+  const adopted = isSame ? { writes: [], clears: emptyFor(state, copy) } : changeRange(state, copy, range, others);
+  if (copy.isSuspect) replica.baselines = [];
+  if (copy.isTracked && copy.delta !== undefined) loadLocks(state, range);
+  const gone = others.map(({ fragment }) => fragment);
+  for (const fragment of gone) wiring.shared.gone.add(fragment);
+  const message: ShardReport = { kind: "reshaped", fragment: config.fragment, gone };
+  return { ...adopted, notifications: isSame ? [] : [{ kind: "tell", to: config.parent, message }] };
+}
+
+function changeRange(
+  state: ShardState,
+  copy: CopyRun,
+  range: PositionRange,
+  others: readonly Replica[],
+): Omit<Adopted, "notifications"> {
+  const { replica, wiring, config } = state;
+  const hasTablePrefix = replica.prefix === tablePrefix(partitionOfFragment(config.fragment), config.table.id);
+  if (!copy.isTracked || copy.isSuspect || !hasTablePrefix) copy.delta = undefined;
+  const keepsRows = copy.delta !== undefined;
+  const { list, baselines } = exchangeParked(state, [replica, ...others], range, keepsRows);
+  // Removed fragments may extend beyond the range. Those rows go too, unless another replica owns them.
+  const clears = [
+    ...emptyFor(state, copy),
+    ...rowClears(replica.prefix, range),
+    ...others.flatMap((other) => clearsOf(wiring.store, other, other.range)),
+  ];
+  Object.assign(replica, { range, baselines });
+  if (!keepsRows) leaveOrphans(state, clears);
+  const removals = others.map(({ fragment }) => ({ key: metadataKey(fragment), value: undefined }));
+  return { writes: [...removals, ...list], clears: keepsRows ? exceptRows(clears, true) : clears };
+}
+
+function exchangeParked(
+  { wiring, config, replica: { prefix }, stepAtMs }: ShardState,
+  given: readonly Replica[],
+  taken: PositionRange,
+  keepsRows: boolean,
+): { readonly list: readonly StoreWrite[]; readonly baselines: readonly Baseline[] } {
+  let parked = parkedOf(wiring);
+  if (!keepsRows && !isParked(parked, prefix)) return { list: [], baselines: [] };
+  const [partition, table] = [partitionOfFragment(config.fragment), config.table.id];
+  const parkedAtMs = stepAtMs + wiring.shared.wallOffsetMs;
+  for (const one of given) {
+    const own = { partition, table, range: one.range, parkedAtMs, bytes: one.bytes, baselines: baselinesOf(one) };
+    parked = [...withoutParked(parked, prefix, one.range), ...(keepsRows ? [own] : [])];
+  }
+  const list = [setParked(wiring.shared, withoutParked(parked, prefix, taken))];
+  return { list, baselines: keepsRows ? parkedBaselines(parked, prefix, taken) : [] };
+}
