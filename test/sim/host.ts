@@ -194,6 +194,7 @@ export class Host implements World {
       case "log": {
         const line = `${this.name} ${actor} ${effect.level}: ${effect.event} ${JSON.stringify(effect.fields ?? {})}`;
         if (bugEvents.includes(effect.event) && !line.includes(DamagedValue.name)) this.parts.violated(line);
+        if (effect.event === "digestsWrong" && this.store?.flips.length === 0) this.parts.violated(line);
         return this.parts.say(line);
       }
     }

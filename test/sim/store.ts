@@ -214,6 +214,8 @@ export class SimStore implements Store {
     this.pending = [];
     for (const key of [...this.damage.keys()]) this.mended(key);
     this.reopenDigests();
+    // A flipped bit in the copy is no longer marked, so it counts as an ordinary value.
+    if (this.flips.some(({ key, damaged }) => this.values.get(key) === damaged)) this.digests.rebuild(allRows);
   }
 
   wipe(storeId: string): void {
