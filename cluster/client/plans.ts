@@ -50,12 +50,48 @@ export interface ScalingInfo {
   readonly next?: { readonly nodes: number; readonly atMs: number } | null;
 }
 
+/** Node time and overload over a period. */
+export interface NodeUsage {
+  readonly nodeHours: number;
+  /** The share of the time in which the load exceeded the usable capacity. */
+  readonly overloadShare: number;
+}
+
+/** The planned node count and past results. It is reported once there is a load history, even without autoscaling. */
+export interface SizingInfo {
+  /** The following fields as sentences. */
+  readonly summary: readonly string[];
+  /** Whether the cluster carries out the schedule. */
+  readonly isActive: boolean;
+  readonly overloadBudget: number;
+  /** The time that adding a node is expected to take. */
+  readonly resizeMs: number;
+  /** The resizes of the next 24 hours. */
+  readonly schedule: readonly { readonly atMs: number; readonly nodes: number; readonly why: string }[];
+  /** Up to a week of actual use, and the cheapest fixed cluster that would have met the budget. */
+  readonly past?: {
+    readonly days: number;
+    readonly actual: NodeUsage;
+    readonly fixed: NodeUsage;
+    readonly fixedNodes: number;
+  };
+  /** What scaling would have used in up to two weeks. Absent while the history is too short. */
+  readonly replay?: {
+    readonly days: number;
+    readonly pays: boolean;
+    readonly scaled: NodeUsage;
+    readonly fixed: NodeUsage;
+    readonly fixedNodes: number;
+  };
+}
+
 export interface PlanInfo {
   readonly partition: number;
   readonly policy: { readonly mode: string } & Readonly<Record<string, unknown>>;
   readonly policyBy?: string;
   readonly policySinceMs?: number;
   readonly scaling?: ScalingInfo;
+  readonly sizing?: SizingInfo;
   /** The effective policy: the configured one, or one that did better in a backtest. Not reported by older versions. */
   readonly choice?: {
     /** Whether the cluster may choose, because neither a mode nor a risk is configured. */

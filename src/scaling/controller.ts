@@ -1,16 +1,15 @@
 // Chooses the node count from the history of the total load. The leader and the backtest run this same code.
 // - It follows the day's plan only while a replay of the history shows that scaling pays. Otherwise it holds the
 //   smallest fixed size that meets the overload budget.
-// - No node is removed on a history that is too short or has gaps, during a resize, or soon after an overload.
+// - No node is removed on a history that is too short or has gaps, during a planned resize, or soon after an overload.
 // - The safety rule and the storage floor apply in every case, and the result is within the bounds.
 
+import { daySlots } from "../forecast/horizons.js";
 import { nodesFor, resizeSlots, type ScalingConditions, withinBounds } from "./conditions.js";
 import type { KnownAhead, PlannedResize } from "./day-plan.js";
 import { LoadRegression } from "./regression.js";
 import { Replay, type Review } from "./replay.js";
 import { calmSlots, safeNodes } from "./safety.js";
-import { daySlots, T } from "./settings.js";
-import { exceededBy } from "./usage.js";
 
 export interface ClusterNow extends KnownAhead {
   /** The node count, including requested nodes and excluding leaving ones. */
@@ -43,8 +42,6 @@ export class ScalingController {
   /** A replay under new conditions, which takes over when it reaches the present. */
   private successor: Replay | undefined;
   private calmAt = 0;
-  private fixedNodes: number | undefined;
-  private sorted: { readonly at: number; readonly loads: Float64Array } | undefined;
 
   /** `replaySlots` limits the history that one call replays, so that it returns quickly. */
   constructor(
@@ -114,11 +111,21 @@ export class ScalingController {
         replay === undefined
           ? "the load history is being replayed"
           : "the load history is too short to judge, which takes about three days";
+      const announced = withinBounds(conditions, announcedNodes(conditions, expected));
+      if (announced > present) return { wanted: announced, why: `announced load needs ${announced} nodes`, plan: [] };
       return { wanted: present, why: `${cause}; keeping the node count`, plan: [] };
     }
     if (!replay.review.pays) {
       const why = "holding a fixed size, because scaling would not have paid on the recent load";
-      return { wanted: this.fixedSize(conditions), why, plan: [] };
+      const wanted = withinBounds(
+        conditions,
+        Math.max(
+          replay.review.heldNodes,
+          announcedNodes(conditions, expected),
+          Math.min(present, floors?.[daySlots - 1] ?? 0),
+        ),
+      );
+      return { wanted, why, plan: [] };
     }
     const origin = regression.length - 1;
     const plan = replay.planner.plan({
@@ -134,18 +141,6 @@ export class ScalingController {
     return { wanted: first.nodes, why: resizeReason(first, conditions), plan };
   }
 
-  /** The size changes only if it exceeds the budget, or a smaller one would stay well within it. */
-  private fixedSize(conditions: ScalingConditions): number {
-    const { length, loads } = this.regression;
-    if (this.sorted === undefined || length - this.sorted.at >= 36)
-      this.sorted = { at: length, loads: loads.sorted(length - T.fw * daySlots, length) };
-    const sorted = this.sorted.loads;
-    const sizeAt = (budgets: number): number =>
-      nodesFor(conditions, exceededBy(sorted, budgets * conditions.overloadBudget));
-    this.fixedNodes = Math.max(sizeAt(T.grow), Math.min(this.fixedNodes ?? sizeAt(1), sizeAt(1 / T.slack)));
-    return withinBounds(conditions, this.fixedNodes);
-  }
-
   private holdReason({ hold, isResizing, present, serving = present }: ClusterNow): string | undefined {
     const { length, loads } = this.regression;
     if (hold !== undefined) return hold;
@@ -156,6 +151,11 @@ export class ScalingController {
       ? "the load history has a gap"
       : undefined;
   }
+}
+
+/** Without a plan, the nodes for announced load are kept from a day before it. */
+function announcedNodes(conditions: ScalingConditions, expected: ArrayLike<number> = []): number {
+  return nodesFor(conditions, Math.max(0, ...Array.from(expected).filter(Number.isFinite)));
 }
 
 export function resizeReason({ nodes, load, isForStorage }: PlannedResize, { nodeLoad }: ScalingConditions): string {

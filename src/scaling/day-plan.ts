@@ -3,10 +3,10 @@
 // - Resizes do not overlap. During one, the larger count is paid for, and the smaller one serves and copies.
 // - Every step has the forecast error of one resize ahead, because it will be planned again until then.
 
+import { daySlots } from "../forecast/horizons.js";
 import { resizeSlots, type ScalingConditions, withinBounds } from "./conditions.js";
 import type { ForecastErrors } from "./forecast-errors.js";
 import type { LoadRegression } from "./regression.js";
-import { daySlots, T } from "./settings.js";
 
 /** What is known about the coming slots besides the forecast. Index 0 is the next slot. */
 export interface KnownAhead {
@@ -42,6 +42,9 @@ const maxCounts = 40;
 const maxHeadroom = 16;
 /** A node below the storage floor costs as much as this many overloaded slots. */
 const floorPenalty = 100;
+/** The fee for a resize, in node-slots: per node of the cluster, and per node added or removed. */
+const clusterFee = 0.1;
+const nodeFee = 1.5;
 
 export class DayPlanner {
   /** The slot at which each step begins, and finally the end of the day. */
@@ -146,7 +149,7 @@ export class DayPlanner {
     for (let step = 0; step < this.steps; step++) {
       const root = this.roots[step] ?? 0;
       const scale = this.scales[step] ?? 1;
-      // The unserved share of the load counts too, or a load beyond the maximum would be given the minimum.
+      // The size of an overload counts too, or a load beyond the maximum would be given the minimum.
       const unserved = root > limit ? 1 - limit / root : 0;
       const shortage = unserved + floorPenalty * Math.max(0, (this.floors[step] ?? 0) - nodes);
       const cell = step * maxCounts + index;
@@ -198,7 +201,7 @@ export class DayPlanner {
     const lastRate = (through - (copying[row + smaller] ?? 0)) / (end + rest - (begins[last] ?? 0));
     const overload = through - rest * lastRate - (copying[step * maxCounts + smaller] ?? 0);
     const afterwards = rest * (this.rates[row + to] ?? 0) + (this.values[row + maxCounts + to] ?? 0);
-    return paid * (slots + T.fee) + T.wear * (paid - (counts[smaller] ?? 0)) + overload + afterwards;
+    return paid * (slots + clusterFee) + nodeFee * (paid - (counts[smaller] ?? 0)) + overload + afterwards;
   }
 
   private resizes(counts: readonly number[], present: number): PlannedResize[] {

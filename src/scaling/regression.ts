@@ -2,8 +2,8 @@
 // weeks. It works on the square root of the load, whose noise depends less on the level.
 // Invariant: a prediction uses nothing after its origin, even if it is requested later. History can thus be replayed.
 
+import { daySlots } from "../forecast/horizons.js";
 import { addRow, Solver } from "../forecast/normal.js";
-import { daySlots, T } from "./settings.js";
 import { ringSlots, SlotRing } from "./slot-ring.js";
 
 /** The leads that have a regression, in slots. Any other lead uses the next longer one. */
@@ -17,6 +17,10 @@ const seasonDays = [[1], [1, 2, 3, 4, 5, 6, 7], [7, 14, 21]];
 const columns = 2 + levelRates.length + 2 * seasonDays.length;
 const noWeights = new Float64Array(fittedLeads.length * columns);
 const refitSlots = 32;
+const ridge = 0.001;
+const decay = 1 - 1 / (7 * daySlots);
+/** An error above this multiple of the mean has less weight, as in Huber regression. */
+const outlierErrors = 3;
 
 export class LoadRegression {
   /** The number of slots observed. */
@@ -86,17 +90,11 @@ export class LoadRegression {
     this.seasons.forEach((season, at) => {
       const values: number[] = [];
       for (const days of seasonDays[at] ?? [])
-        if (days * daySlots <= target) values.push(this.smoothed(target - days * daySlots, slot));
+        if (days * daySlots <= target) values.push(this.usualRoots.at(target - days * daySlots));
       // A season without history repeats the previous one.
       if (values.length > 0) value = median(values);
       season.set(target, value);
     });
-  }
-
-  private smoothed(slot: number, last: number): number {
-    const { usualRoots } = this;
-    if (slot === 0 || slot === last || !T.sm) return usualRoots.at(slot);
-    return (usualRoots.at(slot - 1) + 2 * usualRoots.at(slot) + usualRoots.at(slot + 1)) / 4;
   }
 
   private learn(slot: number): void {
@@ -105,16 +103,17 @@ export class LoadRegression {
       if (origin < daySlots || Number.isNaN(this.loads.at(origin))) continue;
       const error = Math.abs(this.roots.at(slot) - this.predict(origin, fit.lead));
       fit.meanError += (error - fit.meanError) / Math.min(daySlots, origin - daySlots + 1);
-      const limit = T.huber * fit.meanError;
+      const limit = outlierErrors * fit.meanError;
+      // The prediction has left its features in the row.
       this.row[columns] = this.roots.at(slot) - this.roots.at(origin);
-      addRow(fit.sums, this.row, 0, columns, 1 - 1 / (T.mem * daySlots), error > limit ? limit / error : 1);
+      addRow(fit.sums, this.row, 0, columns, decay, error > limit ? limit / error : 1);
     }
   }
 
   private refit(slot: number): void {
     const weights = noWeights.slice();
     for (const [at, { sums }] of this.fits.entries())
-      this.solver.solve(sums, columns, T.ridge, [], weights, at * columns);
+      this.solver.solve(sums, columns, ridge, [], weights, at * columns);
     this.weights[periodOf(slot)] = weights;
   }
 }

@@ -1,12 +1,13 @@
 // Runs the planner on the load history with a model of the cluster, to learn whether scaling pays and what price of
 // overload meets the budget. It then continues slot by slot, whatever the real cluster does.
 
+import { daySlots } from "../forecast/horizons.js";
 import { nodesFor, resizeSlots, type ScalingConditions, withinBounds } from "./conditions.js";
 import { DayPlanner } from "./day-plan.js";
+import { fixedSize } from "./fixed-size.js";
 import { ForecastErrors } from "./forecast-errors.js";
 import type { LoadRegression } from "./regression.js";
 import { calmSlots, safeNodes } from "./safety.js";
-import { daySlots, T } from "./settings.js";
 import { SlotRing } from "./slot-ring.js";
 import { cheapestFixed, type Usage } from "./usage.js";
 
@@ -14,11 +15,22 @@ export interface Review {
   readonly pays: boolean;
   readonly days: number;
   readonly scaled: Usage;
-  /** The cheapest fixed cluster that is within the budget, or has no more overload than scaling. */
+  /** The cheapest fixed cluster with as little overload as scaling. */
   readonly fixed: Usage & { readonly nodes: number };
+  /** The size to hold if scaling does not pay. */
+  readonly heldNodes: number;
 }
 
 const reviewEverySlots = 36;
+const reviewedSlots = 14 * daySlots;
+/** Scaling begins once it would have saved this share, and ends once it saves nothing. */
+const minSaving = 0.05;
+/** Using up the overload budget costs as much as this share of a cluster sized for the peak. */
+const budgetCost = 0.06;
+/** Bounds the price of bursts that no headroom would absorb. */
+const maxCorrection = 3;
+/** Whatever the budget, a certain overload costs more than the nodes that prevent it. */
+const minPricePerNode = 2;
 
 export class Replay {
   /** The next slot to replay. */
@@ -39,6 +51,8 @@ export class Replay {
   private readyAt = 0;
   private calmAt = 0;
   private peakLoad = 0;
+  /** The fixed sizes of the last day. The highest counts, so that a noisy capacity estimate causes no resizes. */
+  private sizes: readonly number[] = [];
   /** The overloaded share of roughly the last week. */
   private recentOverload: number;
 
@@ -48,20 +62,20 @@ export class Replay {
     /** The conditions at the start. */
     readonly conditions: ScalingConditions,
   ) {
-    this.next = Math.max(0, regression.length - (T.win + 1) * daySlots);
-    this.errors = new ForecastErrors(
-      regression,
-      Math.min(daySlots, resizeSlots(conditions, slotMs, 1, 2) + 1 + T.extra),
-    );
+    this.next = Math.max(0, regression.length - reviewedSlots - daySlots);
+    this.errors = new ForecastErrors(regression, Math.min(daySlots, resizeSlots(conditions, slotMs, 1, 2) + 1));
     this.nearPlanner = new DayPlanner(regression, this.errors, slotMs, Math.min(daySlots, 12 + 6 * this.errors.lead));
-    this.planner = T.near ? this.nearPlanner : new DayPlanner(regression, this.errors, slotMs);
+    this.planner = new DayPlanner(regression, this.errors, slotMs);
     this.recentOverload = conditions.overloadBudget;
   }
 
   /** The cost of an overloaded slot, in node-slots. It rises while the budget is exceeded. */
   price({ nodeLoad, overloadBudget }: ScalingConditions): number {
-    const correction = Math.min(T.fbmax, Math.max(0.5, (this.recentOverload / overloadBudget) ** T.fb));
-    return Math.max(1, this.peakLoad / nodeLoad) * Math.max(2, (T.price * correction) / overloadBudget);
+    const correction = Math.min(maxCorrection, Math.max(1, this.recentOverload / overloadBudget));
+    return (
+      withinBounds(this.conditions, this.peakLoad / nodeLoad) *
+      Math.max(minPricePerNode, (budgetCost * correction) / overloadBudget)
+    );
   }
 
   /** Replays up to `slots` further slots. */
@@ -105,7 +119,7 @@ export class Replay {
   }
 
   private reviewed(conditions: ScalingConditions, end: number): Review | undefined {
-    const first = Math.max(0, end - T.win * daySlots);
+    const first = Math.max(0, end - reviewedSlots);
     const needed = this.needed.sorted(first, end);
     if (needed.length < daySlots) return undefined;
     let paid = 0;
@@ -116,15 +130,14 @@ export class Replay {
       overloaded += this.overloaded.at(slot);
     }
     const scaled = { nodeHours: (paid * this.slotMs) / 3_600_000, overloadShare: overloaded / needed.length };
-    const fixed = cheapestFixed(
-      needed,
-      Math.max(conditions.overloadBudget, scaled.overloadShare),
-      conditions,
-      this.slotMs,
-    );
-    const pays = T.force
-      ? T.force > 0
-      : scaled.nodeHours <= fixed.nodeHours * (1 - (this.review?.pays === true ? T.off : T.on));
-    return { pays, days: needed.length / daySlots, scaled, fixed };
+    const fixed = cheapestFixed(needed, scaled.overloadShare, conditions, this.slotMs);
+    this.sizes = [
+      ...this.sizes.slice(1 - daySlots / reviewEverySlots),
+      fixedSize(this.regression.loads, end, conditions),
+    ];
+    const heldNodes = Math.max(...this.sizes);
+    const saving = 1 - paid / needed.length / Math.max(heldNodes, fixed.nodes);
+    const pays = saving > (this.review?.pays === true ? 0 : minSaving);
+    return { pays, days: needed.length / daySlots, scaled, fixed, heldNodes };
   }
 }

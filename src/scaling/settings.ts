@@ -7,38 +7,8 @@ export const reactiveTarget = 0.7;
 export const evaluationsPerSlot = 6;
 /** Until it is measured, start-up time is a slot divided by this: two minutes by default. */
 export const startsPerSlot = 15;
-/** How long past peaks are remembered, in horizons: a week by default, to outlast quiet weekends. */
+/** How long past peaks are remembered for leaders of release 0.3, in horizons: a week by default, to outlast quiet weekends. */
 export const rememberedHorizons = 28;
 
-/** The share of time that may be overloaded, unless the policy sets another. */
+/** The share of time that may be overloaded under the default policy. */
 export const defaultOverloadBudget = 0.001;
-/** The controller counts time in slots of the load history, five minutes by default. */
-export const daySlots = 288;
-export const T = {
-  ridge: 0.001,
-  mem: 14,
-  huber: 3,
-  wr: 0.35,
-  ws: 0.35,
-  ew: 0.1,
-  xi: 0.2,
-  tail: 0.97,
-  wear: 1,
-  fee: 0.1,
-  price: 0.05,
-  fb: 1,
-  fbmax: 8,
-  on: 0.06,
-  off: 0.02,
-  win: 14,
-  hold: 6,
-  force: 0,
-  slack: 2,
-  grow: 1,
-  extra: 0,
-  sm: 0,
-  near: 0,
-  ph: 0.1,
-  dis: 0,
-  fw: 28,
-};

@@ -1,0 +1,33 @@
+// What the leader remembers for autoscaling besides the ledger.
+
+import type { MeanPrice } from "../../../src/load/demand.js";
+import type { TotalNews } from "../../../src/protocol/forecast.js";
+import type { Recommendation } from "../../../src/scaling/target.js";
+import type { ScalingDecision } from "../../../src/scaling/wanted.js";
+
+/** Soft state of autoscaling, reset in each term. */
+export interface ScalingMemory {
+  term: number;
+  total: TotalNews | undefined;
+  nextAtMs: number;
+  /** When the target node count is next recomputed, regardless of load. */
+  recomputeAtMs: number;
+  /** Recent total demand, as reported by the nodes. */
+  loads: readonly { readonly atMs: number; readonly qps: number; readonly work: number }[];
+  price: MeanPrice | undefined;
+  /** When the cluster was last saturated, or rejected queries for no known reason. */
+  saturatedAtMs: number;
+  /** Since when the cluster has been saturated without a break. */
+  saturatedSinceMs: number | undefined;
+  /** When a drain was last running without rejected queries, so that it could explain a saturation. */
+  slowedAtMs: number;
+  /** When this leader took over from another, whose record of saturation is lost. */
+  readonly inheritedAtMs: number;
+  /** When nodes were last starting or being filled. */
+  growingAtMs: number;
+  answer: ScalingDecision | undefined;
+  /** Recent node counts that the reactive policy called for. */
+  asked: readonly Recommendation[];
+  needed: number;
+  announcedMs: number;
+}
