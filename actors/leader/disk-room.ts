@@ -39,6 +39,7 @@ export interface ReliefRules {
 /** Valid for one planning round. It sees the moves that are added to the draft meanwhile. */
 export class DiskRoom {
   private readonly volumes: Volumes;
+  private incoming: { readonly nextMove: number; readonly bytes: ReadonlyMap<Volume, number> } | undefined;
 
   constructor(
     private readonly state: LeaderState,
@@ -94,14 +95,21 @@ export class DiskRoom {
   }
 
   private roomOn(volume: Volume, limit: keyof typeof diskShares): number {
+    const { nextMove } = this.draft.view;
+    if (this.incoming?.nextMove !== nextMove) this.incoming = { nextMove, bytes: this.incomingBytes() };
+    return usableBytes(volume, diskShares[limit]) - volume.dataBytes - (this.incoming.bytes.get(volume) ?? 0);
+  }
+
+  private incomingBytes(): ReadonlyMap<Volume, number> {
     const { moves, fragments } = this.draft.view;
-    let room = usableBytes(volume, diskShares[limit]) - volume.dataBytes;
+    const bytes = new Map<Volume, number>();
     for (const { fragment, to } of moves.values()) {
-      if (!volume.nodes.includes(to)) continue;
+      const volume = this.volumes.of.get(to);
       const arrived = (this.state.sessions.status(to, fragment)?.bytes ?? 0) * this.volumes.expansion;
-      room -= Math.max(0, this.storedBytes(fragments.get(fragment)) - arrived);
+      const missing = Math.max(0, this.storedBytes(fragments.get(fragment)) - arrived);
+      if (volume !== undefined) bytes.set(volume, (bytes.get(volume) ?? 0) + missing);
     }
-    return room;
+    return bytes;
   }
 
   private leavingBytes({ nodes }: Volume): number {

@@ -41,7 +41,10 @@ async function chaos(options: ChaosOptions, cleanup: Cleanup): Promise<boolean> 
     ...nodeLimitsOf(options),
     isolation,
     exposesThreads: isolation === "threads",
-    more: nodeThreads === undefined ? [] : ["--node-threads", String(nodeThreads)],
+    more: [
+      ...(nodeThreads === undefined ? [] : ["--node-threads", String(nodeThreads)]),
+      ...(options.features.includes("split") ? ["--fragment-size", "64KiB"] : []),
+    ],
     restart: "always",
     isWired: needs.has("wires"),
     ...(needs.has("disk") ? { diskMiB } : {}),

@@ -1,18 +1,18 @@
 // Defines how each kind of simulated host creates its actors. `actors.ts` supplies the production actors; tests of the
 // simulator supply stubs.
 
+import type { LeaderConfig } from "../../actors/leader/config.js";
 import type { NodeConfig } from "../../actors/node.js";
 import type { Timing } from "../../src/config/limits.js";
 import type { CopyBounds } from "../../src/fragment/copy-rate.js";
 import type { Store } from "../../src/fragment/store.js";
 import type { Actor } from "../../src/kernel/effect.js";
 import type { Sharing } from "../../src/log/shared-writer.js";
-import type { HostSettings } from "../../src/options/derived.js";
 import type { Jobs, StoreJobs } from "./compute.js";
 import type { DiskConditions } from "./disk.js";
 
 export interface Shape {
-  readonly leaderSettings?: (member: string) => HostSettings;
+  readonly leaderSettings?: (member: string) => Partial<LeaderConfig>;
   /** Without it, disks are unlimited. */
   readonly diskOf?: (node: string) => DiskConditions;
   readonly nodes: number;

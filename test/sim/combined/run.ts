@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { LeaderConfig } from "../../../actors/leader/config.js";
 import { Publisher } from "../../../cluster/changes/publisher.js";
 import { initialMetadata } from "../../../cluster/changes/setup.js";
 import { createClient } from "../../../cluster/client/client.js";
@@ -18,7 +19,6 @@ import { CombinedWorkload } from "../../../scripts/lab/combined/workload.js";
 import { type CheckResult, passed } from "../../../scripts/lab/consistency/history.js";
 import { limits } from "../../../src/config/limits.js";
 import { type Random, seededRandom } from "../../../src/kernel/random.js";
-import type { HostSettings } from "../../../src/options/derived.js";
 import { MemoryStream } from "../../cluster/changes/memory-stream.js";
 import { checkIndexes } from "../check/indexes.js";
 import { checkPrimaries } from "../check/primaries.js";
@@ -173,10 +173,12 @@ function smallDisk(seed: number, node: string): DiskConditions {
 }
 
 /** Leaders may differ in their lease length, as while that option is being changed. */
-function leaderSettings(seed: number, member: string, features: readonly Feature[]): HostSettings {
+function leaderSettings(seed: number, member: string, features: readonly Feature[]): Partial<LeaderConfig> {
   const trimsEarly = !readsLog(features) && seededRandom(seed).fork("retention").next() < 0.25;
   return {
     leaseMs: pick(seededRandom(seed).fork(`lease ${member}`), [1500, 1500, 3000]),
+    minWarmedBytes: 0,
+    ...(features.includes("split") && { fragmentBytes: pick(seededRandom(seed).fork("sizes"), [1024, 4096, 65_536]) }),
     ...(trimsEarly && { logRetention: { ms: 2000, bytes: 200_000 } }),
   };
 }
