@@ -4,7 +4,7 @@ import { replicasOn } from "../../src/ledger/lookup.js";
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
 import type { NodeId } from "../../src/names/subjects.js";
 import { usableBytes } from "../../src/storage/space.js";
-import { diskShares } from "../../src/storage/tuning.js";
+import { diskShares, storageTuning } from "../../src/storage/tuning.js";
 import { usedShareOf, type Volume, type Volumes, volumesOf } from "../../src/storage/volumes.js";
 import { lacksRoomFor } from "./capacity.js";
 import type { LeaderState } from "./state.js";
@@ -54,7 +54,13 @@ export class DiskRoom {
     const volume = this.volumes.of.get(node);
     const sources = from === undefined ? fragment.replicas.map((replica) => replica.node) : [from];
     if (volume === undefined || sources.every((source) => volume.nodes.includes(source))) return true;
-    return this.storedBytes(fragment) <= this.roomOn(volume, limit);
+    const leftBytes = this.roomOn(volume, limit) - this.storedBytes(fragment);
+    if (leftBytes < 0 || limit !== "planned") return leftBytes >= 0;
+    // Otherwise a disk that has just been relieved would be refilled, only to be relieved again as the data grows.
+    const share = 1 - leftBytes / usableBytes(volume, diskShares.planned);
+    const isAsFull = (other = volume): boolean =>
+      share <= other.dataBytes / usableBytes(other, diskShares.planned) + storageTuning.maxLead;
+    return share <= storageTuning.refillShare || sources.some((source) => isAsFull(this.volumes.of.get(source)));
   }
 
   /** Yields a move off each node whose disk is above the high share. The caller starts each before it asks for more. */

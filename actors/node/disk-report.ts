@@ -8,6 +8,7 @@ import { cutSnapshot } from "../../src/ledger/snapshot.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
 import type { DiskReport } from "../../src/protocol/control.js";
 import type { NodeSpace } from "../../src/storage/space.js";
+import { parkedBytes } from "./parking.js";
 import type { NodeState, PartitionState } from "./state.js";
 
 const partBytes = 128 * 1024;
@@ -21,17 +22,25 @@ export function diskReport(state: NodeState, { stored, upload, tail }: Partition
   return { marks, hasCopy, isComplete, hasReplicas, part, rowsRead: shared.rowsRead, ...(space && { space }) };
 }
 
-function spaceOf({ shared, wiring: { store } }: NodeState, partition: number): NodeSpace | undefined {
+function spaceOf(state: NodeState, partition: number): NodeSpace | undefined {
+  const { store } = state.wiring;
   const space = store.diskSpace?.();
   if (space === undefined) return undefined;
   let [rowBytes, foreignBytes, isSettled] = [0, 0, space.isSettled];
-  for (const { fragment, bytes, transfer } of shared.statuses.values()) {
+  for (const { fragment, bytes, transfer } of state.shared.statuses.values()) {
     rowBytes += bytes;
     if (partitionOfFragment(fragment) !== partition) foreignBytes += bytes;
     isSettled &&= transfer === undefined;
   }
   const { cachedReads = 0, diskReads = 0 } = store.io?.() ?? {};
-  return { ...space, isSettled, rowBytes, foreignBytes, parkedBytes: 0, reads: cachedReads + diskReads };
+  return {
+    ...space,
+    isSettled,
+    rowBytes,
+    foreignBytes,
+    parkedBytes: parkedBytes(state),
+    reads: cachedReads + diskReads,
+  };
 }
 
 /** Selects the part of the stored view that the next heartbeat carries. Returns true if the selection has changed. */

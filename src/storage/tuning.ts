@@ -18,6 +18,9 @@ invariant(diskShares.planned < diskShares.high, "a move never makes another one 
 export const storageTuning = {
   /** On a disk that is mostly taken by other files, the shares apply to this part of the rest. */
   crowdedShare: 1 / 3,
+  /** Balancing fills a disk beyond this share of its planned space only while it is at most `maxLead` ahead of the source. */
+  refillShare: 0.75,
+  maxLead: 0.15,
   /** A scale-in leaves room for this multiple of the data, so that the node count does not oscillate. */
   scaleInMargin: 1.05,
   /** Disk space per byte of rows, until a node's rows take `measurableShare` of its disk. */

@@ -112,7 +112,7 @@ describe("storage planning in the simulator", function () {
     const moves = cluster.ok("_cluster", "moves", { history: true }).moves as Fields[];
     assert.ok(moves.some(({ why }) => /^the disk of n1 is 8\d % full$/.test(String(why))));
     assert.deepEqual(
-      moves.filter(({ to, strategy }) => to === "n1" && strategy !== "leader-only"),
+      moves.filter(({ to, strategy }) => to === "n1" && strategy !== "leader-only").map(({ why }) => why),
       [],
     );
   });

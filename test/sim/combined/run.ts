@@ -178,7 +178,12 @@ function leaderSettings(seed: number, member: string, features: readonly Feature
   return {
     leaseMs: pick(seededRandom(seed).fork(`lease ${member}`), [1500, 1500, 3000]),
     minWarmedBytes: 0,
-    ...(features.includes("split") && { fragmentBytes: pick(seededRandom(seed).fork("sizes"), [1024, 4096, 65_536]) }),
+    ...(features.includes("split") && {
+      fragmentBytes: pick(
+        seededRandom(seed).fork("sizes"),
+        features.includes("bulk") ? [8192, 65_536] : [512, 2048, 65_536],
+      ),
+    }),
     ...(trimsEarly && { logRetention: { ms: 2000, bytes: 200_000 } }),
   };
 }
