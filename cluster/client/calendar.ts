@@ -32,7 +32,9 @@ export async function withDays(options: CalendarOptions): Promise<CalendarOption
     import("../platform/calendar-file.js"),
     import("../../src/calendar/days.js"),
   ]);
-  const calendar = await readCalendarText(text, rest.timeZone, clusterRange(Date.now()));
+  const calendar = await readCalendarText(text, rest.timeZone, clusterRange(Date.now()), (what) =>
+    process.emitWarning(`calendar: ${what}`, "ForeshardWarning"),
+  );
   if (!calendar.ok) throw new FaultError(fault("BAD_REQUEST", calendar.why));
   return { ...rest, ...daysOf(calendar.value) };
 }

@@ -1,7 +1,7 @@
 // Reads a calendar of special days from a file or text, which is either iCalendar or a list of dates.
 
 import { readDateList } from "../../src/calendar/date-list.js";
-import { type CalendarDays, calendarOf, readTimeZone } from "../../src/calendar/days.js";
+import { type CalendarDays, calendarOf, type Notice, readTimeZone } from "../../src/calendar/days.js";
 import type { TimeRange } from "../../src/calendar/icalendar.js";
 import type { SpecialCalendar } from "../../src/forecast/calendar.js";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
@@ -22,10 +22,11 @@ export async function readCalendarFile(
   path: string,
   timeZone: string | undefined,
   range: TimeRange,
+  notice: Notice = () => undefined,
 ): Promise<Result<SpecialCalendar>> {
   const text = await readWholeText(path, maxFileBytes);
   if (!text.ok) return text;
-  const calendar = await readCalendarText(text.value, timeZone, range);
+  const calendar = await readCalendarText(text.value, timeZone, range, (what) => notice(`${path}: ${what}`));
   return calendar.ok ? ok(calendar.value) : fail("CONFIG", `${path}: ${calendar.why}`);
 }
 
@@ -33,16 +34,22 @@ export async function readCalendarText(
   text: string,
   timeZone: string | undefined,
   range: TimeRange,
+  notice: Notice = () => undefined,
 ): Promise<Parsed<SpecialCalendar>> {
-  const days = await daysIn(text.replace(/^\uFEFF/, ""), timeZone, range);
+  const days = await daysIn(text.replace(/^\uFEFF/, ""), timeZone, range, notice);
   return days.ok ? calendarOf(days.value) : days;
 }
 
-async function daysIn(text: string, timeZone: string | undefined, range: TimeRange): Promise<Parsed<CalendarDays>> {
+async function daysIn(
+  text: string,
+  timeZone: string | undefined,
+  range: TimeRange,
+  notice: Notice,
+): Promise<Parsed<CalendarDays>> {
   if (/^\s*BEGIN:/i.test(text))
-    return (await import("../../src/calendar/icalendar.js")).readICalendar(text, timeZone, range);
+    return (await import("../../src/calendar/icalendar.js")).readICalendar(text, timeZone, range, notice);
   const zone = readTimeZone(timeZone ?? "UTC");
   if (!zone.ok) return zone;
-  const days = readDateList(text, zone.value);
+  const days = readDateList(text, zone.value, notice);
   return days.ok ? parsed({ timeZone: zone.value.name, days: days.value }) : days;
 }

@@ -78,7 +78,7 @@ async function bringUp(
   const begunMs = performance.now();
   const exportable = options.traces === undefined ? ok(undefined) : await checkExporter();
   if (!exportable.ok) return exportable;
-  const calendar = await readStartCalendar(options);
+  const calendar = await readStartCalendar(options, (text) => watcher.onNotice?.(text));
   if (!calendar.ok) return calendar;
   // Restarts change pids, so the connection files must be rewritten.
   let refresh = async (): Promise<void> => undefined;

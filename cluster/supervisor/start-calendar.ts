@@ -13,12 +13,12 @@ import type { StartOptions } from "./options.js";
 const maxAttempts = 10;
 const pauseMs = 300;
 
-export async function readStartCalendar({
-  calendar,
-  timeZone,
-}: StartOptions): Promise<Result<CalendarDays | undefined>> {
+export async function readStartCalendar(
+  { calendar, timeZone }: StartOptions,
+  notice: (text: string) => void,
+): Promise<Result<CalendarDays | undefined>> {
   if (calendar === undefined) return ok(undefined);
-  const read = await readCalendarFile(calendar, timeZone, clusterRange(Date.now()));
+  const read = await readCalendarFile(calendar, timeZone, clusterRange(Date.now()), notice);
   return read.ok ? ok(daysOf(read.value)) : read;
 }
 

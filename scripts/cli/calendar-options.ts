@@ -39,7 +39,7 @@ export async function calendarFor(
     Number.POSITIVE_INFINITY,
   );
   const toMs = traces.reduce((max, { samples }) => Math.max(max, samples.timesMs.at(-1) ?? max), 0) + marginMs;
-  const read = await readCalendarFile(calendar, timeZone, { fromMs, toMs });
+  const read = await readCalendarFile(calendar, timeZone, { fromMs, toMs }, note);
   if (!read.ok) throw new UsageError(read.fault.message);
   if (!read.value.periods.some((period) => period.toMs > fromMs && period.fromMs < toMs))
     note(`${calendar}: no special day falls within the trace, which begins at ${new Date(fromMs).toISOString()}`);

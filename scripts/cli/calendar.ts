@@ -24,7 +24,7 @@ export function addCalendarCommands(program: Command): void {
 }
 
 async function set(file: string, options: CommonOptions & { readonly timeZone?: string }): Promise<void> {
-  const read = await readCalendarFile(file, options.timeZone, clusterRange(Date.now()));
+  const read = await readCalendarFile(file, options.timeZone, clusterRange(Date.now()), note);
   if (!read.ok) throw new UsageError(read.fault.message);
   const { timeZone, days } = daysOf(read.value);
   await withClient(options, (client) => client.admin.setCalendar({ timeZone, days, ...deadlineOf(options) }));

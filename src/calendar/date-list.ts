@@ -1,6 +1,7 @@
 // Reads special days from a list of dates: one per line, or CSV with or without a header.
 // - Without a known header, a line has a date, optionally an end, and optionally a kind, in any order.
 // - A cell that may be the end or the kind is never ignored. If its meaning is unclear, the file is rejected.
+// - Every row or column that is left out, and a header that is not understood, is reported.
 // - Dates such as 3/4/2026 are accepted only if another one in the file shows which number is the month.
 
 import { maxPeriods } from "../forecast/calendar.js";
@@ -10,7 +11,8 @@ import { type CsvRecord, createCsvParser } from "../text/csv.js";
 import { headerCells, layoutOf } from "../text/csv-layout.js";
 import { type Parsed, parsed, parseError } from "../text/parsed.js";
 import { dateText, dateTimeText, dayMs, type TimeZone } from "../text/time-zone.js";
-import { type SpecialDay, spanOf, tooManyDays } from "./days.js";
+import { type Notice, type SpecialDay, spanOf, tooManyDays } from "./days.js";
+import { plainName, Qualifiers } from "./qualifiers.js";
 
 /** Column names without case or punctuation, in the order of preference. */
 const columns = {
@@ -27,9 +29,51 @@ interface Cells {
   readonly kind: string;
 }
 
-const sampleChars = 16_384;
+interface Table {
+  readonly header: readonly string[] | undefined;
+  /** Without a known header, the cells of the line above the first date. */
+  readonly unknownHeader: readonly string[];
+  readonly records: readonly CsvRecord[];
+}
 
-export function readDateList(given: string, zone: TimeZone): Parsed<SpecialDay[]> {
+const sampleChars = 16_384;
+/** Replaces the title of a column that `Qualifiers` reads. */
+const qualifierTitle = "\0";
+
+export function readDateList(given: string, zone: TimeZone, notice: Notice): Parsed<SpecialDay[]> {
+  const table = tableOf(given);
+  if (!table.ok) return table;
+  const { header, unknownHeader, records } = table.value;
+  const qualifiers = new Qualifiers(header ?? [], records.map(headerCells));
+  const rows = records.filter((row) => !qualifiers.excludes(headerCells(row)));
+  if (rows.length === 0 && records.length > 0) return parseError("every row is marked as an ordinary or cancelled day");
+  if (rows.length > maxPeriods) return parseError(tooManyDays);
+  const titles = titlesOf(
+    header?.map((title, at) => (qualifiers.has(at) ? qualifierTitle : title)),
+    rows,
+  );
+  if (!titles.ok) return titles;
+  const days = daysIn(rows, titles.value, qualifiers, zone);
+  if (!days.ok) return days;
+  const guessed = header?.find((title, at) => titles.value?.[at] === "kind" && title !== "kind");
+  if (guessed !== undefined) notice(`the column ${quoted(guessed)} was read as the kind of day`);
+  if (rows.length < records.length)
+    notice(
+      `skipped ${records.length - rows.length} of ${records.length} rows, which are marked as ordinary or cancelled days`,
+    );
+  const ignored = ignoredTitles(titles.value ?? [], rows).map((title) => quoted(title));
+  if (ignored.length > 0)
+    notice(
+      `ignored ${ignored.length === 1 ? "the column" : "the columns"} ${ignored.slice(0, 8).join(", ")}; every row counts as a special day in ${zone.name}`,
+    );
+  if (unknownHeader.length > 1)
+    notice(
+      `the header ${quoted(unknownHeader.join(","))} is not known, so each row was read as a first day, an optional last day and a kind; name the columns Start, End and Kind`,
+    );
+  return days;
+}
+
+function tableOf(given: string): Parsed<Table> {
   const text = given.replace(/^[ \t]*#.*$/gm, "");
   const isHead = (cells: readonly string[]): boolean =>
     cells.some((cell) => isNamed(cell, columns.from)) && !cells.some(isDateLike);
@@ -48,11 +92,21 @@ export function readDateList(given: string, zone: TimeZone): Parsed<SpecialDay[]
   const hasHead =
     headAt >= 0 &&
     records.slice(0, headAt).every(({ cells }) => !cells.some((cell) => momentIn(cell, createTimestampReader())));
-  const rows = records.slice(hasHead ? headAt + 1 : firstAt);
-  if (rows.length > maxPeriods) return parseError(tooManyDays);
-  const titles = titlesOf(hasHead ? records[headAt] : undefined, rows);
-  if (!titles.ok) return titles;
-  const head = titles.value;
+  const start = hasHead ? headAt + 1 : firstAt;
+  const above = records.slice(Math.max(0, start - 1), start).flatMap(headerCells);
+  return parsed({
+    header: hasHead ? above : undefined,
+    unknownHeader: hasHead ? [] : above,
+    records: records.slice(start),
+  });
+}
+
+function daysIn(
+  rows: readonly CsvRecord[],
+  head: readonly string[] | undefined,
+  qualifiers: Qualifiers,
+  zone: TimeZone,
+): Parsed<SpecialDay[]> {
   // A first pass establishes the order of day and month.
   const survey = createTimestampReader();
   for (const row of rows) for (const cell of Object.values(cellsOf(row, head))) momentIn(cell, survey);
@@ -62,16 +116,31 @@ export function readDateList(given: string, zone: TimeZone): Parsed<SpecialDay[]
   const reader = createTimestampReader(survey.order());
   const days: SpecialDay[] = [];
   for (const row of rows) {
-    const day = dayOf(cellsOf(row, head), reader);
-    const span = spanOf(day, zone);
+    const day = qualifiers.extend(dayOf(cellsOf(row, head), reader), headerCells(row));
+    if (!day.ok) return parseError(`line ${row.line}: ${day.why}`);
+    const span = spanOf(day.value, zone);
     if (!span.ok) return parseError(`line ${row.line}: ${span.why}`);
-    days.push({ ...day, kind: span.value.kind });
+    days.push({ ...day.value, kind: span.value.kind });
   }
   return parsed(days);
 }
 
 function isNamed(cell: string, names: readonly string[]): boolean {
-  return names.includes(cell.toLowerCase().replace(/[^a-z]/g, ""));
+  return names.includes(plainName(cell));
+}
+
+/** Named columns with values that are not read. Of several columns for the kind, any may be read. */
+function ignoredTitles(titles: readonly string[], rows: readonly CsvRecord[]): string[] {
+  const preferred = Object.values(columns).map((names) =>
+    names.map((name) => titles.findIndex((title) => isNamed(title, [name]))).find((at) => at >= 0),
+  );
+  return titles.filter(
+    (title, at) =>
+      !["", qualifierTitle].includes(title) &&
+      !preferred.includes(at) &&
+      !isNamed(title, columns.kind) &&
+      rows.some(({ cells }) => cells[at]?.trim()),
+  );
 }
 
 /** Whether the cell is meant as a date, even an invalid one. */
@@ -82,17 +151,22 @@ function isDateLike(cell: string): boolean {
 }
 
 /** The column names, in which a single unknown text column becomes the kind. Undefined without a header. */
-function titlesOf(head: CsvRecord | undefined, rows: readonly CsvRecord[]): Parsed<readonly string[] | undefined> {
-  if (head === undefined) {
+function titlesOf(
+  titles: readonly string[] | undefined,
+  rows: readonly CsvRecord[],
+): Parsed<readonly string[] | undefined> {
+  if (titles === undefined) {
     const unclear = rows.find((row) => !isClear(partsOf(headerCells(row))));
     const remedy = "write a start, an optional end and one kind, or add a header such as Start,End,Kind";
     return unclear === undefined ? parsed(undefined) : parseError(`line ${unclear.line} is ambiguous; ${remedy}`);
   }
-  const titles = headerCells(head);
   const has = (names: readonly string[]): boolean => titles.some((title) => isNamed(title, names));
   const unknownWith = (holds: (cell: string) => boolean): string[] =>
     titles.filter(
-      (title, at) => !isNamed(title, Object.values(columns).flat()) && rows.some(({ cells }) => holds(cells[at] ?? "")),
+      (title, at) =>
+        title !== qualifierTitle &&
+        !isNamed(title, Object.values(columns).flat()) &&
+        rows.some(({ cells }) => holds(cells[at] ?? "")),
     );
   const [dates] = has(columns.to) ? [] : unknownWith(isDateLike);
   if (dates !== undefined) return parseError(`column ${quoted(dates)} holds dates; name it End, or remove it`);

@@ -23,6 +23,9 @@ export interface CalendarDays {
   readonly days: readonly SpecialDay[];
 }
 
+/** Receives a message about a part of a file that was left out or had to be guessed. */
+export type Notice = (text: string) => void;
+
 const defaultKind = "special";
 export const tooManyDays = `the calendar has more than ${maxPeriods} special days; remove past or distant ones`;
 

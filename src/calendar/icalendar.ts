@@ -1,5 +1,6 @@
 // Reads special days from the events of an iCalendar file (RFC 5545). Import it dynamically, because ical.js is large.
 // - The kind of an event is its first category, or else its title.
+// - Events that a holiday feed marks as observances are working days, and are skipped with a notice.
 // - All-day events, and times without a zone, are in the calendar's time zone.
 // - A yearly or monthly rule needs no end: it is expanded for the requested range.
 
@@ -13,6 +14,7 @@ import {
   kindOf,
   type Moment,
   momentOf,
+  type Notice,
   readTimeZone,
   type SpecialDay,
   tooManyDays,
@@ -24,6 +26,9 @@ export interface TimeRange {
   readonly fromMs: number;
   readonly toMs: number;
 }
+
+const ruleParts =
+  /^(?:freq|until|count|interval|wkst|by(?:second|minute|hour|day|monthday|yearday|month|setpos)|x-.*)$/i;
 
 type ToInstant = (localMs: number) => number;
 
@@ -41,7 +46,12 @@ interface EventTime extends Moment {
 }
 
 /** Without `timeZone`, the zone that the file names for its days applies, or else UTC. */
-export function readICalendar(text: string, timeZone: string | undefined, range: TimeRange): Parsed<CalendarDays> {
+export function readICalendar(
+  text: string,
+  timeZone: string | undefined,
+  range: TimeRange,
+  notice?: Notice,
+): Parsed<CalendarDays> {
   let where = "not a valid iCalendar file";
   let remedy = "; export it again";
   // ical.js reports errors by exceptions, and parses values only when they are read.
@@ -64,6 +74,11 @@ export function readICalendar(text: string, timeZone: string | undefined, range:
       for (const day of daysOfEvent(source, event, changed))
         if (days.push(day) > maxPeriods) return parseError(`${where}: ${tooManyDays}`);
     }
+    const observances = events.filter(isObservance).map((event) => quoted(textOf(event, "summary")));
+    if (observances.length > 0)
+      notice?.(
+        `skipped ${observances.length} of ${events.length} events, which are marked as observances, such as ${[...new Set(observances)].slice(0, 3).join(", ")}; add CATEGORIES to an event to keep it`,
+      );
     return parsed({ timeZone: zone.value.name, days });
   } catch (error) {
     return parseError(`${where}: ${(error instanceof Error ? error.message : String(error)).slice(0, 240)}${remedy}`);
@@ -72,12 +87,27 @@ export function readICalendar(text: string, timeZone: string | undefined, range:
 
 function rootsOf(text: string): ICAL.Component[] {
   if (!/END:VCALENDAR\s*$/i.test(text.slice(-1024))) throw new Error("it does not end with END:VCALENDAR");
-  // Editors leave spaces at the ends of lines, where they matter only before a continuation.
-  const lines = text.trim().split(/\r\n|\n|\r/);
-  const jcal: unknown[] = ICAL.parse(
-    lines.map((line, at) => (/^[ \t]/.test(lines[at + 1] ?? "") ? line : line.trimEnd())).join("\r\n"),
-  );
+  const jcal: unknown[] = ICAL.parse(repairedLines(text).join("\r\n"));
   return (typeof jcal[0] === "string" ? [jcal] : jcal).filter(Array.isArray).map((root) => new ICAL.Component(root));
+}
+
+/** Unfolds the lines and removes the harmless defects of public feeds: stray spaces, empty values, unfolded text. */
+function repairedLines(text: string): string[] {
+  const lines: string[] = [];
+  for (const given of text
+    .trim()
+    .replace(/(?:\r\n|\n|\r)[ \t]/g, "")
+    .split(/\r\n|\n|\r/)) {
+    const line = given.trimEnd();
+    const isEmpty = /^(?:[\w-]+(?:;[^:]*)?:)?$/.test(line);
+    const continuesText =
+      !/^[\w-]+(?::|;[\w-]+=)/.test(line) && /^(?:DESCRIPTION|LOCATION|X-)/i.test(lines.at(-1) ?? "");
+    if (isEmpty || continuesText) continue;
+    lines.push(
+      /^RRULE:/i.test(line) ? line.toUpperCase().replace(/\s/g, "").split(";").filter(Boolean).join(";") : line,
+    );
+  }
+  return lines;
 }
 
 function textOf(component: ICAL.Component, name: string): string {
@@ -86,7 +116,9 @@ function textOf(component: ICAL.Component, name: string): string {
 
 /** `changed` holds the events that replace one occurrence of a recurring event. */
 function* daysOfEvent(source: Source, event: ICAL.Component, changed: readonly ICAL.Component[]): Iterable<SpecialDay> {
-  if (textOf(event, "status").toUpperCase() === "CANCELLED") return;
+  if (event.hasProperty("exrule") || event.getFirstProperty("recurrence-id")?.getFirstParameter("range"))
+    throw new Error("EXRULE and RANGE are not supported; list the dates instead");
+  if (textOf(event, "status").toUpperCase() === "CANCELLED" || isObservance(event)) return;
   const [start] = timesOf(source, event, "dtstart");
   if (start === undefined) throw new Error("it has no DTSTART; add one, or remove the event");
   const isMidnight = start.localMs % dayMs === 0;
@@ -110,6 +142,14 @@ function* daysOfEvent(source: Source, event: ICAL.Component, changed: readonly I
     if (isAllDay) yield { from: dateText(localMs), to: dateText(localMs + Math.max(dayMs, lengthMs) - 1), kind };
     else yield { from: `${dateTimeText(atMs)}Z`, to: `${dateTimeText(atMs + lengthMs)}Z`, kind };
   }
+}
+
+/** In other languages than English, Google's observances are recognised by their hint on how to hide them. */
+function isObservance(event: ICAL.Component): boolean {
+  const [label = "", hint = ""] = textOf(event, "description").split("\n");
+  const isHolidayFeed = /^\d{8}_\w+@google\.com$/.test(textOf(event, "uid"));
+  const isMarked = /^observance(?: in .*)?$/i.test(label.trim()) || (isHolidayFeed && hint.includes("Google"));
+  return isMarked && !event.hasProperty("categories");
 }
 
 function isOutlookDay(event: ICAL.Component): boolean {
@@ -163,7 +203,14 @@ function* occurrencesOf(
 function rulesOf(component: ICAL.Component): ICAL.Recur[] {
   return component
     .getAllProperties("rrule")
-    .map((property) => property.getFirstValue())
+    .map((property) => {
+      const unknown = Object.keys(property.toJSON()[3]).find((name) => !ruleParts.test(name));
+      if (unknown !== undefined)
+        throw new Error(
+          `its RRULE has ${quoted(unknown.toUpperCase())}, which is not supported; list the dates instead`,
+        );
+      return property.getFirstValue();
+    })
     .filter((rule) => rule instanceof ICAL.Recur);
 }
 

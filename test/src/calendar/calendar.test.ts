@@ -21,6 +21,12 @@ async function read(text: string, timeZone?: string): Promise<string> {
     .join(", ");
 }
 
+async function noticesOf(text: string): Promise<string> {
+  const notices: string[] = [];
+  assert.ok((await readCalendarText(text, undefined, range, (notice) => notices.push(notice))).ok);
+  return notices.join("\n");
+}
+
 const ics = (...lines: string[]): string =>
   ["BEGIN:VCALENDAR", "VERSION:2.0", ...lines, "END:VCALENDAR", ""].join("\r\n");
 const event = (...lines: string[]): string => ["BEGIN:VEVENT", "UID:1", ...lines, "END:VEVENT"].join("\r\n");
@@ -47,12 +53,30 @@ describe("a list of dates", () => {
     "with a range in words": "2026-12-24 eve\n2026-12-25 to 2026-12-26 holiday\n",
     "with a range with a dash": "24.12.2026;eve\n25.12.2026 - 26.12.2026;holiday\n",
     "with an unknown name for the kind": "Date,Last date,Description\n2026-12-24,,eve\n2026-12-25,2026-12-26,holiday\n",
+    "with Prophet's windows":
+      ",holiday,ds,lower_window,upper_window\n0,eve,2026-12-24,NA,0\n1,holiday,2026-12-26,-1.0,0\n",
+    "with days after": "holiday,ds,upper_window\neve,2026-12-24,0\nholiday,2026-12-25,1\n",
+    "with a length": "Date,Days,Name\n2026-12-24,1,eve\n2026-12-25,2,holiday\n",
+    "with a flag":
+      "date,is_holiday,note\n2026-12-23,False,\n2026-12-24,True,eve\n2026-12-25,True,holiday\n2026-12-26,True,holiday",
+    "with a status":
+      "from,to,kind,status\n2026-12-23,,x,Cancelled\n2026-12-24,,eve,\n2026-12-25,2026-12-26,holiday,Confirmed",
+    "with whole days that have times":
+      "Name,Start,End,All day\neve,2026-12-24 08:00,,yes\nholiday,2026-12-25T08:00,2026-12-27T00:00,yes",
     "from Outlook":
       '"Subject","Start Date","Start Time","End Date","End Time"\n"eve","12/24/2026","12:00:00 AM","12/25/2026","12:00:00 AM"\n"holiday","12/25/2026","12:00:00 AM","12/27/2026","12:00:00 AM"\n',
   }))
     it(`is read ${form}`, async () => {
       assert.equal(await read(text, "Europe/Oslo"), "2026-12-24 eve, 2026-12-25 holiday, 2026-12-26 holiday");
     });
+
+  it("reports what it leaves out or guesses", async () => {
+    assert.equal(await noticesOf(",holiday,ds,lower_window\n0,sale,2026-11-27,-1"), "");
+    assert.match(await noticesOf("date,name,country\n2026-12-25,Yule,NO"), /ignored the column "country"/);
+    assert.match(await noticesOf("date,country\n2026-12-25,Norway"), /"country" was read as the kind/);
+    assert.match(await noticesOf("date,holiday\n2026-12-23,0\n2026-12-25,1"), /skipped 1 of 2 rows/);
+    assert.match(await noticesOf("Actual,Observed\n2027-12-25,2027-12-27"), /header "Actual,Observed" is not known/);
+  });
 
   it("has local days, even of 23 hours or without a midnight", async () => {
     for (const [date, zone, fromMs] of [
@@ -144,6 +168,33 @@ describe("an iCalendar file", () => {
     assert.equal(await read(ics(event("DTSTART:20261225T000000", "SUMMARY:x"))), "2026-12-25 x");
   });
 
+  it("may have empty values and unfolded text", async () => {
+    const lines = ["DTSTART:20270101", "DTEND:20270101", "RRULE:", "EXDATE;VALUE=DATE:", "DESCRIPTION:a", "b; c"];
+    assert.equal(await read(ics(event(...lines, "SUMMARY:x"))), "2027-01-01 x");
+  });
+
+  it("has its observances skipped, unless they have a category", async () => {
+    const feed = ics(
+      event("DTSTART:20260214", "SUMMARY:Valentine", "DESCRIPTION:Observance\\nTo hide observances"),
+      event("DTSTART:20261127", "DESCRIPTION:Observance", "CATEGORIES:sale"),
+      event("DTSTART:20261225", "SUMMARY:Yule", "DESCRIPTION:Public holiday"),
+    );
+    assert.equal(await read(feed), "2026-11-27 sale, 2026-12-25 Yule");
+    assert.match(await noticesOf(feed), /skipped 1 of 3 events.*"Valentine"/);
+  });
+
+  for (const [rule, dates] of Object.entries({
+    "YEARLY;BYMONTH=6,12;BYMONTHDAY=-1;COUNT=4": "2026-06-30 2026-12-31 2027-06-30",
+    "YEARLY;BYDAY=20MO": "2026-05-18 2027-05-17 2028-05-15",
+    "YEARLY;BYYEARDAY=-307": "2026-02-28 2027-02-28 2028-02-29",
+    "MONTHLY;BYMONTHDAY=28,29,30;BYSETPOS=-1;COUNT=3": "2026-01-30 2026-02-28",
+    "WEEKLY;INTERVAL=2;BYDAY=SU,MO;WKST=SU;COUNT=3": "2026-01-18 2026-01-19",
+    "weekly;interval=2;byday=SU, MO;count=3;": "2026-01-11 2026-01-19",
+  }))
+    it(`repeats an event ${rule}`, async () => {
+      assert.equal((await read(repeating(`FREQ=${rule}`))).replace(/ x,?/g, ""), `2026-01-05 ${dates}`);
+    });
+
   it("has its rules expanded within the range, with exceptions", async () => {
     const yearly = event(
       "DTSTART;VALUE=DATE:19701126",
@@ -196,7 +247,10 @@ describe("a malformed calendar", () => {
     ["an endless daily rule", repeating("FREQ=DAILY"), /without an end; add UNTIL or COUNT/],
     ["a rule for every second", repeating("FREQ=SECONDLY;COUNT=999999999"), /must have FREQ=DAILY/],
     ["a time without an end", ics(event("DTSTART:20260105T090000")), /no length; add a DTEND/],
-    ["a position among days of the month", repeating("FREQ=MONTHLY;BYMONTHDAY=28,29,30;BYSETPOS=-1"), /not supported/],
+    ["a lunar rule", repeating("RSCALE=CHINESE;FREQ=YEARLY"), /"RSCALE", which is not supported/],
+    ["a rule for exceptions", ics(event("DTSTART:20260105", "EXRULE:FREQ=YEARLY")), /EXRULE and RANGE are not/],
+    ["a window that is no number", "ds,upper_window\n2026-01-05,1.5", /line 2: "1.5" is not a valid number of days/],
+    ["only ordinary days", "date,is_holiday\n2026-01-05,0", /every row is marked/],
     ["a week number", repeating("FREQ=YEARLY;BYWEEKNO=20;BYDAY=MO"), /not supported; list the dates/],
     ["a huge interval", repeating("FREQ=DAILY;INTERVAL=999999999;COUNT=2"), /INTERVAL above 1000/],
     ["a rule that never matches", repeating(never), /takes too long to expand; correct it/],
