@@ -19,6 +19,16 @@ export interface SpecialCalendar {
 export const maxPeriods = 2000;
 export const maxKindLength = 64;
 
+/** The shortest local day, when the clocks go forward. */
+const minDayMs = 23 * 3_600_000;
+const commercialKind =
+  /(?<![a-z])(?:sales?|black.?friday|cyber|prime.?day|promo|promotion|campaign|launch|release)(?![a-z])/i;
+
+/** Feeds name each holiday differently, so every whole day counts as one unless its kind names a commercial event. */
+export function isHoliday({ kind, fromMs, toMs }: SpecialPeriod): boolean {
+  return toMs - fromMs >= minDayMs && !commercialKind.test(kind);
+}
+
 export class CalendarIndex {
   /** Undefined if this machine's time zone database lacks the zone. The periods are valid nonetheless. */
   private readonly zone: TimeZone | undefined;

@@ -35,6 +35,7 @@ import { quantileCount } from "./quantiles.js";
 import { bandWidth, ceilingOf, clueAt, issueForecast, roundRow, rowWidth, weightsOf, writeRow } from "./rows.js";
 import type { SeriesState } from "./series-state.js";
 import { compileShape, type SeriesShape, type Shape } from "./shape.js";
+import { removeSpikeEchoes } from "./spike-echo.js";
 import { carveUsualPattern, fitUsualPattern, UsualOutlook, type UsualPattern } from "./usual-pattern.js";
 
 export type { SeriesRecord } from "./accuracy.js";
@@ -176,10 +177,11 @@ export function forecast(state: SeriesState): SeriesForecast {
     writeRow(state, step, steps, (step - 1) * quantileCount);
     boundMedian(bounds, steps, (step - 1) * quantileCount);
     outlook?.correct(steps, (step - 1) * quantileCount, step);
-    if (isCounting) roundRow(steps, (step - 1) * quantileCount);
   }
   max.set(state.rows.subarray(shape.maxTarget * quantileCount));
   outlook?.correct(max, 0, 0);
+  removeSpikeEchoes(state.past, steps, max);
+  if (isCounting) for (let from = 0; from < steps.length; from += quantileCount) roundRow(steps, from);
   return { origin: lastSlot(state.history), steps, max, weights: weightsOf(state) };
 }
 

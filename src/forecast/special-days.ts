@@ -1,12 +1,13 @@
 // Applies a calendar of special days to one series.
 // - The series learns the usual load in place of a special day's, so neither its seasons nor the next day are affected.
 // - A special day is forecast from the latest days of its kind, at the same time of day.
-// - Without such a day the forecast is a guess: the usual load with a wide interval.
+// - Without such a day the forecast is a guess, whose upper quantiles cover the usual load. The median of a holiday
+//   then comes from the latest other holidays, and that of any other period is the usual one.
 // - After the clocks change, the upper quantiles cover a load that follows either local time or UTC.
 
 import { lazily } from "../kernel/lazily.js";
 import { dayMs } from "../text/time-zone.js";
-import type { CalendarIndex, SpecialPeriod } from "./calendar.js";
+import { type CalendarIndex, isHoliday, type SpecialPeriod } from "./calendar.js";
 import { type History, lastSlot, valueAt } from "./history.js";
 import { medianIndex, quantileCount, repairRow } from "./quantiles.js";
 import type { SeriesForecast } from "./series.js";
@@ -24,6 +25,7 @@ type ValueAt = (slot: number) => number;
 /** The load of one special period. */
 interface Observed {
   readonly kind: string;
+  readonly isHoliday: boolean;
   readonly noonMs: number;
   readonly first: number;
   /** The mean load of the week before. */
@@ -31,6 +33,14 @@ interface Observed {
   readonly actual: Float32Array;
   /** What the series learned instead. */
   readonly usual: Float32Array;
+}
+
+/** One slot of an earlier period. */
+interface Precedent {
+  readonly actual: number;
+  readonly usual: number;
+  /** Whether the period is of the kind being forecast. */
+  readonly isOwn: boolean;
 }
 
 /** The usual load is the median of this many weeks, or days in the first week. */
@@ -145,6 +155,7 @@ export class SpecialDays {
     const length = Math.ceil((period.toMs - startMs) / slotMs) - first;
     const day: Observed = {
       kind: period.kind.toLowerCase(),
+      isHoliday: isHoliday(period),
       noonMs: calendar.noonOf(period),
       first,
       level: this.levelBefore(learned, first),
@@ -207,8 +218,8 @@ export class SpecialDays {
     const floor = floorShare * level;
     const usual = row[medianIndex] ?? 0;
     const earlier = this.earlierAt(period, slot, level);
-    const isKnown = earlier.length > 0;
-    const expected = isKnown ? medianOf(earlier.map(({ actual }) => actual)) : usual;
+    const isKnown = earlier.some(({ isOwn }) => isOwn);
+    const expected = earlier.length > 0 ? medianOf(earlier.map(({ actual }) => actual)) : usual;
     const centre = expected * (today === undefined ? 1 : this.surpriseOf(period, today, origin));
     // The load may depend only on the kind of day, or be a multiple of that weekday's usual load.
     const candidates = earlier.flatMap((day) => [
@@ -229,19 +240,22 @@ export class SpecialDays {
     return isKnown;
   }
 
-  /** The load at this time of day in the latest earlier periods of the same kind, scaled to the present `level`. */
-  private earlierAt(period: SpecialPeriod, slot: number, level: number): { actual: number; usual: number }[] {
+  /** This time of day in the latest periods of the same kind, or else other holidays, scaled to the present `level`. */
+  private earlierAt(period: SpecialPeriod, slot: number, level: number): Precedent[] {
     const [kind, noonMs] = [period.kind.toLowerCase(), this.grid.calendar.noonOf(period)];
-    const found: { actual: number; usual: number }[] = [];
+    const borrows = isHoliday(period);
+    const found: Precedent[] = [];
     for (const day of this.observed.values()) {
-      if (day.kind !== kind || day.noonMs >= noonMs) continue;
+      const isOwn = day.kind === kind;
+      if (!(isOwn || (borrows && day.isHoliday)) || day.noonMs >= noonMs) continue;
       const at = slot - Math.round((noonMs - day.noonMs) / this.grid.slotMs) - day.first;
       const [actual = Number.NaN, usual = 0] = [day.actual[at], day.usual[at]];
       // A series that had no load before that day says nothing about the present one.
       if (actual >= 0 && day.level > 0)
-        found.push({ actual: (actual * level) / day.level, usual: (usual * level) / day.level });
+        found.push({ actual: (actual * level) / day.level, usual: (usual * level) / day.level, isOwn });
     }
-    return found.slice(-daysConsulted);
+    const own = found.filter(({ isOwn }) => isOwn);
+    return (own.length > 0 ? own : found).slice(-daysConsulted);
   }
 
   /** The ratio of the period's latest load to what was expected of it. */

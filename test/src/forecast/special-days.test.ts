@@ -36,6 +36,15 @@ describe("forecasts with a calendar", () => {
     assert.equal(series.midday(36).guess, "specialDay");
   });
 
+  it("borrow from other holidays for a new one, but neither from a sale nor for one", () => {
+    const names = { 15: "Ascension", 22: "Whit Monday", 23: "sale", 24: "sale", 29: "Midsummer", 31: "Black Friday" };
+    const days = Object.entries(names).map(([day, kind]) => [Number(day), kind] as const);
+    const series = new Hourly(office({ 15: 150, 22: 150, 23: 3000, 24: 3000, 29: 150 }), days);
+    const { load, median, high, guess } = series.midday(29);
+    assert.ok(Math.abs(median / load - 1) < 0.15 && high > 950 && guess === "specialDay", `${median}, ${high}`);
+    assert.ok(series.midday(31).median > 900);
+  });
+
   it("keep even a majority of special Mondays out of the weekly pattern", () => {
     const load = office({ 14: 100, 21: 100, 28: 100 });
     assert.ok(new Hourly(load, undefined).midday(35).median < 500);

@@ -15,11 +15,11 @@ function officeLoad(day: number, hour: number, isHoliday = false): number {
 }
 
 /** Returns a function that forecasts at ascending times, and averages the hours `from` to `to` of that day. */
-function hourly(loadAt: (day: number, hour: number) => number, seed: number, noise: number) {
+function hourly(loadAt: (day: number, hour: number) => number, seed: number, noise: number, days = ordinaryDays) {
   const random = seededRandom(seed);
   const valueAt = (slot: number): number =>
     loadAt(Math.floor(slot / 24), slot % 24) * (1 + noise * (2 * random.next() - 1));
-  let next = 24 * ordinaryDays;
+  let next = 24 * days;
   const history = Array.from({ length: next }, (_, slot) => valueAt(slot));
   const series = rebuildSeries({ intervalMs: 3_600_000, horizonSteps: 12 }, 0, history);
   return (day: number, hour: number, from: number, to: number) => {
@@ -59,6 +59,19 @@ describe("forecasts around unusual days", () => {
     for (const day of [ordinaryDays + 2, ordinaryDays + 8]) {
       const after = at(day, 6, 10, 11);
       assert.ok(after.median < 2 * after.load && after.median > after.load / 2, `day ${day}: ${JSON.stringify(after)}`);
+    }
+  });
+
+  it("do not repeat a spike in the first weeks, before the weekly pattern is established", () => {
+    for (const spikeDay of [3, 9, 16, 21]) {
+      const load = (day: number, hour: number): number =>
+        officeLoad(day, hour) * (day === spikeDay && hour === 10 ? 10 : 1);
+      const at = hourly(load, spikeDay, 0.1, spikeDay);
+      for (const day of [spikeDay + 1, spikeDay + 7])
+        for (const hour of [4, 9]) {
+          const after = at(day, hour, 10, 10);
+          assert.ok(after.median < 1.5 * after.load, `day ${day}, hour ${hour}: ${JSON.stringify(after)}`);
+        }
     }
   });
 
