@@ -7,6 +7,7 @@ import type { Loads } from "../../src/plan/loads.js";
 import { quietForecaster, type SeriesNews } from "../../src/protocol/forecast.js";
 import { createForecastCache } from "../forecaster/forecast-cache.js";
 import { buildLoadForecast, type LoadForecast, type Steps } from "../leader/planner/load-forecast.js";
+import { createDaySource } from "./day-source.js";
 import type { Demand } from "./demand.js";
 import { type Mix, rateOf } from "./mix.js";
 import { firstStepOf, forecastSteps, type RecordedForecasts } from "./recorded-forecasts.js";
@@ -38,6 +39,7 @@ export function createForecastSource(
   const recent = demand.lanes.map(() => new Float32Array(1));
   const ids = demand.lanes.map((_, lane) => lane + 1);
   const noForecast = new Float32Array(forecastSteps * quantileCount);
+  const day = recordedForecasts && createDaySource(demand, earlierSlots * demand.intervalMs);
   let publishedSlot = -1;
   let publishedTotal: ForecastInterval | undefined;
 
@@ -100,7 +102,7 @@ export function createForecastSource(
         policy,
         wallMs,
       );
-      return loadForecast.loads;
+      return { ...loadForecast.loads, day: () => day?.(wallMs) };
     },
     total(nowMs) {
       const slot = Math.floor(nowMs / demand.intervalMs);

@@ -3,7 +3,7 @@
 // - Fragments have no forecasts of their own: a share of a series gets that share of its forecast.
 // - Lane forecasts are evaluated by the leader's production code.
 
-import type { Held, Loads } from "../../src/plan/loads.js";
+import type { DayLoads, Held, Loads } from "../../src/plan/loads.js";
 import type { DemandPart } from "./demand.js";
 
 export interface Mix {
@@ -92,6 +92,7 @@ export function mixLoads(lanes: Loads, mixes: readonly Mix[]): Loads {
     },
     addStep: (at, step, share, into) => addSteps([{ fragment: at, share }], step, into),
     addSteps,
+    day: () => mixDay(lanes.day?.(), mixes),
     summarise(at, tail, mean, upper) {
       mean.fill(0);
       upper.fill(0);
@@ -108,12 +109,22 @@ export function mixLoads(lanes: Loads, mixes: readonly Mix[]): Loads {
   };
 }
 
+function mixDay(lanes: DayLoads | undefined, mixes: readonly Mix[]): DayLoads | undefined {
+  if (lanes === undefined) return undefined;
+  const { steps } = lanes;
+  const loads = new Float32Array(mixes.length * steps);
+  for (const [fragment, mix] of mixes.entries())
+    for (const [at, lane] of mix.lanes.entries())
+      add(lanes.loads.subarray(lane * steps, (lane + 1) * steps), mix.scales[at] ?? 0, loads, fragment * steps);
+  return { ...lanes, loads };
+}
+
 function sumOver({ lanes, scales }: Mix, value: (lane: number) => number): number {
   let sum = 0;
   for (let at = 0; at < lanes.length; at++) sum += (scales[at] ?? 0) * value(lanes[at] ?? 0);
   return sum;
 }
 
-function add(from: Float64Array, share: number, into: Float32Array | Float64Array, to: number): void {
+function add(from: Float32Array | Float64Array, share: number, into: Float32Array | Float64Array, to: number): void {
   for (let at = 0; at < from.length; at++) into[to + at] = (into[to + at] ?? 0) + share * (from[at] ?? 0);
 }

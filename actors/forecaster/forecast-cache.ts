@@ -2,6 +2,7 @@
 // - An older forecast never replaces a newer one.
 // - Entries expire unless refreshed, and their number is bounded.
 
+import type { DayAhead } from "../../src/forecast/day-ahead.js";
 import { drawPaths, type SeriesPaths } from "../../src/forecast/paths.js";
 import { pathCount, putCells } from "../../src/forecast/ranks.js";
 import { type SeriesKey, seriesKey } from "../../src/load/aggregator.js";
@@ -14,6 +15,8 @@ export interface CachedForecast {
   models: readonly string[];
   readonly cells: Uint8Array;
   heardAtMs: number;
+  /** The latest that any forecast of the series has carried. */
+  dayAhead?: DayAhead | undefined;
   /** Sample paths, generated on first use and invalidated by the next forecast. */
   paths: SeriesPaths | undefined;
 }
@@ -74,6 +77,7 @@ export function createForecastCache(maxSeries: number): ForecastCache {
     }
     if (news.origin < posted.news.origin) return;
     posted.news = news;
+    posted.dayAhead = news.dayAhead ?? posted.dayAhead;
     posted.models = models;
     posted.heardAtMs = nowMs;
     posted.paths = undefined;

@@ -13,6 +13,7 @@ import { none } from "../../src/kernel/effect.js";
 import { subjects } from "../../src/names/subjects.js";
 import type { ForecastNews, RecordNews, SeriesNews } from "../../src/protocol/forecast.js";
 import { encodeNews } from "../../src/protocol/forecast-codec.js";
+import { dayAheadOf, slotsPerStep } from "./day-ahead.js";
 import { declaredIn, profilesOf } from "./profiles.js";
 import type { Entry, ForecasterState, Lane } from "./state.js";
 import { stateNews } from "./status.js";
@@ -21,6 +22,7 @@ export const newsPerMessage = 48;
 const recentSlots = 48;
 /** Interval, in slots, at which the complete history of quantile ranks is published instead of only the newest. */
 const ringEverySlots = 30;
+const dayAheadEverySlots = 2 * slotsPerStep;
 
 /** Queues the series' current forecast for publication. */
 export function publishForecast(state: ForecasterState, entry: Entry, lane: Lane, series: SeriesState): void {
@@ -33,6 +35,7 @@ export function publishForecast(state: ForecasterState, entry: Entry, lane: Lane
   const profiles = addDeclaredDemand(state, entry, lane, origin, steps, max);
   noteForecast(lane.ranks, origin, steps);
   const whole = !lane.said || (origin + entry.fragment) % ringEverySlots === 0;
+  const isDayDue = lane.horizon.name === "long" && (!lane.said || (origin + entry.fragment) % dayAheadEverySlots === 0);
   lane.said = true;
   state.outgoing.push({
     fragment: entry.fragment,
@@ -47,6 +50,7 @@ export function publishForecast(state: ForecasterState, entry: Entry, lane: Lane
     weights: weights.map(({ weight }) => weight),
     record: recordNews(series),
     profiles,
+    dayAhead: isDayDue ? dayAheadOf(state, entry, lane, series.history) : undefined,
   } satisfies SeriesNews);
 }
 

@@ -15,7 +15,8 @@ import { rejected } from "../../src/kernel/rejected.js";
 import { areNeighbours, isReshaping } from "../../src/ledger/fold.js";
 import type { Move } from "../../src/ledger/move.js";
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
-import { type NodeId, partitionOfFragment } from "../../src/names/subjects.js";
+import { isHotTail } from "../../src/load/key-trend.js";
+import { partitionOfFragment } from "../../src/names/subjects.js";
 import { type Advice, advise, cautiousAdvice } from "../../src/plan/advise.js";
 import { capacityUncertainty } from "../../src/plan/capacities.js";
 import type { PendingMove, PlanFragment, PlanNode } from "../../src/plan/load-model.js";
@@ -24,10 +25,12 @@ import { RelativeSpeeds } from "../../src/plan/relative-speeds.js";
 import { decodeNews } from "../../src/protocol/forecast-codec.js";
 import { createForecastCache } from "../forecaster/forecast-cache.js";
 import { capacityOf, capacityReports, isFull } from "./capacity.js";
+import { DiskRoom } from "./disk-room.js";
 import type { Draft } from "./draft.js";
 import { isResizing } from "./moves/settling.js";
 import { withMeasuredMoveTimes } from "./planner/copy-times.js";
 import { CpuLimitWatch } from "./planner/cpu-limits.js";
+import { buildDayLoads } from "./planner/day-loads.js";
 import { updateDemands } from "./planner/demands.js";
 import { evaluateMoves } from "./planner/evaluation.js";
 import { beginActions, plannerName } from "./planner/execute.js";
@@ -42,6 +45,8 @@ import type { LeaderState, PlannerMemory, Round } from "./state.js";
 
 /** Time after an election for all nodes to report their replicas. */
 const settledMs = 5000;
+/** The period over which demand is averaged. */
+const afterResizeMs = 30_000;
 const keepForecastsMs = 3 * 3_600_000;
 /** Below this utilization, primaries are balanced by number rather than by load. */
 const idleUtilization = 0.05;
@@ -117,15 +122,24 @@ export function planAhead(state: LeaderState, draft: Draft, context: Context): v
   // Until a full interval of load has been observed, only rebalance, unless a node is saturated.
   const isEarly = input.loadForecast.series === 0 && !input.input.nodes.some(({ isSaturated }) => isSaturated);
   const planWith = isEarly ? planBalance : planRound;
-  const hasJustJoined = (node: NodeId): boolean =>
-    context.nowMs - (state.sessions.get(node)?.sinceMs ?? Number.NEGATIVE_INFINITY) < settledMs;
-  const round = { nowMs: context.nowMs, isResizing: isResizing(draft.view, hasJustJoined) };
+  const round = { nowMs: context.nowMs, isResizing: isResizingNow(state, draft.view, context) };
   const plan = planner.cpuLimits.isSettled(context.nowMs)
     ? withPeakTenants(state, draft.view, planner.imbalances.plan(planWith, input.input, policy, round))
     : { ...planWith(input.input, policy), actions: [] };
   planner.last = { ...input, plan, policy };
   evaluateMoves(state, draft, planner.last, context);
   if (policy.mode === "reactive" || policy.mode === "predictive") beginActions(state, draft, plan, context);
+}
+
+function isResizingNow({ sessions }: LeaderState, view: ClusterView, { nowMs }: Context): boolean {
+  return isResizing(view, (node) => nowMs - (sessions.get(node)?.sinceMs ?? Number.NEGATIVE_INFINITY) < settledMs);
+}
+
+/** The next day changes slowly, so it is planned once per slot of the long horizon, and while forecasts cause actions. */
+function isDayDue({ last, slotMs }: PlannerMemory, wallMs: number): boolean {
+  const slotOf = (atMs: number): number => Math.floor(atMs / (slotMs.at(-1) ?? 1));
+  if (last === undefined || slotOf(last.plan.atMs) !== slotOf(wallMs)) return true;
+  return last.plan.actions.some(({ cause }) => cause === "forecast");
 }
 
 function bytesOf({ sessions }: LeaderState, { fragments }: ClusterView, id: number): number {
@@ -170,13 +184,26 @@ function inputOf(
     next: splitOff(view),
   };
   for (const fragment of planner.mixes.keys()) if (!view.fragments.has(fragment)) planner.mixes.delete(fragment);
+  const { loads } = loadForecast;
+  const day = () => buildDayLoads(planner.forecastCache, ids, loads, context.wallMs, workload);
+  const hasJustResized = view.pastMoves.some(
+    ({ cause, endedMs }) => (cause === "join" || cause === "drain") && context.wallMs - endedMs < afterResizeMs,
+  );
+  const isSettled = !hasJustResized && !isResizingNow(state, view, context);
+  const disks = new DiskRoom(state, { view });
   const input: PlanInput = {
     nowMs: context.wallMs,
     grid: { endsMs: steps.endsMs },
     nodes: nodesOf(state, view, workload, context.wallMs - policy.coolDownMs),
     fragments: ids.flatMap((id) => fragmentOf(state, view, view.fragments.get(id), history, workload !== undefined)),
     moves: [...view.moves.values()].map(pendingMove),
-    loads: loadForecast.loads,
+    loads: isDayDue(planner, context.wallMs) && isSettled ? { ...loads, day } : loads,
+    mayCopy(id, from, to) {
+      // A resize distorts the measured load, and evens it out by itself.
+      if (!isSettled && workload !== undefined) return false;
+      const fragment = view.fragments.get(id);
+      return fragment !== undefined && disks.fits(to, fragment, "planned", from);
+    },
     isMeasured: workload !== undefined,
   };
   return { input, loadForecast };
@@ -198,6 +225,8 @@ function nodesOf(state: LeaderState, view: ClusterView, workload: Workload | und
     isOpen: liveness === "up" && !draining && takesWork(state.sessions.get(id)) && !isFull(state, id, 0),
     isSaturated:
       bottlenecks.get(id) === "cpu" || state.sessions.get(id)?.signals?.saturation?.disk?.exhaustedBy === "reads",
+    exhaustedMachine:
+      workload && bottlenecks.get(id) === "machine" ? state.sessions.get(id)?.power?.machine : undefined,
     lastTransfer: workload === undefined ? undefined : transfers.get(id),
   }));
 }
@@ -225,7 +254,7 @@ function fragmentOf(
       places: [primary, ...alive.filter((node) => node !== primary)],
       bytes: status?.bytes ?? 0,
       isBusy: activatedEpoch !== epoch || ready.length !== replicas.length || isReshaping(view, id),
-      isSplittable: (status?.rows ?? 2) > 1,
+      isSplittable: (status?.rows ?? 2) > 1 && !isHotTail(status?.tail, mix),
       ...(mix === undefined ? {} : { spreadShare: mix.spread, writeShare: mix.writes }),
       ...(demand === undefined || demand.work === 0
         ? {}

@@ -6,7 +6,8 @@
 // - Handovers come first, because they copy no data.
 
 import type { PlanBuilder } from "./builder.js";
-import { bytesOf, capacityOf, changesBy, type LoadModel, mayTakeLoad } from "./load-model.js";
+import { bytesOf, capacityOf, type LoadModel, mayTakeLoad } from "./load-model.js";
+import { isClearlyAbove, reliefOf } from "./noise.js";
 import { handOversOf, type Option } from "./options.js";
 import { busiestFragments, meanUtilization, transferLoad, worsensForecast } from "./reactive.js";
 import { emptiestFirst, findMove, isReversal, utilization } from "./transfer-order.js";
@@ -17,8 +18,6 @@ const smallShare = 0.8;
 const floorFactor = 0.5;
 /** Fraction of the policy's cooldown that applies to handovers. */
 const handoverCooldown = 0.1;
-/** Minimum load worth a transfer, as a fraction of that of the source's average replica. */
-const minRelief = 0.1;
 const maxTransfersPerNode = 32;
 const maxDestinations = 4;
 
@@ -40,7 +39,8 @@ export function balanceByCapacity(builder: PlanBuilder): void {
   );
   for (let left = sources.size * maxTransfersPerNode; left > 0 && sources.size > 0; left--) {
     const from = [...sources].reduce((a, b) => (utilization(model, b) > utilization(model, a) ? b : a));
-    const option = utilization(model, from) > (1 + calmExcess) * mean ? choose(builder, from, open, mean) : undefined;
+    const isHot = utilization(model, from) > (1 + calmExcess) * mean && isClearlyAbove(model, from, mean);
+    const option = isHot ? choose(builder, from, open, mean) : undefined;
     if (option === undefined) sources.delete(from);
     else transferLoad(builder, option, mean);
   }
@@ -72,14 +72,12 @@ function choose(builder: PlanBuilder, from: number, open: readonly number[], mea
 }
 
 function isUseful({ model, policy, moveBudget }: PlanBuilder, option: Option, mean: number): boolean {
-  const { kind, fragment, from, to, next } = option;
+  const { kind, fragment, from, to } = option;
   const isLarger = capacityOf(model, from) < smallShare * capacityOf(model, to);
   if (model.nodes[to]?.isSaturated === true && !isLarger) return false;
   if (isReversal(model, option)) return false;
-  const load = model.input.loads.now(fragment);
-  const changes = changesBy(model, fragment, next);
-  const relief = -load * (changes.find(({ node }) => node === from)?.delta ?? 0);
-  if (relief <= (minRelief * (model.now[from] ?? 0)) / (model.held[from]?.length ?? 1)) return false;
+  const relief = reliefOf(model, option);
+  if (relief === 0) return false;
   const after = utilization(model, to) + relief / capacityOf(model, to);
   if (after >= utilization(model, from) - policy.reactive.calmExcess * mean) return false;
   const usesForecast = policy.mode !== "reactive" && model.nodes[from]?.isSaturated !== true;

@@ -6,10 +6,10 @@
 import type { NodeCapacity } from "../load/capacity-report.js";
 
 /** Values within these factors always count as equal. JIT compilation and garbage collection vary the work per core. */
-const coresTolerance = 1.24;
+export const coresTolerance = 1.24;
 const minTolerance = 1.4;
 /** Minimum duration of saturation that proves a node slower. Shorter periods may be due to JIT compilation or GC. */
-const sustainedMs = 30_000;
+export const sustainedMs = 30_000;
 
 interface Estimate {
   readonly cores: number;
@@ -19,10 +19,11 @@ interface Estimate {
 
 /** Returns the capacity in work per second of each node that measures it. */
 export function pooledCapacities<Node>(reports: ReadonlyMap<Node, NodeCapacity>): ReadonlyMap<Node, number> {
-  const nodes = [...reports].flatMap(([id, { capacityWork, workPerCore, uncertainty = 1, pressure, isDiskBound }]) => {
+  const nodes = [...reports].flatMap(([id, report]) => {
+    const { capacityWork, workPerCore, uncertainty = 1, isDiskBound } = report;
     if (capacityWork === undefined) return [];
     const perCore = isDiskBound ? capacityWork : (workPerCore ?? capacityWork);
-    const saturatedMs = pressure?.bottleneck === (isDiskBound ? "disk" : "cpu") ? pressure.saturatedMs : 0;
+    const saturatedMs = ownSaturationMs(report);
     return { id, perCore, cores: capacityWork / perCore, tolerance: Math.max(minTolerance, uncertainty), saturatedMs };
   });
   const cluster = typicalOf(nodes);
@@ -39,6 +40,11 @@ export function pooledCapacities<Node>(reports: ReadonlyMap<Node, NodeCapacity>)
     }
   }
   return capacities;
+}
+
+/** How long the node has exhausted the resource that determines its capacity. */
+export function ownSaturationMs({ pressure, isDiskBound }: NodeCapacity): number {
+  return pressure?.bottleneck === (isDiskBound ? "disk" : "cpu") ? pressure.saturatedMs : 0;
 }
 
 function sizeClasses<T extends Estimate>(nodes: readonly T[]): T[][] {

@@ -18,6 +18,8 @@ export interface PlanNode {
   readonly isOpen: boolean;
   /** The node has been observed to run out of its own CPU. */
   readonly isSaturated?: boolean;
+  /** The node's machine, while that machine's CPU is its bottleneck. */
+  readonly exhaustedMachine?: string | undefined;
   /** Its current load causes no transfers in this round. Forecast load still does. */
   readonly defersRelief?: boolean;
   /** Whether the planner last moved load to or from the node, if that was recent and capacities are estimates. */
@@ -72,6 +74,8 @@ export interface LoadModelInput {
   readonly moves: readonly PendingMove[];
   /** Indexed by position in `fragments`. */
   readonly loads: Loads;
+  /** Whether the fragment may be copied to `to`, for example as far as its disk is concerned. Default: yes. */
+  readonly mayCopy?: (fragment: FragmentId, from: NodeId | undefined, to: NodeId) => boolean;
   /** Loads and capacities derive from measured work instead of query counts. */
   readonly isMeasured?: boolean;
   /** Cost of applying writes on a follower, as a fraction of the write load. */

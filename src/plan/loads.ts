@@ -30,6 +30,16 @@ export interface Loads {
   addSteps?(held: readonly Held[], step: number, into: Float64Array): void;
   /** Writes per step the mean, and the mean of the `tail` largest samples. */
   summarise(fragment: number, tail: number, mean: Float32Array, upper: Float32Array): void;
+  /** Computes the loads of the next day. Absent or undefined if that is not to be planned in this round. */
+  readonly day?: (() => DayLoads | undefined) | undefined;
+}
+
+/** The mean loads of the next day. Steps begin at multiples of `stepMs`, and the first contains the present. */
+export interface DayLoads {
+  readonly stepMs: number;
+  readonly steps: number;
+  /** Laid out as [fragment × step]. */
+  readonly loads: Float32Array;
 }
 
 /** Loads given as explicit sample paths per fragment. */

@@ -23,7 +23,7 @@ export function handOversOf(model: LoadModel, fragment: number, from: number): O
   if (primaryOf(model, fragment) !== from) return [];
   const places = placesOf(model, fragment);
   return places.slice(1).flatMap((to) => {
-    if (!mayTakeLoad(model, to)) return [];
+    if (!mayTakeLoad(model, to) || shareBottleneck(model, from, to)) return [];
     const next = [to, ...places.filter((node) => node !== to)];
     return [{ kind: "handOver" as const, fragment, from, to, next, strategy: "leader-only" as const, role: true }];
   });
@@ -32,7 +32,7 @@ export function handOversOf(model: LoadModel, fragment: number, from: number): O
 /** Moves the replica on `from` to `to`, together with the primary role if it has it. */
 export function moveOf(model: LoadModel, fragment: number, from: number, to: number): Option | undefined {
   const places = placesOf(model, fragment);
-  if (!mayTake(model, places, from, to)) return undefined;
+  if (shareBottleneck(model, from, to) || !mayTake(model, fragment, from, to)) return undefined;
   const role = places[0] === from;
   const next = places.map((node) => (node === from ? to : node));
   return { kind: "moveReplica", fragment, from, to, next, strategy: "log-shipping", role };
@@ -40,13 +40,22 @@ export function moveOf(model: LoadModel, fragment: number, from: number, to: num
 
 export function copyOf(model: LoadModel, fragment: number, from: number, to: number): Option | undefined {
   const places = placesOf(model, fragment);
-  if (!mayTake(model, places, undefined, to)) return undefined;
+  if (shareBottleneck(model, from, to) || !mayTake(model, fragment, undefined, to)) return undefined;
   return { kind: "addReplica", fragment, from, to, next: [...places, to], strategy: "log-shipping", role: false };
 }
 
-function mayTake(model: LoadModel, places: readonly number[], from: number | undefined, to: number): boolean {
-  const { nodes } = model;
+/** Moving load within an exhausted machine frees no CPU. */
+function shareBottleneck({ nodes }: LoadModel, from: number, to: number): boolean {
+  const machine = nodes[from]?.exhaustedMachine;
+  return machine !== undefined && machine === nodes[to]?.exhaustedMachine;
+}
+
+function mayTake(model: LoadModel, fragment: number, from: number | undefined, to: number): boolean {
+  const { nodes, fragments, input } = model;
+  const places = placesOf(model, fragment);
   if (!mayTakeLoad(model, to) || places.includes(to)) return false;
+  if (input.mayCopy?.(fragments[fragment]?.id ?? -1, nodes[from ?? -1]?.id, nodes[to]?.id ?? "") === false)
+    return false;
   const zoneOf = (node: number | undefined): string => (node === undefined ? "" : (nodes[node]?.zone ?? ""));
   const zone = zoneOf(to);
   if (zone === "" || (from !== undefined && zoneOf(from) === zone)) return true;
@@ -114,7 +123,7 @@ export function weigh(model: LoadModel, option: Option, before: Float64Array, po
 }
 
 /** An expected excess of this fraction of capacity for one step is equivalent to one step of certain overload. */
-const excessPerStep = 0.2;
+export const excessPerStep = 0.2;
 
 /**
  * Re-evaluates an option for the case that no destination stays within the risk bound. The gain is the reduction in

@@ -21,6 +21,7 @@
 import type { Policy } from "../config/policy.js";
 import type { NodeId } from "../names/subjects.js";
 import type { Action, Finding, Rejected } from "./action.js";
+import { arrangeForDay } from "./arrange.js";
 import { balanceByCapacity } from "./balance.js";
 import { createPlanBuilder, type PlanBuilder } from "./builder.js";
 import { consolidate } from "./consolidate.js";
@@ -98,6 +99,7 @@ function planOn(model: LoadModel, policy: Policy): PlanBuilder {
     react(builder, { usesForecast: true });
     if (!policy.consolidation.act) react(builder, { usesForecast: true, insures: true });
     splitLarge(builder, { usesForecast: true });
+    arrangeForDay(builder);
     consolidate(builder);
     removeSpareReplicas(builder);
     mergeCold(builder, { usesForecast: true });

@@ -2,7 +2,7 @@
 // hot region scheduler. Primary roles move before replicas, always to the least utilised node. Forecasts are used only
 // to avoid known peaks.
 // - Every transfer lowers the higher utilization of its two nodes, so transfers cannot oscillate.
-// - Nothing moves below the thresholds.
+// - Nothing moves below the thresholds, or for a benefit that is within noise.
 // - The budget and cool-downs are respected.
 
 import type { PlanBuilder } from "./builder.js";
@@ -15,6 +15,7 @@ import {
   mayTakeLoad,
   weightOn,
 } from "./load-model.js";
+import { isClearlyAbove, reliefOf } from "./noise.js";
 import { loadText } from "./number-text.js";
 import { handOversOf, type Option } from "./options.js";
 import { priceOf } from "./price.js";
@@ -30,6 +31,8 @@ const minRelief = 0.02;
 const growthEpsilon = 1e-6;
 /** A node whose forecast tail stays within this fraction of its limit also has room for unexpected bursts. */
 const burstSafeShare = 0.6;
+/** As a fraction of `overloadShare`. */
+const nearlyFullShare = 0.9;
 
 export interface ReactiveRules {
   /** Skip relief that a trusted forecast shows to be useless, and do not increase the forecast excess load. */
@@ -90,7 +93,7 @@ interface Goal extends Required<ReactiveRules> {
 function relieve(builder: PlanBuilder, node: number, goal: Goal): void {
   const { model } = builder;
   for (let done = 0; done < transfersPerNode && utilization(model, node) > goal.target; done++) {
-    const option = choose(builder, node, goal);
+    const option = isClearlyAbove(model, node, goal.mean) ? choose(builder, node, goal) : undefined;
     if (option === undefined) return;
     transferLoad(builder, goal.usesForecast ? withFastestStrategy(builder, option) : option, goal.mean);
   }
@@ -99,10 +102,13 @@ function relieve(builder: PlanBuilder, node: number, goal: Goal): void {
 function choose(builder: PlanBuilder, node: number, goal: Goal): Option | undefined {
   const { model } = builder;
   const tried = busiestFragments(model, node, goal.usesForecast ? minRelief * capacityOf(model, node) : 0);
+  // Until a node is nearly full, handovers must do: an imbalance often ends before a copy does.
+  const isNearlyFull = utilization(model, node) > nearlyFullShare * builder.policy.reactive.overloadShare;
+  const copyable = tried.filter((fragment) => !goal.usesForecast || isNearlyFull || model.copies[fragment] === 1);
   const receivers = [...goal.open].sort((a, b) => utilization(model, a) - utilization(model, b) || a - b);
   return (
     tried.flatMap((fragment) => emptiestFirst(model, handOversOf(model, fragment, node))).find(admissible) ??
-    findMove(builder, tried, node, receivers.slice(0, receiversTried), admissible)
+    findMove(builder, copyable, node, receivers.slice(0, receiversTried), admissible)
   );
 
   function admissible(option: Option): boolean {
@@ -143,8 +149,7 @@ function rejectionReason(
   const before = utilization(model, option.from);
   const changes = changesBy(model, option.fragment, option.next);
   // If all replicas serve reads equally, a hand-over moves no load.
-  if (!changes.some(({ node, delta }) => node === option.from && delta < 0))
-    return `it would not reduce the load on ${model.nodes[option.from]?.id}`;
+  if (reliefOf(model, option) === 0) return `it would not reduce the load on ${model.nodes[option.from]?.id}`;
   for (const { node, delta } of changes) {
     if (delta <= 0) continue;
     const capacity = capacityOf(model, node);

@@ -2,6 +2,7 @@
 // Decoding never throws. An invalid message yields a fault and is skipped.
 
 import * as z from "zod";
+import { dayAheadSteps } from "../forecast/day-ahead.js";
 import { horizonNames } from "../forecast/horizons.js";
 import { quantileCount } from "../forecast/quantiles.js";
 import type { TotalHistory } from "../forecast/total-history.js";
@@ -14,9 +15,13 @@ import { isName } from "../names/subjects.js";
 import type { ForecasterAlive, ForecastNews, ForecastQuery, RecordNews, SeriesNews, TotalNews } from "./forecast.js";
 
 export function encodeNews({ total, day, curves, ...news }: ForecastNews): unknown {
+  const daysAhead = news.series.flatMap(({ dayAhead }, series) =>
+    dayAhead === undefined ? [] : [dayAheadNews.cells({ ...dayAhead, series, loads: bytesOf(dayAhead.loads) })],
+  );
   return {
     ...news,
     series: news.series.map(seriesWire),
+    ...(daysAhead.length > 0 && { daysAhead }),
     ...(total === undefined ? {} : { total: totalWire(total) }),
     // Earlier versions reject a longer list for the total.
     ...(total?.guess === undefined ? {} : { totalGuess: total.guess }),
@@ -124,6 +129,13 @@ const totalNews = listed({ slotMs: z.number().positive(), origin: count, steps: 
 const dayNews = listed({ slotMs: z.number().positive(), first: count, loads: floats, nodes: floats });
 /** NaN marks a missing value. */
 const rates = floats.refine((given) => !given.some((value) => value < 0 || value === Number.POSITIVE_INFINITY));
+/** `series` is an index into the message's series, whose lists earlier versions allow no additions to. */
+const dayAheadNews = listed({
+  series: count,
+  stepMs: z.number().positive(),
+  first: count,
+  loads: rates.refine((given) => given.length === dayAheadSteps && !given.some(Number.isNaN)),
+});
 const historySchema = z
   .object({
     slotMs: z.number().positive(),
@@ -163,12 +175,17 @@ const newsSchema = z
     slotMs: z.array(z.number().positive()).length(horizonNames.length),
     models: z.array(z.string().max(64)).max(64),
     series: z.array(seriesNews.schema).max(1024),
+    daysAhead: z.array(dayAheadNews.schema).max(1024).optional(),
     total: totalNews.schema.optional(),
     totalGuess: word.optional(),
     totalPeak: z.number().min(0).optional(),
     totalHistory: historySchema.optional(),
     day: dayNews.schema.optional(),
     curves: curvesSchema.optional(),
+  })
+  .transform(({ daysAhead = [], ...news }) => {
+    const days = new Map(daysAhead.map(({ series, ...dayAhead }) => [series, dayAhead]));
+    return { ...news, series: news.series.map((one, at) => (days.has(at) ? { ...one, dayAhead: days.get(at) } : one)) };
   })
   .transform(({ totalGuess: guess, totalPeak: peak, totalHistory: history, ...news }) => {
     const added = {

@@ -1,6 +1,7 @@
 // Messages between forecasters, planners and routers: heartbeats, forecasts and queries.
 
 import type { SeriesRecord } from "../forecast/accuracy.js";
+import type { DayAhead } from "../forecast/day-ahead.js";
 import type { HorizonName } from "../forecast/horizons.js";
 import type { TotalHistory } from "../forecast/total-history.js";
 import type { LoadCurves } from "../load/curves.js";
@@ -28,6 +29,8 @@ export interface SeriesNews {
   readonly record: RecordNews;
   /** The load profiles that declare demand for this series, and the trust in each, from 0 to 1. */
   readonly profiles: readonly { readonly name: string; readonly trust: number }[];
+  /** Sent with some forecasts of the long horizon. Ignored by earlier versions. */
+  readonly dayAhead?: DayAhead | undefined;
 }
 
 export type RecordNews = Omit<SeriesRecord, "duplicate">;

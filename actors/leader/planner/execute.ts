@@ -5,19 +5,20 @@ import { limits } from "../../../src/config/limits.js";
 import type { Context } from "../../../src/kernel/context.js";
 import { isReshaping, replicaOn } from "../../../src/ledger/fold.js";
 import type { Move } from "../../../src/ledger/move.js";
+import { requesters } from "../../../src/ledger/reshape.js";
 import type { FragmentView } from "../../../src/ledger/view.js";
 import type { NodeId } from "../../../src/names/subjects.js";
 import { wantedReplicas } from "../../../src/placement/repair.js";
 import type { Action } from "../../../src/plan/action.js";
 import type { Plan } from "../../../src/plan/plan.js";
-import { lacksRoomFor } from "../capacity.js";
+import { DiskRoom } from "../disk-room.js";
 import type { Draft } from "../draft.js";
 import { startOf } from "../moves/commands.js";
 import { mergeFragments, splitFragment } from "../reshape.js";
 import type { LeaderState } from "../state.js";
 
 /** The requester recorded for the planner's actions. */
-export const plannerName = "planner";
+export const plannerName = requesters.load;
 
 export function beginActions(state: LeaderState, draft: Draft, plan: Plan, context: Context): void {
   for (const action of plan.actions) {
@@ -55,7 +56,7 @@ function beginAction(state: LeaderState, draft: Draft, action: Action, context: 
       const held = replicaOn(fragment, to);
       if (strategy === "leader-only" ? held?.state !== "ready" : held !== undefined) return;
       if (replicaOn(fragment, from) === undefined || (role && fragment.primary !== from)) return;
-      if (strategy !== "leader-only" && lacksRoomFor(state, to, fragment)) return;
+      if (strategy !== "leader-only" && !new DiskRoom(state, draft).fits(to, fragment, "planned", from)) return;
       const move: Move = {
         id: view.nextMove,
         fragment: fragment.id,

@@ -80,6 +80,8 @@ describe("planning and scaling by measured capacity", () => {
     for (let period = 0; period < 4; period++) run(20, { work: 100, noise: period % 2 ? [1, 0.55, 1] : [0.55, 1, 1] });
     assert.deepEqual(sim.view().pastMoves, []);
     run(100, { work: 100, noise: [0.5, 1, 1] });
+    assert.deepEqual(sim.view().pastMoves, []);
+    run(70, { work: 100, noise: [0.5, 1, 1] });
     assert.ok(primaries("n1") < 5);
   });
 

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { defaultPolicy } from "../../../src/config/policy.js";
 import { pooledCapacities } from "../../../src/plan/capacities.js";
+import type { PlanNode } from "../../../src/plan/load-model.js";
 import { planRound } from "../../../src/plan/plan.js";
 import { gridOf, loadsOf, nodesOf, planFragment } from "./cases.js";
 
@@ -11,7 +12,7 @@ function actionsFor(
   loads: Readonly<Record<string, readonly number[]>>,
   saturated: readonly string[],
   lastTransfers: Readonly<Record<string, "in" | "out">> = {},
-  defersRelief = false,
+  more: Partial<PlanNode> = {},
 ): string[] {
   const cases = Object.entries(loads)
     .flatMap(([node, own]) => own.map((load) => ({ places: [node], load: () => load, isForecast: false })))
@@ -20,7 +21,7 @@ function actionsFor(
     ...node,
     isSaturated: saturated.includes(node.id),
     lastTransfer: lastTransfers[node.id],
-    defersRelief,
+    ...more,
   }));
   const grid = gridOf(2, 60_000);
   const input = {
@@ -40,7 +41,18 @@ describe("plan: measured capacity", () => {
   });
 
   it("moves nothing from a node whose relief is deferred", () => {
-    assert.deepEqual(actionsFor({ n1: Array(10).fill(15) }, ["n1"], {}, true), []);
+    assert.deepEqual(actionsFor({ n1: Array(10).fill(15) }, ["n1"], {}, { defersRelief: true }), []);
+  });
+
+  it("moves nothing within an exhausted machine", () => {
+    const loads = { n1: Array(10).fill(12), n2: [10] };
+    assert.ok(actionsFor(loads, []).includes("moveReplica"));
+    assert.ok(!actionsFor(loads, [], {}, { exhaustedMachine: "one" }).includes("moveReplica"));
+  });
+
+  it("moves nothing for a difference that is within noise", () => {
+    const actions = (load: number) => actionsFor({ n1: Array(20).fill(load / 20), n2: Array(20).fill(0.65) }, ["n1"]);
+    assert.deepEqual([actions(17), actions(27)[0]], [[], "moveReplica"]);
   });
 
   const gib = 2 ** 30;
