@@ -28,8 +28,13 @@ export type Bounds = RangeOptions & { readonly start: Buffer; readonly end: Buff
 /** Whether a buffered commit replaces the key's value, so that damage to it does not matter. */
 export type IsReplaced = (key: Bytes) => boolean;
 
-/** Keys are read in random order, so readahead would only evict pages in use. The package's types omit the option. */
-const randomAccess = { noReadAhead: true };
+/** The package's types omit these options. */
+const largeFiles = {
+  // Keys are read in random order, so readahead would only evict pages in use.
+  noReadAhead: true,
+  // A commit takes time quadratic in the loaded part of the free list, which is long after a snapshot under writes.
+  maxFreeSpaceToLoad: 8000,
+};
 
 /** Opens the store's file, or a copy in `path` that is to replace it. */
 export function openDisk(context: StoreContext, path: string = context.dir): Disk {
@@ -46,7 +51,7 @@ export function openDisk(context: StoreContext, path: string = context.dir): Dis
     // The promise of an automatic batch is inaccessible, and its rejection would terminate the process.
     eventTurnBatching: false,
     cache: false,
-    ...randomAccess,
+    ...largeFiles,
   });
   return new Disk(db, new PageFile(join(path, "data.mdb")), context, blocks);
 }
