@@ -16,6 +16,9 @@ interface Slot {
   number: number;
   atMs: number;
   transaction: number;
+  /** The last page that was found uncached, and when. */
+  absent: number;
+  absentAtMs: number;
 }
 
 const nothing: readonly Run[] = [];
@@ -72,14 +75,20 @@ export class PageFile implements CachedPages {
     for (let at = 0; at < count; at++) {
       const slot = this.slotOf(first + at, 0);
       bytes.copy(slot.page, 0, at * pageBytes, (at + 1) * pageBytes);
-      Object.assign(slot, { number: first + at, atMs: performance.now(), transaction });
+      Object.assign(slot, { number: first + at, atMs: performance.now(), transaction, absent: -1 });
     }
   }
 
   treePage(number: number, height: number): Buffer | undefined {
     const slot = this.slotOf(number, height);
     if (this.holds(slot, number)) return slot.page;
-    if (!this.readCached(number, slot.page)) return undefined;
+    if (height === 0 && slot.absent === number && this.nowMs - slot.absentAtMs < tuning.cache.absentMs)
+      return undefined;
+    if (!this.readCached(number, slot.page)) {
+      slot.absent = number;
+      slot.absentAtMs = this.nowMs;
+      return undefined;
+    }
     slot.number = number;
     slot.atMs = this.nowMs;
     slot.transaction = this.meta.transaction;
@@ -133,7 +142,14 @@ export class PageFile implements CachedPages {
     const count = height === 0 ? tuning.cache.leafSlots : tuning.cache.branchSlots;
     this.slots[height] ??= new Array(count);
     const [slots, index] = [this.slots[height], number % count];
-    slots[index] ??= { page: Buffer.allocUnsafeSlow(this.meta.pageBytes), number: -1, atMs: 0, transaction: 0 };
+    slots[index] ??= {
+      page: Buffer.allocUnsafeSlow(this.meta.pageBytes),
+      number: -1,
+      atMs: 0,
+      transaction: 0,
+      absent: -1,
+      absentAtMs: 0,
+    };
     return slots[index];
   }
 }

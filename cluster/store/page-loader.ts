@@ -40,7 +40,7 @@ export class PageLoader {
   async load(reads: readonly StoreRead[], options: LoadOptions): Promise<void> {
     const uncached: StoreRead[] = [];
     for (const [at, read] of reads.entries()) {
-      if (!this.isCached(read, options)) uncached.push(read);
+      if (reads.length === 1 || !this.isCached(read, options)) uncached.push(read);
       if ((at + 1) % tuning.turn.entries === 0) await turnPassed();
     }
     await inLanes(uncached, async (read) => {

@@ -18,6 +18,8 @@ export const tuning = {
   cache: {
     /** How long a page that was found in the page cache is assumed to stay there. */
     trustMs: 250,
+    /** The same for a leaf that was not found there. A read is searched several times before its page is requested. */
+    absentMs: 5,
     /** The part of the file that is checked in each such period, to find out whether all of it is cached. */
     stripeBytes: 32 * MiB,
     unwrittenShare: 0.005,
