@@ -11,11 +11,12 @@ import type { Distribution } from "../load/keys.js";
 import { orderTotalOf } from "../load/orders.js";
 import { Clients } from "../load/processes.js";
 import { errorsText, type Summary, sum, summarize, summaryText } from "../load/statistics.js";
-import { gets, mixed } from "../load/workloads.js";
+import { gets, mixed, probedKeys, probes } from "../load/workloads.js";
 import { type LargeOptions, type Subject, tables } from "./subject.js";
 
 const deadlineMs = 5000;
 const light = { rows: 200, rate: 100 };
+const probeSample = { callers: 4, seconds: 5 };
 const progressMs = 10_000;
 /** With fewer device reads, the share of page faults says nothing. */
 const minJudgedReads = 1000;
@@ -23,7 +24,6 @@ const minJudgedReads = 1000;
 export class LargeTrial<System extends Subject = Subject> {
   /** Gets per second. */
   readonly rates = new Map<Distribution, number>();
-  private readsPerGet = 1;
   private idle: Summary | undefined;
 
   private constructor(
@@ -49,7 +49,7 @@ export class LargeTrial<System extends Subject = Subject> {
     const { result, readBytes, reads, findings } = await this.read("uniform");
     const skewed = (await this.read("zipfian")).result;
     const kibibytes = readBytes / result.succeeded / 1024;
-    const perGet = `${kibibytes.toFixed(1)} KiB in ${this.readsPerGet.toFixed(2)} reads`;
+    const perGet = `${kibibytes.toFixed(1)} KiB in ${(reads / result.succeeded).toFixed(2)} reads`;
     const share = result.goodput / this.readLimit;
     return [
       requirement("no uniform get fails", errorsText(result), result.failed === 0, result),
@@ -64,15 +64,23 @@ export class LargeTrial<System extends Subject = Subject> {
     ];
   }
 
-  /** Offers enough gets while `work` runs that those which miss the cache are twice the disks' limit. */
+  /**
+   * Looks up enough keys while `work` runs that those which miss the cache are twice the disks' limit. The keys are
+   * unused: they cost the same device reads, whereas returning their rows would exhaust a small machine's CPU first.
+   */
   async flooding(work: () => Promise<Finding[]>): Promise<Finding[]> {
-    const rate = (2 * this.readLimit) / Math.min(1, Math.max(0.5, this.readsPerGet));
-    const [seconds, findings] = await this.heavyClient.during(gets, { rate }, work);
+    const sample = await this.metered(() => this.heavyClient.run(probes, probeSample).then(summarize));
+    const readsPerProbe = Math.min(probedKeys, sample.reads / sample.result.succeeded);
+    const rate = (2 * this.readLimit) / Math.max(probedKeys / 2, readsPerProbe);
+    const { limiter } = this.subject;
+    const [readsBefore, startMs] = [limiter.usage().reads, performance.now()];
+    const [seconds, findings] = await this.heavyClient.during(probes, { rate }, work);
+    const reads = (1000 * (limiter.usage().reads - readsBefore)) / (performance.now() - startMs);
     const load = summarize(seconds.slice(0, -1));
-    printProgress(`  uniform gets: ${summaryText(load)}`);
-    const times = (load.sent * Math.min(1, this.readsPerGet)) / this.readLimit;
-    const measured = `${times.toFixed(1)} times; ${load.sent.toFixed(0)}/s sent, ${load.goodput.toFixed(0)}/s served`;
-    return [requirement("uncached gets are twice the disks' limit", measured, times >= 1.8, load), ...findings];
+    printProgress(`  lookups of ${probedKeys} keys: ${summaryText(load)}`);
+    const times = (load.sent * readsPerProbe) / this.readLimit;
+    const measured = `${times.toFixed(1)} times; ${reads.toFixed(0)} device reads/s`;
+    return [requirement("uncached reads are twice the disks' limit", measured, times >= 1.8, load), ...findings];
   }
 
   sum(): Promise<Finding[]> {
@@ -141,7 +149,6 @@ export class LargeTrial<System extends Subject = Subject> {
     );
     printProgress(`  ${distribution} gets: ${summaryText(phase.result)}`);
     this.rates.set(distribution, phase.result.goodput);
-    if (distribution === "uniform") this.readsPerGet = phase.reads / Math.max(1, phase.result.succeeded);
     return phase;
   }
 

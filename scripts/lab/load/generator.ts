@@ -10,7 +10,16 @@ import { type KeyDraw, keyDraw } from "./keys.js";
 import { pacedLoop } from "./paced-loop.js";
 import { type Caller, RequestFailure } from "./peers/peer.js";
 import { type Answer, isTransient, notSent, Recorder, type SecondStats } from "./statistics.js";
-import { type Operation, operationDraw, rangeRows, scanRows, type Workload, wideRows, writes } from "./workloads.js";
+import {
+  type Operation,
+  operationDraw,
+  probedKeys,
+  rangeRows,
+  scanRows,
+  type Workload,
+  wideRows,
+  writes,
+} from "./workloads.js";
 
 export interface GeneratorOptions extends DatasetOptions {
   /** Slower replies count as failed. */
@@ -178,6 +187,11 @@ export class Generator {
     switch (operation) {
       case "get":
         return this.get(caller, row);
+      case "probe": {
+        const unused = Array.from({ length: probedKeys }, () => keyOf(rows + keys.next(rows)));
+        const reply = caller.getMany?.(unused) ?? Promise.all(unused.map((key) => caller.get(key)));
+        return reply.then((found) => expectRows(found.every((one) => one == null)));
+      }
       case "put":
         return this.put(caller, row);
       case "insert":

@@ -5,6 +5,7 @@ import type { Distribution } from "./keys.js";
 
 export type Operation =
   | "get"
+  | "probe"
   | "put"
   | "insert"
   | "scan"
@@ -27,7 +28,10 @@ export const scanRows = 100;
 export const rangeRows = 50;
 /** Number of rows that one `rows` operation reads. */
 export const wideRows = 1000;
+/** Number of unused keys that one `probe` looks up. */
+export const probedKeys = 100;
 
+export const probes: Workload = { name: "probe", mix: { probe: 1 }, distribution: "uniform" };
 export const gets: Workload = { name: "get", mix: { get: 1 }, distribution: "uniform" };
 export const puts: Workload = { name: "put", mix: { put: 1 }, distribution: "uniform" };
 export const mixed: Workload = { name: "mixed", mix: { get: 0.8, put: 0.2 }, distribution: "uniform" };

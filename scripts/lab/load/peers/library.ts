@@ -25,6 +25,7 @@ export function tableCaller(client: Client, name: string, deadlineMs?: number): 
   const options = deadlineMs === undefined ? {} : { deadlineMs };
   return {
     get: (key) => table.get(key, options).then((row) => row?.doc),
+    getMany: (keys) => table.getMany(keys, { ...options, level: "any" }),
     put: (key, doc) => table.put(key, doc, options),
     scan: async (from, limit) => (await table.page({ from, limit, ...options })).rows.length,
     async rows(keys) {

@@ -62,6 +62,8 @@ export interface Peer {
 export interface Caller<Value = Doc> {
   get(key: string): Promise<Value | undefined>;
   put(key: string, value: Value): Promise<unknown>;
+  /** Reads from any replica. Default: concurrent calls of `get`. */
+  getMany?(keys: readonly string[]): Promise<readonly unknown[]>;
   /** Default: `put`. */
   insert?(key: string, value: Value): Promise<unknown>;
   /** Scans from `key` and returns the number of rows received. */
