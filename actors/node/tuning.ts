@@ -2,8 +2,8 @@
 
 export const nodeTuning = {
   diskReads: {
-    /** Reads in progress in each lane. A network volume needs dozens to reach its rate. */
-    readsAtOnce: 64,
+    /** Reads in progress in each lane. A network volume needs dozens to reach its rate, and more for its queue to show. */
+    readsAtOnce: 128,
     /** Adjacent entries that cost about as much as one random read. */
     entriesPerRead: 32,
     /** The part of the node's operations that one flow may queue for the disk. The rest is left for cached rows. */

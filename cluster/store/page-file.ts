@@ -156,7 +156,7 @@ export class PageFile implements CachedPages {
 
 function runsOf(numbers: readonly number[], maxCount: number): Run[] {
   const runs: Run[] = [];
-  for (const number of [...new Set(numbers)].sort((a, b) => a - b)) {
+  for (const number of numbers.length === 1 ? numbers : [...new Set(numbers)].sort((a, b) => a - b)) {
     const last = runs.at(-1);
     if (last !== undefined && last.first + last.count === number && last.count < maxCount) last.count++;
     else runs.push({ first: number, count: 1 });

@@ -38,18 +38,14 @@ export class PageLoader {
 
   /** Rejects with a `ReadError` if the disk fails. */
   async load(reads: readonly StoreRead[], options: LoadOptions): Promise<void> {
+    const [only] = reads;
+    if (only !== undefined && reads.length === 1) return await this.loadOne(only, options);
     const uncached: StoreRead[] = [];
     for (const [at, read] of reads.entries()) {
-      if (reads.length === 1 || !this.isCached(read, options)) uncached.push(read);
+      if (!this.isCached(read, options)) uncached.push(read);
       if ((at + 1) % tuning.turn.entries === 0) await turnPassed();
     }
-    await inLanes(uncached, async (read) => {
-      for (let round = 0; round < tuning.load.maxRounds && !this.isClosed; round++) {
-        const runs = this.file.missing(read, options);
-        if (runs.length === 0) return;
-        await inLanes(runs, (run) => this.loadRun(run, options.background === true));
-      }
-    });
+    await inLanes(uncached, (read) => this.loadOne(read, options));
   }
 
   /** Closes the file once the reads in flight have ended. */
@@ -58,6 +54,14 @@ export class PageLoader {
     this.isClosed = true;
     await Promise.allSettled(this.reading.values());
     await this.file.close();
+  }
+
+  private async loadOne(read: StoreRead, options: LoadOptions): Promise<void> {
+    for (let round = 0; round < tuning.load.maxRounds && !this.isClosed; round++) {
+      const runs = this.file.missing(read, options);
+      if (runs.length === 0) return;
+      await inLanes(runs, (run) => this.loadRun(run, options.background === true));
+    }
   }
 
   private async loadRun(run: Run, background: boolean): Promise<void> {
@@ -101,10 +105,12 @@ export class PageLoader {
   }
 }
 
-async function inLanes<T>(items: readonly T[], task: (item: T) => Promise<void>): Promise<void> {
+function inLanes<T>(items: readonly T[], task: (item: T) => Promise<void>): Promise<unknown> {
+  const [only] = items;
+  if (only !== undefined && items.length === 1) return task(only);
   const left = items.values();
   const lane = async (): Promise<void> => {
     for (const item of left) await task(item);
   };
-  await (items.length <= 1 ? lane() : Promise.all(items.slice(0, tuning.load.lanes).map(lane)));
+  return Promise.all(items.slice(0, tuning.load.lanes).map(lane));
 }
