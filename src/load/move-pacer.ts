@@ -18,7 +18,7 @@ const objectiveShare = 1 / 4;
 const minBaselineRequests = 50;
 /** Per window with requests, so the baseline covers about the last 50. */
 const baselineDecay = 0.98;
-/** Slow windows at the minimum pace before the baseline follows. Running moves need this time to end or slow down. */
+/** Consecutive slow windows at the minimum pace before the baseline follows. Running copies slow down meanwhile. */
 const windowsBeforeAdapting = 4;
 
 export class MovePacer {
@@ -46,8 +46,7 @@ export class MovePacer {
     const isMoving = hasMoves || this.hasCopied;
     this.hasCopied = false;
     this.isSlow = isMoving && window.quantile(0.99) > this.limitMs(objectiveMs);
-    if (this.pace > startPace || !isMoving) this.slowAtMinPace = 0;
-    else if (this.isSlow) this.slowAtMinPace++;
+    this.slowAtMinPace = this.isSlow && this.pace === minPace ? this.slowAtMinPace + 1 : 0;
     if (window.total > 0 && (!isMoving || this.slowAtMinPace > windowsBeforeAdapting))
       this.baseline.merge(window, baselineDecay);
     if (!isMoving) this.pace = window.total > 0 ? startPace : 1;

@@ -10,6 +10,8 @@ interface Warming {
   /** The epoch that the handover will end. */
   readonly epoch: number;
   readonly ticket: Ticket;
+  /** Another node was warmed for this handover before. */
+  readonly isSecond: boolean;
   /** False while the request is outstanding. */
   isDone: boolean;
   /** Set by the first sweep after the request. */

@@ -68,7 +68,8 @@ function emptyNodes(round: Round): void {
   const drainerOf = (node: NodeId): string => draft.view.nodes.get(node)?.drainedBy ?? "";
   const transfers = drainTransfers(draft.view, counts, {
     ring,
-    isMovable: (fragment) => isMovable(draft, fragment),
+    // A move would take the primary role away from the follower that is preparing for it.
+    isMovable: (fragment) => isMovable(draft, fragment) && state.moves.warming.get(fragment.id)?.isDone !== false,
     // An operator's drain may fill disks further than a scale-in.
     mayTake: (node, fragment, from) =>
       drainerOf(from) === scalerName ? room.fits(node, fragment, "max", from) : !lacksRoomFor(state, node, fragment),

@@ -1,5 +1,5 @@
 // Has the next primary of a fragment load its hot rows before a planned handover (`node/cache-warmer.ts`).
-// Invariant: a handover waits for at most `warmingMs`, whatever the nodes do. A failover never waits.
+// Invariant: a handover waits for at most `warmingMs`, or twice that if the successor changes. A failover never waits.
 
 import { supports } from "../../../src/config/versions.js";
 import { type Effects, none, type WorldMessage } from "../../../src/kernel/effect.js";
@@ -19,12 +19,12 @@ export function warmUp(state: LeaderState, fragment: FragmentView, to: NodeId): 
   const { id, epoch, primary } = fragment;
   const { warming, requests } = state.moves;
   const known = warming.get(id);
-  if (known?.epoch === epoch) return known.isDone || known.to !== to;
+  if (known?.epoch === epoch && (known.to === to || !known.isDone || known.isSecond)) return known.isDone;
   const { bytes = 0 } = state.sessions.status(primary, id) ?? {};
   if (bytes < (state.config.minWarmedBytes ?? defaultMinBytes) || !supports(state.tail.view, "cacheWarming"))
     return true;
   const ticket = state.tickets.next();
-  warming.set(id, { to, epoch, ticket, isDone: false });
+  warming.set(id, { to, epoch, ticket, isDone: false, isSecond: known?.epoch === epoch });
   const body: WarmingRequest = { kind: "warm", fragment: id, withinMs: warmingMs };
   requests.push({ kind: "ask", subject: subjects.peer(to), body, timeoutMs: warmingMs, ticket });
   return false;

@@ -7,7 +7,7 @@ import type { Effects } from "../../../src/kernel/effect.js";
 import { seededRandom } from "../../../src/kernel/random.js";
 import { countingTickets } from "../../../src/kernel/tickets.js";
 import { emptyView } from "../../../src/ledger/fold.js";
-import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
+import type { ClusterView, FragmentView, NodeView } from "../../../src/ledger/view.js";
 import { segmentStart } from "../../../src/names/log-segments.js";
 import { streams } from "../../../src/names/subjects.js";
 
@@ -42,6 +42,49 @@ describe("trimming while a log moves", () => {
 
   it("keeps that record until the ledger has the move", () => {
     assert.deepEqual(trimDuringMove(segmentStart(1)), []);
+  });
+});
+
+describe("trimming a crowded stream during a copy", () => {
+  /** The first sequence that is kept after each status of the copy. They are reported 40 s apart. */
+  function keptFrom(statuses: readonly object[], freeBytes: number): number[] {
+    const all = [...replicas, { node: "n2", state: "joining" }];
+    const fragment = { id: 0, group: 0, primary: "n1", activatedEpoch: 1, replicas: all } as FragmentView;
+    const nodes = new Map([["n2", { state: "up" } as NodeView]]);
+    const view: ClusterView = { ...emptyView(0), nodes, fragments: new Map([[0, fragment]]) };
+    const trimmer = createTrimmer(
+      { ...config, logGroups: 1, logRetainBytes: 1000 },
+      countingTickets(),
+      () => freeBytes,
+    );
+    const state = { firstSeq: 1, lastSeq: 10_000, messages: 10_000, bytes: 1e6, created: "a" };
+    return statuses.map((copy, at) => {
+      const status = (node: string) =>
+        node === "n1" ? { state: "serving", durableSeq: 9999 } : { ...copy, durableSeq: 50 };
+      const sessions = { status, get: () => undefined } as unknown as Sessions;
+      const now = { ...context, nowMs: 40_000 * at };
+      const [read] = trimmer.poll(view, now);
+      assert.ok(read?.kind === "readStream");
+      const [trim] =
+        trimmer.on(
+          { kind: "streamRead", ticket: read.ticket, outcome: { kind: "state", state } },
+          view,
+          sessions,
+          now,
+        ) ?? [];
+      return trim?.kind === "trimStream" ? trim.belowSeq : 1;
+    });
+  }
+  const copying = (chunks: number) => ({ state: "copying", transfer: { chunks } });
+
+  it("keeps its records while it receives rows or replays the log", () => {
+    const replaying = [5, 6, 7].map((lsn) => ({ state: "behind", lsn }));
+    assert.deepEqual(keptFrom([...[1, 2, 3].map(copying), ...replaying], 1e9), Array(6).fill(50));
+  });
+
+  it("gives them up if it stalls, or before the log fills the disk", () => {
+    assert.deepEqual(keptFrom([1, 1, 1].map(copying), 1e9), [50, 50, 9000]);
+    assert.deepEqual(keptFrom([copying(1)], 1e5), [9000]);
   });
 });
 

@@ -94,6 +94,23 @@ describe("even placement", () => {
     assert.deepEqual(held(), before);
   });
 
+  it("repeats a series of sizes on parked rows, even if a new leader does not know where each replica went", () => {
+    const cluster = clusterOf(5, 60);
+    const copies = [0, 1, 2].map((day) =>
+      [9, 7, 12, 5].flatMap((size) => {
+        if (day === 2)
+          for (const parked of cluster.formerlyOn.values()) for (const id of parked.keys()) parked.set(id, "");
+        const { length } = cluster.ring.nodes;
+        if (size > length) cluster.join(...equalNodes(length + 1, size));
+        else cluster.drain(...equalNodes(size + 1, length).map(({ id }) => id));
+        assertEven(cluster, "equal", 3, `${size} nodes on day ${day}`);
+        return cluster.copies;
+      }),
+    );
+    const [first = 0, ...later] = copies.map((all) => all.filter(({ isWarm }) => !isWarm).length / all.length);
+    assert.ok(first > 0.3 && Math.max(...later) < 0.02, `shares of full copies: ${first}, ${later}`);
+  });
+
   it("evens out bytes and work when fragments differ", () => {
     const cluster = clusterOf(3, 90);
     const random = seededRandom(7);

@@ -1,0 +1,76 @@
+// Tests that planned handovers wait for the successor's cache, but not for long.
+
+import assert from "node:assert/strict";
+import { subjects } from "../../../src/names/subjects.js";
+import { createTable, Sim } from "./world.js";
+
+function stage(answerMs: number, holdVersion = false) {
+  const sim = new Sim({ holdVersion });
+  sim.startMember("c1");
+  sim.answerMs = answerMs;
+  for (const id of ["n1", "n2", "n3"]) sim.startNode(id).odd.set(0, { bytes: 1e8 });
+  sim.pass(3000);
+  assert.ok("done" in sim.admin(createTable("users", 1, 2)));
+  sim.pass(1000);
+  const fragment = () => sim.sharedView().fragments.get(0) ?? assert.fail("no fragment");
+  const holders = fragment().replicas.map(({ node }) => node);
+  const from = sim.nodes.get(fragment().primary) ?? assert.fail("no primary");
+  const follower = holders.find((node) => node !== from.id) ?? "";
+  const spare = [...sim.nodes.keys()].find((node) => !holders.includes(node)) ?? "";
+  const plain = { from: "", strategy: "", role: false, withinMs: 0, by: "ada", why: "" } as const;
+  const moveTo = (to: string) => sim.admin({ kind: "moveFragment", table: "users", fragment: 0, to, ...plain });
+  const untilHandover = (): number => sim.until("a handover", () => fragment().primary !== from.id);
+  return { sim, from, follower, spare, fragment, moveTo, untilHandover };
+}
+
+const planned: Record<string, (at: ReturnType<typeof stage>) => unknown> = {
+  "a move": ({ moveTo, spare }) => moveTo(spare),
+  "a leader-only move": ({ moveTo, follower }) => moveTo(follower),
+  "a drain": ({ sim, from }) => sim.admin({ kind: "drainNode", node: from.id, draining: true }),
+  "a graceful stop": ({ from }) => Object.assign(from, { leaving: true }),
+};
+
+describe("warming before a handover", () => {
+  for (const [name, start] of Object.entries(planned))
+    it(`delays ${name} until the successor replies, or for 3 s`, () => {
+      for (const answerMs of [1500, Number.POSITIVE_INFINITY]) {
+        const at = stage(answerMs);
+        start(at);
+        const extraMs = at.untilHandover() - Math.min(answerMs, 3000);
+        assert.ok(extraMs > -50 && extraMs < 1000, `${extraMs} ms`);
+        assert.deepEqual(
+          at.sim.asked.map(({ subject }) => subject),
+          [subjects.peer(at.fragment().primary)],
+        );
+      }
+    });
+
+  it("does not delay a failover, even while it runs", () => {
+    const { sim, from, follower, moveTo, untilHandover } = stage(2500);
+    moveTo(follower);
+    from.alive = false;
+    sim.hostDied(from.id, from.incarnation);
+    assert.ok(untilHandover() < 100);
+  });
+
+  it("is not requested before the cluster version is raised", () => {
+    const { sim, follower, moveTo, untilHandover } = stage(2500, true);
+    moveTo(follower);
+    assert.deepEqual([untilHandover(), sim.asked], [0, []]);
+  });
+
+  it("lets a leader-only move be cancelled, or completed by the next leader", () => {
+    const { sim, follower, fragment, moveTo } = stage(2500);
+    moveTo(follower);
+    assert.ok("done" in sim.admin({ kind: "cancelMove", move: 1, by: "ada" }));
+    moveTo(follower);
+    assert.equal(fragment().epoch, 1);
+    sim.kill("c1");
+    sim.startMember("c2");
+    sim.until("the end of the move", () => sim.sharedView().moves.size === 0);
+    assert.deepEqual(
+      [...sim.view().pastMoves.map(({ outcome }) => outcome), fragment().primary],
+      ["cancelled", "done", follower],
+    );
+  });
+});
