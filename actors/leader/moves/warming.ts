@@ -39,6 +39,8 @@ export function warmedFor({ moves }: LeaderState, { id, epoch }: FragmentView): 
 export function forgetWarmed({ moves: { warming } }: LeaderState, nowMs: number): void {
   for (const [id, one] of warming) {
     one.sinceMs ??= nowMs;
+    // A reply that arrives during an election is dropped.
+    one.isDone ||= nowMs - one.sinceMs > warmingMs;
     if (nowMs - one.sinceMs > validMs) warming.delete(id);
   }
 }
