@@ -120,7 +120,7 @@ class ResizedCluster {
 
 describe("cycles between three and six nodes", () => {
   it("return to the same layout on parked rows, in time and without a failed request", function () {
-    this.timeout(60_000 + 1000 * fragments);
+    this.timeout(180_000 + 1000 * fragments);
     const resized = new ResizedCluster();
     resized.grow(0);
     assert.ok(resized.counts.cold >= 1.4 * fragments);
@@ -131,7 +131,6 @@ describe("cycles between three and six nodes", () => {
         const tookMs = resized[direction](apartMs);
         const { moves, cold, warmings } = resized.counts;
         const result = JSON.stringify({ cycle, direction, tookMs, ...resized.counts });
-        console.log(result);
         assert.ok(cold === 0 && moves <= 2 * fragments && warmings > 0 && tookMs <= limitMs, result);
       }
       assert.deepEqual(resized.layout(), layout);

@@ -17,6 +17,16 @@ const maxLightPerCopy = 8;
 /** A light move that copies for longer had many changes to send, and counts as a full copy. */
 const maxLightCopyMs = 3000;
 
+/** The pause between ledger records during a resize, per replica of the fullest node. Shorter pauses are skipped. */
+const recordPause = { perReplicaMs: 0.1, minMs: 10, maxMs: 150 };
+
+/** Whether the next ledger record should wait for the steps of more moves. Each record makes nodes visit all replicas. */
+export function isCollectingSteps({ tail: { view }, appendedAtMs, commands }: LeaderState, nowMs: number): boolean {
+  if (view.moves.size <= 1 || commands.length > 0) return false;
+  const pauseMs = recordPause.perReplicaMs * Math.max(...[...view.held.values()].map(({ size }) => size));
+  return pauseMs >= recordPause.minMs && nowMs - appendedAtMs < Math.min(pauseMs, recordPause.maxMs);
+}
+
 export class MoveBudget {
   private readonly used = new Map<NodeId, number>();
   private left: number;

@@ -63,7 +63,9 @@ export function startOf(
   requested: Move,
   context: Context,
 ): readonly LedgerEvent[] {
-  const mustCopyFirst = requested.strategy === "copy-on-write" && needsAllRows(draft, fragment);
+  // Copy-on-write would discard parked rows.
+  const usesParked = requested.cause !== "operator" && state.sessions.get(requested.to)?.parked?.includes(fragment.id);
+  const mustCopyFirst = requested.strategy === "copy-on-write" && (usesParked || needsAllRows(draft, fragment));
   const move: Move = mustCopyFirst ? { ...requested, strategy: "log-shipping" } : requested;
   const started: LedgerEvent = { kind: "moveStarted", move };
   if (move.strategy !== "leader-only") {

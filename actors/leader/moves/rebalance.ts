@@ -18,6 +18,7 @@ import type { Draft } from "../draft.js";
 import { policyOf } from "../planner.js";
 import { loadsOf, parkedOf, ringOf } from "../replicas.js";
 import { scalerName } from "../scaling/absent-nodes.js";
+import { isPlacingNextRange } from "../sizing/placing.js";
 import type { LeaderState } from "../state.js";
 import { moveTuning } from "../tuning.js";
 import { MoveBudget } from "./budget.js";
@@ -104,6 +105,7 @@ function fillNodes(round: Round): void {
   const open = new Set(ring.nodes.map(({ id }) => id));
   const isComplete = [...view.held].every(([node, { size }]) => size === 0 || open.has(node));
   const filling = fillingNodes(state.moves, view, context.wallMs, "replicas");
+  if (filling.size === 0 && isPlacingNextRange(view, context.wallMs)) return;
   const isParked = ({ id }: FragmentView): boolean => ring.nodes.some((node) => formerlyOn(node.id)?.has(id));
   const transfers = rebalance(view, counts, {
     ring,
