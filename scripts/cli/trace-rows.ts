@@ -5,9 +5,9 @@ import type { Fields } from "../../src/kernel/fields.js";
 import { type AnswerSeries, cellOf, readAnswer } from "../../src/recorded/answers.js";
 import { type CellFormat, type CellReader, createCellReader } from "../../src/recorded/cell-format.js";
 import { isTimeName } from "../../src/recorded/columns.js";
+import { readDocuments } from "../../src/recorded/documents.js";
 import { createTableReader, type Row, type TableReader } from "../../src/recorded/table.js";
 import type { TraceBuilder } from "../../src/recorded/trace-builder.js";
-import { readJson } from "../../src/text/json.js";
 import { parseError } from "../../src/text/parsed.js";
 import { openCsv } from "./csv-file.js";
 
@@ -81,6 +81,8 @@ async function fromJson(
     if (cells.corrected() !== undefined) return cells;
   }
   table?.end();
+  if (table === undefined && book.names().length === 0)
+    textOr(parseError("the query matched no series: check its expression and time range"), name);
   return cells;
 }
 
@@ -153,7 +155,7 @@ interface Document {
   readonly value: unknown;
 }
 
-/** Yields one JSON document per line, or a single one that spans the file. */
+/** Yields JSON documents line by line. From the first one that spans several lines, the rest of the file is buffered. */
 async function* documentsOf(texts: AsyncGenerator<string>, name: string): AsyncGenerator<Document> {
   let line = 0;
   let whole: string[] | undefined;
@@ -163,12 +165,12 @@ async function* documentsOf(texts: AsyncGenerator<string>, name: string): AsyncG
       line++;
       if (whole === undefined) {
         if (text.trim() === "") continue;
-        const value = readJson(text);
-        if (value.ok) {
-          yield { line, value: value.value };
+        const values = readDocuments(text);
+        if (values.ok) {
+          for (const value of values.value) yield { line, value };
           continue;
         }
-        if (line > 1) textOr(parseError(`line ${line}: ${value.why}`), name);
+        if (line > 1 && !/[[{]\s*$/.test(text)) textOr(parseError(`line ${line}: ${values.why}`), name);
         whole = [];
       }
       whole.push(text);
@@ -182,7 +184,11 @@ async function* documentsOf(texts: AsyncGenerator<string>, name: string): AsyncG
         );
     }
   }
-  if (whole !== undefined) yield { line: 1, value: textOr(readJson(whole.join("\n")), name) };
+  if (whole === undefined) return;
+  const first = line - whole.length + 1;
+  // The leading line breaks keep the line numbers of errors right.
+  for (const value of textOr(readDocuments("\n".repeat(first - 1) + whole.join("\n")), name))
+    yield { line: first, value };
 }
 
 /** Detects lines separated only by spaces, such as `1772323200 1000` or `2026-03-01 08:00:00 1000`. */

@@ -14,6 +14,7 @@ export interface AnswerSeries {
 }
 
 export type Answer =
+  /** The list is empty if the query matched nothing. */
   | { readonly kind: "series"; readonly series: readonly AnswerSeries[] }
   | { readonly kind: "rows"; readonly rows: readonly Fields[] };
 
@@ -21,6 +22,7 @@ export type Answer =
 export function readAnswer(value: unknown): Parsed<Answer> {
   const refused = errorOf(value);
   if (refused !== undefined) return parseError(refused);
+  if (matchesNothing(value)) return parsed({ kind: "series", series: [] });
   const table = tableIn(value);
   if (table !== undefined) return parsed({ kind: "rows", rows: table });
   const lists = [...listsIn(value)];
@@ -30,6 +32,8 @@ export function readAnswer(value: unknown): Parsed<Answer> {
     return found.every((one) => one !== undefined) ? found.flat() : [];
   });
   if (series.length > 0) return parsed({ kind: "series", series: namedApart(series) });
+  const pieces = Array.isArray(value) && value.every(hasLists) ? joinedAnswers(value) : undefined;
+  if (pieces !== undefined) return pieces;
   for (const list of lists) {
     const rows = list.filter(isFields);
     if (rows.length > 0 && rows.length === list.length) return parsed({ kind: "rows", rows });
@@ -37,6 +41,23 @@ export function readAnswer(value: unknown): Parsed<Answer> {
   return parseError(
     "unrecognised JSON format: use a response of Prometheus' /api/v1/query_range, a list of objects with a time and a value, or CSV of timestamp,series,value",
   );
+}
+
+function hasLists(value: unknown): boolean {
+  return errorOf(value) !== undefined || matchesNothing(value) || listsIn(value, 1).next().done !== true;
+}
+
+/** Reads a list of responses, as `jq --slurp` writes it. Undefined if the list is something else. */
+function joinedAnswers(values: readonly unknown[]): Parsed<Answer> | undefined {
+  const answers = values.map(readAnswer);
+  const series = answers.flatMap((answer) => (answer.ok && answer.value.kind === "series" ? answer.value.series : []));
+  return series.length === 0 ? undefined : (answers.find(({ ok }) => !ok) ?? parsed({ kind: "series", series }));
+}
+
+function matchesNothing(value: unknown): boolean {
+  const { data, series, MetricDataResults } = fieldsOf(value);
+  const found = Array.isArray(value) ? value : (fieldsOf(data).result ?? series ?? MetricDataResults);
+  return Array.isArray(found) && found.length === 0;
 }
 
 function namedApart(series: readonly AnswerSeries[]): readonly AnswerSeries[] {
@@ -54,9 +75,6 @@ function errorOf(value: unknown): string | undefined {
   if (!isFields(value)) return undefined;
   if (value.status === "error") return `the file contains an error response: ${cellOf(value.error).slice(0, 200)}`;
   const type = isFields(value.data) ? value.data.resultType : undefined;
-  const found = (isFields(value.data) ? value.data.result : undefined) ?? value.series ?? value.MetricDataResults;
-  if (type !== "vector" && Array.isArray(found) && found.length === 0)
-    return "the query matched no series: check its expression and time range";
   if (type !== "vector" && type !== "scalar") return undefined;
   return "the file contains an instant query result from /api/v1/query: use /api/v1/query_range with start, end and step";
 }
@@ -143,6 +161,8 @@ const readers: readonly Reader[] = [
   // Datadog, API v2: {series: [{group_tags, query_index}], times: [ms, …], values: [[1, …], …]}.
   ({ series, times, values }) => {
     if (!Array.isArray(series) || !Array.isArray(times) || !Array.isArray(values)) return undefined;
+    // A response of API v1 has these lists too, but empty.
+    if (series.some((one) => "pointlist" in fieldsOf(one))) return undefined;
     return series.map(fieldsOf).map(({ group_tags: tags, query_index: query }, at) => ({
       name: Array.isArray(tags) && tags.length > 0 ? tags.join(" ") : "*",
       query: cellOf(query),

@@ -83,6 +83,7 @@ export class TraceBuilder {
   finish(): Parsed<Trace> {
     const found = new Map<string, TraceSeries>();
     const tallies = {
+      empty: new Tally(),
       unsorted: new Tally(),
       repeated: new Tally(),
       summed: new Tally(),
@@ -93,6 +94,10 @@ export class TraceBuilder {
       const whole = this.wholeOf(name, parts);
       if (!whole.ok) return whole;
       const { unsortedRows, repeatedRows, samples } = whole.value;
+      if (samples.values.every(Number.isNaN)) {
+        tallies.empty.add(name, 1);
+        continue;
+      }
       found.set(name, whole.value);
       tallies.unsorted.add(name, unsortedRows);
       tallies.repeated.add(name, repeatedRows);
@@ -100,8 +105,11 @@ export class TraceBuilder {
       tallies.missing.add(name, missingTimes(samples));
       tallies.rising.add(name, isCounter(samples) ? 1 : 0);
     }
+    if (found.size === 0 && this.recordings.size > 0)
+      return parseError("it has no rows with values: check the query and its time range");
     const kept = this.options.repeats === "sum" ? "they were added up" : "the first of each was kept";
     const notes = [
+      tallies.empty.note((_, where) => `series without values were left out (${where})`),
       tallies.unsorted.note((rows, where) => `rows out of order, now sorted: ${rows} (${where})`),
       tallies.repeated.note((rows, where) => `rows with a duplicate timestamp: ${rows} (${where}); ${kept}`),
       tallies.summed.note(

@@ -434,6 +434,42 @@ describe("invalid load traces are rejected with cause and remedy", () => {
 });
 
 describe("load traces", () => {
+  const piece = (...hours: number[]): object => ({
+    data: {
+      result: hours.map((hour) => ({ metric: { __name__: "a" }, values: [[seconds(hour), `${orders[hour]}`]] })),
+    },
+  });
+
+  it("join the pieces of an export, including overlapping and empty ones", async () => {
+    const responses = [piece(0, 1), piece(), piece(1, 2)];
+    const compact = responses.map((one) => JSON.stringify(one));
+    const pretty = responses.map((one) => JSON.stringify(one, null, 2));
+    const mixed = `${compact[0]}\n${pretty[2]}`;
+    for (const text of [compact.join(""), compact.join(",\n"), pretty.join("\n"), mixed, JSON.stringify(responses)])
+      assert.deepEqual(samplesIn(await read(text)), { a: hourly(orders) }, text);
+    await assert.rejects(read(compact.join("").slice(0, -9)), /document 3: /);
+    await assert.rejects(read(JSON.stringify([piece(0), { status: "error", error: "timeout" }])), /timeout/);
+  });
+
+  it("never contain an empty series", async () => {
+    const pointlist = orders.map((value, hour) => [1000 * seconds(hour), value]);
+    const datadog = await read(JSON.stringify({ series: [{ metric: "a", pointlist }], values: [], times: [] }));
+    assert.deepEqual([samplesIn(datadog), datadog.notes], [{ a: hourly(orders) }, []]);
+    const partly = await read(
+      JSON.stringify({
+        series: [
+          { metric: "a", pointlist },
+          { metric: "b", pointlist: [] },
+        ],
+      }),
+    );
+    assert.deepEqual(
+      [[...partly.series.keys()], partly.notes],
+      [["a"], ["series without values were left out (series b)"]],
+    );
+    await assert.rejects(read("Time,orders\n"), /no rows/);
+  });
+
   it("sum rows that differ in an extra column, with a warning", async () => {
     const text = `time,host,series,value\n${lines((hour, one) => `${iso(hour)},web-1,orders,${one}\n${iso(hour)},web-2,orders,20`)}`;
     const trace = await read(text);
