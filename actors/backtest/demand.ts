@@ -1,12 +1,10 @@
 // Turns a recorded trace into demand on a simulated cluster. Each series is a tenant whose client groups are offset by
 // some hours. Its load is spread over several fragments, each used mostly by one group.
-// - Load is interpolated linearly between slot midpoints.
+// - Series keep their relative sizes, unless they have weights.
 // - The demand is deterministic and includes each series' whole load.
 // - Loads are scaled so that the total peaks at `peakQps` (the 99.9th percentile of slots).
 
 import type { SpecialCalendar } from "../../src/forecast/calendar.js";
-import type { Samples } from "../../src/forecast/replay.js";
-import { slotOf } from "../../src/forecast/replay.js";
 import { seededRandom } from "../../src/kernel/random.js";
 
 /** Special days, and the time at which a series begins. */
@@ -19,14 +17,10 @@ export interface SeriesCalendar {
 export interface Series {
   readonly name: string;
   readonly values: Float64Array;
-  /** Weight relative to the other series. Default: 1. */
+  /** The mean to which the series is scaled. Default: it keeps its size. */
   readonly weight?: number;
   readonly dated?: SeriesCalendar | undefined;
 }
-
-/** How to treat gaps. `hold`: keep the previous value. `zero`: no load. `skip`: treat the rows as consecutive. */
-export const gapKinds = ["hold", "zero", "skip"] as const;
-export type GapKind = (typeof gapKinds)[number];
 
 export interface DemandOptions {
   readonly intervalMs: number;
@@ -36,6 +30,8 @@ export interface DemandOptions {
   readonly lagMs: number;
   /** Share of a fragment's load that comes from one group; the others have the rest in equal parts. */
   readonly homeShare: number;
+  /** The load is constant within a slot. Default: it is interpolated between the midpoints of the slots. */
+  readonly isStepped?: boolean;
 }
 
 /**
@@ -76,45 +72,10 @@ export interface Demand {
   rate(part: DemandPart, atMs: number): number;
 }
 
-/** Resamples a series from its first sample onwards, interpolating coarser samples and averaging finer ones. */
-export function onGrid(
-  name: string,
-  samples: Samples,
-  ownMs: number,
-  intervalMs: number,
-  gaps: GapKind,
-  maxSlots: number,
-): Series {
-  const own = ownGrid(samples, ownMs, gaps);
-  const slots = Math.min(maxSlots, Math.floor((own.length * ownMs) / intervalMs));
-  const values = Float64Array.from({ length: Math.max(0, slots) }, (_, slot) =>
-    ownMs > intervalMs
-      ? between(own, ((slot + 0.5) * intervalMs) / ownMs - 0.5)
-      : meanBetween(own, Math.round((slot * intervalMs) / ownMs), Math.round(((slot + 1) * intervalMs) / ownMs)),
-  );
-  return { name, values };
-}
-
-function ownGrid({ timesMs, values }: Samples, ownMs: number, gaps: GapKind): Float64Array {
-  if (gaps === "skip") return values;
-  const firstMs = timesMs[0] ?? 0;
-  const length = timesMs.length === 0 ? 0 : slotOf(timesMs.at(-1) ?? 0, firstMs, ownMs) + 1;
-  const own = new Float64Array(length).fill(gaps === "zero" ? 0 : Number.NaN);
-  timesMs.forEach((atMs, row) => {
-    own[slotOf(atMs, firstMs, ownMs)] = values[row] ?? Number.NaN;
-  });
-  return own;
-}
-
 export function between(values: Float64Array, place: number): number {
   const below = Math.max(0, Math.floor(place));
   const low = values[below] ?? Number.NaN;
   return low + ((values[below + 1] ?? low) - low) * Math.max(0, place - below);
-}
-
-function meanBetween(values: Float64Array, from: number, end: number): number {
-  const seen = values.subarray(from, end).filter((value) => value >= 0);
-  return seen.length === 0 ? Number.NaN : seen.reduce((sum, value) => sum + value, 0) / seen.length;
 }
 
 /** Shuffles blocks of about an hour, which makes the series unpredictable beyond that. */
@@ -141,15 +102,19 @@ export function createDemand(recorded: readonly Series[], shape: DemandOptions, 
   const leadSlots = leadOf(shape);
   const slots = Math.max(0, Math.min(...series.map(({ values }) => values.length)) - leadSlots);
   const lanes = lanesOf(series.length, shape);
-  const plain = series.flatMap(({ values, weight = 1 }, at) =>
-    partsOf(at, shape, weight / Math.max(1e-9, meanOf(values)), lanes),
+  const plain = series.flatMap(({ values, weight }, at) =>
+    partsOf(at, shape, weight === undefined ? 1 : weight / Math.max(1e-9, meanOf(values)), lanes),
   );
   const peak = peakOf(totals(plain, lanes, series, leadSlots, slots));
   const parts = plain.map((part) => ({ ...part, scale: (part.scale * peakQps) / peak }));
   const laneAt = (lane: number, atMs: number): number => {
     const { series: at, lagSlots } = lanes[lane] ?? { series: -1, lagSlots: 0 };
     const values = series[at]?.values;
-    return values === undefined ? 0 : between(values, atMs / intervalMs + leadSlots - lagSlots - 0.5);
+    if (values === undefined) return 0;
+    const place = atMs / intervalMs + leadSlots - lagSlots;
+    return shape.isStepped
+      ? (values[Math.min(values.length - 1, Math.floor(place))] ?? 0)
+      : between(values, place - 0.5);
   };
   return {
     intervalMs,
@@ -164,10 +129,10 @@ export function createDemand(recorded: readonly Series[], shape: DemandOptions, 
   };
 }
 
-/** The 99.9th percentile of the total load per interval. */
+/** The 99.9th percentile of the total load per interval, or the maximum if that is zero. */
 function peakOf(totals: Float64Array): number {
   const peak = totals.slice().sort()[Math.min(totals.length - 1, Math.floor(totals.length * 0.999))] ?? 1;
-  return Math.max(1e-9, peak);
+  return peak || totals.reduce((max, total) => Math.max(max, total), 1e-9);
 }
 
 function lanesOf(seriesCount: number, { groupsPerSeries, lagMs, intervalMs }: DemandOptions): Lane[] {

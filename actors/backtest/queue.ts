@@ -1,8 +1,9 @@
 // Models latency at a simulated node from its load and capacity: a rate limiter in front of a server with some
 // headroom.
-// - Requests that would wait longer than `maxWaitMs` count as not served.
+// - Requests that would wait longer than the default latency objective count as not served.
 // - Latency grows with load, and never falls when capacity is reduced.
 
+import { limits } from "../../src/config/limits.js";
 import { headroom } from "../../src/load/capacity.js";
 
 export interface QueueResult {
@@ -14,7 +15,7 @@ export interface QueueResult {
 
 /** Latency without queueing. */
 const baseMs = 2;
-const maxWaitMs = 40;
+const maxWaitMs = limits.defaultLatencyObjectiveMs;
 const burstMs = 100;
 const tail = Math.log(100);
 const maxUse = 0.9999;

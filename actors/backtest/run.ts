@@ -1,22 +1,17 @@
-// Runs one policy over a recorded trace, with a simulated cluster and the leader's production code for planning,
-// placement and, if the node count may change, scaling.
+// Runs one policy over a recorded trace, with a simulated cluster and the leader's production planner.
 // - Runs are deterministic.
 // - Decisions use only past observations, except with oracle forecasts.
 
 import type { Policy } from "../../src/config/policy.js";
 import type { Hash } from "../../src/kernel/hash.js";
-import { type FragmentLoad, noLoad } from "../../src/placement/skew.js";
 import { planRound } from "../../src/plan/plan.js";
-import { concurrentMovesAt } from "../leader/moves/pace.js";
 import { stepsAt } from "../leader/planner/load-forecast.js";
 import type { Demand } from "./demand.js";
-import { Fleet } from "./fleet.js";
 import { createForecastSource, earlierSlots } from "./forecast-source.js";
-import { mixLoads, mixOf, rateOf } from "./mix.js";
+import { mixLoads, mixOf } from "./mix.js";
 import { simulateQueue } from "./queue.js";
 import type { RecordedForecasts } from "./recorded-forecasts.js";
-import { createScaler, type ScalingOptions, type WindowLoad } from "./scaler.js";
-import { createScore, type Outcome, violationMs, type WindowState } from "./score.js";
+import { createScore, type Outcome } from "./score.js";
 import { type ClusterShape, createSimulatedCluster, nodeNames, type SimulatedCluster } from "./simulated-cluster.js";
 
 export interface RunShape extends ClusterShape {
@@ -32,8 +27,6 @@ export interface BacktestOptions {
   readonly policy: Policy;
   readonly shape: RunShape;
   readonly hash: Hash;
-  /** Lets the node count change, starting from `shape.nodes`. */
-  readonly scaling?: ScalingOptions | undefined;
   /** Progress callback, from 0 to 1. */
   readonly onProgress?: (share: number) => void;
   /** Stops the run early once there are more violations than this. */
@@ -43,50 +36,25 @@ export interface BacktestOptions {
 type LoadShape = Pick<ClusterShape, "spreadShare" | "writeShare">;
 
 const progressEveryWindows = 100;
-const ticksPerWindow = 5;
 
 export function runBacktest(life: BacktestOptions): Outcome {
   const { name, demand, forecasts: recordedForecasts, policy, shape, hash, onProgress = () => undefined } = life;
   const { maxViolations = Number.POSITIVE_INFINITY } = life;
-  const { scaling } = life;
-  const names = nodeNames({ nodes: Math.max(shape.nodes, scaling?.most ?? 0) });
+  const names = nodeNames(shape);
   const simulated = createSimulatedCluster(demand, shape, policy, hash);
   const forecastSource = createForecastSource(demand, recordedForecasts, mixOf(demand.parts));
   const followerShare = followerShareOf(shape, policy);
   const laneRates = new Float64Array(demand.lanes.length);
   const nodeRatesOf = createNodeRates(simulated, demand, names, followerShare, shape.spreadShare);
   const backlog = new Float64Array(names.length);
-  let passed: WindowState["nodes"] = [];
   const totalMs = demand.slots * demand.intervalMs;
   const score = createScore(name, shape, Math.ceil(totalMs / shape.windowMs));
   const seconds = shape.windowMs / 1000;
-  const fleet = new Fleet(simulated, names, shape.nodes, {
-    startMs: scaling?.startMs ?? 0,
-    tickMs: shape.windowMs / ticksPerWindow,
-    hash,
-    loadOf,
-    maxMovesOn,
-    onMove: score.begun,
-  });
-  const { capacityQps, copyShare = policy.prices.copyShare } = shape;
-  const scaler = scaling && createScaler(fleet, simulated, { ...scaling, policy, capacityQps, copyShare });
 
-  function loadOf({ id }: { readonly id: number }): FragmentLoad {
-    const fragment = simulated.fragment(id);
-    if (fragment === undefined) return noLoad;
-    const work = rateOf(fragment.mix, laneRates);
-    return { bytes: fragment.bytes, work, followerWork: work * followerShare };
-  }
-
-  function maxMovesOn(node: string): number {
-    const { rate = 0, p99Ms = 0 } = passed[names.indexOf(node)] ?? {};
-    return concurrentMovesAt(rate / capacityQps, p99Ms / violationMs, copyShare);
-  }
-
-  function measure(nowMs: number): WindowLoad {
+  function measure(nowMs: number): void {
     for (const lane of laneRates.keys()) laneRates[lane] = demand.laneAt(lane, nowMs + shape.windowMs / 2);
     const nodeRates = nodeRatesOf(laneRates);
-    passed = names.map((node, at) => {
+    const passed = names.map((node, at) => {
       const rate = nodeRates[at] ?? 0;
       const one = simulateQueue(backlog[at] ?? 0, rate, shape.capacityQps, 1 - simulated.copying(node), seconds);
       backlog[at] = one.backlog;
@@ -96,10 +64,9 @@ export function runBacktest(life: BacktestOptions): Outcome {
       atMs: nowMs,
       nodes: passed,
       moving: simulated.moves().length,
-      nodesInUse: scaling === undefined ? simulated.inUse().size : fleet.billed,
+      nodesInUse: simulated.inUse().size,
       forecast: forecastSource.total(nowMs),
     });
-    return { load: nodeRates.reduce((sum, rate) => sum + rate, 0), isSaturated: passed.some((one) => one.refused > 0) };
   }
 
   function plan(nowMs: number): void {
@@ -111,7 +78,7 @@ export function runBacktest(life: BacktestOptions): Outcome {
     const input = {
       nowMs: wallMs,
       grid: steps,
-      nodes: fleet.joined.map(({ id, isDraining }) => ({ id, zone: "", capacity, isOpen: !isDraining })),
+      nodes: names.map((id) => ({ id, zone: "", capacity, isOpen: true })),
       fragments: simulated.planned(wallMs - nowMs),
       moves: simulated.moves(),
       loads: mixLoads(forecastSource.loads(steps, wallMs, policy), mixes),
@@ -131,17 +98,15 @@ export function runBacktest(life: BacktestOptions): Outcome {
   }
 
   for (let nowMs = 0; nowMs < totalMs && score.violations() <= maxViolations; nowMs += shape.windowMs) {
-    const measured = measure(nowMs);
+    measure(nowMs);
     const thenMs = nowMs + shape.windowMs;
     forecastSource.publish(thenMs, shape.windowMs);
-    fleet.advance(thenMs);
     plan(thenMs);
     simulated.land(thenMs);
-    scaler?.(thenMs, measured);
     if ((nowMs / shape.windowMs) % progressEveryWindows === 0) onProgress(nowMs / totalMs);
   }
   onProgress(1);
-  return score.outcome({ hasty: simulated.hasty(), resizes: fleet.resizes });
+  return score.outcome({ hasty: simulated.hasty() });
 }
 
 /** The fraction of a fragment's load that each follower repeats. */

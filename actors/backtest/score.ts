@@ -1,12 +1,13 @@
 // Scores a run: latency violations, latency, rejections, moves, bytes and node-hours. Violations on the first day, when
 // there is no history, are also counted separately.
-// - A window is a violation if its p99 latency exceeds 50 ms or any request is rejected.
+// - A window is a violation if its p99 latency exceeds the default objective or any request is rejected.
 
+import { limits } from "../../src/config/limits.js";
 import type { ForecastInterval } from "./forecast-source.js";
 import type { QueueResult } from "./queue.js";
 import type { ClusterShape, StartedAction } from "./simulated-cluster.js";
 
-export const violationMs = 50;
+export const violationMs = limits.defaultLatencyObjectiveMs;
 export const dayMs = 86_400_000;
 
 export interface WindowState {
@@ -54,8 +55,6 @@ export interface Outcome {
   /** Moves of a fragment within its cool-down. */
   readonly hasty: number;
   readonly lastMoveMs: number;
-  /** Changes of the target node count. */
-  readonly resizes: number;
 }
 
 export interface Score {
@@ -63,7 +62,7 @@ export interface Score {
   begun(one: StartedAction): void;
   round(movedShare: number): void;
   violations(): number;
-  outcome(counts: Pick<Outcome, "hasty" | "resizes">): Outcome;
+  outcome(counts: Pick<Outcome, "hasty">): Outcome;
 }
 
 const minRequestShare = 0.01;

@@ -1,17 +1,14 @@
 // State of the simulated cluster: replica placement, moves and splits, and the capacity that they consume.
 // - The primary role transfers at the end of a move, or at its start with copy-on-write. A running copy consumes
 //   capacity on both nodes.
-// - A node keeps what a drain takes from it. Getting such a fragment back copies only the rows that have changed.
 // - Impossible actions (the fragment is already moving, the destination has a replica) are ignored.
 
 import type { Policy } from "../../src/config/policy.js";
-import { defaultParkedHours } from "../../src/fragment/parked.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { placeFragments } from "../../src/placement/place.js";
 import type { Action } from "../../src/plan/action.js";
 import { type PendingMove, type PlanFragment, placesAfter } from "../../src/plan/load-model.js";
 import { createRing } from "../../src/ring/ring.js";
-import type { TimedMove } from "../leader/scaling/fill-time.js";
 import type { Demand } from "./demand.js";
 import { halved, joined, type Mix, mixOf } from "./mix.js";
 
@@ -25,18 +22,6 @@ export interface ClusterShape {
   readonly spreadShare: number;
   /** Fraction of the load that is writes. Default: half of the load that only primaries serve. */
   readonly writeShare?: number;
-  /** Fraction of the rows that are rewritten in a day. Default: `defaultChangedShare`. */
-  readonly changedShare?: number;
-  /** Fraction of a node's capacity that a copy takes at either end. Default: the policy's. */
-  readonly copyShare?: number;
-}
-
-export const defaultChangedShare = 0.05;
-
-export interface ParkedCopy {
-  readonly sinceMs: number;
-  /** The node that took the replica. */
-  readonly successor: string;
 }
 
 export interface SimulatedFragment {
@@ -50,22 +35,13 @@ export interface SimulatedFragment {
   cutMs: number | undefined;
   /** Fragments split off from this one, nearest first. */
   halves: readonly number[];
-  /** By the node that keeps the copy. */
-  parked: ReadonlyMap<string, ParkedCopy>;
 }
 
 interface Underway extends PendingMove {
-  readonly cause: StartedAction["cause"];
-  readonly startedMs: number;
   readonly endsMs: number;
   /** Copy-on-write: the primary role has already moved. */
   readonly isPulling: boolean;
   readonly adds: boolean;
-}
-
-/** A move that the node count calls for, as opposed to one of the planner's. */
-export interface CountMove extends Pick<PendingMove, "fragment" | "from" | "to" | "copies"> {
-  readonly cause: "join" | "drain";
 }
 
 export interface StartedAction {
@@ -75,7 +51,7 @@ export interface StartedAction {
   readonly from: string;
   readonly to: string;
   readonly bytes: number;
-  readonly cause: Action["cause"] | CountMove["cause"];
+  readonly cause: Action["cause"];
   readonly isLate: boolean;
   readonly why: string;
 }
@@ -89,12 +65,6 @@ export interface SimulatedCluster {
   /** Total size of all replicas. */
   storedBytes(): number;
   land(nowMs: number): void;
-  /** When the next move ends; infinite if none is running. */
-  nextLandingMs(): number;
-  /** The most recent joins and drains, oldest first. */
-  finished(): readonly TimedMove[];
-  /** The fragment must not be moving. */
-  transfer(move: CountMove, nowMs: number): StartedAction;
   /** Starts an action. Returns undefined if it is impossible. */
   begin(action: Action, nowMs: number): StartedAction | undefined;
   /** The fragments as planner input, with times shifted by `aheadMs`. */
@@ -112,10 +82,6 @@ export function nodeNames({ nodes }: Pick<ClusterShape, "nodes">): readonly stri
 }
 
 const maxCopyShare = 0.9;
-/** Time to compare a parked copy with its source and verify it, as a fraction of the time of a full copy. */
-const comparisonShare = 0.25;
-const finishedKept = 200;
-const hourMs = 3_600_000;
 
 export function createSimulatedCluster(
   demand: Demand,
@@ -125,15 +91,14 @@ export function createSimulatedCluster(
 ): SimulatedCluster {
   const fragments = settled(demand, shape, hash);
   const byId = new Map(fragments.map((one) => [one.id, one]));
-  const { copyShare = prices.copyShare } = shape;
+  const { copyShare } = prices;
   let moves: Underway[] = [];
-  let finished: readonly TimedMove[] = [];
   let [hasty, born, version] = [0, fragments.length, 0];
   let seen: { readonly version: number; readonly aheadMs: number; readonly fragments: PlanFragment[] } | undefined;
   let used: { readonly version: number; readonly nodes: ReadonlySet<string> } | undefined;
 
   function landOne(move: Underway): void {
-    const { fragment, from, to, role, copies, adds, isPulling, cause, startedMs, endsMs } = move;
+    const { fragment, from, to, role, copies, adds, isPulling, endsMs } = move;
     const one = byId.get(fragment);
     if (one === undefined) return;
     if (adds) {
@@ -141,36 +106,21 @@ export function createSimulatedCluster(
       one.spare++;
     } else if (isPulling) one.places = one.places.filter((node) => node !== from);
     else one.places = placesAfter(one.places, { fragment, from, to, role, copies });
-    const isByCount = cause === "join" || cause === "drain";
-    if (!isByCount) one.movedMs = endsMs;
-    if (!copies) return;
-    const parked = new Map([...one.parked].filter(([node]) => node !== to));
-    one.parked = cause === "drain" ? parked.set(from, { sinceMs: endsMs, successor: to }) : parked;
-    if (!isByCount) return;
-    const done = { cause, from, to, strategy: "log-shipping", outcome: "done", startedMs, endedMs: endsMs } as const;
-    finished = [...finished.slice(1 - finishedKept), done];
-  }
-
-  /** The bytes that a copy to `node` sends, and how long it takes. */
-  function copyTo(node: string, { bytes, parked }: SimulatedFragment, nowMs: number): { bytes: number; ms: number } {
-    const hours = (nowMs - (parked.get(node)?.sinceMs ?? Number.NEGATIVE_INFINITY)) / hourMs;
-    const { changedShare = defaultChangedShare } = shape;
-    const changed = hours > defaultParkedHours ? 1 : 1 - (1 - changedShare) ** (hours / 24);
-    const ms = (Math.min(1, changed + comparisonShare) * bytes * 1000) / prices.copyBytesPerSecond;
-    return { bytes: changed * bytes, ms: Math.max(prices.copyAtLeastMs, ms) };
+    one.movedMs = endsMs;
   }
 
   function moveOf(one: SimulatedFragment, action: Action, nowMs: number): Underway | undefined {
     if (!("to" in action)) return undefined;
-    const { fragment, from, to, cause } = action;
+    const { fragment, from, to } = action;
     const copies = action.kind !== "handOver";
     const holds = one.places.includes(to);
     if (copies ? holds : !holds) return undefined;
-    const endsMs = nowMs + (copies ? copyTo(to, one, nowMs).ms : prices.handOverMs);
+    const copyMs = Math.max(prices.copyAtLeastMs, (one.bytes * 1000) / prices.copyBytesPerSecond);
+    const endsMs = nowMs + (copies ? copyMs : prices.handOverMs);
     const isPulling = action.kind === "moveReplica" && action.strategy === "copy-on-write";
     const role = action.kind !== "addReplica" && action.role;
     const adds = action.kind === "addReplica";
-    return { fragment, from, to, role, copies, cause, startedMs: nowMs, endsMs, isPulling, adds };
+    return { fragment, from, to, role, copies, endsMs, isPulling, adds };
   }
 
   function split(one: SimulatedFragment, nowMs: number): void {
@@ -192,7 +142,6 @@ export function createSimulatedCluster(
     one.bytes += other.bytes;
     one.cutMs = nowMs;
     one.movedMs = later(one.movedMs, other.movedMs);
-    one.parked = new Map([...one.parked].filter(([node]) => other.parked.has(node)));
     one.halves = [...other.halves, ...one.halves.slice(1)];
     fragments.splice(fragments.indexOf(other), 1);
     byId.delete(right);
@@ -210,20 +159,6 @@ export function createSimulatedCluster(
       for (const move of moves) if (move.endsMs <= nowMs) landOne(move);
       moves = moves.filter(({ endsMs }) => endsMs > nowMs);
       version++;
-    },
-    nextLandingMs: () => Math.min(...moves.map(({ endsMs }) => endsMs)),
-    finished: () => finished,
-    transfer(move, nowMs) {
-      const { fragment, from, to, copies, cause } = move;
-      const one = byId.get(fragment);
-      if (one === undefined) throw new Error(`fragment ${fragment} does not exist`);
-      const { bytes, ms } = copies ? copyTo(to, one, nowMs) : { bytes: 0, ms: prices.handOverMs };
-      const role = one.places[0] === from;
-      moves.push({ ...move, role, startedMs: nowMs, endsMs: nowMs + ms, isPulling: false, adds: false });
-      version++;
-      const kind = copies ? "moveReplica" : "handOver";
-      const why = cause === "join" ? `${to} has less than its share` : `${from} is being drained`;
-      return { atMs: nowMs, kind, fragment, from, to, bytes, cause, isLate: false, why };
     },
     begin(action, nowMs) {
       const one = byId.get(action.fragment);
@@ -310,7 +245,6 @@ function settled(demand: Demand, { nodes, replicas, fragmentBytes }: ClusterShap
     movedMs: undefined,
     cutMs: undefined,
     halves: [],
-    parked: new Map(),
   }));
 }
 

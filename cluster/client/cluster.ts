@@ -2,6 +2,7 @@
 
 import type { FieldNames } from "../../src/config/renamed-fields.js";
 import type { HealthReport } from "../../src/health/report.js";
+import type { LoadHistory } from "../../src/load/load-history.js";
 import { subjects } from "../../src/names/subjects.js";
 import type { OperationName } from "../../src/protocol/operations.js";
 import type { BackupInfo } from "./backup-reports.js";
@@ -131,6 +132,12 @@ export class Cluster {
     const { plans } = await this.ask<{ plans: readonly PlanInfo[] }>("plan");
     for (const { scaling } of plans) if (scaling) addCurrentNames(scaling, resultNames.scaling);
     return plans.map((plan) => addCurrentNames(plan, resultNames.plan));
+  }
+
+  /** Returns up to four weeks of the total load, or undefined if the cluster has not recorded any. */
+  async loadHistory(): Promise<LoadHistory | undefined> {
+    const { plans } = await this.ask<{ plans: readonly { history?: LoadHistory | null }[] }>("plan", { history: true });
+    return plans[0]?.history ?? undefined;
   }
 
   /** Lists the hottest keys by fragment, for one table or all. */

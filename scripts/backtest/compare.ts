@@ -9,39 +9,26 @@ import { type ForecastColumns, forecastColumns } from "../../actors/backtest/rec
 import type { Outcome } from "../../actors/backtest/score.js";
 import { entryFile } from "../../cluster/platform/entry-file.js";
 import type { JobDone, Jobs, PolicyName, StaticPeak, Task, Trial } from "./jobs.js";
-import { peaksOf, type Strategy } from "./scaling-run.js";
-import { expectedRuns, type ScalingStudy, studyScaling } from "./scaling-study.js";
 
 export interface Comparison {
   readonly outcomes: readonly Outcome[];
   /** The smallest fixed-size cluster with no more SLO violations than the `predictive` policy, if that was run. */
   readonly peak: StaticPeak | undefined;
-  /** Present only if requested. */
-  readonly scaling: ScalingStudy | undefined;
 }
 
 export interface ComparisonOptions {
   readonly names: readonly PolicyName[];
   /** Give the predictive policy perfect forecasts, taken from the actual load. */
   readonly isKnown: boolean;
-  /** Also run the autoscaling study. */
-  readonly scales?: boolean;
-  /** The utilization that reactive scaling aims for. */
-  readonly targetShare?: number | undefined;
-  /** Run each scaler at several settings, for a plot. */
-  readonly plots?: boolean;
   /** Progress callback, from 0 to 1; called a few times per second. */
   readonly told: (share: number) => void;
 }
 
 /** Approximate relative job costs: per trace sample for forecasting, per simulated time window for the others. */
-const costs = { foresay: 10, live: 3, static: 0.2, scaling: 5 } as const;
+const costs = { foresay: 10, live: 3, static: 0.2 } as const;
 const progressEveryMs = 250;
 
-export async function compare(
-  trial: Trial,
-  { names, isKnown, scales = false, plots = false, targetShare, told }: ComparisonOptions,
-): Promise<Comparison> {
+export async function compare(trial: Trial, { names, isKnown, told }: ComparisonOptions): Promise<Comparison> {
   const demand = createDemand(trial.recorded, trial.demandShape, trial.peakQps);
   const shared: Trial = {
     ...trial,
@@ -51,10 +38,7 @@ export async function compare(
   const costOf = (name: PolicyName): number => windows * (name === "static" ? costs.static : costs.live);
   const slots = shared.recorded.reduce((sum, { values }) => sum + values.length, 0);
   const needsForecasts = names.includes("predictive") && !isKnown;
-  const allCosts =
-    names.reduce((sum, name) => sum + costOf(name), 0) +
-    (needsForecasts ? slots * costs.foresay : 0) +
-    (scales ? windows * costs.scaling * expectedRuns(plots) : 0);
+  const allCosts = names.reduce((sum, name) => sum + costOf(name), 0) + (needsForecasts ? slots * costs.foresay : 0);
   const workers = createWorkers(allCosts, told);
 
   async function forecastAll(): Promise<readonly ForecastColumns[]> {
@@ -70,21 +54,6 @@ export async function compare(
 
   const forecasts = needsForecasts ? forecastAll() : undefined;
 
-  async function runScaling(): Promise<ScalingStudy> {
-    const { values, intervalMs } = peaksOf(demand, trial.shape, trial.policy);
-    const peaks = forecastColumns(values.length);
-    // The total adds the series from their first samples, so it takes the dates of the first one.
-    const first = trial.recorded[0]?.dated;
-    const dated = first && { ...first, startMs: first.startMs + demand.leadSlots * demand.intervalMs };
-    const [said] = await Promise.all([
-      forecasts,
-      workers.run("foresay", { values, dated, intervalMs, into: peaks }, 0),
-    ]);
-    const run = (strategy: Strategy): Promise<Outcome> =>
-      workers.run("scaling", { trial: shared, said, peaks, strategy }, windows * costs.scaling);
-    return studyScaling(run, trial.shape, plots, targetShare);
-  }
-
   async function runPolicy(name: PolicyName): Promise<Outcome> {
     const said = name === "predictive" ? await forecasts : undefined;
     return workers.run("live", { trial: shared, name, said }, costOf(name));
@@ -92,16 +61,12 @@ export async function compare(
 
   try {
     // Start the longest dependency chain first.
-    const study = scales ? runScaling() : undefined;
     const predictive = names.includes("predictive") ? runPolicy("predictive") : undefined;
-    const [scaling, ...outcomes] = await Promise.all([
-      study,
-      ...names.map((name) => (name === "predictive" && predictive) || runPolicy(name)),
-    ]);
+    const outcomes = await Promise.all(names.map((name) => (name === "predictive" && predictive) || runPolicy(name)));
     const violations = (await predictive)?.violations;
     const peak =
       violations === undefined ? undefined : await workers.run("staticPeak", { trial: shared, violations }, 0);
-    return { outcomes, peak, scaling };
+    return { outcomes, peak };
   } finally {
     await workers.end();
   }

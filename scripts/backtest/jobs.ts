@@ -15,9 +15,8 @@ import type { Outcome } from "../../actors/backtest/score.js";
 import { loadHash } from "../../cluster/platform/hash.js";
 import type { Policy } from "../../src/config/policy.js";
 import { forecastFilesOf } from "./forecast-files.js";
-import { runStrategy, type Strategy } from "./scaling-run.js";
-import { maxStaticNodes } from "./scaling-study.js";
 
+export const maxStaticNodes = 64;
 export const policyNames = ["static", "reactive", "predictive", "oracle"] as const;
 export type PolicyName = (typeof policyNames)[number];
 
@@ -44,14 +43,12 @@ export interface Jobs {
     readonly said: readonly ForecastColumns[] | undefined;
   };
   readonly staticPeak: { readonly trial: Trial; readonly violations: number };
-  readonly scaling: Omit<Jobs["live"], "name"> & { readonly peaks: ForecastColumns; readonly strategy: Strategy };
 }
 
 export interface JobDone {
   readonly foresay: undefined;
   readonly live: Outcome;
   readonly staticPeak: StaticPeak | undefined;
-  readonly scaling: Outcome;
 }
 
 /** Progress callback, from 0 to 1. */
@@ -64,7 +61,6 @@ const jobs: { readonly [K in keyof Jobs]: (job: Jobs[K], onProgress: OnProgress)
   },
   live: runPolicy,
   staticPeak,
-  scaling,
 };
 
 async function forecastCached(
@@ -75,13 +71,6 @@ async function forecastCached(
   if (await cache.recall(into)) return;
   recordForecasts({ values, dated }, intervalMs, (slot) => onProgress(slot / values.length), into);
   await cache.keep(into);
-}
-
-async function scaling({ trial, said, peaks, strategy }: Jobs["scaling"], onProgress: OnProgress): Promise<Outcome> {
-  const { shape, policy } = trial;
-  const demand = demandOf(trial);
-  const forecasts = { forecasts: forecastsFor("predictive", demand, said), peaks: recordedForecastsOf(peaks) };
-  return runStrategy({ ...forecasts, demand, policy, shape, onProgress, hash: await loadHash() }, strategy);
 }
 
 export interface Task<K extends keyof Jobs = keyof Jobs> {

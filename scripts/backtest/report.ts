@@ -1,31 +1,11 @@
-// Renders the backtest report: a summary table, and charts of load, forecast, latency, moves and violations by policy.
+// Renders the charts of the placement backtest: load, forecast, latency, moves and violations by policy.
 
+import type { RunShape } from "../../actors/backtest/run.js";
 import { dayMs, type Outcome, violationMs } from "../../actors/backtest/score.js";
 import { chart, type Line } from "../plot/chart.js";
-import { plotPage, policyColours } from "../plot/page.js";
+import { policyColours } from "../plot/page.js";
 
-export interface Report {
-  readonly setting: string;
-  readonly heads: readonly string[];
-  readonly rows: readonly (readonly string[])[];
-  readonly notes: readonly string[];
-  readonly outcomes: readonly Outcome[];
-  readonly windowMs: number;
-  readonly capacityQps: number;
-  /** Additional charts, shown after those of the policies. */
-  readonly more?: readonly string[];
-}
-
-export function reportPage({
-  setting,
-  heads,
-  rows,
-  notes,
-  outcomes,
-  windowMs,
-  capacityQps,
-  more = [],
-}: Report): string {
+export function placementCharts(outcomes: readonly Outcome[], { windowMs, capacityQps }: RunShape): string[] {
   const [first] = outcomes;
   const spanMs = (first?.windows ?? 0) * windowMs;
   const span = { from: "start (no history)", to: `day ${(spanMs / dayMs).toFixed(1)}` };
@@ -43,7 +23,7 @@ export function reportPage({
       colour: colourOf(policy),
       at: begun.map(({ atMs }) => atMs / spanMs),
     }));
-  const charts = [
+  return [
     loadChart(outcomes, span),
     chart({
       title: "busiest node",
@@ -79,7 +59,6 @@ export function reportPage({
       ...span,
     }),
   ];
-  return plotPage({ title: "Backtest", setting, heads, rows, notes, charts: [...charts, ...more] });
 }
 
 function loadChart(outcomes: readonly Outcome[], span: { readonly from: string; readonly to: string }): string {

@@ -1,108 +1,146 @@
-// Presents the scaling study as a table, notes and charts.
+// Presents a study of node counts as JSON rows, a table, notes and charts.
 
-import { dayMs } from "../../actors/backtest/score.js";
-import { chart, type Line } from "../plot/chart.js";
+import { hourMs, type NodeRun, type Scenario } from "../../actors/backtest/nodes/model.js";
+import { percent } from "../../actors/backtest/nodes/recommendation.js";
+import type { Tuned } from "../../actors/backtest/nodes/rivals.js";
+import { type Frontiers, overloadShareOf, type Study } from "../../actors/backtest/nodes/study.js";
+import { formatDuration } from "../../src/text/duration.js";
+import { dayMs } from "../../src/text/time-zone.js";
+import { chart } from "../plot/chart.js";
 import { policyColours } from "../plot/page.js";
 import { scatter } from "../plot/scatter.js";
-import { lowerBound, maxStaticNodes, type ScalingRow, type ScalingStudy } from "./scaling-study.js";
+
+export interface ScalingRow {
+  readonly name: string;
+  readonly label: string;
+  readonly violations: number;
+  readonly windows: number;
+  readonly overloadShare: number;
+  readonly nodeHours: number;
+  readonly bytes: number;
+  readonly fewest: number;
+  readonly highest: number;
+  readonly changesADay: number;
+  /** Mean node count for each hour of the day, with hour 0 at the start of the trace. */
+  readonly byHour: readonly number[];
+}
+
+export const lowerBound = "lower bound";
+
+/** The fixed cluster is first. `storedBytes` is the size of all replicas. */
+export function scalingRowsOf(study: Study, storedBytes: number, fullShare: number): ScalingRow[] {
+  const { scenario, reactive, kubernetes } = study;
+  const row = (name: string, label: string, run: NodeRun): ScalingRow => ({
+    name,
+    label,
+    violations: run.violations,
+    windows: run.nodes.length,
+    overloadShare: overloadShareOf(run),
+    nodeHours: run.nodeHours,
+    bytes: run.copiedShare * storedBytes,
+    fewest: Math.floor(run.nodes.reduce((min, count) => Math.min(min, count))),
+    highest: Math.ceil(run.nodes.reduce((max, count) => Math.max(max, count))),
+    changesADay: (run.resizes * dayMs) / (run.nodes.length * scenario.stepMs),
+    byHour: byHourOf(run, scenario),
+  });
+  return [
+    row("static", "cheapest fixed", study.fixed),
+    row(`reactive at ${targetOf(reactive, fullShare)}`, `Kubernetes at ${targetOf(reactive, fullShare)}`, reactive.run),
+    row(`reactive at ${targetOf(kubernetes, fullShare)}, tuned`, "Kubernetes, tuned", kubernetes.run),
+    row("timetable", "timetable, tuned", study.timetable.run),
+    row("predictive", "predictive", study.predictive),
+    row("oracle", "optimum", study.optimum),
+    row(lowerBound, lowerBound, study.lowerBound),
+  ];
+}
+
+/** As a share of the whole capacity, of which the study knows only `fullShare`. */
+function targetOf({ target }: Tuned, fullShare: number): string {
+  return `${Math.round(100 * target * fullShare)} %`;
+}
+
+function byHourOf({ nodes }: NodeRun, { stepMs, learningSteps }: Scenario): number[] {
+  return Array.from({ length: 24 }, (_, hour) => {
+    const own = nodes.filter((_, at) => Math.floor(((learningSteps + at) * stepMs) / hourMs) % 24 === hour);
+    return own.reduce((sum, count) => sum + count, 0) / Math.max(1, own.length);
+  });
+}
 
 export const scalingHeads = [
-  "NODES FOLLOW",
-  "NODES",
-  "VIOLATIONS",
-  "NODE-HOURS",
-  "OF STATIC %",
-  "CHANGES/DAY",
-  "GIB MOVED",
-] as const;
+  ...["NODE COUNT", "NODES", "NODE-HOURS", "OF FIXED %"],
+  ...["VIOLATIONS", "OVERLOADED %", "CHANGES/DAY", "GIB MOVED"],
+];
 
-const namesOfRows: Readonly<Record<string, string>> = {
-  static: "nothing (static)",
-  predictive: "the forecast",
-  oracle: "the future (oracle)",
-  [lowerBound]: "the load (lower bound)",
-};
-
-export function scalingRows({ rows }: ScalingStudy): string[][] {
-  const fixed = rows.find(({ name }) => name === "static")?.nodeHours;
-  return rows.map(({ name, fewest, highest, violations, nodeHours, changesADay, bytes }) => [
-    namesOfRows[name] ?? name.replace("reactive", "present use,"),
+export function scalingCells(rows: readonly ScalingRow[]): string[][] {
+  return rows.map(({ name, label, fewest, highest, violations, overloadShare, nodeHours, changesADay, bytes }) => [
+    label,
     fewest === highest ? String(fewest) : `${fewest} to ${highest}`,
-    String(violations),
     nodeHours.toFixed(0),
-    fixed === undefined ? "-" : ((100 * nodeHours) / fixed).toFixed(0),
+    ((100 * nodeHours) / (rows[0]?.nodeHours ?? nodeHours)).toFixed(0),
+    String(violations),
+    (100 * overloadShare).toFixed(2),
     changesADay.toFixed(1),
     name === lowerBound ? "-" : (bytes / 2 ** 30).toFixed(0),
   ]);
 }
 
-const hoursPerBlock = 3;
-
-export function scalingNotes({ rows }: ScalingStudy): string[] {
-  const predictiveRow = rows.find(({ name }) => name === "predictive");
-  const fixed = rows.find(({ name }) => name === "static");
-  if (predictiveRow === undefined) return [];
-  const blocks = Array.from({ length: 24 / hoursPerBlock }, (_, block) => {
-    const highest = Math.max(...predictiveRow.byHour.slice(block * hoursPerBlock, (block + 1) * hoursPerBlock));
-    return highest > 0 ? highest.toFixed(0) : "-";
-  });
-  const saved =
-    fixed === undefined
-      ? `no fixed cluster of up to ${maxStaticNodes} nodes has as few violations`
-      : savedText(fixed, predictiveRow);
+export function scalingNotes({ scenario, kubernetes, timetable }: Study, fullShare: number): string[] {
+  const { load, learningSteps, stepMs, budget, resize, stored, initialNodes } = scenario;
+  const days = (steps: number): string => ((steps * stepMs) / dayMs).toFixed(1);
+  const first =
+    resize.firstMoveMs > resize.moveMs
+      ? ` (${formatDuration(resize.startMs + resize.firstMoveMs)} the first time)`
+      : "";
+  const full = stored?.findIndex((disks) => disks > initialNodes) ?? -1;
   return [
-    saved,
-    `nodes under predictive scaling, per ${hoursPerBlock} hours of the day from the first row's time: ${blocks.join(" ")}`,
+    `${days(load.length - learningSteps)} days are scored, after ${days(learningSteps)} days of learning, with an overload budget of ${percent(budget)} and the load spread evenly`,
+    `adding a node takes ${formatDuration(resize.startMs + resize.moveMs)}${first} and removing one ${formatDuration(resize.moveMs)}; meanwhile it is billed, and copies take ${percent(resize.copyShare)} of the capacity`,
+    `Kubernetes, tuned in hindsight: target ${targetOf(kubernetes, fullShare)}, ${kubernetes.variant.settings}`,
+    `timetable, tuned in hindsight: target ${targetOf(timetable, fullShare)}, ${timetable.variant.settings}`,
+    ...(full < 0 ? [] : [`the disks of ${initialNodes} nodes are full after ${days(full)} days`]),
   ];
 }
 
-function savedText(fixed: ScalingRow, { nodeHours, violations }: ScalingRow): string {
-  const share = Math.round(100 * (1 - nodeHours / fixed.nodeHours));
-  const what = `${fixed.highest} fixed ${fixed.highest === 1 ? "node has" : "nodes have"} ${fixed.violations} violations, and predictive scaling ${violations}`;
-  return share > 0
-    ? `${what} with ${share} % fewer node-hours`
-    : `${what} with no fewer node-hours: changing the number of nodes does not pay with this load`;
-}
+const plotted = [
+  { key: "fixed", name: "fixed", policy: "static" },
+  { key: "timetable", name: "timetable", policy: "timetable" },
+  { key: "kubernetes", name: "Kubernetes", policy: "reactive" },
+  { key: "predictive", name: "predictive", policy: "predictive" },
+  { key: "optimum", name: "optimum", policy: "oracle" },
+] as const;
 
-export function scalingCharts({ rows, points, filled }: ScalingStudy, windowMs: number): string[] {
-  const colourOf = (name: string): string => policyColours[name.split(" ")[0] ?? ""] ?? "#000000";
-  const days = ((rows[0]?.windows ?? 0) * windowMs) / dayMs;
-  const shown = rows.filter(
-    ({ name }, at) => name !== "static" && rows.findIndex((one) => colourOf(one.name) === colourOf(name)) === at,
-  );
-  const lines = shown.map(({ name, nodes }) => ({ name, colour: colourOf(name), values: nodes }));
-  const load = { name: "load", colour: "#888888", values: filled };
-  const lastDay = Math.max(0, Math.floor(days) - 1);
-  const ofLastDay = ({ values, ...line }: Line): Line => ({
-    ...line,
-    values: Array.from(values).slice((lastDay * dayMs) / windowMs, ((lastDay + 1) * dayMs) / windowMs),
-  });
-  return [
+export function scalingCharts({ load, learningSteps, stepMs, budget }: Scenario, frontiers: Frontiers): string[] {
+  const policies = plotted.map(({ key, name, policy }) => ({
+    name,
+    colour: policyColours[policy] ?? "#000000",
+    runs: frontiers[key],
+  }));
+  const nodesSince = (title: string, from: number): string =>
     chart({
-      title: "one day: node count, and load in units of one node's capacity",
+      title,
       unit: "nodes",
-      lines: [load, ...lines].map(ofLastDay),
-      from: `day ${lastDay}`,
-      to: `day ${lastDay + 1}`,
-    }),
-    chart({
-      title: "node count under autoscaling",
-      unit: "running nodes",
-      lines,
-      from: "start (no history)",
-      to: `day ${days.toFixed(1)}`,
-    }),
+      lines: [
+        { name: "load", colour: "#222222", values: load.subarray(from) },
+        ...policies.map(({ runs, ...line }) => ({
+          ...line,
+          values: runs[0]?.nodes.subarray(from - learningSteps) ?? [],
+        })),
+      ],
+      from: `day ${((from * stepMs) / dayMs).toFixed(1)}`,
+      to: `day ${((load.length * stepMs) / dayMs).toFixed(1)}`,
+    });
+  return [
     scatter({
-      title: "violations against node-hours, at several settings of each",
+      title: "cost against overload, at several settings",
       x: "node-hours",
-      y: "windows in violation",
-      clouds: ["static", "reactive", "predictive", "oracle"].map((name) => ({
-        name,
-        colour: colourOf(name),
-        points: points
-          .filter((point) => point.name === name)
-          .map(({ nodeHours, violations }) => ({ x: nodeHours, y: violations })),
+      y: "time overloaded, %",
+      level: { name: "budget", value: 100 * budget },
+      clouds: policies.map(({ runs, ...cloud }) => ({
+        ...cloud,
+        points: runs.map((run) => ({ x: run.nodeHours, y: 100 * overloadShareOf(run) })),
       })),
     }),
+    nodesSince("the last day", Math.max(learningSteps, load.length - dayMs / stepMs)),
+    nodesSince("all scored days", learningSteps),
   ];
 }

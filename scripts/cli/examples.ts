@@ -114,6 +114,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   advise: ["foreshard advise"],
   backtest: [
     "foreshard backtest --trace load.csv --nodes 6 --report report.html",
+    "foreshard backtest --cluster --set scaling.overloadBudget=0.01",
     "foreshard backtest --trace load.csv --policies reactive,predictive --set risk=0.02 --json",
   ],
   policy: ["foreshard policy show", "foreshard policy set reactive"],

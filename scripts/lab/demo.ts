@@ -1,16 +1,17 @@
 #!/usr/bin/env node
 
-// A three-minute demo. Replays a synthetic day at high speed on a real cluster, showing scaling and moves ahead of each
-// peak, then repeats the day without forecasts and compares the results.
+// Replays a synthetic day at high speed on a real cluster, showing scaling and moves ahead of each peak. It then repeats
+// the day with the Kubernetes autoscaler's algorithm and on the smallest fixed cluster, and compares the results.
 // - All started processes are stopped on exit.
 // - Exits with 0 only if at least one action preceded its peak.
 
 import { spawn } from "node:child_process";
 import { Command } from "commander";
+import { freeCores, warningsAfter, warningsBefore } from "./demo/busy.js";
 import { type Course, createCourse } from "./demo/course.js";
 import { type Distance, dailyDemand, dayMs, regionNames } from "./demo/day.js";
 import { createDayClock } from "./demo/day-clock.js";
-import { compare, summaryOf } from "./demo/figures.js";
+import { compare, type ShownDay, summaryOf } from "./demo/figures.js";
 import { changeLine, intro, legend, loadLine, moveLine, type Scale } from "./demo/screen.js";
 import { createStage } from "./demo/stage.js";
 import { type Cleanup, runTrial } from "./live/cleanup.js";
@@ -20,9 +21,14 @@ import { nodeRangeOf, policyAt, refuse, scalingHorizon } from "./replay/options.
 import { runPolicy, type TrialResult } from "./replay/trial.js";
 
 const ceiling = { far: 100, near: 50 } as const;
-const fill = { far: 0.45, near: 0.75 } as const;
-const pastDays = 7;
-const secondsPerDay = 60;
+const fill = { far: 0.45, near: 0.81 } as const;
+/**
+ * The scaling controller looks for cycles of 288 slots, and needs over three of them. A slot takes 3 s here, so a day
+ * that scales must divide 864 s.
+ */
+const periods = { far: { secondsPerDay: 60, pastDays: 7 }, near: { secondsPerDay: 72, pastDays: 60 } } as const;
+/** The fixed cluster moves nothing, so its day can pass this many times faster. */
+const fixedSpeedUp = 4;
 const sampleMs = 100;
 const stayMs = 600_000;
 
@@ -30,20 +36,22 @@ const command = new Command("demo")
   .description(
     "Plays a synthetic day at high speed on a real cluster, which adds nodes before the load rises and removes them afterwards.",
   )
-  .option("--seconds <count>", "duration of each run; a simulated day takes 60 seconds", "60")
+  .option("--seconds <count>", "duration of each run (default: one simulated day)")
   .option("--nodes <count>", "a range such as 2..5 scales with the forecast; a fixed count only moves data", "2..5")
   .option(
     "--enough <count>",
     "stop once this many scale-outs (or moves, with a fixed node count) have preceded their peak",
   )
   .option("--page <port>", "port of the dashboard, or off", "0")
-  .option("--alone", "skip the comparison run without forecasts")
+  .option("--alone", "skip the comparison runs without forecasts")
   .allowExcessArguments(false)
   .parse();
-const given = command.opts<{ seconds: string; nodes: string; enough?: string; page: string; alone?: true }>();
+const given = command.opts<{ seconds?: string; nodes: string; enough?: string; page: string; alone?: true }>();
 const enough = given.enough === undefined ? Number.POSITIVE_INFINITY : Number(given.enough);
-const shownMs = Number(given.seconds) * 1000;
 const { nodes, minNodes } = nodeRangeOf(given.nodes, 2);
+const distance: Distance = minNodes === undefined ? "far" : "near";
+const { secondsPerDay, pastDays } = periods[distance];
+const shownMs = Number(given.seconds ?? secondsPerDay) * 1000;
 if (!(shownMs >= 5000 && shownMs <= 3_600_000))
   refuse(`--seconds must be a number from 5 to 3600, not ${given.seconds}`);
 const port = given.page === "off" ? undefined : Number(given.page.replace(/^127\.0\.0\.1:|^localhost:/, ""));
@@ -52,7 +60,6 @@ if (port !== undefined && !(Number.isInteger(port) && port >= 0 && port < 65_536
 if (!(enough >= 1)) refuse(`--enough must be at least 1, not ${given.enough}`);
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
-const distance: Distance = minNodes === undefined ? "far" : "near";
 const speed = dayMs / 1000 / secondsPerDay;
 const days = pastDays + 2 + Math.ceil((shownMs * speed) / dayMs);
 const demand = dailyDemand(days, nodes * ceiling[distance] * fill[distance], distance);
@@ -100,7 +107,7 @@ interface Shown {
 }
 
 await runTrial(async (cleanup) => {
-  for (const line of intro(distance, nodes)) print(line);
+  for (const line of [...intro(distance, nodes, secondsPerDay), ...warningsBefore(await freeCores())]) print(line);
   const page = port === undefined ? undefined : await openScriptedDashboard(cleanup, port);
   const stage =
     page &&
@@ -111,21 +118,26 @@ await runTrial(async (cleanup) => {
     print(`Dashboard: ${page.url}`);
     openBrowser(page.url);
   });
+  const runs: ShownDay[] = [first];
   const early = first.ahead + first.course.cameEarly();
   if (early === 0)
     print("No action preceded its peak: the forecaster had too little time, or the machine was too busy.");
   if (given.alone !== true && !Number.isFinite(enough)) {
-    print("\nThe same day again, without forecasts: the cluster only reacts to the current load …");
+    const how = minNodes === undefined ? "" : ", as the Kubernetes autoscaler does";
+    print(`\nThe same day again, without forecasts: the cluster only reacts to the current load${how} …`);
     stage?.turn();
     const second = await day("reactive", cleanup, () => undefined);
-    const figures = compare(first, second, scale.ceiling);
+    const fixed = await fixedDay(cleanup);
+    runs.push(second, fixed);
+    const figures = compare(first, second, fixed, scale.ceiling);
     stage?.end(figures, summaryOf(figures));
     print("");
     printTable(figures.heads, figures.rows);
     print(summaryOf(figures));
-    if (page !== undefined && page.viewers() > 0) await lookedAt(page.url);
   }
-  print("To replay your own load: npm run replay -- --trace FILE.csv");
+  for (const line of warningsAfter(runs.flatMap(({ result }) => result.meter.windows()))) print(line);
+  if (runs.length > 1 && page !== undefined && page.viewers() > 0) await lookedAt(page.url);
+  print("To try your own load: npx foreshard backtest --trace FILE.csv");
   return early > 0;
 
   /** Runs and displays one day. Stops early once `enough` actions have preceded their peaks. */
@@ -161,6 +173,15 @@ await runTrial(async (cleanup) => {
   }
 });
 
+async function fixedDay(cleanup: Cleanup): Promise<ShownDay> {
+  const count = minNodes === undefined ? nodes : Math.max(minNodes, Math.ceil(nodes * fill[distance]));
+  const why = minNodes === undefined ? "without any moves" : "the fewest that hold the peak";
+  print(`\nThe same day on ${count} fixed nodes, ${why} …`);
+  const faster = { speed: fixedSpeedUp * speed, judgedMs: shownMs / fixedSpeedUp, pastMs: 0 };
+  const result = await runPolicy("static", { ...options, ...faster, nodes: count, policy: {} }, cleanup, () => true);
+  return { result, course: createCourse(scale.ceiling) };
+}
+
 /** Does nothing without a desktop session. */
 function openBrowser(url: string): void {
   const hasScreen = process.stdout.isTTY && (process.env.DISPLAY ?? process.env.WAYLAND_DISPLAY ?? "") !== "";
@@ -172,6 +193,6 @@ function openBrowser(url: string): void {
 
 /** Keeps serving the results until Ctrl-C, or for ten minutes. */
 function lookedAt(url: string): Promise<void> {
-  print(`Both runs remain visible at ${url} until Ctrl-C.`);
+  print(`The results remain visible at ${url} until Ctrl-C.`);
   return new Promise((resolve) => setTimeout(resolve, stayMs));
 }

@@ -17,22 +17,25 @@ export function scatter(options: {
   readonly title: string;
   readonly x: string;
   readonly y: string;
+  /** A horizontal reference line. */
+  readonly level: { readonly name: string; readonly value: number };
   readonly clouds: readonly Cloud[];
 }): string {
   const all = options.clouds.flatMap(({ points }) => points);
   const right = Math.max(1e-9, ...all.map(({ x }) => x)) * 1.05;
-  // Low counts matter most: a square-root scale keeps zero, few and many distinguishable.
-  const top = Math.sqrt(Math.max(1, ...all.map(({ y }) => y))) * 1.05;
+  const start = Math.min(right, ...all.map(({ x }) => x)) * 0.95;
+  // Low values matter most, and a square-root scale keeps them distinguishable.
+  const top = Math.sqrt(Math.max(1e-9, options.level.value, ...all.map(({ y }) => y))) * 1.05;
   const place = ({ x, y }: { x: number; y: number }): readonly [string, string] => [
-    (margin.left + (x / right) * (width - margin.left - margin.right)).toFixed(1),
+    (margin.left + ((x - start) / (right - start)) * (width - margin.left - margin.right)).toFixed(1),
     (height - margin.bottom - (Math.sqrt(Math.max(0, y)) / top) * (height - margin.top - margin.bottom)).toFixed(1),
   ];
   const grid = Array.from({ length: gridLines + 1 }, (_, line) => {
     const y = ((top * line) / gridLines) ** 2;
-    const x = (right * line) / gridLines;
-    const [left, high] = place({ x: 0, y });
+    const x = start + ((right - start) * line) / gridLines;
+    const [left, high] = place({ x: start, y });
     const [across] = place({ x, y: 0 });
-    return `<path class="grid" d="M${left} ${high}H${width - margin.right}"/><text x="${margin.left - 6}" y="${high}" text-anchor="end">${Math.round(y)}</text><text x="${across}" y="${height - margin.bottom + 16}" text-anchor="middle">${Math.round(x)}</text>`;
+    return `<path class="grid" d="M${left} ${high}H${width - margin.right}"/><text x="${margin.left - 6}" y="${high}" text-anchor="end">${Number(y.toPrecision(2))}</text><text x="${across}" y="${height - margin.bottom + 16}" text-anchor="middle">${Math.round(x)}</text>`;
   });
   const clouds = options.clouds.map(({ name, colour, points }, at) => {
     const places = [...points].sort((one, other) => one.x - other.x).map(place);
@@ -43,5 +46,7 @@ export function scatter(options: {
         : "";
     return `${line}${dots}<text x="${width - margin.right - 110 * (options.clouds.length - at)}" y="14" fill="${colour}">${escaped(name)}</text>`;
   });
-  return `<svg viewBox="0 0 ${width} ${height}"><text class="title" x="${margin.left}" y="14">${escaped(options.title)}</text><text x="${margin.left}" y="28">${escaped(options.y)}</text><text x="${width - margin.right}" y="${height - 6}" text-anchor="end">${escaped(options.x)}</text>${grid.join("")}${clouds.join("")}</svg>`;
+  const [left, high] = place({ x: start, y: options.level.value });
+  const level = `<path class="level" d="M${left} ${high}H${width - margin.right}"/><text x="${width - margin.right}" y="${high}" dy="-4" text-anchor="end">${escaped(options.level.name)}</text>`;
+  return `<svg viewBox="0 0 ${width} ${height}"><text class="title" x="${margin.left}" y="14">${escaped(options.title)}</text><text x="${margin.left}" y="28">${escaped(options.y)}</text><text x="${width - margin.right}" y="${height - 6}" text-anchor="end">${escaped(options.x)}</text>${grid.join("")}${level}${clouds.join("")}</svg>`;
 }

@@ -1,12 +1,12 @@
 // Node counts that are chosen with knowledge of the whole load: the cheapest fixed cluster, the optimum and a lower
 // bound.
 
-import { epsilon, hourMs, type NodeRun, nodeHoursOf, peakOf, type Scenario, storageNodesFor } from "./model.js";
+import { epsilon, hourMs, type NodeRun, nodeHoursOf, peakOf, type Scenario } from "./model.js";
 
 /** The smallest fixed cluster that holds the data and is overloaded in at most `violations` steps. It may exceed `most`. */
-export function cheapestFixedSize({ load, stored, learningSteps, least }: Scenario, violations: number): number {
-  const storageNodes = stored === undefined ? 0 : storageNodesFor(peakOf(stored.subarray(learningSteps), 0), least);
-  return Math.max(least, storageNodes, Math.ceil(peakOf(load.subarray(learningSteps), violations) - epsilon));
+export function cheapestFixedSize({ load, storageNodes, learningSteps, least }: Scenario, violations: number): number {
+  const forData = storageNodes === undefined ? 0 : peakOf(storageNodes.subarray(learningSteps), 0);
+  return Math.max(least, forData, Math.ceil(peakOf(load.subarray(learningSteps), violations) - epsilon));
 }
 
 export function fixedRun(scenario: Scenario, nodes: number): NodeRun {

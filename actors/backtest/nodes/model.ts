@@ -2,6 +2,8 @@
 // - A policy sees the load of completed steps only.
 // - A step is overloaded if, at any time in it, the load or the data exceeds what the serving nodes can hold.
 
+import { nodesForData } from "../../../src/storage/node-count.js";
+import { diskShares } from "../../../src/storage/tuning.js";
 import { Fleet } from "./fleet.js";
 import type { ResizeCost } from "./resize-cost.js";
 
@@ -18,10 +20,12 @@ export interface Conditions {
 }
 
 export interface Scenario extends Conditions {
-  /** The load in each step, in units of one node's capacity. */
+  /** The load in each step, in units of one node's usable capacity. */
   readonly load: Float64Array;
   /** The size of all replicas in each step, in units of one node's disk. Default: disks never fill. */
   readonly stored?: Float64Array | undefined;
+  /** The nodes that this data needs, with reserves. */
+  readonly storageNodes?: Float64Array | undefined;
   readonly initialNodes: number;
   /** The steps before this one are not scored. */
   readonly learningSteps: number;
@@ -33,8 +37,6 @@ export interface Observation {
   readonly nowMs: number;
   /** The load of that step. */
   readonly load: number;
-  /** The load of all steps so far. */
-  readonly history: Float64Array;
   readonly ordered: number;
   readonly serving: number;
   readonly isResizing: boolean;
@@ -62,7 +64,6 @@ export const hourMs = 3_600_000;
 export const defaultStepMs = 300_000;
 /** Absorbs rounding errors when a load equals a capacity. */
 export const epsilon = 1e-9;
-const maxDiskShare = 0.85;
 
 /** Stops early, with an incomplete result, once there are more than `maxViolations`. */
 export function simulate(scenario: Scenario, scaler: Scaler, maxViolations = Number.POSITIVE_INFINITY): NodeRun {
@@ -73,7 +74,16 @@ export function simulate(scenario: Scenario, scaler: Scaler, maxViolations = Num
   for (let step = 0; step < load.length && violations <= maxViolations; step++) {
     const period = fleet.advance(stepMs);
     const isOverloaded = (load[step] ?? 0) > period.capacity + epsilon || (stored?.[step] ?? 0) > period.serving;
-    const answer = scaler(new StepObservation(scenario, step, fleet, isOverloaded));
+    const answer = scaler({
+      step,
+      nowMs: scenario.startMs + (step + 1) * stepMs,
+      load: load[step] ?? 0,
+      ordered: fleet.ordered,
+      serving: fleet.serving,
+      isResizing: fleet.isResizing,
+      isOverloaded,
+      storageNodes: scenario.storageNodes?.[step] ?? 0,
+    });
     if (!Number.isInteger(answer)) throw new Error(`the policy asked for ${answer} nodes in step ${step}`);
     const wanted = Math.min(most, Math.max(least, answer));
     if (step >= learningSteps) {
@@ -87,40 +97,9 @@ export function simulate(scenario: Scenario, scaler: Scaler, maxViolations = Num
   return { nodes, nodeHours: nodeHoursOf(nodes, stepMs), violations, resizes, copiedShare };
 }
 
-/** A class, so that `history` costs nothing in the many runs that do not read it. */
-class StepObservation implements Observation {
-  readonly nowMs: number;
-  readonly load: number;
-  readonly ordered: number;
-  readonly serving: number;
-  readonly isResizing: boolean;
-  readonly storageNodes: number;
-  readonly #loads: Float64Array;
-
-  constructor(
-    scenario: Scenario,
-    readonly step: number,
-    fleet: Fleet,
-    readonly isOverloaded: boolean,
-  ) {
-    this.#loads = scenario.load;
-    this.nowMs = scenario.startMs + (step + 1) * scenario.stepMs;
-    this.load = scenario.load[step] ?? 0;
-    this.ordered = fleet.ordered;
-    this.serving = fleet.serving;
-    this.isResizing = fleet.isResizing;
-    this.storageNodes = storageNodesFor(scenario.stored?.[step] ?? 0, scenario.least);
-  }
-
-  get history(): Float64Array {
-    return this.#loads.subarray(0, this.step + 1);
-  }
-}
-
-/** Leaves room to rebuild a lost node, unless every node has all the data anyway. */
-export function storageNodesFor(stored: number, least: number): number {
-  const filled = Math.ceil(stored / maxDiskShare);
-  return filled <= least ? filled : filled + 1;
+/** For `Scenario.storageNodes`, by the leader's rule. */
+export function storageNodesOf(stored: Float64Array, replicas: number): Float64Array {
+  return stored.map((disks) => nodesForData({ nodeBytes: [], newNodeBytes: diskShares.planned, replicas }, disks));
 }
 
 export function nodeHoursOf(nodes: Float32Array, stepMs: number): number {

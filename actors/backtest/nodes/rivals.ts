@@ -120,26 +120,30 @@ function windowMaxima(load: Float64Array, before: number, after: number): Float6
 }
 
 /** In percent. Above 100, a policy relies on its minimum size or its backstop. */
-const targetRange = { low: 10, high: 138 };
+const targetRange = { low: 10, high: 122, stride: 8 };
 
 /**
- * Searches each variant by bisection for the highest target within the budget, and returns the cheapest. If none meets
- * the budget, it returns the one with the least overload.
+ * Finds each variant's highest target within the budget, and returns the cheapest. If none meets the budget, it returns
+ * the one with the least overload.
  */
 export function tune(scenario: Scenario, variants: readonly Variant[]): Tuned {
   const allowed = allowedViolations(scenario);
+  const { low, high, stride } = targetRange;
   let best: Tuned | undefined;
-  for (const variant of variants)
-    for (let { low, high } = targetRange; high - low > 1; ) {
-      const percent = (low + high) >> 1;
-      const run = simulate(scenario, variant.scalerAt(percent / 100), allowed);
-      if (run.violations > allowed) high = percent;
-      else {
-        low = percent;
-        if (best === undefined || run.nodeHours < best.run.nodeHours) best = { variant, target: percent / 100, run };
-      }
-    }
-  const target = targetRange.low / 100;
+  const meets = (variant: Variant, percent: number): boolean => {
+    const run = simulate(scenario, variant.scalerAt(percent / 100), allowed);
+    if (run.violations > allowed) return false;
+    if (best === undefined || run.nodeHours < best.run.nodeHours) best = { variant, target: percent / 100, run };
+    return true;
+  };
+  for (const variant of variants) {
+    // A lower target can be worse, because larger resizes take longer. Bisection alone would then miss the best.
+    let percent = high;
+    while (percent >= low && !meets(variant, percent)) percent -= stride;
+    for (let step = stride / 2; step >= 1 && percent >= low; step /= 2)
+      if (meets(variant, percent + step)) percent += step;
+  }
+  const target = low / 100;
   return (
     best ??
     variants

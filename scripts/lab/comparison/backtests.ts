@@ -1,7 +1,7 @@
 // The results of `bench backtests`, as saved by `--json`, and their tables.
 
 import * as z from "zod";
-import { lowerBound } from "../../backtest/scaling-study.js";
+import { lowerBound } from "../../backtest/scaling-table.js";
 import { count, originSchema, originText, table } from "./markdown.js";
 
 const policy = z.object({ policy: z.string(), violations: z.number(), bytes: z.number() });
@@ -43,7 +43,7 @@ function placementTable(traces: readonly Trace[]): string {
 
 function scalingTable(traces: readonly Trace[]): string {
   const rows = traces.map(({ trace, scaling = [] }) => {
-    // The last reactive row is the one with the node-hours of the predictive policy.
+    // The last reactive row is the tuned one.
     const find = (name: string): Scaler | undefined => scaling.findLast((one) => one.name.startsWith(name));
     const cell = (one: Scaler | undefined): string =>
       one === undefined

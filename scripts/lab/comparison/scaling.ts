@@ -1,8 +1,9 @@
 // The results of `check predictive`, as saved by `--results`, and their table.
 
 import * as z from "zod";
-import { backtestVerdicts, policies, type Score, verdicts } from "../experiment/score.js";
-import { mebibytes, percent } from "../live/figures.js";
+import { maxResizeMs, type Setup, setupSchema } from "../experiment/conditions.js";
+import { backtestVerdicts, policies, type Score, targetVerdicts, verdicts } from "../experiment/score.js";
+import { type CheckedLine, mebibytes, percent } from "../live/figures.js";
 import { count, originSchema, originText, table } from "./markdown.js";
 
 const subject = { trace: z.string(), policy: z.enum(policies) };
@@ -31,7 +32,8 @@ const score = z.object({
 export const savedRunsSchema = originSchema.extend({
   conditions: z.record(z.string(), z.number().or(z.boolean())),
   scores: z.array(score),
-  /** Empty until all runs have finished. */
+  /** Absent in results from before release 0.4. */
+  setup: setupSchema.optional(),
   predictions: z.array(z.object({ ...subject, nodeHours: z.number(), violatedShare: z.number() })).readonly(),
 });
 
@@ -67,12 +69,36 @@ export function rowsOf({ scores, predictions }: Pick<SavedRuns, "scores" | "pred
     });
 }
 
+export function setupText({ fixedNodes, peakQps, scaleOutMs, scaleInMs, speed }: Setup): string {
+  const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
+  return `${fixedNodes} nodes were the fewest that held the peak of ${count(peakQps)} requests/s. A scale-out took ${seconds(scaleOutMs)} and a scale-in ${seconds(scaleInMs)}. The scaling policies run ${speed.toFixed(0)} times faster than recorded, so a day takes ${(1440 / speed).toFixed(0)} minutes.`;
+}
+
+/** Of the comparisons of all policies with the backtest, only those that failed are listed. */
+export function verdictsOf({ scores, predictions, setup, conditions }: SavedRuns): CheckedLine[] {
+  const ran = predictions.filter(({ trace, policy }) =>
+    scores.some((one) => one.trace === trace && one.policy === policy),
+  );
+  const compared = [...verdicts(scores), ...backtestVerdicts(scores, ran).filter(([, , isMet]) => !isMet)];
+  if (setup === undefined) return compared;
+  const resizeMs = setup.speed * Math.max(setup.scaleInMs, setup.scaleOutMs);
+  const memories = setup.nodeBytes / 2 ** 20 / Number(conditions.nodeMemory);
+  return [
+    ...targetVerdicts(scores, predictions),
+    ...compared,
+    ["a resize lasts at most 30 recorded minutes", (resizeMs / 60_000).toFixed(0), resizeMs <= maxResizeMs],
+    ["a node's data is larger than its memory", `${memories.toFixed(1)} times`, memories > 1],
+    ["the peak takes over half of the disks' read limit", percent(setup.readShare), setup.readShare > 0.5],
+  ];
+}
+
 export function scalingReportOf(runs: SavedRuns): string {
-  const { scores, predictions } = runs;
+  const { scores, setup } = runs;
   const commit = [...new Set(scores.map((score) => score.commit))].join(", ");
-  const lines = [...verdicts(scores), ...backtestVerdicts(scores, predictions).filter(([, , isMet]) => !isMet)];
+  const lines = verdictsOf(runs);
   return [
     originText({ ...runs, commit }),
+    ...(setup === undefined ? [] : [setupText(setup)]),
     table(heads, rowsOf(runs)),
     lines.map(([what, measured, isMet]) => `- ${isMet ? "Met" : "**Not met**"}: ${what} (${measured}).`).join("\n"),
   ].join("\n\n");

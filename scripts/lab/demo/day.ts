@@ -12,7 +12,7 @@ const peakWidthHours = 2.6;
 export const regionNames = ["asia", "europe", "america", "pacific"] as const;
 /** Time zone offset between consecutive regions. */
 const lagHours = { far: 24 / regionNames.length, near: 1 } as const;
-const fragmentsEach = { far: 1, near: 3 } as const;
+const fragmentsEach = { far: 1, near: 5 } as const;
 export type Distance = keyof typeof lagHours;
 
 /** The load at a time of day, as a fraction of the peak. */

@@ -17,14 +17,14 @@ const barCells = 20;
 /** Index of the short-horizon forecast step that is shown. */
 const stepAhead = 4;
 
-export function intro(distance: Distance, nodes: number): readonly string[] {
+export function intro(distance: Distance, nodes: number, secondsPerDay: number): readonly string[] {
   return distance === "far"
     ? [
-        "Each minute simulates a day. Four regions query their own data, and each peaks in its local evening.",
+        `A day takes ${secondsPerDay} seconds. Four regions query their own data, and each peaks in its local evening.`,
         `${nodes} nodes; no fixed placement handles all peaks, so data has to move before each one.`,
       ]
     : [
-        "Each minute simulates a day. Four neighbouring regions are busy by day and idle at night.",
+        `A day takes ${secondsPerDay} seconds. Four neighbouring regions are busy by day and idle at night.`,
         `Up to ${nodes} nodes. They start before the load rises, because moving data takes time, and stop after it falls.`,
       ];
 }

@@ -19,7 +19,7 @@ export function plotOf(scores: readonly Score[], workload: Workload, nodeCapacit
     marks: scores.map((score) => ({
       name: "",
       colour: colourOf(score),
-      at: score.violations.map((second) => (second + 0.5) / load.length),
+      at: score.violations.map((second) => (second + 0.5) / score.nodes.length),
     })),
     from: "0 h",
     to: `${hours} h`,

@@ -2,8 +2,9 @@
 
 import type { MoveInfo } from "../../../cluster/client/index.js";
 import { capacityUncertainty } from "../../../src/plan/capacities.js";
-import type { Testbed } from "../capacity/testbed.js";
+import { printProgress } from "../live/figures.js";
 import { sum } from "../load/statistics.js";
+import type { LimitedCluster } from "./limited-cluster.js";
 import type { Calibration } from "./score.js";
 
 export class ResizeLog {
@@ -14,19 +15,23 @@ export class ResizeLog {
   private readonly estimates: { readonly qps: number; readonly uncertainty: number }[] = [];
   private running: readonly string[] | undefined;
 
-  constructor(private readonly testbed: Testbed) {}
+  constructor(private readonly limited: LimitedCluster) {}
 
   /** Returns false if the current second has been recorded already. */
   async poll(beganAtMs: number): Promise<boolean> {
-    const { cluster, client } = this.testbed;
+    const { client, heartbeats } = this.limited;
     const isDue = (): boolean => this.nodes.length <= (Date.now() - beganAtMs) / 1000;
     if (!isDue()) return false;
-    const running = (await cluster.parts()).flatMap(({ name }) => (/^n\d+$/.test(name) ? name : []));
+    const running = await this.limited.running();
     for (const node of running)
       if (this.running?.includes(node) === false) this.starts.push({ node, atMs: Date.now() });
+    if (running.length !== this.running?.length) {
+      const [plan] = await client.cluster.plan().catch(() => []);
+      printProgress(`  ${this.nodes.length} s: ${running.length} nodes; ${plan?.scaling?.why ?? ""}`);
+    }
     this.running = running;
     while (isDue()) this.nodes.push(running.length);
-    const reports = running.flatMap((node) => this.testbed.reports.get(node) ?? []);
+    const reports = running.flatMap((node) => heartbeats.reports.get(node) ?? []);
     const qps = meanOf(reports.map(({ capacityQps }) => capacityQps));
     if (qps !== undefined) this.estimates.push({ qps, uncertainty: capacityUncertainty(reports) });
     // A poll that fails under overload is made up for by the next, because finished moves remain listed.

@@ -6,7 +6,7 @@ import { type SecondStats, sum, summarize } from "../load/statistics.js";
 export const policies = ["static", "reactive", "predictive"] as const;
 export type Policy = (typeof policies)[number];
 
-/** What the backtest needs to know about a real cluster. */
+/** What a run shows about the nodes and their moves. */
 export interface Calibration {
   /** A node's own estimate of its capacity in requests per second, and its uncertainty, averaged over the run. */
   readonly estimatedQps: number;
@@ -93,17 +93,23 @@ export function verdicts(scores: readonly Score[]): CheckedLine[] {
   ];
 }
 
-/**
- * The calibrations of the runs that scaled, converted to nodes of `capacity`. A static cluster does not act on its
- * capacity estimate, which is higher than that of a cluster that copies data.
- */
-export function calibrationsOf(scores: readonly Score[], capacity: number): Calibration[] {
+/** The targets of each predictive run. */
+export function targetVerdicts(scores: readonly Score[], predictions: readonly Prediction[]): CheckedLine[] {
+  const percent = (share: number): string => `${(100 * share).toFixed(1)} %`;
   return scores
-    .filter(({ policy }) => policy !== "static")
-    .map(({ calibration, nodeCapacity }) => ({
-      ...calibration,
-      estimatedQps: (calibration.estimatedQps * capacity) / nodeCapacity,
-    }));
+    .filter(({ policy }) => policy === "predictive")
+    .flatMap(({ trace, nodeHours, violations, nodes }): CheckedLine[] => {
+      const ratioTo = (others: readonly (Score | Prediction)[], policy: Policy): number =>
+        nodeHours / (others.find((one) => one.trace === trace && one.policy === policy)?.nodeHours ?? Number.NaN);
+      const [saving, error] = [1 - ratioTo(scores, "static"), ratioTo(predictions, "predictive") - 1];
+      const violated = violations.length / nodes.length;
+      const saved = Number.isNaN(saving) ? "not run" : percent(saving);
+      return [
+        [`predictive saves 20 % of the fixed cluster's node-hours on ${trace}`, saved, saving >= 0.2],
+        [`under 1 % of its seconds on ${trace} are violations`, percent(violated), violated < 0.01],
+        [`its node-hours on ${trace} are within 10 % of the backtest's`, percent(error), Math.abs(error) <= 0.1],
+      ];
+    });
 }
 
 const maxHoursError = 0.15;

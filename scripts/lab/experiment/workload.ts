@@ -1,7 +1,7 @@
 // Turns a recorded series into the load of an experiment: some days of history, a warm-up, and the measured days.
 
-import { fragments } from "../capacity/testbed.js";
 import { createDemand, type Demand, type Recorded } from "../replay/demand.js";
+import { fragments } from "./conditions.js";
 
 export interface Periods {
   /** How many times faster than recorded. */
@@ -26,7 +26,10 @@ const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 
 /** Throws if the series does not cover the periods at any time of day. */
-export function checkLength({ name, intervalMs, values }: Recorded, { pastDays, warmHours, hours }: Periods): void {
+export function checkLength(
+  { name, intervalMs, values }: Recorded,
+  { pastDays, warmHours, hours }: Omit<Periods, "speed">,
+): void {
   const [days, needed] = [(values.length * intervalMs) / dayMs, pastDays + 1 + (warmHours + hours) / 24];
   if (days < needed)
     throw new Error(
@@ -34,7 +37,10 @@ export function checkLength({ name, intervalMs, values }: Recorded, { pastDays, 
     );
 }
 
-/** The load starts at the peak of the day after the history, when every policy needs about the static cluster. */
+/**
+ * The load starts at the peak of the day after the history, when every policy needs about the fixed cluster. `peakQps`
+ * is the peak of the measured hours, so the fixed cluster pays for no peak of another day.
+ */
 export function workloadOf(series: Recorded, periods: Periods, peakQps: number): Workload {
   checkLength(series, periods);
   const { speed, pastDays, warmHours, hours } = periods;
@@ -42,7 +48,7 @@ export function workloadOf(series: Recorded, periods: Periods, peakQps: number):
   const firstSlot = Math.ceil((pastDays * dayMs) / intervalMs);
   const firstDay = values.subarray(firstSlot, firstSlot + Math.floor(dayMs / intervalMs));
   const fromMs = (firstSlot + Math.max(0, firstDay.indexOf(Math.max(...firstDay)))) * intervalMs;
-  const range = { fromMs: fromMs - pastDays * dayMs, toMs: fromMs + (warmHours + hours) * hourMs };
+  const range = { fromMs: fromMs + warmHours * hourMs, toMs: fromMs + (warmHours + hours) * hourMs };
   const demand = createDemand([series], { ...range, fragmentsPerSeries: fragments, regions: 1, lagMs: 0, peakQps });
   const secondsOf = (traceHours: number): number => Math.ceil((traceHours * 3600) / speed);
   const steps = Array.from({ length: secondsOf(warmHours) + secondsOf(hours) }, (_, second) => {

@@ -5,6 +5,7 @@ import { Command } from "commander";
 import type { PolicyMode } from "../../../src/config/policy.js";
 import { policyModes } from "../../../src/config/policy.js";
 import { readTraces, repeatsHelp, repeatsOf, repeatsOption } from "../../cli/trace-file.js";
+import { maxSpeed, sampleMsAt as scalingSampleMs } from "../experiment/conditions.js";
 import { integerIn, numberIn } from "../live/arguments.js";
 import { type NodeLimits, nodeLimitsOf, withNodeLimitOptions } from "../live/node-limits.js";
 import { createDemand, type Demand } from "./demand.js";
@@ -150,13 +151,13 @@ export async function prepareReplay(choice: ReplayOptions): Promise<PreparedRepl
     names: used.map(({ name }) => name),
     demand,
     options: optionsOf(choice, demand, fromMs),
-    notes: used.flatMap(noteOf),
+    notes: [...used.flatMap(noteOf), ...speedNotes(choice)],
   };
 }
 
 function optionsOf(choice: ReplayOptions, demand: Demand, fromMs: number): TrialOptions {
   const { speed, nodes, minNodes, replicas, ceiling, seed } = choice;
-  const sampleMs = sampleMsAt(speed);
+  const sampleMs = minNodes === undefined ? sampleMsAt(speed) : scalingSampleMs(speed);
   return {
     ...nodeLimitsOf(choice),
     demand,
@@ -178,7 +179,6 @@ function optionsOf(choice: ReplayOptions, demand: Demand, fromMs: number): Trial
     policy: {
       ...policyAt(sampleMs),
       splits: choice.splits === true,
-      ...(minNodes === undefined ? {} : { scaling: { horizonMs: scalingHorizon(sampleMs) } }),
       prices: { copyBytesPerSecond: choice.copyRate * 1024 * 1024 },
     },
   };
@@ -192,7 +192,7 @@ const defaultSampleMs = 10_000;
 const defaultFragments = 12;
 const minFragments = 4;
 
-export function sampleMsAt(speed: number): number {
+function sampleMsAt(speed: number): number {
   return Math.max(minSampleMs, Math.round(86_400_000 / samplesPerDay / speed));
 }
 
@@ -208,13 +208,20 @@ export function policyAt(sampleMs: number): Readonly<Record<string, unknown>> {
   };
 }
 
-/** The autoscaling horizon: half a day of the trace, at the finest resolution of the cluster-wide forecast. */
+/** The autoscaling horizon: twelve steps at the finest resolution of the cluster-wide forecast. */
 export function scalingHorizon(sampleMs: number): number {
   return 12 * 30 * sampleMs;
 }
 
 function daysText(ms: number): string {
   return `${(ms / 24 / hourMs).toFixed(1)} days`;
+}
+
+function speedNotes({ minNodes, speed }: ReplayOptions): string[] {
+  if (minNodes === undefined || speed <= maxSpeed) return [];
+  return [
+    `above --speed ${maxSpeed}, predictive scaling takes several days of the trace for one, and may hold a fixed size`,
+  ];
 }
 
 function noteOf({ name, isByRow }: OnGrid): string[] {

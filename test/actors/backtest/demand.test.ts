@@ -2,10 +2,8 @@
 
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { createDemand, type DemandOptions, onGrid, shuffled } from "../../../actors/backtest/demand.js";
+import { createDemand, type DemandOptions, shuffled } from "../../../actors/backtest/demand.js";
 import { simulateQueue } from "../../../actors/backtest/queue.js";
-import type { Samples } from "../../../src/forecast/replay.js";
-import { samplesOf } from "../../src/forecast/samples.js";
 
 const minuteMs = 60_000;
 const hourMs = 3_600_000;
@@ -17,27 +15,19 @@ const shape: DemandOptions = {
   homeShare: 0.8,
 };
 
-function every(everyMs: number, values: readonly number[]): Samples {
-  return samplesOf(values.flatMap((value, at) => (Number.isNaN(value) ? [] : [[at * everyMs, value]])));
-}
-
 describe("backtest: demand", () => {
-  it("puts coarse and fine samples on one grid without losing load", () => {
-    const coarse = onGrid("a", every(10 * minuteMs, [10, 20, 30, 20]), 10 * minuteMs, 5 * minuteMs, "hold", 1000);
-    assert.equal(coarse.values.length, 8);
-    assert.ok(coarse.values.every((value, at) => at === 0 || Math.abs(value - (coarse.values[at - 1] ?? 0)) <= 5.01));
-    const fine = onGrid("b", every(minuteMs, [1, 3, 5, 7, 9, 11]), minuteMs, 2 * minuteMs, "hold", 1000);
-    assert.deepEqual([...fine.values], [2, 6, 10]);
-  });
-
-  it("fills gaps as configured", () => {
-    const samples = every(minuteMs, [4, Number.NaN, Number.NaN, 8]);
-    const grid = (gaps: "hold" | "zero" | "skip"): number[] => [
-      ...onGrid("a", samples, minuteMs, minuteMs, gaps, 99).values,
+  it("keeps the sizes of series without weights, and the steps of a recorded load", () => {
+    const recorded = [
+      { name: "large", values: Float64Array.of(90, 900) },
+      { name: "small", values: Float64Array.of(10, 100) },
     ];
-    assert.deepEqual(grid("hold"), [4, Number.NaN, Number.NaN, 8]);
-    assert.deepEqual(grid("zero"), [4, 0, 0, 8]);
-    assert.deepEqual(grid("skip"), [4, 8]);
+    const { parts, rate } = createDemand(
+      recorded,
+      { ...shape, fragmentsPerSeries: 1, groupsPerSeries: 1, isStepped: true },
+      1000,
+    );
+    const rates = [4, 5].flatMap((minute) => parts.map((part) => Math.round(rate(part, minute * minuteMs))));
+    assert.deepEqual(rates, [90, 10, 900, 100]);
   });
 
   it("splits the whole of a series over fragments and groups, and scales its peak", () => {
@@ -91,7 +81,7 @@ describe("backtest: queue", () => {
         const { backlog, refused } = simulateQueue(0, asked, there, share, 60);
         const served = asked * 60 - backlog - refused;
         assert.ok(served <= there * share * 60 + 1e-6 && served >= -1e-6);
-        assert.ok(backlog <= there * share * 0.04 + 1e-9);
+        assert.ok(backlog <= there * share * 0.1 + 1e-9);
       }),
     );
   });

@@ -37,7 +37,7 @@ describe("policy backtest on the load history", () => {
   it("favours moving policies over static placement, and skips policies when time runs out", () => {
     const policy = { ...defaultPolicy(), mode: "static" } as const;
     const changes = [{}, { mode: "predictive" }, { mode: "reactive" }] as const;
-    const { tried, spanMs } = tryPolicies({ ...pastOf(0.5), policy, changes }, testHash, () => true);
+    const { tried, spanMs } = tryPolicies({ ...pastOf(0.53), policy, changes }, testHash, () => true);
     assert.deepEqual(
       tried.map(({ change }) => change),
       changes.slice(0, 2),

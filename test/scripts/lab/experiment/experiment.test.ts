@@ -1,14 +1,16 @@
 // Tests the parts of the scaling experiment that need no cluster.
 
 import assert from "node:assert/strict";
+import { sampleMsAt, speedUpTo } from "../../../../scripts/lab/experiment/conditions.js";
 import {
   backtestVerdicts,
-  calibrationsOf,
   type Policy,
   type Score,
   scoreOf,
+  targetVerdicts,
   verdicts,
 } from "../../../../scripts/lab/experiment/score.js";
+import { smallestHolding } from "../../../../scripts/lab/experiment/setup.js";
 import { workloadOf } from "../../../../scripts/lab/experiment/workload.js";
 import { secondsOf } from "../load/answers.js";
 
@@ -33,13 +35,26 @@ describe("scaling experiment", () => {
   const series = { name: "load", intervalMs: hourMs, values };
   const periods = { speed: 360, pastDays: 2, warmHours: 1, hours: 24 };
 
-  it("calibrates the backtest from the runs that scaled, at one capacity", () => {
-    const scores = [run("a", "static", 0, 1), run("a", "reactive", 0, 1)];
-    const calibrations = calibrationsOf([...scores, { ...run("a", "predictive", 0, 1), nodeCapacity: 500 }], 750);
-    assert.deepEqual(
-      calibrations.map(({ estimatedQps }) => estimatedQps),
-      [750, 1500],
-    );
+  it("finds the smallest cluster that holds the peak from either side", async () => {
+    const smallest = (needed: number) => smallestHolding(6, 8, async (nodes) => (nodes >= needed ? nodes : undefined));
+    assert.deepEqual(await Promise.all([1, 4, 6, 8].map(smallest)), [3, 4, 6, 8]);
+    await assert.rejects(smallest(9), /not even 8 nodes/);
+  });
+
+  it("keeps a day at the default number of samples", () => {
+    for (const limit of [7, 61.3, 100, 450]) {
+      const speed = speedUpTo(limit);
+      assert.ok(speed <= limit && sampleMsAt(speed) >= 100);
+      assert.equal(Math.round(86_400_000 / speed / sampleMsAt(speed)), 8640);
+    }
+  });
+
+  it("judges the saving, the violations and the prediction of each predictive run", () => {
+    const predictions = [{ trace: "a", policy: "predictive", nodeHours: 72, violatedShare: 0 }] as const;
+    const met = (...scores: Score[]): boolean[] => targetVerdicts(scores, predictions).map(([, , isMet]) => isMet);
+    assert.deepEqual(met(run("a", "static", 0, 100), run("a", "predictive", 0, 79)), [true, true, true]);
+    assert.deepEqual(met(run("a", "static", 0, 100), run("a", "predictive", 1, 81)), [false, false, false]);
+    assert.deepEqual(met(run("a", "predictive", 0, 79)), [false, true, true]);
   });
 
   it("starts at the highest load after the history, and reaches the requested peak", () => {
