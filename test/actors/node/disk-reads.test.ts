@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { DiskReads } from "../../../actors/node/disk-reads.js";
+import { nodeTuning } from "../../../actors/node/tuning.js";
 import type { Loaded, LoadRequest } from "../../../actors/shard/jobs.js";
 import { limits } from "../../../src/config/limits.js";
 import type { Effects } from "../../../src/kernel/effect.js";
+
+const { readsAtOnce } = nodeTuning.diskReads;
 
 describe("node: disk reads", () => {
   let reads: DiskReads;
@@ -24,14 +27,14 @@ describe("node: disk reads", () => {
 
   it("bounds a flood, and serves a light group within two turns", () => {
     const flood = add(limits.nodeOps / 2, "heavy");
-    assert.equal(started(flood).length, 64);
-    assert.deepEqual(answers(flood), Array(limits.nodeOps / 4 - 64).fill("OVERLOADED"));
+    assert.equal(started(flood).length, readsAtOnce);
+    assert.deepEqual(answers(flood), Array(limits.nodeOps / 4 - readsAtOnce).fill("OVERLOADED"));
     assert.deepEqual(add(1, "light"), []);
     assert.ok(started([...reads.onPrefetched(1, 1), ...reads.onPrefetched(2, 1)]).includes(tickets));
   });
 
   it("starts replication and background reads while requests queue", () => {
-    add(100, "heavy");
+    add(readsAtOnce + 36, "heavy");
     const effects = [...add(1, "", "replication"), ...add(1, "", "background")];
     assert.deepEqual(
       effects.map((one) => one.kind === "prefetch" && one.background),
@@ -40,10 +43,10 @@ describe("node: disk reads", () => {
   });
 
   it("answers each load once, by its deadline, if the disk stalls", () => {
-    add(100, "heavy");
+    add(readsAtOnce + 36, "heavy");
     assert.deepEqual(answers(reads.onTimer(749)), []);
     assert.deepEqual(answers(reads.onTimer(750)), Array(36).fill("OVERLOADED"));
-    assert.deepEqual(answers(reads.onTimer(1000)), Array(64).fill("DEADLINE_EXCEEDED"));
+    assert.deepEqual(answers(reads.onTimer(1000)), Array(readsAtOnce).fill("DEADLINE_EXCEEDED"));
     assert.deepEqual(started(add(1, "light")), []);
     assert.deepEqual(answers(reads.onPrefetched(1, 1001)), ["DEADLINE_EXCEEDED"]);
   });
