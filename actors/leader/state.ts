@@ -12,20 +12,16 @@ import type { Incident, LedgerRecord } from "../../src/ledger/event.js";
 import type { Tail } from "../../src/ledger/tail.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import type { LoadCurves } from "../../src/load/curves.js";
-import type { MeanPrice } from "../../src/load/demand.js";
 import type { Mix } from "../../src/load/mix.js";
 import type { NodeId } from "../../src/names/subjects.js";
 import type { Advice } from "../../src/plan/advise.js";
 import type { Plan, PlanInput } from "../../src/plan/plan.js";
 import type { RelativeSpeeds } from "../../src/plan/relative-speeds.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
-import type { TotalNews } from "../../src/protocol/forecast.js";
 import type { Point } from "../../src/quota/outlook.js";
 import type { Quota } from "../../src/quota/quota.js";
 import type { QuotaShares } from "../../src/quota/shares.js";
 import type { Ring } from "../../src/ring/ring.js";
-import type { Recommendation } from "../../src/scaling/target.js";
-import type { ScalingDecision } from "../../src/scaling/wanted.js";
 import type { ForecastCache } from "../forecaster/forecast-cache.js";
 import type { LeaderConfig } from "./config.js";
 import type { Lease } from "./lease.js";
@@ -37,6 +33,7 @@ import type { Demands } from "./planner/demands.js";
 import type { LoadForecast } from "./planner/load-forecast.js";
 import type { SmallImbalances } from "./planner/small-imbalances.js";
 import type { Recovery } from "./recovery.js";
+import type { ScalingMemory } from "./scaling/memory.js";
 import type { Sessions } from "./sessions.js";
 import type { SizingMemory } from "./sizing/memory.js";
 import type { SnapshotWriter } from "./snapshots.js";
@@ -156,33 +153,6 @@ export interface PlannerMemory {
   readonly speeds: RelativeSpeeds<NodeId>;
   /** Why there is no plan, for display. */
   silence: string;
-}
-
-/** Soft state of autoscaling, reset in each term. */
-export interface ScalingMemory {
-  term: number;
-  total: TotalNews | undefined;
-  nextAtMs: number;
-  /** When the target node count is next recomputed, regardless of load. */
-  recomputeAtMs: number;
-  /** Recent total demand, as reported by the nodes. */
-  loads: readonly { readonly atMs: number; readonly qps: number; readonly work: number }[];
-  price: MeanPrice | undefined;
-  /** When the cluster was last saturated, or rejected queries for no known reason. */
-  saturatedAtMs: number;
-  /** Since when the cluster has been saturated without a break. */
-  saturatedSinceMs: number | undefined;
-  /** When a drain was last running without rejected queries, so that it could explain a saturation. */
-  slowedAtMs: number;
-  /** When this leader took over from another, whose record of saturation is lost. */
-  readonly inheritedAtMs: number;
-  /** When nodes were last starting or being filled. */
-  growingAtMs: number;
-  answer: ScalingDecision | undefined;
-  /** Recent node counts that the reactive policy called for. */
-  asked: readonly Recommendation[];
-  needed: number;
-  announcedMs: number;
 }
 
 /** Soft state of policy trials. The resulting choice is stored in the ledger. */

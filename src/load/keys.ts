@@ -37,6 +37,8 @@ const sampleKeys = 512;
 const heavyKeys = 64;
 const fadeAfter = 8192;
 const rateWindowMs = 10_000;
+/** Below this rate the sample stays minimal, because a node may have thousands of such fragments. */
+const quietPerSecond = 10;
 
 /** Initial state of a fragment created by a split. */
 interface Past {
@@ -74,8 +76,9 @@ export function createKeyLoad(seed: number, past?: Past): KeyLoad {
 
   function sampleKey(key: Bytes): void {
     const own = copyBytes(key);
-    if (places.length < sampleKeys) places.push(own);
-    else places[draw(sampleKeys)] = own;
+    const isQuiet = Math.max(lastRate, (counted * 1000) / rateWindowMs) < quietPerSecond;
+    if (places.length < (isQuiet ? minSamples : sampleKeys)) places.push(own);
+    else places[draw(places.length)] = own;
     count(own);
     weight++;
     if (++sampled % fadeAfter === 0) fade();

@@ -52,16 +52,17 @@ function onlyOn(one: Sized, other: Sized): string[] {
 }
 
 function bringTogether(round: SizingRound, moved: Sized, kept: Sized): void {
-  const { moves, pastMoves } = round.draft.view;
+  const { moves, pastMoves, pastReshapes } = round.draft.view;
   const [sources, targets] = [onlyOn(moved, kept), onlyOn(kept, moved)];
   if (moves.size > 0 || sources.length !== targets.length || !mayMove(round, moved)) return;
   // A fragment between two small neighbours must not go back and forth.
-  const hasLeft = (node: string): boolean =>
-    pastMoves.some(
-      ({ fragment, from, endedMs }) =>
-        fragment === moved.fragment.id && from === node && round.context.wallMs - endedMs < round.policy.coolDownMs,
-    );
-  if (targets.some(hasLeft)) return;
+  const { id } = moved.fragment;
+  const reshapedMs = pastReshapes.findLast(({ fragment }) => fragment === id)?.endedMs ?? 0;
+  const sinceMs = Math.max(reshapedMs, round.context.wallMs - round.policy.coolDownMs);
+  const recent = pastMoves.filter(
+    ({ fragment, cause, endedMs }) => fragment === id && cause === "merge" && endedMs > sinceMs,
+  );
+  if (recent.some(({ from }) => targets.includes(from))) return;
   const why = `the fragment is to be merged with its small neighbour ${kept.fragment.id}`;
   for (const from of sources)
     for (const to of targets) if (attemptMove(round, moved, { from, to, cause: "merge", why })) return;
