@@ -154,6 +154,10 @@ const evaluators: Evaluators = {
     if (problem !== undefined) return fail("BAD_POLICY", problem);
     if (policy.value.scaling?.targetShare !== undefined && !supports(draft.view, "targetShare"))
       return fail("NOT_POSSIBLE", "scaling.targetShare needs cluster version 3; see: foreshard upgrade status");
+    if (policy.value.scaling?.overloadBudget !== undefined && !supports(draft.view, "overloadBudget"))
+      return fail("NOT_POSSIBLE", "scaling.overloadBudget needs cluster version 4; see: foreshard upgrade status");
+    if (policy.value.scaling === undefined && policyOf(draft.view).scaling === undefined && Object(change).scaling?.overloadBudget !== undefined)
+      return fail("BAD_POLICY", "scaling.overloadBudget needs autoscaling; set scaling.maxNodes too");
     if (state.planner.nextAtMs > nowMs) state.planner.nextAtMs = nowMs;
     state.scaling.recomputeAtMs = 0;
     const { isFree = draft.view.policy === undefined, chosen } = draft.view.policy ?? {};

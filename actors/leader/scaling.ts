@@ -1,9 +1,9 @@
-// Autoscaling: determines the target node count (`wantedNodes`) and drains, undrains or removes nodes to match it. The
+// Autoscaling: determines the target node count (`scaling/decision`) and drains, undrains or removes nodes to match it. The
 // process that starts and stops nodes reads the target from the leader's plan.
 // - It acts only after every node has reported its replicas.
-// - The target is stored in the ledger. A new leader keeps it, but restarts the idle timers.
+// - The target is stored in the ledger. A new leader keeps it, and replays the load history.
 
-import { protectedNodes, type ScalingPolicy } from "../../src/config/policy.js";
+import { fixedNodes, protectedNodes, type ScalingPolicy } from "../../src/config/policy.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effects } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
@@ -24,15 +24,19 @@ const checkIntervalMs = 1000;
 const settledMs = 5000;
 /** Downtime before a node is replaced, in multiples of `rebuildAfterMs`. */
 const lostAfter = 6;
+const maxAdvisedNodes = 1000;
 
 export function scaleNodes(state: LeaderState, draft: Draft, context: Context): void {
   const { scaling: memory, config, term, leadership } = state;
   if (context.nowMs < memory.nextAtMs || config.partition !== 0) return;
   const policy = policyOf(draft.view);
-  const scaling = policy.scaling;
+  const scaling = policy.scaling ?? { ...fixedNodes(), mostNodes: maxAdvisedNodes };
   memory.nextAtMs = context.nowMs + Math.min(checkIntervalMs, policy.roundMs);
   for (const node of expiredAbsent(draft.view, context.wallMs)) draft.emit({ kind: "nodeRemoved", node });
-  if (scaling === undefined) return cancelDrains(draft);
+  if (policy.scaling === undefined) {
+    cancelDrains(draft);
+    if (memory.total?.history === undefined) return;
+  }
   if (memory.term !== term) {
     const inherited = draft.view.scaling === undefined ? {} : { inheritedAtMs: context.nowMs };
     state.scaling = { ...createScalingMemory(), ...inherited, term, total: memory.total };
@@ -42,6 +46,8 @@ export function scaleNodes(state: LeaderState, draft: Draft, context: Context): 
   if (!isSettled || nodes === undefined) return;
   const before = draft.view.scaling ?? firstOrder(activeNodes(nodes).length, context.wallMs);
   const wanted = decide(state, draft.view, { policy, scaling, nodes, before }, context);
+  // Without autoscaling, the decision serves only as advice.
+  if (policy.scaling === undefined) return;
   const step = nextScalingStep(before, wanted, nodes, context.wallMs, lateMs(state, scaling, before));
   for (const node of step.undrain) draft.emit({ kind: "nodeDraining", node, draining: false, by: scalerName });
   for (const node of step.drain) draft.emit({ kind: "nodeDraining", node, draining: true, by: scalerName });

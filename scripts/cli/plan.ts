@@ -5,6 +5,7 @@ import type { HealthReport, MoveInfo, PlanInfo } from "../../cluster/client/inde
 import { planSummary } from "../../cluster/monitoring/messages/health.js";
 import { adviceSentences, plannedSteps, timeOfDay } from "../../cluster/monitoring/messages/plan.js";
 import { isTroubled } from "../../src/health/verdict.js";
+import { storageSentences } from "../../src/storage/texts.js";
 import { formatDuration } from "../../src/text/duration.js";
 import { UsageError } from "./failure.js";
 import { fetchHealth, writeVerdict } from "./health.js";
@@ -147,9 +148,14 @@ async function advise(options: CommonOptions): Promise<void> {
   const [plans, health] = await plansAndHealth(options);
   const advice = plans.flatMap((one) => one.advice ?? []);
   const [scaling] = plans.flatMap((one) => one.scaling ?? []);
-  if (options.json === true) return writeJson(scaling === undefined ? { advice, health } : { advice, scaling, health });
+  const [sizing] = plans.flatMap((one) => one.sizing ?? []);
+  const { storage } = health;
+  if (options.json === true) return writeJson({ advice, ...(scaling && { scaling }), ...(sizing && { sizing }), ...(storage && { storage }), health });
   await writeVerdict(health);
   for (const { scaling: own } of plans) if (own?.text !== undefined) await write(`${own.text}\n`);
+  for (const sentence of [...storageSentences(storage), ...(sizing?.summary ?? [])]) await write(`${sentence}\n`);
+  const resizes = (sizing?.schedule ?? []).map(({ atMs, nodes, why }) => [timeOfDay(atMs), nodes, why]);
+  if (resizes.length > 0) await writeTable(["FROM", "NODES", "REASON"], resizes);
   // Give no advice under overload: the forecast may predate the overload, and nodes may not be the bottleneck.
   if (isTroubled(health.verdict)) return;
   const silent = plans.find(({ silence }) => silence !== undefined);

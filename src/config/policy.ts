@@ -86,6 +86,8 @@ const scaling = lazily(() =>
     keep: z.string().max(4096).default(""),
     /** The utilisation that the reactive policy aims for. Optional because version 0.2 lacks it. */
     targetShare: share(0.05, 1).optional(),
+    /** The share of time that may be overloaded. Default: `risk` / 50. Optional because version 0.3 lacks it. */
+    overloadBudget: share(0.00001, 0.2).optional(),
   }),
 );
 

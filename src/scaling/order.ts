@@ -44,7 +44,7 @@ export interface ScalingFigures {
   readonly emptying: readonly NodeId[];
 }
 
-/** Computes the next scaling step. Start-up times above `lateMs` are ignored as outliers. */
+/** Computes the next scaling step. A start-up time counts as `lateMs` at most, since it may be an outlier. */
 export function nextScalingStep(
   before: ScalingOrder,
   wanted: { readonly nodes: number; readonly why: string },
@@ -65,7 +65,7 @@ export function nextScalingStep(
       nodes: wanted.nodes,
       atMs: isSame ? before.atMs : nowMs,
       awaitedMs: isAwaited ? before.awaitedMs || nowMs : 0,
-      startMs: haveJoined && tookMs <= lateMs ? tookMs : before.startMs,
+      startMs: haveJoined ? Math.min(tookMs, lateMs) : before.startMs,
       why: isSame ? before.why : wanted.why,
     },
     drain: isWhole ? drain : [],
@@ -96,7 +96,7 @@ export function figuresOf({ nodes: wanted }: ScalingOrder, nodes: readonly Scale
   };
 }
 
-/** Drains the nodes with the least data, or cancels the drains of those with the most. */
+/** Drains surplus nodes, or cancels the drains of those with the most data. */
 function nodeDrains(nodes: readonly ScaledNode[], wanted: number): DrainChanges {
   const stay = activeNodes(nodes);
   const lacking = wanted - stay.length;
@@ -111,11 +111,14 @@ function nodeDrains(nodes: readonly ScaledNode[], wanted: number): DrainChanges 
 /** Nodes of numbered machines, which are removed from the highest number down. */
 const numberedNode = /^.+-\d+-n\d+$/;
 
+/** Nearly empty nodes go first. Otherwise the same nodes leave every time, so that the others have their data parked. */
 function chosen(stay: readonly ScaledNode[], count: number): NodeId[] {
   const removable = stay.filter(({ isKept }) => !isKept);
   const areNumbered = removable.every(({ id }) => numberedNode.test(id));
+  const meanBytes = stay.reduce((sum, { bytes }) => sum + bytes, 0) / stay.length;
+  const size = ({ bytes }: ScaledNode): number => (areNumbered ? 0 : Math.min(bytes, meanBytes / 2));
   return removable
-    .sort((a, b) => (areNumbered ? 0 : a.bytes - b.bytes) || -byName(a, b))
+    .sort((a, b) => size(a) - size(b) || -byName(a, b))
     .slice(0, Math.max(0, count))
     .map(({ id }) => id);
 }

@@ -2,13 +2,18 @@
 
 import { formatDuration } from "../text/duration.js";
 import type { ScalingFigures, ScalingOrder } from "./order.js";
-import type { ScalingDecision } from "./wanted.js";
+
+/** The next planned resize and when it will be requested. */
+export interface NextResize {
+  readonly nodes: number;
+  readonly atMs: number;
+}
 
 export interface ScalingStatus {
   readonly order: ScalingOrder;
   readonly figures: ScalingFigures;
   readonly why: string;
-  readonly next: ScalingDecision["next"];
+  readonly next: NextResize | undefined;
   /** Nodes that the load requires; may exceed the maximum, `most`. */
   readonly needed: number;
   readonly most: number;
@@ -45,7 +50,7 @@ export function scalingWarnings(
           `${figures.missing} more ${figures.missing === 1 ? "node was" : "nodes were"} requested ${formatDuration(waitedMs)} ago but did not join: check the supervisor's log or the scale command, or start nodes manually`,
         ]
       : []),
-    ...(needed > most ? [`the load needs ${needed} nodes, but the maximum is ${most}: raise scaling.maxNodes`] : []),
+    ...(needed > most ? [`the cluster needs ${needed} nodes, but the maximum is ${most}: raise scaling.maxNodes`] : []),
   ];
 }
 

@@ -4,9 +4,10 @@
 // - At the end, forecasts stop and the policy becomes `static`.
 
 import { supports } from "../../src/config/versions.js";
-import { horizonNames, horizonSteps } from "../../src/forecast/horizons.js";
+import { daySlots, horizonNames, horizonSteps } from "../../src/forecast/horizons.js";
 import { quantileCount, quantileLevels } from "../../src/forecast/quantiles.js";
 import { pathCount } from "../../src/forecast/ranks.js";
+import type { TotalHistory } from "../../src/forecast/total-history.js";
 import type { Random } from "../../src/kernel/random.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import { subjects } from "../../src/names/subjects.js";
@@ -51,6 +52,7 @@ export class FakeForecaster {
   readonly scales: boolean;
   /** Whether the policy limits the share of data moved per round. */
   readonly isThrifty: boolean;
+  private readonly phase: number;
   private stopped = false;
   private orders = 0;
 
@@ -61,6 +63,7 @@ export class FakeForecaster {
   ) {
     this.ranks = Uint8Array.from({ length: pathCount * horizonSteps }, () => 1 + random.below(255));
     this.totals = random.fork("totals");
+    this.phase = random.fork("phase").below(24);
     this.splits = random.next() < 0.5;
     this.empties = random.next() < 0.3;
     this.isThrifty = random.next() < 0.5;
@@ -112,7 +115,8 @@ export class FakeForecaster {
 
   private scaling(): object {
     const hasTarget = this.isThrifty && supports(this.views()[0], "targetShare");
-    return { leastNodes: 3, mostNodes: 8, horizonMs: horizonSteps * slotMs, ...(hasTarget && { targetShare: 0.9 }) };
+    const budget = this.splits && supports(this.views()[0], "overloadBudget") && { overloadBudget: 0.01 };
+    return { ...budget, leastNodes: 3, mostNodes: 8, horizonMs: horizonSteps * slotMs, ...(hasTarget && { targetShare: 0.9 }) };
   }
 
   /** Retries until every leader has the policy, or a later call replaces it. */
@@ -160,7 +164,16 @@ export class FakeForecaster {
     const steps = rowsOf(this.course.now, this.course.target, horizonSteps);
     if (random.next() < 0.05) steps[0] = Number.NaN;
     const lateSlots = random.next() < 0.1 ? random.below(20) : 0;
-    return { slotMs, origin: Math.floor(wallMs / slotMs) - 1 - lateSlots, steps, record: goodRecord };
+    const origin = Math.floor(wallMs / slotMs) - 1 - lateSlots;
+    return { slotMs, origin, steps, record: goodRecord, history: this.history(origin) };
+  }
+
+  /** A short cycle, so that scaling pays, with the erratic total as announced load. */
+  private history(origin: number): TotalHistory {
+    const first = Math.floor(epochMs / slotMs) - 3.5 * daySlots;
+    const loads = Float32Array.from({ length: origin + 1 - first }, (_, at) => ((at + this.phase) % 24 < 4 ? 5 : 1) * wildCapacityQps);
+    const expected = new Float32Array(daySlots).fill(Number.NaN).fill(this.course.now, 0, horizonSteps);
+    return { slotMs, first, loads, nodes: loads.map(() => 4), expected };
   }
 
   /** Both horizons of a series, or none to simulate a missing forecast. */

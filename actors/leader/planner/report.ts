@@ -21,6 +21,7 @@ export function planReport(state: LeaderState, wallMs: number): NonNullable<Done
     ...since,
     choice: choiceReport(state),
     ...(scaling === undefined ? {} : { scaling }),
+    ...(state.scaling.sizing && { sizing: state.scaling.sizing }),
   };
   if (last === undefined) return { ...plain, silence };
   const { plan, loadForecast, input } = last;

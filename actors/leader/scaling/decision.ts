@@ -1,30 +1,28 @@
 // Chooses the target node count from the cluster's health assessment, the measured load and the forecast.
 // - While the cluster is saturated, that assessment decides. Demand that more nodes could not serve is not remembered.
-// - Otherwise the target is recomputed periodically, and at once if the load exceeds it or the bounds change.
+// - Otherwise the target is recomputed periodically, and at once for new history, new bounds or a load beyond it.
 // - Scale-in assumes the low end of the capacity estimate, and does not follow closely on saturation.
 // - The reactive policy scales like the Kubernetes autoscaler. The static and shadow policies keep the count.
 
-import type { Policy, ScalingPolicy } from "../../../src/config/policy.js";
+import type { ScalingPolicy } from "../../../src/config/policy.js";
 import { horizonSteps } from "../../../src/forecast/horizons.js";
 import { clusterHealth } from "../../../src/health/cluster.js";
 import type { HealthVerdict } from "../../../src/health/report.js";
 import { isTroubled } from "../../../src/health/verdict.js";
 import type { Context } from "../../../src/kernel/context.js";
 import type { ClusterView } from "../../../src/ledger/view.js";
-import type { NodeCapacity } from "../../../src/load/capacity-report.js";
 import { wantedReplicas } from "../../../src/placement/repair.js";
 import { capacityUncertainty } from "../../../src/plan/capacities.js";
-import type { TotalNews } from "../../../src/protocol/forecast.js";
-import { activeNodes, type ScaledNode } from "../../../src/scaling/nodes.js";
+import { activeNodes } from "../../../src/scaling/nodes.js";
 import type { ScalingOrder } from "../../../src/scaling/order.js";
 import { evaluationsPerSlot, reactiveTarget, startsPerSlot } from "../../../src/scaling/settings.js";
 import { defaultTargetOptions, targetNodes } from "../../../src/scaling/target.js";
-import { noMemory, type Outlook, type ScalingDecision, wantedNodes } from "../../../src/scaling/wanted.js";
+import { nodesFor, withinBounds } from "../../../src/scaling/conditions.js";
 import { capacityReports } from "../capacity.js";
-import { copyShareAt } from "../moves/pace.js";
-import { accuracyProblem } from "../planner/load-forecast.js";
-import type { LeaderState, ScalingMemory } from "../state.js";
-import { measuredFillTime } from "./fill-time.js";
+import type { LeaderState } from "../state.js";
+import { storageFloor } from "../storage.js";
+import type { ScalingAnswer, ScalingMemory } from "./memory.js";
+import { byController, type Facts, firstFillMs, type Inputs } from "./sizing.js";
 import { isSaturated, isShedding, newNodeCapacity, recordLoad, totalLoad, unitOf, withoutExcess } from "./load.js";
 import { nodesUnderSaturation } from "./saturation.js";
 import { warmingNodes, whenWarm } from "./warm-up.js";
@@ -54,26 +52,7 @@ const lateStarts = 5;
 /** Sample intervals until the nodes' reports reflect a change of placement. */
 const settleSamples = 3;
 
-interface Facts {
-  readonly policy: Policy;
-  readonly scaling: ScalingPolicy;
-  readonly nodes: readonly ScaledNode[];
-  readonly before: ScalingOrder;
-}
-
 type Wanted = { readonly nodes: number; readonly why: string };
-
-interface Inputs extends Facts {
-  readonly state: LeaderState;
-  readonly view: ClusterView;
-  readonly context: Context;
-  readonly reports: readonly NodeCapacity[];
-  /** The load at which one node is full. */
-  readonly nodeLoad: number;
-  readonly slotMs: number;
-  readonly least: number;
-  readonly most: number;
-}
 
 export function decide(state: LeaderState, view: ClusterView, facts: Facts, context: Context): Wanted {
   const { scaling: memory } = state;
@@ -91,8 +70,17 @@ export function decide(state: LeaderState, view: ClusterView, facts: Facts, cont
   const expected = staying.map(([id, report]) => (warming.has(id) ? whenWarm(report, warm) : report));
   const nodeLoad = newNodeCapacity(state, expected, unitOf(reports)) * policy.fullShare;
   const slotMs = slotOf(state, scaling);
-  const inputs: Inputs = { ...facts, ...boundsOf(view, scaling), state, view, context, reports, nodeLoad, slotMs };
-  if (nodeLoad === 0) return { nodes: bounded(inputs, before.nodes), why: "no node has reported its capacity" };
+  const inputs: Inputs = {
+    ...{ ...facts, ...boundsOf(view, scaling), state, view, context, reports, nodeLoad, slotMs },
+    startMs: startMsOf(state, scaling, before),
+    storage: storageFloor(state, view, context),
+  };
+  const acts = policy.mode === "reactive" || policy.mode === "predictive";
+  if (nodeLoad === 0) {
+    const kept = answerOf(inputs, before.nodes, "no node has reported its capacity");
+    const { wanted, why } = (acts && withStorage(inputs, kept)) || kept;
+    return { nodes: wanted, why };
+  }
   const { verdict } = clusterHealth(view, state.sessions);
   const causes = new Set([...view.moves.values()].map(({ cause }) => cause));
   const isWarmingUp = verdict.affected.length > 0 && verdict.affected.every((id) => warming.has(id));
@@ -101,9 +89,8 @@ export function decide(state: LeaderState, view: ClusterView, facts: Facts, cont
   // A drain's own copies can delay requests. Cancelling it for that would only cause more copies.
   if (causes.has("drain") && !reports.some(isShedding)) memory.slowedAtMs = context.nowMs;
   memory.saturatedSinceMs = verdict.state === "saturated" ? (memory.saturatedSinceMs ?? context.nowMs) : undefined;
-  const answer = verdict.state === "saturated" ? underSaturation(inputs, verdict) : byLoad(inputs);
+  const answer = withStorage(inputs, verdict.state === "saturated" ? underSaturation(inputs, verdict) : byLoad(inputs));
   if (answer === undefined) return before;
-  const acts = policy.mode === "reactive" || policy.mode === "predictive";
   if (acts && answer.wanted > before.nodes) memory.growingAtMs = context.nowMs;
   memory.answer = acts
     ? answer
@@ -111,24 +98,23 @@ export function decide(state: LeaderState, view: ClusterView, facts: Facts, cont
   return { nodes: acts ? answer.wanted : before.nodes, why: memory.answer.why };
 }
 
-function bounded({ least, most }: Inputs, nodes: number): number {
-  return Math.min(most, Math.max(least, nodes));
-}
-
-function nodesFor({ nodeLoad }: Inputs, load: number): number {
-  return Math.ceil(load / nodeLoad - 1e-9);
+/** Raises an answer, or the standing target if there is none, to what the disks and the working set need. */
+function withStorage(inputs: Inputs, answer: ScalingAnswer | undefined): ScalingAnswer | undefined {
+  const { storage, before, state } = inputs;
+  if (storage === undefined) return answer;
+  const floor = storage.nodesAt(firstFillMs(inputs));
+  const kept = Math.min(before.nodes, storage.keep.nodes);
+  state.scaling.needed = Math.max(inputs.nodeLoad > 0 ? state.scaling.needed : 0, floor);
+  const raised = floor >= kept ? answerOf(inputs, floor, storage.why) : answerOf(inputs, kept, storage.keep.why);
+  return raised.wanted > (answer?.wanted ?? before.nodes) ? raised : answer;
 }
 
 /** A scaling decision that is not based on the forecast. */
-function answerOf(inputs: Inputs, nodes: number, why: string): ScalingDecision {
-  const { state, before, context } = inputs;
-  const wanted = bounded(inputs, nodes);
-  const memory = state.scaling.answer?.memory ?? noMemory(context.wallMs);
-  const changedMs = wanted === before.nodes ? memory.changedMs : context.wallMs;
-  return { wanted, next: undefined, why, memory: { ...memory, changedMs } };
+function answerOf(inputs: Inputs, nodes: number, why: string): ScalingAnswer {
+  return { wanted: withinBounds(inputs, nodes), next: undefined, why };
 }
 
-function underSaturation(inputs: Inputs, verdict: HealthVerdict): ScalingDecision {
+function underSaturation(inputs: Inputs, verdict: HealthVerdict): ScalingAnswer {
   const { state, context, reports, policy, before } = inputs;
   const { scaling: memory, sessions } = state;
   const intervalMs = Math.max(0, ...[...sessions.entries()].map(([, { signals }]) => signals?.intervalMs ?? 0));
@@ -157,7 +143,7 @@ function underSaturation(inputs: Inputs, verdict: HealthVerdict): ScalingDecisio
 }
 
 /** Load that more nodes could not serve must not drive the count, but growth that was planned before it goes ahead. */
-function withPlannedGrowth(inputs: Inputs, nodes: number, why: string): ScalingDecision {
+function withPlannedGrowth(inputs: Inputs, nodes: number, why: string): ScalingAnswer {
   const next = inputs.state.scaling.answer?.next;
   if (next === undefined || next.nodes <= nodes) return answerOf(inputs, nodes, why);
   return next.atMs > inputs.context.wallMs
@@ -166,7 +152,7 @@ function withPlannedGrowth(inputs: Inputs, nodes: number, why: string): ScalingD
 }
 
 /** Returns undefined if no evaluation is due. */
-function byLoad(inputs: Inputs): ScalingDecision | undefined {
+function byLoad(inputs: Inputs): ScalingAnswer | undefined {
   const { state, context, reports, policy, before, slotMs } = inputs;
   const { scaling: memory } = state;
   const periodMs = slotMs / evaluationsPerSlot;
@@ -177,10 +163,13 @@ function byLoad(inputs: Inputs): ScalingDecision | undefined {
     periodMs,
   );
   memory.needed = nodesFor(inputs, load);
-  const fits = bounded(inputs, before.nodes) === before.nodes && memory.needed <= before.nodes;
-  if (context.nowMs < memory.recomputeAtMs && fits) return undefined;
-  memory.recomputeAtMs = context.nowMs + periodMs;
-  const answer = policy.mode === "reactive" ? byUtilization(inputs, load) : byForecast(inputs, load);
+  const fits = withinBounds(inputs, before.nodes) === before.nodes && memory.needed <= before.nodes;
+  const isDue = context.nowMs >= memory.recomputeAtMs || !fits;
+  if (!isDue && memory.feed?.isCurrent(memory.total?.history) === true) return undefined;
+  if (isDue) memory.recomputeAtMs = context.nowMs + periodMs;
+  const planned = byController(inputs, load);
+  if (policy.mode === "reactive" && !isDue) return undefined;
+  const answer = policy.mode === "reactive" ? byUtilization(inputs, load) : planned;
   if (answer.wanted >= before.nodes) return answer;
   if (context.nowMs - memory.saturatedAtMs < slotMs || reports.some(isSaturated))
     return answerOf(inputs, before.nodes, "the cluster was saturated recently; keeping the node count");
@@ -192,36 +181,7 @@ function byLoad(inputs: Inputs): ScalingDecision | undefined {
     : answer;
 }
 
-function byForecast(inputs: Inputs, load: number): ScalingDecision {
-  const { state, view, reports, policy, scaling, nodes, before, nodeLoad, slotMs, least, most } = inputs;
-  const { wallMs } = inputs.context;
-  const { scaling: memory } = state;
-  const sum = (of: (node: ScaledNode) => number): number => nodes.reduce((all, node) => all + of(node), 0);
-  const [copies, bytes] = [sum((node) => node.copies), sum((node) => node.bytes)];
-  const doubt = doubtOf(memory.total, policy, wallMs);
-  const price = unitOf(reports) === "work" ? (memory.price?.workPerQuery ?? 1) : 1;
-  const answer = wantedNodes({
-    nowMs: wallMs,
-    load,
-    outlook: doubt === undefined ? outlookOf(memory.total, wallMs, price) : undefined,
-    recentPeak: (memory.total?.peak ?? 0) * price,
-    nodeLoad,
-    uncertainty: capacityUncertainty(reports),
-    risk: policy.risk,
-    horizonMs: horizonSteps * slotMs,
-    startMs: startMsOf(state, scaling, before),
-    ...measuredFillTime(view.pastMoves, copies, bytes, before.nodes + 1, policy),
-    copyShare: Math.max(...reports.map(({ cpuLimit }) => copyShareAt(policy.prices.copyShare, cpuLimit))),
-    least,
-    most,
-    present: before.nodes,
-    fullShare: policy.fullShare,
-    memory: memory.answer?.memory ?? noMemory(wallMs),
-  });
-  return doubt === undefined ? answer : { ...answer, why: `${answer.why}; ${doubt}` };
-}
-
-function byUtilization(inputs: Inputs, load: number): ScalingDecision {
+function byUtilization(inputs: Inputs, load: number): ScalingAnswer {
   const { state, context, policy, scaling, nodes, before, nodeLoad, slotMs, least, most } = inputs;
   const use = (load * policy.fullShare) / nodeLoad;
   const target = scaling.targetShare ?? reactiveTarget;
@@ -251,32 +211,4 @@ function startMsOf(state: LeaderState, scaling: ScalingPolicy, { startMs }: Scal
 
 export function lateMs(state: LeaderState, scaling: ScalingPolicy, order: ScalingOrder): number {
   return Math.max(60_000, lateStarts * startMsOf(state, scaling, order));
-}
-
-/** Why the forecast of the total load is not trusted, or undefined if it is. */
-function doubtOf(total: TotalNews | undefined, policy: Policy, wallMs: number): string | undefined {
-  if (total === undefined) return "there is no forecast of the total load yet";
-  const age = ageOf(total, wallMs);
-  if (age > Math.min(policy.staleSlots, horizonSteps - 1))
-    return `the last forecast of the total load is ${Math.round(age)} slots old`;
-  if (age < -1) return "the forecast of the total load is dated in the future: clocks differ";
-  const doubt = accuracyProblem(total.record, policy);
-  return doubt === undefined ? undefined : `total load: ${doubt}`;
-}
-
-/** Slots since the last one that the forecast is based on. */
-function ageOf({ slotMs, origin }: TotalNews, wallMs: number): number {
-  return wallMs / slotMs - (origin + 1);
-}
-
-function outlookOf(total: TotalNews | undefined, wallMs: number, price: number): Outlook | undefined {
-  if (total === undefined) return undefined;
-  const { slotMs, origin, steps, guess } = total;
-  const over = Math.max(0, Math.floor(ageOf(total, wallMs)));
-  const levels = steps.length / horizonSteps;
-  return {
-    endsMs: Array.from({ length: horizonSteps - over }, (_, step) => (origin + 2 + over + step) * slotMs - wallMs),
-    quantiles: steps.subarray(over * levels).map((qps) => qps * price),
-    guess,
-  };
 }

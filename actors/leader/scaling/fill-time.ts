@@ -27,7 +27,7 @@ export function measuredFillTime(
   nodes: number,
   policy: Policy,
 ): FillTime {
-  const copied = past.filter(({ outcome, strategy }) => outcome === "done" && strategy !== "leader-only");
+  const copied = past.filter(isCopy);
   const byCount = copied.filter(({ cause }) => cause === "join" || cause === "drain");
   const perReplicaMs =
     elapsedPerMove(byCount.slice(-maxSamples)) ??
@@ -35,6 +35,14 @@ export function measuredFillTime(
     priceOf("log-shipping", bytes / Math.max(1, copies), policy).lastsMs / moveTuning.perNode;
   const moveMs = moveTuning.minUptimeMs + perReplicaMs * Math.ceil(copies / Math.max(1, nodes));
   return { moveMs, movedAtOnce: moveTuning.perCluster / moveTuning.perNode };
+}
+
+export function hasMeasuredResize(past: readonly TimedMove[], cause: "join" | "drain"): boolean {
+  return past.filter((move) => move.cause === cause && isCopy(move)).length >= moveTuning.perNode;
+}
+
+function isCopy({ outcome, strategy }: TimedMove): boolean {
+  return outcome === "done" && strategy !== "leader-only";
 }
 
 /** The time that nodes spent being filled or drained, per move. It includes pauses and the actual concurrency. */

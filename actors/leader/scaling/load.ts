@@ -6,7 +6,8 @@ import type { NodeCapacity } from "../../../src/load/capacity-report.js";
 import { updatePrice } from "../../../src/load/demand.js";
 import { maxShedShare } from "../../../src/load/saturation.js";
 import { loadModelOf } from "../../../src/plan/plan.js";
-import type { LeaderState, ScalingMemory } from "../state.js";
+import type { LeaderState } from "../state.js";
+import type { ScalingMemory } from "./memory.js";
 
 export type LoadUnit = "work" | "qps";
 

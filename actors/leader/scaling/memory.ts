@@ -3,7 +3,15 @@
 import type { MeanPrice } from "../../../src/load/demand.js";
 import type { TotalNews } from "../../../src/protocol/forecast.js";
 import type { Recommendation } from "../../../src/scaling/target.js";
-import type { ScalingDecision } from "../../../src/scaling/wanted.js";
+import type { HistoryFeed } from "../../../src/scaling/history-feed.js";
+import type { SizingReport } from "../../../src/scaling/sizing-report.js";
+import type { NextResize } from "../../../src/scaling/status-text.js";
+
+export interface ScalingAnswer {
+  readonly wanted: number;
+  readonly next: NextResize | undefined;
+  readonly why: string;
+}
 
 /** Soft state of autoscaling, reset in each term. */
 export interface ScalingMemory {
@@ -25,7 +33,11 @@ export interface ScalingMemory {
   readonly inheritedAtMs: number;
   /** When nodes were last starting or being filled. */
   growingAtMs: number;
-  answer: ScalingDecision | undefined;
+  answer: ScalingAnswer | undefined;
+  feed?: HistoryFeed;
+  sizing?: SizingReport | undefined;
+  /** The time to fill or drain a node, once a scale-in has been observed. */
+  measuredMoveMs?: number;
   /** Recent node counts that the reactive policy called for. */
   asked: readonly Recommendation[];
   needed: number;

@@ -1,9 +1,10 @@
-// Sets the node count of a saturated cluster from its health assessment. It needs no forecast and no history.
+// Applies the safety rule to a cluster whose health assessment shows saturation. It needs no forecast and no history.
 // - Nodes are never removed, and are added only if the assessment says that they would help.
 // - Saturation proves that capacity is short, whatever the estimate says. But the nodes added last get time to take
 //   over load before that justifies another one, and if the demand seems to fit, the saturation must have lasted.
 
 import type { HealthVerdict } from "../../../src/health/report.js";
+import { safeNodes } from "../../../src/scaling/safety.js";
 
 export interface SaturationFacts {
   readonly verdict: HealthVerdict;
@@ -21,8 +22,6 @@ export interface SaturationFacts {
   readonly hasOwnMachines: boolean;
 }
 
-/** Rejected demand includes retries by applications, so one step at most doubles the cluster. */
-const maxGrowth = 2;
 /** A shorter saturation may be due to a garbage collection or a handover. One default sample interval. */
 const lastingMs = 10_000;
 /** The backlog that clients have built up during a scale-out keeps the nodes saturated for some seconds after it. */
@@ -39,5 +38,5 @@ export function nodesUnderSaturation(facts: SaturationFacts): { readonly nodes: 
     return { nodes: present, why: `${verdict.summary}; waiting for the new nodes to take over load` };
   if (needed <= present && saturatedMs < lastingMs)
     return { nodes: present, why: `${verdict.summary}; waiting to see whether that lasts` };
-  return { nodes: Math.max(present + 1, Math.min(needed, maxGrowth * joined)), why: verdict.summary };
+  return { nodes: Math.max(present + 1, safeNodes(needed, joined)), why: verdict.summary };
 }

@@ -4,12 +4,12 @@ import type { PlanInfo } from "../../client/index.js";
 import type { Step } from "./plan.js";
 
 export function resizeSteps({ sizing }: PlanInfo): Step[] {
-  const verdict = sizing?.isActive === true ? "" : "advice only";
+  const prefix = sizing?.isActive === true ? "" : "advice: ";
   return (sizing?.schedule ?? []).map(({ atMs, nodes, why }) => ({
     atMs,
-    what: `resize to ${nodes} ${nodes === 1 ? "node" : "nodes"}`,
+    what: `${prefix}resize to ${nodes} ${nodes === 1 ? "node" : "nodes"}`,
     why,
-    verdict,
+    verdict: "",
     fragment: -1,
   }));
 }

@@ -1,10 +1,11 @@
 // Tests the leader's autoscaling: requesting and draining nodes, failover, and status texts.
 
 import assert from "node:assert/strict";
-import { horizonSteps } from "../../../src/forecast/horizons.js";
+import { daySlots, horizonSteps } from "../../../src/forecast/horizons.js";
+import type { PlanInfo } from "../../../cluster/client/index.js";
 import { quantileCount } from "../../../src/forecast/quantiles.js";
 import { subjects } from "../../../src/names/subjects.js";
-import { quietForecaster, type RecordNews } from "../../../src/protocol/forecast.js";
+import { quietForecaster } from "../../../src/protocol/forecast.js";
 import { encodeNews } from "../../../src/protocol/forecast-codec.js";
 import { goodRecord } from "../../src/forecast/records.js";
 import { saturated } from "../../src/health/nodes.js";
@@ -13,6 +14,9 @@ import { createTable, Sim } from "./world.js";
 const slotMs = 2000;
 const capacityQps = 100;
 const forecaster = quietForecaster("f1", "a");
+
+/** A daily peak of two hours, which begins 20 slots after the start of a test. */
+const daily = (slot: number): number => ((slot - 20 + 9 * daySlots) % daySlots < 24 ? 300 : 100);
 
 interface Told {
   readonly nodes: number;
@@ -37,21 +41,16 @@ function cluster(nodes: number, copies = 2, nameOf = (at: number): string => `n$
     const up = [...sim.nodes.values()].filter(({ alive }) => alive);
     for (const one of up) one.power = { qps: load / up.length, capacityQps, basis: "configured" };
   };
-  const say = (
-    load: number | ((step: number) => number),
-    ageSlots = 0,
-    record: RecordNews = goodRecord,
-    peak?: number,
-  ): void => {
-    const total = {
-      slotMs,
-      origin: Math.floor((1_700_000_000_000 + sim.nowMs) / slotMs) - 1 - ageSlots,
-      steps: Float32Array.from({ length: horizonSteps * quantileCount }, (_, at) =>
-        typeof load === "number" ? load : load(Math.floor(at / quantileCount)),
-      ),
-      record,
-      peak,
-    };
+  const slotNow = (): number => Math.floor((1_700_000_000_000 + sim.nowMs) / slotMs);
+  const firstSlot = slotNow();
+  /** Publishes a history. `load` takes the slot since the start of the test. */
+  const say = (load: (slot: number) => number, { ageSlots = 0, days = 3.25, announced = Number.NaN, guess = "" } = {}): void => {
+    const [first, end] = [firstSlot - days * daySlots, slotNow() - ageSlots];
+    const loads = Float32Array.from({ length: end - first }, (_, at) => load(first + at - firstSlot));
+    const expected = new Float32Array(daySlots).fill(announced);
+    const history = { slotMs, first, loads, nodes: loads.map(() => nodes), expected };
+    const steps = new Float32Array(horizonSteps * quantileCount);
+    const total = { slotMs, origin: end - 1, steps, record: goodRecord, history, ...(guess && { guess }) };
     const news = { forecaster, slotMs: [1000, 5000], models: [], series: [], total };
     sim.request(subjects.forecasts, encodeNews(news), () => undefined);
   };
@@ -61,11 +60,11 @@ function cluster(nodes: number, copies = 2, nameOf = (at: number): string => `n$
     assert.ok(scaling !== undefined, "the leader reports a target node count");
     return scaling as Told;
   };
-  /** Advances time by some slots, with the given current and forecast load. */
+  /** Advances time by some slots, with the given current and announced load. */
   const live = (slots: number, load: number, foreseen: number | null = load): void => {
     for (let slot = 0; slot < slots; slot++) {
       ask(load);
-      if (foreseen !== null) say(foreseen);
+      if (foreseen !== null) say(() => 50, { announced: foreseen });
       sim.pass(slotMs);
     }
   };
@@ -93,15 +92,15 @@ describe("the leader's autoscaling", () => {
     const { sim, ask, say, told, follow } = cluster(2);
     follow(2, 6);
     ask(100);
-    for (let slot = 0; slot < 4; slot++) {
-      say((step) => (step < 8 ? 100 : 330));
+    for (let slot = 0; slot < 6; slot++) {
+      say(daily);
       sim.pass(slotMs);
     }
     assert.equal(told().nodes, 2);
     for (const node of sim.nodes.values()) node.power = saturated(node.id, { bottleneck: "nats" });
     sim.pass(slotMs);
     assert.match(told().text, /NATS.*would not help/);
-    sim.pass(8 * slotMs);
+    sim.pass(16 * slotMs);
     assert.equal(told().nodes, 4);
   });
 
@@ -133,39 +132,67 @@ describe("the leader's autoscaling", () => {
     assert.ok([...sim.view().nodes.values()].every(({ draining }) => !draining));
   });
 
-  it("never scales in on a missing, stale, invalid or inaccurate forecast, but scales out for the current load", () => {
+  it("never scales in on a missing, stale, invalid or short history, but scales out for the current load", () => {
     const { told, live, say, ask, sim, follow } = cluster(4);
     follow(2, 6);
     live(10, 50, null);
     assert.equal(told().nodes, 4);
     const wrongs = [
-      () => say(50, 30),
-      () => say(Number.NaN),
-      () => say(1e20),
-      () => say(50, 0, { ...goodRecord, matured: 3 }),
-    ];
-    for (const wrong of wrongs) {
+      [() => say(() => 50, { ageSlots: 30 }), /history ended/],
+      [() => say(() => 50, { guess: "specialDay" }), /special day/],
+      [() => say(() => 50, { ageSlots: -30 }), /clocks differ/],
+      [() => say(() => Number.NaN), /too short/],
+      [() => say(() => 1e20), /too short/],
+      [() => say(() => 50, { days: 2 }), /too short/],
+    ] as const;
+    for (const [wrong, reason] of wrongs) {
       for (let slot = 0; slot < 8; slot++) {
         wrong();
         sim.pass(slotMs);
       }
       assert.deepEqual([told().nodes, told().emptying], [4, []], told().text);
+      assert.match(told().text, reason);
     }
     ask(430);
     sim.pass(5 * slotMs);
     assert.ok(told().nodes > 4, told().text);
   });
 
-  it("answers an unforeseen load with last week's peak, which only the forecaster has seen", () => {
-    const { sim, ask, say, told, live, follow } = cluster(2);
-    assert.ok("done" in follow(2, 8));
-    live(2, 100);
-    say(100, 0, goodRecord, 500);
-    sim.pass(slotMs / 2);
-    assert.equal(told().nodes, 2);
-    ask(180);
-    sim.pass(slotMs);
-    assert.equal(told().nodes, 6);
+  it("removes no node while the scale command has not delivered", () => {
+    const { told, live, follow } = cluster(3);
+    follow(2, 6);
+    live(6, 50, 330);
+    live(35, 50);
+    assert.deepEqual([told().nodes, told().emptying, told().release], [4, [], []]);
+    assert.match(told().text, /did not join: check .* the scale command/);
+  });
+
+  for (const change of [{ mode: "shadow", scaling: { mostNodes: 6 } }, {}])
+    it(`only reports its plan and the saving under the policy ${JSON.stringify(change)}`, () => {
+      const { sim, ask, say } = cluster(5);
+      assert.ok("done" in sim.admin({ kind: "setPolicy", change, by: "ada" }));
+      ask(100);
+      for (let slot = 0; slot < 6; slot++) {
+        say(daily);
+        sim.pass(slotMs);
+      }
+      const answer = sim.admin({ kind: "showPlan" });
+      const { sizing } = ("done" in answer && answer.plan) as unknown as PlanInfo;
+      assert.deepEqual([sizing?.isActive, sizing?.replay?.pays, sizing?.past?.fixedNodes], [false, true, 4]);
+      assert.match(sizing?.summary.join(" ") ?? "", /^Advice.*between 2 and 4 nodes.*5\d % less than this cluster/);
+      assert.ok([...sim.view().nodes.values()].every(({ draining }) => !draining));
+    });
+
+  it("accepts an overload budget only with autoscaling and cluster version 4", () => {
+    const set = (sim: Sim, scaling: object): string => JSON.stringify(sim.admin({ kind: "setPolicy", change: { scaling: { overloadBudget: 0.01, ...scaling } }, by: "ada" }));
+    const { sim } = cluster(2);
+    assert.match(set(sim, {}), /needs autoscaling/);
+    assert.match(set(sim, { mostNodes: 4 }), /done/);
+    const held = new Sim({ holdVersion: true });
+    held.startMember("c1");
+    held.startNode("n1");
+    held.until("a node", () => held.view().nodes.size === 1);
+    assert.match(set(held, { mostNodes: 4 }), /needs cluster version 4/);
   });
 
   it("keeps the previous leader's target", () => {

@@ -11,7 +11,7 @@ import { program } from "../../../scripts/cli/program.js";
 import { optionsPage } from "../../../scripts/schemas/options.js";
 import { defaultPolicy, fixedNodes, policySchema, splitThresholds } from "../../../src/config/policy.js";
 import { currentPolicyName } from "../../../src/config/renamed-fields.js";
-import { reactiveTarget } from "../../../src/scaling/settings.js";
+import { defaultOverloadBudget, reactiveTarget } from "../../../src/scaling/settings.js";
 import { codeIn, pageText, root, rowsIn } from "./pages.js";
 
 const full = await program();
@@ -56,6 +56,7 @@ describe("reference table", () => {
       ["joinShare", joined / split],
       ...policyLines(fixedNodes(), "scaling."),
       ["scaling.targetShare", reactiveTarget],
+      ["scaling.overloadBudget", defaultOverloadBudget],
     ]);
     const known = new Map([...optional, ...policyLines(defaultPolicy())]);
     const groups = new Set([...known.keys()].map((name) => name.split(".")[0]));

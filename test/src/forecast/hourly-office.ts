@@ -1,4 +1,4 @@
-// An office's hourly load in local time, with its forecasts and the scaling decisions that follow from them.
+// An office's hourly load in local time, with its forecasts.
 
 import assert from "node:assert/strict";
 import { calendarOf, type SpecialDay } from "../../../src/calendar/days.js";
@@ -9,7 +9,6 @@ import { rebuildSeries } from "../../../src/forecast/rebuild.js";
 import { forecast, isRefitDue, observe, refit } from "../../../src/forecast/series.js";
 import { SpecialDays } from "../../../src/forecast/special-days.js";
 import { seededRandom } from "../../../src/kernel/random.js";
-import { noMemory, wantedNodes } from "../../../src/scaling/wanted.js";
 import { dateText, dayMs, timeZoneNamed } from "../../../src/text/time-zone.js";
 
 const hourMs = 3_600_000;
@@ -89,39 +88,5 @@ export class Hourly {
       peak: max[medianIndex] ?? 0,
       guess,
     };
-  }
-
-  /** Scales hourly, with nodes that serve 100 each. Returns the slots of the scale-ins, and of those that were regretted. */
-  scale(fromDay: number, toDay: number) {
-    const [removed, regretted]: [number[], number[]] = [[], []];
-    let [present, memory] = [12, noMemory(0)];
-    for (let slot = 24 * fromDay; slot < 24 * toDay; slot++) {
-      const { steps, guess } = this.forecastAt(slot);
-      const outlook = { endsMs: Array.from({ length: 12 }, (_, step) => (step + 1) * hourMs), quantiles: steps, guess };
-      const decision = wantedNodes({
-        ...{
-          nowMs: slot * hourMs,
-          load: this.loadAt(slot) || 0,
-          outlook,
-          nodeLoad: 100,
-          risk: 0.05,
-          horizonMs: 12 * hourMs,
-        },
-        ...{
-          startMs: 120_000,
-          moveMs: 600_000,
-          movedAtOnce: 4,
-          least: 1,
-          most: 40,
-          present,
-          memory,
-        },
-      });
-      if (decision.wanted < present) removed.push(slot);
-      if (decision.wanted < present && Math.max(this.loadAt(slot + 1), this.loadAt(slot + 2)) > 100 * decision.wanted)
-        regretted.push(slot);
-      [present, memory] = [decision.wanted, decision.memory];
-    }
-    return { removed, regretted };
   }
 }

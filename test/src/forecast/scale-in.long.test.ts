@@ -1,26 +1,29 @@
-// Scaling decisions around special days, changes of the clocks and gaps in the history.
+// Scaling decisions around changes of the clocks and gaps in the history.
 
 import assert from "node:assert/strict";
 import { highIndex, quantileCount } from "../../../src/forecast/quantiles.js";
+import { noisy, ScaledCluster } from "../scaling/scaled-cluster.js";
 import { Hourly, type Load, mondays, office } from "./hourly-office.js";
+
+/** Scales nodes that serve 100 each. Returns the days, with fractions, of scale-ins and of overloaded slots. */
+function scale(series: Hourly, fromDay: number, toDay: number) {
+  const loadAt = (slot: number): number => {
+    const [hour, part] = [Math.floor(slot / 12), (slot % 12) / 12];
+    return ((1 - part) * series.loadAt(hour) + part * series.loadAt(hour + 1)) / 100;
+  };
+  const { removed, overloaded } = new ScaledCluster(noisy(loadAt), fromDay).run(toDay - fromDay);
+  return { removed: removed.map((slot) => slot / 288), overloaded: overloaded.map((slot) => slot / 288) };
+}
 
 describe("scale-in", function () {
   this.timeout(60_000);
 
-  it("does not happen on a guess, and resumes afterwards", () => {
-    const { removed } = new Hourly(office({ 30: 100 }), [[30, "holiday"]]).scale(28, 33);
-    // The horizon includes the holiday from noon of the day before until its last hour.
-    const between = (from: number, to: number): boolean => removed.some((slot) => slot >= 24 * from && slot < 24 * to);
-    assert.deepEqual([between(28, 29), between(29.5, 30.95), between(31, 32)], [true, false, true]);
-  });
-
   for (const season of ["spring", "autumn"] as const)
-    for (const days of [[], undefined])
-      it(`is not misled by the ${season} change of the clocks, ${days === undefined ? "without" : "with"} a time zone`, () => {
-        const { removed, regretted } = new Hourly(office(), days, mondays[season]).scale(33, 47);
-        assert.ok(removed.length >= 8, `${removed}`);
-        assert.deepEqual(regretted, []);
-      });
+    it(`stays within twice the budget around the ${season} change of the clocks, without a time zone`, () => {
+      const { removed, overloaded } = scale(new Hourly(office(), undefined, mondays[season]), 33, 47);
+      assert.ok(removed.length >= 8, `${removed}`);
+      assert.ok(overloaded.length <= 0.002 * 14 * 288, `${overloaded}`);
+    });
 
   it("leaves room for the earlier morning after the spring change, given the time zone", () => {
     const shortfall = (days: [] | undefined): number => {
@@ -33,8 +36,8 @@ describe("scale-in", function () {
 
   it("is not based on a gap of three days", () => {
     const load: Load = (day, hour) => (day >= 34 && day <= 36 ? Number.NaN : office()(day, hour));
-    const { removed, regretted } = new Hourly(load, undefined).scale(32, 47);
-    assert.deepEqual([...regretted, ...removed.filter((slot) => slot >= 35 * 24 && slot < 37.7 * 24)], []);
-    assert.ok(removed.some((slot) => slot > 39 * 24));
+    const { removed, overloaded } = scale(new Hourly(load, undefined), 32, 47);
+    assert.deepEqual([...overloaded, ...removed.filter((day) => day >= 34 && day < 37.7)], []);
+    assert.ok(removed.some((day) => day > 39));
   });
 });

@@ -26,6 +26,7 @@ describe("scale-out", () => {
     assert.deepEqual([one.order.awaitedMs, figuresOf(one.order, [...three, node("n4")]).missing], [1000, 1]);
     const all = follow([...three, node("n4"), node("n5")], 5, one.order, 9000);
     assert.deepEqual([all.order.awaitedMs, all.order.startMs], [0, 8000]);
+    assert.equal(follow([...three, node("n4"), node("n5")], 5, one.order, 9 * lateMs).order.startMs, lateMs);
   });
 
   it("cancels drains before requesting nodes, fullest node first", () => {
@@ -52,8 +53,9 @@ describe("scale-out", () => {
 });
 
 describe("scale-in", () => {
-  it("drains the nodes with the least data, except protected ones", () => {
-    const nodes = [node("n1", { bytes: 1, isKept: true }), node("n2", { bytes: 7 }), node("n3", { bytes: 9 })];
+  it("drains nearly empty nodes first and then the last ones, except protected ones", () => {
+    const nodes = [node("n1", { bytes: 1, isKept: true }), node("n2", { bytes: 7 }), node("n3", { bytes: 90 })];
+    assert.deepEqual(follow([node("n1"), node("n2", { bytes: 300 }), node("n3")], 2).drain, ["n3"]);
     assert.deepEqual(follow(nodes, 2).drain, ["n2"]);
     assert.deepEqual(follow(nodes, 1).drain, ["n2", "n3"]);
   });
