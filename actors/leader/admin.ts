@@ -156,7 +156,11 @@ const evaluators: Evaluators = {
       return fail("NOT_POSSIBLE", "scaling.targetShare needs cluster version 3; see: foreshard upgrade status");
     if (policy.value.scaling?.overloadBudget !== undefined && !supports(draft.view, "overloadBudget"))
       return fail("NOT_POSSIBLE", "scaling.overloadBudget needs cluster version 4; see: foreshard upgrade status");
-    if (policy.value.scaling === undefined && policyOf(draft.view).scaling === undefined && Object(change).scaling?.overloadBudget !== undefined)
+    if (
+      policy.value.scaling === undefined &&
+      policyOf(draft.view).scaling === undefined &&
+      Object(change).scaling?.overloadBudget !== undefined
+    )
       return fail("BAD_POLICY", "scaling.overloadBudget needs autoscaling; set scaling.maxNodes too");
     if (state.planner.nextAtMs > nowMs) state.planner.nextAtMs = nowMs;
     state.scaling.recomputeAtMs = 0;

@@ -150,7 +150,14 @@ async function advise(options: CommonOptions): Promise<void> {
   const [scaling] = plans.flatMap((one) => one.scaling ?? []);
   const [sizing] = plans.flatMap((one) => one.sizing ?? []);
   const { storage } = health;
-  if (options.json === true) return writeJson({ advice, ...(scaling && { scaling }), ...(sizing && { sizing }), ...(storage && { storage }), health });
+  if (options.json === true)
+    return writeJson({
+      advice,
+      ...(scaling && { scaling }),
+      ...(sizing && { sizing }),
+      ...(storage && { storage }),
+      health,
+    });
   await writeVerdict(health);
   for (const { scaling: own } of plans) if (own?.text !== undefined) await write(`${own.text}\n`);
   for (const sentence of [...storageSentences(storage), ...(sizing?.summary ?? [])]) await write(`${sentence}\n`);

@@ -24,7 +24,9 @@ export class HistoryFeed {
 
   /** Whether the controller has taken in and replayed all of this history. */
   isCurrent(history: TotalHistory | undefined): boolean {
-    return history === undefined || (history === this.history && this.next >= endOf(history) && !this.controller.isReplaying);
+    return (
+      history === undefined || (history === this.history && this.next >= endOf(history) && !this.controller.isReplaying)
+    );
   }
 
   take(history: TotalHistory | undefined): void {

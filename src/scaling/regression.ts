@@ -6,9 +6,14 @@ import { daySlots } from "../forecast/horizons.js";
 import { addRow, Solver } from "../forecast/normal.js";
 import { ringSlots, SlotRing } from "./slot-ring.js";
 
-/** The leads that have a regression, in slots. Any other lead uses the next longer one. */
-const fittedLeads = [1, 2, 3, 4, 5, 7, 10, 14, 19, 26, 36, 54, 96, daySlots];
-const fitOfLead = Uint8Array.from({ length: daySlots + 1 }, (_, lead) => fittedLeads.findIndex((one) => one >= lead));
+/**
+ * The leads that have a regression, in slots. Any other lead uses the next longer one, or the last. None is a multiple
+ * of an hour: a whole cycle ahead, the present load is a good prediction, which is true of no neighbouring lead.
+ */
+const fittedLeads = [1, 2, 3, 4, 5, 7, 10, 14, 19, 26, 37, 55, 89, 151];
+const fitOfLead = Uint8Array.from({ length: daySlots + 1 }, (_, lead) =>
+  Math.min(fittedLeads.length - 1, fittedLeads.filter((one) => one < lead).length),
+);
 /** Smoothing factors of the recent levels. */
 const levelRates = [1 / 2, 1 / 8, 1 / 144];
 /** The days back whose median forms each season: yesterday, the last week, and this day of the week. */

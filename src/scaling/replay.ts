@@ -26,9 +26,9 @@ const reviewedSlots = 14 * daySlots;
 /** Scaling begins once it would have saved this share, and ends once it saves nothing. */
 const minSaving = 0.05;
 /** Using up the overload budget costs as much as this share of a cluster sized for the peak. */
-const budgetCost = 0.06;
+const budgetCost = 0.1;
 /** Bounds the price of bursts that no headroom would absorb. */
-const maxCorrection = 3;
+const maxCorrection = 2;
 /** Whatever the budget, a certain overload costs more than the nodes that prevent it. */
 const minPricePerNode = 2;
 

@@ -57,7 +57,10 @@ export function sizingReport(sizing: Sizing, history: TotalHistory): SizingRepor
     );
   if (replay !== undefined) {
     const perDay = replay.scaled.nodeHours / replay.days;
-    const saved = isActive || past === undefined ? "" : `, and per day ${difference(perDay, past.actual.nodeHours / past.days)} than this cluster`;
+    const saved =
+      isActive || past === undefined
+        ? ""
+        : `, and per day ${difference(perDay, past.actual.nodeHours / past.days)} than this cluster`;
     summary.push(
       `Scaling ${replay.pays ? "pays" : "does not pay"} with resizes of ${formatDuration(resizeMs)} (${sizing.isResizeMeasured ? "measured" : "estimated"}). In a replay of ${period(replay.days)}, it used ${usageText(replay.scaled)}: ${difference(replay.scaled.nodeHours, replay.fixed.nodeHours)} than a fixed cluster of ${counted(replay.fixedNodes)}${saved}.`,
     );

@@ -116,7 +116,13 @@ export class FakeForecaster {
   private scaling(): object {
     const hasTarget = this.isThrifty && supports(this.views()[0], "targetShare");
     const budget = this.splits && supports(this.views()[0], "overloadBudget") && { overloadBudget: 0.01 };
-    return { ...budget, leastNodes: 3, mostNodes: 8, horizonMs: horizonSteps * slotMs, ...(hasTarget && { targetShare: 0.9 }) };
+    return {
+      ...budget,
+      leastNodes: 3,
+      mostNodes: 8,
+      horizonMs: horizonSteps * slotMs,
+      ...(hasTarget && { targetShare: 0.9 }),
+    };
   }
 
   /** Retries until every leader has the policy, or a later call replaces it. */
@@ -171,7 +177,10 @@ export class FakeForecaster {
   /** A short cycle, so that scaling pays, with the erratic total as announced load. */
   private history(origin: number): TotalHistory {
     const first = Math.floor(epochMs / slotMs) - 3.5 * daySlots;
-    const loads = Float32Array.from({ length: origin + 1 - first }, (_, at) => ((at + this.phase) % 24 < 4 ? 5 : 1) * wildCapacityQps);
+    const loads = Float32Array.from(
+      { length: origin + 1 - first },
+      (_, at) => ((at + this.phase) % 24 < 4 ? 5 : 1) * wildCapacityQps,
+    );
     const expected = new Float32Array(daySlots).fill(Number.NaN).fill(this.course.now, 0, horizonSteps);
     return { slotMs, first, loads, nodes: loads.map(() => 4), expected };
   }

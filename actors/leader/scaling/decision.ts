@@ -13,18 +13,18 @@ import type { Context } from "../../../src/kernel/context.js";
 import type { ClusterView } from "../../../src/ledger/view.js";
 import { wantedReplicas } from "../../../src/placement/repair.js";
 import { capacityUncertainty } from "../../../src/plan/capacities.js";
+import { nodesFor, withinBounds } from "../../../src/scaling/conditions.js";
 import { activeNodes } from "../../../src/scaling/nodes.js";
 import type { ScalingOrder } from "../../../src/scaling/order.js";
 import { evaluationsPerSlot, reactiveTarget, startsPerSlot } from "../../../src/scaling/settings.js";
 import { defaultTargetOptions, targetNodes } from "../../../src/scaling/target.js";
-import { nodesFor, withinBounds } from "../../../src/scaling/conditions.js";
 import { capacityReports } from "../capacity.js";
 import type { LeaderState } from "../state.js";
 import { storageFloor } from "../storage.js";
-import type { ScalingAnswer, ScalingMemory } from "./memory.js";
-import { byController, type Facts, firstFillMs, type Inputs } from "./sizing.js";
 import { isSaturated, isShedding, newNodeCapacity, recordLoad, totalLoad, unitOf, withoutExcess } from "./load.js";
+import type { ScalingAnswer, ScalingMemory } from "./memory.js";
 import { nodesUnderSaturation } from "./saturation.js";
+import { byController, type Facts, firstFillMs, type Inputs } from "./sizing.js";
 import { warmingNodes, whenWarm } from "./warm-up.js";
 
 export function createScalingMemory(): ScalingMemory {

@@ -9,7 +9,6 @@ import { moveTuning } from "../tuning.js";
 export interface FillTime {
   /** Time to fill or drain one node. */
   readonly moveMs: number;
-  readonly movedAtOnce: number;
 }
 
 export type TimedMove = Pick<PastMove, "cause" | "from" | "to" | "strategy" | "outcome" | "startedMs" | "endedMs">;
@@ -34,7 +33,7 @@ export function measuredFillTime(
     expectedPerMove(copied.slice(-maxSamples)) ??
     priceOf("log-shipping", bytes / Math.max(1, copies), policy).lastsMs / moveTuning.perNode;
   const moveMs = moveTuning.minUptimeMs + perReplicaMs * Math.ceil(copies / Math.max(1, nodes));
-  return { moveMs, movedAtOnce: moveTuning.perCluster / moveTuning.perNode };
+  return { moveMs };
 }
 
 export function hasMeasuredResize(past: readonly TimedMove[], cause: "join" | "drain"): boolean {

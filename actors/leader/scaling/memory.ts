@@ -2,10 +2,10 @@
 
 import type { MeanPrice } from "../../../src/load/demand.js";
 import type { TotalNews } from "../../../src/protocol/forecast.js";
-import type { Recommendation } from "../../../src/scaling/target.js";
 import type { HistoryFeed } from "../../../src/scaling/history-feed.js";
 import type { SizingReport } from "../../../src/scaling/sizing-report.js";
 import type { NextResize } from "../../../src/scaling/status-text.js";
+import type { Recommendation } from "../../../src/scaling/target.js";
 
 export interface ScalingAnswer {
   readonly wanted: number;

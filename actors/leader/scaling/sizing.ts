@@ -82,7 +82,9 @@ export function byController(inputs: Inputs, load: number): ScalingAnswer {
 function nodeQps({ state, reports, nodeLoad, policy }: Inputs): number {
   const { price } = state.scaling;
   if (unitOf(reports) === "qps") return nodeLoad;
-  return price !== undefined && price.weight > 0 ? nodeLoad / price.workPerQuery : newNodeCapacity(state, reports, "qps") * policy.fullShare;
+  return price !== undefined && price.weight > 0
+    ? nodeLoad / price.workPerQuery
+    : newNodeCapacity(state, reports, "qps") * policy.fullShare;
 }
 
 /** The first slot of each hour stands for all of it. */
@@ -99,7 +101,9 @@ function hourlyFloors(storage: StorageFloor, slotMs: number): Float64Array {
 function moveMsOf(inputs: Inputs): number {
   const { view } = inputs;
   const { scaling: memory } = inputs.state;
-  const isMeasured = hasMeasuredResize(view.pastMoves, "drain") || (memory.measuredMoveMs !== undefined && hasMeasuredResize(view.pastMoves, "join"));
+  const isMeasured =
+    hasMeasuredResize(view.pastMoves, "drain") ||
+    (memory.measuredMoveMs !== undefined && hasMeasuredResize(view.pastMoves, "join"));
   const fullMs = fillMs(inputs, view.pastMoves);
   if (isMeasured) memory.measuredMoveMs = fullMs;
   return memory.measuredMoveMs ?? fullMs * (supports(view, "changeTracking") ? assumedChangedShare : 1);

@@ -1,8 +1,8 @@
 // Tests the leader's autoscaling: requesting and draining nodes, failover, and status texts.
 
 import assert from "node:assert/strict";
-import { daySlots, horizonSteps } from "../../../src/forecast/horizons.js";
 import type { PlanInfo } from "../../../cluster/client/index.js";
+import { daySlots, horizonSteps } from "../../../src/forecast/horizons.js";
 import { quantileCount } from "../../../src/forecast/quantiles.js";
 import { subjects } from "../../../src/names/subjects.js";
 import { quietForecaster } from "../../../src/protocol/forecast.js";
@@ -44,7 +44,10 @@ function cluster(nodes: number, copies = 2, nameOf = (at: number): string => `n$
   const slotNow = (): number => Math.floor((1_700_000_000_000 + sim.nowMs) / slotMs);
   const firstSlot = slotNow();
   /** Publishes a history. `load` takes the slot since the start of the test. */
-  const say = (load: (slot: number) => number, { ageSlots = 0, days = 3.25, announced = Number.NaN, guess = "" } = {}): void => {
+  const say = (
+    load: (slot: number) => number,
+    { ageSlots = 0, days = 3.25, announced = Number.NaN, guess = "" } = {},
+  ): void => {
     const [first, end] = [firstSlot - days * daySlots, slotNow() - ageSlots];
     const loads = Float32Array.from({ length: end - first }, (_, at) => load(first + at - firstSlot));
     const expected = new Float32Array(daySlots).fill(announced);
@@ -184,7 +187,10 @@ describe("the leader's autoscaling", () => {
     });
 
   it("accepts an overload budget only with autoscaling and cluster version 4", () => {
-    const set = (sim: Sim, scaling: object): string => JSON.stringify(sim.admin({ kind: "setPolicy", change: { scaling: { overloadBudget: 0.01, ...scaling } }, by: "ada" }));
+    const set = (sim: Sim, scaling: object): string =>
+      JSON.stringify(
+        sim.admin({ kind: "setPolicy", change: { scaling: { overloadBudget: 0.01, ...scaling } }, by: "ada" }),
+      );
     const { sim } = cluster(2);
     assert.match(set(sim, {}), /needs autoscaling/);
     assert.match(set(sim, { mostNodes: 4 }), /done/);

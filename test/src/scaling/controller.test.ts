@@ -19,7 +19,8 @@ describe("the scaling controller", () => {
   });
 
   it("uses fewer nodes for a larger budget", () => {
-    const cost = (overloadBudget: number): number => new ScaledCluster(noisy(wave, 0.3), 3.5, { overloadBudget }).run(0.5).meanNodes;
+    const cost = (overloadBudget: number): number =>
+      new ScaledCluster(noisy(wave, 0.3), 3.5, { overloadBudget }).run(0.5).meanNodes;
     assert.ok(cost(0.02) < 0.95 * cost(0.0005));
   });
 
@@ -31,7 +32,13 @@ describe("the scaling controller", () => {
   });
 
   it("holds the cheapest fixed size for noise, or if resizes are too slow, and says so", () => {
-    for (const cluster of [new ScaledCluster(noisy(() => 10, 0.19), 4), new ScaledCluster(noisy(wave, 0.03), 5, { moveMs: 8 * 3_600_000 })]) {
+    for (const cluster of [
+      new ScaledCluster(
+        noisy(() => 10, 0.19),
+        4,
+      ),
+      new ScaledCluster(noisy(wave, 0.03), 5, { moveMs: 8 * 3_600_000 }),
+    ]) {
       const { wanted, why } = cluster.decide({ present: 15 });
       assert.equal(wanted, 12);
       assert.match(why, /fixed size, because scaling would not have paid/);
@@ -49,7 +56,10 @@ describe("the scaling controller", () => {
 
   it("adds nodes for the current load without any history, at most doubling them", () => {
     const cluster = new ScaledCluster(wave, 0);
-    assert.deepEqual([0, 4.2, 50].map((load) => cluster.decide({ present: 4, load }).wanted), [4, 5, 8]);
+    assert.deepEqual(
+      [0, 4.2, 50].map((load) => cluster.decide({ present: 4, load }).wanted),
+      [4, 5, 8],
+    );
   });
 
   it("removes no node during a resize or after an overload", () => {

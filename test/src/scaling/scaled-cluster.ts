@@ -21,7 +21,11 @@ export class ScaledCluster {
   private readonly fleet: Fleet;
   private slot = 0;
 
-  constructor(private readonly load: Load, historyDays: number, given: Partial<ScalingConditions> = {}) {
+  constructor(
+    private readonly load: Load,
+    historyDays: number,
+    given: Partial<ScalingConditions> = {},
+  ) {
     const resize = resizeLasting(given.moveMs ?? slotMs);
     this.conditions = { ...resize, nodeLoad: 1, least: 3, most: 20, overloadBudget: 0.001, ...given };
     this.fleet = new Fleet(12, resize);
