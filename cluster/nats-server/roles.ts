@@ -103,7 +103,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
       "foreshard.node.*.peer",
       "foreshard.query._transactions.settle",
       ...clientAnswers,
-      ...inboxesOf("router", "node", "core"),
+      ...inboxesOf("router", "node", "control", "core"),
     ],
     subscribe: [
       "foreshard.node.*.exec",
@@ -136,6 +136,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
       "foreshard.ledger.*",
       "foreshard.snapshot.*",
       "foreshard.lease.*",
+      "foreshard.node.*.peer",
       "foreshard.event.move",
       "foreshard.audit",
       ...inboxesOf("node", "router", "keeper", "core"),
