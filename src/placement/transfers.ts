@@ -40,6 +40,8 @@ const maxDonors = 12;
 const maxSetsPerDonor = 16;
 const maxFragmentsPerDonor = 48;
 const maxParkedPerDonor = 12;
+/** How many further parked fragments are examined once one has the best possible tier. */
+const parkedLookahead = 64;
 
 /**
  * Applies up to `limit` transfers to the layout, and returns them. Receivers take turns of `turn` transfers in a fixed
@@ -188,7 +190,8 @@ class TransferSearch {
       const limit = (found.get(step.from)?.length ?? 0) < maxParkedPerDonor ? bestTier : bestTier - 1;
       return limit >= 0 && isDonor.has(step.from) && tierOf(step) <= limit;
     };
-    for (const candidate of this.ontoParked(to, isWanted)) {
+    let left = parkedLookahead;
+    for (const candidate of this.ontoParked(to, isWanted, () => bestTier === 0 && left-- === 0)) {
       if (tierOf(candidate) < bestTier) found.clear();
       bestTier = tierOf(candidate);
       found.set(candidate.from, [...(found.get(candidate.from) ?? []), candidate]);
@@ -196,8 +199,9 @@ class TransferSearch {
     return [...found.values()].flat();
   }
 
-  private *ontoParked(to: NodeId, isWanted: (step: Step) => boolean): Generator<Candidate> {
+  private *ontoParked(to: NodeId, isWanted: (step: Step) => boolean, isDone = () => false): Generator<Candidate> {
     for (const id of this.goal.formerlyOn?.(to)?.keys() ?? []) {
+      if (isDone()) return;
       const fragment = this.layout.fragments.get(id);
       if (fragment === undefined || fragment.nodes.includes(to)) continue;
       for (const from of fragment.nodes) {
