@@ -72,7 +72,7 @@ invariant(
 );
 
 export const moveTuning = {
-  /** Maximum concurrent moves in the cluster and on each node. */
+  /** Maximum concurrent full copies in the cluster and on each node. */
   perCluster: 16,
   perNode: 4,
   /** Up to this fraction of the latency objective, a node runs all moves. Twice the latency halves them. */
@@ -99,8 +99,6 @@ export const moveTuning = {
   comparePauseMs: 500,
   /** Factor on the expected copy time, which allows for restarts. */
   timeoutFactor: 8,
-  /** A throttled copy may be this many times slower than the policy's rate. A stalled copy is timed at that rate. */
-  maxSlowdown: 100,
   /** Minimum timeout of a phase, in multiples of `rebuildAfterMs`. */
   minRebuildPeriods: 20,
 } as const;
@@ -127,7 +125,7 @@ export const sizingTuning = {
   maxExtrapolation: 6,
   /** How long after its split the next range may be moved. */
   placementMs: 300_000,
-  /** The next move of that range starts within this time, if there is one. */
+  /** The next move of a range that is being placed starts within this time, if there is one. */
   nextMoveMs: 3000,
   /** The factor by which a fragment must grow after a user's merge or a rejected split before it is split by size. */
   regrowth: 1.5,

@@ -243,7 +243,7 @@ const background = {
   parkedHours: {
     type: types.whole(0, 8760),
     default: defaultParkedHours,
-    help: "how long a drained node keeps its rows for its return; 0 disables it",
+    help: "how long a node keeps the rows of a replica that it gave up; 0 disables it",
     setting: "parkedHours",
   },
   sampleInterval: {

@@ -7,10 +7,10 @@ import { splitThresholds } from "../../../src/config/policy.js";
 import { requesters } from "../../../src/ledger/reshape.js";
 import { capacityOf } from "../capacity.js";
 import { mergeFragments } from "../reshape.js";
-import { sizingTuning } from "../tuning.js";
-import { attempt, attemptMove, isBusy, mayMove, nodesOf, type Sized, type SizingRound } from "./round.js";
+import { moveTuning, sizingTuning } from "../tuning.js";
+import { attempt, attemptMove, awaitsWrites, isBusy, mayMove, nodesOf, type Sized, type SizingRound } from "./round.js";
 
-const { smallShare, loadSplitKeptMs, maxConcurrentMerges } = sizingTuning;
+const { smallShare, loadSplitKeptMs, maxConcurrentMerges, nextMoveMs } = sizingTuning;
 
 export function mergeSmall(round: SizingRound, left: Sized, right: Sized): void {
   const { state, draft, context, policy } = round;
@@ -29,8 +29,7 @@ export function mergeSmall(round: SizingRound, left: Sized, right: Sized): void 
 function isMergeable(round: SizingRound, left: Sized, right: Sized): boolean {
   const { splitCause, replicasWanted } = right.fragment;
   if (splitCause === undefined || replicasWanted !== left.fragment.replicasWanted) return false;
-  if (splitCause === "growth" && right.status.rows === 0 && left.status.tail !== undefined && left.status.rows > 0)
-    return false;
+  if (awaitsWrites(left, right)) return false;
   return (
     left.status.bytes + right.status.bytes <= smallShare * Math.min(left.maxBytes, right.maxBytes) &&
     loadShareOf(round, left) + loadShareOf(round, right) < splitThresholds(round.policy).join
@@ -51,10 +50,21 @@ function onlyOn(one: Sized, other: Sized): string[] {
   return nodesOf(one).filter((node) => !nodesOf(other).includes(node));
 }
 
+/** Balancing by count waits while a pair is brought together, so it gets a turn after each merge. */
+function isCalm({ draft: { view }, context: { wallMs } }: SizingRound): boolean {
+  return (
+    view.moves.size + view.merges.size === 0 &&
+    view.pastReshapes.every(({ kind, endedMs }) => kind !== "merge" || wallMs - endedMs >= 2 * nextMoveMs) &&
+    view.pastMoves.every(
+      ({ cause, endedMs }) => (cause !== "join" && cause !== "drain") || wallMs - endedMs >= moveTuning.settlingMs,
+    )
+  );
+}
+
 function bringTogether(round: SizingRound, moved: Sized, kept: Sized): void {
-  const { moves, pastMoves, pastReshapes } = round.draft.view;
+  const { pastMoves, pastReshapes } = round.draft.view;
   const [sources, targets] = [onlyOn(moved, kept), onlyOn(kept, moved)];
-  if (moves.size > 0 || sources.length !== targets.length || !mayMove(round, moved)) return;
+  if (!isCalm(round) || sources.length !== targets.length || !mayMove(round, moved)) return;
   // A fragment between two small neighbours must not go back and forth.
   const { id } = moved.fragment;
   const reshapedMs = pastReshapes.findLast(({ fragment }) => fragment === id)?.endedMs ?? 0;

@@ -11,7 +11,7 @@ import { keyOfPosition, positionOfBound } from "../../../src/table/key.js";
 import type { KeyValue } from "../../../src/table/table.js";
 import { splitFragment } from "../reshape.js";
 import { sizingTuning } from "../tuning.js";
-import { attempt, attemptMove, isBusy, mayMove, nodesOf, type Sized, type SizingRound } from "./round.js";
+import { attempt, attemptMove, awaitsWrites, isBusy, mayMove, nodesOf, type Sized, type SizingRound } from "./round.js";
 
 const { smallShare, targetShare, minLeadShare, maxExtrapolation, placementMs } = sizingTuning;
 
@@ -52,8 +52,8 @@ function hasRoomFor({ state }: SizingRound, sized: Sized, addedBytes: number): b
 /** Each move takes a replica or the primary role away from the nodes of `current`, so the moves come to an end. */
 export function placeNextRange(round: SizingRound, current: Sized, next: Sized): void {
   const { view } = round.draft;
-  const { id, primary, splitCause } = next.fragment;
-  if (splitCause !== "growth" || next.status.rows > 0 || round.policy.consolidation.act) return;
+  const { id, primary } = next.fragment;
+  if (!awaitsWrites(current, next) || round.policy.consolidation.act) return;
   const isNew = view.pastReshapes.some(
     ({ other, endedMs }) => other === id && round.context.wallMs - endedMs < placementMs,
   );

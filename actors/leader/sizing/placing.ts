@@ -1,5 +1,5 @@
-// Tells whether the empty range ahead of a growing key is being placed. Balancing by count waits for that, because it
-// would copy rows to correct an imbalance that the empty range removes for free.
+// Tells whether a range is being placed: the empty one ahead of a growing key, or a small one before its merge.
+// Balancing by count waits for that, because it would copy rows to correct an imbalance that is about to end.
 
 import { requesters } from "../../../src/ledger/reshape.js";
 import type { ClusterView } from "../../../src/ledger/view.js";
@@ -9,5 +9,7 @@ export function isPlacingNextRange({ moves, pastMoves, pastReshapes }: ClusterVi
   const recent = [...pastMoves, ...pastReshapes].filter(
     ({ endedMs }) => Math.abs(wallMs - endedMs) < sizingTuning.nextMoveMs,
   );
-  return [...recent, ...moves.values()].some(({ by }) => by === requesters.growth);
+  return [...recent, ...moves.values()].some(
+    (one) => one.by === requesters.growth || ("cause" in one && one.cause === "merge"),
+  );
 }

@@ -45,6 +45,13 @@ export function attempt({ draft }: SizingRound, command: Result<readonly LedgerE
   return command.ok && command.value.length > 0;
 }
 
+/** Whether `next` is the empty range ahead of a growing key. Only that is placed, and it is never merged. */
+export function awaitsWrites({ status }: Sized, next: Sized): boolean {
+  return (
+    next.fragment.splitCause === "growth" && next.status.rows === 0 && status.rows > 0 && status.tail !== undefined
+  );
+}
+
 export function nodesOf({ fragment }: Sized): NodeId[] {
   return fragment.replicas.map(({ node }) => node);
 }

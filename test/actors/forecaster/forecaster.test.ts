@@ -211,16 +211,17 @@ describe("forecasters", () => {
       ensemble.live(150, () => ({ "0/shop": 80, "16/shop": 10 }));
       const split = { at: Uint8Array.of(0x02), upperLoad: 0.75, baseLsn: 1, baseHash: new Uint8Array(8), atMs: 0 };
       ensemble.append({ kind: "fragmentSplit", fragment: 0, child: 32, ...split });
-      ensemble.live(14, () => ({ "0/shop": 40, "32/shop": 40, "16/shop": 10 }));
+      ensemble.live(14, () => ({ "0/shop": 20, "32/shop": 60, "16/shop": 10 }));
       const halves = ensemble.member("f1").ask({ fragments: [0, 32] }).series;
       deepStrictEqual(
         halves.map(({ fragment }) => fragment),
         [0, 32],
       );
-      for (const { steps, recent } of halves) {
-        near(steps[0]?.[median], 40);
+      for (const { fragment, steps, recent } of halves) {
+        const load = fragment === 0 ? 20 : 60;
+        near(steps[0]?.[median], load);
         ok(recent.filter((value) => value !== null).length > 15, `${members}: knows its past`);
-        near(recent.at(-8) ?? undefined, 40);
+        near(recent.at(-8) ?? undefined, load);
       }
       ensemble.append({ kind: "fragmentsMerged", left: 0, right: 32, lsn: 2, rightLsn: 2, changedLsn: 2, atMs: 0 });
       ensemble.live(14, () => ({ "0/shop": 80, "16/shop": 10 }));
