@@ -17,6 +17,7 @@ import { recordUnique } from "./indexes.js";
 import { type HeldReply, resumeFrom, submit, versionRaised } from "./leadership.js";
 import { leaseChange } from "./lease-length.js";
 import { recordMembers } from "./members.js";
+import { isCollectingSteps } from "./moves/budget.js";
 import { planMoves } from "./moves/rebalance.js";
 import { advanceMoves } from "./moves.js";
 import { planAhead } from "./planner.js";
@@ -34,6 +35,7 @@ import { leaderTuning } from "./tuning.js";
 /** Appends the next record if there are changes and none is in flight. */
 export function writeNextRecord(state: LeaderState, context: Context): Effects {
   if (state.leadership.kind !== "leading" || state.flight !== undefined || !state.dirty) return none;
+  if (isCollectingSteps(state, context.nowMs)) return none;
   state.dirty = false;
   if (state.recovery.isStopped) {
     const recovered = state.recovery.automatic(context);

@@ -8,6 +8,7 @@ import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import { backupLines } from "./backup-reports.js";
 import { explainRead, indexLines } from "./indexes.js";
 import { leaseLengths } from "./lease-length.js";
+import { loadHistoryReport } from "./load-history.js";
 import { moveLines } from "./moves/report.js";
 import { planReport } from "./planner/report.js";
 import { pendingPropagation } from "./propagation.js";
@@ -34,7 +35,9 @@ export function answerQuestion(state: LeaderState, request: AdminRequest, contex
     case "recovery":
       return ok({ recovery: state.recovery.status(context.nowMs) });
     case "showPlan":
-      return ok({ plan: planReport(state, context.wallMs) });
+      return ok({
+        plan: { ...planReport(state, context.wallMs), ...(request.history && { history: loadHistoryReport(state) }) },
+      });
     case "verify":
       return under("verify", verifyLines(state, request));
     case "listIndexes":

@@ -28,6 +28,7 @@ export type {
   Symptom,
 } from "../../src/health/report.js";
 export type { Fault, FaultCode } from "../../src/kernel/fault.js";
+export type { LoadHistory } from "../../src/load/load-history.js";
 export { FaultError } from "../platform/fault-error.js";
 export type { ConnectOptions } from "./address.js";
 export type { ClusterVersionInfo } from "./admin.js";
@@ -102,7 +103,7 @@ export type {
   SeriesForecastInfo,
 } from "./forecasts.js";
 export type { NatsLoad, NatsServerLoad } from "./nats-load.js";
-export type { PlanAction, PlanInfo, ScalingInfo } from "./plans.js";
+export type { NodeUsage, PlanAction, PlanInfo, ScalingInfo, SizingInfo } from "./plans.js";
 export type { PublicationInfo, PublicationOptions } from "./publications.js";
 export type { QuotaInfo, QuotaOptions, QuotaUsage } from "./quotas.js";
 export { Table, Watch } from "./table.js";

@@ -12,6 +12,7 @@ import { learningText } from "../monitoring/messages/forecast.js";
 import { nodeDetails, planSummary } from "../monitoring/messages/health.js";
 import { natsCells, natsHeads } from "../monitoring/messages/nats-load.js";
 import { moveStep, plannedSteps, type Step } from "../monitoring/messages/plan.js";
+import { resizeSteps } from "../monitoring/messages/sizing.js";
 import { packageVersion } from "../platform/version.js";
 import { busiestOf } from "./busiest.js";
 import { nodeOutlook, withoutStarted } from "./outlook.js";
@@ -228,8 +229,11 @@ export function plannerSummaryOf(monitor: ClusterMonitor): PlannerSummary {
       stepOf({ ...move, ...(end == null ? {} : { end }), ...(verdict == null ? {} : { verdict }) }),
     );
   return {
-    now: plan === undefined ? ["No leader has reported a plan yet."] : planSummary(plan, monitor.health().verdict),
-    next: plan === undefined ? [] : plannedSteps(plan).slice(0, maxSteps).map(planned),
+    now:
+      plan === undefined
+        ? ["No leader has reported a plan yet."]
+        : [...planSummary(plan, monitor.health().verdict), ...(plan.sizing?.summary ?? [])],
+    next: plan === undefined ? [] : [...plannedSteps(plan).slice(0, maxSteps), ...resizeSteps(plan)].map(planned),
     underWay: moves(poller.moves()).slice(0, maxSteps),
     done: moves(poller.pastMoves().slice(-maxSteps)).reverse(),
   };

@@ -7,7 +7,7 @@
 import { type Bytes, joinBytes } from "../kernel/bytes.js";
 import type { StoreClear, StoreRead, StoreSpan } from "../kernel/effect.js";
 import type { StoreIo } from "../load/disk.js";
-import type { StoreSpace } from "../storage/space.js";
+import type { StoreSpace } from "../load/store-space.js";
 
 export interface StoreEntry {
   readonly key: Bytes;

@@ -337,10 +337,10 @@ export const operations = {
   plan: atLeadersAs({
     description:
       "what the planner would do now and why, what it rejected, risks before and after, advice, and its policy",
-    body: nothing,
+    body: z.object({ history: z.boolean().nullish() }),
     answer: "{plans: [{partition, policy, actions, rejected, findings, risks, advice} | {partition, policy, silence}]}",
     leaders: "all",
-    asks: () => ({ kind: "showPlan" }),
+    asks: ({ history }) => ({ kind: "showPlan", ...(history === true && { history }) }),
     toReply: (_body, answers) => ({ plans: answers.flatMap(({ plan }) => plan ?? []) }),
   }),
   setPolicy: atLeadersAs({

@@ -2,24 +2,10 @@
 
 import * as z from "zod";
 import { limits } from "../config/limits.js";
+import { type StoreSpace, storeSpaceSchema } from "../load/store-space.js";
 import { diskShares, storageTuning } from "./tuning.js";
 
 const amount = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
-
-const storeSpaceSchema = z.object({
-  /** Identifies the file system, which several nodes may share. */
-  volume: z.string().max(512),
-  totalBytes: amount.positive(),
-  freeBytes: amount,
-  /** The store's file, and its pages that are in use. */
-  fileBytes: amount,
-  usedBytes: amount,
-  /** False while `usedBytes` includes rows that are being deleted or copied. */
-  isSettled: z.boolean(),
-  /** The memory that is left for caching the file. */
-  cacheBytes: amount,
-});
-export type StoreSpace = Readonly<z.output<typeof storeSpaceSchema>>;
 
 /** Sent in heartbeats. Row sizes are uncompressed, exclude indexes, and cover all control partitions. */
 export const nodeSpaceSchema = storeSpaceSchema.extend({

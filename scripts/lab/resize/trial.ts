@@ -156,11 +156,18 @@ export class ResizeTrial {
       const held = [...new Set(holders)].sort().map((node) => holders.filter((one) => one === node).length);
       const isEven = held.length === count && Math.min(...held) >= (minShare * holders.length) / count;
       if (!isEven || moves.some(({ cause }) => cause === "join" || cause === "drain")) endMs = performance.now();
-      state = `${nodes.length} nodes with ${held.join(", ")} replicas; ${moves.length} moves`;
+      const oldest = moves
+        .slice(0, 1)
+        .map((move) => `, ${move.from} to ${move.to} ${move.phase} (${move.waitsFor || move.why})`);
+      state = `${nodes.length} nodes with ${held.join(", ")} replicas; ${moves.length} moves${oldest}`;
       return nodes.length === count && performance.now() - endMs >= quietMs;
     };
     await admin.setPolicy({ scaling: { minNodes: count, maxNodes: count } });
-    const ended = until(hasEnded, 1000 * this.options.timeout, pollMs);
+    const onError = (error: unknown): boolean => {
+      state = String(error);
+      return false;
+    };
+    const ended = until(() => hasEnded().catch(onError), 1000 * this.options.timeout, pollMs);
     if (await observing(ended, (seconds) => printProgress(`  ${seconds.toFixed(0)} s: ${state}`), progressMs))
       return endMs - startMs;
     throw new Error(`not at ${count} nodes within ${this.options.timeout} s: ${state}`);

@@ -181,7 +181,7 @@ function leaderSettings(seed: number, member: string, features: readonly Feature
     ...(features.includes("split") && {
       fragmentBytes: pick(
         seededRandom(seed).fork("sizes"),
-        features.includes("bulk") ? [8192, 65_536] : [512, 2048, 65_536],
+        features.includes("bulk") ? [4096, 32_768, 65_536] : [1024, 4096, 65_536],
       ),
     }),
     ...(trimsEarly && { logRetention: { ms: 2000, bytes: 200_000 } }),
