@@ -18,11 +18,11 @@ import { type HeldReply, resumeFrom, submit, versionRaised } from "./leadership.
 import { leaseChange } from "./lease-length.js";
 import { recordMembers } from "./members.js";
 import { isCollectingSteps } from "./moves/budget.js";
-import { planMoves } from "./moves/rebalance.js";
 import { advanceMoves } from "./moves.js";
 import { planAhead } from "./planner.js";
 import { recordChoice } from "./policy-trial.js";
 import { balance, movePrimaries } from "./primaries.js";
+import { planMoves } from "./rebalance.js";
 import { recordReports, repairReplicas } from "./replicas.js";
 import { recordReshapes } from "./reshape.js";
 import { scaleNodes } from "./scaling.js";

@@ -34,7 +34,9 @@ class GrowingCluster extends SimulatedCluster {
   autoscale(): void {
     const { world } = this;
     new NodeStarter(world, world.random.fork("starter"), this.views).start();
-    this.ok("_cluster", "setPolicy", { policy: { mode: "reactive", scaling: { minNodes: 3, maxNodes: 9 } } });
+    this.ok("_cluster", "setPolicy", {
+      policy: { mode: "reactive", scaling: { minNodes: 3, maxNodes: 9, horizonMs: 240_000 } },
+    });
   }
 
   step(): void {
