@@ -13,7 +13,7 @@ import { provenance } from "../comparison/provenance.js";
 import { loadRuns, saveRuns } from "../comparison/saved-runs.js";
 import { heads, rowsOf, type SavedRuns, setupText, verdictsOf } from "../comparison/scaling.js";
 import { totalLoadsOf } from "../comparison/total-loads.js";
-import { type Conditions, maxSpeed, minNodes } from "../experiment/conditions.js";
+import { type Conditions, minNodes } from "../experiment/conditions.js";
 import { plotOf } from "../experiment/plot.js";
 import { predict } from "../experiment/prediction.js";
 import { type Policy, policies, type Score, scoreOf } from "../experiment/score.js";
@@ -25,6 +25,7 @@ import { type Cleanup, runTrial, withCleanup } from "../live/cleanup.js";
 import { printChecked, printProgress, printTable } from "../live/figures.js";
 import { temporaryFolder } from "../live/trial-cluster.js";
 import type { Recorded } from "../replay/demand.js";
+import { maxSpeed } from "../replay/speed.js";
 
 interface Options extends Conditions {
   readonly trace: readonly string[];

@@ -47,15 +47,3 @@ export const minNodes = 3;
 export const fragments = 40;
 /** In the time of the trace. */
 export const maxResizeMs = 1_800_000;
-/** The sample interval shrinks with the speed, from its default to the minimum that a cluster accepts. */
-const defaultSampleMs = 10_000;
-export const maxSpeed = 100;
-
-export function sampleMsAt(speed: number): number {
-  return Math.ceil(defaultSampleMs / Math.min(maxSpeed, speed) - 1e-9);
-}
-
-/** The highest speed up to `limit` at which the sample interval is a whole number of milliseconds. */
-export function speedUpTo(limit: number): number {
-  return defaultSampleMs / sampleMsAt(limit);
-}

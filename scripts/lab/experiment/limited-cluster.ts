@@ -17,8 +17,9 @@ import { TrialCluster } from "../live/trial-cluster.js";
 import { Clients } from "../load/processes.js";
 import type { Workload } from "../load/workloads.js";
 import { policyAt } from "../replay/options.js";
+import { sampleMsAt, scalingHorizonAt } from "../replay/speed.js";
 import { run } from "../upgrade/release.js";
-import { type Conditions, fragments, minNodes, sampleMsAt } from "./conditions.js";
+import { type Conditions, fragments, minNodes } from "./conditions.js";
 
 export const tableName = "orders";
 const setUpDeadlineMs = 60_000;
@@ -71,7 +72,11 @@ export class LimitedCluster {
     await cluster.start();
     cleanup.later(() => cluster.stop());
     const client = await cluster.client(cleanup);
-    await client.admin.setPolicy({ ...policyAt(sampleMs), mode: "static" });
+    await client.admin.setPolicy({
+      ...policyAt(sampleMs),
+      mode: "static",
+      scaling: { horizonMs: scalingHorizonAt(speed) },
+    });
     return new LimitedCluster(cleanup, conditions, cluster, client, await Heartbeats.watch(cleanup, cluster));
   }
 

@@ -5,7 +5,8 @@ import { findCapacity } from "../capacity/ramp.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
 import { type Summary, sum, summarize, summaryText } from "../load/statistics.js";
-import { type Conditions, maxResizeMs, maxSpeed, minNodes, type Setup, speedUpTo } from "./conditions.js";
+import { maxSpeed, speedUpTo } from "../replay/speed.js";
+import { type Conditions, maxResizeMs, minNodes, type Setup } from "./conditions.js";
 import { LimitedCluster } from "./limited-cluster.js";
 
 /** The timed resizes remove and add this many nodes, at this utilization of the smaller cluster. */

@@ -5,11 +5,11 @@ import { Command } from "commander";
 import type { PolicyMode } from "../../../src/config/policy.js";
 import { policyModes } from "../../../src/config/policy.js";
 import { readTraces, repeatsHelp, repeatsOf, repeatsOption } from "../../cli/trace-file.js";
-import { maxSpeed, sampleMsAt as scalingSampleMs } from "../experiment/conditions.js";
 import { integerIn, numberIn } from "../live/arguments.js";
 import { type NodeLimits, nodeLimitsOf, withNodeLimitOptions } from "../live/node-limits.js";
 import { createDemand, type Demand } from "./demand.js";
 import { type OnGrid, onGrid, shuffled } from "./recorded.js";
+import { defaultSampleMs, maxSpeed, scalingHorizonAt, sampleMsAt as scalingSampleMs } from "./speed.js";
 import type { TrialOptions } from "./trial.js";
 
 export interface ReplayOptions extends NodeLimits {
@@ -179,6 +179,7 @@ function optionsOf(choice: ReplayOptions, demand: Demand, fromMs: number): Trial
     policy: {
       ...policyAt(sampleMs),
       splits: choice.splits === true,
+      ...(minNodes === undefined ? {} : { scaling: { horizonMs: scalingHorizonAt(speed) } }),
       prices: { copyBytesPerSecond: choice.copyRate * 1024 * 1024 },
     },
   };
@@ -187,7 +188,6 @@ function optionsOf(choice: ReplayOptions, demand: Demand, fromMs: number): Trial
 const rowBytes = 1024;
 /** Planning more often is not worth the CPU time when everything shares two or three cores. */
 const minRoundMs = 500;
-const defaultSampleMs = 10_000;
 /** With fewer fragments, no policy can balance the nodes. */
 const defaultFragments = 12;
 const minFragments = 4;

@@ -1,7 +1,6 @@
 // Tests the parts of the scaling experiment that need no cluster.
 
 import assert from "node:assert/strict";
-import { sampleMsAt, speedUpTo } from "../../../../scripts/lab/experiment/conditions.js";
 import {
   backtestVerdicts,
   type Policy,
@@ -12,6 +11,7 @@ import {
 } from "../../../../scripts/lab/experiment/score.js";
 import { smallestHolding } from "../../../../scripts/lab/experiment/setup.js";
 import { workloadOf } from "../../../../scripts/lab/experiment/workload.js";
+import { sampleMsAt, speedUpTo } from "../../../../scripts/lab/replay/speed.js";
 import { secondsOf } from "../load/answers.js";
 
 const hourMs = 3_600_000;
