@@ -2,10 +2,12 @@
 
 import { until } from "../../../cluster/nats-server/until.js";
 import { groupOf } from "../../../src/load/group.js";
+import { streams } from "../../../src/names/subjects.js";
 import { dayMs } from "../../../src/text/time-zone.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
 import { withSpeed } from "../live/machine-speed.js";
+import { withStreams } from "../live/nats-admin.js";
 import { reportingSteal } from "../live/steal.js";
 import { playTrace } from "../replay/harness.js";
 import { sampleMsAt } from "../replay/speed.js";
@@ -52,7 +54,7 @@ export async function runPolicy(
     policy: { mode: policy === "static" ? "reactive" : policy },
     // Reading the history saturates a small machine, which must not cause a scale-out.
     staticMs: 1000 * workload.warmSeconds,
-    afterSetUp: () => replaceLeader(limited),
+    afterSetUp: () => replaceLeader(limited).then(() => forgetEarlierRuns(limited)),
     load: () => withSpeed(() => reportingSteal(() => generator.run(mix, ...workload.steps))),
     async observe(beganAtMs) {
       if (await log.poll(beganAtMs)) writes.push(...Array.from({ length: markersPerSecond }, () => markers.add()));
@@ -70,6 +72,16 @@ export async function runPolicy(
     machineSpeed: result.speed,
     calibration: log.calibration(),
   };
+}
+
+/** Deletes the roll-ups of their load. The forecaster would write them again, so it is paused until it is restarted. */
+async function forgetEarlierRuns({ cluster }: LimitedCluster): Promise<void> {
+  await cluster.signal("f1", "SIGSTOP");
+  await withStreams(cluster, async (manager) => {
+    const { config } = await manager.streams.info(streams.history);
+    await manager.streams.delete(streams.history);
+    await manager.streams.add(config);
+  });
 }
 
 /** The leader's scaler would remember the load of the set-up as a peak. */

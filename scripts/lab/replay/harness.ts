@@ -32,10 +32,7 @@ export async function playTrace<Result>(playback: Playback<Result>): Promise<{ r
   const { cluster, client, sampleMs } = playback;
   await sleep(samplesUntilReported * sampleMs);
   await playback.afterSetUp?.();
-  // A running forecaster would write the load that it remembers to the history again.
-  await cluster.signal("f1", "SIGSTOP");
-  for (const name of [streams.load, streams.history])
-    await withStreams(cluster, (manager) => manager.streams.purge(name));
+  await withStreams(cluster, (manager) => manager.streams.purge(streams.load));
   const slotMs = slotSamples * sampleMs;
   // A partial step of the forecast would under-report the load.
   await sleep(slotMs - (Date.now() % slotMs));
