@@ -99,7 +99,7 @@ export interface StorageOutlook {
   /** The time until the data exceeds `plannedBytes`, and until the first disk is full. Null if that is not expected. */
   readonly shortInMs: number | null;
   readonly fullInMs: number | null;
-  /** The fewest nodes for the present data. Null if all nodes share one file system. */
+  /** The fewest nodes for the present data. Null if nodes share a file system. */
   readonly nodesNeeded: number | null;
   /** One entry for each file system. */
   readonly disks: readonly { readonly nodes: readonly string[]; readonly bytes: number; readonly usedShare: number }[];

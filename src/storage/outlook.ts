@@ -40,7 +40,8 @@ export class StorageForecast {
     const replicas = sum(own.map((one) => one.bytes * one.replicas)) / sum(own.map(({ bytes }) => bytes));
     this.disks = {
       nodeBytes: staying.map((id) => volumes.of.get(id)).map((one) => (one === undefined ? typical : perNode(one))),
-      newNodeBytes: typical,
+      // Where nodes share file systems, the next one probably does too.
+      newNodeBytes: this.distinct.length < volumes.of.size ? 0 : typical,
       replicas: replicas || Math.max(1, ...own.map((one) => one.replicas)),
     };
   }
@@ -83,7 +84,7 @@ export class StorageForecast {
       historyMs: Math.round(byGrowth[0]?.growth.historyMs ?? 0),
       shortInMs: timeUntil(sizeIn, plannedBytes),
       fullInMs: sizeIn(0) === 0 ? null : timeUntil(sizeIn, sizeIn(0) * growthFactor),
-      nodesNeeded: this.isShared ? null : this.nodesIn(0),
+      nodesNeeded: distinct.length < volumes.of.size ? null : this.nodesIn(0),
       disks: distinct.map((one) => ({
         nodes: [...one.nodes].sort(),
         bytes: one.totalBytes,

@@ -27,7 +27,7 @@ export function storageRemedy({ shortInMs, fullInMs, historyMs, nodesNeeded, pla
   if (leftMs > Math.min(storageTuning.warningMs, storageTuning.warningReach * historyMs)) return "";
   const when = leftMs === 0 ? "now" : `within ${formatDuration(leftMs)}`;
   if (nodesNeeded === null)
-    return `Enlarge the disk ${when}, or add nodes on other disks: all nodes share one file system`;
+    return `Enlarge the disks ${when}, or add nodes on other disks: nodes that share one file system add no space`;
   if (leftMs !== shortInMs) return `Enlarge the fullest disk ${when}, or move replicas off it`;
   const nodes = leftMs === 0 ? `Run ${nodesNeeded} nodes` : "Add nodes";
   return `${nodes} or enlarge the disks ${when}: beyond ${sizeText(plannedBytes)}, too little is left for growth and repairs`;

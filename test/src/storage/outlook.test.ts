@@ -100,6 +100,19 @@ describe("the storage outlook", () => {
     assert.equal(storageChecks(forecast.outlook(), true)[0]?.state, "warning");
   });
 
+  it("keeps the node count of machines that each run several nodes", () => {
+    const ids = ["a1", "a2", "b1", "b2"];
+    const reports = ids.map((id) => [id, trackSpace(undefined, { ...space, volume: id.charAt(0) }, 0)] as const);
+    const table = {
+      name: "events",
+      bytes: 40 * GiB,
+      replicas: 3,
+      growth: { trend: 1, burst: 0, burstMs: 0, historyMs: 1 },
+    };
+    const forecast = new StorageForecast([table], volumesOf(new Map(reports)), ids);
+    assert.deepEqual([forecast.nodesIn(dayMs), forecast.outlook().nodesNeeded], [4, null]);
+  });
+
   it("is content with little or no data on disks that other files have nearly filled", () => {
     for (const rowBytes of [0, 1e6]) {
       const forecast = forecastOf({ freeBytes: 5 * GiB, fileBytes: 1e7, usedBytes: 1e7, rowBytes }, 0);
