@@ -10,6 +10,7 @@ import type { FragmentView } from "../../../src/ledger/view.js";
 import type { NodeId } from "../../../src/names/subjects.js";
 import type { ReplicaStatus } from "../../../src/protocol/control.js";
 import type { TableDef } from "../../../src/table/table.js";
+import { DiskRoom } from "../disk-room.js";
 import type { Draft } from "../draft.js";
 import { onMoveCommand } from "../moves/commands.js";
 import type { LeaderState } from "../state.js";
@@ -73,6 +74,8 @@ export function attemptMove(
   { from, to, cause, why }: { from: NodeId; to: NodeId; cause: "split" | "merge"; why: string },
 ): boolean {
   const strategy = replicaOn(fragment, to) === undefined ? "log-shipping" : "leader-only";
+  if (strategy !== "leader-only" && !new DiskRoom(round.state, round.draft).fits(to, fragment, "planned", from))
+    return false;
   const by = cause === "split" ? requesters.growth : requesters.size;
   const move = { table: table.name, fragment: fragment.id, from, to, role: false, withinMs: 0, by, why };
   const started = onMoveCommand(round.state, round.draft, { kind: "moveFragment", strategy, ...move }, round.context);
