@@ -123,7 +123,19 @@ export function clearDroppedIndexes(state: NodeState, prefix: number): Effects {
 /** Discards parked rows and change history that have expired or take space that the node needs. */
 export function discardParked(state: NodeState, { wallMs }: Context): Effects {
   state.parking.wallMs = wallMs;
-  return [...discard(state, unwantedRanges(state, wallMs)), ...trimHistory(state, wallMs)];
+  return [...discard(state, unwantedRanges(state, wallMs)), ...trimHistory(state, wallMs), ...promptSweeps(state)];
+}
+
+/** A shard takes over a sweep at the end of any step, but idle ones have no steps. */
+function promptSweeps({ shared, shards }: NodeState): Effects {
+  return [...shared.strays].flatMap(([prefix, sweeper]): Effects => {
+    if (sweeper !== 0 || !shared.indexes.has(prefix)) return none;
+    const slot = [...shards.values()].find(
+      (one) =>
+        one.prefix === prefix && ["serving", "following"].includes(shared.statuses.get(one.fragment)?.state ?? ""),
+    );
+    return slot === undefined ? none : [{ kind: "tell", to: slot.actor, message: { kind: "pump" } }];
+  });
 }
 
 function unwantedRanges(state: NodeState, wallMs: number): readonly ParkedRange[] {

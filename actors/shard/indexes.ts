@@ -4,7 +4,7 @@
 // - Clearing a range (after a move or a restarted copy) leaves orphaned entries, which a later sweep removes.
 // - Batches yield to requests, to each other and to the disk.
 
-import { adjustCoverage, advanceCoverage, completeCoverage } from "../../src/fragment/index-coverage.js";
+import { adjustCoverage, advanceCoverage, completeCoverage, isCovered } from "../../src/fragment/index-coverage.js";
 import {
   clearedRows,
   documentStart,
@@ -24,10 +24,11 @@ import { OrphanSlice, orphanKeys, orphanMark, orphanWrites } from "../../src/ind
 import { type Bytes, byteText, compareBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import { type Effects, none, type StoreClear, type StoreSpan, type StoreWrite } from "../../src/kernel/effect.js";
+import { acquireRun, dropInvalidRun, isCollecting, noteDeletedEntries, ownRun, takeEntries } from "./index-run.js";
 import { afterLoad, inBackground } from "./loading.js";
 import { noteIndexedWrites } from "./ordered-read.js";
 import { sliceFrom, walkSlice } from "./row-slices.js";
-import { parkedOf } from "./shared-copies.js";
+import { type IndexRun, parkedOf } from "./shared-copies.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState, ShardWiring } from "./state.js";
 import { publishStatus } from "./status.js";
@@ -36,6 +37,7 @@ import { shardTuning } from "./tuning.js";
 import { findDuplicates, uniquePlan, unvalidatedDefs } from "./unique.js";
 
 const { rowsPerSlice, sliceEveryMs, slicesAtOnce } = shardTuning.indexBuilds;
+const runPollMs = 100;
 
 /** Index updates to commit together with `writes`. `replaced` gives the old rows, if the caller knows them. */
 export function maintainIndexes(
@@ -54,6 +56,7 @@ export function maintainIndexes(
   const entries = indexWrites(indexes, state.replica.prefix, writes, replaced ?? before);
   for (const { key, value } of writes) if (isRowKey(key)) written.set(byteText(key), value);
   if (entries.length > 0) noteIndexedWrites(state, writes);
+  noteDeletedEntries(state, entries);
   if (findDuplicates(state, indexes, writes, before)) entries.push(metadataWrite(state.replica));
   read.clear();
   return entries;
@@ -112,6 +115,7 @@ export function armIndexing(state: ShardState): Effects {
   const { indexing, replica, stepAtMs, wiring } = state;
   // `clear()` allocates even if the map is empty.
   if (indexing.written.size > 0) indexing.written.clear();
+  dropInvalidRun(wiring);
   if (wiring.shared.strays.size > 0) startOrphanSweep(state);
   if (indexing.isArmed || indexing.ticket !== 0 || replica.indexes.length === 0 || !hasWork(state)) return none;
   indexing.isArmed = true;
@@ -133,9 +137,11 @@ export function onIndexingTimer(state: ShardState, context: Context): Effects {
   indexing.isArmed = false;
   const indexes = indexesOf(state);
   if (indexes === undefined || !hasWork(state) || wiring.shared.indexingAtMs > stepAtMs) return none;
-  wiring.shared.indexingAtMs = stepAtMs + sliceEveryMs;
   indexing.isArmed = true;
-  const plan = state.replica.indexes.some(isUnfinished) ? buildPlan(state, indexes) : sweepPlan(state, indexes);
+  const isBuilding = state.replica.indexes.some(isUnfinished);
+  if (isBuilding && !acquireRun(state, firstUnindexed(state))) return [wake("indexing", runPollMs)];
+  wiring.shared.indexingAtMs = stepAtMs + sliceEveryMs;
+  const plan = isBuilding ? buildPlan(state, indexes) : sweepPlan(state, indexes);
   return afterLoad(state, plan, inBackground, context, () => runSlice(state));
 }
 
@@ -144,8 +150,12 @@ function runSlice(state: ShardState): Effects {
   indexing.isArmed = false;
   const indexes = indexesOf(state);
   if (indexes === undefined || !hasWork(state)) return none;
+  const run = ownRun(state);
+  if (run !== undefined && isCollecting(run)) return collectSlice(state, indexes, run);
   const isBuilding = state.replica.indexes.some(isUnfinished);
-  const changes = isBuilding ? { writes: buildSlice(state, indexes) } : sweepSlice(state, indexes);
+  const changes = isBuilding
+    ? { writes: run === undefined ? buildSlice(state, indexes) : writeSlice(state, run) }
+    : sweepSlice(state, indexes);
   if (!hasWork(state) || indexing.slices === 0) publishStatus(state);
   if (++indexing.slices < slicesAtOnce) return [{ kind: "commit", ...changes }];
   indexing.slices = 0;
@@ -159,16 +169,21 @@ export function onIndexesDurable({ indexing }: ShardState): Effects {
   return none;
 }
 
-/** The next rows to index, starting at the lowest cursor of the unfinished indexes. */
+/** The next rows to index. */
 function unindexedSlice(state: ShardState): StoreSpan {
-  const { replica } = state;
+  return sliceFrom(state, ownRun(state)?.cursor ?? firstUnindexed(state), rowsPerSlice);
+}
+
+/** The lowest cursor of the unfinished indexes. */
+function firstUnindexed({ replica }: ShardState): Bytes {
   const cursors = replica.indexes.flatMap(({ cursor }) => (cursor === undefined ? [] : [cursor]));
   const first = cursors.reduce((least, cursor) => (compareBytes(cursor, least) < 0 ? cursor : least));
-  const start = compareBytes(first, replica.range.from) < 0 ? replica.range.from : first;
-  return sliceFrom(state, start, rowsPerSlice);
+  return compareBytes(first, replica.range.from) < 0 ? replica.range.from : first;
 }
 
 function* buildPlan(state: ShardState, indexes: Indexes): ReadPlan {
+  const run = ownRun(state);
+  if (run !== undefined && !isCollecting(run)) return;
   const slice = unindexedSlice(state);
   yield [slice];
   yield* uniquePlan(state, unvalidatedDefs(indexes), () => {
@@ -180,24 +195,54 @@ function* buildPlan(state: ShardState, indexes: Indexes): ReadPlan {
   });
 }
 
-function buildSlice(state: ShardState, indexes: Indexes): StoreWrite[] {
-  const { replica, wiring, indexing } = state;
-  const writes: StoreWrite[] = [];
+/** The entries that the next rows need in the unfinished indexes. `rows` is filled only for a search for duplicates. */
+function readSlice(
+  state: ShardState,
+  indexes: Indexes,
+): { entries: StoreWrite[]; rows: StoreWrite[]; next: Bytes | undefined } {
+  const { replica, indexing } = state;
+  const entries: StoreWrite[] = [];
   const rows: StoreWrite[] = [];
   const isOpen = unvalidatedDefs(indexes).length > 0;
+  const unfinished = { ...indexes, defs: indexes.defs.filter(({ id }) => !isCovered(replica.indexes, id)) };
   const next = walkSlice(state, unindexedSlice(state), (_position, entry, keyLength) => {
     const key = entry.slice(0, keyLength);
     if (isOpen) rows.push({ key, value: entry.slice(keyLength) });
-    writes.push(...entriesOf(indexes, replica.prefix, key, indexes.extract.from(entry, keyLength + documentStart)));
+    entries.push(...entriesOf(unfinished, replica.prefix, key, indexes.extract.from(entry, keyLength + documentStart)));
     indexing.rows++;
   });
+  return { entries, rows, next };
+}
+
+function buildSlice(state: ShardState, indexes: Indexes): StoreWrite[] {
+  const { entries, rows, next } = readSlice(state, indexes);
+  advanceCursors(state, next);
+  findDuplicates(state, indexes, rows, (key) => state.wiring.store.get(key));
+  return [...entries, metadataWrite(state.replica)];
+}
+
+function collectSlice(state: ShardState, indexes: Indexes, run: IndexRun): Effects {
+  const { entries, next } = readSlice(state, indexes);
+  for (const { key } of entries) run.entries.add(key);
+  run.cursor = next;
+  publishStatus(state);
+  return none;
+}
+
+/** Advancing the cursors ends the run. */
+function writeSlice(state: ShardState, run: IndexRun): StoreWrite[] {
+  const entries = takeEntries(run);
+  if (run.entries.peek() !== undefined) return entries;
+  advanceCursors(state, run.cursor);
+  return [...entries, metadataWrite(state.replica)];
+}
+
+function advanceCursors({ replica }: ShardState, next: Bytes | undefined): void {
   replica.indexes = replica.indexes.map((one) =>
     one.cursor === undefined || (next !== undefined && compareBytes(one.cursor, next) > 0)
       ? one
       : advanceCoverage(one, next),
   );
-  findDuplicates(state, indexes, rows, (key) => wiring.store.get(key));
-  return [...writes, metadataWrite(replica)];
 }
 
 /** Requests a sweep for the index entries of the rows among `clears`, which one local shard will run. */

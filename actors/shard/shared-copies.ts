@@ -1,11 +1,13 @@
-// The part of a node's shared state that copies use. What is stored is read on first use and then kept in memory,
-// because one step may change it several times.
+// The part of a node's shared state that copies and index builds use.
+// What is stored is read on first use and then kept in memory, because one step may change it several times.
 
 import { type ParkedRange, parkedWrite, prefixOfParked, readParked } from "../../src/fragment/parked.js";
 import { coalesce } from "../../src/fragment/range.js";
 import type { Store } from "../../src/fragment/store.js";
 import type { StoreWrite } from "../../src/kernel/effect.js";
-import type { PositionRange } from "../../src/table/table.js";
+import type { KeySorter } from "../../src/kernel/key-sorter.js";
+import type { FragmentId } from "../../src/names/subjects.js";
+import type { Position, PositionRange } from "../../src/table/table.js";
 import { ChangeHistory } from "../../src/tracking/change-history.js";
 
 export interface SharedCopyState {
@@ -17,6 +19,17 @@ export interface SharedCopyState {
   readonly parkedByTable: Map<number, readonly PositionRange[]>;
   /** Prefixes of tables whose parked rows have slowed a query since the last heartbeat. */
   readonly obstructed: Set<number>;
+  indexRun?: IndexRun | undefined;
+}
+
+/** See `index-run.ts`. */
+export interface IndexRun {
+  readonly fragment: FragmentId;
+  /** The next row to collect; undefined after the last. */
+  cursor: Position | undefined;
+  readonly entries: KeySorter;
+  readonly deleted: Set<string>;
+  isValid(): boolean;
 }
 
 interface Access {

@@ -54,8 +54,13 @@ export class KeySorter {
   private enqueue(keys: Iterator<Bytes>): void {
     const next = keys.next();
     if (next.done === true) return;
-    const above = this.runs.findLastIndex(({ head }) => compareBytes(head, next.value) >= 0);
-    this.runs.splice(above + 1, 0, { keys, head: next.value });
+    let [low, high] = [0, this.runs.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (compareBytes((this.runs[middle] as Run).head, next.value) >= 0) low = middle + 1;
+      else high = middle;
+    }
+    this.runs.splice(low, 0, { keys, head: next.value });
   }
 }
 

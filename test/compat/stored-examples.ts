@@ -70,6 +70,8 @@ const replica: Replica = {
   },
   ...past,
   indexes: [],
+  wholeHash: undefined,
+  baselines: [],
 };
 
 const windowEntry = { stampMs: 1000, requests: decodeMarks([{ requestId: "r-1", first: 0, count: 2, lsn: 12 }]) };

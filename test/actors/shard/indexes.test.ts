@@ -128,6 +128,24 @@ describe("shard: indexes", () => {
     assert.deepEqual(n4.indexFaults(), []);
   });
 
+  it("of a large replica are written in key order, despite writes and a restart during the build", () => {
+    const { n1 } = servingAlone();
+    for (let from = 0; from < 4200; from += 600)
+      n1.exec(...Array.from({ length: 600 }, (_, n) => put(`k${from + n}`, n % 100)));
+    n1.index(byN);
+    n1.assign(1, "n1", []);
+    n1.pass(20);
+    n1.restart();
+    n1.assign(2, "n1", []);
+    n1.lease(1e9);
+    n1.pass(20);
+    assert.deepEqual([n1.shared.indexRun?.entries.count, n1.entries], [1024, 0]);
+    n1.exec(put("k1", -1), put("k10", 10, "unchanged"), put("k100", -1), put("k999", -1));
+    n1.exec(put("k100", 0, "restored"));
+    n1.pass(200);
+    assert.deepEqual([n1.indexFaults(), n1.entries, n1.shared.indexRun], [[], 4200, undefined]);
+  });
+
   it("are built during a copy", () => {
     const { log, n1 } = indexed();
     n1.tell({ kind: "checkpoint" });

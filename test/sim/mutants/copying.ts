@@ -89,7 +89,7 @@ export const copying: readonly Mutant[] = [
         const { fragment, lsn } = input as { fragment: number; lsn: number };
         const kept = store.get(metadataKey(fragment));
         const now = kept === undefined ? undefined : decodeReplicaMetadata(fragment, kept)?.lsn;
-        const outcome = work({ fragment, lsn: now ?? lsn }, store);
+        const outcome = work({ ...(input as Fields), lsn: now ?? lsn }, store);
         return outcome.ok ? { ok: true, output: { ...(outcome.output as Fields), lsn } } : outcome;
       };
     },
