@@ -120,9 +120,11 @@ export function scalingReport(state: LeaderState, wallMs: number): object | unde
   const { least, most } = boundsOf(view, scaling);
   const isUnderWay = figures.missing + figures.emptying.length > 0;
   const why = isUnderWay ? order.why : (answer?.why ?? order.why);
+  const isDrain = ({ cause }: { readonly cause: string }): boolean => cause === "drain";
   const status = {
     ...{ order, figures, why, next: answer?.next, needed, most },
     lateMs: lateMs(state, scaling, order),
+    idleMs: [...view.moves.values()].some(isDrain) ? 0 : wallMs - (view.pastMoves.findLast(isDrain)?.endedMs ?? 0),
   };
   return {
     nodes: order.nodes,

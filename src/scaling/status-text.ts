@@ -19,6 +19,8 @@ export interface ScalingStatus {
   readonly most: number;
   /** Time after which requested nodes are reported as overdue. */
   readonly lateMs: number;
+  /** Time since a drain last moved a replica. */
+  readonly idleMs?: number;
 }
 
 export function scalingStatusText(status: ScalingStatus, nowMs: number): string {
@@ -39,7 +41,7 @@ export function scalingStatusText(status: ScalingStatus, nowMs: number): string 
 
 /** Warnings that need an operator's attention. */
 export function scalingWarnings(
-  { order, figures, needed, most, lateMs }: ScalingStatus,
+  { order, figures, needed, most, lateMs, idleMs = 0 }: ScalingStatus,
   nowMs: number,
 ): readonly string[] {
   const waitedMs = nowMs - order.awaitedMs;
@@ -48,6 +50,11 @@ export function scalingWarnings(
     ...(isLate
       ? [
           `${figures.missing} more ${figures.missing === 1 ? "node was" : "nodes were"} requested ${formatDuration(waitedMs)} ago but did not join: check the supervisor's log or the scale command, or start nodes manually`,
+        ]
+      : []),
+    ...(figures.emptying.length > 0 && Math.min(idleMs, nowMs - order.atMs) > lateMs
+      ? [
+          `the drain of ${figures.emptying.join(", ")} makes no progress: check the disk space and zones of the other nodes, or raise scaling.minNodes`,
         ]
       : []),
     ...(needed > most ? [`the cluster needs ${needed} nodes, but the maximum is ${most}: raise scaling.maxNodes`] : []),

@@ -105,6 +105,12 @@ function withStorage(inputs: Inputs, answer: ScalingAnswer | undefined): Scaling
   const floor = storage.nodesAt(firstFillMs(inputs));
   const kept = Math.min(before.nodes, storage.keep.nodes);
   state.scaling.needed = Math.max(inputs.nodeLoad > 0 ? state.scaling.needed : 0, floor);
+  // A maximum below what the disks hold would start a drain that cannot finish.
+  const holders = inputs.nodes.filter(
+    (node) => node.copies > 0 && node.state !== "lost" && node.drainedBy !== "person",
+  );
+  const indispensable = Math.min(holders.length, storage.nodesAt(0));
+  if (indispensable > inputs.most) return { wanted: indispensable, next: undefined, why: storage.why };
   const raised = floor >= kept ? answerOf(inputs, floor, storage.why) : answerOf(inputs, kept, storage.keep.why);
   return raised.wanted > (answer?.wanted ?? before.nodes) ? raised : answer;
 }

@@ -60,6 +60,13 @@ describe("scale-in", () => {
     assert.deepEqual(follow(nodes, 1).drain, ["n2", "n3"]);
   });
 
+  it("warns of a drain that moves nothing", () => {
+    const figures = figuresOf(calm, [...three, node("n4", { drainedBy: "order" })]);
+    const status = { order: calm, figures, why: "", next: undefined, needed: 3, most: 6, lateMs };
+    assert.match(scalingStatusText({ ...status, idleMs: 2 * lateMs }, 3 * lateMs), /drain of n4 makes no progress/);
+    assert.doesNotMatch(scalingStatusText({ ...status, idleMs: 0 }, 3 * lateMs), /no progress/);
+  });
+
   it("drains numbered machines from the highest number down", () => {
     const pods = ["data-2-n1", "data-10-n1", "data-9-n1"].map((id, at) => node(id, { bytes: at }));
     assert.deepEqual(follow(pods, 1).drain, ["data-10-n1", "data-9-n1"]);
