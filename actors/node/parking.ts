@@ -29,6 +29,7 @@ import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
 import type { FragmentId } from "../../src/names/subjects.js";
 import { isShortOfSpace } from "../../src/storage/space.js";
 import type { PositionRange } from "../../src/table/table.js";
+import type { ChangeHistory } from "../../src/tracking/change-history.js";
 import { trackingTuning } from "../../src/tracking/tuning.js";
 import { exceptRows } from "../shard/copy-range.js";
 import { requestOrphanSweep } from "../shard/indexes.js";
@@ -78,7 +79,12 @@ function parkedRangeOf(state: NodeState, view: ClusterView, replica: Replica): P
   if (table === undefined || (replica.rows === 0 && !replica.copying)) return undefined;
   const parked = { partition, table, range: replica.range, parkedAtMs: state.parking.wallMs, bytes: replica.bytes };
   if (!isTracked) return parked;
-  return { ...parked, baselines: hasFailedComparison(state, view, replica.fragment) ? [] : baselinesOf(replica) };
+  const { fragment } = replica;
+  const awaitsRepair = state.shared.outvoted.has(fragment) || state.shards.get(fragment)?.needsCopy === true;
+  return {
+    ...parked,
+    baselines: awaitsRepair || hasFailedComparison(state, view, fragment) ? [] : baselinesOf(replica),
+  };
 }
 
 /** Whether the last move of the fragment to this node was undone after its digests were requested. */
@@ -175,24 +181,21 @@ function inTheWay(store: Store, ranges: readonly ParkedRange[]): readonly Parked
 }
 
 function trimHistory(state: NodeState, wallMs: number): Effects {
-  const {
-    shared,
-    wiring: { store },
-  } = state;
-  const { rowsShare, minBytes, minHours, generations } = trackingTuning.retention;
-  const history = historyOf({ shared, store });
-  let rowBytes = 0;
-  if (history.bytes >= minBytes / generations) {
-    // The size of the replicas is unknown until they have started.
-    if (state.partitions.some(({ tail, stored }) => stored.marks?.point.seq !== tail.view.seq)) return none;
-    rowBytes = parkedBytes(state);
-    for (const { bytes, progress } of shared.statuses.values()) rowBytes += progress?.totalBytes ?? bytes;
-  }
-  return history.trim(
-    wallMs,
-    Math.max(retentionMs(state), minHours * hourMs),
-    Math.max(minBytes, rowsShare * rowBytes),
-  );
+  const history = historyOf({ shared: state.shared, store: state.wiring.store });
+  const maxAgeMs = Math.max(retentionMs(state), trackingTuning.retention.minHours * hourMs);
+  return history.trim(wallMs, maxAgeMs, maxHistoryBytes(state, history));
+}
+
+function maxHistoryBytes(state: NodeState, history: ChangeHistory): number {
+  const { rowsShare, minBytes, generations } = trackingTuning.retention;
+  if (history.bytes < minBytes / generations) return minBytes;
+  // The history gives way after the parked rows.
+  if (rangesOf(state).length === 0 && isShortOfSpace(state.wiring.store)) return minBytes;
+  let rowBytes = parkedBytes(state);
+  for (const { bytes, progress } of state.shared.statuses.values()) rowBytes += progress?.totalBytes ?? bytes;
+  // Replicas that have not started report no size.
+  const hasStarted = state.partitions.every(({ tail, stored }) => stored.marks?.point.seq === tail.view.seq);
+  return Math.max(minBytes, rowsShare * rowBytes, hasStarted ? 0 : history.initialBytes);
 }
 
 /** The approximate size of the parked rows, uncompressed and without their indexes. */

@@ -59,6 +59,8 @@ export function reconcile(state: NodeState, partition: number, record?: Uint8Arr
   takeIndexes(state, view);
   const quotas = applyQuotas(state, view);
   const own = replicasOn(view, state.config.id);
+  if (own.some(hasOneReplica)) state.shared.soleReplicas.add(partition);
+  else state.shared.soleReplicas.delete(partition);
   const removal = removeOthers(state, view, new Set(own.map(({ id }) => id)));
   const prefixes = localPrefixes(state, removal.removed);
   const effects: Effect[] = [saved, ...quotas, ...removal.effects];
@@ -69,6 +71,10 @@ export function reconcile(state: NodeState, partition: number, record?: Uint8Arr
   effects.push(...subscribe(state));
   const again = effects.findLast(isReconcileAgain);
   return effects.filter((effect) => effect === again || !isReconcileAgain(effect));
+}
+
+function hasOneReplica({ replicas }: FragmentView): boolean {
+  return replicas.filter(({ state }) => state !== "joining").length <= 1;
 }
 
 /** Requests a step that sees this one's commits. One serves all fragments of the partition. */
@@ -346,6 +352,7 @@ function stopShard(state: NodeState, fragment: FragmentId): Effects {
   state.shared.statuses.delete(fragment);
   state.shared.changed.delete(fragment);
   state.shared.retired.delete(fragment);
+  state.shared.outvoted.delete(fragment);
   unregisterShard(state, fragment);
   const why = fault("NOT_PRIMARY", `fragment ${fragment} is no longer on ${state.config.id}`);
   return [{ kind: "stop", id: slot.actor }, ...failPartsOf(state, fragment, why)];

@@ -23,11 +23,13 @@ export function startHistory(state: ShardState, copy: CopyRun): void {
   const { replica, wiring } = state;
   const range = uncopiedRange(replica);
   if (!copy.isTracked || replica.place === undefined || range === undefined) return;
+  // Damage in a row that is skipped would later stop the node, and with it any replica that exists only here.
+  const maySkipRows = copy.delta !== undefined && wiring.shared.soleReplicas.size === 0;
   const walk = new HistoryWalk({
     ...replica.place,
     fragment: replica.fragment,
     range: copy.delta === undefined ? replica.range : range,
-    baselines: copy.delta === undefined ? [] : baselinesWithin(indexedBaselines(replica), range),
+    baselines: maySkipRows ? baselinesWithin(indexedBaselines(replica), range) : [],
     horizonMs: historyOf(wiring).horizonMs,
   });
   copy.history = { walk, ticket: 0, peer: copy.source, lacking: [] };

@@ -84,7 +84,7 @@ export interface Delta {
   /** The local rows whose fingerprints were sent with the outstanding request. */
   offered: readonly StoreEntry[];
   /** The loading of the local rows after `cursor`. */
-  load?: { readonly cursor: Bytes; readonly stretch: Stretch; isDone: boolean };
+  load?: { readonly cursor: Bytes; readonly stretch: Stretch; isDone: boolean } | undefined;
   changes?: Changes | undefined;
   /** A damaged local row has been reported. */
   isDamaged: boolean;

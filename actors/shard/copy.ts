@@ -232,6 +232,8 @@ function again(state: ShardState, copy: CopyRun, chunk: number | undefined, why:
   copy.tries++;
   if (copy.tries >= triesPerChunk) return failed(state, why, [cancel("copy")]);
   if (chunk !== undefined) copy.retries.add(chunk);
+  // The next request may be smaller.
+  if (copy.delta !== undefined) copy.delta.load = undefined;
   return { kind: "more", effects: askMore(state, copy) };
 }
 
@@ -319,9 +321,21 @@ interface ChunkError {
 
 /** Why this chunk cannot be joined to those before it. */
 function checkChunk(state: ShardState, copy: CopyRun, chunk: CopyChunk): ChunkError | undefined {
-  const { place } = state.replica;
+  const { place, wholeLsn } = state.replica;
   if (place !== undefined && chunk.lsn < place.lsn)
     return { why: `${copy.source} is behind the starting LSN of this copy`, effects: [] };
+  // The log may have lost records whose rows were already copied. A new copy finds that out from the change history.
+  if (
+    copy.isTracked &&
+    copy.nextTake === 0 &&
+    place !== undefined &&
+    wholeLsn > place.lsn &&
+    chunk.epoch !== place.epoch
+  )
+    return {
+      why: "the primary has changed while the copy was interrupted",
+      effects: restartCopy(state, emptyExceptRows(state, copy)),
+    };
   if (copy.range === undefined || sameRange(copy.range, chunk.shape)) return undefined;
   const clears = copy.isTracked ? emptyExceptRows(state, copy) : empty(state);
   return { why: `the range of the fragment on ${copy.source} has changed`, effects: restartCopy(state, clears) };

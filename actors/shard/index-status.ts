@@ -23,7 +23,9 @@ export function indexStatus(state: ShardState): readonly IndexStatus[] {
       isWhole: hasEntries && hasClaims && isConsistent(replica) && !isSparse(replica),
       rows: Math.max(0, Math.min(replica.rows, claimedRows, hasEntries ? replica.rows : indexing.rows)),
       ...(clash !== undefined && { clash }),
-      ...((cursor !== undefined || run?.isDone === false) && { progress: indexing.rows + (run?.slices ?? 0) }),
+      ...((cursor !== undefined || run?.isDone === false) && {
+        progress: indexing.rows + (run?.slices ?? 0) + state.wiring.shared.indexRunSlices,
+      }),
       ...(run?.problem !== undefined && { problem: run.problem }),
       ...(run?.isRebuild === true && run.isDone && { duplicates: run.duplicates }),
     };

@@ -139,7 +139,10 @@ export function onIndexingTimer(state: ShardState, context: Context): Effects {
   if (indexes === undefined || !hasWork(state) || wiring.shared.indexingAtMs > stepAtMs) return none;
   indexing.isArmed = true;
   const isBuilding = state.replica.indexes.some(isUnfinished);
-  if (isBuilding && !acquireRun(state, firstUnindexed(state))) return [wake("indexing", runPollMs)];
+  if (isBuilding && !acquireRun(state, firstUnindexed(state))) {
+    publishStatus(state);
+    return [wake("indexing", runPollMs)];
+  }
   wiring.shared.indexingAtMs = stepAtMs + sliceEveryMs;
   const plan = isBuilding ? buildPlan(state, indexes) : sweepPlan(state, indexes);
   return afterLoad(state, plan, inBackground, context, () => runSlice(state));
@@ -151,6 +154,7 @@ function runSlice(state: ShardState): Effects {
   const indexes = indexesOf(state);
   if (indexes === undefined || !hasWork(state)) return none;
   const run = ownRun(state);
+  if (run !== undefined) state.wiring.shared.indexRunSlices++;
   if (run !== undefined && isCollecting(run)) return collectSlice(state, indexes, run);
   const isBuilding = state.replica.indexes.some(isUnfinished);
   const changes = isBuilding

@@ -15,8 +15,9 @@ import {
 } from "../../src/fragment/layout.js";
 import { decodeLockEntry, isLockEntry, lockModeOf, parseLockPosition } from "../../src/fragment/lock-entry.js";
 import { contains } from "../../src/fragment/range.js";
-import type { ReadPlan } from "../../src/fragment/store.js";
-import { afterBytes, byteText, compareBytes, emptyBytes } from "../../src/kernel/bytes.js";
+import { uncopiedRange } from "../../src/fragment/replica.js";
+import { type ReadPlan, salvage } from "../../src/fragment/store.js";
+import { afterBytes, type Bytes, byteText, compareBytes, emptyBytes } from "../../src/kernel/bytes.js";
 import { type Effect, type Effects, none, type StoreWrite } from "../../src/kernel/effect.js";
 import { invariant } from "../../src/kernel/invariant.js";
 import { subjects } from "../../src/names/subjects.js";
@@ -79,11 +80,22 @@ export function loadLocks(state: ShardState, range: PositionRange): void {
   const { from, to } = lockIndexRange(replica.prefix, range);
   for (const { key } of wiring.store.range(from, to, false)) {
     const position = positionOfRowKey(key).slice();
-    const value = wiring.store.get(rowKey(replica.prefix, position));
+    const value = storedEntry(state, position);
     // The secondary key may have outlived its entry.
     if (value === undefined || !isLockEntry(value, documentStart)) continue;
     add(state, position, lockModeOf(value, documentStart));
   }
+}
+
+/** Damage among rows that a copy has yet to compare does not stop the node. It makes the copy compare all of them. */
+function storedEntry({ replica, wiring: { store } }: ShardState, position: Position): Bytes | undefined {
+  const key = rowKey(replica.prefix, position);
+  const uncopied = replica.copying ? uncopiedRange(replica) : undefined;
+  if (uncopied === undefined || !contains(uncopied, position)) return store.get(key);
+  const [entry] = salvage(store, { from: key, to: afterBytes(key) });
+  if (entry?.value.length !== 0) return entry?.value;
+  replica.baselines = [];
+  return undefined;
 }
 
 /** Drops the locks that a split has given to the neighbour. */

@@ -19,7 +19,13 @@ export interface SharedCopyState {
   readonly parkedByTable: Map<number, readonly PositionRange[]>;
   /** Prefixes of tables whose parked rows have slowed a query since the last heartbeat. */
   readonly obstructed: Set<number>;
+  /** The control partitions in which this node has or receives a fragment's only replica. Written by the node. */
+  readonly soleReplicas: Set<number>;
+  /** Local replicas that differ from the majority. Written by the shards. */
+  readonly outvoted: Set<FragmentId>;
   indexRun?: IndexRun | undefined;
+  /** The steps of all runs so far. They count as progress for the builds that wait. */
+  indexRunSlices: number;
 }
 
 /** See `index-run.ts`. */

@@ -41,6 +41,9 @@ export function createSharedState(): SharedState {
     scrubLimiter: new RateLimiter(),
     backlogs: new Map(),
     rowsRead: 0,
+    soleReplicas: new Set(),
+    outvoted: new Set(),
+    indexRunSlices: 0,
     parkedByTable: new Map(),
     obstructed: new Set(),
   };

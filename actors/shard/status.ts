@@ -78,6 +78,8 @@ export function publishStatus(state: ShardState): void {
     ...transferStatus(state),
   };
   if (isUrgent(shared.statuses.get(config.fragment), status)) shared.urgent = true;
+  if (state.checks.damage === undefined) shared.outvoted.delete(config.fragment);
+  else shared.outvoted.add(config.fragment);
   shared.statuses.set(config.fragment, status);
   shared.changed.add(config.fragment);
 }

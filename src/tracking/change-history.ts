@@ -29,6 +29,8 @@ export interface Page {
 export class ChangeHistory {
   /** Records from before this wall-clock time are not worth keeping. */
   horizonMs = 0;
+  /** The size when the process started. */
+  readonly initialBytes: number;
   private open: Generation;
   /** Oldest first. */
   private readonly closed: Generation[];
@@ -39,6 +41,7 @@ export class ChangeHistory {
     const unpacked = value && unpack(value);
     this.closed = z.array(generation).safeParse(unpacked?.ok ? unpacked.value : []).data ?? [];
     this.open = this.closed.pop() ?? { id: 0, bytes: 0, startedMs: null };
+    this.initialBytes = this.bytes;
   }
 
   get bytes(): number {

@@ -155,6 +155,31 @@ describe("shard: copying over existing rows", () => {
     assertSame(n3, n1);
   });
 
+  it("compares all rows on a node that has a fragment's only replica", () => {
+    const { n1, n2 } = outdated(changeFew);
+    n2.shared.soleReplicas.add(0);
+    n2.corrupt("k123");
+    copy(n2, n1);
+    assertSame(n2, n1);
+  });
+
+  it("keeps no row of a record that the log lost while the copy was interrupted", () => {
+    const { log, n1, n2 } = outdated(changeFew);
+    copy(n2, n1);
+    const n3 = new Node("n3", log, { ...defaultCopyBounds, chunkBytes: 4096 });
+    n3.assign(1, "n1", ["n1"]);
+    copy(n3, n1, { limit: 2 });
+    n1.exec(put("k170-lost", 1));
+    copy(n3, n1, { limit: 2 });
+    assert.ok(n3.stores("k170-lost") && n3.is("copying"));
+    log.lose(1);
+    n2.assign(2, "n2", []);
+    n3.restart();
+    n3.assign(2, "n2", ["n2"]);
+    copy(n3, n2);
+    assertSame(n3, n2);
+  });
+
   it("serves no row until all are compared", () => {
     const { n1, n2 } = outdated(changeFew);
     copy(n2, n1, { limit: 2 });

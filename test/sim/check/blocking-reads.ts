@@ -6,7 +6,7 @@ import type { CacheCounts } from "../cache.js";
 /** The reads that may block, by the functions that make them. None grows with the size of a table. */
 const exceptions: readonly RegExp[] = [
   // The lock entries of running transactions, when a replica opens, quota counting restarts or a table is dropped.
-  /^loadLocks < (createShard|adopt)|load < loadedRows|dependsOn/,
+  /^(storedEntry < )?loadLocks < (createShard|adopt)|load < loadedRows|dependsOn/,
   // One seek, to learn whether a range is empty, when a copy starts or a replica is removed or parked.
   /^startDelta|^leaveOrphans|removeEntries/,
   // The marks that a running copy-on-write move has written.
