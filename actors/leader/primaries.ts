@@ -110,6 +110,7 @@ function successor(
   cause: Cause,
   { replaced }: Returns,
 ): NodeId | undefined {
+  if (cause === "restarted" && haveAllRestarted(state, fragment)) return fragment.primary;
   const suitability = suitabilityOf(state, view.nodes, replaced);
   const sound = state.sessions.status(fragment.primary, fragment.id)?.verified?.agree;
   const able: Suitability["able"] = (node, one) => suitability.able(node, one) && sound?.includes(node) === true;
@@ -141,6 +142,12 @@ function successor(
     case "balance":
       return best;
   }
+}
+
+/** Whether the restarted primary is complete, and no other replica is known to be running. */
+function haveAllRestarted({ sessions }: LeaderState, fragment: FragmentView): boolean {
+  const { id, primary, replicas } = fragment;
+  return isReadyOn(fragment, primary) && replicas.every(({ node }) => sessions.status(node, id) === undefined);
 }
 
 /** An unconfirmed stall counts too, because nodes that share a disk stall together. */
@@ -182,6 +189,8 @@ function refill({ sessions }: LeaderState, draft: Draft, { replaced }: Returns):
 export function balance(state: LeaderState, draft: Draft, context: Context): void {
   const { moves } = state;
   const { nowMs } = context;
+  for (const { id, incarnation } of state.tail.view.nodes.values())
+    if (draft.view.nodes.get(id)?.incarnation !== incarnation) moves.restartedMs.set(id, context.wallMs);
   const waiting = moves.shifts.flatMap(({ id, epoch, to }) => {
     const fragment = draft.view.fragments.get(id);
     return fragment?.epoch === epoch && mayHandOver(state, draft, fragment, to, nowMs) ? { fragment, to } : [];
@@ -203,7 +212,7 @@ function planShifts(state: LeaderState, draft: Draft, { nowMs, wallMs }: Context
   const { consolidation, horizonMs, prices } = policyOf(view);
   const hasResized = !consolidation.act && isSettling(state.moves, view, wallMs, horizonMs, "primaries");
   const isForAll = hasResized || balancesByCount(state, view, wallMs);
-  // A new node gets its share even while the planner places primaries by load.
+  // A new or restarted node gets its share even while the planner places primaries by load.
   const filling = fillingNodes(state.moves, view, wallMs, "primaries");
   if (!isForAll && (filling.size === 0 || consolidation.act)) return [];
   const movable = (fragment: FragmentView, to: NodeId): boolean => mayHandOver(state, draft, fragment, to, nowMs);

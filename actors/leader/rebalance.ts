@@ -75,6 +75,7 @@ function emptyNodes(round: Round): void {
     mayTake: (node, fragment, from) =>
       drainerOf(from) === scalerName ? room.fits(node, fragment, "max", from) : !lacksRoomFor(state, node, fragment),
     hasRoom: (node, fragment, from) => room.fits(node, fragment, "max", from),
+    mustKeepSpread: (from) => drainerOf(from) === scalerName,
     isBusy: budget.isBusy,
     formerlyOn,
     loadOf: loadsOf(state),
@@ -87,7 +88,7 @@ function relieveDisks(round: Round): void {
   const { state, draft, ring, budget, room, counts } = round;
   const rules = { nodes: ring.nodes, isMovable: (one: FragmentView) => isMovable(draft, one), isBusy: budget.isBusy };
   for (const relief of room.relief(rules)) {
-    begin(round, { ...relief, cause: "join", by: state.config.member });
+    begin(round, { ...relief, cause: "plan", by: state.config.member });
     countOn(counts, relief.from).replicas--;
     countOn(counts, relief.to).replicas++;
   }

@@ -3,7 +3,7 @@
 import { replicasOn } from "../ledger/lookup.js";
 import type { ClusterView, FragmentView } from "../ledger/view.js";
 import type { FragmentId, NodeId } from "../names/subjects.js";
-import type { Ring } from "../ring/ring.js";
+import type { Ring, RingNode } from "../ring/ring.js";
 import { Destinations } from "./destination.js";
 import { type FormerlyOn, Layout, type LoadOf } from "./layout.js";
 import type { Counts } from "./load.js";
@@ -16,6 +16,8 @@ export interface DrainRules {
   readonly mayTake: (node: NodeId, fragment: FragmentView, from: NodeId) => boolean;
   /** Whether the node cannot start another move now. A replica waits for its best destination. */
   readonly isBusy: (node: NodeId) => boolean;
+  /** Whether a replica of this node waits, rather than go to a worse zone, if no node of the best zone may take it. */
+  readonly mustKeepSpread?: (from: NodeId) => boolean;
   readonly loadOf: LoadOf;
   readonly formerlyOn?: FormerlyOn | undefined;
   /** Nodes with ample disk space are preferred. */
@@ -32,7 +34,7 @@ const maxWaiting = 32;
 export function* drainTransfers(
   view: ClusterView,
   counts: Counts,
-  { ring, isMovable, mayTake, isBusy, loadOf, formerlyOn, hasRoom = () => true }: DrainRules,
+  { ring, isMovable, mayTake, isBusy, loadOf, formerlyOn, mustKeepSpread, hasRoom = () => true }: DrainRules,
 ): Generator<Pick<Transfer, "fragment" | "from" | "to">> {
   const sources = [...view.nodes.values()]
     .filter(({ id, draining, state }) => draining && state === "up" && !isBusy(id) && view.held.get(id)?.size)
@@ -55,6 +57,9 @@ export function* drainTransfers(
       const choice = { from, hasRoom: (node: NodeId) => hasRoom(node, fragment, from) };
       const to = destinations.choose(placement, others, (node) => mayTake(node, fragment, from), choice);
       if (to === undefined) continue;
+      const isInBetterZone = ({ id }: RingNode): boolean =>
+        !placement.nodes.includes(id) && layout.inZoneOf(id, others) < layout.inZoneOf(to, others);
+      if (mustKeepSpread?.(from) === true && ring.nodes.some(isInBetterZone)) continue;
       if (isBusy(to)) {
         waiting++;
         continue;

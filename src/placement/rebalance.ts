@@ -84,9 +84,12 @@ class Planner {
     if (receivers.every(isBusy) || donors.every(isBusy)) return [];
     const warm = this.ontoParked(receivers);
     const cold = receivers.filter((node) => this.mayCopyTo(node));
-    if (cold.length === 0) return firstOfEach(warm);
+    // A chain starts at its donor, or a node in between could give repeatedly while the donor is busy.
+    const startable = (steps: readonly Step[]): Step[] =>
+      firstOfEach(steps).filter(({ isPassedOn }) => isPassedOn !== true);
+    if (cold.length === 0) return startable(warm);
     const turn = Math.ceil(limit / Math.min(cold.length, receiversAtOnce));
-    return firstOfEach([...warm, ...planTransfers(this.layout, this.goalFor(cold), limit - warm.length, turn)]);
+    return startable([...warm, ...planTransfers(this.layout, this.goalFor(cold), limit - warm.length, turn)]);
   }
 
   private ontoParked(receivers: readonly NodeId[]): Step[] {

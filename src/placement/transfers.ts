@@ -29,6 +29,8 @@ export interface Step {
   readonly fragment: Placement;
   readonly from: NodeId;
   readonly to: NodeId;
+  /** Part of a chain in which `from` receives another replica instead. */
+  readonly isPassedOn?: boolean;
 }
 
 interface Candidate extends Step {
@@ -75,7 +77,7 @@ export function planChains(layout: Layout, goal: TransferGoal, limit: number, vi
         const step = search.best([from], to);
         if (step === undefined) return steps;
         search.apply(step);
-        steps.push(step);
+        steps.push({ ...step, isPassedOn: from !== chain.at(-1)?.[0] });
       }
     }
   return steps;

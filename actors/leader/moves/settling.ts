@@ -27,13 +27,17 @@ function movesSince({ moves, pastMoves }: ClusterView, sinceMs: number): Move[] 
  * planner takes some away.
  */
 export function fillingNodes(
-  { filledMs }: MovesMemory,
+  { filledMs, restartedMs }: MovesMemory,
   view: ClusterView,
   wallMs: number,
   what: Balanced,
 ): ReadonlySet<NodeId> {
-  for (const [node, atMs] of filledMs) if (wallMs - atMs >= moveTuning.settlingMs) filledMs.delete(node);
-  const filling = new Set(filledMs.keys());
+  const filling = new Set<NodeId>();
+  // A restarted node has kept its replicas, but may have lost its primaries.
+  for (const times of what === "primaries" ? [filledMs, restartedMs] : [filledMs])
+    for (const [node, atMs] of times)
+      if (wallMs - atMs < moveTuning.settlingMs) filling.add(node);
+      else times.delete(node);
   const recent = movesSince(view, wallMs - moveTuning.settlingMs);
   for (const { cause, from, to } of recent.filter(isByCount)) filling.add(cause === "join" ? to : from);
   for (const move of recent) if (isDeliberate(move, what)) filling.delete(move.from);

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { subjects } from "../../../src/names/subjects.js";
+import { cluster } from "./measured-cluster.js";
 import { createTable, Sim } from "./world.js";
 
 function stage(answerMs: number, holdVersion = false) {
@@ -72,5 +73,34 @@ describe("warming before a handover", () => {
       [...sim.view().pastMoves.map(({ outcome }) => outcome), fragment().primary],
       ["cancelled", "done", follower],
     );
+  });
+});
+
+describe("primaries after a restart of all nodes", () => {
+  function restart(apartMs: number) {
+    const { sim, run, primaries } = cluster(3);
+    const layout = (): string[] => [...sim.sharedView().fragments.values()].map(({ primary }) => primary);
+    run(2, { work: 60 });
+    const [before, nodes] = [layout(), [...sim.nodes.values()]];
+    for (const node of nodes) node.alive = false;
+    sim.kill("c1");
+    if (apartMs > 0) sim.startMember("c2");
+    for (const { id } of nodes) {
+      sim.pass(apartMs);
+      sim.startNode(id, { bootCount: 2 });
+    }
+    if (apartMs === 0) sim.startMember("c2");
+    run(6, { work: 60 });
+    assert.ok([...sim.sharedView().fragments.values()].every(({ activatedEpoch }) => activatedEpoch > 1));
+    return { before, after: layout(), counts: nodes.map(({ id }) => primaries(id)) };
+  }
+
+  it("stay where they were if the nodes return together", () => {
+    const { before, after } = restart(0);
+    assert.deepEqual(after, before);
+  });
+
+  it("are even within seconds if the nodes return one by one", () => {
+    assert.deepEqual(restart(3000).counts, [5, 5, 5]);
   });
 });

@@ -3,8 +3,11 @@
 
 import assert from "node:assert/strict";
 import { type Random, seededRandom } from "../../../src/kernel/random.js";
+import { drainTransfers } from "../../../src/placement/drain.js";
+import { countsOf } from "../../../src/placement/load.js";
 import { fairShares, sum, zoneOf } from "../../../src/placement/shares.js";
-import type { RingNode } from "../../../src/ring/ring.js";
+import { createRing, type RingNode } from "../../../src/ring/ring.js";
+import { testHash } from "../../hash.js";
 import { ModelCluster } from "./model-cluster.js";
 
 const cases = Number(process.env.FORESHARD_PLACEMENT_CASES ?? 100);
@@ -109,6 +112,27 @@ describe("even placement", () => {
     );
     const [first = 0, ...later] = copies.map((all) => all.filter(({ isWarm }) => !isWarm).length / all.length);
     assert.ok(first > 0.3 && Math.max(...later) < 0.02, `shares of full copies: ${first}, ${later}`);
+  });
+
+  it("lets a scale-in wait for space in the same zone", () => {
+    const cluster = new ModelCluster(equalNodes(1, 4).map((node, at) => ({ ...node, zone: at < 2 ? "a" : "b" })));
+    cluster.createTable(4, 2);
+    const { view, loadOf } = cluster;
+    Object.assign(view.nodes.get("n1") ?? {}, { draining: true });
+    const ring = createRing(
+      cluster.ring.nodes.filter(({ id }) => id !== "n1"),
+      testHash,
+    );
+    const rules = {
+      ring,
+      loadOf,
+      isMovable: () => true,
+      isBusy: () => false,
+      mayTake: (node: string) => node !== "n2",
+    };
+    const moved = (keeps: boolean) =>
+      [...drainTransfers(view, countsOf(view), { ...rules, mustKeepSpread: () => keeps })].length;
+    assert.deepEqual([moved(false), moved(true)], [2, 0]);
   });
 
   it("evens out bytes and work when fragments differ", () => {

@@ -1,1 +1,0 @@
-export { planMoves } from "../rebalance.js";
