@@ -60,15 +60,17 @@ describe("the pace of a resize", () => {
     assert.equal(concurrentMovesAt(0.9, 0, 0), 4);
   });
 
-  it("leaves the imbalance during a join to the join, unless a node is full", () => {
-    const isPlanned = (work: number): boolean => {
+  it("leaves the imbalance during a join to the join, except for handovers from a full node", () => {
+    const planned = (work: number, workOnFirst: number): string[] => {
       const { sim, run } = cluster(3, { roundMs: 500 });
       run(6, { work });
       sim.startNode("n4");
-      run(6, { work, first: { work, bottleneck: "cpu" } });
-      return sim.view().pastMoves.some(({ cause }) => cause === "plan");
+      run(8, { work, first: { work: workOnFirst, bottleneck: "cpu" } });
+      assert.deepEqual([...sim.nodes.keys()].map((node) => heldBy(sim, node)).sort(), [11, 11, 11, 12]);
+      return [...new Set(sim.view().pastMoves.flatMap(({ cause, strategy }) => (cause === "plan" ? strategy : [])))];
     };
-    assert.deepEqual([150, 190].map(isPlanned), [false, true]);
+    assert.deepEqual([planned(150, 150), planned(100, 300)], [[], ["leader-only"]]);
+    assert.ok(planned(190, 190).every((strategy) => strategy === "leader-only"));
   });
 
   it("lets a node serve until a scale-in has taken its replicas, unlike a drain by an operator", () => {
