@@ -113,7 +113,7 @@ function forecastOf(
     const growth = growthOf(history, [atMs, bytes]);
     return { name: view.tables.get(id)?.name, bytes, replicas: replicasOf(view, id), growth };
   });
-  return new StorageForecast(tables, volumes, stayingNodes(view));
+  return new StorageForecast(tables, volumes, stayingNodes(view), (id) => view.nodes.get(id)?.zone ?? "");
 }
 
 function replicasOf({ tables, nodes }: ClusterView, table: number): number {

@@ -3,7 +3,7 @@
 import type { StorageOutlook } from "../health/report.js";
 import type { NodeId } from "../names/subjects.js";
 import { type Growth, grownBy, medianOf, timeUntil } from "./growth.js";
-import { capacityBytes, type Disks, nodesForData } from "./node-count.js";
+import { capacityBytes, type Disks, nodesForData, sum } from "./node-count.js";
 import { usableBytes } from "./space.js";
 import { dayMs, diskShares, storageTuning } from "./tuning.js";
 import { usedShareOf, type Volume, type Volumes } from "./volumes.js";
@@ -30,6 +30,7 @@ export class StorageForecast {
     private readonly tables: readonly TableSize[],
     private readonly volumes: Volumes,
     staying: readonly NodeId[],
+    zoneOf = (_node: NodeId): string => "",
   ) {
     this.distinct = [...new Set(volumes.of.values())];
     this.isShared = this.distinct.length === 1 && volumes.of.size > 1;
@@ -40,6 +41,7 @@ export class StorageForecast {
     const replicas = sum(own.map((one) => one.bytes * one.replicas)) / sum(own.map(({ bytes }) => bytes));
     this.disks = {
       nodeBytes: staying.map((id) => volumes.of.get(id)).map((one) => (one === undefined ? typical : perNode(one))),
+      zones: staying.map(zoneOf),
       // Where nodes share file systems, the next one probably does too.
       newNodeBytes: this.distinct.length < volumes.of.size ? 0 : typical,
       replicas: replicas || Math.max(1, ...own.map((one) => one.replicas)),
@@ -97,8 +99,4 @@ export class StorageForecast {
         ),
     };
   }
-}
-
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0);
 }

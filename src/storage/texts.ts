@@ -22,14 +22,21 @@ export function storageSummary({ dataBytes, bytesPerDay, historyMs, fullInMs, di
 }
 
 /** Empty unless space runs short soon, as far as the history can tell. */
-export function storageRemedy({ shortInMs, fullInMs, historyMs, nodesNeeded, plannedBytes }: StorageOutlook): string {
+export function storageRemedy({
+  shortInMs,
+  fullInMs,
+  historyMs,
+  nodesNeeded,
+  plannedBytes,
+  disks,
+}: StorageOutlook): string {
   const leftMs = Math.min(...[shortInMs, fullInMs].flatMap((ms) => ms ?? []));
   if (leftMs > Math.min(storageTuning.warningMs, storageTuning.warningReach * historyMs)) return "";
   const when = leftMs === 0 ? "now" : `within ${formatDuration(leftMs)}`;
   if (nodesNeeded === null)
     return `Enlarge the disks ${when}, or add nodes on other disks: nodes that share one file system add no space`;
   if (leftMs !== shortInMs) return `Enlarge the fullest disk ${when}, or move replicas off it`;
-  const nodes = leftMs === 0 ? `Run ${nodesNeeded} nodes` : "Add nodes";
+  const nodes = leftMs === 0 && nodesNeeded > disks.length ? `Run ${nodesNeeded} nodes` : "Add nodes";
   return `${nodes} or enlarge the disks ${when}: beyond ${sizeText(plannedBytes)}, too little is left for growth and repairs`;
 }
 

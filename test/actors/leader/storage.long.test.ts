@@ -19,6 +19,7 @@ class GrowingCluster extends SimulatedCluster {
   rows = 0;
   /** The highest share that any disk has reached, including parked rows. */
   fullest = 0;
+  private fullestAt = "";
 
   constructor(
     nodes: number,
@@ -41,8 +42,12 @@ class GrowingCluster extends SimulatedCluster {
 
   step(): void {
     this.pass(stepMs);
-    for (const { name, store } of this.world.seatsOf("node"))
-      if (store !== undefined) this.fullest = Math.max(this.fullest, storedBytes(store) / this.sizeOf(name));
+    for (const { name, store } of this.world.seatsOf("node")) {
+      const share = store === undefined ? 0 : storedBytes(store) / this.sizeOf(name);
+      if (share <= this.fullest) continue;
+      this.fullest = share;
+      this.fullestAt = `${name} of ${this.world.seatsOf("node").length} nodes, with ${this.rows} rows`;
+    }
   }
 
   growTo(rows: number): void {
@@ -62,7 +67,7 @@ class GrowingCluster extends SimulatedCluster {
 
   assertSound(): void {
     assert.deepEqual(this.world.thrown, []);
-    assert.ok(this.fullest > 0.6 && this.fullest < 0.85, `the fullest disk reached ${this.fullest}`);
+    assert.ok(this.fullest > 0.6 && this.fullest < 0.85, `the fullest disk reached ${this.fullest}: ${this.fullestAt}`);
   }
 }
 
@@ -95,8 +100,9 @@ describe("storage planning in the simulator", function () {
     cluster.growTo(280);
     assert.ok(cluster.holders >= 6, `${cluster.holders} nodes`);
     cluster.assertSound();
+    // Five nodes have enough space for 205 rows, but the one that is alone in its zone does not.
     for (const [rows, nodes] of [
-      [205, 5],
+      [205, 6],
       [150, 3],
     ] as const) {
       while (cluster.rows > rows) cluster.ok("events", "delete", { key: `k${--cluster.rows}` });

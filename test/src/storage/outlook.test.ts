@@ -43,6 +43,16 @@ describe("the node count for data", () => {
     );
   });
 
+  it("gives every zone room for its replicas, unless new nodes go elsewhere", () => {
+    const nodesFor = (zones: string, bytes: number): number =>
+      nodesForData({ ...disks(...Array.from(zones, () => 100)), zones: [...zones] }, bytes);
+    assert.deepEqual(
+      ["abc", "abcab", "abcabcabc", "abcd", "aaaabc"].map((zones) => nodesFor(zones, 301)),
+      [6, 6, 6, 5, 6],
+    );
+    assert.deepEqual([nodesFor("abcabc", 280), nodesFor("abcabc", 601)], [3, 9]);
+  });
+
   it("keeps the memory that the reads may need", () => {
     const caches = { nodes: 6, cacheBytes: 10, readLimit: 3000, reads: 60_000, misses: 0 };
     assert.equal(nodesForWorkingSet(caches, 1000), 5);
