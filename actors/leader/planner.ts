@@ -14,6 +14,7 @@ import { none } from "../../src/kernel/effect.js";
 import { rejected } from "../../src/kernel/rejected.js";
 import { areNeighbours, isReshaping } from "../../src/ledger/fold.js";
 import type { Move } from "../../src/ledger/move.js";
+import { defaultFragmentBytes } from "../../src/ledger/reshape.js";
 import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
 import { isHotTail } from "../../src/load/key-trend.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
@@ -232,7 +233,7 @@ function nodesOf(state: LeaderState, view: ClusterView, workload: Workload | und
 }
 
 function fragmentOf(
-  { sessions, planner }: LeaderState,
+  { sessions, planner, config }: LeaderState,
   view: ClusterView,
   fragment: FragmentView | undefined,
   history: FragmentHistory,
@@ -248,6 +249,9 @@ function fragmentOf(
   if (status?.mix !== undefined) planner.mixes.set(id, status.mix);
   const mix = planner.mixes.get(id);
   const demand = isMeasured ? planner.demands.get(id) : undefined;
+  // Only halves on the same nodes are merged, so the primary's node knows both sizes.
+  const mergedBytes = (status?.bytes ?? 0) + (next === undefined ? 0 : (sessions.status(primary, next)?.bytes ?? 0));
+  const wouldSplitAgain = config.fragmentBytes !== 0 && mergedBytes > (config.fragmentBytes ?? defaultFragmentBytes);
   return [
     {
       id,
@@ -264,7 +268,7 @@ function fragmentOf(
       ...(replicasSpare > 0 && alive.length === replicas.length ? { spare: replicasSpare } : {}),
       ...(movedMs === undefined ? {} : { movedMs }),
       ...(cutMs === undefined ? {} : { cutMs }),
-      ...(next === undefined ? {} : { next }),
+      ...(next === undefined || wouldSplitAgain ? {} : { next }),
     },
   ];
 }
