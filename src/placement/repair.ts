@@ -119,17 +119,16 @@ function missingReplicas(view: ClusterView, counts: Counts, rules: RepairRules):
     const fragment = layout.fragments.get(known.id);
     if (fragment === undefined) return undefined;
     const others = fragment.nodes.filter((node) => !lost(node));
-    const choice = { hasRoom: (node: NodeId) => hasRoom(node, known) };
-    const to = destinations.choose(fragment, others, (node) => node !== excluded && !isBusy(node), choice);
+    const open = ring.nodes.map(({ id }) => id).filter((node) => node !== excluded && !fragment.nodes.includes(node));
+    // A rebuild goes to another zone rather than fill a disk.
+    const roomy = open.filter((node) => hasRoom(node, known));
+    const eligible = new Set(roomy.length > 0 ? roomy : open);
+    const to = destinations.choose(fragment, others, (node) => eligible.has(node) && !isBusy(node));
     if (to === undefined) return undefined;
     const isInBetterZone = ({ id: node }: RingNode): boolean =>
-      node !== excluded && !isFull(node) && layout.inZoneOf(node, others) < layout.inZoneOf(to, others);
+      eligible.has(node) && !isFull(node) && layout.inZoneOf(node, others) < layout.inZoneOf(to, others);
     // Wait for a busy node in a better zone, unless only one replica is left.
-    if (
-      others.length >= minReplicas &&
-      ring.nodes.some((node) => !fragment.nodes.includes(node.id) && isInBetterZone(node))
-    )
-      return undefined;
+    if (others.length >= minReplicas && ring.nodes.some(isInBetterZone)) return undefined;
     layout.move(fragment, fragment.nodes.find(lost), to);
     return to;
   };

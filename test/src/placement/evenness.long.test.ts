@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { type Random, seededRandom } from "../../../src/kernel/random.js";
 import { drainTransfers } from "../../../src/placement/drain.js";
 import { countsOf } from "../../../src/placement/load.js";
+import { repair } from "../../../src/placement/repair.js";
 import { fairShares, sum, zoneOf } from "../../../src/placement/shares.js";
 import { createRing, type RingNode } from "../../../src/ring/ring.js";
 import { testHash } from "../../hash.js";
@@ -114,7 +115,7 @@ describe("even placement", () => {
     assert.ok(first > 0.3 && Math.max(...later) < 0.02, `shares of full copies: ${first}, ${later}`);
   });
 
-  it("lets a scale-in wait for space in the same zone", () => {
+  it("lets a scale-in wait for space in the same zone, but not a rebuild", () => {
     const cluster = new ModelCluster(equalNodes(1, 4).map((node, at) => ({ ...node, zone: at < 2 ? "a" : "b" })));
     cluster.createTable(4, 2);
     const { view, loadOf } = cluster;
@@ -133,6 +134,10 @@ describe("even placement", () => {
     const moved = (keeps: boolean) =>
       [...drainTransfers(view, countsOf(view), { ...rules, mustKeepSpread: () => keeps })].length;
     assert.deepEqual([moved(false), moved(true)], [2, 0]);
+    const repairRules = { ring, lost: (node: string) => node === "n1", inFlight: 8, limit: 8 };
+    const staysInZone = (hasRoom: (node: string) => boolean) =>
+      repair(view, countsOf(view), { ...repairRules, hasRoom }).add.map(({ node }) => node === "n2");
+    assert.deepEqual([...staysInZone(rules.mayTake), ...staysInZone(() => false)], [false, false, true, true]);
   });
 
   it("evens out bytes and work when fragments differ", () => {
