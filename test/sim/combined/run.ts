@@ -20,6 +20,7 @@ import { type CheckResult, passed } from "../../../scripts/lab/consistency/histo
 import { limits } from "../../../src/config/limits.js";
 import { type Random, seededRandom } from "../../../src/kernel/random.js";
 import { MemoryStream } from "../../cluster/changes/memory-stream.js";
+import { checkDamage } from "../check/damage.js";
 import { checkIndexes } from "../check/indexes.js";
 import { checkPrimaries } from "../check/primaries.js";
 import { checkReplicas } from "../check/replicas.js";
@@ -134,7 +135,7 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
       ...checkIndexes(world, ledgers()),
       needed: 0,
     });
-    verdicts.push(checkPrimaries(witness, hash, world.log.counts.lostRecords > 0));
+    verdicts.push(checkPrimaries(witness, hash, world.log.counts.lostRecords > 0), checkDamage(world, ledgers(), 0));
   }
   const violations = [...world.thrown, ...problems];
   verdicts.push({ checker: "run completed", unit: "events", judged: world.clock.steps, needed: 1, violations });
