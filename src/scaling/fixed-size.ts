@@ -1,11 +1,11 @@
 // The size at which a cluster is held while scaling does not pay: the smallest that met the overload budget in the last
-// four weeks. Up to an hour of the worst day is disregarded, since one incident says little about the coming weeks.
+// two weeks. Up to an hour of the worst day is disregarded, since one incident says little about the coming weeks.
 
 import { daySlots } from "../forecast/horizons.js";
 import type { ScalingConditions } from "./conditions.js";
 import type { SlotRing } from "./slot-ring.js";
 
-const rememberedSlots = 28 * daySlots;
+const rememberedSlots = 14 * daySlots;
 const incidentSlots = 12;
 
 /** Uses the loads before slot `end`. */

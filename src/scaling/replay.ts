@@ -28,7 +28,7 @@ const minSaving = 0.05;
 /** Using up the overload budget costs as much as this share of a cluster sized for the peak. */
 const budgetCost = 0.1;
 /** Bounds the price of bursts that no headroom would absorb. */
-const maxCorrection = 2;
+const maxCorrection = 8;
 /** Whatever the budget, a certain overload costs more than the nodes that prevent it. */
 const minPricePerNode = 2;
 
@@ -71,7 +71,7 @@ export class Replay {
 
   /** The cost of an overloaded slot, in node-slots. It rises while the budget is exceeded. */
   price({ nodeLoad, overloadBudget }: ScalingConditions): number {
-    const correction = Math.min(maxCorrection, Math.max(1, this.recentOverload / overloadBudget));
+    const correction = Math.min(maxCorrection, Math.max(1, this.recentOverload / overloadBudget) ** 2);
     return (
       withinBounds(this.conditions, this.peakLoad / nodeLoad) *
       Math.max(minPricePerNode, (budgetCost * correction) / overloadBudget)
