@@ -38,7 +38,7 @@ describe("manual", () => {
 
   it("names only benchmarks and checks that exist", async () => {
     const { programs } = await import(join(root, "scripts/run-programs.mjs"));
-    const named = pages.flatMap((page) => [...pageText(page).matchAll(/npm run (bench|check) -- ([a-z]+)/g)]);
+    const named = pages.flatMap((page) => [...pageText(page).matchAll(/npm run (bench|check) -- ([a-z][a-z-]*)/g)]);
     assert.ok(named.length > 10, "too few commands found");
     for (const [line, group = "", name = ""] of named)
       assert.ok(existsSync(join(root, programs[group][name]?.file ?? "missing")), line);
