@@ -74,9 +74,11 @@ function nextStretch({ replica }: ShardState, { changes }: Delta, cursor: Bytes,
   const rest = rangeAfter(replica.range, cursor);
   const tracked = rest && changes?.ranges.find((range) => intersect(range, rest) !== undefined);
   if (changes === undefined || rest === undefined || tracked === undefined) return { until: null };
-  if (cursor.length <= 1) return { until: null, maxRows: trackingTuning.sampledRows };
-  if (!contains(tracked, rest.from)) return { until: tracked.from };
   const { rows = 0, bytes = 0 } = replica.place ?? {};
+  const { sample } = trackingTuning;
+  if (cursor.length <= 1)
+    return { until: null, maxRows: Math.min(sample.maxRows, 1 + Math.floor(rows * sample.share)) };
+  if (!contains(tracked, rest.from)) return { until: tracked.from };
   const count = Math.max(1, Math.min(changes.rowsPerRequest, Math.ceil((maxBytes * rows) / Math.max(1, bytes))));
   const positions = nextChanged(changes, rest, count).filter((position) => contains(tracked, position));
   if (positions.length === count) return { positions, until: positions.at(-1) ?? null };

@@ -32,5 +32,5 @@ export const trackingTuning = {
   /** Changed rows in one request. The number follows the source's latency, because each may be a disk read. */
   requests: { minRows: 16, maxRows: 512, timeoutShare: 0.25 },
   /** The first rows are compared even if they are unchanged, which reveals a store that is damaged throughout. */
-  sampledRows: 8,
+  sample: { maxRows: 8, share: 1 / 32 },
 } as const;

@@ -76,6 +76,9 @@ describe("simulation of many seeds", function () {
     "phantomBeforeCommit",
     "tenantLeak",
     "tornRestore",
+    "deletedRowReturns",
+    "catchUpSkipsChange",
+    "staleIndexEntryKept",
     ...interactions.map(({ name }) => name),
   ]);
 });

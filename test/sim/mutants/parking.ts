@@ -12,6 +12,7 @@ export const parking: readonly Mutant[] = [
     name: "deletedRowReturns",
     what: "a copy over parked rows keeps those that the source no longer has",
     features: ["park"],
+    seconds: 6,
     tamper: onEffects("shard/", (effect, { message }) => {
       if (effect.kind !== "commit" || !isChunk(message)) return effect;
       return { ...effect, writes: effect.writes.filter(({ key, value }) => value !== undefined || !isRowKey(key)) };
@@ -21,6 +22,7 @@ export const parking: readonly Mutant[] = [
     name: "catchUpSkipsChange",
     what: "a catch-up misses the changes of every other record",
     features: ["park"],
+    seconds: 6,
     tamper: onEffects(
       "shard/",
       replied((body) => (body.history instanceof Uint8Array ? { history: withoutSome(body.history) } : body)),
@@ -30,6 +32,7 @@ export const parking: readonly Mutant[] = [
     name: "staleIndexEntryKept",
     what: "a copy over parked rows keeps the index entries of the rows that it replaces",
     features: ["park", "index"],
+    seconds: 6,
     tamper: onEffects("shard/", (effect, { message }) => {
       if (effect.kind !== "commit" || !isChunk(message)) return effect;
       const [keyspace] = indexesRange(0).from;
