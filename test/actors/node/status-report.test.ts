@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { createSessions } from "../../../actors/leader/sessions.js";
 import { beat, onBeatAnswer } from "../../../actors/node/heartbeat.js";
+import { createParking } from "../../../actors/node/parking.js";
 import type { NodeState } from "../../../actors/node/state.js";
 import { createSharedState } from "../../../actors/shard/shared-state.js";
 import { defaultTiming, limits } from "../../../src/config/limits.js";
@@ -13,6 +14,7 @@ import { createTail } from "../../../src/ledger/tail.js";
 import { createCapacityMeter } from "../../../src/load/capacity.js";
 import { decodeHeartbeat, type ReplicaStatus } from "../../../src/protocol/control.js";
 import { must } from "../../results.js";
+import { SimStore } from "../../sim/store.js";
 
 const partition = 1;
 const context = { nowMs: 0, wallMs: 0, random: seededRandom(1) };
@@ -27,19 +29,17 @@ function nodeWith(replicas: number, indexes: ReplicaStatus["indexes"]): NodeStat
     shared.statuses.set(fragment, { fragment, state: "following", sparse: false, ...counts, indexes });
   }
   const tickets = countingTickets();
+  const store = new SimStore("s");
   const tail = createTail({ partition, tickets });
   const read = tail.start().find((effect) => effect.kind === "readLog");
   assert.ok(read?.kind === "readLog");
   tail.on({ kind: "logRead", ticket: read.ticket, outcome: { kind: "none" } });
   return {
     config: { id: "n1", zone: "z", weight: 1, incarnation: "i", storeId: "s", bootCount: 1, timing: defaultTiming },
-    partitions: [
-      undefined,
-      { tail, stored: new StoredView({ get: () => undefined }, partition), reportAll: true, unreported: new Set() },
-    ],
-    ...{ shared, tickets, beats: new Map(), pauses: new Map(), parking: { ranges: [] }, leaving: false },
+    partitions: [undefined, { tail, stored: new StoredView(store, partition), reportAll: true, unreported: new Set() }],
+    ...{ shared, tickets, beats: new Map(), pauses: new Map(), parking: createParking(store), leaving: false },
     activeAtMs: 0,
-    ...{ wiring: { store: {} }, power: createCapacityMeter(undefined), recentSamples: new RecentSamples() },
+    ...{ wiring: { store }, power: createCapacityMeter(undefined), recentSamples: new RecentSamples() },
   } as unknown as NodeState;
 }
 
