@@ -58,6 +58,8 @@ class PageSearch {
   /** The contents of the last cached leaf, as an estimate for uncached ones. */
   private leafEntries = 0;
   private leafBytes = 0;
+  /** The same for the number of leaves below a branch. */
+  private branchLeaves = 0;
   private skipped = 0;
 
   constructor(
@@ -90,7 +92,8 @@ class PageSearch {
   /** Like the methods that it calls, returns whether the span continues. */
   private subtree(span: StoreSpan, number: number, height: number): boolean {
     const page = this.page(number, height);
-    if (page === undefined) return height === 0 && this.uncachedLeaf();
+    if (page === undefined) return height <= 1 && this.uncachedLeaves(height === 0 ? 1 : this.branchLeaves);
+    if (height === 1) this.branchLeaves = nodeCount(page);
     return height === 0 ? this.leaf(span, page) : this.branch(span, page, height);
   }
 
@@ -123,11 +126,11 @@ class PageSearch {
     return reverse ? start === 0 : end === nodeCount(page);
   }
 
-  private uncachedLeaf(): boolean {
+  private uncachedLeaves(leaves: number): boolean {
     if (this.leafEntries === 0) return false;
     // Expect as many replaced entries again, so that a long stretch of them is loaded in a few rounds.
-    this.skipped -= this.leafEntries;
-    return this.skipped >= 0 || this.count(this.leafEntries, this.leafBytes);
+    this.skipped -= leaves * this.leafEntries;
+    return this.skipped >= 0 || this.count(leaves * this.leafEntries, leaves * this.leafBytes);
   }
 
   private count(entries: number, bytes: number): boolean {

@@ -7,12 +7,15 @@ import { syncBuiltinESMExports } from "node:module";
 import { fileURLToPath } from "node:url";
 import { IoBudget } from "../../../cluster/store/io.js";
 import { type NodeStore, openStore } from "../../../cluster/store/store.js";
+import { spanOf } from "../../../src/fragment/store.js";
+import { joinBytes } from "../../../src/kernel/bytes.js";
 import type { StoreRead } from "../../../src/kernel/effect.js";
 import { type Random, seededRandom } from "../../../src/kernel/random.js";
 import { must } from "../../results.js";
 import { asJob, contentsOf, durably, eventually, evict, keyOf, rowsOf } from "./compaction-support.js";
 
 const rows = 12_000;
+const longKeys = 2400;
 const majorFaults = (): number => Number(readFileSync("/proc/thread-self/stat", "utf8").split(") ")[1]?.split(" ")[9]);
 
 /** The count includes the program's own pages, of which a few may be uncached. */
@@ -63,6 +66,12 @@ describe("uncached store reads", () => {
       first,
       rowsOf(0x10, rows, 600).map((row, n) => (n % 50 === 0 ? { ...row, value: large } : row)),
     );
+    // Few long keys fit in a branch.
+    const padded = rowsOf(0x11, longKeys, 1000).map((row) => ({
+      ...row,
+      key: joinBytes(row.key, new Uint8Array(100)),
+    }));
+    await durably(first, padded);
     await first.close(true);
   });
   beforeEach(async () => {
@@ -90,9 +99,15 @@ describe("uncached store reads", () => {
     assert.ok(majorFaults() - before > 25);
   });
 
+  it("are loaded completely if a span crosses many uncached branches", async () => {
+    const read = spanOf({ from: keyOf(0x11, 0), to: keyOf(0x12, 0) }, longKeys);
+    await prefetch([read]);
+    assert.ok(store.store.isCached?.(read));
+  });
+
   it("are loaded ahead of a job, within the background budget", async () => {
     const [before, budget] = [majorFaults(), IoBudget.of()];
-    assert.equal((await asJob(dir, contentsOf, budget)).length, rows);
+    assert.equal((await asJob(dir, contentsOf, budget)).length, rows + longKeys);
     assertNoFaultsSince(before);
     assert.ok(budget.reads > 50);
   });
