@@ -12,10 +12,11 @@ const deviations = 2;
 /** Minimum load worth a transfer, as a fraction of that of the source's average replica. */
 const minReliefShare = 0.1;
 
-/** Whether the node exceeds the mean by more than `noiseShare`, and by more than random arrivals would explain. */
-export function isClearlyAbove(model: LoadModel, node: number, mean: number): boolean {
+/** Whether the node is not idle, and exceeds the mean by more than `margin` and than random arrivals would explain. */
+export function isClearlyAbove(model: LoadModel, node: number, mean: number, margin: number = noiseShare): boolean {
   const arrivals = (deviations * Math.sqrt((model.now[node] ?? 0) / measuredSeconds)) / capacityOf(model, node);
-  return utilization(model, node) - mean > Math.max(noiseShare, model.input.isMeasured === true ? arrivals : 0);
+  const own = utilization(model, node);
+  return own > noiseShare && own - mean > Math.max(margin, model.input.isMeasured === true ? arrivals : 0);
 }
 
 /** The current load that the transfer takes off its source; 0 if that is negligible. */

@@ -93,7 +93,8 @@ interface Goal extends Required<ReactiveRules> {
 function relieve(builder: PlanBuilder, node: number, goal: Goal): void {
   const { model } = builder;
   for (let done = 0; done < transfersPerNode && utilization(model, node) > goal.target; done++) {
-    const option = isClearlyAbove(model, node, goal.mean) ? choose(builder, node, goal) : undefined;
+    // An imbalance beyond the thresholds counts even at low load, because it grows with the load.
+    const option = isClearlyAbove(model, node, goal.mean, 0) ? choose(builder, node, goal) : undefined;
     if (option === undefined) return;
     transferLoad(builder, goal.usesForecast ? withFastestStrategy(builder, option) : option, goal.mean);
   }
