@@ -80,11 +80,12 @@ export function publishTotal(state: ForecasterState, context: Context): Effects 
   const each = horizonMs === undefined ? defaultSlots : Math.max(1, Math.round(horizonMs / horizonSteps / eachMs));
   const slotMs = each * eachMs;
   const { said, running } = total;
-  const known = said?.slotMs === slotMs ? publishWithHistory(state, context, said) : none;
+  const known = publishWithHistory(state, context, said?.slotMs === slotMs ? said : undefined);
   const peaks = peaksOf(total.means, each, horizons[long]?.historySlots ?? 0);
   const origin = peaks.first + peaks.values.length - 1;
   const isPublished = said?.slotMs === slotMs && said.origin >= origin;
-  const isRunning = running?.slotMs === slotMs && running.origin >= origin;
+  // If every step replaced the running fit, a slow worker would never deliver one.
+  const isRunning = running?.slotMs === slotMs && running.origin > origin - horizonSteps;
   if (isPublished || isRunning || peaks.values.length < minSlots) return known;
   const ticket = tickets.next();
   const special = specialDaysOf(state, slotMs);
@@ -163,11 +164,18 @@ export function onTotalFitted(
   return publishWithHistory(state, context, total.said);
 }
 
-function publishWithHistory(state: ForecasterState, context: Context, total: TotalNews): Effects {
-  return publish(state, context, { total: { ...total, history: totalHistoryOf(state) } });
+/** Autoscaling needs only the history, which therefore does not wait for a fit. */
+function publishWithHistory(state: ForecasterState, context: Context, total: TotalNews | undefined): Effects {
+  const history = totalHistoryOf(state);
+  if (total !== undefined) return publish(state, context, { total: { ...total, history } });
+  return history === undefined ? none : publish(state, context, { totalHistory: history });
 }
 
-function publish(state: ForecasterState, context: Context, content: Pick<ForecastNews, "total" | "day">): Effects {
+function publish(
+  state: ForecasterState,
+  context: Context,
+  content: Pick<ForecastNews, "total" | "totalHistory" | "day">,
+): Effects {
   const news: ForecastNews = {
     forecaster: stateNews(state, context),
     slotMs: state.horizons.map(({ slotMs }) => slotMs),

@@ -15,6 +15,7 @@ import { isName } from "../names/subjects.js";
 import type { ForecasterAlive, ForecastNews, ForecastQuery, RecordNews, SeriesNews, TotalNews } from "./forecast.js";
 
 export function encodeNews({ total, day, curves, ...news }: ForecastNews): unknown {
+  const history = total?.history ?? news.totalHistory;
   const daysAhead = news.series.flatMap(({ dayAhead }, series) =>
     dayAhead === undefined ? [] : [dayAheadNews.cells({ ...dayAhead, series, loads: bytesOf(dayAhead.loads) })],
   );
@@ -26,7 +27,7 @@ export function encodeNews({ total, day, curves, ...news }: ForecastNews): unkno
     // Earlier versions reject a longer list for the total.
     ...(total?.guess === undefined ? {} : { totalGuess: total.guess }),
     ...(total?.peak === undefined ? {} : { totalPeak: total.peak }),
-    ...(total?.history === undefined ? {} : { totalHistory: historyWire(total.history) }),
+    ...(history === undefined ? {} : { totalHistory: historyWire(history) }),
     ...(day === undefined
       ? {}
       : { day: dayNews.cells({ ...day, loads: bytesOf(day.loads), nodes: bytesOf(day.nodes) }) }),
@@ -193,7 +194,9 @@ const newsSchema = z
       ...(peak === undefined ? {} : { peak }),
       ...(history && { history }),
     };
-    return news.total === undefined ? news : { ...news, total: { ...news.total, ...added } };
+    return news.total === undefined
+      ? { ...news, ...(history && { totalHistory: history }) }
+      : { ...news, total: { ...news.total, ...added } };
   });
 const aliveSchema = z.object({ id: name, incarnation: word, leaving: z.boolean() });
 const querySchema = z.object({

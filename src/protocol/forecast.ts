@@ -91,6 +91,8 @@ export interface ForecastNews {
   readonly series: readonly SeriesNews[];
   /** Ignored by earlier versions. */
   readonly total?: TotalNews | undefined;
+  /** The history of the total load while there is no `total` to carry it. */
+  readonly totalHistory?: TotalHistory | undefined;
   readonly day?: DayNews | undefined;
   /** The history of the forecaster's series, sent occasionally. Ignored by earlier versions. */
   readonly curves?: LoadCurves | undefined;

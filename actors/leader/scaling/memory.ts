@@ -16,7 +16,7 @@ export interface ScalingAnswer {
 /** Soft state of autoscaling, reset in each term. */
 export interface ScalingMemory {
   term: number;
-  total: TotalNews | undefined;
+  total: Partial<TotalNews> | undefined;
   nextAtMs: number;
   /** When the target node count is next recomputed, regardless of load. */
   recomputeAtMs: number;

@@ -119,12 +119,13 @@ function fillMs({ nodes, before, policy }: Inputs, moves: ClusterView["pastMoves
   return measuredFillTime(moves, sum("copies"), sum("bytes"), before.nodes + 1, policy).moveMs;
 }
 
-function holdReason({ state, before, policy, context }: Inputs): string | undefined {
-  const { history, guess } = state.scaling.total ?? {};
+function holdReason({ state, view, before, policy, context }: Inputs): string | undefined {
+  const { history, guess, steps } = state.scaling.total ?? {};
   if (before.awaitedMs > 0) return "requested nodes have not joined";
   if (history === undefined) return "there is no load history";
   const age = context.wallMs / history.slotMs - endOf(history);
   if (age > policy.staleSlots + 1) return `the load history ended ${formatDuration(age * history.slotMs)} ago`;
   if (age < -1) return "the load history is dated in the future: clocks differ";
+  if (view.calendar !== undefined && steps === undefined) return "the special days have not been forecast yet";
   return guess === "specialDay" ? "a special day has no earlier one of its kind" : undefined;
 }

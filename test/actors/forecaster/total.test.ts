@@ -68,6 +68,20 @@ describe("the total of all series", () => {
     assert.deepEqual(new Set(after.expected), new Set([Number.NaN, 500]));
   });
 
+  it("has its history published before the first fit", () => {
+    const ensemble = new Ensemble().begin("f1");
+    const heard = listen(ensemble);
+    const publish = ensemble.publish;
+    let load: number | undefined;
+    ensemble.publish = (subject, body) => {
+      const news = decodeNews(body);
+      if (news.ok) load = news.value.totalHistory?.loads.at(-1) ?? load;
+      publish(subject, body);
+    };
+    ensemble.live(80, () => ({ "0/shop": 100 }));
+    assert.deepEqual([load, heard], [100, []]);
+  });
+
   it("reads its history again if a stream stalled", () => {
     const ensemble = new Ensemble();
     ensemble.live(100, waves);
