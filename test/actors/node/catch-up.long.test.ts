@@ -144,8 +144,12 @@ describe("catching up", function () {
     cluster = new Resized(9000, { nodes: 3, replicas: 1, fragments: 2 });
     const [first, second] = [cluster.fragment("t", 0), cluster.fragment("t", 1)];
     const node = first.primary;
-    cluster.measure(() => cluster.admin("move", { table: "t", fragment: second.id, to: node }));
-    cluster.measure(() => cluster.admin("move", { table: "t", fragment: first.id, to: second.primary }));
+    // The moves run together, because a node that is left empty gets its fragment back.
+    cluster.measure(() => {
+      cluster.admin("move", { table: "t", fragment: second.id, to: node });
+      cluster.admin("move", { table: "t", fragment: first.id, to: second.primary });
+    });
+    assert.equal(cluster.fragment("t", 1).primary, node);
     cluster.query("delete", { key: keyOf(1) });
     cluster.pass(30_000);
     const staysParked = (below: number): boolean => {
