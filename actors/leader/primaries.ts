@@ -189,8 +189,11 @@ function refill({ sessions }: LeaderState, draft: Draft, { replaced }: Returns):
 export function balance(state: LeaderState, draft: Draft, context: Context): void {
   const { moves } = state;
   const { nowMs } = context;
-  for (const { id, incarnation } of state.tail.view.nodes.values())
-    if (draft.view.nodes.get(id)?.incarnation !== incarnation) moves.restartedMs.set(id, context.wallMs);
+  for (const before of state.tail.view.nodes.values()) {
+    const node = draft.view.nodes.get(before.id);
+    if (node?.state === "up" && (before.state === "down" || before.incarnation !== node.incarnation))
+      moves.returnedMs.set(node.id, context.wallMs);
+  }
   const waiting = moves.shifts.flatMap(({ id, epoch, to }) => {
     const fragment = draft.view.fragments.get(id);
     return fragment?.epoch === epoch && mayHandOver(state, draft, fragment, to, nowMs) ? { fragment, to } : [];
@@ -212,7 +215,7 @@ function planShifts(state: LeaderState, draft: Draft, { nowMs, wallMs }: Context
   const { consolidation, horizonMs, prices } = policyOf(view);
   const hasResized = !consolidation.act && isSettling(state.moves, view, wallMs, horizonMs, "primaries");
   const isForAll = hasResized || balancesByCount(state, view, wallMs);
-  // A new or restarted node gets its share even while the planner places primaries by load.
+  // A new or returning node gets its share even while the planner places primaries by load.
   const filling = fillingNodes(state.moves, view, wallMs, "primaries");
   if (!isForAll && (filling.size === 0 || consolidation.act)) return [];
   const movable = (fragment: FragmentView, to: NodeId): boolean => mayHandOver(state, draft, fragment, to, nowMs);

@@ -38,7 +38,7 @@ export class MovesMemory {
   readonly formerlyOn = new Map<NodeId, Map<FragmentId, NodeId>>();
   /** When a join last moved a replica to each node, on the wall clock. */
   readonly filledMs = new Map<NodeId, number>();
-  readonly restartedMs = new Map<NodeId, number>();
+  readonly returnedMs = new Map<NodeId, number>();
   lastEndedMove = 0;
   readonly warming = new Map<FragmentId, Warming>();
   /** Warming requests that are sent at the end of the step. */

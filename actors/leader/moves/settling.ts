@@ -27,14 +27,14 @@ function movesSince({ moves, pastMoves }: ClusterView, sinceMs: number): Move[] 
  * planner takes some away.
  */
 export function fillingNodes(
-  { filledMs, restartedMs }: MovesMemory,
+  { filledMs, returnedMs }: MovesMemory,
   view: ClusterView,
   wallMs: number,
   what: Balanced,
 ): ReadonlySet<NodeId> {
   const filling = new Set<NodeId>();
-  // A restarted node has kept its replicas, but may have lost its primaries.
-  for (const times of what === "primaries" ? [filledMs, restartedMs] : [filledMs])
+  // A node that was down has kept its replicas, but may have lost its primaries.
+  for (const times of what === "primaries" ? [filledMs, returnedMs] : [filledMs])
     for (const [node, atMs] of times)
       if (wallMs - atMs < moveTuning.settlingMs) filling.add(node);
       else times.delete(node);

@@ -104,3 +104,18 @@ describe("primaries after a restart of all nodes", () => {
     assert.deepEqual(restart(3000).counts, [5, 5, 5]);
   });
 });
+
+describe("a node that lost its lease after moves of the planner", () => {
+  it("gets its share of primaries back", () => {
+    const { sim, run, primaries } = cluster(3, { roundMs: 500 });
+    run(8, { work: 100, first: { work: 300, bottleneck: "cpu" } });
+    run(32, { work: 1 });
+    assert.ok(sim.view().pastMoves.some(({ cause }) => cause === "plan"));
+    const node = sim.nodes.get("n3") ?? assert.fail("no node");
+    node.mute = true;
+    sim.until("the failover", () => primaries("n3") === 0);
+    node.mute = false;
+    run(8, { work: 1 });
+    assert.equal(primaries("n3"), 5);
+  });
+});
