@@ -21,7 +21,7 @@ export interface StorageFloor {
   /** The fewest nodes whose disks hold the data at that time. */
   nodesAt(aheadMs: number): number;
   readonly why: string;
-  /** Limits a scale-in that would start now. It never exceeds the present count. */
+  /** Limits a scale-in that would start now. It is no reason to add nodes. */
   readonly keep: { readonly nodes: number; readonly why: string };
 }
 
@@ -35,13 +35,17 @@ export function storageFloor(state: LeaderState, view: ClusterView, context: Con
   const forCache = nodesForWorkingSet(cachesOf(state, staying), dataBytes);
   const spaces = staying.flatMap((id) => state.sessions.get(id)?.space ?? []);
   const isMeasured = spaces.some(({ isSettled, expansion }) => isSettled || expansion !== undefined);
+  const why = `the disks must hold ${sizeText(dataBytes)}${perDay > 0 ? `, growing by ${sizeText(perDay)} a day` : ""}`;
+  const forGrowth = forecast.nodesIn(storageTuning.scaleInLastsMs);
+  const keep =
+    forGrowth >= forCache
+      ? { nodes: forGrowth, why }
+      : { nodes: forCache, why: "the working set may not fit in the memory of fewer nodes" };
   return {
     nodesAt: (aheadMs) => forecast.nodesIn(aheadMs),
-    why: `the disks must hold ${sizeText(dataBytes)}${perDay > 0 ? `, growing by ${sizeText(perDay)} a day` : ""}`,
+    why,
     keep:
-      sizes.areComplete && isMeasured
-        ? { nodes: forCache, why: "the working set may not fit in the memory of fewer nodes" }
-        : { nodes: staying.length, why: "the size of some fragments is unknown" },
+      sizes.areComplete && isMeasured ? keep : { nodes: staying.length, why: "the size of some fragments is unknown" },
   };
 }
 

@@ -22,7 +22,7 @@ export type NodeSpace = Readonly<z.output<typeof nodeSpaceSchema>>;
 export interface TrackedSpace extends NodeSpace {
   /** Disk space per byte of rows, when it could last be measured. */
   readonly expansion: number | undefined;
-  /** A measurement that a later one must confirm, because deleted rows leave the counts before they leave the file. */
+  /** A measurement that a later one must confirm, because the row counts change before the file does. */
   readonly unconfirmed?: { readonly expansion: number; readonly atMs: number };
   readonly readRate: { readonly perSecond: number; readonly reads: number; readonly atMs: number };
 }
@@ -48,10 +48,11 @@ function expansionOf(
   if (!report.isSettled || rowBytes < storageTuning.measurableShare * report.totalBytes)
     return { expansion: before?.expansion };
   const now = { expansion: report.usedBytes / rowBytes, atMs };
-  const { expansion = now.expansion, unconfirmed = now } = before ?? {};
-  return atMs - unconfirmed.atMs < storageTuning.confirmExpansionMs
-    ? { expansion, unconfirmed }
-    : { expansion: Math.min(unconfirmed.expansion, now.expansion), unconfirmed: now };
+  if (before === undefined) return { expansion: now.expansion, unconfirmed: now };
+  const { expansion, unconfirmed = now } = before;
+  if (atMs - unconfirmed.atMs < storageTuning.confirmExpansionMs) return { expansion, unconfirmed };
+  const isConfirmed = Math.abs(now.expansion - unconfirmed.expansion) <= storageTuning.confirmShare * now.expansion;
+  return { expansion: isConfirmed ? now.expansion : expansion, unconfirmed: now };
 }
 
 export interface VolumeSize {

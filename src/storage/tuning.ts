@@ -23,11 +23,14 @@ export const storageTuning = {
   maxLead: 0.15,
   /** A scale-in leaves room for this multiple of the data, so that the node count does not oscillate. */
   scaleInMargin: 1.05,
+  /** No scale-in starts that growth would undo within this time. */
+  scaleInLastsMs: dayMs / 4,
   /** Disk space per byte of rows, until a node's rows take `measurableShare` of its disk. */
   assumedExpansion: 1.3,
   measurableShare: 0.001,
-  /** Longer than a store buffers its commits. */
+  /** Two measurements must be further apart than a store buffers its commits, and agree within this share. */
   confirmExpansionMs: 3000,
+  confirmShare: 0.05,
   /** Sizes are recorded whenever they have changed by this share of all disk space, and otherwise at these intervals. */
   sampleShare: 0.005,
   minSampleMs: 300_000,

@@ -53,7 +53,10 @@ class GrowingCluster extends SimulatedCluster {
   growTo(rows: number): void {
     while (this.rows < rows) {
       this.ok("events", "put", { key: `k${this.rows++}`, doc });
+      const target = (): number => this.views()[0]?.scaling?.nodes ?? 0;
+      const before = target();
       this.step();
+      assert.ok(target() >= before, `a growing cluster scaled in at ${this.rows} rows`);
     }
   }
 

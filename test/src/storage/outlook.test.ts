@@ -103,6 +103,15 @@ describe("the storage outlook", () => {
     assert.deepEqual(expansions, [2, 2, 2, 2, 3]);
   });
 
+  it("does not take copied rows that have yet to reach the file for compression", () => {
+    let tracked = trackSpace(undefined, { ...space, rowBytes: 0 }, 0);
+    const expansions = [GiB, 60 * GiB, 60 * GiB].map((usedBytes, at) => {
+      tracked = trackSpace(tracked, { ...space, usedBytes }, 5000 * (at + 1));
+      return tracked.expansion;
+    });
+    assert.deepEqual(expansions, [undefined, undefined, 2]);
+  });
+
   it("asks for no nodes that would share the same file system", () => {
     const forecast = forecastOf({ volume: "shared", totalBytes: 220 * GiB });
     assert.ok(forecast.nodesIn(100 * dayMs) <= nodes.length);
