@@ -53,7 +53,7 @@ describe("chaos", () => {
     );
     assert.deepEqual(found.lost, []);
     assert.equal(found.receipts.lost + found.receipts.strange, 0);
-    assert.equal(ended.code, 0, ended.progress);
+    assert.equal(ended.code, 0, `${ended.progress}\n${ended.text}`);
     assert.equal(found.passed, true);
 
     const judged = await run("judge.js", [file]);
