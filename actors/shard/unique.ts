@@ -50,7 +50,7 @@ export function uniqueRule(state: ShardState, nowMs: number): RowRule | undefine
   const lost = defs.find(
     ({ id, enforced }) => enforced === true && (isSparse(replica) || !hasAllEntries(replica.indexes, id)),
   );
-  return (changes, rowAt) => {
+  const rule: RowRule = (changes, rowAt) => {
     for (const { position, document } of changes) {
       if (document === undefined || rowAt(position) !== document) continue;
       if (lost !== undefined) return beingBuilt(lost);
@@ -61,6 +61,10 @@ export function uniqueRule(state: ShardState, nowMs: number): RowRule | undefine
     }
     return undefined;
   };
+  rule.commit = (changes) => {
+    for (const { position, document } of changes) if (document !== undefined) check.note(position, document);
+  };
+  return rule;
 }
 
 /** The reads of checking some rows against `defs`. `rows` is called only if there is anything to check. */

@@ -13,11 +13,13 @@ import type { RowTime } from "./step.js";
 import type { Store } from "./store.js";
 import type { RequestWindow } from "./window.js";
 
-/** Checks constraints across rows. `rowAt` returns a row as of the batch plus these changes. */
-export type RowRule = (
-  changes: readonly RowChange[],
-  rowAt: (position: Position) => Bytes | undefined,
-) => Fault | undefined;
+/** Constraints across rows. */
+export interface RowRule {
+  /** `rowAt` returns a row as of the batch plus these changes. */
+  (changes: readonly RowChange[], rowAt: (position: Position) => Bytes | undefined): Fault | undefined;
+  /** Makes later checks of the batch see changes that were checked earlier, when their transaction was prepared. */
+  commit(changes: readonly RowChange[]): void;
+}
 
 export interface BatchOptions {
   readonly format: RecordFormat;

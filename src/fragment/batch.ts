@@ -256,6 +256,7 @@ class RecordBatch implements Batch, ParticipantState {
     const first = this.changes.length;
     const updates = rows.map((change) => this.updateOf(change));
     for (const update of updates) this.append(update);
+    this.rule?.commit(rows);
     for (const { position, document } of entries)
       this.append(
         this.updateOf({ position, document, isLock: true }, phase.kind === "prepare" ? absentRow : undefined),

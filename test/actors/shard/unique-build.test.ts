@@ -4,6 +4,8 @@ import assert from "node:assert/strict";
 import { requiredClaimChanges } from "../../../src/query/claims.js";
 import type { Op } from "../../../src/query/exec.js";
 import type { IndexDef } from "../../../src/table/table.js";
+import { idOf } from "../../src/fragment/memory-fragment.js";
+import { outcomeOf } from "./phases.js";
 import { at, fragment, Node, servingAlone, write } from "./replica-world.js";
 
 const local: IndexDef = { id: 1, name: "by-mail", fields: [["mail"]], unique: "table" };
@@ -63,6 +65,21 @@ describe("shard: unique index builds", () => {
     n1.exec({ ...user("zoe", "x"), phase: { kind: "end", id, committed: true } });
     assert.equal(verdict(n1), "clash");
   });
+
+  for (const kind of ["write", "prepare"])
+    it(`reject a ${kind} of a value that a transaction commits in the same record`, () => {
+      const { n1 } = servingAlone();
+      build(n1, enforced);
+      const home = { table: "t", tableId: 1, position: at("zoe") };
+      const prepare = (id: string) => ({ phase: { kind: "prepare" as const, id, home, others: [] } });
+      n1.appendOutcomes.push("held");
+      n1.exec({ ...user("zoe", "x"), ...prepare(idOf(1)) });
+      n1.exec({ ...user("zoe", "x"), phase: { kind: "end", id: idOf(1), committed: true } });
+      const second = n1.exec({ ...user("ada", "x"), ...(kind === "prepare" && prepare(idOf(2))) });
+      n1.release();
+      assert.ok(n1.stores("zoe"));
+      assert.equal(outcomeOf(n1, second), "EXISTS");
+    });
 
   it("wait for a record in flight", () => {
     const { n1 } = servingAlone();
