@@ -19,10 +19,10 @@ describe("scale-in", function () {
   this.timeout(60_000);
 
   for (const season of ["spring", "autumn"] as const)
-    it(`stays within twice the budget around the ${season} change of the clocks, without a time zone`, () => {
+    it(`causes no overload around the ${season} change of the clocks, without a time zone`, () => {
       const { removed, overloaded } = scale(new Hourly(office(), undefined, mondays[season]), 33, 47);
       assert.ok(removed.length >= 8, `${removed}`);
-      assert.ok(overloaded.length <= 0.002 * 14 * 288, `${overloaded}`);
+      assert.deepEqual(overloaded, []);
     });
 
   it("leaves room for the earlier morning after the spring change, given the time zone", () => {
