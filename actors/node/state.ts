@@ -252,7 +252,7 @@ export interface VerifyRound {
   ticks: number;
   current: FragmentId | undefined;
   currentTicks: number;
-  /** Bytes that may still be compared. A large fragment makes this negative, which delays the next comparison. */
+  /** What has been saved for the next comparison. */
   budgetBytes: number;
   /** The tick from which the node counts as quiet. */
   quietFromTick: number;

@@ -1,7 +1,9 @@
 // Schedules background replica comparisons for this node's primaries, one at a time and within a byte rate.
+// - A comparison is charged in advance for what all replicas read, so a large one does not meet the cold cache of a
+//   node that has just started.
 // - A comparison is abandoned if its primary stops serving.
 // - A busy node waits for a quiet period, but at most one more interval. Its first comparison makes V8 recompile the
-//   write path, which takes all of a small CPU quota for many seconds.
+//   write path, which takes all of a small CPU quota for many seconds. So does a node with other background reads.
 
 import type { Effects } from "../../src/kernel/effect.js";
 import { isShortOfCpu, type Pressure } from "../../src/load/pressure.js";
@@ -13,7 +15,7 @@ import { nodeTuning } from "./tuning.js";
 export const verifyTimer = "verify";
 const { tickMs, firstMs, timeoutMs, minChargeBytes, busyShare, quietMs } = nodeTuning.comparisons;
 const MiB = 1024 * 1024;
-export const defaultVerifyRate: VerifyRate = { bytesPerSecond: 4 * MiB, everyMs: 3_600_000 };
+export const defaultVerifyRate: VerifyRate = { bytesPerSecond: MiB, everyMs: 3_600_000 };
 const timeoutTicks = timeoutMs / tickMs;
 
 const quietTicks = Math.ceil(quietMs / tickMs);
@@ -29,13 +31,12 @@ export function verifyTick(state: NodeState): Effects {
   round.ticks++;
   round.currentTicks++;
   const { pressure } = state.power.power;
-  if (pressure !== undefined && isBusy(pressure)) round.quietFromTick = round.ticks + quietTicks;
+  const readsInBackground = (pressure?.disk?.backgroundReadsPerSecond ?? 0) > 0;
+  if (readsInBackground || (pressure !== undefined && isBusy(pressure))) round.quietFromTick = round.ticks + quietTicks;
   const perTick = ((bytesPerSecond * tickMs) / 1000) * shareOf(pressure);
-  // Only debt carries over, so that a busy node does not spend what it saved while idle.
-  round.budgetBytes = Math.min(0, round.budgetBytes) + perTick;
   const digestTicks = digestTimeoutMs(state.shared.statuses.get(round.current ?? 0)?.bytes ?? 0) / tickMs;
   if (round.currentTicks >= timeoutTicks + digestTicks || !isLed(state, round.current)) round.current = undefined;
-  return [{ kind: "wake", name: verifyTimer, afterMs: tickMs }, ...verifyNext(state, everyMs)];
+  return [{ kind: "wake", name: verifyTimer, afterMs: tickMs }, ...verifyNext(state, everyMs, perTick)];
 }
 
 /** If a router or client is the bottleneck, the node has CPU to spare, but may share the machine with it. */
@@ -53,9 +54,9 @@ function isLed({ shared }: NodeState, fragment: FragmentId | undefined): boolean
   return fragment !== undefined && shared.statuses.get(fragment)?.state === "serving";
 }
 
-/** The fragment whose comparison is most overdue. */
-function verifyNext({ verifying: round, shared, shards }: NodeState, everyMs: number): Effects {
-  if (round.current !== undefined || round.budgetBytes <= 0) return [];
+/** Adds `earnedBytes` to the budget of the comparison that is most overdue, and starts it once that suffices. */
+function verifyNext({ verifying: round, shared, shards }: NodeState, everyMs: number, earnedBytes: number): Effects {
+  if (round.current !== undefined || earnedBytes === 0) return [];
   const everyTicks = Math.ceil(everyMs / tickMs);
   const latestDue = round.ticks < round.quietFromTick ? round.ticks - everyTicks : round.ticks;
   let next: { readonly fragment: FragmentId; readonly due: number; readonly bytes: number } | undefined;
@@ -70,9 +71,11 @@ function verifyNext({ verifying: round, shared, shards }: NodeState, everyMs: nu
   }
   const slot = next === undefined ? undefined : shards.get(next.fragment);
   if (next === undefined || slot === undefined) return [];
+  round.budgetBytes += earnedBytes;
+  if (round.budgetBytes < Math.max(minChargeBytes, next.bytes * (1 + slot.assignment.peers.length))) return [];
   round.current = next.fragment;
   round.currentTicks = 0;
-  round.budgetBytes -= Math.max(minChargeBytes, next.bytes);
+  round.budgetBytes = 0;
   round.dueTicks.set(next.fragment, round.ticks + everyTicks);
   return [{ kind: "tell", to: slot.actor, message: { kind: "verify" } }];
 }

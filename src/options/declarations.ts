@@ -220,7 +220,7 @@ const background = {
   },
   scrubRate: {
     type: types.whole(0, 10_000, "MiB/s"),
-    default: 4,
+    default: 1,
     help: "rate of background replica verification per node; 0 disables it",
   },
   compaction: {

@@ -5,21 +5,26 @@ import type { NodeState } from "../../../actors/node/state.js";
 import { createVerifyRound, onVerifyDone, verifyTick } from "../../../actors/node/verify.js";
 import { createSharedState } from "../../../actors/shard/shared-state.js";
 
-const idle = { cpuUsed: 0.01, saturatedMs: 0, shedQps: 0 };
+const idle = { cpuUsed: 0.01, saturatedMs: 0, shedQps: 0, disk: { backgroundReadsPerSecond: 0 } };
 const busy = { ...idle, cpuUsed: 0.1 };
 const saturated = { ...busy, saturatedMs: 1000 };
 const shedding = { ...idle, shedQps: 5000 };
+const scanning = { ...idle, disk: { backgroundReadsPerSecond: 900 } };
+const slot = { actor: "shard", assignment: { peers: ["n2", "n3"] } };
+
+type Phase = readonly [ticks: number, load: typeof idle];
+const comparisons = (...phases: readonly Phase[]): number[] => comparisonsOf(1000, phases);
 
 /** The number of comparisons started in each phase. A tick is 0.8 s; all fragments become due after a minute. */
-function comparisons(...phases: readonly (readonly [ticks: number, load: typeof idle])[]): number[] {
+function comparisonsOf(bytes: number, phases: readonly Phase[]): number[] {
   const fragments = Array.from({ length: 20 }, (_, fragment) => fragment);
   const pressure = { ...idle, cpuAvailable: 0.1 };
   const state = {
     config: {},
     power: { power: { pressure } },
     verifying: createVerifyRound(),
-    shards: new Map(fragments.map((fragment) => [fragment, { actor: "shard" }])),
-    shared: { statuses: new Map(fragments.map((fragment) => [fragment, { fragment, state: "serving", bytes: 1e5 }])) },
+    shards: new Map(fragments.map((fragment) => [fragment, slot])),
+    shared: { statuses: new Map(fragments.map((fragment) => [fragment, { fragment, state: "serving", bytes }])) },
   } as unknown as NodeState;
   return phases.map(([ticks, load]) => {
     Object.assign(pressure, load);
@@ -43,7 +48,7 @@ describe("background replica comparisons", () => {
       power: { power: {} },
       verifying: createVerifyRound(),
       scrub: createScrubRound(),
-      shards: new Map([[0, { actor: "shard" }]]),
+      shards: new Map([[0, slot]]),
       shared: { ...createSharedState(), statuses: new Map([[0, { fragment: 0, state: "serving", bytes: 0 }]]) },
     } as unknown as NodeState;
     const started = (): number[] =>
@@ -56,6 +61,15 @@ describe("background replica comparisons", () => {
     assert.deepEqual(started(), [1, 1]);
   });
 
+  it("save up for the bytes that all replicas will read", () => {
+    const phases = [75 + 295, 10, 3010].map((ticks): Phase => [ticks, idle]);
+    assert.deepEqual(comparisonsOf(80 * 2 ** 20, phases), [0, 1, 10]);
+  });
+
+  it("wait for other background reads", () => {
+    assert.deepEqual(comparisons([200, scanning], [37, idle], [10, idle]), [0, 0, 10]);
+  });
+
   it("wait until a busy node has been idle for a while", () => {
     assert.deepEqual(comparisons([75, idle], [125, busy], [37, idle], [10, idle]), [0, 0, 0, 10]);
   });
@@ -65,6 +79,6 @@ describe("background replica comparisons", () => {
   });
 
   it("run slowly on a node that stays busy for an hour, but not while it is saturated", () => {
-    assert.deepEqual(comparisons([4575, busy], [12, busy], [12, saturated]), [0, 3, 0]);
+    assert.deepEqual(comparisons([4575, busy], [48, busy], [48, saturated]), [0, 3, 0]);
   });
 });
