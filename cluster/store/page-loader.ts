@@ -14,6 +14,8 @@ import { tuning } from "./tuning.js";
 export interface LoadOptions extends SearchOptions {
   /** The reads are paced by the I/O budget. */
   readonly background?: boolean;
+  /** Background reads yield to these. They do not yield to a flush, whose writes may be their own. */
+  readonly isRequested?: boolean;
 }
 
 export class ReadError extends Error {}
@@ -60,11 +62,11 @@ export class PageLoader {
     for (let round = 0; round < tuning.load.maxRounds && !this.isClosed; round++) {
       const runs = this.file.missing(read, options);
       if (runs.length === 0) return;
-      await inLanes(runs, (run) => this.loadRun(run, options.background === true));
+      await inLanes(runs, (run) => this.loadRun(run, options));
     }
   }
 
-  private async loadRun(run: Run, background: boolean): Promise<void> {
+  private async loadRun(run: Run, { background, isRequested }: LoadOptions): Promise<void> {
     const { budget, backgroundReads, foregroundReads } = this.io;
     const startMs = performance.now();
     if (background && !this.isClosed) {
@@ -75,7 +77,7 @@ export class PageLoader {
     if (!this.reading.has(run.first))
       this.reading.set(run.first, (background ? backgroundReads : foregroundReads).time(this.readRun(run)));
     await this.reading.get(run.first);
-    if (!background) budget.contend(performance.now() - startMs);
+    if (isRequested) budget.contend(performance.now() - startMs);
   }
 
   private async readRun(run: Run): Promise<void> {

@@ -37,7 +37,7 @@ export class Prefetcher {
 
   async load(reads: readonly StoreRead[], background: boolean): Promise<void> {
     const parts = reads.flatMap((read) => this.storedParts(read));
-    await this.disk().loader.load(parts, { ...this.optionsFor(parts), background });
+    await this.disk().loader.load(parts, { ...this.optionsFor(parts), background, isRequested: !background });
   }
 
   /** Keeps the resident keyspaces cached while other pages enter the cache. */

@@ -6,10 +6,12 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";
 import { fileURLToPath } from "node:url";
 import { IoBudget } from "../../../cluster/store/io.js";
-import { type NodeStore, openStore } from "../../../cluster/store/store.js";
+import { type NodeStore, openStore, type Snapshot } from "../../../cluster/store/store.js";
+import { tuning } from "../../../cluster/store/tuning.js";
 import { spanOf } from "../../../src/fragment/store.js";
 import { joinBytes } from "../../../src/kernel/bytes.js";
 import type { StoreRead } from "../../../src/kernel/effect.js";
+import type { Fault } from "../../../src/kernel/fault.js";
 import { type Random, seededRandom } from "../../../src/kernel/random.js";
 import { must } from "../../results.js";
 import { asJob, contentsOf, durably, eventually, evict, keyOf, rowsOf } from "./compaction-support.js";
@@ -136,6 +138,22 @@ describe("uncached store reads", () => {
     await store.close(false);
     store = must(await openStore(dir, () => "id"));
     assert.equal(store.store.get(keyOf(0x10, 5001))?.length, 600);
+  });
+
+  it("slow background work for a request, but not for a flush", async () => {
+    const snapshot = await new Promise<Snapshot | Fault>((open) => store.snapshot(open));
+    assert.ok("budget" in snapshot);
+    snapshot.release();
+    const chargeMs = (): number => {
+      const budget = new IoBudget(snapshot.budget.slice());
+      const [first = 0, second = 0] = [1, 2].map(() => budget.reserve(tuning.background.bytesPerSecond, 0));
+      return Math.round(second - first);
+    };
+    const { diskReads } = io();
+    await durably(store, [{ key: keyOf(0x10, 3001), value: new Uint8Array(600) }]);
+    assert.deepEqual([io().diskReads > diskReads, chargeMs()], [true, 1000]);
+    await prefetch([keyOf(0x10, 7001)]);
+    assert.equal(chargeMs(), 4000);
   });
 
   it("do not block a flush, a range deletion, or a read past buffered deletions", async () => {
