@@ -18,6 +18,8 @@ export interface Foreshard extends Subject {
 
 const servers = 3;
 const deadlineMs = 60_000;
+/** In MiB/s. `pg_dump` has no limit either. */
+const unlimitedRate = "10000";
 
 export const openForeshard: Open<Foreshard> = async (cleanup, options, restore) => {
   const more = options.start.match(/\S+/g) ?? [];
@@ -53,7 +55,7 @@ export const openForeshard: Open<Foreshard> = async (cleanup, options, restore) 
       return Number((await client.table(tables.large).aggregate({ aggregates })).groups[0]?.sum);
     },
     buildIndex: () => index(indexed.later),
-    backUp: (folder) => cluster.command("backup", "--out", folder, "--tables", tables.large),
+    backUp: (folder) => cluster.command("backup", "--out", folder, "--tables", tables.large, "--rate", unlimitedRate),
     stop: () => cluster.stop(),
     loopFaults: async () => new Map((await nodePids()).map((pid) => [pid, mainThreadFaultsOf(pid)])),
     checkLeases: () => heartbeats.checkLeases(client),
