@@ -353,6 +353,7 @@ function stopShard(state: NodeState, fragment: FragmentId): Effects {
   state.shared.changed.delete(fragment);
   state.shared.retired.delete(fragment);
   state.shared.outvoted.delete(fragment);
+  state.shared.copySources.delete(fragment);
   unregisterShard(state, fragment);
   const why = fault("NOT_PRIMARY", `fragment ${fragment} is no longer on ${state.config.id}`);
   return [{ kind: "stop", id: slot.actor }, ...failPartsOf(state, fragment, why)];

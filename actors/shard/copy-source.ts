@@ -89,7 +89,7 @@ function serve(state: ShardState, session: CopySession): Effects {
 
 function awaitsDisk(state: ShardState, session: CopySession, waiting: WaitingRequest, cursor: Bytes): boolean {
   if (waiting.load !== undefined) return waiting.load === "running";
-  const plan = chunkPlan(state.wiring.store, state.replica, cursor, waiting.request);
+  const plan = chunkPlan(state.replica, cursor, waiting.request);
   const isLoading = startLoad(state, plan, inBackground, () => {
     waiting.load = "done";
     return serve(state, session);

@@ -6,13 +6,15 @@ import { coalesce } from "../../src/fragment/range.js";
 import type { Store } from "../../src/fragment/store.js";
 import type { StoreWrite } from "../../src/kernel/effect.js";
 import type { KeySorter } from "../../src/kernel/key-sorter.js";
-import type { FragmentId } from "../../src/names/subjects.js";
+import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import type { Position, PositionRange } from "../../src/table/table.js";
 import { ChangeHistory } from "../../src/tracking/change-history.js";
 
 export interface SharedCopyState {
   /** Rows that this process has read for copies, catch-ups and digests. */
   rowsRead: number;
+  /** The source of each copy that a local follower is receiving. */
+  readonly copySources: Map<FragmentId, NodeId>;
   history?: ChangeHistory;
   parked?: readonly ParkedRange[];
   /** Derived from `parked`, by table prefix. */

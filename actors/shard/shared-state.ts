@@ -41,6 +41,7 @@ export function createSharedState(): SharedState {
     scrubLimiter: new RateLimiter(),
     backlogs: new Map(),
     rowsRead: 0,
+    copySources: new Map(),
     soleReplicas: new Set(),
     outvoted: new Set(),
     indexRunSlices: 0,

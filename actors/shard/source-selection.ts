@@ -1,4 +1,5 @@
-// Selects the source of a copy: the complete replica whose host reports the lowest CPU use.
+// Selects the source of a copy among the complete replicas: the one that sends this node the fewest copies, so that
+// concurrent copies read different disks, and then the one whose host reports the lowest CPU use.
 // - The position request has epoch 0, so it fences no primary.
 // - Peers that time out are used only if there is no other source.
 // - CPU use is compared in tenths of a core. Ties go to followers, because the primary also handles writes.
@@ -39,13 +40,16 @@ export function onOffer(state: ShardState, search: SourceSearch, ticket: Ticket,
 
 /** The best source, or the next one for each failed attempt. Undefined if there is no live peer. */
 export function sourceAmong(
-  { assignment: { primary, livePeers } }: ShardState,
+  { assignment: { primary, livePeers }, wiring: { shared } }: ShardState,
   { offers }: SourceSearch,
   tries: number,
 ): NodeId | undefined {
   const holders = livePeers.filter((peer) => offers.has(peer));
   const sources = holders.length > 0 ? holders : livePeers;
   const cpuUse = (peer: NodeId): number => Math.round((offers.get(peer) ?? 0) * perCore);
-  const ranked = [...sources].sort((a, b) => cpuUse(a) - cpuUse(b) || Number(a === primary) - Number(b === primary));
+  const copies = (peer: NodeId): number => [...shared.copySources.values()].filter((source) => source === peer).length;
+  const ranked = sources.toSorted(
+    (a, b) => copies(a) - copies(b) || cpuUse(a) - cpuUse(b) || Number(a === primary) - Number(b === primary),
+  );
   return ranked[tries % Math.max(1, ranked.length)];
 }

@@ -80,6 +80,9 @@ export function publishStatus(state: ShardState): void {
   if (isUrgent(shared.statuses.get(config.fragment), status)) shared.urgent = true;
   if (state.checks.damage === undefined) shared.outvoted.delete(config.fragment);
   else shared.outvoted.add(config.fragment);
+  const source = state.mode.kind === "behind" ? state.mode.copy?.source : undefined;
+  if (source === undefined) shared.copySources.delete(config.fragment);
+  else shared.copySources.set(config.fragment, source);
   shared.statuses.set(config.fragment, status);
   shared.changed.add(config.fragment);
 }

@@ -2,7 +2,7 @@
 // A chunk is bounded in bytes and entries. A cursor is a keyspace byte followed by the last key read, without its prefix.
 
 import { afterBytes, type Bytes, emptyBytes, joinBytes } from "../kernel/bytes.js";
-import type { StoreClear, StoreSpan } from "../kernel/effect.js";
+import type { StoreClear } from "../kernel/effect.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
 import type { FragmentId } from "../names/subjects.js";
@@ -95,9 +95,8 @@ function boundedBytes(requested: number): number {
   return Math.min(Math.max(minChunkBytes, requested), maxPageBytes());
 }
 
-/** The reads of `readChunkAt`. */
+/** The reads of `readChunkAt`. Whether the rows end in this chunk is unknown, so the request window is included. */
 export function* chunkPlan(
-  store: Store,
   { fragment, prefix, range }: Replica,
   cursor: Bytes,
   { held, ...options }: ChunkOptions,
@@ -118,19 +117,9 @@ export function* chunkPlan(
         ? spanOf(keys, maxEntries, maxBytes)
         : spanOf(keys, maxEntries + maxFingerprints, maxBytes * (1 + comparedPerCopied));
     yield [rows];
-    if (held?.until || reachesLimit(store, rows)) return;
+    if (held?.until) return;
   }
   yield [spanOf(windowKeysAfter(fragment, isInWindow ? after : emptyBytes), maxEntries, maxBytes)];
-}
-
-function reachesLimit(store: Store, { from, to, maxEntries, maxBytes }: StoreSpan): boolean {
-  let entries = 0;
-  let bytes = 0;
-  walk(store, from, to, (entry, keyLength) => {
-    bytes += entry.length - keyLength;
-    return ++entries < maxEntries && bytes < maxBytes;
-  });
-  return entries >= maxEntries || bytes >= maxBytes;
 }
 
 export function readChunkAt(

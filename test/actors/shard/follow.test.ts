@@ -159,6 +159,16 @@ describe("shard: selecting the source of a copy", () => {
     assert.deepEqual(asked(n2), ["n1 copy"]);
   });
 
+  it("prefers a peer that sends it no other copy, and counts its own copy until it ends", () => {
+    const { n1, n2, n3 } = long();
+    n1.shared.cpuUse = 0.9;
+    n2.shared.copySources.set(999, "n3");
+    for (const peer of [n1, n3]) n2.letAnswer(peer);
+    assert.deepEqual([...n2.shared.copySources.values()], ["n3", "n1"]);
+    n2.letAnswer(n1);
+    assert.deepEqual([n2.lsn, [...n2.shared.copySources.values()]], [n1.lsn, ["n3"]]);
+  });
+
   it("prefers a follower if CPU use is similar", () => {
     const { n1, n2, n3 } = long();
     n3.shared.cpuUse = 0.42;
