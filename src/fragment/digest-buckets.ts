@@ -48,6 +48,8 @@ export class DigestBuckets implements DigestControl {
   private readonly pending = new Set<string>();
   /** The bounds of replicas, across which buckets are not merged. */
   private readonly bounds = new Set<string>();
+  /** The ends of replicas, by their starts. Elsewhere, as in parked rows after a restart, the bounds are not known. */
+  private readonly aligned = new Map<string, string>();
   /** Requests may arrive during a transaction, so they take effect in `applyRequests`. */
   private newBounds: string[] = [];
   private readonly distrusted: StoreClear[] = [];
@@ -81,6 +83,7 @@ export class DigestBuckets implements DigestControl {
   }
 
   align({ from, to }: StoreClear): void {
+    this.aligned.set(byteText(from), byteText(to));
     for (const bound of [byteText(from), byteText(to)]) {
       if (!this.bounds.has(bound)) this.newBounds.push(bound);
       this.bounds.add(bound);
@@ -217,12 +220,17 @@ export class DigestBuckets implements DigestControl {
   private mergeIfSmall(index: number): void {
     const [left, right] = [this.buckets[index - 1], this.bucketAt(index)];
     if (left?.digest === undefined || right.digest === undefined || this.bounds.has(right.from)) return;
-    if (this.fillOf(left.digest) + this.fillOf(right.digest) > minFill) return;
+    if (this.fillOf(left.digest) + this.fillOf(right.digest) > minFill || !this.isInsideReplica(right.from)) return;
     left.digest.add(right.digest);
     left.to = right.to;
     if (right.maxKey > left.maxKey) left.maxKey = right.maxKey;
     this.buckets.splice(index, 1);
     this.changed.add(left.from).add(right.from);
+  }
+
+  private isInsideReplica(key: string): boolean {
+    for (const [from, to] of this.aligned) if (from < key && key < to) return true;
+    return false;
   }
 
   /** A wrong digest that counts no rows is not stored, so no comparison would find it. */

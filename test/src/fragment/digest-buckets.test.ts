@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { allRows } from "../../../src/fragment/digest-buckets.js";
+import { allRows, DigestBuckets } from "../../../src/fragment/digest-buckets.js";
 import { rowKey } from "../../../src/fragment/layout.js";
-import { bucketKey, bucketsIn, rangeDigest } from "../../../src/fragment/range-digests.js";
+import { bucketKey, bucketRange, bucketsIn, rangeDigest } from "../../../src/fragment/range-digests.js";
 import type { StoreClear, StoreWrite } from "../../../src/kernel/effect.js";
 import { seededRandom } from "../../../src/kernel/random.js";
 import { testHash } from "../../hash.js";
@@ -92,6 +92,20 @@ describe("maintained range digests", () => {
     assert.ok(left > 0 && left < 120, `${left} rows`);
     settle(store);
     assert.equal(rowsRead(store, allRows), 0);
+  });
+
+  it("keep the bounds of parked rows in a new process, which has not been told of them", () => {
+    const { from, to } = bucketRange(allRows);
+    const buckets = new DigestBuckets(testHash, { rows: 100, bytes: 10_000 });
+    buckets.load(storeWith(rowsOf(3)).bare.range(from, to, false));
+    assert.ok(buckets.hasWork, "the gaps around the rows are unknown");
+    while (buckets.hasWork) {
+      buckets.nextScan()?.end();
+      assert.deepEqual(buckets.takeWrites(), []);
+    }
+    buckets.align(between(0, 200));
+    buckets.applyRequests();
+    assert.deepEqual([buckets.takeWrites(), buckets.hasWork], [[], false]);
   });
 
   it("divide as rows arrive, merge as they leave, and vanish with the last", () => {
