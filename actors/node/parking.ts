@@ -76,7 +76,9 @@ function parkedRangeOf(state: NodeState, view: ClusterView, replica: Replica): P
   const isWanted = isTracked || (supports(view, "parkedRows") && view.nodes.get(state.config.id)?.draining === true);
   if (!isWanted || retentionMs(state) === 0 || isShortOfSpace(state.wiring.store)) return undefined;
   const table = [...view.tables.keys()].find((id) => tablePrefix(partition, id) === replica.prefix);
-  if (table === undefined || (replica.rows === 0 && !replica.copying)) return undefined;
+  // An empty fragment is part of the layout too. If it did not return, a full one might be copied in its place.
+  const isUseful = replica.rows !== 0 || replica.copying || (isTracked && replica.lsn > 0);
+  if (table === undefined || !isUseful) return undefined;
   const parked = { partition, table, range: replica.range, parkedAtMs: state.parking.wallMs, bytes: replica.bytes };
   if (!isTracked) return parked;
   const { fragment } = replica;

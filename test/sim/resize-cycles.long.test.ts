@@ -20,6 +20,8 @@ const [kept, scaled] = [
   ["n4", "n5", "n6"],
 ];
 const keys = Array.from({ length: fragments }, (_, at) => `k${String(at).padStart(5, "0")}`);
+/** The other fragments stay empty. */
+const usedKeys = keys.filter((_, at) => at % 3 > 0);
 const settings: Partial<LeaderConfig> = { minWarmedBytes: 0, logMovePace: undefined };
 
 class ResizedCluster {
@@ -40,7 +42,7 @@ class ResizedCluster {
     for (const node of scaled) cluster.admin("drain", { node });
     cluster.onEffect = (host, effect) => this.observe(host, effect);
     cluster.createTable("t", keys.slice(1));
-    for (const key of keys) cluster.put("t", key, 0);
+    for (const key of usedKeys) cluster.put("t", key, 0);
     this.write(1);
   }
 
@@ -94,7 +96,7 @@ class ResizedCluster {
 
   private write(n: number): void {
     const { network, clock } = this.cluster.world;
-    const key = keys[(7 * n) % fragments] ?? "";
+    const key = usedKeys[(7 * n) % usedKeys.length] ?? "";
     network.ask("u0", subjects.query("t", "put"), { key, doc: { n } }, 10_000, (outcome) => {
       if (outcome.kind === "answer" && fieldsOf(outcome.body).fault === undefined) this.written.set(key, n);
       else this.failures.push(outcome);
