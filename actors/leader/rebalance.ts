@@ -10,7 +10,7 @@ import type { NodeId } from "../../src/names/subjects.js";
 import { drainTransfers } from "../../src/placement/drain.js";
 import type { FormerlyOn } from "../../src/placement/layout.js";
 import { type Counts, countOn, countsOf } from "../../src/placement/load.js";
-import { rebalance } from "../../src/placement/rebalance.js";
+import { rebalance, type Transfer } from "../../src/placement/rebalance.js";
 import type { Ring } from "../../src/ring/ring.js";
 import { isFull, lacksRoomFor } from "./capacity.js";
 import { DiskRoom, rowBytesOf } from "./disk-room.js";
@@ -122,7 +122,10 @@ function fillNodes(round: Round): void {
     formerlyOn,
     loadOf: loadsOf(state),
   });
-  for (const { fragment, from, to, held, share } of transfers) {
+  const isCold = ({ fragment, to }: Transfer): boolean => formerlyOn(to)?.has(fragment.id) !== true;
+  for (const transfer of transfers.sort((a, b) => Number(isCold(a)) - Number(isCold(b)))) {
+    const { fragment, from, to, held, share } = transfer;
+    if (isCold(transfer) && !mayCopyTo(round, to)) continue;
     if (budget.isBusy(from) || budget.isBusy(to)) continue;
     if (!isMovable(draft, fragment) || !room.fits(to, fragment, "planned", from)) continue;
     const why =
@@ -133,10 +136,10 @@ function fillNodes(round: Round): void {
   }
 }
 
-/** A full copy is too costly for a node that may be flapping, or whose share may be about to shrink. */
+/** A full copy is too costly for a node that may be flapping, or that may yet reach its share on parked rows. */
 function mayCopyTo({ state: { sessions, moves }, context: { nowMs } }: Round, node: NodeId): boolean {
   if (nowMs - (sessions.get(node)?.sinceMs ?? nowMs) < moveTuning.minUptimeMs) return false;
-  return moves.arrivals.isNew(node) || !moves.arrivals.areExpected(nowMs);
+  return moves.arrivals.isNew(node) || !(moves.arrivals.areExpected(nowMs) || moves.arrivals.areCatchingUp(nowMs));
 }
 
 /** Whether any replica is joining outside a move. */
@@ -164,7 +167,9 @@ interface MoveOptions {
 
 function begin({ state, draft, context, budget, formerlyOn }: Round, options: MoveOptions): void {
   const { fragment, from, to, cause, by, why } = options;
-  const isLight = formerlyOn(to)?.has(fragment.id) === true || (rowBytesOf(state, fragment) ?? tinyBytes) < tinyBytes;
+  const isParked = formerlyOn(to)?.has(fragment.id) === true;
+  if (isParked) state.moves.arrivals.catchUps.add(draft.view.nextMove);
+  const isLight = isParked || (rowBytesOf(state, fragment) ?? tinyBytes) < tinyBytes;
   budget.spend(from, to, isLight);
   if (isLight) state.moves.light.add(draft.view.nextMove);
   const move: Move = {

@@ -1,6 +1,7 @@
 // The nodes of one resize arrive, or are drained, some seconds apart. In between, fair shares are too large, and
 // reaching them would take full copies that the next node makes unnecessary. Those copies therefore wait briefly.
 // They do not wait if no node has parked rows, if the cluster is as large as it ever was, or for a node that is new.
+// They also wait for moves onto parked rows. Each parks rows on its source, which may allow another such move.
 
 import type { ClusterView } from "../../../src/ledger/view.js";
 import type { NodeId } from "../../../src/names/subjects.js";
@@ -9,6 +10,8 @@ import type { Sessions } from "../sessions.js";
 
 /** How long further nodes are expected after the last change. Shorter than `moveTuning.settlingMs`. */
 const arrivalMs = 15_000;
+/** Time for the sources of moves to report what they have parked. */
+const reportMs = 2000;
 
 export class Arrivals {
   private ring: Ring | undefined;
@@ -16,10 +19,15 @@ export class Arrivals {
   private changedMs = Number.NEGATIVE_INFINITY;
   private hadParkedRows = false;
   private readonly newNodes = new Set<NodeId>();
+  /** The running moves onto parked rows, and when there last was one. */
+  readonly catchUps = new Set<number>();
+  private caughtUpMs = Number.NEGATIVE_INFINITY;
 
   observe(ring: Ring, view: ClusterView, sessions: Sessions, nowMs: number): void {
     if (ring !== this.ring) [this.ring, this.changedMs, this.hadParkedRows] = [ring, nowMs, false];
     this.maxNodes = Math.max(this.maxNodes, view.nodes.size, view.scaling?.nodes ?? 0);
+    if (this.catchUps.size > 0) this.caughtUpMs = nowMs;
+    for (const move of this.catchUps) if (!view.moves.has(move)) this.catchUps.delete(move);
     for (const node of this.newNodes) if (!view.nodes.has(node)) this.newNodes.delete(node);
     for (const { id } of ring.nodes) {
       const hasParked = (sessions.get(id)?.parked?.length ?? 0) > 0;
@@ -32,6 +40,10 @@ export class Arrivals {
   /** Whether the node joined empty, and has parked nothing since. */
   isNew(node: NodeId): boolean {
     return this.newNodes.has(node);
+  }
+
+  areCatchingUp(nowMs: number): boolean {
+    return this.catchUps.size > 0 || nowMs - this.caughtUpMs < reportMs;
   }
 
   areExpected(nowMs: number): boolean {
