@@ -57,7 +57,7 @@ import type { Assignment, ShardConfig, ShardMessage, ShardState, ShardWiring } f
 import { incident, positionOf, publishStatus } from "./shard/status.js";
 import { createShardTickets } from "./shard/tickets.js";
 import { armTtlScan } from "./shard/ttl.js";
-import { onOwnDigest, wantComparison } from "./shard/verify.js";
+import { dropPairedRequest, onOwnDigest, wantComparison } from "./shard/verify.js";
 import { pump, takeWrite } from "./shard/write.js";
 
 /** Opens the stored replica. If there is none, creates an empty one from `prefix` and `range`. */
@@ -224,7 +224,7 @@ function onAssign(state: ShardState, assignment: Assignment, context: Context): 
   const { indexes, epoch } = state.assignment;
   const mayDiffer = assignment.indexes !== indexes || (epoch === 0 && state.replica.indexes.length > 0);
   const adjusted = mayDiffer ? adjustIndexes(state) : none;
-  return [...adjusted, ...applyRole(state, assignment, context)];
+  return [...adjusted, ...dropPairedRequest(state, assignment), ...applyRole(state, assignment, context)];
 }
 
 function applyRole(state: ShardState, assignment: Assignment, context: Context): Effects {

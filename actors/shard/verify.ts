@@ -17,7 +17,7 @@ import type { PositionRange } from "../../src/table/table.js";
 import type { Comparison, DigestSearch, PeerDigest } from "./check-runs.js";
 import { digestTimeoutMs } from "./digest.js";
 import { readPeerAnswer } from "./peer-answer.js";
-import type { ShardReport, ShardState } from "./state.js";
+import type { Assignment, ShardReport, ShardState } from "./state.js";
 import { incident, publishStatus } from "./status.js";
 import { cancel, wake } from "./timers.js";
 import { shardTuning } from "./tuning.js";
@@ -29,6 +29,13 @@ export function wantComparison(state: ShardState): Effects {
   if (state.mode.kind !== "serving") return [done(state)];
   if (state.checks.comparison === undefined) state.checks.wantVerify = true;
   return [];
+}
+
+/** Drops a waiting request when its move advances. It would otherwise make all replicas read their rows. */
+export function dropPairedRequest(state: ShardState, next: Assignment): Effects {
+  if (!state.checks.wantVerify || state.assignment.pair === undefined || next.pair !== undefined) return [];
+  state.checks.wantVerify = false;
+  return [done(state)];
 }
 
 /** Starts comparing replicas, once the primary has stored and applied its `verify` record. */

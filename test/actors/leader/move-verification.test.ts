@@ -1,7 +1,45 @@
 import assert from "node:assert/strict";
 import { createTable, Sim } from "./world.js";
 
+/** Drains the only replica's node. Its comparisons have no result. */
+function verifying() {
+  const sim = new Sim();
+  sim.startMember("c1");
+  const source = sim.startNode("n1");
+  sim.pass(3000);
+  assert.ok("done" in sim.admin(createTable("users", 1, 1)));
+  const destination = sim.startNode("n2");
+  const requests: number[] = [];
+  source.compare = ({ id }) => void requests.push(id);
+  sim.pass(1000);
+  assert.ok("done" in sim.admin({ kind: "drainNode", node: "n1", draining: true }));
+  sim.until("a comparison is requested", () => requests.length > 0);
+  return { sim, source, destination, requests };
+}
+
 describe("leader: verification of a drain's moves", () => {
+  it("requests no comparison while the destination is down, because all replicas would read their rows", () => {
+    const { sim, destination, requests } = verifying();
+    destination.mute = true;
+    sim.until("n2 is down", () => sim.view().nodes.get("n2")?.state === "down");
+    requests.length = 0;
+    sim.pass(1500);
+    assert.deepEqual([requests, sim.view().moves.size], [[], 1]);
+    destination.mute = false;
+    sim.until("the comparison is requested again", () => requests.length > 0);
+  });
+
+  it("does not repeat the request in its reply to the result", () => {
+    const { sim, source, requests } = verifying();
+    source.mute = true;
+    sim.pass(800);
+    source.odd.set(requests[0] ?? 0, { verified: { lsn: 199, agree: ["n1", "n2"], differ: [] } });
+    requests.length = 0;
+    source.mute = false;
+    sim.until("the move has ended", () => sim.view().pastMoves.length === 1);
+    assert.deepEqual(requests, []);
+  });
+
   it("compares digests once, before the handover, and removes the source on that proof", () => {
     const sim = new Sim();
     sim.startMember("c1");

@@ -75,6 +75,19 @@ describe("shard: comparing the source and destination of a move", () => {
     assert.deepEqual([n1.verified, rowsRead()], [{ lsn: n1.lsn, agree: ["n1", "n3"], differ: [] }, [0, 0, 0]]);
   });
 
+  it("drops a repeated request that is still waiting when the move advances", () => {
+    const { n1, compare, rowsRead } = moving(["n2", "n3"]);
+    compare();
+    n1.appendOutcomes.push("held");
+    n1.exec(put("a", 2));
+    n1.tell({ kind: "verify" });
+    const roles = { epoch: 1, primary: "n1", activatedLsn: 0, peers: ["n3"], livePeers: ["n3"] };
+    n1.tell({ kind: "assign", assignment: { ...roles, clusterVersion: protocolVersion } });
+    n1.release();
+    n1.digests();
+    assert.deepEqual(rowsRead(), [0, 0, 0]);
+  });
+
   it("rebuilds a wrong maintained digest, and replaces no replica for it", () => {
     const { n1, compare, rowsRead } = moving(["n1", "n3"]);
     const [row = assert.fail()] = n1.store.range(allRows.from, allRows.to, false);
