@@ -68,6 +68,8 @@ export class ResizeTrial {
     await restore(cluster.dataDir);
     await cluster.start();
     const [client, heartbeats] = [await cluster.client(cleanup), await Heartbeats.watch(cleanup, cluster)];
+    // Placement evens out the replicas of all tables together, so an empty table would leave the large one uneven.
+    await client.admin.dropTable(tables.cached);
     const load = await Clients.start(
       cleanup,
       { kind: "library", login: cluster.login, table: tables.large },
