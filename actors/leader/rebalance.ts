@@ -113,6 +113,7 @@ function fillNodes(round: Round): void {
     limit: moveTuning.plannedMoves,
     mayTake: (node) => state.sessions.get(node)?.hasFullReport === true && !isFull(state, node, 0),
     mayCopyTo: (node) => mayCopyTo(round, node),
+    isRestored: (node) => state.moves.arrivals.restored.has(node),
     hasRoom: (to, fragment, from) => room.fits(to, fragment, "planned", from),
     // A parked fragment is worth waiting for, for example while its primary changes.
     mayGive: (_, fragment) => view.moving.has(fragment.id) || isMovable(draft, fragment) || isParked(fragment),
@@ -168,8 +169,12 @@ interface MoveOptions {
 function begin({ state, draft, context, budget, formerlyOn }: Round, options: MoveOptions): void {
   const { fragment, from, to, cause, by, why } = options;
   const isParked = formerlyOn(to)?.has(fragment.id) === true;
-  if (isParked) state.moves.arrivals.catchUps.add(draft.view.nextMove);
-  const isLight = isParked || (rowBytesOf(state, fragment) ?? tinyBytes) < tinyBytes;
+  const isTiny = (rowBytesOf(state, fragment) ?? tinyBytes) < tinyBytes;
+  const isLight = isParked || isTiny;
+  const { catchUps, restored } = state.moves.arrivals;
+  if (isParked) catchUps.add(draft.view.nextMove);
+  if (!isLight) restored.delete(to);
+  else if (!isTiny && cause === "join") restored.add(to);
   budget.spend(from, to, isLight);
   if (isLight) state.moves.light.add(draft.view.nextMove);
   const move: Move = {

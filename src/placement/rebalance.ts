@@ -31,6 +31,8 @@ export interface TransferRules extends Pick<TransferGoal, "formerlyOn"> {
   readonly mayTake: (node: NodeId) => boolean;
   /** Whether the node may also take fragments of which it has no parked rows. Default: it may. */
   readonly mayCopyTo?: (node: NodeId) => boolean;
+  /** Whether the node has been refilled from parked rows alone. It then gets no full copy for a small shortfall. */
+  readonly isRestored?: (node: NodeId) => boolean;
   readonly hasRoom?: (to: NodeId, fragment: FragmentView, from: NodeId) => boolean;
   /** A fragment that is already moving may be included, but none of its transfers is returned. */
   readonly mayGive: (node: NodeId, fragment: FragmentView) => boolean;
@@ -44,6 +46,8 @@ export interface TransferRules extends Pick<TransferGoal, "formerlyOn"> {
 }
 
 const receiversAtOnce = 4;
+/** Splits raise the shares without adding data, so a restored node may stay at this fraction of its share. */
+const minRestoredShare = 0.8;
 
 /** Returns at most one transfer per fragment, those with the most work per byte first. Updates `counts`. */
 export function rebalance(view: ClusterView, counts: Counts, rules: TransferRules): Transfer[] {
@@ -83,7 +87,7 @@ class Planner {
     );
     if (receivers.every(isBusy) || donors.every(isBusy)) return [];
     const warm = this.ontoParked(receivers);
-    const cold = receivers.filter((node) => this.mayCopyTo(node));
+    const cold = receivers.filter((node) => this.isWorthCopying(node));
     // A chain starts at its donor, or a node in between could give repeatedly while the donor is busy.
     const startable = (steps: readonly Step[]): Step[] =>
       firstOfEach(steps).filter(({ isPassedOn }) => isPassedOn !== true);
@@ -105,7 +109,7 @@ class Planner {
   }
 
   passOn(): Step[] {
-    const receivers = [...this.bounds.keys()].filter((node) => this.mayCopyTo(node));
+    const receivers = [...this.bounds.keys()].filter((node) => this.isWorthCopying(node));
     return firstOfEach(planChains(this.layout, this.goalFor(receivers), this.rules.limit));
   }
 
@@ -147,6 +151,11 @@ class Planner {
       mayGive: (node, one) => this.mayGive(node, one),
       hasRoom: this.rules.hasRoom && ((step) => this.hasRoom(step)),
     };
+  }
+
+  private isWorthCopying(node: NodeId): boolean {
+    const isClose = countOn(this.counts, node).replicas >= minRestoredShare * (this.bounds.get(node)?.share ?? 0);
+    return this.mayCopyTo(node) && !(isClose && this.rules.isRestored?.(node) === true);
   }
 
   private mayCopyTo(node: NodeId): boolean {

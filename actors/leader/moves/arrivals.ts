@@ -7,6 +7,7 @@ import type { ClusterView } from "../../../src/ledger/view.js";
 import type { NodeId } from "../../../src/names/subjects.js";
 import type { Ring } from "../../../src/ring/ring.js";
 import type { Sessions } from "../sessions.js";
+import { moveTuning } from "../tuning.js";
 
 /** How long further nodes are expected after the last change. Shorter than `moveTuning.settlingMs`. */
 const arrivalMs = 15_000;
@@ -22,11 +23,14 @@ export class Arrivals {
   /** The running moves onto parked rows, and when there last was one. */
   readonly catchUps = new Set<number>();
   private caughtUpMs = Number.NEGATIVE_INFINITY;
+  /** The nodes whose last sizeable replica of this resize landed on parked rows. */
+  readonly restored = new Set<NodeId>();
 
   observe(ring: Ring, view: ClusterView, sessions: Sessions, nowMs: number): void {
     if (ring !== this.ring) [this.ring, this.changedMs, this.hadParkedRows] = [ring, nowMs, false];
     this.maxNodes = Math.max(this.maxNodes, view.nodes.size, view.scaling?.nodes ?? 0);
     if (this.catchUps.size > 0) this.caughtUpMs = nowMs;
+    if (nowMs - this.caughtUpMs > 2 * moveTuning.settlingMs) this.restored.clear();
     for (const move of this.catchUps) if (!view.moves.has(move)) this.catchUps.delete(move);
     for (const node of this.newNodes) if (!view.nodes.has(node)) this.newNodes.delete(node);
     for (const { id } of ring.nodes) {
