@@ -207,6 +207,7 @@ function inputOf(
       return fragment !== undefined && disks.fits(to, fragment, "planned", from);
     },
     isMeasured: workload !== undefined,
+    isResizing: !isSettled,
   };
   return { input, loadForecast };
 }

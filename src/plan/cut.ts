@@ -36,6 +36,7 @@ export function splitLarge(builder: PlanBuilder, { usesForecast, isAhead = false
   if (!policy.splits) return;
   const { split } = splitThresholds(policy);
   const onlyForMoves = model.input.isMeasured === true && policy.splitShare === undefined;
+  if (onlyForMoves && model.input.isResizing === true) return;
   const mean = meanUtilization(model);
   let left = cutsLeft(builder);
   for (let node = 0; node < model.nodes.length && left > 0; node++) {

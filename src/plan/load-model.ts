@@ -78,6 +78,8 @@ export interface LoadModelInput {
   readonly mayCopy?: (fragment: FragmentId, from: NodeId | undefined, to: NodeId) => boolean;
   /** Loads and capacities derive from measured work instead of query counts. */
   readonly isMeasured?: boolean;
+  /** A join or drain is running or has just ended, which distorts the measurements. */
+  readonly isResizing?: boolean;
   /** Cost of applying writes on a follower, as a fraction of the write load. */
   readonly applyShare: number;
   /** Utilisation at which the policy considers a node full. */

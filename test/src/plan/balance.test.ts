@@ -13,6 +13,7 @@ function actionsFor(
   saturated: readonly string[],
   lastTransfers: Readonly<Record<string, "in" | "out">> = {},
   more: Partial<PlanNode> = {},
+  isResizing = false,
 ): string[] {
   const cases = Object.entries(loads)
     .flatMap(([node, own]) => own.map((load) => ({ places: [node], load: () => load, isForecast: false })))
@@ -32,7 +33,7 @@ function actionsFor(
     moves: [],
     loads: loadsOf(cases, grid, 0),
   };
-  return planRound({ ...input, isMeasured: true }, defaultPolicy()).actions.map(({ kind }) => kind);
+  return planRound({ ...input, isMeasured: true, isResizing }, defaultPolicy()).actions.map(({ kind }) => kind);
 }
 
 describe("plan: measured capacity", () => {
@@ -125,6 +126,10 @@ describe("plan: measured capacity", () => {
   it("splits only to enable a move", () => {
     assert.deepEqual(actionsFor({ n1: [60], n2: [60] }, []), []);
     assert.deepEqual(actionsFor({ n1: [60], n2: [5] }, []), ["split"]);
+  });
+
+  it("does not split during a resize", () => {
+    assert.deepEqual(actionsFor({ n1: [60], n2: [5] }, [], {}, {}, true), []);
   });
 
   it("keeps equal nodes equal beside a small node with a more certain, lower estimate", () => {
