@@ -46,6 +46,7 @@ export function balancePrimaries(
   const open = new Set(holders.filter((node) => fullness(node) < highest && mayGain(node)).sort());
   if (open.size === 0) return [];
   const layout = Layout.of(view, counts, loadOf);
+  const spread = new TableSpread(view);
   const shifts = new Map<FragmentId, Shift>();
   const mayHandOver: MayHandOver = ({ id }, to) => {
     const fragment = view.fragments.get(id);
@@ -67,16 +68,41 @@ export function balancePrimaries(
     if (shifts.size > 0 && shifts.size + chain.length > limit) break;
     for (const [from, { set, to }] of chain) {
       const candidates = set.fragments.filter((one) => one.nodes[0] === from && mayHandOver(one, to));
-      const [placement] = bestOf(candidates, ({ load }) => [
+      const [placement] = bestOf(candidates, ({ id, load }) => [
         layout.skew.costOfTaking(to, load, "role") + layout.skew.costOfGiving(from, load, "role"),
+        spread.on(to, id) - spread.on(from, id),
       ]);
       const fragment = view.fragments.get(placement?.id ?? -1);
       if (placement === undefined || fragment === undefined) return [...shifts.values()];
       layout.handOver(placement, to);
+      spread.add(from, fragment.id, -1);
+      spread.add(to, fragment.id, 1);
       shifts.set(fragment.id, { fragment, to });
     }
   }
   return [...shifts.values()];
+}
+
+/** The primaries of each table on each node. A table that is idle now may be the busy one later. */
+class TableSpread {
+  private readonly counts = new Map<string, number>();
+
+  constructor(private readonly view: ClusterView) {
+    for (const { id, primary } of view.fragments.values()) this.add(primary, id, 1);
+  }
+
+  /** How many primaries of the fragment's table the node has. */
+  on(node: NodeId, fragment: FragmentId): number {
+    return this.counts.get(this.keyOf(node, fragment)) ?? 0;
+  }
+
+  add(node: NodeId, fragment: FragmentId, count: number): void {
+    this.counts.set(this.keyOf(node, fragment), this.on(node, fragment) + count);
+  }
+
+  private keyOf(node: NodeId, fragment: FragmentId): string {
+    return `${this.view.fragments.get(fragment)?.table}/${node}`;
+  }
 }
 
 export function isReadyOn({ replicas }: FragmentView, to: NodeId): boolean {

@@ -172,6 +172,14 @@ describe("promotion", () => {
     );
     assert.equal(balancePrimaries(many, new Map(counts), 2, () => false).length, 0);
   });
+
+  it("gives a restarted node primaries of every idle table", () => {
+    const many = viewOf(3, 24, 3);
+    for (const [at, fragment] of [...many.fragments.values()].entries())
+      Object.assign(fragment, { table: at < 12 ? 1 : 2, primary: `n${1 + (at % 2)}` });
+    const tables = balancePrimaries(many, countsOf(many), 100, () => true).map(({ fragment }) => fragment.table);
+    assert.deepEqual(tables.sort(), [1, 1, 1, 1, 2, 2, 2, 2]);
+  });
 });
 
 describe("repair", () => {
