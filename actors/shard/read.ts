@@ -12,6 +12,7 @@ import { isLiveRow } from "../../src/fragment/lock-entry.js";
 import { contains, covers } from "../../src/fragment/range.js";
 import { isCompleteReplica } from "../../src/fragment/replica.js";
 import { isCached } from "../../src/fragment/store.js";
+import type { Bytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effects, ReplyTo } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
@@ -44,7 +45,7 @@ import { askFreshness } from "./freshness.js";
 import { planRead } from "./indexed-read.js";
 import type { ReadJob, SliceJob } from "./jobs.js";
 import { noteAccess } from "./key-sample.js";
-import { afterLoad, startLoad } from "./loading.js";
+import { startLoad } from "./loading.js";
 import { lockedFor, unlockedPart } from "./locks.js";
 import { startOrderedRead } from "./ordered-read.js";
 import { knownPart, lacks } from "./pull.js";
@@ -120,10 +121,10 @@ function read(state: ShardState, job: ReadJob, context: Context): Effects {
   return job.op.op === "get" ? get(state, job, job.op, context) : startSlices(state, job, job.op, context);
 }
 
-function get(state: ShardState, job: ReadJob, op: Get, context: Context): Effects {
-  const { nowMs } = context;
-  const result = rowAt(state, op, readTimeMs(state, nowMs, job.seenMs), job.isLoaded);
-  if (result === "uncached") return loadRow(state, job, op, context);
+function get(state: ShardState, job: ReadJob, op: Get, { nowMs }: Context): Effects {
+  const awaitsDisk = (key: Bytes): boolean => job.isLoaded !== true && loadRow(state, job, key);
+  const result = rowAt(state, op, readTimeMs(state, nowMs, job.seenMs), awaitsDisk);
+  if (result === "uncached") return [];
   if (result !== undefined) return [answer(state, job.slot, result)];
   if (state.mode.kind !== "serving") return [refuse(state, job.slot, staleFor(op.read))];
   if (lockedFor(state, op.position, op.read)) job.timeoutAtMs ??= nowMs + lockTimeoutMs;
@@ -131,18 +132,13 @@ function get(state: ShardState, job: ReadJob, op: Get, context: Context): Effect
   return queue(state, job) ?? [];
 }
 
-function loadRow(state: ShardState, job: ReadJob, { position }: Get, context: Context): Effects {
+/** Returns false if the row is cached. */
+function loadRow(state: ShardState, job: ReadJob, key: Bytes): boolean {
   const { slot } = job;
-  return afterLoad(
-    state,
-    [[rowKey(state.replica.prefix, position)]],
-    { lane: "request", slot },
-    context,
-    (now, why) => {
-      job.isLoaded = true;
-      return why === undefined ? retry(state, job, now) : [refuse(state, slot, why)];
-    },
-  );
+  return startLoad(state, [[key]], { lane: "request", slot }, (now, why) => {
+    job.isLoaded = true;
+    return why === undefined ? retry(state, job, now) : [refuse(state, slot, why)];
+  });
 }
 
 function retry(state: ShardState, job: ReadJob, context: Context): Effects {
@@ -156,11 +152,12 @@ function retry(state: ShardState, job: ReadJob, context: Context): Effects {
  * that threw during a step or was merged away.
  */
 export function readerOf(state: ShardState): Reader {
+  const awaitsDisk = (key: Bytes): boolean => !isCached(state.wiring.store, key);
   return (op, nowMs, seenMs) => {
     const { fragment, node } = state.config;
     if (state.stepping || state.wiring.shared.gone.has(fragment)) return undefined;
     if (mayRead(state, op.read, nowMs) !== "now") return undefined;
-    const result = rowAt(state, op, readTimeMs(state, nowMs, seenMs));
+    const result = rowAt(state, op, readTimeMs(state, nowMs, seenMs), awaitsDisk);
     if (result === "uncached") return undefined;
     if (result !== undefined && state.assignment.primary === node) noteAccess(state, op, nowMs);
     return result;
@@ -172,7 +169,7 @@ function rowAt(
   state: ShardState,
   { position, read }: Get,
   time: number,
-  isLoaded = false,
+  awaitsDisk: (key: Bytes) => boolean,
 ): OpResult | "uncached" | undefined {
   const { replica, wiring } = state;
   if (!contains(replica.range, position)) return { op: "fault", fault: wrongFragment(state) };
@@ -180,7 +177,7 @@ function rowAt(
     return { op: "fault", fault: obsoleteNullClaim };
   if (lacks(state, position) || lockedFor(state, position, read)) return undefined;
   const key = rowKey(replica.prefix, position);
-  if (!isLoaded && !isCached(wiring.store, key)) return "uncached";
+  if (awaitsDisk(key)) return "uncached";
   const value = wiring.store.get(key);
   const row = value === undefined ? undefined : readRow(value);
   return { op: "get", row: row !== undefined && isLiveRow(row.document, time) ? row : undefined };

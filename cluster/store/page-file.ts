@@ -64,7 +64,7 @@ export class PageFile implements CachedPages {
   /** The pages to load next for `read`. None if it is cached. */
   missing(read: StoreRead, options: SearchOptions): readonly Run[] {
     this.nowMs = performance.now();
-    if (this.nowMs - this.surveyedAtMs > tuning.cache.trustMs && !this.survey()) return [metaPages];
+    if (this.nowMs - this.surveyedAtMs > tuning.cache.surveyMs && !this.survey()) return [metaPages];
     if (this.isWhollyCached) return nothing;
     const numbers = missingPages(this, this.meta, read, options);
     return numbers.length === 0 ? nothing : runsOf(numbers, tuning.load.maxRunBytes / this.meta.pageBytes);
@@ -82,7 +82,7 @@ export class PageFile implements CachedPages {
   treePage(number: number, height: number): Buffer | undefined {
     const slot = this.slotOf(number, height);
     if (this.holds(slot, number)) return slot.page;
-    if (height === 0 && slot.absent === number && this.nowMs - slot.absentAtMs < tuning.cache.absentMs)
+    if (height === 0 && slot.absent === number && this.nowMs - slot.absentAtMs < tuning.cache.trustMs)
       return undefined;
     if (!this.readCached(number, slot.page)) {
       slot.absent = number;

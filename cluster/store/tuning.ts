@@ -16,16 +16,15 @@ export const tuning = {
   /** Work between two turns of the event loop. */
   turn: { entries: 400, bytes: 128 * KiB },
   cache: {
-    /** How long a page that was found in the page cache is assumed to stay there. */
-    trustMs: 250,
-    /** The same for a leaf that was not found there. A read is searched several times before its page is requested. */
-    absentMs: 5,
-    /** The part of the file that is checked in each such period, to find out whether all of it is cached. */
+    /** How long a page is assumed to stay in the page cache, or a leaf to stay outside it unless it is loaded. */
+    trustMs: 1000,
+    /** The part of the file that is checked at each interval, to find out whether all of it is cached. */
+    surveyMs: 250,
     stripeBytes: 32 * MiB,
     unwrittenShare: 0.005,
     /** Copies of recently examined pages, for the leaves and for each level above them. */
     leafSlots: 1024,
-    branchSlots: 512,
+    branchSlots: 1024,
     /** Interval at which the node's metadata is used while other pages are being loaded, so that it stays cached. */
     refreshMs: 1000,
   },
