@@ -264,7 +264,7 @@ function runSlice(state: ShardState, id: number, context: Context, isLoaded = fa
 function loadSlice(state: ShardState, id: number, job: SliceJob, part: PositionRange | undefined): boolean {
   const { slot, op, indexed, ordered } = job;
   const usesIndex = indexed?.isSequential === false || ordered?.search !== undefined;
-  const isLong = job.slices > 0 || (op.op === "scan" && op.limit > limits.scanDefaultLimit);
+  const isLong = job.slices > 0 || (op.op === "scan" ? op.limit > limits.scanDefaultLimit : readsRest(state, op));
   const lane = usesIndex || !isLong ? "request" : "background";
   job.isLoading = startLoad(state, partPlan(state, job, part), { lane, slot }, (context, why) => {
     job.isLoading = false;
@@ -273,6 +273,11 @@ function loadSlice(state: ShardState, id: number, job: SliceJob, part: PositionR
     return state.reads.scans.delete(id) ? [refuse(state, slot, why)] : [];
   });
   return job.isLoading;
+}
+
+/** Whether `part` runs from within the replica to its end, as when a read continues after a progress report. */
+function readsRest({ replica: { range } }: ShardState, part: PositionRange): boolean {
+  return !covers(part, range) && covers(part, { from: part.from, to: range.to });
 }
 
 /** The error that redirects a read to the primary, which alone can tell whether a lock's transaction has committed. */

@@ -186,6 +186,9 @@ describe("shard: uncached data", () => {
     const result = n1.result(job);
     assert.ok(result?.op === "aggregate" && result.next !== undefined);
     assert.equal(result.rowsSeen, 512);
+    n1.loads.length = 0;
+    n1.exec({ ...count, from: result.next, isResumable: true });
+    assert.equal(n1.loads[0]?.lane, "background");
   });
 
   it("builds an index in the background", () => {
