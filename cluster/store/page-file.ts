@@ -82,8 +82,7 @@ export class PageFile implements CachedPages {
   treePage(number: number, height: number): Buffer | undefined {
     const slot = this.slotOf(number, height);
     if (this.holds(slot, number)) return slot.page;
-    if (height === 0 && slot.absent === number && this.nowMs - slot.absentAtMs < tuning.cache.trustMs)
-      return undefined;
+    if (height === 0 && slot.absent === number && this.nowMs - slot.absentAtMs < tuning.cache.trustMs) return undefined;
     if (!this.readCached(number, slot.page)) {
       slot.absent = number;
       slot.absentAtMs = this.nowMs;

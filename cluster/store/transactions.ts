@@ -7,9 +7,21 @@ import type { StoreWrite } from "../../src/kernel/effect.js";
 export type Database = RootDatabase<Buffer, Buffer>;
 
 const reasonTimeoutMs = 1_000;
+/** MDB_BAD_TXN. */
+const badTransaction = -30782;
 
 /** Resolves once the changes are synced. With `append`, their keys ascend from the file's last one and fill each page. */
 export async function write(db: Database, changes: readonly StoreWrite[], mode?: "append"): Promise<void> {
+  try {
+    await attempt(db, changes, mode);
+  } catch (error) {
+    // Rarely, lmdb 3.5 fails to save its list of free pages. It then aborts, and reads that list from the file again.
+    if (!(error instanceof Error && "code" in error && error.code === badTransaction)) throw error;
+    await attempt(db, changes, mode);
+  }
+}
+
+async function attempt(db: Database, changes: readonly StoreWrite[], mode: "append" | undefined): Promise<void> {
   try {
     await db.batch(() => {
       // LMDB only copies bytes, whatever kind of array they are in.
