@@ -3,7 +3,7 @@
 //   node that has just started.
 // - A comparison is abandoned if its primary stops serving.
 // - A busy node waits for a quiet period, but at most one more interval. Its first comparison makes V8 recompile the
-//   write path, which takes all of a small CPU quota for many seconds. So does a node with other background reads.
+//   write path, which takes all of a small CPU quota for many seconds. A node with background reads waits too.
 
 import type { Effects } from "../../src/kernel/effect.js";
 import { isShortOfCpu, type Pressure } from "../../src/load/pressure.js";
