@@ -62,6 +62,7 @@ export class Upkeep {
     const busyMs = await exclusively(async () => {
       const startMs = performance.now();
       if (!isStopped()) await writer.scan();
+      while (writer.digests.buckets.isBehind && writer.needsScan && !isStopped()) await writer.scan();
       return performance.now() - startMs;
     });
     await sleep(Math.min(scanPause.maxMs, busyMs * scanPause.factor));

@@ -53,6 +53,8 @@ export class DigestBuckets implements DigestControl {
   /** Requests may arrive during a transaction, so they take effect in `applyRequests`. */
   private newBounds: string[] = [];
   private readonly distrusted: StoreClear[] = [];
+  /** By how many buckets the writes have outrun the scans, since none was last needed. */
+  private backlog = 0;
   private scratch = new Uint8Array(0);
   /** False in a store that has never had digests, which an older release may still write to. */
   isActive = false;
@@ -98,6 +100,11 @@ export class DigestBuckets implements DigestControl {
     return this.newBounds.length + this.distrusted.length > 0 || (this.isActive && this.pending.size > 0);
   }
 
+  /** Scans must not pause while this holds, or a bulk load would fill one bucket without limit. */
+  get isBehind(): boolean {
+    return this.backlog >= 1;
+  }
+
   /** Call at the start of a transaction. */
   applyRequests(): void {
     this.isActive ||= this.bounds.size > 0;
@@ -115,6 +122,8 @@ export class DigestBuckets implements DigestControl {
   write(key: Bytes, value: Bytes | undefined, readOld: (key: Bytes) => Bytes | undefined): void {
     const text = byteText(key);
     let bucket = this.bucketAt(this.indexOf(text));
+    if (value !== undefined && this.pending.has(bucket.from))
+      this.backlog += this.fillOf({ rows: 1, bytes: key.length + value.length });
     if (bucket.digest === undefined) return;
     if (text <= bucket.maxKey) {
       const old = readOld(key);
@@ -156,6 +165,7 @@ export class DigestBuckets implements DigestControl {
           this.divide(bucket, to, rest, bucket.maxKey);
         }
         this.replace(bucket, head, maxKey);
+        this.backlog = Math.max(0, this.backlog - this.fillOf(head));
       },
     };
   }
@@ -175,6 +185,7 @@ export class DigestBuckets implements DigestControl {
       } else if (this.stored.delete(from)) writes.push({ key: bucketKey(bytesOf(from)), value: undefined });
     }
     this.changed.clear();
+    if (this.pending.size === 0) this.backlog = 0;
     return writes;
   }
 
@@ -239,7 +250,7 @@ export class DigestBuckets implements DigestControl {
     return this.fillOf(digest) > maxFill;
   }
 
-  private fillOf({ rows, bytes }: RangeDigest): number {
+  private fillOf({ rows, bytes }: Pick<RangeDigest, "rows" | "bytes">): number {
     return Math.max(rows / this.size.rows, bytes / this.size.bytes);
   }
 

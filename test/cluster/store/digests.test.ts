@@ -9,6 +9,7 @@ import { Layer } from "../../../cluster/store/overlay.js";
 import { getIn, rangeIn } from "../../../cluster/store/reads.js";
 import { openStore } from "../../../cluster/store/store.js";
 import { tuning } from "../../../cluster/store/tuning.js";
+import { Upkeep } from "../../../cluster/store/upkeep.js";
 import { Writer } from "../../../cluster/store/writer.js";
 import { loadZstd } from "../../../cluster/store/zstd.js";
 import { allRows } from "../../../src/fragment/digest-buckets.js";
@@ -83,6 +84,34 @@ describe("the range digests of a store's file", () => {
     while (writer.needsScan) await writer.scan();
     assert.ok(failures > 10 && countedRows(store) > 0);
     assert.equal(countedRows(store), [...store.range(allRows.from, allRows.to, false)].length);
+    await disk.close();
+  });
+
+  it("keep up with a sorted load between existing rows", async () => {
+    const disk = openDisk({ dir, io: new IoAccount(IoBudget.of()), zstd: await loadZstd(), onDamage: () => undefined });
+    const writer = new Writer(disk, new StoreDigests(testHash, { rows: 8, bytes: 1e6 }));
+    const store: Store = { get: (key) => disk.get(key), range: (from, to) => rangeIn(disk, [], from, to, false) };
+    const [batches, batchRows] = [6, 24];
+    const flush = (first: number, count: number): Promise<void> => {
+      const [layer, rows] = [new Layer(), Array.from({ length: count }, (_, at) => rowOf(first + at, 1))];
+      layer.add(rows, []);
+      return writer.flush(layer);
+    };
+    writer.digests.buckets.align(allRows);
+    while (writer.needsScan) await writer.scan();
+    await flush(1000, 1);
+    for (let batch = 0; batch < batches; batch++) {
+      await flush(batch * batchRows, batchRows);
+      // A busy writer gives background work one turn between two flushes.
+      let turns = 0;
+      const exclusively = <T>(task: () => Promise<T>): Promise<T> => task().finally(() => turns++);
+      const upkeep = new Upkeep({ writer, exclusively, isStopped: () => turns > 0, breakDown: assert.ifError });
+      upkeep.start();
+      await upkeep.ended();
+    }
+    const largest = Math.max(...bucketsIn(store, allRows).map(({ digest }) => digest.rows));
+    assert.ok(largest <= batchRows, `a bucket has ${largest} rows`);
+    assert.deepEqual([countedRows(store), bucketFaults(store)], [batches * batchRows + 1, []]);
     await disk.close();
   });
 
