@@ -2,7 +2,8 @@
 // - A chunk carries the log position and range of the snapshot from which it was read. To the destination it is
 //   therefore the same as a chunk that was delayed in the network.
 // - A request for anything but the next chunk discards all others, so a session never goes back to an earlier LSN.
-// - The session's chunks are read on the event loop while a job is late, and for some time after one has failed.
+// - A job may take longer than a request's timeout, as on a busy disk. The destination is then told to ask again.
+// - The session's chunks are read on the event loop for some time after a job has failed or was given up.
 
 import * as z from "zod";
 import { supports } from "../../src/config/versions.js";
@@ -11,13 +12,13 @@ import { sameRange } from "../../src/fragment/range.js";
 import type { Replica } from "../../src/fragment/replica.js";
 import { type Bytes, sameBytes } from "../../src/kernel/bytes.js";
 import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
-import type { ChunkOrigin, CopyRequest, CopySession, ReadAhead, ReadChunk } from "./copy-runs.js";
+import type { ChunkOrigin, CopyRequest, CopySession, ReadAhead, ReadChunk, WaitingRequest } from "./copy-runs.js";
 import { shapeOf } from "./reshape.js";
 import type { ShardState } from "./state.js";
 import { cancel, wake } from "./timers.js";
 import { shardTuning } from "./tuning.js";
 
-const { chunksPerJob, minChunks, keptMs, onLoopMs, timeoutShare } = shardTuning.copySources;
+const { chunksPerJob, minChunks, keptMs, onLoopMs, timeoutShare, jobTimeoutMs } = shardTuning.copySources;
 
 const bytes = z.custom<Bytes>((value) => value instanceof Uint8Array);
 const output = z.object({
@@ -63,10 +64,10 @@ function startJob(state: ShardState, ahead: ReadAhead, { maxBytes, prefix }: Cop
   const last = ahead.chunks.at(-1);
   const cursor = last === undefined ? ahead.cursor : last.nextCursor;
   if (ahead.job !== undefined || cursor === null || ahead.chunks.length > chunksPerJob) return [];
-  const { replica, config } = state;
+  const { replica } = state;
   const ticket = state.tickets.next();
-  ahead.job = { ticket, origin: originOf(replica) };
-  ahead.dueAtMs = state.stepAtMs + config.timing.askTimeoutMs * timeoutShare;
+  ahead.job = { ticket, origin: originOf(replica), startedAtMs: state.stepAtMs };
+  ahead.dueAtMs = replyDueAtMs(state);
   const { fragment, lsn } = replica;
   const input: ChunksRequest = {
     fragment,
@@ -85,10 +86,7 @@ export function onJobDone(
   state: ShardState,
   { ticket, outcome }: Extract<WorldMessage, { kind: "computed" }>,
 ): CopySession | undefined {
-  const sessions = [...state.replication.copySessions.values()];
-  const delayed = sessions.find(({ lateJob }) => lateJob === ticket);
-  if (delayed !== undefined && outcome.ok) delayed.onLoopUntilMs = state.stepAtMs;
-  const session = sessions.find(({ ahead }) => ahead?.job?.ticket === ticket);
+  const session = [...state.replication.copySessions.values()].find(({ ahead }) => ahead?.job?.ticket === ticket);
   if (session?.ahead?.job === undefined) return undefined;
   const { ahead } = session;
   const { origin } = session.ahead.job;
@@ -102,16 +100,25 @@ export function onJobDone(
 }
 
 export function readOnLoop({ stepAtMs }: ShardState, session: CopySession): void {
-  session.lateJob = session.ahead?.job?.ticket;
   session.ahead = undefined;
   session.onLoopUntilMs = stepAtMs + onLoopMs;
 }
 
-/** Gives up a late job, or discards chunks that were not requested in time. */
-export function expireReadAhead(state: ShardState, session: CopySession): void {
-  if (session.ahead === undefined || session.ahead.dueAtMs > state.stepAtMs) return;
-  if (session.ahead.job === undefined) session.ahead = undefined;
-  else readOnLoop(state, session);
+/** Discards chunks that were not requested in time, or gives up a job. Returns the requests that cannot wait longer. */
+export function expireReadAhead(state: ShardState, session: CopySession): readonly WaitingRequest[] {
+  const { ahead } = session;
+  if (ahead === undefined || ahead.dueAtMs > state.stepAtMs) return [];
+  if (ahead.job === undefined) session.ahead = undefined;
+  else if (state.stepAtMs - ahead.job.startedAtMs >= jobTimeoutMs) readOnLoop(state, session);
+  else {
+    ahead.dueAtMs = replyDueAtMs(state);
+    return session.waiting.splice(0);
+  }
+  return [];
+}
+
+function replyDueAtMs({ stepAtMs, config }: ShardState): number {
+  return stepAtMs + config.timing.askTimeoutMs * timeoutShare;
 }
 
 export function armReadAhead({ replication, stepAtMs }: ShardState): Effects {

@@ -120,8 +120,6 @@ export interface CopySession {
   ahead: ReadAhead | undefined;
   /** No worker thread is used before this time. */
   onLoopUntilMs: number;
-  /** A job that was given up. Its result shows that the worker thread is free again. */
-  lateJob: Ticket | undefined;
 }
 
 /** The state of the source's replica when a chunk was read. */
@@ -137,8 +135,8 @@ export interface ReadAhead {
   cursor: Bytes;
   readonly chunks: ReadChunk[];
   /** The job that reads the chunks after those. */
-  job: { readonly ticket: Ticket; readonly origin: ChunkOrigin } | undefined;
-  /** When the job is given up or, without one, the chunks are discarded. */
+  job: { readonly ticket: Ticket; readonly origin: ChunkOrigin; readonly startedAtMs: number } | undefined;
+  /** When the requests that wait for the job are sent back or, without one, the chunks are discarded. */
   dueAtMs: number;
 }
 

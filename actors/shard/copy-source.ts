@@ -57,8 +57,8 @@ export function onChunksRead(
 
 export function onReadAheadTimer(state: ShardState): Effects {
   const sessions = [...state.replication.copySessions.values()];
-  for (const session of sessions) expireReadAhead(state, session);
-  return [...sessions.flatMap((session) => serve(state, session)), ...armReadAhead(state)];
+  const returned = sessions.flatMap((session) => expireReadAhead(state, session)).map(tooEarly);
+  return [...returned, ...sessions.flatMap((session) => serve(state, session)), ...armReadAhead(state)];
 }
 
 /** Answers the waiting requests, up to the first whose chunk is still being read. */
@@ -72,8 +72,7 @@ function serve(state: ShardState, session: CopySession): Effects {
   for (let next = waiting[0]; next !== undefined; next = waiting[0]) {
     const { request, from } = next;
     const cursor = request.cursor ?? startCursors.get(request.chunk);
-    if (cursor === undefined)
-      effects.push(reply(from, { early: { fragment: request.fragment, chunk: request.chunk } }));
+    if (cursor === undefined) effects.push(tooEarly(next));
     else {
       const isAhead = next.load === undefined && readsAhead(state, session, request);
       if (!isAhead && awaitsDisk(state, session, next, cursor)) break;
@@ -134,6 +133,10 @@ function isSource({ replica, mode }: ShardState): boolean {
   return isCompleteReplica(replica) && !isBeingReplaced;
 }
 
+function tooEarly({ request: { fragment, chunk }, from }: WaitingRequest): Effect {
+  return reply(from, { early: { fragment, chunk } });
+}
+
 function reply(to: ReplyTo, body: PeerAnswer): Effect {
   return { kind: "reply", to, body };
 }
@@ -144,7 +147,6 @@ function copySessionFor({ replication: { copySessions } }: ShardState, { session
     startCursors: new Map(),
     waiting: [],
     ahead: undefined,
-    lateJob: undefined,
     onLoopUntilMs: Number.NEGATIVE_INFINITY,
   };
   copySessions.delete(session);

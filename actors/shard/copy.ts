@@ -113,6 +113,8 @@ function askMore(state: ShardState, copy: CopyRun): Effects {
 /** Picks the next chunk: retries first, once their start is known. A session's first chunk is requested alone. */
 function nextToAsk(copy: CopyRun): number | undefined {
   for (const chunk of copy.retries) if (startCursorOf(copy, chunk) !== undefined) return chunk;
+  // The source would not know where a later chunk starts either.
+  if (copy.retries.size > 0) return undefined;
   if ((copy.nextTake === 0 || copy.delta !== undefined) && copy.nextAsk > copy.nextTake) return undefined;
   if (awaitsDisk(copy)) return undefined;
   const isOpen = copy.nextAsk - copy.nextTake < windowChunks && (copy.last === undefined || copy.nextAsk <= copy.last);

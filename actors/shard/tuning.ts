@@ -106,8 +106,9 @@ export const shardTuning = {
     /** How long chunks are kept for a destination that has stopped asking. */
     keptMs: 10_000,
     onLoopMs: 10_000,
-    /** A job is late after this share of the timeout for requests between nodes. */
+    /** A request waits for a job for this share of the timeout for requests between nodes. */
     timeoutShare: 0.5,
+    jobTimeoutMs: 5000,
   },
   copyOnWrite: {
     sliceBytes: 32 * 1024,

@@ -259,7 +259,7 @@ const found = z.union([
   z.object({ position }),
   z.object({ freshLsn: whole }),
   z.object({ chunk }),
-  /** The chunk's start is unknown: an earlier chunk was not requested yet, or the session was dropped. */
+  /** Ask again: the chunk is still being read, or its start is unknown because the previous one was not sent. */
   z.object({ early: z.object({ fragment: whole, chunk: whole }) }),
   /** See `src/tracking/summary.ts`. Empty if the node does not have the requested record. */
   z.object({ history: bytes }),

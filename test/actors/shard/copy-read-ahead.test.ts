@@ -60,19 +60,34 @@ describe("shard: reading a copy's chunks ahead", () => {
     assert.deepEqual([ask(0, emptyBytes)()?.lsn, ask(1)()?.lsn], [lsn + 1, lsn + 1]);
   });
 
-  it("reads the chunk itself if the worker fails or is late", () => {
-    for (const fate of ["fails", "late"]) {
+  it("keeps the result of a job that outlasts a request, and has the destination ask again", () => {
+    const { n1, ask } = source();
+    n1.workerIsSlow = true;
+    ask(0, emptyBytes);
+    n1.pass(1000);
+    assert.deepEqual(n1.replies.get(1001), { early: { fragment, chunk: 0 } });
+    const again = ask(0, emptyBytes);
+    assert.equal(n1.chunkResults.length, 1);
+    n1.tell(n1.chunkResults[0] ?? assert.fail());
+    assert.ok(isSealed(again()));
+  });
+
+  it("reads the chunks itself if the worker fails or hangs", () => {
+    for (const fate of ["fails", "hangs"]) {
       const { n1, ask } = source();
       n1.workerIsSlow = true;
-      const first = ask(0, emptyBytes);
+      let first = ask(0, emptyBytes);
       const result = n1.chunkResults[0] ?? assert.fail();
-      if (fate === "late") n1.pass(1000);
-      n1.tell(fate === "late" ? result : { ...result, outcome: { ok: false, fault: fault("OVERLOADED", "busy") } });
+      if (fate === "fails") n1.tell({ ...result, outcome: { ok: false, fault: fault("OVERLOADED", "busy") } });
+      else {
+        n1.pass(6000);
+        first = ask(0, emptyBytes);
+      }
       assert.equal(isSealed(first()), false, fate);
       n1.workerIsSlow = false;
       const second = ask(1)();
       assert.deepEqual(second?.cursor, first()?.nextCursor);
-      assert.equal(isSealed(second), fate === "late", "a worker that was merely late is used again");
+      assert.equal(isSealed(second), false, fate);
     }
   });
 
