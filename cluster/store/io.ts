@@ -24,10 +24,15 @@ export class IoBudget {
   }
 
   /** Lowers the rate for a while, because a request has waited for the disk. */
-  contend(waitedMs: number, nowMs = sharedNowMs()): void {
+  contend(nowMs = sharedNowMs()): void {
+    this.cells[contendedUntilAt] = nowMs + tuning.background.contendedMs;
+  }
+
+  /** Call for reads of any kind. Fast ones count more: a queue at the disk delays all reads, a busy CPU only some. */
+  observe(waitedMs: number): void {
     const { contendedMs, waitSmoothing } = tuning.background;
-    this.cells[contendedUntilAt] = nowMs + contendedMs;
-    this.cells[waitAt] = this.cell(waitAt) + waitSmoothing * (Math.min(waitedMs, contendedMs) - this.cell(waitAt));
+    const change = Math.min(waitedMs, contendedMs) - this.cell(waitAt);
+    this.cells[waitAt] = this.cell(waitAt) + change * (change > 0 ? waitSmoothing.up : waitSmoothing.down);
   }
 
   /** Charges one read or write, and returns how many milliseconds it must wait. */

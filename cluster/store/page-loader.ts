@@ -68,7 +68,6 @@ export class PageLoader {
 
   private async loadRun(run: Run, { background, isRequested }: LoadOptions): Promise<void> {
     const { budget, backgroundReads, foregroundReads } = this.io;
-    const startMs = performance.now();
     if (background && !this.isClosed) {
       const delayMs = budget.reserve(run.count * this.file.meta.pageBytes);
       if (delayMs >= 1) await sleep(delayMs);
@@ -77,11 +76,12 @@ export class PageLoader {
     if (!this.reading.has(run.first))
       this.reading.set(run.first, (background ? backgroundReads : foregroundReads).time(this.readRun(run)));
     await this.reading.get(run.first);
-    if (isRequested) budget.contend(performance.now() - startMs);
+    if (isRequested) budget.contend();
   }
 
   private async readRun(run: Run): Promise<void> {
     const { fd, meta } = this.file;
+    const startMs = performance.now();
     const buffer = await this.takeBuffer();
     try {
       await new Promise<void>((resolve, reject) =>
@@ -89,6 +89,7 @@ export class PageLoader {
           error === null ? resolve() : reject(new ReadError(error.message)),
         ),
       );
+      this.io.budget.observe(performance.now() - startMs);
       this.file.loaded(run, buffer, meta);
     } finally {
       this.reading.delete(run.first);

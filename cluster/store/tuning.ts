@@ -44,9 +44,9 @@ export const tuning = {
     /** The share of that rate within `contendedMs` after a request has waited for the disk. */
     contendedShare: 0.25,
     contendedMs: 1000,
-    /** On a slower disk, this many background reads start in the time for which a request's read waits. */
+    /** On a slower disk, this many background reads start in the time for which one read waits. */
     readsPerWait: 8,
-    waitSmoothing: 0.05,
+    waitSmoothing: { up: 0.02, down: 0.25 },
     /** Disks also limit the number of reads, so a smaller read is charged this much. */
     minReadBytes: 16 * KiB,
     /** Pause between the transactions that remove cleared keys, and after one has found the disk full. */

@@ -178,7 +178,7 @@ describe("background I/O budget", () => {
     const budget = IoBudget.of(1e6);
     const delaysAt = (nowMs: number) => [budget, new IoBudget(budget.cells)].map((one) => one.reserve(1e5, nowMs));
     assert.deepEqual(delaysAt(0), [0, 100]);
-    budget.contend(1, 1000);
+    budget.contend(1000);
     assert.deepEqual(delaysAt(1000), [0, 400]);
     assert.deepEqual(delaysAt(3000), [0, 100]);
   });
@@ -186,8 +186,18 @@ describe("background I/O budget", () => {
   it("takes an eighth of a slow disk that requests saturate", () => {
     const budget = IoBudget.of();
     // 64 queued reads at 100 a second.
-    for (let n = 0; n < 200; n++) budget.contend(640, 0);
+    for (let n = 0; n < 300; n++) budget.observe(640);
+    budget.contend(0);
     budget.reserve(4096, 0);
     assert.equal(Math.round(budget.reserve(4096, 0)), 80);
+  });
+
+  it("does not take pauses of the event loop, or an earlier burst, for a slow disk", () => {
+    const budget = IoBudget.of();
+    for (let n = 0; n < 300; n++) budget.observe(100);
+    for (let n = 0; n < 30; n++) budget.observe(n % 3 === 0 ? 100 : 1);
+    budget.contend(0);
+    budget.reserve(4096, 0);
+    assert.equal(Math.round(budget.reserve(4096, 0)), 1);
   });
 });
