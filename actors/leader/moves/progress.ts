@@ -39,7 +39,13 @@ function progressOf(state: LeaderState, node: NodeId): Resize {
   };
   const running = [...view.moves.values()].filter((move) => resizedBy(move) === node);
   const copying = running.filter(({ phase }) => phase === "copying");
-  const copies = copying.flatMap(({ to, fragment }) => state.sessions.status(to, fragment)?.progress ?? []);
+  const copies = copying.flatMap(({ to, fragment }) => {
+    const progress = state.sessions.status(to, fragment)?.progress;
+    if (progress === undefined) return [];
+    // A catch-up reports only the changed rows, but completes the whole replica.
+    const scale = progress.totalBytes > 0 ? Math.max(1, bytesOf(fragment) / progress.totalBytes) : 1;
+    return { bytes: scale * progress.bytes, bytesPerSecond: scale * progress.bytesPerSecond };
+  });
   const waiting = waitingSizes(view, node, running, bytesOf);
   const total = sum(waiting) + sum(copying.map(({ fragment }) => bytesOf(fragment)));
   const bytes = Math.round(Math.max(0, total - sum(copies.map((copy) => copy.bytes))));

@@ -58,6 +58,14 @@ describe("the copies of a resize", () => {
     assert.deepEqual(resizeLines(moves), ["draining n1: 36.0 MiB left in 10 replicas, about 9 s at 4.0 MiB/s"]);
   });
 
+  it("expect the remaining replicas to catch up as quickly as the running ones", () => {
+    const { sim, report } = draining(10, { isParked: true });
+    report({ progress: { rows: 1, totalRows: 4, bytes: 1024, totalBytes: 4096, lagLsn: 0, bytesPerSecond: 1024 } });
+    sim.pass(500);
+    const { moves } = sim.admin({ kind: "listMoves", history: false }) as unknown as { moves: MoveInfo[] };
+    assert.match(resizeLines(moves).join(), /about 9 s/);
+  });
+
   it("time out only once they stop making progress", () => {
     const { sim, report } = draining(1);
     for (const status of [
