@@ -43,6 +43,7 @@ import { type Workload, workloadOf } from "./planner/workload.js";
 import { effectivePolicy, onLoadHistory } from "./policy-trial.js";
 import { takesWork } from "./sessions.js";
 import type { LeaderState, PlannerMemory, Round } from "./state.js";
+import { sizingTuning } from "./tuning.js";
 
 /** Time after an election for all nodes to report their replicas. */
 const settledMs = 5000;
@@ -253,7 +254,9 @@ function fragmentOf(
   const demand = isMeasured ? planner.demands.get(id) : undefined;
   // Only halves on the same nodes are merged, so the primary's node knows both sizes.
   const mergedBytes = (status?.bytes ?? 0) + (next === undefined ? 0 : (sessions.status(primary, next)?.bytes ?? 0));
-  const wouldSplitAgain = config.fragmentBytes !== 0 && mergedBytes > (config.fragmentBytes ?? defaultFragmentBytes);
+  const staysSplit =
+    config.fragmentBytes !== 0 &&
+    mergedBytes > Math.min(config.fragmentBytes ?? defaultFragmentBytes, sizingTuning.maxRejoinedBytes);
   return [
     {
       id,
@@ -270,7 +273,7 @@ function fragmentOf(
       ...(replicasSpare > 0 && alive.length === replicas.length ? { spare: replicasSpare } : {}),
       ...(movedMs === undefined ? {} : { movedMs }),
       ...(cutMs === undefined ? {} : { cutMs }),
-      ...(next === undefined || wouldSplitAgain ? {} : { next }),
+      ...(next === undefined || staysSplit ? {} : { next }),
     },
   ];
 }

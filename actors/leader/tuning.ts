@@ -117,6 +117,11 @@ export const sizingTuning = {
   pauseMsPerFragment: 0.5,
   /** Neighbours up to this size together are merged. A growing key gets its next range beyond it. */
   smallShare: 0.25,
+  /**
+   * The planner undoes a split by load only up to this size. The halves may be parked on different nodes, each of which
+   * would have to copy the other half when it returns.
+   */
+  maxRejoinedBytes: 8 * 1024 * 1024,
   /** The intended final size of a range that a growing key fills. */
   targetShare: 0.75,
   /** The next range begins at least this much growth ahead of the writes, which leaves time to place it. */

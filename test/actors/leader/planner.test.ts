@@ -112,6 +112,10 @@ describe("a leader's planning", () => {
       // Nothing is merged between the two thresholds.
       for (let round = 0; round < 3; round++) planned(one, 12);
       assert.equal(sim.view().merges.size, 0);
+      sim.nodes.get(primary)?.odd.set(child, { bytes: 50e6 });
+      for (let round = 0; round < 3; round++) planned(one, 9);
+      assert.equal(sim.view().merges.size, 0, "large halves stay apart, because they may be parked on different nodes");
+      sim.nodes.get(primary)?.odd.set(child, { bytes: 500 });
       for (let round = 0; round < 3 && sim.view().merges.size === 0; round++) planned(one, 9);
       assert.equal(sim.view().merges.get(fragment)?.right, child);
     });
