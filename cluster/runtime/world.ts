@@ -79,8 +79,7 @@ interface Parts {
   lost(stream: string): void;
 }
 
-/** Messages processed between clock checks. */
-export const turnStride = 16;
+/** The clock is checked after each message, because a few long ones in a row would delay the heartbeats. */
 export const turnMs = 4;
 const logTurnMs = 40;
 /** Queue length above which tailed streams get backpressure. */
@@ -106,7 +105,7 @@ export function createWorld(spec: WorldSpec): HostWorld {
     try {
       // A router paces its own work. Requests left in its mailbox would bypass admission control and delay replies.
       if (kernel.has("router")) left = kernel.run(kernel.load().waiting);
-      while (left > 0 && performance.now() < endMs) left = kernel.run(turnStride);
+      while (left > 0 && performance.now() < endMs) left = kernel.run(1);
       if (!backlog.isEmpty) left = applyLog(left);
     } catch (error) {
       // Actor errors never reach this point: the kernel itself has failed, and the host must restart.

@@ -4,7 +4,7 @@
 import { createForecaster, forecasterActorId } from "../../../actors/forecaster.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
 import { computeLimits, createCompute } from "../../../cluster/runtime/workers/pool.js";
-import { turnMs, turnStride } from "../../../cluster/runtime/world.js";
+import { turnMs } from "../../../cluster/runtime/world.js";
 import { defaultTiming, limits } from "../../../src/config/limits.js";
 import type { WorldMessage } from "../../../src/kernel/effect.js";
 import { Kernel, type Outward, type World } from "../../../src/kernel/kernel.js";
@@ -180,7 +180,7 @@ export class ForecasterWorld implements World {
       const before = process.cpuUsage();
       const begunMs = performance.now();
       const endMs = begunMs + turnMs;
-      while (left > 0 && performance.now() < endMs) left = this.kernel.run(turnStride);
+      while (left > 0 && performance.now() < endMs) left = this.kernel.run(1);
       const { user, system } = process.cpuUsage(before);
       // CPU time includes GC helper threads, so cap it at the elapsed time.
       const tookMs = Math.min((user + system) / 1000, performance.now() - begunMs);
