@@ -2,12 +2,12 @@
 // Loading with `read` fetches a whole page at once and reports errors. A fault in LMDB's mapping would fetch 4 KiB at a
 // time, and end the process with SIGBUS on an error.
 
-import { read } from "node:fs";
 import { setTimeout as sleep, setImmediate as turnPassed } from "node:timers/promises";
 import type { StoreRead } from "../../src/kernel/effect.js";
 import type { IoAccount } from "./io.js";
 import type { Run } from "./lmdb-page.js";
 import type { PageFile } from "./page-file.js";
+import { PageReader } from "./page-reader.js";
 import type { SearchOptions } from "./page-search.js";
 import { tuning } from "./tuning.js";
 
@@ -18,21 +18,18 @@ export interface LoadOptions extends SearchOptions {
   readonly isRequested?: boolean;
 }
 
-export class ReadError extends Error {}
-
 export class PageLoader {
   /** By first page, so that concurrent callers share a read. */
   private readonly reading = new Map<number, Promise<void>>();
-  /** Each read in flight has one buffer. Further reads wait for one; each caller has a bounded number of them. */
-  private readonly freeBuffers: Buffer[] = [];
-  private readonly waiting: ((buffer: Buffer) => void)[] = [];
-  private buffers = 0;
+  private readonly reader: PageReader;
   private isClosed = false;
 
   constructor(
     private readonly file: PageFile,
     private readonly io: IoAccount,
-  ) {}
+  ) {
+    this.reader = new PageReader(file.fd);
+  }
 
   isCached(read: StoreRead, options: SearchOptions): boolean {
     return this.isClosed || this.file.missing(read, options).length === 0;
@@ -55,6 +52,7 @@ export class PageLoader {
     if (this.isClosed) return;
     this.isClosed = true;
     await Promise.allSettled(this.reading.values());
+    await this.reader.close();
     await this.file.close();
   }
 
@@ -80,31 +78,17 @@ export class PageLoader {
   }
 
   private async readRun(run: Run): Promise<void> {
-    const { fd, meta } = this.file;
+    const { file, reader } = this;
+    const { meta } = file;
     const startMs = performance.now();
-    const buffer = await this.takeBuffer();
     try {
-      await new Promise<void>((resolve, reject) =>
-        read(fd, buffer, 0, run.count * meta.pageBytes, run.first * meta.pageBytes, (error) =>
-          error === null ? resolve() : reject(new ReadError(error.message)),
-        ),
+      await reader.read(run.first * meta.pageBytes, run.count * meta.pageBytes, (bytes) =>
+        file.loaded(run, bytes, meta),
       );
       this.io.budget.observe(performance.now() - startMs);
-      this.file.loaded(run, buffer, meta);
     } finally {
       this.reading.delete(run.first);
-      const next = this.waiting.shift();
-      if (next === undefined) this.freeBuffers.push(buffer);
-      else next(buffer);
     }
-  }
-
-  private takeBuffer(): Buffer | Promise<Buffer> {
-    const free = this.freeBuffers.pop();
-    if (free !== undefined) return free;
-    if (this.buffers === tuning.load.maxInFlight) return new Promise((resolve) => this.waiting.push(resolve));
-    this.buffers++;
-    return Buffer.allocUnsafeSlow(tuning.load.maxRunBytes);
   }
 }
 

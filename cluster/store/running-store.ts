@@ -18,7 +18,7 @@ import { freeSpaceOf, isOutOfSpace, minFreeBytes } from "./free-space.js";
 import type { Identity } from "./identity.js";
 import type { NodeStore, Snapshot } from "./node-store.js";
 import { Layer } from "./overlay.js";
-import { ReadError } from "./page-loader.js";
+import { ReadError } from "./page-reader.js";
 import { Prefetcher } from "./prefetcher.js";
 import { getIn, rangeIn, walkIn } from "./reads.js";
 import { salvageIn } from "./salvage.js";

@@ -29,7 +29,8 @@ export const tuning = {
     refreshMs: 1000,
   },
   load: {
-    maxInFlight: 64,
+    maxInFlight: 128,
+    maxBytesInFlight: 2 * MiB,
     /** Concurrent reads of one caller. */
     lanes: 32,
     /** Adjacent pages are read together, up to this size. */

@@ -10,8 +10,6 @@ import type { HostHandle } from "./handle.js";
 import { handleTo } from "./remote.js";
 
 const entry = fileURLToPath(entryFile("cluster/supervisor/processes/process-entry.js"));
-/** Each concurrent read from the disk occupies one thread of libuv's pool. */
-const fileThreads = 32;
 
 /** `v8Threads`: how many threads V8 uses for garbage collection and compilation. */
 export function openProcess(name: string, moduleUrl: string, heap?: HeapLimits, v8Threads?: number): HostHandle {
@@ -22,10 +20,9 @@ export function openProcess(name: string, moduleUrl: string, heap?: HeapLimits, 
       : ampleHeapFlags()),
     ...(v8Threads === undefined ? [] : [`--v8-pool-size=${v8Threads}`]),
   ];
-  const env = { UV_THREADPOOL_SIZE: String(fileThreads), ...process.env };
   // `advanced` selects structured clone. A separate process group shields the child from Ctrl-C.
   const child = withoutStores(["ignore", "ignore", "inherit", "ipc"], (stdio) =>
-    fork(entry, [name], { execArgv, env, serialization: "advanced", detached: true, stdio }),
+    fork(entry, [name], { execArgv, serialization: "advanced", detached: true, stdio }),
   );
   const ended = new Promise<string>((resolve) => {
     child.once("error", (error) => resolve(error.message));

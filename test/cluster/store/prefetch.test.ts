@@ -1,11 +1,11 @@
 // Uncached reads, judged by the major page faults of the reading thread.
 
 import assert from "node:assert/strict";
-import fs, { readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
-import { syncBuiltinESMExports } from "node:module";
 import { fileURLToPath } from "node:url";
 import { IoBudget } from "../../../cluster/store/io.js";
+import { PageReader, ReadError } from "../../../cluster/store/page-reader.js";
 import { type NodeStore, openStore, type Snapshot } from "../../../cluster/store/store.js";
 import { tuning } from "../../../cluster/store/tuning.js";
 import { spanOf } from "../../../src/fragment/store.js";
@@ -39,7 +39,7 @@ function randomRead(random: Random): StoreRead {
 }
 
 describe("uncached store reads", () => {
-  const { read: realRead } = fs;
+  const { read: realRead } = PageReader.prototype;
   let dir: string;
   let store: NodeStore;
   const prefetch = (reads: readonly StoreRead[], background = false): Promise<void> =>
@@ -54,9 +54,8 @@ describe("uncached store reads", () => {
       if (--maxEntries === 0 || maxBytes <= 0) return;
     }
   }
-  function replaceRead(read: unknown): void {
-    Object.assign(fs, { read });
-    syncBuiltinESMExports();
+  function replaceRead(read: PageReader["read"]): void {
+    PageReader.prototype.read = read;
   }
 
   before(async () => {
@@ -116,14 +115,16 @@ describe("uncached store reads", () => {
 
   it("run concurrently, and leave cached rows readable while the disk stalls", async () => {
     await prefetch([keyOf(0x10, 1)]);
-    const stalled: unknown[][] = [];
-    replaceRead((...call: unknown[]) => stalled.push(call));
+    const stalled: (() => void)[] = [];
+    replaceRead(function (this: PageReader, ...call) {
+      return new Promise((resolve) => stalled.push(() => resolve(realRead.apply(this, call))));
+    });
     const loading = prefetch([101, 201, 301].map((n) => keyOf(0x10, n)));
     await eventually(() => stalled.length === 3 && io().stalledMs > 0);
     assert.ok(store.store.isCached?.(keyOf(0x10, 1)));
     await prefetch([keyOf(0x10, 1)]);
     replaceRead(realRead);
-    for (const call of stalled) Reflect.apply(realRead, fs, call);
+    for (const resume of stalled) resume();
     await loading;
     assert.equal(io().stalledMs, 0);
   });
@@ -131,7 +132,7 @@ describe("uncached store reads", () => {
   it("stop the node after a read error, without marking the store as damaged", async () => {
     const messages: string[] = [];
     store.onFailure(({ message }) => messages.push(message));
-    replaceRead((...call: ((error: Error) => void)[]) => call.at(-1)?.(new Error("EIO: i/o error, read")));
+    replaceRead(() => Promise.reject(new ReadError("EIO: i/o error, read")));
     await prefetch([keyOf(0x10, 5001)]);
     assert.match(messages.join(), /could not read from disk \(EIO.*check its disk/);
     replaceRead(realRead);
