@@ -65,8 +65,8 @@ export const diskTuning = {
   minIoWait: 0.8,
   minOutstanding: 4,
   minReadMs: 5,
-  /** Replaces `minReadMs` while the reading threads may be waiting for a core. */
-  minContendedReadMs: 20,
+  /** Replaces `minReadMs` while the reading thread may be waiting for a core. */
+  minContendedReadMs: 10,
   /** Turns of the event loop between the submission of a read and its result. */
   turnsPerRead: 3,
   /** Device traffic beyond this much for each read of a request, or unit of write work, is due to background work. */

@@ -16,6 +16,8 @@ interface Second {
   readonly background?: { readonly reads: number; readonly readBytes: number; readonly writtenBytes: number };
   /** The event loop is always busy, in turns of 100 ms. */
   readonly isCpuBound?: boolean;
+  /** Replaces the modelled time of a read. */
+  readonly measuredMs?: number;
 }
 
 /** Returns a function that runs a node for five seconds. */
@@ -28,9 +30,9 @@ function modelledNode(): (second: Second) => NodeCapacity {
     ...{ turns, appends: 0, appendMs: 0, isDiskBehind: false, disk: { ...disk } },
   });
   const meter = createCapacityMeter(undefined, { objectiveMs: 100, resources: { machine: "one", take } });
-  return ({ gets, limit, background, isCpuBound }) => {
+  return ({ gets, limit, background, isCpuBound, measuredMs }) => {
     const served = Math.min(gets, limit);
-    const readMs = gets > limit || background || isCpuBound ? 200 : 1;
+    const readMs = measuredMs ?? (gets > limit || background || isCpuBound ? 200 : 1);
     [own, turns] = isCpuBound ? [1, 10] : [0.1, 500];
     for (let second = 0; second < 5; second++) {
       disk.diskReads += served;
@@ -79,6 +81,11 @@ describe("capacity with a limited disk", () => {
   it("does not take a busy event loop for a slow disk", () => {
     const { pressure } = modelledNode()({ gets: 20_000, limit: 1e6, isCpuBound: true });
     assert.deepEqual([pressure?.bottleneck, pressure?.disk?.readLimit], ["cpu", undefined]);
+  });
+
+  it("names the disk of a busy node if reads wait longer than its event loop explains", () => {
+    const run = (measuredMs: number) => modelledNode()({ gets: 6000, limit: 3000, isCpuBound: true, measuredMs });
+    assert.deepEqual([run(306).pressure?.bottleneck, run(313).pressure?.bottleneck], ["cpu", "disk"]);
   });
 
   it("blames a copy that displaces requests only if those would fit without it", () => {
