@@ -1,6 +1,6 @@
 // A fake host whose spec scripts its behaviour, for tests of the supervisor and its handles.
 
-import { appendFileSync } from "node:fs";
+import { appendFileSync, existsSync } from "node:fs";
 import type { RunningHost } from "../../../../cluster/supervisor/processes/handle.js";
 import { fail, ok, type Result } from "../../../../src/kernel/fault.js";
 
@@ -11,16 +11,20 @@ export interface FakeSpec {
   readonly journal: string;
   readonly refuse?: string;
   readonly hangAtStop?: boolean;
-  readonly failAfterMs?: number;
+  /** The host fails once this file exists. */
+  readonly failFile?: string;
 }
 
 export async function startHost(spec: FakeSpec): Promise<Result<RunningHost>> {
   const note = (what: string): void => appendFileSync(spec.journal, `${what} ${spec.id}\n`);
   note("start");
   if (spec.refuse !== undefined) return fail("CONFIG", spec.refuse);
-  const busy = setInterval(() => undefined, 1000);
+  let busy: NodeJS.Timeout | undefined;
   const failed = new Promise<string>((resolve) => {
-    if (spec.failAfterMs !== undefined) setTimeout(resolve, spec.failAfterMs, "it was told to fail");
+    busy = setInterval(
+      () => spec.failFile !== undefined && existsSync(spec.failFile) && resolve("it was told to fail"),
+      50,
+    );
   });
   return ok({
     failed,

@@ -1,7 +1,7 @@
 import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert";
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { until } from "../../../../cluster/nats-server/until.js";
 import { silentLog } from "../../../../cluster/platform/log.js";
@@ -190,8 +190,10 @@ for (const [isolation, openHost] of Object.entries(doors)) {
     });
 
     it("restarts a host that reports a failure", async () => {
-      const { supervisor, deaths } = await trial([["n1", "node"]], { failAfterMs: 50 });
+      const failFile = join(await bench.folder(), "fail");
+      const { supervisor, deaths } = await trial([["n1", "node"]], { failFile });
       unwrap(await supervisor.start());
+      await writeFile(failFile, "");
       ok(await until(() => deaths.length >= 2, hangMs), "it was not started again");
     });
 
