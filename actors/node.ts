@@ -15,6 +15,7 @@ import type { LedgerEvent } from "../src/ledger/event.js";
 import { StoredView } from "../src/ledger/stored-view.js";
 import { createTail } from "../src/ledger/tail.js";
 import { createCapacityMeter } from "../src/load/capacity.js";
+import { utilizationOf } from "../src/load/capacity-report.js";
 import { SharedReader } from "../src/log/shared-reader.js";
 import { type FragmentId, subjects } from "../src/names/subjects.js";
 import { decodePeerRequest, type PeerAnswer } from "../src/protocol/peer.js";
@@ -276,6 +277,7 @@ function nextOpenings({ shared, shards }: NodeState, { nowMs }: Context): Effect
 }
 
 function onBeatTimer(state: NodeState, context: Context): Effects {
+  state.shared.utilization = utilizationOf(state.power.power);
   state.power.paceMoves(state.partitions.some(({ tail }) => hasRecentMoves(tail.view, context.wallMs)));
   return [
     ...beat(state, context),

@@ -57,6 +57,7 @@ export function takeAhead(
     return { chunk, effects: armReadAhead(state) };
   }
   ahead.cursor = chunk?.nextCursor ?? cursor;
+  if (ahead.job === undefined) ahead.dueAtMs = state.stepAtMs + keptMs;
   return { chunk, effects: startJob(state, ahead, request) };
 }
 

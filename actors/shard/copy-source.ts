@@ -26,7 +26,7 @@ import {
 } from "./copy-read-ahead.js";
 import type { CopyRequest, CopySession, ReadChunk, WaitingRequest } from "./copy-runs.js";
 import { inBackground, startLoad } from "./loading.js";
-import { armLoopLag, hasWholeCore, loopLagOf } from "./loop-lag.js";
+import { armLoopLag, hasHeadroom, hasWholeCore, loopLagOf } from "./loop-lag.js";
 import type { ShardState } from "./state.js";
 import { shardTuning } from "./tuning.js";
 
@@ -123,7 +123,8 @@ function answerWith(
     if (startCursors.size <= maxStartCursors) break;
     startCursors.delete(number);
   }
-  const load = { lateMs: loopLagOf(state), isOffLoop: suitsWorker(state, request) && hasWholeCore(state) };
+  const isOffLoop = suitsWorker(state, request) && hasWholeCore(state);
+  const load = { lateMs: loopLagOf(state), isOffLoop, hasHeadroom: hasHeadroom(state) };
   const end = { nextCursor: nextCursor ?? emptyBytes, done: nextCursor === null };
   return { chunk: { fragment, chunk, block, cursor, ...end, ...origin, ...load, digest } };
 }

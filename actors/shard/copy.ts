@@ -39,7 +39,7 @@ import { askHistory, startHistory, takeHistory } from "./copy-history.js";
 import { awaitsEntries, writeEntries } from "./copy-indexes.js";
 import { emptyExceptRows, emptyFor } from "./copy-range.js";
 import type { CopyRun, HistoryFetch } from "./copy-runs.js";
-import { armLoopLag, hasWholeCore, loopLagOf } from "./loop-lag.js";
+import { armLoopLag, hasHeadroom, hasWholeCore, loopLagOf } from "./loop-lag.js";
 import { readPeerAnswer } from "./peer-answer.js";
 import type { ShardState } from "./state.js";
 import { publishStatus, reportIncident } from "./status.js";
@@ -69,7 +69,7 @@ export function startCopy(state: ShardState, source: NodeId): { readonly copy: C
     tries: 0,
     bytesBefore: replica.place === undefined ? 0 : replica.bytes,
     range: replica.place === undefined ? undefined : replica.range,
-    pace: createCopyRate(config.copyBounds, stepAtMs),
+    pace: createCopyRate(config.copyBounds, stepAtMs, state.wiring.shared.pacer?.pace),
     lagLsn: 0,
     totalRows: 0,
     totalBytes: 0,
@@ -262,10 +262,11 @@ function arrive(state: ShardState, copy: CopyRun, chunk: CopyChunk, context: Con
   copy.tries = 0;
   if (chunk.done) copy.last = chunk.chunk;
   copy.arrived.set(chunk.chunk, chunk);
-  adjustCopyRate(copy.pace, Math.max(chunk.lateMs, loopLagOf(state), diskLagOf(copy)), context.nowMs);
   // Index entries are derived on the event loop.
   const isOffLoop = chunk.isOffLoop === true && hasWholeCore(state) && state.replica.indexes.length === 0;
-  adjustFloor(copy.pace, isOffLoop, copy.durable.lateMs);
+  const isUrgent = chunk.hasHeadroom !== true || !hasHeadroom(state);
+  adjustFloor(copy.pace, { isUrgent, isOffLoop, diskLateMs: copy.durable.lateMs });
+  adjustCopyRate(copy.pace, Math.max(chunk.lateMs, loopLagOf(state), diskLagOf(copy)), context.nowMs);
   copy.pace.neededBytesPerS = neededBytesPerS(state, copy.delta?.changes ? copy.totalBytes : chunk.bytes, context);
   return applyArrived(state, copy, []);
 }
@@ -296,9 +297,12 @@ function applyArrived(state: ShardState, copy: CopyRun, effects: Effect[]): Copy
   return { kind: "more", effects: [...effects, ...askMore(state, copy)] };
 }
 
-/** Weighted disk lag. Log appends queue behind a copy's writes, but this is tolerated more than event-loop lag. */
-function diskLagOf({ durable }: CopyRun): number {
-  return durable.lateMs * diskWeight;
+/**
+ * Weighted disk lag. Log appends queue behind a copy's writes, but this is tolerated more than event-loop lag. In a
+ * large store, commits are slow at any rate, so only requests take a copy far below the urgent floor.
+ */
+function diskLagOf({ durable, pace }: CopyRun): number {
+  return pace.bytesPerS < pace.limits.floorBytesPerS ? 0 : durable.lateMs * diskWeight;
 }
 
 /** Retries a chunk that starts at the wrong key. */

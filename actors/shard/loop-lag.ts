@@ -12,12 +12,18 @@ const { everyMs, keptMs, freshness } = shardTuning.loopLag;
 
 /** Where request latency is measured, event-loop lag only has to leave room for heartbeats. */
 const pacedLagWeight = 1 / 4;
+const busyUtilization = 0.7;
 
 /** Call for each chunk. Slow requests count as the lag that reduces the copy rate. */
 export function loopLagOf(state: ShardState): number {
   const { pacer } = state.wiring.shared;
   const weight = pacer !== undefined && hasWholeCore(state) ? pacedLagWeight : 1;
   return Math.max(weight * state.replication.loopLag.lateMs, pacer?.onChunk() === true ? strainedLateMs : 0);
+}
+
+/** Whether the node would serve its requests without strain if there were no copies. */
+export function hasHeadroom({ wiring }: ShardState): boolean {
+  return (wiring.shared.utilization ?? 1) < busyUtilization;
 }
 
 /** Under a smaller CPU quota, a worker thread takes its time from the event loop. */

@@ -80,6 +80,8 @@ export interface SharedState extends SharedCopyState {
   readonly waits: Map<FragmentId, ActorId>;
   /** Recent CPU use, as a fraction of a core. Written by the node. */
   cpuUse: number;
+  /** Demand as a fraction of the capacity. Written by the node. */
+  utilization?: number;
   /** The CPU quota in cores, if there is one. Written by the node. */
   cpuLimit?: number | undefined;
   /** Receives the work that shards measure. Set by the node. */

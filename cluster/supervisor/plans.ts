@@ -118,7 +118,7 @@ function specOf(options: StartOptions, { dataDir, inner, copies, version }: Host
     initialLogGroups: initialLogGroups(options, dataDir.facts),
     streamReplicas: copies,
     copyBounds: {
-      floorBytesPerS: options.copyFloor * MiB,
+      ...(options.copyFloor === 0 ? defaultCopyBounds : { floorBytesPerS: options.copyFloor * MiB }),
       ceilingBytesPerS: options.copyCeiling * MiB,
       chunkBytes: defaultCopyBounds.chunkBytes,
     },

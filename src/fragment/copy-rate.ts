@@ -1,10 +1,13 @@
 // Throttles a replica copy to the rate that both hosts sustain without lag, or that the deadline requires if higher.
-// - The rate always stays between the floor and the ceiling.
+// - The rate stays between the floor and the ceiling. A copy that is not urgent may have a lower floor.
+// - The rate grows only while it holds the copy back, so that a decrease takes effect at once.
 // - The cost is the bytes received plus a fixed overhead per entry.
 // - Slower copies use smaller chunks, because each chunk blocks both hosts while it is processed.
 
 export interface CopyBounds {
   readonly floorBytesPerS: number;
+  /** The floor of a copy that is not urgent. All of a node's copies together must be harmless at this rate. */
+  readonly relaxedFloorBytesPerS?: number;
   readonly ceilingBytesPerS: number;
   /** Target chunk size, small enough not to block the event loop of either node. */
   readonly chunkBytes: number;
@@ -14,6 +17,7 @@ const mib = 1024 * 1024;
 
 export const defaultCopyBounds: CopyBounds = {
   floorBytesPerS: 2 * mib,
+  relaxedFloorBytesPerS: mib / 8,
   ceilingBytesPerS: 256 * mib,
   chunkBytes: mib / 4,
 };
@@ -29,6 +33,8 @@ export interface CopyRate {
   /** Bytes that may be sent now; negative if more has been sent than the rate allows. */
   credit: number;
   creditAtMs: number;
+  /** The copy has waited for credit since the last adjustment. */
+  hasWaited: boolean;
   adjustedAtMs: number;
   decreasedAtMs: number;
 }
@@ -42,9 +48,8 @@ const decreaseEveryMs = 400;
 const idleDelayMs = 4;
 export const strainedLateMs = 12;
 const growth = 1.25;
-const stepBytesPerS = mib;
 /** A busy node is never idle, so the rate must also recover, slowly, while the delay is moderate. */
-const busyStepBytesPerS = mib / 4;
+const busyGrowth = 1.05;
 const decrease = 0.6;
 const offLoopFloors = 4;
 /** Commit latency above the minimum. Less than this is also caused by a busy CPU, or by the size of the commits. */
@@ -53,7 +58,7 @@ const overloadedDiskMs = 500;
 const burstMs = 12;
 /** Chunk size, in milliseconds at the current rate. */
 const chunkMs = 16;
-const sealedChunkMs = 64;
+const sealedChunkMs = 256;
 const smallestChunkBytes = 32 * 1024;
 /** The fixed cost of an entry, expressed in bytes. */
 const entryBytes = 64;
@@ -62,33 +67,42 @@ const minEntryBytes = 128;
 const minEntries = 64;
 const maxEntries = 1024;
 
-export function createCopyRate(limits: CopyBounds, nowMs: number): CopyRate {
-  const bytesPerS = clamp(limits, startBytesPerS);
+/** `movePace` is that of the node's `MovePacer`. */
+export function createCopyRate(limits: CopyBounds, nowMs: number, movePace = 1): CopyRate {
+  const { floorBytesPerS, ceilingBytesPerS } = limits;
+  const bytesPerS = Math.min(ceilingBytesPerS, movePace * startBytesPerS);
   const times = { creditAtMs: nowMs, adjustedAtMs: nowMs, decreasedAtMs: Number.NEGATIVE_INFINITY };
-  return { limits, bytesPerS, neededBytesPerS: 0, floorBytesPerS: limits.floorBytesPerS, credit: 0, ...times };
+  return { limits, bytesPerS, neededBytesPerS: 0, floorBytesPerS, credit: 0, hasWaited: false, ...times };
 }
 
 /** Adapts the rate to `lateMs`, the larger event-loop delay of the source and the destination. */
 export function adjustCopyRate(pace: CopyRate, lateMs: number, nowMs: number): void {
   if (nowMs - pace.adjustedAtMs < adjustEveryMs) return;
   pace.adjustedAtMs = nowMs;
-  if (lateMs <= idleDelayMs) pace.bytesPerS = clamp(pace.limits, pace.bytesPerS * growth + stepBytesPerS);
-  else if (lateMs < strainedLateMs) pace.bytesPerS = clamp(pace.limits, pace.bytesPerS + busyStepBytesPerS);
+  if (lateMs < strainedLateMs && pace.hasWaited)
+    pace.bytesPerS = clamp(pace, pace.bytesPerS * (lateMs <= idleDelayMs ? growth : busyGrowth));
+  pace.hasWaited = false;
   if (lateMs < strainedLateMs || nowMs - pace.decreasedAtMs < decreaseEveryMs) return;
   pace.decreasedAtMs = nowMs;
-  pace.bytesPerS = clamp(pace.limits, pace.bytesPerS * decrease);
+  pace.bytesPerS = clamp(pace, pace.bytesPerS * decrease);
 }
 
-/**
- * Raises the floor while the rows bypass both event loops and the disk keeps up. Event-loop delay then comes mostly from
- * requests, and slowing down would only postpone the relief that the copy brings.
- */
-export function adjustFloor(pace: CopyRate, isOffLoop: boolean, diskLateMs: number): void {
-  pace.floorBytesPerS = pace.limits.floorBytesPerS * (isOffLoop && diskLateMs < overloadedDiskMs ? offLoopFloors : 1);
+export interface CopyConditions {
+  /** Requests keep one of the two nodes busy, so slowing down would only postpone the relief that the copy brings. */
+  readonly isUrgent: boolean;
+  /** The rows bypass both event loops. */
+  readonly isOffLoop: boolean;
+  readonly diskLateMs: number;
 }
 
-export function rateOf({ limits, bytesPerS, neededBytesPerS, floorBytesPerS }: CopyRate): number {
-  return clamp(limits, Math.max(bytesPerS, neededBytesPerS, floorBytesPerS));
+export function adjustFloor(pace: CopyRate, { isUrgent, isOffLoop, diskLateMs }: CopyConditions): void {
+  const { floorBytesPerS, relaxedFloorBytesPerS } = pace.limits;
+  const urgent = floorBytesPerS * (isOffLoop && diskLateMs < overloadedDiskMs ? offLoopFloors : 1);
+  pace.floorBytesPerS = isUrgent ? urgent : (relaxedFloorBytesPerS ?? urgent);
+}
+
+export function rateOf(pace: CopyRate): number {
+  return clamp(pace, Math.max(pace.bytesPerS, pace.neededBytesPerS));
 }
 
 /** Milliseconds until the next chunk may be requested. */
@@ -96,6 +110,7 @@ export function waitMs(pace: CopyRate, nowMs: number): number {
   const rate = rateOf(pace);
   pace.credit = Math.min((rate * burstMs) / 1000, pace.credit + ((nowMs - pace.creditAtMs) * rate) / 1000);
   pace.creditAtMs = nowMs;
+  pace.hasWaited ||= pace.credit < 0;
   return pace.credit >= 0 ? 0 : (-pace.credit * 1000) / rate;
 }
 
@@ -127,6 +142,6 @@ export function entriesWithin(bytes: number): number {
   return Math.min(maxEntries, Math.max(minEntries, Math.floor(bytes / minEntryBytes)));
 }
 
-function clamp({ floorBytesPerS, ceilingBytesPerS }: CopyBounds, bytesPerS: number): number {
-  return Math.min(ceilingBytesPerS, Math.max(floorBytesPerS, bytesPerS));
+function clamp({ floorBytesPerS, limits }: CopyRate, bytesPerS: number): number {
+  return Math.min(limits.ceilingBytesPerS, Math.max(floorBytesPerS, bytesPerS));
 }

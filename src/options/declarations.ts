@@ -203,14 +203,14 @@ const managedNats = {
 
 const background = {
   copyFloor: {
-    type: types.whole(1, 10_000, "MiB/s"),
-    default: 2,
-    help: "minimum rate of fragment copies to one node, regardless of load",
+    type: types.whole(0, 10_000, "MiB/s"),
+    default: 0,
+    help: "minimum rate of each fragment copy, regardless of load; 0 chooses it by the load",
   },
   copyCeiling: {
     type: types.whole(1, 10_000, "MiB/s"),
     default: 256,
-    help: "maximum rate of fragment copies to one node",
+    help: "maximum rate of each fragment copy",
   },
   backgroundIo: {
     type: types.whole(1, 10_000, "MiB/s"),

@@ -173,6 +173,8 @@ const chunk = z.object({
   lateMs: z.number().nonnegative(),
   /** The source has at least one core, and reads such chunks on a worker thread whenever one is free. */
   isOffLoop: z.boolean().optional(),
+  /** The demand on the source is well below its capacity. */
+  hasHeadroom: z.boolean().optional(),
   /** XXH64 over the block. */
   digest: bytes,
 });

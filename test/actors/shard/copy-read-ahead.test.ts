@@ -91,6 +91,16 @@ describe("shard: reading a copy's chunks ahead", () => {
     }
   });
 
+  it("keeps its chunks for a slow copy that is still asking", () => {
+    const { n1, ask } = source();
+    const lsn = ask(0, emptyBytes)()?.lsn ?? assert.fail();
+    n1.exec(put("new", 1));
+    for (const chunk of [1, 2, 3]) {
+      n1.pass(6000);
+      assert.equal(ask(chunk)()?.lsn, lsn);
+    }
+  });
+
   it("discards chunks that nobody requests", () => {
     const { n1, ask } = source();
     const lsn = ask(0, emptyBytes)()?.lsn ?? assert.fail();

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { chunkDigest } from "../../../src/fragment/chunk.js";
 import { type CopyBounds, defaultCopyBounds } from "../../../src/fragment/copy-rate.js";
+import { MovePacer } from "../../../src/load/move-pacer.js";
 import { testHash } from "../../hash.js";
 import { child, FakeLog, finish, fragment, get, Node, put, servingAlone, write } from "./replica-world.js";
 
@@ -314,6 +315,26 @@ describe("shard: copying", () => {
     n2.pass(400);
     assert.equal(n2.state, "following");
     assertSame(n2, n1);
+  });
+
+  it("yields to slow requests, unless demand keeps the source or the destination busy", () => {
+    const rounds = (source: number, destination: number): number => {
+      const [floorBytesPerS, ceilingBytesPerS] = [64 * 1024, 64 * 1024];
+      const { n1, n2 } = trimmed(1024, { floorBytesPerS, ceilingBytesPerS, relaxedFloorBytesPerS: 8 * 1024 });
+      [n1.shared.utilization, n2.shared.utilization] = [source, destination];
+      n1.shared.pacer = new MovePacer();
+      n1.shared.pacer.replied(1000, 100);
+      n1.shared.pacer.closeWindow(true, 100);
+      let round = 0;
+      for (; n2.state === "copying" && round < 20_000; round++) {
+        n2.letAnswer(n1);
+        n2.pass(20);
+      }
+      assertSame(n2, n1);
+      return round;
+    };
+    const [relaxed, urgent] = [rounds(0.1, 0.1), Math.max(rounds(0.9, 0.1), rounds(0.1, 0.9))];
+    assert.ok(relaxed > 3 * urgent, `${relaxed} rounds against ${urgent}`);
   });
 
   it("slows down when disk latency rises, because log appends share the disk", () => {

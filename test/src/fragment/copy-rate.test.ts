@@ -5,6 +5,7 @@ import {
   adjustFloor,
   chunkBytesOf,
   createCopyRate,
+  defaultCopyBounds,
   entriesWithin,
   rateOf,
   spend,
@@ -77,11 +78,37 @@ describe("copy rate", () => {
     const pace = createCopyRate(limits, 0);
     for (let nowMs = 0; nowMs < 2000; nowMs += 50) adjustCopyRate(pace, 50, nowMs);
     const slow = chunkBytesOf(pace);
-    for (let nowMs = 2000; nowMs < 6000; nowMs += 50) adjustCopyRate(pace, 0, nowMs);
+    for (let nowMs = 2000; nowMs < 6000; nowMs += 50) {
+      while (waitMs(pace, nowMs) === 0) spend(pace, chunkBytesOf(pace));
+      adjustCopyRate(pace, 0, nowMs);
+    }
     assert.ok(slow <= 64 * 1024, `${slow} bytes at the floor`);
     assert.equal(chunkBytesOf(pace), limits.chunkBytes);
     assert.ok(entriesWithin(slow) <= 300 && entriesWithin(limits.chunkBytes) === 1024);
     assert.equal(chunkBytesOf(createCopyRate({ ...limits, chunkBytes: 256 }, 0)), 256);
+  });
+
+  it("does not grow while something else holds the copy back", () => {
+    const pace = createCopyRate(limits, 0);
+    const before = rateOf(pace);
+    for (let nowMs = 50; nowMs < 5000; nowMs += 50) {
+      assert.equal(waitMs(pace, nowMs), 0);
+      spend(pace, 32 * 1024);
+      adjustCopyRate(pace, 0, nowMs);
+    }
+    assert.equal(rateOf(pace), before);
+  });
+
+  it("falls below the floor only if the copy is not urgent and no floor was configured", () => {
+    const rates = [defaultCopyBounds, limits].flatMap((bounds) =>
+      [false, true].map((isUrgent) => {
+        const pace = createCopyRate(bounds, 0);
+        adjustFloor(pace, { isUrgent, isOffLoop: false, diskLateMs: 0 });
+        for (let nowMs = 0; nowMs < 5000; nowMs += 50) adjustCopyRate(pace, 100, nowMs);
+        return rateOf(pace) / mib;
+      }),
+    );
+    assert.deepEqual(rates, [1 / 8, 2, 2, 2]);
   });
 
   it("accumulates no credit during a pause", () => {
@@ -95,7 +122,7 @@ describe("copy rate", () => {
     const rateWith = (isOffLoop: boolean, diskLateMs: number, ceilingBytesPerS = 100 * mib): number => {
       const pace = createCopyRate({ ...limits, ceilingBytesPerS }, 0);
       for (let nowMs = 0; nowMs < 5000; nowMs += 50) adjustCopyRate(pace, 100, nowMs);
-      adjustFloor(pace, isOffLoop, diskLateMs);
+      adjustFloor(pace, { isUrgent: true, isOffLoop, diskLateMs });
       return rateOf(pace) / mib;
     };
     assert.deepEqual(
