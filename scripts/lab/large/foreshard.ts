@@ -7,6 +7,7 @@ import { Heartbeats } from "../live/heartbeats.js";
 import { nodeLimitsOf } from "../live/node-limits.js";
 import { mainThreadFaultsOf } from "../live/processes.js";
 import { TrialCluster } from "../live/trial-cluster.js";
+import { probedKeys, probes } from "../load/workloads.js";
 import { indexed, type Open, type Subject, tables } from "./subject.js";
 
 export interface Foreshard extends Subject {
@@ -46,6 +47,8 @@ export const openForeshard: Open<Foreshard> = async (cleanup, options, restore) 
   }
   return {
     ...{ cluster, client, dataDir, limiter, servers, nodePids, setNodeRange },
+    // Unused keys cost the same device reads, whereas returning rows would exhaust a small machine's CPU first.
+    flood: { workload: probes, keys: probedKeys },
     addressOf: async (table) => ({ kind: "library", login: cluster.login, table }),
     lineOf: (id, doc) => JSON.stringify({ id, ...doc }),
     bulkLoad: (file) => cluster.command("import", tables.large, file, "--key", "id", "--drop-key"),

@@ -3,6 +3,7 @@
 import { NodeLimiter } from "../live/node-limits.js";
 import { runProgram } from "../live/processes.js";
 import { documentTable, postgresHost, postgresProgram, startPostgres } from "../load/peers/postgres.js";
+import { gets } from "../load/workloads.js";
 import { indexed, type Open, tables } from "./subject.js";
 
 export const openPostgres: Open = async (cleanup, options, restore) => {
@@ -23,6 +24,8 @@ export const openPostgres: Open = async (cleanup, options, restore) => {
     limiter,
     servers: 1,
     stop,
+    // Unused keys would be answered from the primary key's index, which fits in memory.
+    flood: { workload: gets, keys: 1 },
     addressOf: (table) => documentTable(server, table),
     lineOf: (key, doc) => `${key}\t${JSON.stringify(doc)}`,
     bulkLoad: (file) => ask(`\\copy ${tables.large} from '${file}'`),

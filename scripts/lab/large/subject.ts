@@ -7,6 +7,7 @@ import { filesUnder } from "../live/disk-usage.js";
 import type { Finding } from "../live/findings.js";
 import type { NodeLimiter, NodeLimits } from "../live/node-limits.js";
 import type { PeerAddress } from "../load/peers/peer.js";
+import type { Workload } from "../load/workloads.js";
 
 export interface LargeOptions extends NodeLimits {
   readonly nodeMemory: number;
@@ -36,6 +37,8 @@ export interface Subject {
   readonly limiter: NodeLimiter;
   /** The number of servers, each of which has the limits of one node and a copy of the table. */
   readonly servers: number;
+  /** The reads of a flood: those that reach the disk with the least CPU, and their number of keys. */
+  readonly flood: { readonly workload: Workload; readonly keys: number };
   addressOf(table: string): Promise<PeerAddress>;
   /** A row as a line of a file for `bulkLoad`. */
   lineOf(key: string, doc: object): string;

@@ -11,7 +11,7 @@ import type { Distribution } from "../load/keys.js";
 import { orderTotalOf } from "../load/orders.js";
 import { Clients } from "../load/processes.js";
 import { errorsText, type Summary, sum, summarize, summaryText } from "../load/statistics.js";
-import { gets, mixed, probedKeys, probes } from "../load/workloads.js";
+import { gets, mixed } from "../load/workloads.js";
 import { type LargeOptions, type Subject, tables } from "./subject.js";
 
 const deadlineMs = 5000;
@@ -64,20 +64,18 @@ export class LargeTrial<System extends Subject = Subject> {
     ];
   }
 
-  /**
-   * Looks up enough keys while `work` runs that those which miss the cache are twice the disks' limit. The keys are
-   * unused: they cost the same device reads, whereas returning their rows would exhaust a small machine's CPU first.
-   */
+  /** Looks up enough keys while `work` runs that those which miss the cache are twice the disks' limit. */
   async flooding(work: () => Promise<Finding[]>): Promise<Finding[]> {
-    const sample = await this.metered(() => this.heavyClient.run(probes, probeSample).then(summarize));
-    const readsPerProbe = Math.min(probedKeys, sample.reads / sample.result.succeeded);
-    const rate = (2 * this.readLimit) / Math.max(probedKeys / 2, readsPerProbe);
+    const { workload, keys } = this.subject.flood;
+    const sample = await this.metered(() => this.heavyClient.run(workload, probeSample).then(summarize));
+    const readsPerProbe = Math.min(keys, sample.reads / sample.result.succeeded);
+    const rate = (2 * this.readLimit) / Math.max(keys / 2, readsPerProbe);
     const { limiter } = this.subject;
     const [readsBefore, startMs] = [limiter.usage().reads, performance.now()];
-    const [seconds, findings] = await this.heavyClient.during(probes, { rate }, work);
+    const [seconds, findings] = await this.heavyClient.during(workload, { rate }, work);
     const reads = (1000 * (limiter.usage().reads - readsBefore)) / (performance.now() - startMs);
     const load = summarize(seconds.slice(0, -1));
-    printProgress(`  lookups of ${probedKeys} keys: ${summaryText(load)}`);
+    printProgress(`  lookups of ${keys} keys: ${summaryText(load)}`);
     const times = (load.sent * readsPerProbe) / this.readLimit;
     const measured = `${times.toFixed(1)} times; ${reads.toFixed(0)} device reads/s`;
     return [requirement("uncached reads are twice the disks' limit", measured, times >= 1.8, load), ...findings];
