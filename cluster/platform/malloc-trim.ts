@@ -2,6 +2,8 @@
 // a process would stay as large as its worst burst of message buffers.
 
 import { createRequire } from "node:module";
+import { textOrEmpty } from "./cpu-gauge.js";
+import { memoryLimitMiB } from "./memory.js";
 
 interface Ffi {
   load(library: string): { func(signature: string): (pad: number) => number };
@@ -10,6 +12,8 @@ interface Ffi {
 const trimEveryMs = 12_000;
 /** A busier process would need the memory again at once. */
 const maxCores = 0.25;
+/** Above this share of the memory limit, even a busy process is trimmed, because it is displacing the page cache. */
+const maxMemoryShare = 0.5;
 
 let trim: ((pad: number) => number) | undefined;
 
@@ -20,8 +24,13 @@ export function trimMallocPeriodically(): void {
   setInterval(() => {
     const { user, system } = process.cpuUsage(since);
     since = process.cpuUsage();
-    if ((user + system) / 1000 < maxCores * trimEveryMs) trimMalloc();
+    if ((user + system) / 1000 < maxCores * trimEveryMs || isShortOfMemory()) trimMalloc();
   }, trimEveryMs).unref();
+}
+
+function isShortOfMemory(): boolean {
+  const kibibytes = Number(/^RssAnon:\s*(\d+)/m.exec(textOrEmpty("/proc/self/status"))?.[1]);
+  return kibibytes / 1024 > maxMemoryShare * memoryLimitMiB();
 }
 
 /** Does nothing without glibc or the optional package `koffi`. */

@@ -11,6 +11,7 @@ const program = `import { trimMallocPeriodically } from ${JSON.stringify(module)
   port1.close();
   port1.postMessage(null, buffers.filter((_, at) => at % 10 < 9));
   globalThis.setInterval = (tick) => ({ unref: tick });
+  if (process.env.IS_BUSY) process.cpuUsage = () => ({ user: 1e9, system: 0 });
   trimMallocPeriodically();
   console.log((peak - process.memoryUsage.rss()) / (peak - before));`;
 
@@ -24,5 +25,7 @@ describe("malloc_trim", () => {
     if (!("glibcVersionRuntime" in header)) return this.skip();
     assert.ok(returnedShare({}) > 0.6);
     assert.ok(returnedShare({ FORESHARD_MALLOC_TRIM: "off" }) < 0.3);
+    assert.ok(returnedShare({ IS_BUSY: "1" }) < 0.3, "a busy process keeps its memory");
+    assert.ok(returnedShare({ IS_BUSY: "1", FORESHARD_MEMORY_MIB: "128" }) > 0.6, "unless it is near its limit");
   });
 });
