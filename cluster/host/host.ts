@@ -71,6 +71,7 @@ type Lifecycle =
 
 const stopPollMs = 20;
 const stopLimitMs = 1000;
+const reconnectLimitMs = 30_000;
 const threadAccounts = new ThreadAccounts();
 
 export async function startHost(spec: HostSpec, compose: Compose = roles[spec.role]): Promise<Result<Host>> {
@@ -179,12 +180,24 @@ async function run(spec: HostSpec, compose: Compose, open: Open): Promise<Host> 
     service = composition.serve?.({ connection: served, inbox: world.inbox, requests: world.requests, log });
     if (service !== undefined) world.requests.onReply(service.replied);
     // The subscriptions must reach the server before the actors announce themselves.
-    await served.nats.flush();
+    await flushAcrossReconnects(served);
     broadcast(world, composition, { kind: "start" });
     return hostOf(spec, open, world, composition, end);
   } catch (error) {
     await end.close(false);
     throw error;
+  }
+}
+
+/** A server that reloads its configuration may close a connection just after accepting its login. */
+async function flushAcrossReconnects({ nats }: Connection): Promise<void> {
+  const endMs = performance.now() + reconnectLimitMs;
+  for (;;) {
+    try {
+      return await nats.flush();
+    } catch (error) {
+      if (nats.isClosed() || performance.now() >= endMs) throw error;
+    }
   }
 }
 

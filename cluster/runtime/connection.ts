@@ -53,6 +53,8 @@ const maxBackoffMs = 5000;
 const headerRoomBytes = 1024;
 const connectTimeoutMs = 3000;
 const defaultRetryTimeoutsMs = 30_000;
+/** A server that reloads its configuration, as for every change of users, rejects the logins that are in progress. */
+export const maxRejectedLogins = 3;
 /** The server gives the same answer in both cases. */
 const tenantCauses =
   "either it is wrong, expired or revoked, or no supervisor answered in time, as while the cluster starts; get a new credential, or try again (connect does so until waitMs)";
@@ -101,11 +103,13 @@ async function connectRetrying(
   retryMs: number,
 ): Promise<NatsConnection> {
   const endMs = performance.now() + retryMs;
-  for (;;) {
+  for (let rejections = 0; ; ) {
     try {
       return await connectNats(options, reading);
     } catch (error) {
-      const isTimeout = error instanceof NatsError && (error.code === ErrorCode.Timeout || error.isAuthTimeout());
+      if (!(error instanceof NatsError)) throw error;
+      if (error.code === ErrorCode.AuthorizationViolation && ++rejections < maxRejectedLogins) continue;
+      const isTimeout = error.code === ErrorCode.Timeout || error.isAuthTimeout();
       if (!isTimeout || performance.now() >= endMs) throw error;
     }
   }

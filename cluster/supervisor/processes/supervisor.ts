@@ -187,7 +187,8 @@ class Life {
   async beginLate(): Promise<void> {
     // From now on an exit counts as a crash and triggers a restart.
     this.wasUp = true;
-    await this.begin();
+    const started = await this.begin();
+    if (!started.ok) this.logFailedStart(started.fault.message);
   }
 
   /** Starts a replacement, then stops the old host gracefully. If the replacement fails, the old host stays. */
@@ -257,8 +258,11 @@ class Life {
     if (this.isEnding) return;
     const started = await this.begin();
     if (started.ok) this.wiring.log("info", "hostRestarted", { host: this.plan.id, incarnation: this.incarnation });
-    // A failed start ends its handle, which counts as a crash, unless a stop interrupted it.
-    else if (!this.isEnding)
-      this.wiring.log("error", "hostRestartFailed", { host: this.plan.id, why: started.fault.message });
+    else this.logFailedStart(started.fault.message);
+  }
+
+  /** A failed start ends its handle, which counts as a crash, unless a stop interrupted it. */
+  private logFailedStart(why: string): void {
+    if (!this.isEnding) this.wiring.log("error", "hostRestartFailed", { host: this.plan.id, why });
   }
 }

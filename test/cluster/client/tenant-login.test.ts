@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { connect } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
+import { maxRejectedLogins } from "../../../cluster/runtime/connection.js";
 import { tenantUserOf } from "../../../src/tenant/credential.js";
 import { hangMs } from "../../hang.js";
 import { ScriptedServer } from "../runtime/scripted-server.js";
@@ -28,19 +29,19 @@ describe("login with a tenant credential", () => {
   const bothCauses = { code: "FORBIDDEN", message: /revoked, or no supervisor answered/ };
 
   it("is retried until waitMs", async () => {
-    server.rejects = 2;
+    server.rejects = 2 * maxRejectedLogins;
     await (await connect({ ...login(), waitMs: hangMs })).close();
     assert.equal(server.rejects, 0);
   });
 
   it("names both causes of a rejection", async () => {
-    server.rejects = 1;
+    server.rejects = maxRejectedLogins;
     await assert.rejects(connect(login()), bothCauses);
   });
 
-  it("is not retried if it has expired, and neither is another user's", async () => {
+  it("is not retried until waitMs if it has expired, and neither is another user's", async () => {
     for (const who of [login(2), { servers, user: "ann", pass: "wrong" }]) {
-      server.rejects = 1;
+      server.rejects = maxRejectedLogins;
       await assert.rejects(connect({ ...who, waitMs: hangMs }), { code: "FORBIDDEN" });
     }
   });

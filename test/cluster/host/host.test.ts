@@ -13,6 +13,7 @@ import { type Effects, none, type Request, type WorldMessage } from "../../../sr
 import { pack, unpack } from "../../../src/kernel/msgpack.js";
 import { streams, subjects } from "../../../src/names/subjects.js";
 import { hangMs } from "../../hang.js";
+import { rejectLogin, relayAfter, revokeLogin } from "../nats-server/relay.js";
 import { group0, options, unwrap, WorldBench, wordsOf } from "../runtime/support.js";
 
 type Heard = Request | WorldMessage | { readonly kind: "start" } | { readonly kind: "stop" };
@@ -262,6 +263,20 @@ describe("host", () => {
     assert.equal((await ask(pack({}))).data.length > 0, true);
     await again.stop(false);
   });
+
+  for (const [symptom, first] of Object.entries({ rejects: rejectLogin, revokes: revokeLogin }))
+    it(`starts although a configuration reload ${symptom} its login`, async () => {
+      const spec = await specOf("forecaster");
+      const servers = [await relayAfter(bench, engine.coreServers[0] ?? "", first)];
+      const compose: Compose = async () => ({
+        actors: [{ id: "probe", actor: probe(echo).actor }],
+        doors: [{ subject: "foreshard.query.*.*", actor: "probe", isPublic: true }],
+      });
+      const running = unwrap(await startHost({ ...spec, nats: { ...spec.nats, servers } }, compose));
+      hosts.push(running);
+      assert.deepEqual(unwrap(unpack((await ask(pack({}))).data)), { body: {}, user: "client" });
+      await running.stop(false);
+    });
 
   it("reports an error at startup if no server is reachable", async () => {
     const spec = await specOf("router");

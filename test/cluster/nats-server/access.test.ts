@@ -1,10 +1,11 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert";
 import { writeFile } from "node:fs/promises";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { join } from "node:path";
 import { accessToExternal } from "../../../cluster/nats-server/access.js";
 import type { Engine } from "../../../cluster/nats-server/nats-server.js";
 import { addressOfUrl } from "../../../cluster/runtime/nats-url.js";
+import { greeting, rejectLogin, relayAfter } from "./relay.js";
 import { Bench, faultOf, unwrap } from "./support.js";
 
 describe("external NATS servers", () => {
@@ -54,28 +55,12 @@ describe("external NATS servers", () => {
     }
   });
 
-  /** The URL of a relay to the real server. `first` handles the first connection instead. */
-  async function relayAfter(first: (socket: Socket) => void): Promise<string> {
-    let connections = 0;
-    const relay = createServer((near) => {
-      near.on("error", () => near.destroy());
-      if (connections++ === 0) return first(near);
-      const far = connect(Number(new URL(server).port), "127.0.0.1").on("error", () => near.destroy());
-      near.pipe(far).pipe(near);
-    });
-    await new Promise<void>((resolve) => relay.listen(0, "127.0.0.1", resolve));
-    bench.last(async () => relay.close());
-    return `nats://127.0.0.1:${(relay.address() as AddressInfo).port}`;
-  }
-
-  const info = `INFO ${JSON.stringify({ version: "2.15.1", proto: 1, headers: true, max_payload: 2 ** 20 })}\r\n`;
   const duringReload: Record<string, (socket: Socket) => void> = {
-    "a dropped connection": (socket) => socket.end(info),
-    "a rejected login": (socket) =>
-      socket.once("data", () => socket.end("-ERR 'Authorization Violation'\r\n")).write(info),
+    "a dropped connection": (socket) => socket.end(greeting),
+    "a rejected login": rejectLogin,
     "no responders for JetStream": (socket) => {
       let sid = "";
-      socket.write(info);
+      socket.write(greeting);
       socket.on("data", (data) => {
         const text = data.toString();
         if (text.includes("PING")) socket.write("PONG\r\n");
@@ -88,7 +73,7 @@ describe("external NATS servers", () => {
   for (const [symptom, first] of Object.entries(duringReload))
     it(`are joined although a configuration reload causes ${symptom}`, async () => {
       const creds = await file(JSON.stringify(engine.credentials.core));
-      const access = unwrap(await accessToExternal({ url: await relayAfter(first), creds, copies: 1 }));
+      const access = unwrap(await accessToExternal({ url: await relayAfter(bench, server, first), creds, copies: 1 }));
       strictEqual(access.source, "external");
     });
 

@@ -16,6 +16,7 @@ import type { AppendOutcome } from "../../../src/kernel/effect.js";
 import { streams, subjects } from "../../../src/names/subjects.js";
 import { drawCertificates } from "../../e2e/certificates.js";
 import { hangMs } from "../../hang.js";
+import { rejectLogin, relayAfter } from "../nats-server/relay.js";
 import { Bench, faultOf, unwrap } from "../nats-server/support.js";
 
 describe("NATS connection", () => {
@@ -44,6 +45,16 @@ describe("NATS connection", () => {
     assert.ok(missing instanceof FaultError);
     assert.deepEqual([missing.code, missing.retry], ["ENGINE", "yes"]);
     for (const { message } of [wrong, missing]) assert.doesNotMatch(message, /guessed/);
+  });
+
+  it("reports only the third rejection, because a configuration reload rejects valid logins", async () => {
+    const openAfter = async (rejections: number) => {
+      const relay = await relayAfter(bench, engine.coreServers[0] ?? "", ...Array(rejections).fill(rejectLogin));
+      const address = { servers: [relay], ...engine.credentials.client };
+      return openConnection({ address, name: "test", waitOnFirstConnect: false, retryTimeoutsMs: 0 });
+    };
+    await unwrap(await openAfter(2)).close();
+    assert.equal(faultOf(await openAfter(3)).code, "FORBIDDEN");
   });
 
   it("authenticates as the client user of a file that also contains internal users", async () => {

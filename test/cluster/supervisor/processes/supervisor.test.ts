@@ -4,7 +4,6 @@ import { existsSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { until } from "../../../../cluster/nats-server/until.js";
-import { silentLog } from "../../../../cluster/platform/log.js";
 import { RestartBudget } from "../../../../cluster/platform/restart-budget.js";
 import type { OpenHost } from "../../../../cluster/supervisor/processes/handle.js";
 import { openProcess } from "../../../../cluster/supervisor/processes/process-handle.js";
@@ -31,6 +30,7 @@ interface Trial {
   readonly supervisor: Supervisor;
   readonly deaths: string[];
   readonly givenUp: string[];
+  readonly logged: string[];
   journal(): Promise<string[]>;
 }
 
@@ -52,6 +52,7 @@ for (const [isolation, openHost] of Object.entries(doors)) {
       const path = join(await bench.folder(), "journal");
       const deaths: string[] = [];
       const givenUp: string[] = [];
+      const logged: string[] = [];
       let lives = 0;
       const supervisor = new Supervisor(
         hosts.map(([id, role]) => ({
@@ -64,7 +65,7 @@ for (const [isolation, openHost] of Object.entries(doors)) {
           moduleUrl,
           openHost,
           restart,
-          log: silentLog,
+          log: (_level, event, fields) => void logged.push(`${event}: ${fields?.why}`),
           drawIncarnation: () => `life-${lives++}`,
           began: () => undefined,
           ...watch,
@@ -74,7 +75,7 @@ for (const [isolation, openHost] of Object.entries(doors)) {
       );
       running.push(supervisor);
       const journal = async () => (await readFile(path, "utf8")).trim().split("\n");
-      return { supervisor, deaths, givenUp, journal };
+      return { supervisor, deaths, givenUp, logged, journal };
     }
 
     it("starts all hosts, forwards their reports, and stops routers, then nodes, then control", async () => {
@@ -118,6 +119,7 @@ for (const [isolation, openHost] of Object.entries(doors)) {
       broken.supervisor.startLate();
       ok(await until(async () => broken.givenUp.length === 1, hangMs));
       match(broken.givenUp[0] ?? "", /late died/);
+      ok(await until(() => broken.logged.includes("hostRestartFailed: this cannot be"), hangMs), broken.logged.join());
       deepStrictEqual(givenUp, []);
     });
 
