@@ -33,19 +33,32 @@ async function doctor(options: CommonOptions): Promise<void> {
   const nats = await inspectNats(options);
   const { checks: clusterChecks, health } = await examine(options, nats.routerVersions);
   const checks = [...clusterChecks, ...nats.checks];
-  const isHealthy = checks.every(({ state }) => state !== "wrong" && state !== "warning");
+  const isHealthy = checks.every(hasNotFailed);
   if (options.json === true) await writeJson({ well: isHealthy, checks, health });
-  else await printChecks(checks, conclusionOf(isHealthy, health));
+  else await printChecks(checks, conclusionOf(checks, health));
   if (!isHealthy) process.exitCode = exitCodes.fault;
 }
 
 const marks = { well: "ok  ", warning: "WARN", wrong: "BAD ", unknown: "?   " } as const;
 
-function conclusionOf(isHealthy: boolean, health: Examination["health"]): string {
-  if (!isHealthy) return "Some checks failed; the arrows show what to do.";
-  return health?.verdict.symptom === undefined
-    ? "Nothing is wrong."
-    : "No check failed, but some recent requests were slow or failed; see whether that lasts.";
+export function conclusionOf(checks: readonly Check[], health: Examination["health"]): string {
+  if (!checks.every(hasNotFailed)) return "Some checks failed; the arrows show what to do.";
+  const skipped = checks.filter(({ state }) => state === "unknown").map(({ name }) => name);
+  const remarks = [
+    ...(health?.verdict.symptom === undefined
+      ? []
+      : ["some recent requests were slow or failed; see whether that lasts"]),
+    ...(skipped.length === 0 ? [] : [`these were not checked: ${skipped.join(", ")}`]),
+  ];
+  return remarks.length === 0 ? "Nothing is wrong." : `No check failed, but ${remarks.join(". Also, ")}.`;
+}
+
+function hasNotFailed({ state }: Check): boolean {
+  return state !== "wrong" && state !== "warning";
+}
+
+function notChecked(name: string, found: string): Check {
+  return { name, state: "unknown", found, remedy: "" };
 }
 
 async function printChecks(checks: readonly Check[], conclusion: string): Promise<void> {
@@ -78,10 +91,12 @@ async function examine(options: CommonOptions, versions: readonly string[]): Pro
   }
   try {
     const publications = client.cluster.publications().catch(() => undefined);
-    const backups = client.cluster.backups().catch(() => []);
+    const backups = client.cluster
+      .backups()
+      .then(backupChecks, () => [notChecked("backup", "continuous backups could not be listed")]);
     const [findings, health] = await Promise.all([findingsOf(client, options, versions), fetchHealth(client.cluster)]);
     const checks = checksOf({ ...findings, verdict: health.verdict, storage: health.storage });
-    return { checks: [...checks, ...publicationChecks(await publications), ...backupChecks(await backups)], health };
+    return { checks: [...checks, ...publicationChecks(await publications), ...(await backups)], health };
   } catch (error) {
     if (faultOf(error).detail?.ledgerLost === true)
       return unreachable(error, "Keep the nodes' folders, which hold the only copies, and run: foreshard recover");
@@ -148,7 +163,7 @@ async function inspectNats(options: CommonOptions): Promise<NatsFindings> {
   const opened = address.ok
     ? await openConnection({ address: address.value, name: "foreshard-doctor", waitOnFirstConnect: false })
     : address;
-  if (!opened.ok) return { checks: [], routerVersions: [] };
+  if (!opened.ok) return { checks: [notChecked("nats", "no server accepted a connection")], routerVersions: [] };
   const connection = opened.value;
   const version = connection.nats.info?.version;
   const inbox = openInbox(connection);

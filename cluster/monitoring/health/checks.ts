@@ -187,7 +187,7 @@ function moves({ moves: all, nowMs }: Findings): Check {
 }
 
 function transactions({ held }: Findings): Check[] {
-  if (held === undefined) return [];
+  if (held === undefined) return [check("transactions", "unknown", "the locks could not be listed")];
   if (held.length === 0) return [check("transactions", "well", "no long-held locks")];
   const places = [...new Set(held.map(({ table, fragment }) => `${table}/${fragment}`))];
   const rows = held.length === 1 ? "1 row is" : `${held.length} rows are`;

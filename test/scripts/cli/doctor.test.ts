@@ -2,6 +2,7 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import type { FragmentInfo, NodeInfo, TableInfo } from "../../../cluster/client/index.js";
 import { type Check, checksOf, type Findings } from "../../../cluster/monitoring/health/checks.js";
 import { natsStatusChecks } from "../../../cluster/monitoring/health/nats-checks.js";
+import { conclusionOf } from "../../../scripts/cli/doctor.js";
 import { drainEffect, drainWarning } from "../../../scripts/cli/drain.js";
 import { fetchHealth } from "../../../scripts/cli/health.js";
 import { screenOf, type TopSnapshot } from "../../../scripts/cli/top-screen.js";
@@ -33,6 +34,7 @@ const well: Findings = {
   fragments: [fragment],
   incidents: [],
   moves: [],
+  held: [],
   forecasters: [{ ...quietForecaster("f1"), series: 4 }],
   versions: ["0.1.0"],
   ownVersion: "0.1.0",
@@ -178,6 +180,16 @@ describe("foreshard doctor", () => {
       return natsStatusChecks({ source: "installed", load }).map(({ state, found }) => `${state} ${found}`);
     };
     deepStrictEqual([statesWith(true), statesWith(false)], [["well balanced"], ["warning down: s2"]]);
+  });
+
+  it("says that nothing is wrong only if it has made every check", () => {
+    const made = checksOf(well).filter(({ state }) => state === "well");
+    strictEqual(conclusionOf(made, null), "Nothing is wrong.");
+    const remote = checksOf({ ...well, held: undefined, metrics: undefined, skewMs: undefined });
+    strictEqual(
+      conclusionOf(remote, null),
+      "No check failed, but these were not checked: transactions, clock, figures.",
+    );
   });
 
   it("reports checks without data as unknown", () => {
