@@ -16,6 +16,7 @@ import { StoredView } from "../src/ledger/stored-view.js";
 import { createTail } from "../src/ledger/tail.js";
 import { createCapacityMeter } from "../src/load/capacity.js";
 import { utilizationOf } from "../src/load/capacity-report.js";
+import { QueryStatistics } from "../src/load/query-statistics.js";
 import { SharedReader } from "../src/log/shared-reader.js";
 import { type FragmentId, subjects } from "../src/names/subjects.js";
 import { decodePeerRequest, type PeerAnswer } from "../src/protocol/peer.js";
@@ -48,6 +49,7 @@ import { isNameInUse } from "./node/name-owner.js";
 import { createParking } from "./node/parking.js";
 import { answerPause } from "./node/pause.js";
 import { checkDurability, noPositions, onDisk } from "./node/positions.js";
+import { answerQueries } from "./node/queries.js";
 import { onReshaped, reconcile, reopenReplica } from "./node/reconcile.js";
 import { createSampling, sampleTimer } from "./node/sampling.js";
 import { createScrubRound, onScrubDone, onScrubRead, scrubTick, scrubTimer } from "./node/scrub.js";
@@ -123,6 +125,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
           })
         : undefined,
     mixes: new Map(),
+    queries: new QueryStatistics(),
     recentSamples: new RecentSamples(),
     shedDemand: new ShedDemandMeter(),
     power,
@@ -225,6 +228,7 @@ function onPeer(state: NodeState, request: Request, context: Context): Effects {
       { kind: "reply", to: request.from, body: { fault: decoded.fault } satisfies PeerAnswer },
     ];
   if (decoded.value.kind === "hot") return answerHot(state, decoded.value, request.from, context.nowMs);
+  if (decoded.value.kind === "queries") return answerQueries(state, decoded.value, request.from);
   if (decoded.value.kind === "pause") return answerPause(state, decoded.value, request.from, context.nowMs);
   if (decoded.value.kind === "held") return answerLocks(state, request.from, context.nowMs);
   const slot = state.shards.get(decoded.value.fragment);

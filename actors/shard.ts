@@ -355,6 +355,7 @@ function onPeer(
       return onFreshRequest(state, from, context);
     // Answered by the node, for all of its shards.
     case "hot":
+    case "queries":
     case "held":
     case "pause":
       return [];

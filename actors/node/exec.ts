@@ -24,6 +24,7 @@ import { admit, isQueued } from "./admission.js";
 import { deniedResults, type Restricted, restrictBatch } from "./credentials.js";
 import { formerFoldingFault } from "./former-folding.js";
 import { finish, holdFor, onDone } from "./jobs.js";
+import { QueryRecorder } from "./queries.js";
 import { refuseBeyondRates } from "./rates.js";
 import { historyFault } from "./sender-history.js";
 import type { Access, Counted, Job, NodeState, TenantParts } from "./state.js";
@@ -206,12 +207,15 @@ function begin(
   const flows: Flow[] = [];
   const results: Job["results"] = [];
   const cells: (Counted | undefined)[] = [];
+  const recorders: (QueryRecorder | undefined)[] = [];
   // Not `map`: its arrays differ in kind once it is optimized, which would deoptimize every function that reads them.
   for (const part of exec.parts) {
     const group = groupIn(exec, part, caller.group);
     const tenant = divided?.tenants[flows.length];
     cells.push(cellOf(state, part, group, tenant));
-    flows.push({ group, member: tenant || (state.shards.get(part.fragment)?.table.name ?? "") });
+    const table = state.shards.get(part.fragment)?.table;
+    recorders.push(table && new QueryRecorder(state.queries, table, tenant ?? noTenant));
+    flows.push({ group, member: tenant || (table?.name ?? "") });
     results.push(new Array<OpResult | undefined>(part.ops.length).fill(undefined));
   }
   const count = countOf(exec);
@@ -226,6 +230,7 @@ function begin(
     deadlineAtMs: begunAtMs + Math.min(Math.max(0, exec.timeLeftMs), limits.deadlineMs),
     seenMs: exec.seenMs ?? 0,
     cells,
+    recorders,
     begunAtMs,
     waitingSinceMs: begunAtMs - (exec.queuedMs ?? 0),
     missing: count,

@@ -16,7 +16,7 @@ import type { Done, Slot } from "../shard/jobs.js";
 import type { Reader } from "../shard/state.js";
 import { recheckRead } from "./credentials.js";
 import { expedite } from "./expedite.js";
-import type { Counted, Job, NodeState } from "./state.js";
+import type { Job, NodeState } from "./state.js";
 import { noteWrittenKeys } from "./tails.js";
 
 export function holdFor({ opsOfUsers }: NodeState, { user }: Job, count: number): void {
@@ -99,9 +99,8 @@ function tryRead(read: Reader, op: Parameters<Reader>[0], nowMs: number, seenMs:
 function settle(job: Job, { part, index }: Omit<Slot, "job">, result: OpResult, nowMs: number | undefined): void {
   const results = job.results[part];
   if (results !== undefined) results[index] = result;
-  const counted = job.cells[part];
-  if (counted !== undefined && nowMs !== undefined)
-    count(counted, job.parts[part]?.ops[index], result, nowMs - job.begunAtMs);
+  const op = job.parts[part]?.ops[index];
+  if (op !== undefined && nowMs !== undefined) count(job, part, op, result, nowMs - job.begunAtMs);
   job.missing--;
 }
 
@@ -119,16 +118,18 @@ export function onDone(state: NodeState, done: readonly Done[], nowMs?: number):
 }
 
 /** Successes and permanent errors count as load. A retryable operation is counted when it is retried. */
-function count({ cell, tally }: Counted, op: Op | undefined, result: OpResult, serviceMs: number): void {
-  if (op === undefined) return;
+function count({ cells, recorders }: Job, part: number, op: Op, result: OpResult, serviceMs: number): void {
+  const counted = cells[part];
   const kind = kindOf(op);
   const ending = endingOf(result.op === "fault" ? retryOf(result.fault.code) : undefined);
-  noteIn(tally, kind, ending, serviceMs);
+  if (counted !== undefined) noteIn(counted.tally, kind, ending, serviceMs);
   if (ending === "again") return;
   const bytes = opRequestBytes(op) + opReplyBytes(result);
   const work = requestWork(op, bytes, returnedRows(result));
-  addTo(cell, kind, bytes, serviceMs, work);
-  if (isForAnyCopy(op)) addAnyCopy(cell, 1, work);
+  recorders[part]?.finished(op, result, work, serviceMs);
+  if (counted === undefined) return;
+  addTo(counted.cell, kind, bytes, serviceMs, work);
+  if (isForAnyCopy(op)) addAnyCopy(counted.cell, 1, work);
 }
 
 /** Replies to a completed batch. Without `nowMs`, no latency is recorded and no cluster time is reported. */

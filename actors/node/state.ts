@@ -30,6 +30,7 @@ import type { Gauges } from "../../src/load/gauges.js";
 import type { ClientGroups } from "../../src/load/group.js";
 import type { KeyTrend } from "../../src/load/key-trend.js";
 import type { MixMeter } from "../../src/load/mix.js";
+import type { QueryStatistics } from "../../src/load/query-statistics.js";
 import type { ResourceGauge } from "../../src/load/resources.js";
 import type { Tally } from "../../src/load/tally.js";
 import type { TenantGroup } from "../../src/load/tenant-group.js";
@@ -45,6 +46,7 @@ import type { TableDef } from "../../src/table/table.js";
 import type { Assignment, ShardReport, SharedState } from "../shard/state.js";
 import type { CacheWarmer } from "./cache-warmer.js";
 import type { DiskReads } from "./disk-reads.js";
+import type { QueryRecorder } from "./queries.js";
 import type { Sampling } from "./sampling.js";
 import type { ShedDemandMeter } from "./shed-demand.js";
 
@@ -164,6 +166,8 @@ export interface Job {
   readonly seenMs: number;
   /** The load counters of each part; undefined if the part is not counted. */
   readonly cells: readonly (Counted | undefined)[];
+  /** Undefined for a part whose fragment is not here. */
+  readonly recorders: readonly (QueryRecorder | undefined)[];
   readonly begunAtMs: number;
   /** Before `begunAtMs` if the sender held the operations back because this node was busy. */
   readonly waitingSinceMs: number;
@@ -302,6 +306,7 @@ export interface NodeState {
   /** Workload mixes of local primaries. */
   readonly mixes: Map<FragmentId, MixMeter>;
   readonly power: CapacityMeter;
+  readonly queries: QueryStatistics;
   readonly shedDemand: ShedDemandMeter;
   readonly recentSamples: RecentSamples;
   readonly admission: AdmissionState;

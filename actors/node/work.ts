@@ -10,10 +10,11 @@ import type { NodeState } from "./state.js";
 
 export function workSinkOf({ jobs, sampling }: NodeState): WorkSink {
   return {
-    examined({ job: id, part, index }, work) {
+    examined({ job: id, part, index }, work, rows) {
       const job = jobs.get(id);
       const cell = job?.cells[part]?.cell;
       const op = job?.parts[part]?.ops[index];
+      if (op !== undefined) job?.recorders[part]?.examined(op, work, rows);
       if (cell === undefined || op === undefined) return;
       addWork(cell, kindOf(op), work);
       if (isForAnyCopy(op)) addAnyCopy(cell, 0, work);
@@ -35,7 +36,7 @@ export function onLoad(
   const shard = shards.get(fragment);
   if (shard === undefined) return none;
   const work = diskReadWork(costOf(load.reads));
-  if (slot !== undefined) shared.work?.examined(slot, work);
+  if (slot !== undefined) shared.work?.examined(slot, work, 0);
   else if (lane === "replication") shared.work?.applied(fragment, work, shard.assignment.primary === config.id);
   const job = slot && jobs.get(slot.job);
   const { group, member } = (slot && job?.flows[slot.part]) ?? { group: "", member: shard.table.name };

@@ -25,6 +25,7 @@ import type { NodeSurvey } from "./node-survey.js";
 import { requestPause } from "./pause.js";
 import { profileLines } from "./profile-lines.js";
 import { listJournalTables, readJournal } from "./queries/journal.js";
+import { listQueries } from "./query-statistics.js";
 import type { PendingRequest } from "./request-tracker.js";
 import { reportRevocation } from "./revocations.js";
 import type { Services } from "./services.js";
@@ -62,6 +63,7 @@ export const clusterOps: ClusterOps = {
   view: serveView,
   incidents: ({ tracker, locations }, pending) => tracker.reply(pending, { incidents: incidentsOf(locations.views()) }),
   hot: (services, pending, { table }) => listHotKeys(services, pending, table ?? undefined),
+  queries: listQueries,
   transactions: listLocks,
   pauseTransactions: requestPause,
   journalTables: (services, pending, { after }) => listJournalTables(services, pending, tableLine, after),

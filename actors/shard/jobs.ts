@@ -216,6 +216,6 @@ export interface Done {
 /** Receives the work that only a shard can measure; see `src/load/work.ts`. */
 export interface WorkSink {
   /** Called for each batch of rows, so that long and failed scans count too. */
-  examined(slot: Slot, work: number): void;
+  examined(slot: Slot, work: number, rows: number): void;
   applied(fragment: FragmentId, work: number, isPrimary: boolean): void;
 }

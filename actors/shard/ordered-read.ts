@@ -207,7 +207,7 @@ function walkEntries(slice: Slice, { walk, pending }: IndexSearch): IndexSearch[
   job.entriesSeen += walk.entries - before;
   job.indexesUsed.add(walk.plan.index.name);
   const work = examineWork(rows, bytes, true) + examineWork(walk.entries - before - rows, 0) / entriesPerRow;
-  state.wiring.shared.work?.examined(job.slot, work);
+  state.wiring.shared.work?.examined(job.slot, work, rows);
   if (walk.isExhausted) return { frontier: walk.mayLackValues() ? walk.frontier : undefined };
   return isOver() || op.isProbe ? { frontier: walk.frontier } : undefined;
 }

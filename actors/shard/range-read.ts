@@ -54,7 +54,8 @@ export function readSlice(
   let matched = 0;
   const account = (): void => {
     job.rowsSeen += examined;
-    state.wiring.shared.work?.examined(job.slot, examineWork(examined, examinedBytes, indexed !== undefined));
+    const work = examineWork(examined, examinedBytes, indexed !== undefined);
+    state.wiring.shared.work?.examined(job.slot, work, examined);
   };
   for (const { key, value } of indexed?.rows ?? state.wiring.store.range(from, to, reverse)) {
     const verdict = visit(key, value);

@@ -79,6 +79,7 @@ function aggregateSlice(state: ShardState, job: SliceJob, part: PositionRange): 
   };
   const time = readTimeMs(state, state.stepAtMs, job.seenMs);
   let work = 0;
+  const seenBefore = job.rowsSeen;
   const needsKey = op.groupBy.some(usesKey);
   /** `key` is omitted if it is at the beginning of `bytes`. */
   const look = (bytes: Bytes, start: number, key?: Bytes): void => {
@@ -98,7 +99,7 @@ function aggregateSlice(state: ShardState, job: SliceJob, part: PositionRange): 
   const indexed = indexedRows(state, job, part, false, limits.sliceRows);
   if (indexed !== undefined) {
     for (const { key, value } of indexed.rows) look(value, documentStart, key);
-    state.wiring.shared.work?.examined(job.slot, work);
+    state.wiring.shared.work?.examined(job.slot, work, job.rowsSeen - seenBefore);
     if (slice.fault !== undefined) return { op: "fault", fault: slice.fault };
     if (indexed.next === undefined) return advancePast(job, part) ? "more" : aggregated(job, groups);
     job.from = indexed.next;
@@ -113,7 +114,7 @@ function aggregateSlice(state: ShardState, job: SliceJob, part: PositionRange): 
     job.from = afterBytes(positionOfRowKey(entry.subarray(0, keyLength)));
     return false;
   });
-  state.wiring.shared.work?.examined(job.slot, work);
+  state.wiring.shared.work?.examined(job.slot, work, job.rowsSeen - seenBefore);
   if (slice.fault !== undefined) return { op: "fault", fault: slice.fault };
   weighIndex(job, slice.looked, slice.fitting);
   if (slice.looked >= limits.sliceRows || sliceBytes >= limits.sliceBytes) return "more";

@@ -1,6 +1,6 @@
 // Options and results of cluster and administrative operations.
 
-import type { Deadline, Key } from "./table-types.js";
+import type { Deadline, Key, SuggestedIndex } from "./table-types.js";
 
 export type KeyTypeName = "string" | "number" | "date" | "bytes" | "tuple" | "any";
 export interface TableInfo {
@@ -232,6 +232,32 @@ export interface HotKeysResult {
   }[];
   /** @deprecated Use `unresponsiveNodes`. */
   readonly silent: readonly string[];
+}
+
+/** The operations on a table that differ only in their keys and values. */
+export interface QueryShapeInfo {
+  readonly table: string;
+  /** Such as `scan where city = ? order by rating desc`. */
+  readonly shape: string;
+  /** The CPU time of the nodes, estimated from the rows and bytes that they read and wrote. */
+  readonly totalMs: number;
+  /** Executions on one fragment. A query makes a call to each fragment that it reads. */
+  readonly calls: number;
+  /** The measured time of a call on its node, including waits for the disk, locks and the log. */
+  readonly p99Ms: number;
+  readonly rowsExamined: number;
+  /** The rows that the nodes sent, which a router may merge into fewer. */
+  readonly rowsReturned: number;
+  /** The tenant that caused most of `totalMs`, if that is at least a tenth, and a lower bound on its share. */
+  readonly tenant?: string;
+  readonly tenantShare?: number;
+  /** Pass it to `createIndex` with a table and a name, or run `createIndexCommand` in a shell. */
+  readonly suggestedIndex?: SuggestedIndex;
+  readonly createIndexCommand?: string;
+}
+
+export interface QueriesResult extends SurveyStatus {
+  readonly queries: readonly QueryShapeInfo[];
 }
 
 export interface LockInfo {

@@ -19,6 +19,7 @@ import type {
   MoveInfo,
   NodeInfo,
   PartitionInfo,
+  QueriesResult,
   RestartState,
   RingShare,
   SurveyStatus,
@@ -143,6 +144,11 @@ export class Cluster {
   /** Lists the hottest keys by fragment, for one table or all. */
   async hot(table?: string): Promise<HotKeysResult & SurveyStatus> {
     return this.ask("hot", { table }, resultNames.survey);
+  }
+
+  /** Lists up to 200 query shapes by total time since the nodes started. `reset` then clears the statistics. */
+  async queries(request: { readonly table?: string; readonly reset?: boolean } = {}): Promise<QueriesResult> {
+    return this.ask("queries", request);
   }
 
   /** Lists locked rows, oldest lock first, optionally filtered by table and minimum age (`heldMs`). */

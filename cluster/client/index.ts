@@ -60,6 +60,8 @@ export type {
   MoveStrategy,
   NodeInfo,
   PartitionInfo,
+  QueriesResult,
+  QueryShapeInfo,
   RestartState,
   RingShare,
   SplitOptions,

@@ -132,7 +132,7 @@ export interface ScanPlan {
   /** The indexes that were used. */
   readonly indexes: readonly string[];
   readonly why: string;
-  /** An index with which this order would examine fewer rows. Pass it to `createIndex` with a table and a name. */
+  /** An index with which this scan would examine fewer rows. Pass it to `createIndex` with a table and a name. */
   readonly suggestedIndex?: SuggestedIndex;
   readonly rowsExamined: number;
   readonly fragments: readonly FragmentPlan[];

@@ -1,9 +1,18 @@
 // Tables that the page fetches on demand, such as hot keys and the audit log.
 // - Results are cached briefly, so the load on the cluster does not grow with the number of viewers.
 
-import type { AuditPage, HotKeysResult, IndexInfo, Key, LocksResult, PublicationInfo } from "../client/index.js";
+import type {
+  AuditPage,
+  HotKeysResult,
+  IndexInfo,
+  Key,
+  LocksResult,
+  PublicationInfo,
+  QueriesResult,
+} from "../client/index.js";
 import type { ClusterMonitor } from "../monitoring/collector/monitor.js";
 import { lockDescription } from "../monitoring/messages/locks.js";
+import { queryCells, queryHeads } from "../monitoring/messages/queries.js";
 import { type Answer, json, plain } from "./server.js";
 import type { DetailTable } from "./topics.js";
 
@@ -12,6 +21,7 @@ type Fetcher = (monitor: ClusterMonitor) => Promise<DetailTable | undefined>;
 const cacheTtlMs = 2_000;
 const maxTables = 100;
 const maxKeys = 50;
+const maxShapes = 50;
 
 const looks: Readonly<Record<string, Fetcher>> = {
   hot: async (monitor) => {
@@ -30,6 +40,15 @@ const looks: Readonly<Record<string, Fetcher>> = {
           `${Math.round(share * 100)} %`,
         ]),
       empty: "No hot keys.",
+    };
+  },
+  queries: async (monitor) => {
+    const answer = bodyOf<QueriesResult>(await monitor.ask("queries"));
+    if (answer === undefined) return undefined;
+    return {
+      heads: [...queryHeads, "suggested index"],
+      rows: answer.queries.slice(0, maxShapes).map((query) => [...queryCells(query), query.createIndexCommand ?? ""]),
+      empty: "No queries have run.",
     };
   },
   transactions: async (monitor) => {

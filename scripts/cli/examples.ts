@@ -37,6 +37,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     `foreshard transact '[{"table": "users", "op": "put", "key": "ann", "doc": {}}, {"table": "mails", "op": "insert", "key": "a@b.c", "doc": {}}]'`,
     "foreshard transact transfer.json --request-id transfer-7",
   ],
+  queries: ["foreshard queries", "foreshard queries orders --limit 5 --reset"],
   transactions: ["foreshard transactions", "foreshard transactions accounts --held 1s --json"],
   "changes publish": ["foreshard changes publish users --past", "foreshard changes publish orders --before"],
   "changes stop": ["foreshard changes stop users"],

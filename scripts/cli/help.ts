@@ -22,7 +22,8 @@ export const commandGroups: Readonly<Record<string, readonly string[]>> = {
     ],
   ],
   "Cluster status:": [
-    ...["doctor", "health", "top", "nodes", "fragments", "hot", "transactions", "moves", "incidents", "ring", "verify"],
+    ...["doctor", "health", "top", "nodes", "fragments", "queries", "hot", "transactions"],
+    ...["moves", "incidents", "ring", "verify"],
   ],
   "Forecasting and planning:": [
     ...["forecast", "plan", "explain", "advise", "policy", "profile", "calendar", "quota", "backtest"],

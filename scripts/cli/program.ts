@@ -42,6 +42,7 @@ const files: readonly CommandFile[] = [
     load: async () => (await import("./rows.js")).addRowCommands,
   },
   { commands: ["transact"], load: async () => (await import("./transact.js")).addTransactCommand },
+  { commands: ["queries"], load: async () => (await import("./queries.js")).addQueriesCommand },
   { commands: ["transactions"], load: async () => (await import("./locks.js")).addTransactionsCommand },
   { commands: ["changes"], load: async () => (await import("./changes.js")).addChangesCommands },
   {

@@ -1,4 +1,4 @@
-// Describes in words how a scan or aggregate uses indexes, and which index would serve its order.
+// Describes in words how a scan or aggregate uses indexes, and which index would serve it better.
 
 import { limits } from "../config/limits.js";
 import { fieldsOf } from "../query/extract.js";
@@ -9,14 +9,14 @@ import { fixedKey, type OrderPlan, planOrder } from "./order-plan.js";
 import { conditionsOn, describeLookups, planLookups } from "./plan.js";
 
 export interface SuggestedIndex {
-  readonly fields: string[];
+  readonly fields: readonly string[];
   readonly caseInsensitive?: true;
 }
 
 export interface ReadPlan {
   readonly indexes: string[];
   readonly why: string;
-  /** An index with which an ordered scan would examine fewer rows. */
+  /** An index with which the read would examine fewer rows. */
   readonly suggestedIndex?: SuggestedIndex;
 }
 
@@ -32,7 +32,14 @@ export function explainPlan(
   if (order !== undefined) return explainOrder(table, ready, filter, order);
   if (filter === undefined)
     return { indexes: [], why: "there is no filter: the rows are read in the order of their keys" };
-  return explainFilter(table, ready, filter);
+  const plan = explainFilter(table, ready, filter);
+  const suggestedIndex = planLookups(filter, declared(table)) === undefined ? suggestForFilter(filter) : undefined;
+  return suggestedIndex === undefined ? plan : withAdvice(table, plan, suggestedIndex);
+}
+
+function withAdvice({ name }: IndexedTable, { indexes, why }: ReadPlan, suggestedIndex: SuggestedIndex): ReadPlan {
+  const advice = `to examine fewer rows, run: ${createIndexCommand(name, suggestedIndex)}`;
+  return { indexes, why: `${why}; ${advice}`, suggestedIndex };
 }
 
 function explainFilter(table: IndexedTable, ready: readonly IndexDef[], filter: Filter): ReadPlan {
@@ -65,10 +72,9 @@ function explainOrder(
   const best = planOrder(order, filter, declared(table));
   if (best !== undefined && best.index !== plan?.index)
     return { indexes, why: `${why}; index ${best.index.name} has this order but is still being built` };
-  const suggestedIndex = suggestIndex(filter, order);
+  const suggestedIndex = suggestForOrder(filter, order);
   if (plan !== undefined && plan.fixedFields + 1 >= suggestedIndex.fields.length) return { indexes, why };
-  const advice = `to examine fewer rows, run: ${createCommand(table, suggestedIndex)}`;
-  return { indexes, why: `${why}; ${advice}`, suggestedIndex };
+  return withAdvice(table, { indexes, why }, suggestedIndex);
 }
 
 function explainWalk({ index, fixedFields }: OrderPlan, order: Order): ReadPlan {
@@ -88,7 +94,21 @@ function explainSort(
   return { indexes, why: `${source}, and each fragment keeps its first rows by ${pathText(order.field)}` };
 }
 
-function suggestIndex(filter: Filter | undefined, order: Order): SuggestedIndex {
+/** The fields that the filter fixes, followed by one that it bounds. */
+function suggestForFilter(filter: Filter): SuggestedIndex | undefined {
+  const candidates = [...new Map(fieldsOf(filter).map((path) => [pathText(path), path]))].flatMap(([field, path]) => {
+    const collation = ignoresCaseOf(filter, field) && { caseInsensitive: true as const };
+    const lookups = planLookups(filter, [{ id: 0, name: "", fields: [path], ...collation }]);
+    return lookups === undefined ? [] : { field, isFixed: lookups.every(({ spans }) => spans.length === 0) };
+  });
+  const fixed = candidates.filter(({ isFixed }) => isFixed);
+  const chosen = [...fixed, ...candidates.filter(({ isFixed }) => !isFixed).slice(0, 1)];
+  const fields = chosen.slice(0, limits.indexFields).map(({ field }) => field);
+  if (fields.length === 0) return undefined;
+  return { fields, ...(fields.some((field) => ignoresCaseOf(filter, field)) && { caseInsensitive: true }) };
+}
+
+function suggestForOrder(filter: Filter | undefined, order: Order): SuggestedIndex {
   const last = pathText(order.field);
   const paths = filter === undefined ? [] : fieldsOf(filter);
   const fixed = paths.filter((field) => fixedKey({ caseInsensitive: true }, filter, field) !== undefined);
@@ -101,9 +121,12 @@ function ignoresCaseOf(filter: Filter | undefined, field: string): boolean {
   return conditionsOn(filter, field.split(".")).some(({ op }) => op === "ieq" || op === "iprefix");
 }
 
-function createCommand(table: IndexedTable, { fields, caseInsensitive }: SuggestedIndex): string {
+/** A shell command. Field names are user text, so they are quoted if necessary. */
+export function createIndexCommand(table: string, { fields, caseInsensitive }: SuggestedIndex): string {
   const name = `by-${fields.join("-").replace(/[^\w-]+/g, "-")}${caseInsensitive ? "-any-case" : ""}`;
-  const words = [table.name, name.slice(0, limits.nameLength), fields.join(",")];
+  const list = fields.join(",");
+  const quoted = /^[\p{L}\p{N}_.,-]+$/u.test(list) ? list : `'${list.replaceAll("'", "'\\''")}'`;
+  const words = [table, name.slice(0, limits.nameLength), quoted];
   return `foreshard index create ${words.join(" ")}${caseInsensitive ? " --case-insensitive" : ""}`;
 }
 

@@ -18,9 +18,14 @@ export class LatencyHistogram {
     let rank = level * this.total;
     for (const [bucket, count] of this.counts.entries()) {
       rank -= count;
-      if (rank <= 0) return 2 ** (bucket / bucketsPerDoubling) - 1;
+      if (rank <= 0) return msOf(bucket);
     }
     return 0;
+  }
+
+  /** Adding these to an empty histogram gives the same one. */
+  entries(): [ms: number, count: number][] {
+    return [...this.counts].flatMap((count, bucket) => (count > 0 ? [[msOf(bucket), count]] : []));
   }
 
   /** Multiplies all counts by `decay`, and adds those of `other`. */
@@ -34,4 +39,8 @@ export class LatencyHistogram {
     this.counts.fill(0);
     this.total = 0;
   }
+}
+
+function msOf(bucket: number): number {
+  return 2 ** (bucket / bucketsPerDoubling) - 1;
 }

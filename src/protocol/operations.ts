@@ -242,6 +242,11 @@ export const operations = {
     body: z.object({ table: table.nullish() }),
     answer: "{fragments, silent}",
   }),
+  queries: at("router", {
+    description: "list query shapes by total time, with rows examined and suggested indexes",
+    body: z.strictObject({ table: table.nullish(), reset: z.boolean().nullish() }),
+    answer: "{queries, unresponsiveNodes}",
+  }),
   transactions: at("router", {
     description: "list row locks, their age and waiting transactions",
     body: z.strictObject({ table: table.nullish(), heldMs: z.number().min(0).nullish() }),

@@ -11,6 +11,8 @@ import { maybe } from "../kernel/listed.js";
 
 /** Maximum locks in one reply; the oldest are reported. */
 export const maxReportedLocks = 1024;
+/** Maximum query shapes in one reply; those with the most time are reported. */
+export const maxReportedShapes = 200;
 
 const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
 const whole = z.number().int().nonnegative();
@@ -54,6 +56,8 @@ const request = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("fresh"), fragment: whole }),
   /** Sent by routers for the hot keys of this node's primaries, in one table or all. */
   z.object({ kind: z.literal("hot"), table: z.object({ partition: whole, id: whole }).nullable() }),
+  /** Sent by routers for the query statistics of one table or all. `reset` then clears them. */
+  z.object({ kind: z.literal("queries"), table: z.string().nullable(), reset: z.boolean() }),
   /** Sent by routers to list the row locks of this node's primaries. */
   z.object({ kind: z.literal("held") }),
   /** Sent by routers to pause new transactions. The same token extends the pause, and `forMs: 0` ends it. */
@@ -230,6 +234,23 @@ const hot = z.object({
 });
 export type HotKeys = Immutable<z.output<typeof hot>>;
 
+const amount = z.number().nonnegative();
+const shapeReport = z.object({
+  table: z.string(),
+  shape: z.string(),
+  totalMs: amount,
+  rowsExamined: amount,
+  rowsReturned: amount,
+  /** Milliseconds, and the number of calls that took about that long. */
+  latency: z.array(z.tuple([amount, amount])),
+  /** The largest tenant groups, with their milliseconds. */
+  tenants: z.array(z.tuple([z.string(), amount])),
+  suggestedIndex: z
+    .object({ fields: z.array(z.string()), caseInsensitive: z.literal(true).exactOptional() })
+    .nullable(),
+});
+export type ShapeReport = Immutable<z.output<typeof shapeReport>>;
+
 const heldRow = z.object({
   fragment: whole,
   position: bytes,
@@ -269,6 +290,7 @@ const found = z.union([
   z.object({ pulled }),
   z.object({ digest }),
   z.object({ hot: z.array(hot).max(1024) }),
+  z.object({ queries: z.array(shapeReport).max(maxReportedShapes) }),
   z.object({ held: z.array(heldRow).max(maxReportedLocks) }),
   z.object({ paused }),
 ]);

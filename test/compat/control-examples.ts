@@ -88,7 +88,10 @@ const adminAnswers: Readonly<Record<"done" | "moves" | "verify" | "fault", Admin
 
 /** Excludes what was added after version 0.1. */
 type Peers = {
-  readonly [K in Exclude<PeerRequest["kind"], "held" | "pause" | "history">]: Extract<PeerRequest, { kind: K }>;
+  readonly [K in Exclude<PeerRequest["kind"], "held" | "pause" | "history" | "queries">]: Extract<
+    PeerRequest,
+    { kind: K }
+  >;
 };
 const peer: Peers = {
   position: { kind: "position", fragment: 16, epoch: 4 },

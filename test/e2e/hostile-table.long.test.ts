@@ -192,7 +192,7 @@ describe("security guarantees", () => {
       allTry(["ann", "wil"], `foreshard.query.other.${op}`, "say"),
     );
   row("writer", "put on another table", /^refused$/, () => tryAs("wil", "foreshard.query.other.put", "say"));
-  for (const op of ["dropTable", "addUser", "users", "audit", "rollingRestart", "setPolicy", "hot", "move"])
+  for (const op of ["dropTable", "addUser", "users", "audit", "rollingRestart", "setPolicy", "hot", "queries", "move"])
     row("reader, writer", `administration: ${op}`, /^refused refused$/, () =>
       allTry(["ann", "wil"], `foreshard.query._cluster.${op}`, "say"),
     );

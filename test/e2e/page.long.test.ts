@@ -178,6 +178,7 @@ describe("monitoring of a running cluster", () => {
       assert.match(await page.locator("#trouble").innerText(), /serving/);
       for (const [title, part, shown] of [
         ["Nodes over time", "#nodes", /n1/],
+        ["Queries", "#look", /total ms.*kept.*put/is],
         ["Hot keys", "#look", /key|No key/],
         ["Locks", "#look", /No rows are locked by transactions/],
         ["Published changes", "#look", /CHANGES_kept.*ok/s],

@@ -13,6 +13,7 @@ const tabs = [
   { name: "ring", title: "Ring" },
   { name: "record", title: "Forecasts" },
   { name: "events", title: "Events" },
+  { name: "queries", title: "Queries", onDemand: true },
   { name: "hot", title: "Hot keys", onDemand: true },
   { name: "transactions", title: "Locks", onDemand: true },
   { name: "publications", title: "Published changes", onDemand: true },

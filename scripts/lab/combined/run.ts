@@ -20,6 +20,7 @@ export type Check =
   | "calendar"
   | "alterations"
   | "ordered"
+  | "statistics"
   | "credentials";
 
 export const never = Number.POSITIVE_INFINITY;

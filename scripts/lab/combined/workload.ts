@@ -18,6 +18,7 @@ import { OrderedQueries } from "./ordered.js";
 import { resizeRepeatedly } from "./parking.js";
 import { changePlacement } from "./placement.js";
 import { PointInTime } from "./point-in-time.js";
+import { checkQueryStatistics } from "./query-statistics.js";
 import { checkQuota, setRowQuota } from "./quotas.js";
 import { RangeDeletes } from "./range-deletes.js";
 import { describeOperation, Run, readsOfScan } from "./run.js";
@@ -153,6 +154,7 @@ export class CombinedWorkload {
       run.result("credentials", Number(tenantTables(run).length > 0)),
       run.result("ordered", Number(run.has("ordered"))),
       run.result("quotas", Number(run.has("rowQuota"))),
+      run.result("statistics", 1),
     ];
     return { verdicts, outcomes: Object.fromEntries(run.outcomes), overlaps: run.overlaps.pairs() };
   }
@@ -244,6 +246,7 @@ export class CombinedWorkload {
     if (run.has("ordered")) await this.ordered.checkAtRest();
     if (run.has("calendar")) await this.calendar.check();
     await Promise.all(run.tenants.filter(({ quotas }) => quotas.length > 0).map((tenant) => checkQuota(run, tenant)));
+    await checkQueryStatistics(run);
   }
 
   private async readEverything(): Promise<void> {

@@ -30,7 +30,7 @@ describe("indexes", function () {
     );
     assert.match(
       (await db.cluster.explain("users", { email: "u7@x" })).why,
-      /^all rows are read: table users has no index$/,
+      /^all rows are read: table users has no index; .* run: foreshard index create users by-email email$/,
     );
     const made = await db.admin.createIndex({ table: "users", name: "by-mail", fields: ["email"] });
     assert.deepEqual([made.state, made.rows, made.totalRows], ["ready", 400, 400]);
