@@ -2,11 +2,11 @@
 // Invariant: the files that it lists are durable, and each table's changes reach past the time at which its listed rows
 // were read. A feed that continues from `cursor` therefore also proves that those rows were not rolled back.
 
-import { readdir, rm } from "node:fs/promises";
-import { join } from "node:path";
 import * as z from "zod";
-import { syncFolder } from "../../cluster/platform/durable-file.js";
 import { type FileEntry, fileSchema, manifestSchema, readChecked, writeChecked } from "./manifest.js";
+import { storageOf } from "./storage/choice.js";
+import { pathIn } from "./storage/location.js";
+import type { Fence } from "./storage/storage.js";
 
 const checkpointName = "checkpoint.json";
 
@@ -25,6 +25,8 @@ const schema = z.object({
   /** Identifies the chosen tables and the base backup. */
   selection: z.string(),
   beganMs: z.number(),
+  /** Each resumed run increments it, which fences the previous one. */
+  runs: z.number().optional(),
   tables: z.array(tableSchema).readonly(),
   /** Set after the cut, when only the digests remain to be computed. */
   draft: manifestSchema.optional(),
@@ -33,24 +35,24 @@ const schema = z.object({
 export type TableCheckpoint = z.output<typeof tableSchema>;
 export type BackupCheckpoint = z.output<typeof schema>;
 
-export function readCheckpoint(folder: string): Promise<BackupCheckpoint | undefined> {
-  return readChecked(join(folder, checkpointName), schema, [1], "back up into a new folder");
+export function readCheckpoint(folder: string, fence?: Fence): Promise<BackupCheckpoint | undefined> {
+  return readChecked(pathIn(folder, checkpointName), schema, [1], "back up into a new folder", fence);
 }
 
-export async function writeCheckpoint(folder: string, checkpoint: BackupCheckpoint): Promise<void> {
-  await syncFolder(folder);
-  await writeChecked(join(folder, checkpointName), checkpoint);
+export async function writeCheckpoint(folder: string, checkpoint: BackupCheckpoint, fence: Fence): Promise<void> {
+  await storageOf(folder).syncFolder(folder);
+  await writeChecked(pathIn(folder, checkpointName), checkpoint, { fence });
 }
 
 export function removeCheckpoint(folder: string): Promise<void> {
-  return rm(join(folder, checkpointName), { force: true });
+  return storageOf(folder).remove(pathIn(folder, checkpointName));
 }
 
 /** Removes the data files that were written after a checkpoint or after the cut. With `table`, only that table's. */
 export async function removeFilesExcept(folder: string, kept: readonly FileEntry[], table?: string): Promise<void> {
   const names = new Set(kept.map(({ name }) => name));
   const prefix = table === undefined ? "" : `${table}.`;
-  for (const name of await readdir(folder))
+  for (const name of await storageOf(folder).list(folder))
     if (name.startsWith(prefix) && !names.has(name) && fileSchema.shape.name.safeParse(name).success)
-      await rm(join(folder, name));
+      await storageOf(folder).remove(pathIn(folder, name));
 }

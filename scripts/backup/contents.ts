@@ -8,7 +8,8 @@ import type { Row } from "../../cluster/client/index.js";
 import { loadHash } from "../../cluster/platform/hash.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { pack } from "../../src/kernel/msgpack.js";
-import { type Backup, damaged, type FileEntry, type TableEntry } from "./manifest.js";
+import { damaged } from "./faults.js";
+import type { Backup, FileEntry, TableEntry } from "./manifest.js";
 import { type BackupRecord, readRecords } from "./record-file.js";
 
 /** Row count and sum of row hashes. */

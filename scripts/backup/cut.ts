@@ -5,7 +5,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as wait } from "node:timers/promises";
 import { type Admin, FaultError } from "../../cluster/client/index.js";
-import { refusal } from "./manifest.js";
+import { refusal } from "./faults.js";
 
 const pauseMs = 2000;
 const pollIntervalMs = 10;

@@ -9,7 +9,7 @@ import { fault } from "../../src/kernel/fault.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { watchPlaceOf } from "../../src/query/cursor.js";
 import type { WatchMark } from "../../src/query/query.js";
-import { refusal } from "./manifest.js";
+import { refusal } from "./faults.js";
 
 const maxAttempts = 20;
 const startLimitMs = 15_000;

@@ -5,14 +5,13 @@
 // - Unknown formats are rejected.
 
 import { createHash } from "node:crypto";
-import { readFile } from "node:fs/promises";
-import { dirname, join, resolve } from "node:path";
 import * as z from "zod";
-import { FaultError } from "../../cluster/client/index.js";
-import { replaceFile } from "../../cluster/platform/durable-file.js";
-import { fault } from "../../src/kernel/fault.js";
 import { valueOfJson } from "../../src/kernel/json-text.js";
 import { tenantKeySchema } from "../../src/table/tenant.js";
+import { damaged, refusal } from "./faults.js";
+import { storageOf } from "./storage/choice.js";
+import { absolute, pathIn, resolveBeside } from "./storage/location.js";
+import type { Fence } from "./storage/storage.js";
 
 export const backupFormat = 1;
 const manifestName = "manifest.json";
@@ -98,20 +97,29 @@ export interface Backup {
 }
 
 export function writeManifest(folder: string, content: Manifest): Promise<void> {
-  return writeChecked(join(folder, manifestName), content, 1);
+  return writeChecked(pathIn(folder, manifestName), content, { indent: 1 });
 }
 
 export async function readBackup(folder: string): Promise<Backup> {
-  const content = await readChecked(join(folder, manifestName), manifestSchema, [backupFormat]);
+  const content = await readChecked(pathIn(folder, manifestName), manifestSchema, [backupFormat]);
   if (content === undefined)
     throw refusal(`${folder} is not a complete backup: it lacks ${manifestName}, which is written last`);
   return { folder, manifest: content };
 }
 
+interface WriteOptions {
+  readonly indent?: number;
+  readonly fence?: Fence | undefined;
+}
+
 /** Replaces a JSON file atomically and durably, adding a checksum. */
-export async function writeChecked(path: string, content: object, indent = 0): Promise<void> {
+export async function writeChecked(
+  path: string,
+  content: object,
+  { indent = 0, fence }: WriteOptions = {},
+): Promise<void> {
   const text = JSON.stringify({ sha256: checksum(content), manifest: content }, null, indent);
-  await replaceFile(path, `${text}\n`);
+  await storageOf(path).replace(path, `${text}\n`, fence);
 }
 
 /** Undefined if the file does not exist. */
@@ -120,11 +128,9 @@ export async function readChecked<T>(
   schema: z.ZodType<T>,
   known: readonly number[],
   remedy?: string,
+  fence?: Fence,
 ): Promise<T | undefined> {
-  const text = await readFile(path, "utf8").catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT" || error.code === "ENOTDIR") return undefined;
-    throw refusal(`${path} cannot be read (${error.message})`);
-  });
+  const text = await storageOf(path).readText(path, fence);
   if (text === undefined) return undefined;
   const { sha256, manifest: content = null }: { sha256?: unknown; manifest?: unknown } = Object(valueOfJson(text));
   const { format }: { format?: unknown } = Object(content);
@@ -139,11 +145,11 @@ export async function readChecked<T>(
 
 /** Returns the backup and its predecessors, oldest first. */
 export async function readChain(folder: string): Promise<readonly Backup[]> {
-  const chain = [await readBackup(resolve(folder))];
+  const chain = [await readBackup(absolute(folder))];
   const seen = new Set<string>();
   for (let [first] = chain; first?.manifest.since != null; [first] = chain) {
     const { id, folder: before } = first.manifest.since;
-    const backup = await readBackup(resolve(dirname(first.folder), before));
+    const backup = await readBackup(resolveBeside(first.folder, before));
     if (backup.manifest.id !== id)
       throw refusal(`${first.folder} is based on backup ${id}, but ${backup.folder} is ${backup.manifest.id}`);
     if (seen.has(id)) throw damaged(backup.folder, "it is based on itself");
@@ -151,14 +157,6 @@ export async function readChain(folder: string): Promise<readonly Backup[]> {
     chain.unshift(backup);
   }
   return chain;
-}
-
-export function damaged(path: string, why: string, remedy = "restore from another copy of this backup"): FaultError {
-  return new FaultError(fault("UNDECODABLE", `${path} is damaged: ${why}; ${remedy}`));
-}
-
-export function refusal(why: string): FaultError {
-  return new FaultError(fault("NOT_POSSIBLE", why));
 }
 
 function checksum(content: unknown): string {

@@ -2,11 +2,13 @@
 // A file whose size, record count or SHA-256 differs from the manifest is rejected, and the error names the file.
 
 import { createHash } from "node:crypto";
-import { type FileHandle, open } from "node:fs/promises";
-import { join } from "node:path";
 import type { Key } from "../../cluster/client/index.js";
 import { pack, unpack } from "../../src/kernel/msgpack.js";
-import { damaged, type FileEntry } from "./manifest.js";
+import { damaged } from "./faults.js";
+import type { FileEntry } from "./manifest.js";
+import { storageOf } from "./storage/choice.js";
+import { pathIn } from "./storage/location.js";
+import type { FileWriter } from "./storage/storage.js";
 
 /** A row or its latest change. A null document means that the row was deleted. */
 export interface BackupRecord {
@@ -22,13 +24,7 @@ export interface BackupRecord {
 export const fileBytes = 64 * 1024 * 1024;
 /** Larger blocks are split, unless they hold a single document. */
 const blockBytes = 4 * 1024 * 1024;
-const chunkBytes = 1024 * 1024;
 const lengthBytes = 4;
-/**
- * Maximum bytes written between syncs. A large flush would stall other syncs on the disk, such as those of a local
- * cluster's logs.
- */
-const unsyncedBytes = 1024 * 1024;
 
 export function blocksOf(records: readonly BackupRecord[]): { readonly block: Buffer; readonly records: number }[] {
   if (records.length === 0) return [];
@@ -71,49 +67,37 @@ export class RecordWriter {
   }
 
   private async append(block: Buffer, records: number): Promise<void> {
-    this.current ??= await this.openNext();
+    this.current ??= this.openNext();
     const { current } = this;
-    await current.handle.appendFile(block);
+    await current.writer.append(block);
     current.hash.update(block);
     current.records += records;
     current.bytes += block.length;
-    current.unsynced += block.length;
-    if (current.unsynced >= unsyncedBytes) {
-      await current.handle.datasync();
-      current.unsynced = 0;
-    }
     if (current.bytes >= fileBytes) await this.finish();
   }
 
   async finish(): Promise<void> {
     if (this.current === undefined) return;
-    const { name, handle, hash, records, bytes } = this.current;
+    const { name, writer, hash, records, bytes } = this.current;
     this.current = undefined;
-    await handle.sync().finally(() => handle.close());
+    await writer.flush();
     this.files.push({ name, records, bytes, sha256: hash.digest("hex") });
   }
 
-  private async openNext(): Promise<OpenFile> {
+  private openNext(): OpenFile {
     const number = String(this.files.length + 1).padStart(5, "0");
     const name = `${this.table}.${this.kind}.${number}.bin`;
-    return {
-      name,
-      handle: await open(join(this.folder, name), "wx"),
-      hash: createHash("sha256"),
-      records: 0,
-      bytes: 0,
-      unsynced: 0,
-    };
+    const writer = storageOf(this.folder).create(pathIn(this.folder, name));
+    return { name, writer, hash: createHash("sha256"), records: 0, bytes: 0 };
   }
 }
 
 interface OpenFile {
   readonly name: string;
-  readonly handle: FileHandle;
+  readonly writer: FileWriter;
   readonly hash: ReturnType<typeof createHash>;
   records: number;
   bytes: number;
-  unsynced: number;
 }
 
 /**
@@ -125,13 +109,13 @@ export async function* readRecords(
   file: FileEntry,
   mayBeLonger = false,
 ): AsyncGenerator<readonly BackupRecord[]> {
-  const path = join(folder, file.name);
+  const path = pathIn(folder, file.name);
   const hash = createHash("sha256");
   let records = 0;
   let bytes = 0;
   let buffered: Buffer = Buffer.alloc(0);
   try {
-    for await (const chunk of chunksOf(path, mayBeLonger ? file.bytes : Number.POSITIVE_INFINITY)) {
+    for await (const chunk of storageOf(path).read(path, mayBeLonger ? file.bytes : Number.POSITIVE_INFINITY)) {
       hash.update(chunk);
       bytes += chunk.length;
       buffered = buffered.length === 0 ? chunk : Buffer.concat([buffered, chunk]);
@@ -152,21 +136,6 @@ export async function* readRecords(
   if (bytes !== file.bytes || buffered.length > 0)
     throw damaged(path, `it has ${bytes} bytes instead of ${file.bytes}`);
   if (records !== file.records || hash.digest("hex") !== file.sha256) throw damaged(path, "its SHA-256 does not match");
-}
-
-export async function* chunksOf(path: string, maxBytes: number): AsyncGenerator<Buffer> {
-  const handle = await open(path, "r");
-  try {
-    for (let left = maxBytes; left > 0; ) {
-      const buffer = Buffer.allocUnsafe(Math.min(left, chunkBytes));
-      const { bytesRead } = await handle.read(buffer, 0, buffer.length, null);
-      if (bytesRead === 0) return;
-      left -= bytesRead;
-      yield buffer.subarray(0, bytesRead);
-    }
-  } finally {
-    await handle.close();
-  }
 }
 
 function recordsIn(block: Uint8Array, path: string): readonly BackupRecord[] {

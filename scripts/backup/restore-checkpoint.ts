@@ -7,7 +7,8 @@ import * as z from "zod";
 import type { Client } from "../../cluster/client/index.js";
 import { withRetries } from "../rows/retry.js";
 import { timeText } from "./continuous/coverage.js";
-import { readChecked, refusal, writeChecked } from "./manifest.js";
+import { refusal } from "./faults.js";
+import { readChecked, writeChecked } from "./manifest.js";
 
 const tableSchema = z.object({
   name: z.string(),

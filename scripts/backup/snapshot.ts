@@ -7,7 +7,8 @@ import { contentsOf, partsOf } from "./contents.js";
 import { readCatalog } from "./continuous/catalog.js";
 import { timeText } from "./continuous/coverage.js";
 import { snapshotAt } from "./continuous/point.js";
-import { readChain, refusal } from "./manifest.js";
+import { refusal } from "./faults.js";
+import { readChain } from "./manifest.js";
 import type { Snapshot } from "./saved-table.js";
 
 export interface SnapshotOptions {

@@ -8,7 +8,7 @@ import { type CheckedRow, createRowCheck } from "../rows/row-check.js";
 import { createSeenKeys } from "../rows/seen-keys.js";
 import { exceedsClaimLimit, type IndexShape, uniqueValuesOf } from "../rows/unique-values.js";
 import { Digest } from "./contents.js";
-import { damaged } from "./manifest.js";
+import { damaged } from "./faults.js";
 import type { Usage } from "./quota-plan.js";
 import type { SavedTable } from "./saved-table.js";
 import type { TableOptions } from "./table-options.js";

@@ -7,7 +7,8 @@ import type { Hash } from "../../src/kernel/hash.js";
 import { pack, unpack } from "../../src/kernel/msgpack.js";
 import { fromBase64 } from "../../src/query/base64.js";
 import { decodeBound, decodeKey, type KeyedTable, positionOfBound } from "../../src/table/key.js";
-import { type Definition, damaged } from "./manifest.js";
+import { damaged } from "./faults.js";
+import type { Definition } from "./manifest.js";
 
 export type TableOptions = CreateTableOptions & KeyedTable & { readonly fragments: number };
 

@@ -7,10 +7,7 @@
 // - A checkpoint is written after each step, from which an interrupted backup can continue.
 
 import { randomUUID } from "node:crypto";
-import { mkdir, readdir } from "node:fs/promises";
-import { dirname, relative, resolve } from "node:path";
 import type { Client, FragmentInfo } from "../../cluster/client/index.js";
-import { syncFolder } from "../../cluster/platform/durable-file.js";
 import { loadHash } from "../../cluster/platform/hash.js";
 import { packageVersion } from "../../cluster/platform/version.js";
 import { pack } from "../../src/kernel/msgpack.js";
@@ -28,6 +25,7 @@ import {
 import { contentsOf, Digest, partsOf } from "./contents.js";
 import { copyRows } from "./copy-rows.js";
 import { cutBetween } from "./cut.js";
+import { refusal } from "./faults.js";
 import {
   type Backup,
   backupFormat,
@@ -35,12 +33,14 @@ import {
   type FileEntry,
   type Manifest,
   readChain,
-  refusal,
   type TableEntry,
   writeManifest,
 } from "./manifest.js";
 import { createRateLimiter } from "./rate-limit.js";
 import { readIndexes, readPublications, readQuotas } from "./settings.js";
+import { storageOf } from "./storage/choice.js";
+import { pathBeside } from "./storage/location.js";
+import { Fence } from "./storage/storage.js";
 import { checkpointAfter, TableBackup } from "./table-backup.js";
 import { tableOptionsOf } from "./table-options.js";
 
@@ -72,9 +72,11 @@ const verifyRateFactor = 2;
 export async function takeBackup(client: Client, options: BackupOptions): Promise<Manifest> {
   const { folder } = options;
   const before = options.since === undefined ? [] : await readChain(options.since);
-  const checkpoint = await openFolder(options, before.at(-1));
-  const draft = checkpoint.draft ?? (await readTables(client, options, checkpoint, before.at(-1)));
-  await writeCheckpoint(folder, { ...checkpoint, tables: [], draft });
+  const fence = new Fence();
+  const checkpoint = await openFolder(options, before.at(-1), fence);
+  await writeCheckpoint(folder, checkpoint, fence);
+  const draft = checkpoint.draft ?? (await readTables(client, options, checkpoint, before.at(-1), fence));
+  await writeCheckpoint(folder, { ...checkpoint, tables: [], draft }, fence);
   await removeFilesExcept(
     folder,
     draft.tables.flatMap(({ files }) => files),
@@ -89,23 +91,22 @@ export async function takeBackup(client: Client, options: BackupOptions): Promis
 async function openFolder(
   { folder, tables, resumes }: BackupOptions,
   last: Backup | undefined,
+  fence: Fence,
 ): Promise<BackupCheckpoint> {
   const selection = JSON.stringify([tables?.toSorted(), last?.manifest.id]);
-  const saved = await readCheckpoint(folder);
+  const saved = await readCheckpoint(folder, fence);
   // A backup that failed before it had opened its tables has nothing to keep.
   if (saved !== undefined && (saved.tables.length > 0 || saved.draft !== undefined)) {
-    if (resumes === true && saved.selection === selection) return saved;
+    if (resumes === true && saved.selection === selection) return { ...saved, runs: (saved.runs ?? 1) + 1 };
     throw refusal(
       `${folder} holds an unfinished backup: continue it with --resume and the same --tables and --since, or choose a new folder`,
     );
   }
-  await mkdir(folder, { recursive: true });
-  if (saved === undefined && (await readdir(folder)).length > 0)
+  const storage = storageOf(folder);
+  await storage.makeFolder(folder);
+  if (saved === undefined && (await storage.list(folder)).length > 0)
     throw refusal(`${folder} is not empty: choose a new folder`);
-  await syncFolder(dirname(resolve(folder)));
-  const first: BackupCheckpoint = { format: 1, selection, beganMs: Date.now(), tables: [] };
-  await writeCheckpoint(folder, first);
-  return first;
+  return { format: 1, selection, beganMs: Date.now(), tables: [] };
 }
 
 /** Returns the manifest without digests. */
@@ -114,14 +115,17 @@ async function readTables(
   options: BackupOptions,
   checkpoint: BackupCheckpoint,
   last: Backup | undefined,
+  fence: Fence,
 ): Promise<Manifest> {
   const { folder, signal, stepBytes = defaultStepBytes } = options;
   const names = await chosen(client, options.tables);
   const bufferBytes = stepBytes / 2 / Math.min(maxBufferShares, names.size);
   const starts = [...checkpoint.tables, ...(last?.manifest.tables.map(checkpointAfter) ?? [])];
   const tables: TableBackup[] = [];
-  const save = async (): Promise<void> =>
-    writeCheckpoint(folder, { ...checkpoint, tables: await Promise.all(tables.map((table) => table.checkpoint())) });
+  const save = async (): Promise<void> => {
+    const states = await Promise.all(tables.map((table) => table.checkpoint()));
+    await writeCheckpoint(folder, { ...checkpoint, tables: states }, fence);
+  };
   try {
     for (const name of names) {
       signal?.throwIfAborted();
@@ -213,7 +217,7 @@ export async function settingsOf(
 }
 
 function sinceOf(folder: string, { folder: last, manifest }: Backup): NonNullable<Manifest["since"]> {
-  return { id: manifest.id, folder: relative(resolve(folder, ".."), last) };
+  return { id: manifest.id, folder: pathBeside(folder, last) };
 }
 
 export async function definitionOf(client: Client, name: string): Promise<Definition> {

@@ -7,6 +7,8 @@ import { fault } from "../../src/kernel/fault.js";
 import { readCheckpoint } from "../backup/backup-checkpoint.js";
 import { timeText } from "../backup/continuous/coverage.js";
 import { type CheckOptions, checkRestore, type Restored, restoreBackup } from "../backup/restore.js";
+import { keyVariable } from "../backup/storage/encryption.js";
+import { isInBucket } from "../backup/storage/location.js";
 import { type BackupOptions, takeBackup } from "../backup/take.js";
 import { gather, listArgument } from "./arguments.js";
 import { backUpContinuously, forgetBackup, retention } from "./backup-continuous.js";
@@ -44,11 +46,11 @@ interface RestoreFlags extends CommonOptions {
 
 export function addBackupCommands(program: Command): void {
   withCommonButDeadline(program.command("backup"))
-    .description("write a consistent online backup of all tables to a new folder, once or continuously")
-    .option("--out <folder>", "a new or empty folder, or that of the continuous backup to resume (required)")
+    .description("write a consistent online backup of all tables to a folder or to S3, once or continuously")
+    .option("--out <location>", "a new folder or s3://BUCKET/PREFIX, or the continuous backup to resume (required)")
     .option("--tables <names>", "comma-separated table names (default: all)")
     .option("--incremental", "only what changed after the backup named with --since")
-    .option("--since <folder>", "base backup, which must be kept next to this one")
+    .option("--since <location>", "base backup, which must be kept next to this one")
     .option("--rate <MiB>", `maximum read rate in MiB per second (default: ${defaultRate})`, positive("--rate"))
     .option("--resume", "continue the unfinished backup in this folder")
     .option("--continuous", "record all changes until stopped, so that any time can be restored")
@@ -57,7 +59,7 @@ export function addBackupCommands(program: Command): void {
     .action(acting(backup));
   withCommonButDeadline(withClockCheck(program.command("restore")))
     .description("restore tables from a backup and its base backups, then verify digests; the tables must not exist")
-    .requiredOption("--from <folder>", "the backup: full, incremental or continuous")
+    .requiredOption("--from <location>", "the folder or s3://BUCKET/PREFIX of a backup of any kind")
     .option("--at <time>", atHelp, pastTime("--at"))
     .option("--tenant <name>", "only this tenant's rows; to put them into the live tables, use: tenant restore")
     .option("--tables <names>", "comma-separated table names (default: all)")
@@ -78,7 +80,11 @@ async function backup(flags: BackupFlags): Promise<void> {
   if (forget !== undefined && (folder ?? flags.continuous) !== undefined)
     throw new UsageError("--forget takes no backup, so omit --out and --continuous");
   if (forget !== undefined) return forgetBackup(flags, forget);
-  if (folder === undefined) throw new UsageError("required option '--out <folder>' not specified");
+  if (folder === undefined) throw new UsageError("required option '--out <location>' not specified");
+  if (process.env[keyVariable] !== undefined && !isInBucket(folder))
+    throw new UsageError(`only backups to S3 are encrypted: unset ${keyVariable}, or use --out s3://BUCKET/PREFIX`);
+  if (flags.since !== undefined && isInBucket(flags.since) !== isInBucket(folder))
+    throw new UsageError("--out and --since must both be folders, or both be in S3");
   const tables = flags.tables === undefined ? undefined : listArgument(flags.tables);
   const options = { folder, tables, rateBytes: (flags.rate ?? defaultRate) * MiB };
   if (flags.continuous !== true) return backUpOnce(flags, options);

@@ -1,9 +1,11 @@
 // Rejects what an unset shell variable leaves on a command line. Quoted, it is an empty value, which could mean all
 // rows, version 0 or the cluster in ./data. Unquoted, it makes an option take the next option as its value.
-// Also rejects a URL for every option and argument whose placeholder names a file or a folder.
+// Also rejects a URL for every option and argument whose placeholder names a file or a folder. A `location`
+// may also be in S3.
 
 import type { Command } from "commander";
 import { localPathError } from "../../src/text/local-path.js";
+import { isBucketUrl } from "../backup/storage/location.js";
 import { UsageError } from "./failure.js";
 
 const hint = "is a shell variable not set?";
@@ -32,6 +34,8 @@ export function rejectEmptyValues(command: Command): void {
 }
 
 function rejectUrl(what: string, placeholder: string, value: string): void {
+  if (placeholder === "location" && !isBucketUrl(value) && localPathError(what, value) !== undefined)
+    throw new UsageError(`${what} must be a local path, or a URL of the form s3://BUCKET/PREFIX`);
   if (!["file", "files", "folder", "path", "operations"].includes(placeholder)) return;
   for (const path of placeholder === "files" ? value.split(",") : [value]) {
     const error = localPathError(what, path);

@@ -3,7 +3,7 @@
 import { type Client, FaultError } from "../../cluster/client/index.js";
 import { afterPartialWork } from "../../cluster/platform/fault-error.js";
 import { fault } from "../../src/kernel/fault.js";
-import { refusal } from "../backup/manifest.js";
+import { refusal } from "../backup/faults.js";
 import { withRetries } from "../rows/retry.js";
 import { measureTenants, type TenantTable, tenantRows, tenantTables } from "../tenants/rows.js";
 import { listArgument } from "./arguments.js";

@@ -3,7 +3,7 @@
 import { mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { Client } from "../../cluster/client/index.js";
-import { refusal } from "../backup/manifest.js";
+import { refusal } from "../backup/faults.js";
 import { type TenantTable, tenantRows } from "../tenants/rows.js";
 import { ndjsonLines } from "./export-json.js";
 import { fileSink, type Sink, standardOutput } from "./export-sink.js";

@@ -32,7 +32,7 @@ export function addTenantCommands(program: Command): void {
     .action(acting(deleteTenant));
   withCommonButDeadline(withClockCheck(named(tenant.command("restore"))))
     .description("return a tenant's rows in the live tables to their state in a backup")
-    .requiredOption("--from <folder>", "the backup: full, incremental or continuous")
+    .requiredOption("--from <location>", "the folder or s3://BUCKET/PREFIX of a backup of any kind")
     .option("--at <time>", atHelp, pastTime("--at"))
     .option(...tablesOption)
     .option("--missing-only", "only add the rows that are missing; replace and delete none")

@@ -8,7 +8,7 @@ import type { Hash } from "../../src/kernel/hash.js";
 import { pack } from "../../src/kernel/msgpack.js";
 import { clusterTimeMs } from "../backup/cluster-time.js";
 import { keyId } from "../backup/contents.js";
-import { refusal } from "../backup/manifest.js";
+import { refusal } from "../backup/faults.js";
 import { onlyTenant, type SavedTable } from "../backup/saved-table.js";
 import { type CurrentQuota, readIndexes, readQuotas } from "../backup/settings.js";
 import { openSnapshot, type SnapshotOptions, tenantNotFound } from "../backup/snapshot.js";

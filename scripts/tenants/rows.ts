@@ -5,7 +5,7 @@ import { type Client, FaultError, type Row, type ScanOptions, type TableInfo } f
 import { loadHash } from "../../cluster/platform/hash.js";
 import type { TenantKey } from "../../src/table/table.js";
 import { tenantOfKey } from "../../src/table/tenant.js";
-import { refusal } from "../backup/manifest.js";
+import { refusal } from "../backup/faults.js";
 import type { Usage } from "../backup/quota-plan.js";
 import { withRetries } from "../rows/retry.js";
 import { createRowCheck } from "../rows/row-check.js";

@@ -2,13 +2,12 @@
 // A copy reads strongly, so it waits for the locks that were taken before the journal was opened. It may contain
 // anything written before it ended, and so serves only the times after all such writes.
 
-import { mkdir } from "node:fs/promises";
-import { join } from "node:path";
 import { type Client, FaultError } from "../../../cluster/client/index.js";
-import { syncFolder } from "../../../cluster/platform/durable-file.js";
 import { copyRows } from "../copy-rows.js";
 import type { FileEntry } from "../manifest.js";
 import type { RateLimiter } from "../rate-limit.js";
+import { storageOf } from "../storage/choice.js";
+import { pathIn } from "../storage/location.js";
 import { type Catalog, newFileName, type Span } from "./catalog.js";
 import type { ChangeWriter } from "./change-writer.js";
 import { needsBase } from "./coverage.js";
@@ -89,7 +88,7 @@ export class Bases {
     const { signal } = this.stop;
     for (const { span, folder } of jobs) {
       if (span.end !== undefined) continue;
-      const path = join(this.root, folder);
+      const path = pathIn(this.root, folder);
       const onFault = ({ message }: Error): void => {
         if (span.end === undefined && !signal.aborted) this.problem = `${span.table} cannot be copied: ${message}`;
       };
@@ -100,14 +99,14 @@ export class Bases {
       };
       this.current = span;
       try {
-        await mkdir(path);
+        await storageOf(path).makeFolder(path);
         const { files } = await copyRows(
           this.client,
           span.table,
           { folder: path, signal, onFault, onProgress },
           this.pace,
         );
-        await syncFolder(path);
+        await storageOf(path).syncFolder(path);
         this.finished.push({ span, folder, files });
         this.copied.add(span);
         this.problem = undefined;

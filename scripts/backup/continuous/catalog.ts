@@ -3,9 +3,11 @@
 // - A file is deleted only after a catalog without it is on disk.
 // - Times are backup time (`timeline.ts`), except for `reportedMs` and `clusterCreatedMs`.
 
-import { join } from "node:path";
 import * as z from "zod";
-import { damaged, definitionSchema, fileSchema, readChecked, settingsSchema, writeChecked } from "../manifest.js";
+import { damaged } from "../faults.js";
+import { definitionSchema, fileSchema, readChecked, settingsSchema, writeChecked } from "../manifest.js";
+import { pathIn } from "../storage/location.js";
+import type { Fence } from "../storage/storage.js";
 
 export const catalogName = "continuous.json";
 /** Format 2 is written only if release 0.3, which ignores unknown fields, would restore wrong rows. */
@@ -95,18 +97,18 @@ export function emptyCatalog(given: Pick<Catalog, "name" | "clusterCreatedMs" | 
 }
 
 /** Undefined if the folder has no catalog. */
-export function readCatalog(folder: string): Promise<Catalog | undefined> {
-  return readChecked(join(folder, catalogName), catalog, catalogFormats);
+export function readCatalog(folder: string, fence?: Fence): Promise<Catalog | undefined> {
+  return readChecked(pathIn(folder, catalogName), catalog, catalogFormats, undefined, fence);
 }
 
-export function writeCatalog(folder: string, content: Catalog): Promise<void> {
+export function writeCatalog(folder: string, content: Catalog, fence?: Fence): Promise<void> {
   const hasLateTables = content.spans.some(({ lateFromMs, gaps }) => (lateFromMs ?? gaps?.[0]) !== undefined);
   const format = content.steadyFromMs > 0 || hasLateTables ? 2 : 1;
-  return writeChecked(join(folder, catalogName), { ...content, format });
+  return writeChecked(pathIn(folder, catalogName), { ...content, format }, { fence });
 }
 
 export async function readSettings(folder: string, file: string): Promise<Settings> {
-  const path = join(folder, file);
+  const path = pathIn(folder, file);
   const settings = await readChecked(path, settingsSchema, catalogFormats);
   if (settings === undefined) throw damaged(path, "it is missing");
   return settings;

@@ -2,18 +2,21 @@
 // which may end with data that the catalog does not list.
 
 import { createHash, type Hash } from "node:crypto";
-import { constants } from "node:fs";
-import { open } from "node:fs/promises";
-import { join } from "node:path";
 import { changeOf } from "../../../actors/router/rows.js";
 import { type BackupRecord, blocksOf, fileBytes } from "../record-file.js";
+import { storageOf } from "../storage/choice.js";
+import { pathIn } from "../storage/location.js";
+import type { FileWriter } from "../storage/storage.js";
 import { type Catalog, type ChangeFile, newFileName, type Span } from "./catalog.js";
 import type { TimedWrite } from "./commit-order.js";
 
 const blockRows = 1000;
 
 export class ChangeWriter {
-  private readonly current = new WeakMap<Span, { readonly file: ChangeFile; readonly hash: Hash }>();
+  private readonly current = new WeakMap<
+    Span,
+    { readonly file: ChangeFile; readonly hash: Hash; readonly writer: FileWriter }
+  >();
 
   constructor(
     private readonly folder: string,
@@ -27,22 +30,19 @@ export class ChangeWriter {
 
   /** Resolves once the writes are on disk. */
   async append(span: Span, writes: readonly TimedWrite[]): Promise<void> {
-    const { file, hash } = this.current.get(span) ?? this.beginFile(span);
+    const { file, hash, writer } = this.current.get(span) ?? this.beginFile(span);
     // The writes of a late table are older than the last checkpoint.
     for (const { timeMs } of writes) file.fromMs = Math.min(file.fromMs, timeMs);
-    const flags = file.bytes === 0 ? "wx" : constants.O_WRONLY | constants.O_APPEND;
-    const handle = await open(join(this.folder, file.name), flags);
     try {
       for (let at = 0; at < writes.length; at += blockRows)
         for (const { block, records } of blocksOf(recordsOf(span, writes.slice(at, at + blockRows)))) {
-          await handle.appendFile(block);
+          await writer.append(block);
           hash.update(block);
           file.records += records;
           file.bytes += block.length;
         }
-      await handle.datasync();
     } finally {
-      await handle.close();
+      await writer.flush();
     }
     file.sha256 = hash.copy().digest("hex");
     if (file.bytes >= fileBytes) this.endFile(span);
@@ -51,7 +51,11 @@ export class ChangeWriter {
   private beginFile(span: Span) {
     const name = newFileName(this.catalog, "changes");
     const file = { name, fromMs: this.catalog.coveredMs, records: 0, bytes: 0, sha256: "" };
-    const begun = { file, hash: createHash("sha256") };
+    const begun = {
+      file,
+      hash: createHash("sha256"),
+      writer: storageOf(this.folder).create(pathIn(this.folder, name)),
+    };
     span.changes.push(file);
     this.current.set(span, begun);
     return begun;

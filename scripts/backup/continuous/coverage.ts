@@ -3,7 +3,7 @@
 
 import { isRestorable } from "../../../src/ledger/backup-reports.js";
 import { formatDuration } from "../../../src/text/duration.js";
-import { refusal } from "../manifest.js";
+import { refusal } from "../faults.js";
 import { type Base, type Catalog, changesAfter, type Span } from "./catalog.js";
 import { type ClockRange, clockRanges, clockTimeOf, type Interval, intersection, retentionStart } from "./timeline.js";
 

@@ -1,16 +1,19 @@
 // Opens the folder of a continuous backup for writing. Nothing in it changes unless it is free, intact and of this
 // cluster.
 
-import { mkdir, readdir, rm, stat } from "node:fs/promises";
 import { hostname } from "node:os";
-import { dirname, join, resolve } from "node:path";
+import { join, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { unknownTable } from "../../../actors/router/errors.js";
 import { FaultError } from "../../../cluster/client/index.js";
 import type { JournalTables } from "../../../cluster/client/journal.js";
-import { syncFolder } from "../../../cluster/platform/durable-file.js";
 import { lockFolder } from "../../../cluster/supervisor/lock.js";
 import { fault } from "../../../src/kernel/fault.js";
-import { damaged, type FileEntry, refusal } from "../manifest.js";
+import { damaged, refusal } from "../faults.js";
+import type { FileEntry } from "../manifest.js";
+import { storageOf } from "../storage/choice.js";
+import { absolute, isInBucket, pathIn } from "../storage/location.js";
+import type { Fence } from "../storage/storage.js";
 import {
   type Catalog,
   catalogName,
@@ -33,16 +36,20 @@ export interface FolderOptions {
 export const defaultRetentionMs = 7 * 86_400_000;
 export const useNewFolder = "continue in a new folder";
 const maxNameLength = 256;
+/** A backup to a bucket that has written no checkpoint for this long is taken over. */
+const takeoverMs = 5000;
+/** More than a running backup can have given to files that its stored catalog does not list. */
+const skippedNumbers = 100_000;
 
-/** Returns a function that releases the lock. */
+/** Returns a function that releases the lock. In a bucket, `openCatalog` excludes other backups instead. */
 export async function lockBackup(folder: string): Promise<() => Promise<void>> {
-  await mkdir(folder, { recursive: true });
-  await syncFolder(dirname(resolve(folder)));
-  const names = await readdir(folder);
+  await storageOf(folder).makeFolder(folder);
+  const names = await storageOf(folder).list(folder);
   const isForeign = (name: string): boolean => !/^(lock(\.\d+.*)?|lost\+found|continuous\.json\.new)$/.test(name);
   if (!names.includes(catalogName) && names.some(isFileName)) throw damaged(folder, `it lacks ${catalogName}`);
   if (!names.includes(catalogName) && names.some(isForeign))
     throw refusal(`${folder} is neither empty nor a continuous backup: choose a new folder`);
+  if (isInBucket(folder)) return async () => undefined;
   const lock = await lockFolder(folder);
   if (lock.ok) return lock.value;
   const { code, detail } = lock.fault;
@@ -53,26 +60,37 @@ export async function lockBackup(folder: string): Promise<() => Promise<void>> {
 }
 
 /** The folder must be locked. */
-export async function openCatalog(options: FolderOptions, cluster: JournalTables): Promise<Catalog> {
+export async function openCatalog(options: FolderOptions, cluster: JournalTables, fence: Fence): Promise<Catalog> {
   const { clusterCreatedMs } = cluster;
   const { folder, tables, retentionMs } = options;
-  const found = await readCatalog(folder);
+  const found = await readCatalog(folder, fence);
   if (found !== undefined && found.clusterCreatedMs !== clusterCreatedMs) throw otherCluster();
-  const name = `${hostname()}:${resolve(folder)}`.slice(-maxNameLength);
+  const name = (isInBucket(folder) ? absolute(folder) : `${hostname()}:${resolve(folder)}`).slice(-maxNameLength);
   const catalog = found ?? emptyCatalog({ name, clusterCreatedMs, tables: null, retentionMs: defaultRetentionMs });
-  await checkSizes(folder, catalog);
   const known = new Set([...cluster.tables.map((table) => table.name), ...(catalog.tables ?? [])]);
   const unknown = tables?.find((table) => !known.has(table));
   if (unknown !== undefined) throw new FaultError(unknownTable(unknown));
+  if (found !== undefined && isInBucket(folder)) await takeOver(folder, found, fence);
+  await checkSizes(folder, catalog);
   catalog.tables = tables === undefined ? null : [...tables];
   catalog.retentionMs = retentionMs ?? catalog.retentionMs;
+  if (found === undefined) await writeCatalog(folder, catalog, fence);
   const listed = fileNames(catalog);
   await removeFiles(
     folder,
-    (await readdir(folder)).filter((file) => isFileName(file) && !listed.has(file)),
+    (await storageOf(folder).list(folder)).filter((file) => isFileName(file) && !listed.has(file)),
   );
-  if (found === undefined) await writeCatalog(folder, catalog);
   return catalog;
+}
+
+/**
+ * Fails if another backup writes the catalog meanwhile. Otherwise that backup can never write it again. It may still
+ * create or delete files that the catalog does not list, so their numbers are skipped.
+ */
+async function takeOver(folder: string, catalog: Catalog, fence: Fence): Promise<void> {
+  await sleep(takeoverMs);
+  catalog.nextNumber += skippedNumbers;
+  await writeCatalog(folder, catalog, fence);
 }
 
 /** The files of rows and changes, with their paths in the folder as names. */
@@ -85,16 +103,20 @@ export function recordFiles({ spans }: Catalog): FileEntry[] {
 
 /** Throws if a file is missing or truncated. */
 export async function checkSizes(folder: string, catalog: Catalog): Promise<void> {
-  for (const { name, bytes } of [...recordFiles(catalog), ...catalog.settings.map((file) => ({ ...file, bytes: 1 }))]) {
-    const path = join(folder, name);
-    const size = (await stat(path).catch(() => undefined))?.size;
+  const files = [...recordFiles(catalog), ...catalog.settings.map((file) => ({ ...file, bytes: 1 }))];
+  const sizes = await storageOf(folder).sizes(
+    folder,
+    files.map(({ name }) => name),
+  );
+  for (const [at, { name, bytes }] of files.entries()) {
+    const [path, size] = [pathIn(folder, name), sizes[at]];
     if (size === undefined || size < bytes)
       throw damaged(path, size === undefined ? "it is missing" : "it is truncated", useNewFolder);
   }
 }
 
 export async function removeFiles(folder: string, names: readonly string[]): Promise<void> {
-  for (const name of names) await rm(join(folder, name), { recursive: true, force: true });
+  for (const name of names) await storageOf(folder).remove(pathIn(folder, name));
 }
 
 /** Explains an error of the file system, and returns any other unchanged. */

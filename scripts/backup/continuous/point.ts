@@ -1,14 +1,14 @@
 // Reconstructs the tables of a continuous backup as of a time: the latest usable copy of each table, overridden by the
 // last change of each row before that time.
 
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Row } from "../../../cluster/client/index.js";
 import type { Hash } from "../../../src/kernel/hash.js";
 import { latestRows } from "../contents.js";
-import { damaged } from "../manifest.js";
+import { damaged } from "../faults.js";
 import { type BackupRecord, readRecords } from "../record-file.js";
 import type { SavedTable, Snapshot } from "../saved-table.js";
+import { pathIn } from "../storage/location.js";
 import { type Base, type Catalog, changesAfter, readCatalog, readSettings, type Span } from "./catalog.js";
 import { backupTimeOf, baseAt, inForceFrom, spansAt } from "./coverage.js";
 import { clockTimeOf } from "./timeline.js";
@@ -75,7 +75,7 @@ export async function* contentsAt(
   }
   const changeCount = files.reduce((sum, { records }) => sum + records, 0);
   yield* latestRows(
-    { folder: join(folder, base.folder ?? ""), rowFiles: base.files, changeCount, changes },
+    { folder: pathIn(folder, base.folder ?? ""), rowFiles: base.files, changeCount, changes },
     hash,
     perShare,
   );

@@ -1,12 +1,14 @@
 // Moves the journals of a cluster into the folder of a continuous backup, one pass at a time.
 
-import { join } from "node:path";
 import type { Client } from "../../../cluster/client/index.js";
 import type { Hash } from "../../../src/kernel/hash.js";
 import { pack, unpack } from "../../../src/kernel/msgpack.js";
 import { watchPlaceOf } from "../../../src/query/cursor.js";
-import { damaged, writeChecked } from "../manifest.js";
+import { damaged } from "../faults.js";
+import { writeChecked } from "../manifest.js";
 import type { RateLimiter } from "../rate-limit.js";
+import { pathIn } from "../storage/location.js";
+import type { Fence } from "../storage/storage.js";
 import { Bases } from "./bases.js";
 import { type Catalog, catalogName, fileNames, newFileName, type Settings, writeCatalog } from "./catalog.js";
 import { ChangeWriter } from "./change-writer.js";
@@ -24,6 +26,7 @@ export interface RecorderOptions {
   readonly client: Client;
   readonly folder: string;
   readonly catalog: Catalog;
+  readonly fence: Fence;
   readonly hash: Hash;
   readonly pace: RateLimiter;
   warn(text: string): void;
@@ -125,9 +128,9 @@ export class Recorder {
 
   /** Reports resume only once the gap of a rollback is on disk, because they remove the evidence for it. */
   private async saveCatalog(): Promise<void> {
-    const { folder, catalog } = this.options;
-    if (!this.journals.hasUnsavedRollback) return writeCatalog(folder, catalog);
-    await writeCatalog(folder, { ...catalog, reportedMs: undefined });
+    const { folder, catalog, fence } = this.options;
+    if (!this.journals.hasUnsavedRollback) return writeCatalog(folder, catalog, fence);
+    await writeCatalog(folder, { ...catalog, reportedMs: undefined }, fence);
     catalog.reportedMs = undefined;
     this.journals.hasUnsavedRollback = false;
   }
@@ -151,7 +154,7 @@ export class Recorder {
     if (newSettings === undefined) return;
     this.newSettings = undefined;
     const name = newFileName(options.catalog, "settings");
-    await writeChecked(join(options.folder, name), newSettings.settings);
+    await writeChecked(pathIn(options.folder, name), newSettings.settings);
     options.catalog.settings.push({ fromMs: newSettings.fromMs, name });
   }
 }

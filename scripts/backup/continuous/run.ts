@@ -6,7 +6,9 @@ import type { JournalTables } from "../../../cluster/client/journal.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
 import { backupStopped } from "../../../src/ledger/backup-reports.js";
 import { withRetries } from "../../rows/retry.js";
+import { isOtherWriter } from "../faults.js";
 import { createRateLimiter } from "../rate-limit.js";
+import { Fence } from "../storage/storage.js";
 import { type Catalog, readSettings } from "./catalog.js";
 import { type Coverage, coversAllTables } from "./coverage.js";
 import { explainWriteError, type FolderOptions, lockBackup, openCatalog } from "./folder.js";
@@ -64,17 +66,19 @@ async function identifyCluster({ admin }: Client): Promise<JournalTables> {
 async function record(client: Client, options: ContinuousOptions, cluster: JournalTables): Promise<Coverage> {
   const { folder } = options;
   const warn = (text: string): void => options.onWarning?.(text);
-  const catalog = await openCatalog(options, cluster);
+  const fence = new Fence();
+  const catalog = await openCatalog(options, cluster, fence);
   const lastSettings = catalog.settings.at(-1);
   const settings = lastSettings === undefined ? {} : await readSettings(folder, lastSettings.name);
   const pace = createRateLimiter(options.rateBytes);
-  const recorder = new Recorder({ client, folder, catalog, hash: await loadHash(), pace, warn });
+  const recorder = new Recorder({ client, folder, catalog, fence, hash: await loadHash(), pace, warn });
   const reporter = new Reporter(client, catalog, recorder, warn);
   const ending = new AbortController();
   const reporting = reporter.reportRepeatedly(ending.signal);
   void reporter.watchSettings(settings, ending.signal);
   void new Scrubber(folder, options.rateBytes, ending.signal).run((damage) => reporter.setDamage(damage));
   const loop = new Loop(recorder, reporter, options, catalog);
+  let isReplaced = false;
   try {
     await loop.follow();
     await recorder.bases.close();
@@ -82,13 +86,14 @@ async function record(client: Client, options: ContinuousOptions, cluster: Journ
     reporter.problem = backupStopped;
     return recorder.coverage;
   } catch (error) {
+    isReplaced = isOtherWriter(error);
     const explained = explainWriteError(error, folder);
     reporter.problem = `the backup has failed: ${explained instanceof Error ? explained.message : explained}`;
     throw explained;
   } finally {
     ending.abort();
     await Promise.all([recorder.bases.close(), reporting]);
-    if (!loop.isOtherCluster) await reporter.report();
+    if (!loop.isOtherCluster && !isReplaced) await reporter.report();
   }
 }
 

@@ -2,14 +2,16 @@
 // It reads the catalog from disk, because only that one describes completed writes.
 
 import { createHash } from "node:crypto";
-import { join } from "node:path";
-import { damaged, type FileEntry } from "../manifest.js";
-import { chunksOf } from "../record-file.js";
+import { damaged } from "../faults.js";
+import type { FileEntry } from "../manifest.js";
+import { storageOf } from "../storage/choice.js";
+import { isInBucket, pathIn } from "../storage/location.js";
 import { type Catalog, fileNames, readCatalog } from "./catalog.js";
 import { checkSizes, recordFiles, useNewFolder } from "./folder.js";
 import { pause } from "./reporter.js";
 
-const sizesEveryMs = 10_000;
+/** Listing a bucket takes a paid request for every thousand objects. */
+const sizesEveryMs = { folder: 10_000, bucket: 600_000 };
 const checksumsEveryMs = 86_400_000;
 
 export class Scrubber {
@@ -24,7 +26,7 @@ export class Scrubber {
 
   /** Calls `report` after each round, with the first damage that it found. */
   async run(report: (damage: string | undefined) => void): Promise<void> {
-    while (await pause(sizesEveryMs, this.signal)) {
+    while (await pause(isInBucket(this.folder) ? sizesEveryMs.bucket : sizesEveryMs.folder, this.signal)) {
       const catalog = await this.storedCatalog();
       if (catalog === undefined) continue;
       try {
@@ -51,9 +53,9 @@ export class Scrubber {
   }
 
   private async verifyChecksum({ name, bytes, sha256 }: FileEntry): Promise<void> {
-    const path = join(this.folder, name);
+    const path = pathIn(this.folder, name);
     const hash = createHash("sha256");
-    for await (const chunk of chunksOf(path, bytes)) {
+    for await (const chunk of storageOf(path).read(path, bytes)) {
       hash.update(chunk);
       await pause((1000 * chunk.length) / this.rateBytes, this.signal);
       this.signal.throwIfAborted();

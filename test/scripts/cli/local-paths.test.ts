@@ -3,11 +3,13 @@ import { decodeOptions } from "../../../cluster/supervisor/options.js";
 import { program } from "../../../scripts/cli/program.js";
 import { localPathError } from "../../../src/text/local-path.js";
 
-const rejection = /must be a local path, not a URL/;
+const rejection = /must be a local path, (not a URL|or a URL of the form s3:)/;
 
 describe("a URL in place of a path", () => {
   const lines = [
-    "backup --out s3://localhost/monday",
+    "backup --out s3:/localhost/monday",
+    "backup --out s3://localhost/../monday",
+    "export users s3://localhost/users.csv",
     "backup --continuous --out=gs://localhost/monday",
     "backup --out b --incremental --since S3:/localhost/a",
     "restore --from https://localhost/monday",
