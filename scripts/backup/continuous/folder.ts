@@ -31,13 +31,17 @@ export interface FolderOptions {
   readonly tables: readonly string[] | undefined;
   /** Defaults to that of the previous run. */
   readonly retentionMs: number | undefined;
+  onWarning?(text: string): void;
 }
 
 export const defaultRetentionMs = 7 * 86_400_000;
 export const useNewFolder = "continue in a new folder";
 const maxNameLength = 256;
-/** A backup to a bucket that has written no checkpoint for this long is taken over. */
-const takeoverMs = 5000;
+/**
+ * A backup to a bucket that has written no checkpoint for this long is taken over. That restarts its copies of tables,
+ * so the wait must outlast a failover of the cluster.
+ */
+const takeoverMs = 20_000;
 /** More than a running backup can have given to files that its stored catalog does not list. */
 const skippedNumbers = 100_000;
 
@@ -70,7 +74,7 @@ export async function openCatalog(options: FolderOptions, cluster: JournalTables
   const known = new Set([...cluster.tables.map((table) => table.name), ...(catalog.tables ?? [])]);
   const unknown = tables?.find((table) => !known.has(table));
   if (unknown !== undefined) throw new FaultError(unknownTable(unknown));
-  if (found !== undefined && isInBucket(folder)) await takeOver(folder, found, fence);
+  if (found !== undefined && isInBucket(folder)) await takeOver(options, found, fence);
   await checkSizes(folder, catalog);
   catalog.tables = tables === undefined ? null : [...tables];
   catalog.retentionMs = retentionMs ?? catalog.retentionMs;
@@ -87,7 +91,8 @@ export async function openCatalog(options: FolderOptions, cluster: JournalTables
  * Fails if another backup writes the catalog meanwhile. Otherwise that backup can never write it again. It may still
  * create or delete files that the catalog does not list, so their numbers are skipped.
  */
-async function takeOver(folder: string, catalog: Catalog, fence: Fence): Promise<void> {
+async function takeOver({ folder, onWarning }: FolderOptions, catalog: Catalog, fence: Fence): Promise<void> {
+  onWarning?.(`waiting ${takeoverMs / 1000} s to see whether another backup is writing to ${folder}`);
   await sleep(takeoverMs);
   catalog.nextNumber += skippedNumbers;
   await writeCatalog(folder, catalog, fence);

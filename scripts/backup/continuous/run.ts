@@ -23,7 +23,6 @@ export interface ContinuousOptions extends FolderOptions {
   readonly signal: AbortSignal;
   /** Called after each checkpoint at which every table can be restored. */
   onCovered?(coverage: Coverage): void;
-  onWarning?(text: string): void;
 }
 
 const checkpointEveryMs = 1000;
