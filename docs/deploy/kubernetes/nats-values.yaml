@@ -15,6 +15,8 @@ config:
     replicas: 3
     merge:
       name: foreshard
+      # With several routes between two servers, a request can overtake the subscription for its reply.
+      pool_size: 1
   jetstream:
     enabled: true
     fileStore:

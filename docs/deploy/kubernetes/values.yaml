@@ -16,6 +16,16 @@ nats:
   credsSecret: foreshard-creds
   # Lets only the servers of the NATS chart connect to their route port, which has no authentication.
   networkPolicy: true
+  # Existing secrets; see "TLS with the Helm chart" in README.md.
+  tls:
+    # Has the servers' CA under the key ca.crt. If set, the pods connect only with TLS.
+    caSecret: ""
+    # Has the keys tls.crt and tls.key, for servers that require a client certificate.
+    clientSecret: ""
+
+# At most one machine or data pod runs in each `host` or `zone`, which keeps the replicas of a fragment apart.
+# `none` is for test clusters: pods may share a host, and its loss can then take all replicas of a fragment.
+failureDomain: host
 
 # More start options for all pods, as in docs/reference/options.md but in camelCase.
 options:

@@ -1,12 +1,15 @@
-// Tests the Helm chart and `foreshard controller` against a real API server and StatefulSet controller.
+// Tests the Helm chart and `foreshard controller` against a real API server, StatefulSet controller and scheduler.
 
 import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { parseAllDocuments } from "yaml";
 import { until } from "../../../cluster/nats-server/until.js";
 import { ControlPlane, missingTools } from "./control-plane.js";
-import { capacity, chart, dataPodCount, Installation, uidsAt } from "./installation.js";
+import { Hosts } from "./hosts.js";
+import { capacity, dataPodCount, Installation, uidsAt } from "./installation.js";
+import { chart, commandsUnder } from "./readme.js";
 
 const manifests = new URL("../../../../test/compat/fixtures/0.2/kubernetes.yaml", import.meta.url);
 const [data0, data1] = ["foreshard-data-0", "foreshard-data-1"] as const;
@@ -42,9 +45,67 @@ describe("the Helm chart", function () {
       "nats.servers={127.0.0.1}": /schema.*servers/s,
       "autoscaling.minPods=7": /minPods \(7\) must not be above autoscaling.maxPods \(6\)/,
       "options.nodes=2": /options.nodes is set by the chart/,
+      "failureDomain=rack": /schema.*failureDomain.*host.*zone.*none/s,
+      "nats.tls.caSecret=ca/ca.crt": /schema.*caSecret/s,
+      "nats.tls.secret=ca": /schema.*tls.*secret/s,
+      "nats.tls.clientSecret=own": /cannot be verified: set nats.tls.caSecret/,
+      "nats.tls.caSecret=ca,options.tlsCert=own.pem":
+        /options.tlsCert conflicts .* name a secret in nats.tls.clientSecret/,
     };
     for (const [setting, message] of Object.entries(rejected))
       await assert.rejects(plane.client("helm", "default", ["template", chart, `--set=${setting}`]), message, setting);
+  });
+
+  it("separates the pods with the values of an earlier chart, and keeps their affinity", async () => {
+    const required = "requiredDuringSchedulingIgnoredDuringExecution";
+    const settings = `failureDomain=null,nats.tls=null,data.affinity.podAntiAffinity.${required}[0].topologyKey=rack`;
+    const text = await plane.client("helm", "default", ["template", chart, `--set=${settings}`]);
+    const workloads = parseAllDocuments(text)
+      .map((document) => document.toJS())
+      .filter((object) => object.spec?.template !== undefined);
+    const keys = workloads.map(({ metadata, spec }) => [
+      metadata.name,
+      spec.template.spec.affinity?.podAntiAffinity[required].map((term: { topologyKey: string }) => term.topologyKey),
+    ]);
+    assert.deepEqual(Object.fromEntries(keys), {
+      foreshard: ["kubernetes.io/hostname"],
+      "foreshard-data": ["rack", "kubernetes.io/hostname"],
+      "foreshard-controller": undefined,
+    });
+  });
+
+  it("never schedules two pods in one failure domain, unless that is allowed", async () => {
+    const namespace = "scheduled";
+    const helm = (verb: string, ...args: string[]) =>
+      plane.client("helm", namespace, [verb, "foreshard", chart, ...args]);
+    const hosts = new Hosts(plane, namespace);
+    const used = async (placed: number, pending: number) => Object.values(await hosts.layout(placed, pending)).sort();
+    const scaleToZero = commandsUnder("Install").find((line) => line.startsWith("kubectl scale")) ?? assert.fail();
+    await hosts.start();
+    try {
+      for (const name of ["a1", "a2", "a3"]) await hosts.add(name, "a");
+      await helm("install", "--create-namespace", "--set=autoscaling.enabled=false");
+      await plane.shell(scaleToZero.replace("-n foreshard", `-n ${namespace}`));
+      assert.deepEqual(await used(3, 0), ["a1", "a2", "a3"]);
+
+      await plane.client("kubectl", namespace, ["scale", "statefulset/foreshard-data", "--replicas=2"]);
+      assert.deepEqual(Object.keys(await hosts.layout(3, 2)), ["foreshard-0", "foreshard-1", "foreshard-2"]);
+      await hosts.add("b1", "b");
+      assert.deepEqual(await used(4, 1), ["a1", "a2", "a3", "b1"]);
+      await hosts.reschedule();
+      assert.deepEqual(await used(4, 1), ["a1", "a2", "a3", "b1"]);
+
+      await helm("upgrade", "--reuse-values", "--set=failureDomain=none");
+      await hosts.reschedule();
+      await hosts.layout(5, 0);
+
+      await hosts.add("without-zone");
+      await helm("upgrade", "--reuse-values", "--set=failureDomain=zone");
+      await hosts.reschedule();
+      assert.match((await used(2, 3)).join(), /^a\d,b1$/);
+    } finally {
+      await hosts.stop();
+    }
   });
 
   // No pods run in this namespace; only the objects are checked.
@@ -69,6 +130,7 @@ describe("the Helm chart", function () {
     await helm("upgrade", "--reuse-values", "--set=image.tag=next,autoscaling.enabled=false");
     assert.equal(await dataPodCount(plane, namespace), 2);
     assert.equal(await objects(), before);
+    assert.equal(await kubectl("get pdb foreshard -o jsonpath={.spec.unhealthyPodEvictionPolicy}"), "AlwaysAllow");
   });
 
   describe("with running pods", () => {
@@ -87,6 +149,14 @@ describe("the Helm chart", function () {
       const path = `/api/v1/namespaces/${cluster.namespace}/secrets/foreshard-page`;
       return atob((await plane.call<{ data: { token: string } }>("GET", path)).data.token);
     };
+
+    const tlsCommands = commandsUnder("TLS with the Helm chart");
+    const tlsCheck = tlsCommands.at(-1) ?? assert.fail();
+    const succeeds = (line: string): Promise<boolean> =>
+      cluster.run(line).then(
+        () => true,
+        () => false,
+      );
 
     before(() => {
       cluster = new Installation(plane, join(folder ?? assert.fail(), "pods"));
@@ -123,6 +193,18 @@ describe("the Helm chart", function () {
       }
     });
 
+    it("turns on TLS with the commands of its README", async () => {
+      const [natsUpgrade, ...more] = tlsCommands.filter((line) => line.includes("nats/nats"));
+      assert.deepEqual(more, []);
+      for (const line of tlsCommands) if (line !== natsUpgrade && line !== tlsCheck) await cluster.run(line);
+      await cluster.restartNatsWithTls();
+      await cluster.reconnect({ ca: "ca.crt" });
+      await cluster.until("four ready pods", () => cluster.kubelet.ready().length === 4);
+      await cluster.until("three nodes", async () => (await cluster.run(tlsCheck)).match(/-n1 +up /g)?.length === 3);
+      await assert.rejects(cluster.run(tlsCheck.replace(/ --tls-ca \S+/, "")), /certificate/);
+      await assert.rejects(cluster.upgrade("nats.tls.caSecret=nats-tls"), /the secret nats-tls has no key ca.crt/);
+    });
+
     it("adds pods under load, and they take replicas", async () => {
       await cluster.upgrade("autoscaling.maxPods=2");
       const rows = cluster.client.table("rows");
@@ -150,7 +232,9 @@ describe("the Helm chart", function () {
 
     it("keeps the pod count, the volumes and the token in an upgrade", async () => {
       const before = [await cluster.claims(), await pageToken(), cluster.scaledIn.length];
-      await cluster.upgrade("image.tag=next", "options.scrubRate=2");
+      // The client certificate is added in the same upgrade, which saves a restart of all pods.
+      for (const line of commandsUnder("Client certificates"))
+        await cluster.run(line.startsWith("helm") ? `${line} --set image.tag=next,options.scrubRate=2` : line);
       assert.equal(await cluster.podCount(), 2);
       await cluster.until(
         "six new pods",
@@ -160,6 +244,15 @@ describe("the Helm chart", function () {
       assert.deepEqual([await cluster.claims(), await pageToken(), cluster.scaledIn.length], before);
       const replaced = (await cluster.client.cluster.incidents()).filter(({ what }) => what.startsWith("store"));
       assert.deepEqual(replaced, []);
+    });
+
+    // The following tests restart data pods and the controller, which must then present their certificate.
+    it("can require client certificates", async () => {
+      await cluster.reconnect({ ca: "ca.crt", cert: "client.crt", key: "client.key" });
+      await cluster.requireClientCertificates();
+      await cluster.until("a client without a certificate to fail", async () => !(await succeeds(tlsCheck)));
+      const withCertificate = `${tlsCheck} --tls-cert machines/client.crt --tls-key machines/client.key`;
+      await cluster.until("a client with a certificate to succeed", () => succeeds(withCertificate));
     });
 
     it("keeps the count while a low ordinal is down, even if fewer nodes are wanted", async () => {

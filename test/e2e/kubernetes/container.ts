@@ -13,6 +13,12 @@ interface Volume {
   readonly persistentVolumeClaim?: { readonly claimName: string };
   readonly configMap?: { readonly name: string };
   readonly secret?: { readonly secretName: string };
+  readonly projected?: { readonly sources: readonly { readonly secret?: SecretProjection }[] };
+}
+
+interface SecretProjection {
+  readonly name: string;
+  readonly items: readonly { readonly key: string; readonly path: string }[];
 }
 
 interface Variable {
@@ -57,7 +63,7 @@ interface Stored {
 }
 
 /** The programs of the image; `foreshard-start` is its entry point. */
-const programs: Readonly<Record<string, string>> = {
+export const programs: Readonly<Record<string, string>> = {
   foreshard: fileURLToPath(new URL("../../../scripts/foreshard.js", import.meta.url)),
   "foreshard-start": fileURLToPath(new URL("../../../scripts/start.js", import.meta.url)),
 };
@@ -84,7 +90,13 @@ export async function localCommand(plane: ControlPlane, root: string, pod: Pod):
       .reduce((result, { mountPath, folder }) => result.replaceAll(mountPath, folder), text)
       .replaceAll(`0.0.0.0:${container.ports?.[0]?.containerPort}`, address);
 
-  async function fill({ configMap, secret, persistentVolumeClaim }: Volume, folder: string): Promise<void> {
+  async function project({ name, items }: SecretProjection, folder: string): Promise<void> {
+    const { data } = await get(`secrets/${name}`);
+    for (const { key, path } of items)
+      await writeFile(join(folder, path), atob(data[key] ?? assert.fail(`${name} has no ${key}`)), { mode: 0o600 });
+  }
+  async function fill({ configMap, secret, projected, persistentVolumeClaim }: Volume, folder: string): Promise<void> {
+    const projections = projected?.sources.flatMap((source) => source.secret ?? []) ?? [];
     await mkdir(folder, { recursive: true });
     if (configMap !== undefined) {
       for (const [name, text] of Object.entries((await get(`configmaps/${configMap.name}`)).data))
@@ -92,6 +104,8 @@ export async function localCommand(plane: ControlPlane, root: string, pod: Pod):
     } else if (secret !== undefined) {
       for (const [name, text] of Object.entries((await get(`secrets/${secret.secretName}`)).data))
         await writeFile(join(folder, name), atob(text), { mode: 0o600 });
+    } else if (projections.length > 0) {
+      for (const projection of projections) await project(projection, folder);
     } else if (persistentVolumeClaim === undefined) {
       const path = `${api}/serviceaccounts/${spec.serviceAccountName}/token`;
       const { status } = await plane.call<{ status: { token: string } }>("POST", path, { spec: {} });

@@ -13,7 +13,7 @@ import { freePorts } from "../../../cluster/nats-server/ports.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import { logTail, type Running, startProcess } from "./processes.js";
 
-const tools = ["etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "helm"] as const;
+const tools = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl", "helm"] as const;
 type Tool = (typeof tools)[number];
 
 function find(tool: Tool): string | undefined {
@@ -85,6 +85,22 @@ export class ControlPlane {
     });
   }
 
+  /** Starts the real scheduler with its rules for affinity and spread. Test hosts have no resources and no volumes. */
+  async startScheduler(): Promise<Running> {
+    const names = ["PrioritySort", "InterPodAffinity", "PodTopologySpread", "DefaultBinder"];
+    const config = {
+      apiVersion: "kubescheduler.config.k8s.io/v1",
+      kind: "KubeSchedulerConfiguration",
+      clientConnection: { kubeconfig: this.kubeconfig },
+      leaderElection: { leaderElect: false },
+      podMaxBackoffSeconds: 1,
+      profiles: [{ plugins: { multiPoint: { disabled: [{ name: "*" }], enabled: names.map((name) => ({ name })) } } }],
+    };
+    const file = join(this.folder, "scheduler.json");
+    await writeFile(file, JSON.stringify(config));
+    return this.run("kube-scheduler", { config: file, "secure-port": "0" });
+  }
+
   async stop(): Promise<void> {
     await Promise.all(this.running.map((process) => process.stop()));
   }
@@ -96,6 +112,22 @@ export class ControlPlane {
     run.child.stdin?.on("error", () => undefined).end(input);
     const { stdout, stderr } = await run;
     return stdout + stderr;
+  }
+
+  /** Runs a command line as a user would, and returns its output. Rejects if it fails. */
+  async shell(line: string, cwd = this.folder): Promise<string> {
+    const env = { HOME: this.folder, KUBECONFIG: this.kubeconfig, PATH: process.env.PATH };
+    return (await promisify(execFile)("/bin/sh", ["-c", line], { cwd, env })).stdout;
+  }
+
+  /** Waits until the controller has seen the latest StatefulSets, so that the pods it creates match them. */
+  async untilObserved(namespace: string): Promise<void> {
+    type Sets = { items: readonly { metadata: { generation: number }; status: { observedGeneration?: number } }[] };
+    const isObserved = async (): Promise<boolean> => {
+      const { items } = await this.call<Sets>("GET", `/apis/apps/v1/namespaces/${namespace}/statefulsets`);
+      return items.every(({ metadata, status }) => status.observedGeneration === metadata.generation);
+    };
+    assert.ok(await until(isObserved, 120_000, 100), "the StatefulSets were not observed");
   }
 
   /** Calls the API as an administrator. Rejects unless it succeeds. */
@@ -119,9 +151,11 @@ export class ControlPlane {
     });
   }
 
-  private run(tool: Tool, flags: Readonly<Record<string, string>>): void {
+  private run(tool: Tool, flags: Readonly<Record<string, string>>): Running {
     const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-    this.running.push(startProcess([find(tool) ?? tool, ...args], join(this.folder, `${tool}.log`)));
+    const started = startProcess([find(tool) ?? tool, ...args], join(this.folder, `${tool}.log`));
+    this.running.push(started);
+    return started;
   }
 
   private writeKubeconfig(): Promise<void> {

@@ -1,23 +1,24 @@
 // One installation of the chart with running pods, a NATS server, and a client that writes continuously.
 
 import assert from "node:assert/strict";
-import { mkdir, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { cp, mkdir, readFile, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
+import { parse } from "yaml";
 import { type Client, connect, type NodeInfo, type ScalingInfo } from "../../../cluster/client/index.js";
 import { findBinary } from "../../../cluster/nats-server/binary.js";
-import { configText } from "../../../cluster/nats-server/config.js";
+import { configText, type ServerSpec } from "../../../cluster/nats-server/config.js";
 import { generateCredentials } from "../../../cluster/nats-server/credentials.js";
 import { machineFiles } from "../../../cluster/nats-server/machines.js";
 import { freePorts } from "../../../cluster/nats-server/ports.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import { must } from "../../results.js";
+import { programs } from "./container.js";
 import type { ControlPlane, Metadata } from "./control-plane.js";
 import { Kubelet } from "./kubelet.js";
 import { type Running, startProcess } from "./processes.js";
+import { chart } from "./readme.js";
 
-export const chart = fileURLToPath(new URL("../../../../docs/deploy/kubernetes", import.meta.url));
 /** Queries per second and node. It is low, so that little load causes a scale-out. */
 export const capacity = 60;
 
@@ -44,16 +45,21 @@ export class Installation {
   /** Each data pod that scale-in stopped, with its node's state just before the signal. */
   readonly scaledIn: { readonly pod: string; readonly replicas: number; readonly draining: boolean }[] = [];
   readonly acknowledged: number[] = [];
-  private opened: { client?: Client; kubelet?: Kubelet; nats?: Running } = {};
+  private opened: { client?: Client; kubelet?: Kubelet; nats?: Running; server?: ServerSpec } = {};
   private writer: Promise<void> | undefined;
   private isWriting = true;
   private readonly valuesFile: string;
+  /** A copy of the chart, in which the README's commands run. */
+  private readonly workFolder: string;
+  private readonly credsFile: string;
 
   constructor(
     private readonly plane: ControlPlane,
     private readonly folder: string,
   ) {
     this.valuesFile = join(folder, "values.json");
+    this.workFolder = join(folder, "chart");
+    this.credsFile = join(this.workFolder, "machines", "nats-0", "creds.json");
   }
 
   get client(): Client {
@@ -64,10 +70,17 @@ export class Installation {
     return this.opened.kubelet ?? assert.fail("the chart is not installed");
   }
 
+  private get server(): ServerSpec {
+    return this.opened.server ?? assert.fail("the chart is not installed");
+  }
+
   async install(...settings: readonly string[]): Promise<void> {
     const { plane, folder, namespace } = this;
-    await mkdir(folder);
-    const { url, creds } = await this.startNats();
+    await cp(chart, this.workFolder, { recursive: true });
+    await mkdir(dirname(this.credsFile), { recursive: true });
+    await this.configureNats();
+    await this.startNats();
+    const [url, creds] = [`nats://127.0.0.1:${this.server.port}`, this.credsFile];
     await createNamespace(plane, namespace);
     await plane.client("kubectl", namespace, [
       "create",
@@ -90,6 +103,38 @@ export class Installation {
 
   upgrade(...settings: readonly string[]): Promise<string> {
     return this.helm("upgrade", settings, "--reuse-values");
+  }
+
+  /** Runs a command of the README. The server's port stands in for the forwarded one. */
+  async run(line: string): Promise<string> {
+    const local = line
+      .replace(/^npx foreshard /, `"${process.execPath}" "${programs.foreshard}" `)
+      .replace("localhost:4222", `127.0.0.1:${this.server.port}`);
+    const output = await this.plane.shell(local, this.workFolder);
+    await this.plane.untilObserved(this.namespace);
+    return output;
+  }
+
+  /** Acts as the NATS chart with nats-tls-values.yaml: restarts the server with the secrets that the file names. */
+  async restartNatsWithTls(): Promise<void> {
+    await this.writeTlsConfig(false);
+    await this.opened.nats?.stop("SIGTERM", 30_000);
+    await this.startNats();
+  }
+
+  /** Applies `verify: true` to new connections. */
+  async requireClientCertificates(): Promise<void> {
+    await this.writeTlsConfig(true);
+    this.opened.nats?.signal("SIGHUP");
+  }
+
+  /** Replaces the client with one that uses these files of the README's folder `machines`. */
+  async reconnect(files: Readonly<Record<string, string>>): Promise<void> {
+    const paths = Object.entries(files).map(([name, file]) => [name, join(this.workFolder, "machines", file)]);
+    const address = { servers: `tls://127.0.0.1:${this.server.port}`, creds: this.credsFile };
+    const previous = this.client;
+    this.opened.client = await connect({ ...address, tls: Object.fromEntries(paths), waitMs: 120_000 });
+    await previous.close();
   }
 
   /** Writes a new row five times a second. Requests may fail, because the tests kill and overload nodes. */
@@ -164,18 +209,42 @@ export class Installation {
   }
 
   /** One server, with the accounts and the credentials that `foreshard machines` generates. */
-  private async startNats(): Promise<{ readonly url: string; readonly creds: string }> {
+  private async configureNats(): Promise<void> {
     const { folder } = this;
     const [port = 0, monitorPort = 0] = await freePorts(2);
     const credentials = generateCredentials();
     const server = { port, monitorPort, folder, durability: "always", maxFileBytes: 4 * 2 ** 30 } as const;
     const machines = [{ name: "nats", address: "127.0.0.1" }];
     const files = machineFiles({ ...server, machines, routePort: 0 }, credentials);
-    const [creds, config] = [join(folder, "creds.json"), join(folder, "nats.conf")];
-    await writeFile(creds, files.find(({ path }) => path.endsWith("creds.json"))?.text ?? "", { mode: 0o600 });
-    await writeFile(config, configText({ ...server, name: "nats", credentials, seats: [], streamImports: "client" }));
+    await writeFile(this.credsFile, files.find(({ path }) => path.endsWith("creds.json"))?.text ?? "", { mode: 0o600 });
+    this.opened.server = { ...server, name: "nats", credentials, seats: [], streamImports: "client" };
+    await writeFile(join(folder, "nats.conf"), configText(this.server));
+  }
+
+  private async startNats(): Promise<void> {
     const binary = must(await findBinary(undefined));
-    this.opened.nats = startProcess([binary.path, "-c", config], join(folder, "nats.log"));
-    return { url: `nats://127.0.0.1:${port}`, creds };
+    this.opened.nats = startProcess([binary.path, "-c", join(this.folder, "nats.conf")], join(this.folder, "nats.log"));
+  }
+
+  /** The keys are the defaults of the NATS chart. */
+  private async writeTlsConfig(isMutual: boolean): Promise<void> {
+    const { tlsCA, config } = parse(await readFile(join(chart, "nats-tls-values.yaml"), "utf8"));
+    const { secretName, merge } = config.nats.tls;
+    const tls = {
+      cert_file: await this.secretFile(secretName, "tls.crt"),
+      key_file: await this.secretFile(secretName, "tls.key"),
+      ca_file: await this.secretFile(tlsCA.secretName, "ca.crt"),
+      ...merge,
+      ...(isMutual && { verify: true }),
+    };
+    await writeFile(join(this.folder, "nats.conf"), JSON.stringify({ ...JSON.parse(configText(this.server)), tls }));
+  }
+
+  private async secretFile(secret: string, key: string): Promise<string> {
+    const path = `/api/v1/namespaces/${this.namespace}/secrets/${secret}`;
+    const { data } = await this.plane.call<{ data: Record<string, string> }>("GET", path);
+    const file = join(this.folder, key);
+    await writeFile(file, atob(data[key] ?? assert.fail(`${secret} has no ${key}`)), { mode: 0o600 });
+    return file;
   }
 }

@@ -5,6 +5,7 @@ import { closeSync, openSync, readFileSync } from "node:fs";
 
 export interface Running {
   isRunning(): boolean;
+  signal(signal: NodeJS.Signals): void;
   /** Signals the process, and resolves once it has exited. It is killed after `graceMs`. */
   stop(signal?: NodeJS.Signals, graceMs?: number): Promise<void>;
 }
@@ -26,6 +27,7 @@ export function startProcess(
   });
   return {
     isRunning: () => isRunning,
+    signal: (signal) => void child.kill(signal),
     async stop(signal = "SIGKILL", graceMs = 0) {
       child.kill(signal);
       const timer = setTimeout(kill, graceMs);

@@ -45,12 +45,31 @@ describe("docs/deploy/kubernetes", () => {
     assert.equal(await secretFile(nats.credsSecret), "creds.json");
   });
 
-  it("opens the client port of NATS to all, and the route port only to its servers", async () => {
+  it("opens the client and metrics ports of NATS to all, and the route port only to its servers", async () => {
     const { spec } = parse((await text("templates/routes.yaml")).replace(/^{{.*}}$/gm, ""));
     assert.deepEqual(spec.ingress, [
-      { ports: [{ protocol: "TCP", port: 4222 }] },
+      { ports: [4222, 7777].map((port) => ({ protocol: "TCP", port })) },
       { from: [{ podSelector: spec.podSelector }], ports: [{ protocol: "TCP", port: 6222 }] },
     ]);
+  });
+
+  it("encrypts clients and routes with the README's secrets, and names every server in the certificate", async () => {
+    const readme = await text("README.md");
+    assert.match(readme, /helm upgrade nats .* --values nats-values.yaml --values nats-tls-values.yaml$/m);
+    const { tlsCA, config } = parse(await text("nats-tls-values.yaml"));
+    assert.deepEqual([tlsCA.enabled, await secretFile(tlsCA.secretName)], [true, "ca.crt"]);
+    for (const { tls } of [config.nats, config.cluster]) {
+      assert.equal(tls.enabled, true);
+      assert.ok(readme.includes(`create secret tls ${tls.secretName} --cert=machines/nats.crt`), tls.secretName);
+    }
+    const names = /subjectAltName=(\S+)/.exec(readme)?.[1]?.split(",") ?? [];
+    for (const url of [...nats.servers, ...(readme.match(/tls:\/\/[\w.]+/g) ?? assert.fail("no TLS address"))])
+      assert.ok(names.includes(`DNS:${new URL(url).hostname}`), url);
+  });
+
+  it("keeps the generated passwords and keys out of the chart, the repository and the image", async () => {
+    for (const file of [".helmignore", "../../../.gitignore", "../../../.dockerignore"])
+      assert.match(await text(file), /^(\*\*\/|\/?docs\/deploy\/kubernetes\/)?machines\/?$/m, file);
   });
 
   it("has accounts in its README that nats-server accepts, with the limits of a managed server", async () => {
@@ -69,7 +88,9 @@ describe("docs/deploy/kubernetes", () => {
     const { accounts, authorization, system_account } = own;
     const { "00$include": include, ...limits } = values.config.merge;
     for (const [name, value] of Object.entries(limits)) assert.equal(own[name], value, name);
-    const { jetstream } = own;
+    const { jetstream, cluster } = own;
+    const { name, pool_size } = Object(cluster);
+    assert.deepEqual(values.config.cluster.merge, { name, pool_size });
     assert.equal(
       new Map(Object.entries(jetstream ?? {})).get("sync_interval"),
       values.config.jetstream.merge.sync_interval,

@@ -35,12 +35,29 @@ imagePullSecrets:
 {{- end }}
 {{- end }}
 
-{{- define "foreshard.credsVolume" -}}
-- name: creds
-  secret:
-    secretName: {{ .Values.nats.credsSecret | quote }}
-    # 0440
-    defaultMode: 288
+{{/*
+The node label whose values separate the pods; empty if they may share hosts. The default is repeated here because
+`helm upgrade --reuse-values` ignores the defaults of a newer chart.
+*/}}
+{{- define "foreshard.topologyKey" -}}
+{{- get (dict "host" "kubernetes.io/hostname" "zone" "topology.kubernetes.io/zone") (.Values.failureDomain | default "host") }}
+{{- end }}
+
+{{/*
+A StatefulSet's section of the values, with an anti-affinity to the pods of both StatefulSets added to the user's rules.
+A pod is one node, and a node holds at most one replica of a fragment, so separating the pods separates the replicas.
+*/}}
+{{- define "foreshard.separatedPod" -}}
+{{- $pod := deepCopy .pod }}
+{{- with include "foreshard.topologyKey" .root }}
+{{- $affinity := $pod.affinity | default dict }}
+{{- $anti := $affinity.podAntiAffinity | default dict }}
+{{- $term := dict "topologyKey" . "labelSelector" (dict "matchLabels" (dict "app.kubernetes.io/name" "foreshard")) }}
+{{- $terms := append ($anti.requiredDuringSchedulingIgnoredDuringExecution | default list) $term }}
+{{- $_ := set $anti "requiredDuringSchedulingIgnoredDuringExecution" $terms }}
+{{- $_ := set $pod "affinity" (set $affinity "podAntiAffinity" $anti) }}
+{{- end }}
+{{- toJson $pod }}
 {{- end }}
 
 {{/* The start options of all pods. */}}
@@ -50,6 +67,9 @@ imagePullSecrets:
 {{- if hasKey $.Values.options . }}
 {{- fail (printf "options.%s is set by the chart: remove it, and see values.yaml" .) }}
 {{- end }}
+{{- end }}
+{{- range include "foreshard.tlsFiles" . | fromYamlArray }}
+{{- $_ := set $fixed .option .path }}
 {{- end }}
 {{- toPrettyJson (merge $fixed .Values.options) }}
 {{- end }}
@@ -63,6 +83,9 @@ serviceName: foreshard
 podManagementPolicy: Parallel
 updateStrategy:
   type: RollingUpdate
+  # Without this, a pod that is deleted during an update may return with the old template.
+  rollingUpdate:
+    partition: 0
 persistentVolumeClaimRetentionPolicy:
   whenDeleted: Retain
   whenScaled: Retain
@@ -85,10 +108,11 @@ template:
     # SIGTERM triggers a clean shutdown, which takes at most 40 s.
     terminationGracePeriodSeconds: 60
     automountServiceAccountToken: false
-    {{- include "foreshard.podSettings" . | nindent 4 }}
+    {{- include "foreshard.podSettings" (dict "root" .root "pod" (include "foreshard.separatedPod" . | fromJson)) | nindent 4 }}
+    # Also excludes hosts without this label, which the anti-affinity would let the pods share.
     topologySpreadConstraints:
       - maxSkew: 1
-        topologyKey: kubernetes.io/hostname
+        topologyKey: {{ include "foreshard.topologyKey" .root | default "kubernetes.io/hostname" }}
         whenUnsatisfiable: DoNotSchedule
         labelSelector:
           matchLabels:
@@ -144,14 +168,12 @@ template:
           - name: options
             mountPath: /etc/foreshard/options
             readOnly: true
-          - name: creds
-            mountPath: /etc/foreshard/creds
-            readOnly: true
+          {{- include "foreshard.secretMounts" .root | nindent 10 }}
     volumes:
       - name: options
         configMap:
           name: foreshard-options
-      {{- include "foreshard.credsVolume" .root | nindent 6 }}
+      {{- include "foreshard.secretVolumes" .root | nindent 6 }}
 volumeClaimTemplates:
   - apiVersion: v1
     kind: PersistentVolumeClaim

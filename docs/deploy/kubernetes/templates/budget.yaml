@@ -7,6 +7,8 @@ metadata:
     app.kubernetes.io/name: foreshard
 spec:
   maxUnavailable: 1
+  # Readiness is cluster-wide, so an outage of NATS would otherwise block the drain of every host.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: foreshard

@@ -78,13 +78,14 @@ spec:
             - --service-account=/var/run/secrets/kubernetes.io/serviceaccount
             - --url={{ join "," $.Values.nats.servers }}
             - --creds=/etc/foreshard/creds/creds.json
+            {{- range include "foreshard.tlsFiles" $ | fromYamlArray }}
+            - --{{ kebabcase .option }}={{ .path }}
+            {{- end }}
           resources: {{- toYaml .resources | nindent 12 }}
           {{- include "foreshard.containerSecurity" . | nindent 10 }}
           volumeMounts:
-            - name: creds
-              mountPath: /etc/foreshard/creds
-              readOnly: true
+            {{- include "foreshard.secretMounts" $ | nindent 12 }}
       volumes:
-        {{- include "foreshard.credsVolume" $ | nindent 8 }}
+        {{- include "foreshard.secretVolumes" $ | nindent 8 }}
 {{- end }}
 {{- end }}

@@ -15,6 +15,9 @@ spec:
     - ports:
         - protocol: TCP
           port: 4222
+        # The NATS chart's promExporter.
+        - protocol: TCP
+          port: 7777
     - from:
         - podSelector:
             matchLabels:
