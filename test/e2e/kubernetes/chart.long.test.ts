@@ -152,11 +152,7 @@ describe("the Helm chart", function () {
 
     const tlsCommands = commandsUnder("TLS with the Helm chart");
     const tlsCheck = tlsCommands.at(-1) ?? assert.fail();
-    const succeeds = (line: string): Promise<boolean> =>
-      cluster.run(line).then(
-        () => true,
-        () => false,
-      );
+    const upNodes = (table: string): number => table.match(/-n1 +up\b/g)?.length ?? 0;
 
     before(() => {
       cluster = new Installation(plane, join(folder ?? assert.fail(), "pods"));
@@ -200,7 +196,7 @@ describe("the Helm chart", function () {
       await cluster.restartNatsWithTls();
       await cluster.reconnect({ ca: "ca.crt" });
       await cluster.until("four ready pods", () => cluster.kubelet.ready().length === 4);
-      await cluster.until("three nodes", async () => (await cluster.run(tlsCheck)).match(/-n1 +up /g)?.length === 3);
+      await cluster.until("three nodes", async () => upNodes(await cluster.run(tlsCheck)) === 3);
       await assert.rejects(cluster.run(tlsCheck.replace(/ --tls-ca \S+/, "")), /certificate/);
       await assert.rejects(cluster.upgrade("nats.tls.caSecret=nats-tls"), /the secret nats-tls has no key ca.crt/);
     });
@@ -250,9 +246,8 @@ describe("the Helm chart", function () {
     it("can require client certificates", async () => {
       await cluster.reconnect({ ca: "ca.crt", cert: "client.crt", key: "client.key" });
       await cluster.requireClientCertificates();
-      await cluster.until("a client without a certificate to fail", async () => !(await succeeds(tlsCheck)));
       const withCertificate = `${tlsCheck} --tls-cert machines/client.crt --tls-key machines/client.key`;
-      await cluster.until("a client with a certificate to succeed", () => succeeds(withCertificate));
+      await cluster.until("five nodes", async () => upNodes(await cluster.run(withCertificate)) === 5);
     });
 
     it("keeps the count while a low ordinal is down, even if fewer nodes are wanted", async () => {

@@ -126,6 +126,10 @@ export class Installation {
   async requireClientCertificates(): Promise<void> {
     await this.writeTlsConfig(true);
     this.opened.nats?.signal("SIGHUP");
+    await this.until("the server to verify clients", async () => {
+      const reply = await fetch(`http://127.0.0.1:${this.server.monitorPort}/varz`);
+      return JSON.parse(await reply.text()).tls_verify === true;
+    });
   }
 
   /** Replaces the client with one that uses these files of the README's folder `machines`. */
