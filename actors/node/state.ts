@@ -30,6 +30,7 @@ import type { Gauges } from "../../src/load/gauges.js";
 import type { ClientGroups } from "../../src/load/group.js";
 import type { KeyTrend } from "../../src/load/key-trend.js";
 import type { MixMeter } from "../../src/load/mix.js";
+import type { QueryRecorder } from "../../src/load/query-recorder.js";
 import type { QueryStatistics } from "../../src/load/query-statistics.js";
 import type { ResourceGauge } from "../../src/load/resources.js";
 import type { Tally } from "../../src/load/tally.js";
@@ -46,7 +47,6 @@ import type { TableDef } from "../../src/table/table.js";
 import type { Assignment, ShardReport, SharedState } from "../shard/state.js";
 import type { CacheWarmer } from "./cache-warmer.js";
 import type { DiskReads } from "./disk-reads.js";
-import type { QueryRecorder } from "./queries.js";
 import type { Sampling } from "./sampling.js";
 import type { ShedDemandMeter } from "./shed-demand.js";
 
