@@ -134,6 +134,7 @@ export class ScalingController {
       present,
       floors,
       expected,
+      heldNodes: replay.review.heldNodes,
       price: replay.price(conditions),
     });
     const [first] = plan;

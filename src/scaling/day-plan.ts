@@ -2,9 +2,11 @@
 // load. The plan minimises node time + a fee per resize + price × expected overloaded time, all in node-slots.
 // - Resizes do not overlap. During one, the larger count is paid for, and the smaller one serves and copies.
 // - Every step has the forecast error of one resize ahead, because it will be planned again until then.
+// - Nodes beyond both the fixed size and the forecast with its headroom have no value. After a burst, the error model
+//   would otherwise ask for far more nodes than the fixed cluster that meets the budget.
 
 import { daySlots } from "../forecast/horizons.js";
-import { resizeSlots, type ScalingConditions, withinBounds } from "./conditions.js";
+import { nodesFor, resizeSlots, type ScalingConditions, withinBounds } from "./conditions.js";
 import type { ForecastErrors } from "./forecast-errors.js";
 import type { LoadRegression } from "./regression.js";
 
@@ -24,6 +26,8 @@ export interface PlanInput extends KnownAhead {
   readonly present: number;
   /** The cost of an overloaded slot. */
   readonly price: number;
+  /** The fixed size that has met the overload budget. */
+  readonly heldNodes: number;
 }
 
 export interface PlannedResize {
@@ -38,8 +42,11 @@ export interface PlannedResize {
 
 /** Larger clusters are planned in steps of several nodes. */
 const maxCounts = 40;
-/** Counts are considered up to the forecast plus this many error scales. */
-const maxHeadroom = 16;
+/**
+ * Above the fixed size, a plan exceeds the forecast load by at most this share. A number of error scales would leave
+ * smooth growth too little headroom, and bursts too much.
+ */
+const maxHeadroom = 0.25;
 /** A node below the storage floor costs as much as this many overloaded slots. */
 const floorPenalty = 100;
 /** The fee for a resize, in node-slots: per node of the cluster, and per node added or removed. */
@@ -51,9 +58,10 @@ export class DayPlanner {
   private readonly begins: Int32Array;
   private readonly stepOfSlot = new Int32Array(daySlots + 1);
   private readonly steps: number;
-  /** Per step: the highest predicted root of the load, its error scale, and the storage floor. */
+  /** Per step: the highest predicted root of the load, its error scale, the most nodes of use, and the storage floor. */
   private readonly roots: Float64Array;
   private readonly scales: Float64Array;
+  private readonly ceilings: Float64Array;
   private readonly floors: Float64Array;
   /** As [step × count]: the cost of a slot, that of overload up to the step while copying, and the cost to go. */
   private readonly rates: Float64Array;
@@ -77,6 +85,7 @@ export class DayPlanner {
     const cells = (this.steps + 2) * maxCounts;
     this.roots = new Float64Array(this.steps);
     this.scales = new Float64Array(this.steps);
+    this.ceilings = new Float64Array(this.steps);
     this.floors = new Float64Array(this.steps);
     this.rates = new Float64Array(cells);
     this.copying = new Float64Array(cells);
@@ -109,7 +118,7 @@ export class DayPlanner {
     });
   }
 
-  private forecast({ origin, floors, expected }: PlanInput): void {
+  private forecast({ conditions, origin, heldNodes, floors, expected }: PlanInput): void {
     for (let step = 0; step < this.steps; step++) {
       const begin = this.begins[step] ?? 0;
       const end = this.begins[step + 1] ?? 0;
@@ -120,18 +129,14 @@ export class DayPlanner {
         for (let slot = begin; slot < end; slot++) root = Math.max(root, Math.sqrt(expected[slot] ?? 0) || 0);
       this.roots[step] = root;
       this.scales[step] = this.errors.scale(origin, begin + 1, end);
+      this.ceilings[step] = Math.max(heldNodes, nodesFor(conditions, (1 + maxHeadroom) * root * root));
       this.floors[step] = floors?.[end - 1] ?? 0;
     }
   }
 
   /** The node counts to consider, ascending. They include the present one. */
   private candidates({ conditions, present }: PlanInput): number[] {
-    let top = present;
-    for (let step = 0; step < this.steps; step++) {
-      const root = (this.roots[step] ?? 0) + maxHeadroom * (this.scales[step] ?? 0);
-      top = Math.max(top, this.floors[step] ?? 0, Math.ceil((root * root) / conditions.nodeLoad));
-    }
-    top = withinBounds(conditions, top);
+    const top = withinBounds(conditions, Math.max(present, ...this.ceilings, ...this.floors));
     const growth = (top / conditions.least) ** (1 / (maxCounts - 3));
     const counts = [];
     for (let count = conditions.least; count < top; ) {
@@ -144,11 +149,12 @@ export class DayPlanner {
 
   private priceCount({ conditions, price }: PlanInput, nodes: number, index: number): void {
     const { errors, begins, copying } = this;
-    const limit = Math.sqrt(nodes * conditions.nodeLoad);
-    const copyingLimit = limit * Math.sqrt(1 - conditions.copyShare);
     for (let step = 0; step < this.steps; step++) {
       const root = this.roots[step] ?? 0;
       const scale = this.scales[step] ?? 1;
+      const ceiling = this.ceilings[step] ?? 0;
+      const limit = Math.sqrt(Math.min(ceiling, nodes) * conditions.nodeLoad);
+      const copyingLimit = Math.sqrt(Math.min(ceiling, nodes * (1 - conditions.copyShare)) * conditions.nodeLoad);
       // The size of an overload counts too, or a load beyond the maximum would be given the minimum.
       const unserved = root > limit ? 1 - limit / root : 0;
       const shortage = unserved + floorPenalty * Math.max(0, (this.floors[step] ?? 0) - nodes);

@@ -110,7 +110,8 @@ export class Replay {
   private resize(conditions: ScalingConditions, origin: number, load: number): void {
     if (origin + 1 < this.readyAt) return;
     const present = withinBounds(conditions, this.to);
-    const [first] = this.nearPlanner.plan({ conditions, origin, present, price: this.price(conditions) });
+    const heldNodes = this.review?.heldNodes ?? nodesFor(conditions, this.peakLoad);
+    const [first] = this.nearPlanner.plan({ conditions, origin, present, heldNodes, price: this.price(conditions) });
     const planned = first?.inSlots === 0 ? first.nodes : present;
     const safe = safeNodes(nodesFor(conditions, load), present);
     this.from = present;

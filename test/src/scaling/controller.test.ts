@@ -45,6 +45,26 @@ describe("the scaling controller", () => {
     }
   });
 
+  it("plans little more than the fixed size after bursts that it would have served", () => {
+    const random = seededRandom(5);
+    const burst = (slot: number): number => (slot >= 5 * daySlots && slot % 24 < 2 ? 10 * random.next() : 0);
+    const cluster = new ScaledCluster(
+      noisy((slot) => Math.max(wave(slot), burst(slot)), 0.03),
+      5.75,
+      { moveMs: 1_800_000 },
+    );
+    const { wanted, plan } = cluster.decide();
+    assert.deepEqual([cluster.controller.review?.pays, cluster.controller.review?.heldNodes], [true, 12]);
+    assert.ok(Math.max(wanted, ...plan.map(({ nodes }) => nodes)) <= 15, JSON.stringify(plan));
+  });
+
+  it("keeps headroom above the fixed size while the load of a large cluster grows", () => {
+    const growing = (slot: number): number => 6 * wave(slot) * 1.05 ** (slot / daySlots);
+    const cluster = new ScaledCluster(noisy(growing), 5, { most: 200 });
+    cluster.run(0.25);
+    assert.deepEqual(cluster.run(1.5).overloaded, []);
+  });
+
   it("replays the history again when resizes become faster", () => {
     const { controller, conditions } = new ScaledCluster(noisy(wave), 4);
     const pays = [8 * 3_600_000, 60_000].map((moveMs) => {
