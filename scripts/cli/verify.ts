@@ -9,7 +9,7 @@ import { Steps } from "../../cluster/client/steps.js";
 import { exitCodes } from "./failure.js";
 import { interruptible } from "./long-operation.js";
 import { fragmentArgument } from "./move-lines.js";
-import { writeJson, writeTable } from "./output.js";
+import { note, writeJson, writeTable } from "./output.js";
 import { startShare } from "./progress.js";
 import { acting, type CommonOptions, withClient, withCommon } from "./session.js";
 
@@ -64,6 +64,8 @@ interface Comparison {
   readonly askedMs: number;
   /** Kept, because a failover erases it from the leader's report. */
   result?: VerifyInfo;
+  /** `result` lacks a replica, and a later one is awaited. */
+  isRepeated?: boolean;
 }
 
 /** After `signal` or the deadline, returns the results so far. */
@@ -99,6 +101,7 @@ export async function compare(
       forgetMerged(before, lines, begun);
       before = lines;
       noteResults(lines, begun);
+      await repeatIncomplete(client, begun, options);
       const open = lines.filter((line) => isOpen(begun.get(line.fragment)));
       if (open.length === 0 || !goesOn()) return lines.map((line) => lineOf(line, begun.get(line.fragment)?.result));
       bar.update(1 - open.length / lines.length);
@@ -116,8 +119,28 @@ function noteResults(lines: readonly VerifyInfo[], begun: Map<number, Comparison
     if (comparison === undefined) continue;
     // A new leader reports 0 until it has heard from the primary.
     comparison.lsn ||= line.lsn;
-    if ((line.verified?.lsn ?? 0) > comparison.lsn) comparison.result ??= line;
+    if ((line.verified?.lsn ?? 0) > comparison.lsn && awaitsResult(comparison))
+      Object.assign(comparison, { result: line, isRepeated: false });
   }
+}
+
+/** A move compares only its source and destination, and a replica that is still being copied cannot answer. */
+async function repeatIncomplete(client: Client, begun: Map<number, Comparison>, options: CommonOptions): Promise<void> {
+  for (const [fragment, comparison] of begun) {
+    const { result, isRepeated, endMs } = comparison;
+    if (!result?.verified || isRepeated !== false || performance.now() >= endMs) continue;
+    if (lineOf(result, result).result !== "not all answered") continue;
+    const listed = await client.cluster.nodes().catch(() => undefined);
+    if (listed?.nodes.some(({ state }) => state === "down") !== false) return;
+    const { agree, lsn } = result.verified;
+    if (options.json !== true)
+      note(`comparing fragment ${fragment} again: ${agree.length} of ${result.copies} answered`);
+    Object.assign(comparison, { lsn, isRepeated: true });
+  }
+}
+
+function awaitsResult({ result, isRepeated }: Comparison): boolean {
+  return result === undefined || isRepeated === true;
 }
 
 /** A fragment that has absorbed its right neighbour has new rows, so it is compared again. Lines are in key order. */
@@ -130,7 +153,7 @@ function forgetMerged(before: readonly VerifyInfo[], now: readonly VerifyInfo[],
 }
 
 function isOpen(comparison: Comparison | undefined): boolean {
-  return comparison === undefined || (comparison.result === undefined && performance.now() < comparison.endMs);
+  return comparison === undefined || (awaitsResult(comparison) && performance.now() < comparison.endMs);
 }
 
 /** The first fragments of each primary. */

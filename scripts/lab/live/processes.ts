@@ -120,7 +120,12 @@ export async function endChild(child: ChildProcess, how: NodeJS.Signals, limitMs
 export async function runProgram(cleanup: Cleanup, program: string, args: readonly string[]): Promise<string> {
   const running = promisify(execFile)(program, args, { maxBuffer: 64 * 1024 * 1024 });
   cleanup.later(() => endChild(running.child, "SIGKILL"));
-  return (await running).stdout;
+  const { stdout } = await running.catch((error: Error & { stdout?: string }) => {
+    // Node quotes only the standard error, but `verify` names the failed fragments in its output.
+    error.message += error.stdout?.slice(-8000) ?? "";
+    throw error;
+  });
+  return stdout;
 }
 
 /** The last lines of a log file. */

@@ -5,6 +5,8 @@ function line(fragment: number, lsn: number, verifiedLsn: number, bytes = 0): ob
   return { fragment, primary: "n1", lsn, bytes, copies: 1, verified: { lsn: verifiedLsn, agree: ["n1"], differ: [] } };
 }
 
+let nodeState = "up";
+
 /** Answers the polls in order, and cancels the command at the last. `begun` lists the requests after each poll. */
 async function run(...polls: object[][]): Promise<{ results: unknown[]; begun: number[][] }> {
   const stop = new AbortController();
@@ -15,7 +17,8 @@ async function run(...polls: object[][]): Promise<{ results: unknown[]; begun: n
     if (polls.length === 1) stop.abort();
     return polls.shift();
   };
-  const lines = await compare({ cluster: { verify } } as never, "users", undefined, { json: true }, stop.signal);
+  const nodes = async () => ({ nodes: [{ state: nodeState }] });
+  const lines = await compare({ cluster: { verify, nodes } } as never, "users", undefined, { json: true }, stop.signal);
   return { results: lines.map(({ result, verified }) => (result === "same" ? verified?.lsn : result)), begun };
 }
 
@@ -32,6 +35,15 @@ describe("verify", () => {
   it("compares a fragment again after it has absorbed another", async () => {
     const { results } = await run([line(0, 10, 5), line(16, 10, 5)], [line(0, 12, 11)], [line(0, 13, 13)]);
     assert.deepEqual(results, [13]);
+  });
+
+  it("repeats a comparison that a move left incomplete, but not while a node is down", async () => {
+    const polls = () => [[line(0, 10, 5)], [{ ...line(0, 11, 11), copies: 2 }], [line(0, 12, 11)], [line(0, 13, 13)]];
+    nodeState = "down";
+    assert.deepEqual((await run(...polls())).results, ["not all answered"]);
+    nodeState = "up";
+    assert.deepEqual((await run(...polls())).results, [13]);
+    assert.deepEqual((await run(...polls().slice(0, 3))).results, ["not all answered"]);
   });
 
   it("compares large fragments one after another, and begins none after it is cancelled", async () => {
