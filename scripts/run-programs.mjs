@@ -32,6 +32,7 @@ export const programs = {
     young: lab("bench/young", "forecast accuracy with little history"),
   },
   check: {
+    availability: lab("check/availability", "availability in each second while a machine is frozen or partitioned"),
     backup: lab("check/backup", "client latency during a backup, and a restore"),
     capacity: lab("check/capacity", "capacity estimates and overload under CPU limits"),
     disk: lab("check/disk", "disk space returned after a table is dropped"),

@@ -3,44 +3,23 @@
 // and replaced. Exits with 0 only if all replies are correct, no acknowledged write is lost and all replicas recover.
 // Requires root on Linux.
 
-import { execFile, spawn } from "node:child_process";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { Command } from "commander";
-import * as z from "zod";
-import { findBinary } from "../../cluster/nats-server/binary.js";
-import { writePrivate } from "../../cluster/nats-server/credentials.js";
 import { until } from "../../cluster/nats-server/until.js";
 import { describe, passed } from "./consistency/history.js";
-import { Machine } from "./hosts/machine.js";
-import {
-  createTopology,
-  type MachineNetwork,
-  removeTopology,
-  setLink,
-  type Topology,
-  topologyFor,
-} from "./hosts/networks.js";
+import { startMachines } from "./hosts/cluster.js";
+import { refuse, runInNamespaces } from "./hosts/inside.js";
+import type { Machine } from "./hosts/machine.js";
+import { setLink, type Topology } from "./hosts/networks.js";
 import { countOf } from "./live/checks.js";
-import { type Cleanup, createCleanup, runTrial } from "./live/cleanup.js";
+import type { Cleanup } from "./live/cleanup.js";
 import { printProgress, printTable, secondsText } from "./live/figures.js";
 import { isIntact, openWorkloads, readBack, type Workloads } from "./live/fixture.js";
 import { readViews, underReplicated } from "./live/locations.js";
-import type { Login } from "./live/query-client.js";
 
-const run = promisify(execFile);
-const names = ["east", "west", "north"] as const;
 const baselineMs = 5_000;
 const recoveryLimitMs = 90_000;
 const replicationTimeoutMs = 180_000;
-const port = 4222;
-const insideMark = "FORESHARD_TRIAL_MARK";
-const program = fileURLToPath(new URL("../foreshard.js", import.meta.url));
-const creds = z.object({ client: z.object({ user: z.string(), pass: z.string() }) });
 
 const command = new Command("hosts")
   .description(
@@ -54,36 +33,8 @@ const options = command.opts<{ cut: string; seed: string }>();
 const cutMs = Number(options.cut) * 1000;
 if (!(cutMs >= 1_000 && cutMs <= 600_000)) refuse("--cut must be from 1 to 600 seconds");
 
-function refuse(why: string): never {
-  process.stderr.write(`CONFIG: ${why}\n`);
-  process.exit(1);
-}
-
-/** Creates the network and re-executes this program inside it. */
-async function outside(): Promise<void> {
-  if (process.platform !== "linux" || process.getuid?.() !== 0)
-    refuse("network namespaces need root on Linux; nothing was started");
-  const cleanup = createCleanup();
-  const mark = String(process.pid % 100_000);
-  const lanes = topologyFor(names, mark);
-  cleanup.later(() => removeTopology(lanes));
-  for (const name of ["SIGINT", "SIGTERM"] as const) process.on(name, () => undefined);
-  let code = 1;
-  try {
-    await createTopology(lanes);
-    const words = ["netns", "exec", lanes.hub, process.execPath, ...process.argv.slice(1)];
-    const child = spawn("ip", words, { stdio: "inherit", env: { ...process.env, [insideMark]: mark } });
-    code = await new Promise<number>((resolve) => child.once("exit", (status) => resolve(status ?? 1)));
-  } catch (error) {
-    process.stderr.write(`ENGINE: cannot create the network: ${error instanceof Error ? error.message : error}\n`);
-  } finally {
-    await cleanup.all();
-  }
-  process.exit(code);
-}
-
 async function trial(cleanup: Cleanup, lanes: Topology): Promise<boolean> {
-  const { machines, login } = await startAll(cleanup, lanes.lanes);
+  const { machines, login } = await startMachines(cleanup, lanes.lanes, { isolation: "processes" });
   const play = await openWorkloads(cleanup, login, { seed: Number(options.seed), clients: 8, fragmentsPerTable: 6 });
   play.start();
   const slowMs = await play.prober.calibrate(baselineMs);
@@ -97,60 +48,6 @@ async function trial(cleanup: Cleanup, lanes: Topology): Promise<boolean> {
     outcomes.map(({ what, answeredMs, wholeMs }) => [what, secondsText(answeredMs), secondsText(wholeMs)]),
   );
   return judge(play, outcomes);
-}
-
-interface Started {
-  readonly machines: readonly Machine[];
-  readonly login: Login;
-}
-
-async function startAll(cleanup: Cleanup, lanes: readonly MachineNetwork[]): Promise<Started> {
-  const folder = await mkdtemp(join(tmpdir(), "foreshard-hosts-"));
-  cleanup.later(() => rm(folder, { recursive: true, force: true, maxRetries: 5, retryDelay: 200 }));
-  const binary = await findBinary(undefined);
-  if (!binary.ok) throw new Error(binary.fault.message);
-  const files = join(folder, "machines");
-  const place = join(folder, "disk");
-  await writeFiles(lanes, files, place);
-  const machines = lanes.map(
-    (lane) =>
-      new Machine({
-        lane,
-        files: join(files, lane.name),
-        folder: join(place, lane.name),
-        natsUrls: urlsFor(lane, lanes),
-        natsServer: binary.value.path,
-      }),
-  );
-  for (const machine of machines) cleanup.later(() => machine.kill());
-  const begunMs = performance.now();
-  for (const machine of machines) await machine.startServer();
-  for (const machine of machines) await machine.startHosts();
-  await Promise.all(machines.map((machine) => machine.served()));
-  printProgress(`three machines serve after ${secondsText(performance.now() - begunMs)}`);
-  const { client } = creds.parse(JSON.parse(await readFile(join(files, names[0], "creds.json"), "utf8")));
-  return { machines, login: { servers: lanes.map(({ address }) => `${address}:${port}`), ...client } };
-}
-
-/** Runs `foreshard machines`, then gives each machine its own folder because all share one file system. */
-async function writeFiles(lanes: readonly MachineNetwork[], files: string, place: string): Promise<void> {
-  const servers = lanes.map(({ name, address }) => `${name}=${address}`).join(",");
-  await run(process.execPath, [program, "machines", "--servers", servers, "--out", files, "--folder", place]);
-  for (const { name } of lanes) {
-    const path = join(files, name, "nats.conf");
-    const text = await readFile(path, "utf8");
-    await writePrivate(
-      path,
-      text.replaceAll(`"${place}/`, () => `"${join(place, name)}/`),
-    );
-  }
-}
-
-/** Lists the machine's own server first. */
-function urlsFor(own: MachineNetwork, lanes: readonly MachineNetwork[]): string {
-  return [own, ...lanes.filter(({ name }) => name !== own.name)]
-    .map(({ address }) => `nats://${address}:${port}`)
-    .join(",");
 }
 
 interface Healed {
@@ -233,6 +130,4 @@ async function judge(play: Workloads, outcomes: readonly Healed[]): Promise<bool
   return why.length === 0 && isIntact(read);
 }
 
-const mark = process.env[insideMark];
-if (mark === undefined) await outside();
-else await runTrial((cleanup) => trial(cleanup, topologyFor(names, mark)));
+await runInNamespaces(trial);

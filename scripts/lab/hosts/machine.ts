@@ -9,7 +9,7 @@ import { cp, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { until } from "../../../cluster/nats-server/until.js";
-import { hasEnded, killProcessTree, logTail } from "../live/processes.js";
+import { hasEnded, killProcessTree, logTail, signalProcessTree } from "../live/processes.js";
 import type { MachineNetwork } from "./networks.js";
 
 export interface MachineOptions {
@@ -20,10 +20,14 @@ export interface MachineOptions {
   readonly folder: string;
   readonly natsUrls: string;
   readonly natsServer: string;
+  readonly isolation: "processes" | "threads";
+  /** Arguments of `delay.ts`, if the machine's links are slow. */
+  readonly delay?: readonly string[] | undefined;
 }
 
 const readyMs = 120_000;
 const startScript = fileURLToPath(new URL("../../start.js", import.meta.url));
+const delayScript = fileURLToPath(new URL("delay.js", import.meta.url));
 
 export class Machine {
   private children: ChildProcess[] = [];
@@ -39,20 +43,21 @@ export class Machine {
 
   /** Follows the manual: copies the generated files into the machine's folder and creates nothing else. */
   async startServer(): Promise<void> {
-    const { natsServer, files, folder } = this.options;
+    const { natsServer, files, folder, delay } = this.options;
     if (!existsSync(folder)) await cp(files, folder, { recursive: true });
+    if (delay !== undefined) await this.spawn("proxies", process.execPath, [delayScript, ...delay]);
     await this.spawn("nats-server", natsServer, ["-c", join(folder, "nats.conf")]);
   }
 
   async startHosts(): Promise<void> {
-    const { folder, natsUrls, lane } = this.options;
+    const { folder, natsUrls, lane, isolation } = this.options;
     const words = {
       nats: natsUrls,
       creds: join(folder, "creds.json"),
       machine: lane.name,
       nodes: "1",
       control: "1",
-      isolation: "processes",
+      isolation,
       page: "off",
       "data-dir": join(folder, "data"),
       "ready-file": this.readyFile,
@@ -79,6 +84,12 @@ export class Machine {
       await killProcessTree(child.pid);
       await ended;
     }
+  }
+
+  /** Stops or continues all processes. The machine's kernel still accepts connections. */
+  async setFrozen(isFrozen: boolean): Promise<void> {
+    for (const { pid } of this.children)
+      if (pid !== undefined) await signalProcessTree(pid, isFrozen ? "SIGSTOP" : "SIGCONT");
   }
 
   /** Simulates losing the disk. */

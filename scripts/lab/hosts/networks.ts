@@ -63,6 +63,19 @@ export async function setLink({ hub }: Topology, { cable }: MachineNetwork, isIn
   await ip(`-n ${hub} link set ${cable} ${isIn ? "up" : "down"}`);
 }
 
+/** Cuts a machine off from the other machines, or reconnects it. The hub still reaches all of them. */
+export async function setIsolated({ lanes }: Topology, lane: MachineNetwork, isIsolated: boolean): Promise<void> {
+  // Packets to a hardware address that nobody has are lost without an error for the sender.
+  const entry = (from: MachineNetwork, to: MachineNetwork): string =>
+    isIsolated
+      ? `-n ${from.space} neigh replace ${to.address} lladdr 02:00:00:00:00:01 nud permanent dev eth0`
+      : `-n ${from.space} neigh del ${to.address} dev eth0`;
+  for (const other of lanes.filter(({ name }) => name !== lane.name)) {
+    await ip(entry(lane, other));
+    await ip(entry(other, lane));
+  }
+}
+
 async function ip(words: string): Promise<void> {
   await run("ip", words.split(" "), { timeout: 10_000 });
 }

@@ -92,6 +92,10 @@ export async function signal(root: number, pid: number, how: NodeJS.Signals): Pr
   return send(pid, how);
 }
 
+export async function signalProcessTree(root: number, how: NodeJS.Signals): Promise<void> {
+  for (const { pid } of await processTreeOf(root)) send(pid, how);
+}
+
 /** Kills a process tree and returns its size. The root is stopped first so that it cannot restart children. */
 export async function killProcessTree(root: number): Promise<number> {
   send(root, "SIGSTOP");

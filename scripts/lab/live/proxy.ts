@@ -16,6 +16,8 @@ export const healthyLink: LinkConditions = { outMs: 0, backMs: 0 };
 
 export interface ProxyOptions {
   readonly host: string;
+  /** Default: any free port. */
+  readonly port?: number;
   /** Returns the server's current port. Called for each connection. */
   target(): Promise<number>;
   /** Extracts the client's name from the data received so far, if present. */
@@ -51,7 +53,7 @@ export async function openProxy(options: ProxyOptions): Promise<LinkProxy> {
   });
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject);
-    server.listen({ host: options.host, port: 0, exclusive: true }, resolve);
+    server.listen({ host: options.host, port: options.port ?? 0, exclusive: true }, resolve);
   });
   const { port } = server.address() as AddressInfo;
   return {
