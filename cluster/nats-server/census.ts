@@ -4,27 +4,12 @@
 // - Servers are counted by server id.
 // - Every configured or advertised address is probed, including all IPs of a host name. Clustered servers are probed
 //   repeatedly, in case they are behind a load balancer.
-// - Each probe times out after `timeoutMs`.
 
 import { lookup } from "node:dns/promises";
-import { createConnection } from "node:net";
-import * as z from "zod";
-import { valueOfJson } from "../../src/kernel/json-text.js";
+import { type Greeting, greetingOf } from "../runtime/greeting.js";
 
-const greeting = z.object({
-  server_id: z.string(),
-  server_name: z.string().optional(),
-  version: z.string().optional(),
-  jetstream: z.boolean().optional(),
-  cluster: z.string().optional(),
-  connect_urls: z.array(z.string()).optional(),
-});
-type Greeting = z.output<typeof greeting>;
-
-const timeoutMs = 2_000;
 const maxAddresses = 32;
 const maxRounds = 8;
-const maxBytes = 64 * 1024;
 
 /** `addresses` are `host:port`. Returns 0 if no server sent a plaintext greeting. */
 export async function countServers(addresses: readonly string[], enough: number): Promise<number> {
@@ -63,26 +48,4 @@ async function resolveAll(address: string): Promise<readonly string[]> {
 
 async function greetingsOf(addresses: readonly string[]): Promise<readonly Greeting[]> {
   return (await Promise.all(addresses.map(greetingOf))).filter((greetings) => greetings !== undefined);
-}
-
-/** Every server opens a connection with an `INFO {…}` line. */
-function greetingOf(address: string): Promise<Greeting | undefined> {
-  const { hostname, port } = new URL(`nats://${address}`);
-  return new Promise((resolve) => {
-    const socket = createConnection({ host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) });
-    let received = "";
-    const end = (greetings?: Greeting): void => {
-      socket.destroy();
-      resolve(greetings);
-    };
-    socket.setEncoding("utf8").setTimeout(timeoutMs, end);
-    socket.on("error", () => end());
-    socket.on("close", () => end());
-    socket.on("data", (text) => {
-      received += String(text);
-      const line = /^INFO ({.*})\s*\r\n/.exec(received)?.[1];
-      if (line !== undefined) end(greeting.safeParse(valueOfJson(line)).data);
-      else if (received.length > maxBytes) end();
-    });
-  });
 }

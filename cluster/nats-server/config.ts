@@ -105,6 +105,10 @@ function clusterOf(cluster: ClusterSpec, { address, credentials: { route }, tls,
     listen: `${address ?? loopback}:${cluster.port}`,
     ...(cluster.advertise === undefined ? {} : { advertise: cluster.advertise }),
     authorization: { user: route.user, password: route.pass },
+    // Until its route is closed, a lost server is still sent its share of the requests to routers. This takes at most
+    // as long as the shortest election.
+    ping_interval: "1s",
+    ping_max: 3,
     // A new inbox is announced in CORE, but the request travels in the client's account. With separate connections for
     // the two, the reply could be sent before the inbox is known, and be discarded.
     ...(streamImports === "none" ? {} : { pool_size: 1 }),

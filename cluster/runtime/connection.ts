@@ -1,7 +1,7 @@
 // A host's NATS connection: its settings, and notifications of disconnects and reconnects.
 // - It reconnects indefinitely, even after authentication errors. Nothing is sent while it is down, because the library
 //   may silently drop what it buffers.
-// - An unresponsive server is abandoned after pingMs * (pingsMissed + 1).
+// - An unresponsive server is abandoned after pingMs * (pingsMissed + 1), or sooner for another (`server-watch.ts`).
 // - All inboxes use the host's own prefix, so that other users cannot read its replies.
 // - All messages arrive through `subscribe`, which catches exceptions; they would stop the library's read loop.
 

@@ -15,9 +15,11 @@ import { NatsConnectionImpl } from "nats/lib/nats-base-client/nats.js";
 import { ProtocolHandler } from "nats/lib/nats-base-client/protocol.js";
 import { NodeTransport, nodeResolveHost } from "nats/lib/src/node_transport.js";
 import { type Frame, FrameReader } from "./frame-reader.js";
+import { greetingOf } from "./greeting.js";
 import { ReceivedMessage } from "./received-message.js";
 import { RepeatedRejections } from "./repeated-rejections.js";
 import { SendBuffer } from "./send-buffer.js";
+import { ServerWatch } from "./server-watch.js";
 
 export interface ReadOptions {
   /** Any received bytes count as the answer to a ping, which may itself be queued behind a flood of requests. */
@@ -47,10 +49,19 @@ async function forwardStatus(nats: NatsConnectionImpl): Promise<void> {
 
 /** Each write is a system call and wakes the server. The library would write after 32 KiB. */
 const maxUnsentBytes = 256 * 1024;
+const watchTickMs = 250;
 
 class CheckedProtocol extends ProtocolHandler {
   rejections: RepeatedRejections | undefined;
   private readonly direct = process.env.FORESHARD_DIRECT_SOCKET === "off" ? undefined : new SendBuffer();
+  private readonly watch = new ServerWatch({
+    info: () => (this.connected && !this.isClosed() ? this.info : undefined),
+    addresses: () => this.servers.getServers().map(({ listen }) => listen),
+    greeting: greetingOf,
+    ping: () => void this.flush().catch(() => undefined),
+    moveTo: (address) => this.moveTo(address),
+    nextTick: (tick) => void setTimeout(tick, watchTickMs).unref(),
+  });
 
   constructor(
     private readonly nats: NatsConnectionImpl,
@@ -64,7 +75,22 @@ class CheckedProtocol extends ProtocolHandler {
 
   override sendCommand(command: string | Uint8Array, ...payloads: Uint8Array[]): void {
     this.rejections?.flush();
+    this.watch.sent();
     this.enqueue(command, payloads);
+  }
+
+  override processInfo(info: Uint8Array): void {
+    super.processInfo(info);
+    this.watch.announced();
+  }
+
+  /** The library dials the first server of its list. */
+  private moveTo(address: string): void {
+    const list = this.servers.getServers();
+    if (!list.some(({ listen }) => listen === address)) this.servers.addServer(address, true);
+    const at = list.findIndex(({ listen }) => listen === address);
+    list.unshift(...list.splice(at, 1));
+    this.transport.disconnect();
   }
 
   private enqueue(command: string | Uint8Array, payloads: readonly Uint8Array[]): void {
@@ -84,7 +110,7 @@ class CheckedProtocol extends ProtocolHandler {
   /** The library's resolver is also process-wide. */
   override _doDial(server: Server): Promise<void> {
     const resolve: Server["resolve"] = (options) => server.resolve({ ...options, fn: nodeResolveHost, resolve: true });
-    return super._doDial({ ...server, resolve });
+    return super._doDial({ ...server, resolve }).then(() => this.watch.announced());
   }
 
   /** Resolves when the server has accepted the login, which its first PONG shows. */
@@ -110,6 +136,7 @@ class CheckedProtocol extends ProtocolHandler {
     const isOff = process.env.FORESHARD_FAST_REJECTIONS === "off";
     const rejections = isOff ? undefined : new RepeatedRejections((messages) => this.enqueue(messages, []));
     parser.parse = (chunk: Buffer) => {
+      this.watch.received();
       if (this.reading.isDataProofOfLife === true) this.heartbeats._reset();
       this.rejections = rejections;
       try {

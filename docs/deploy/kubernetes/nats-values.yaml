@@ -17,6 +17,9 @@ config:
       name: foreshard
       # With several routes between two servers, a request can overtake the subscription for its reply.
       pool_size: 1
+      # Stops sending requests to a lost server after 4 s.
+      ping_interval: 1s
+      ping_max: 3
   jetstream:
     enabled: true
     fileStore:

@@ -66,7 +66,7 @@ export class ServerGroup {
     assert.equal(server.exitCode, null, "the server refused its configuration");
   }
 
-  kill(name: string): void {
-    assert.ok(this.processes.get(name)?.kill("SIGKILL"));
+  kill(name: string, signal: NodeJS.Signals = "SIGKILL"): void {
+    assert.ok(this.processes.get(name)?.kill(signal));
   }
 }
