@@ -31,6 +31,7 @@ import type { ShedReports } from "./overload/shed-reports.js";
 import { windowTuning } from "./overload/tuning.js";
 import { type RetryDecision, retryAfterMsOf, retryDecisionOf } from "./retry-decision.js";
 import { ScanWatchdog } from "./scan-watchdog.js";
+import { SilentNodes } from "./silent-nodes.js";
 
 export interface DispatcherPorts {
   readonly queues: NodeQueues;
@@ -56,12 +57,14 @@ export class Dispatcher {
   private readonly paused = new Set<Call>();
   private retryAtMs = Number.POSITIVE_INFINITY;
   private readonly scans: ScanWatchdog;
+  private readonly silent: SilentNodes;
 
   constructor(
     config: RouterConfig,
     private readonly ports: DispatcherPorts,
   ) {
     this.scans = new ScanWatchdog(config, ports.queues, ports.source);
+    this.silent = new SilentNodes(ports.locations);
   }
 
   submit(
@@ -90,6 +93,7 @@ export class Dispatcher {
   answered(ticket: Ticket, outcome: AskOutcome, context: Context): Effects | undefined {
     const batch = this.ports.queues.answered(ticket, outcome, context);
     if (batch === undefined) return undefined;
+    this.silent.note(batch.queue.node, outcome, context.nowMs);
     const effects = this.onAnswer(batch, outcome, context);
     const next = this.ports.queues.sendNext(batch);
     return next.length === 0 ? effects : [...effects, ...next];
@@ -155,7 +159,7 @@ export class Dispatcher {
     if (tooNew !== undefined) return this.awaitVersion(call, tooNew, context);
     const node =
       operation.anyReplica && !call.toPrimary
-        ? this.ports.locations.readerOf(operation.table, fragment, context.random)
+        ? this.silent.readerOf(operation.table, fragment, context)
         : fragment.primary;
     call.node = node;
     if (operation.table.def.tenantKey !== undefined)

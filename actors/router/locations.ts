@@ -55,8 +55,8 @@ export interface Locations {
   mergedFragments(table: Located): readonly AbsorbedFragment[];
   /** Ledger sequence of the view that contains the table. */
   seq(table: Located): number;
-  /** Picks a random ready replica on a live node, or the primary if there is none. */
-  readerOf(table: Located, fragment: FragmentView, random: Random): NodeId;
+  /** Picks a random ready replica on a live node that is not `avoided`, or the primary if there is none. */
+  readerOf(table: Located, fragment: FragmentView, random: Random, avoided?: ReadonlyMap<NodeId, unknown>): NodeId;
 }
 
 /** Identifies a client's view. Undefined if it came from a router before release 0.4. */
@@ -119,10 +119,10 @@ export function createLocations(source: ViewSource, hash: Hash): Locations {
     },
     mergedFragments: (table) => viewOf(table)?.taken ?? [],
     seq: (table) => source.view(table.partition)?.seq ?? 0,
-    readerOf(table, fragment, random) {
+    readerOf(table, fragment, random, avoided) {
       const view = viewOf(table);
       const ready = fragment.replicas.filter(
-        (replica) => replica.state === "ready" && view?.nodes.get(replica.node)?.state === "up",
+        ({ state, node }) => state === "ready" && view?.nodes.get(node)?.state === "up" && avoided?.has(node) !== true,
       );
       return ready[random.below(ready.length)]?.node ?? fragment.primary;
     },

@@ -2,7 +2,8 @@
 // - An operation first needs a slot in its node's send window. It holds the slot until its message is answered.
 // - Operations added in one event-loop iteration for the same node and class (`Lane`) share a message, which may wait
 //   for more (`batching.ts`).
-// - A message has one reply, so a light flow does not share messages with the backlog that it overtakes.
+// - A message has one reply, so a light flow does not share messages with the backlog that it overtakes. Nor do
+//   weak reads share them with strong ones, which wait while a primary changes.
 // - After a reply, the next message is sent at the end of the iteration, so that the callers just answered can join it.
 
 import { clockJumpMs } from "../../src/kernel/cluster-clock.js";
@@ -27,6 +28,7 @@ import { windowTuning } from "./overload/tuning.js";
 interface Queue extends Traffic {
   readonly window: NodeWindow | undefined;
   readonly isOvertaking: boolean;
+  readonly anyReplica: boolean;
   readonly node: NodeId;
   readonly lane: Lane;
   readonly access: DirectAccess;
@@ -216,23 +218,25 @@ export class NodeQueues {
   }
 
   private queueFor(node: NodeId, operation: Operation, isOvertaking = false): Queue {
-    const { lane, table, onlyChecks } = operation;
+    const { lane, table, onlyChecks, anyReplica } = operation;
     const access = onlyChecks === true && this.readOnly.has(table.def.name) ? "check" : operation.access;
     const last = this.lastQueues.get(node);
     if (
       last?.isOvertaking === isOvertaking &&
       last.access === access &&
+      last.anyReplica === anyReplica &&
       last.lane === lane &&
       last.table === table.def.name
     )
       return last;
     const { name, valuesOf = name } = table.def;
     const subject = this.config.reach === "core" ? subjects.exec(node) : subjects.direct(valuesOf, access, node);
-    const key = `${lane} ${access} ${isOvertaking} ${subject}`;
+    const key = `${lane} ${access} ${isOvertaking} ${anyReplica} ${subject}`;
     let queue = this.queues.get(key);
     if (queue === undefined) {
       queue = {
         isOvertaking,
+        anyReplica,
         node,
         lane,
         access,

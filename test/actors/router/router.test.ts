@@ -297,6 +297,28 @@ describe("router: single rows", () => {
     assert.deepEqual(world.body(id), { version: 9 });
   });
 
+  it("sends weak reads apart from strong ones, and for a while not to a node that did not reply", () => {
+    const world = ready();
+    const readAny = (): void => {
+      for (let i = 0; i < 60; i++) world.request("foreshard.query.users.get", { key: "ann", level: "any" });
+      world.settle();
+    };
+    world.request("foreshard.query.users.get", { key: "ann" });
+    readAny();
+    assert.equal(world.asks.length, 4);
+    const silent = world.asks.find(({ subject }) => subject !== world.asks[0]?.subject);
+    assert.ok(silent !== undefined);
+    world.answer(silent, { kind: "timeout" });
+    world.serveAll(() => found);
+    world.pass(200);
+    readAny();
+    assert.ok(world.asks.length >= 2 && world.asks.every(({ subject }) => subject !== silent.subject));
+    world.serveAll(() => found);
+    world.pass(10_000);
+    readAny();
+    assert.equal(world.asks.length, 3);
+  });
+
   it("spreads reads of level any over ready replicas on live nodes, and goes to the primary when one is too stale", () => {
     const world = ready();
     for (let i = 0; i < 60; i++) world.request("foreshard.query.users.get", { key: "ann", level: "any" });
