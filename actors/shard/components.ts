@@ -52,6 +52,9 @@ export interface Appends {
   wantCheckpoint: boolean;
   /** The primary opened on an empty subject and has not held a lease since; see `log-move.ts`. */
   awaitsLease: boolean;
+  /** The last record that proved this replica to be primary, and whether a read waits for another. */
+  confirmedLsn: number;
+  isConfirmationAwaited: boolean;
   readonly throttle: WriteThrottle;
   /** Outstanding requests for the followers' positions. */
   readonly polls: Map<Ticket, NodeId>;
@@ -252,6 +255,8 @@ export function createComponents(bounds: CopyBounds): Components {
       builtAtMs: 0,
       wantCheckpoint: false,
       awaitsLease: false,
+      confirmedLsn: 0,
+      isConfirmationAwaited: false,
       throttle: new WriteThrottle(),
       polls: new Map(),
     },

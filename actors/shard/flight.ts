@@ -20,6 +20,7 @@ import type { Flight } from "./jobs.js";
 import { transition } from "./lifecycle.js";
 import { settleFlight } from "./owned-rows.js";
 import { onMarkerOvertaken, promote } from "./promote.js";
+import { noteStored } from "./read-confirmation.js";
 import { isReady, prepare } from "./reshape.js";
 import { hasNoSuccessor, submitAlone, takeAnchor } from "./sharing.js";
 import type { ShardState } from "./state.js";
@@ -158,6 +159,8 @@ function onStored(state: ShardState, flight: Flight, seq: number): Effects {
   // The next record must see this commit, which becomes visible in the next step.
   if (record.kind !== "data" || hasMoreToLog(state))
     effects.push({ kind: "tell", to: state.config.self, message: { kind: "pump" } });
+  // Reads resume after the queued writes, whose record saves them one of their own.
+  effects.push(...noteStored(state, flight));
   return effects;
 }
 

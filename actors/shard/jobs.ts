@@ -81,6 +81,8 @@ export interface ReadJob {
   /** The latest cluster time that the requester has seen. */
   readonly seenMs: number;
   timeoutAtMs?: number;
+  /** Set if the primary had no lease: the first record that can confirm this read; see `read-confirmation.ts`. */
+  confirmation?: { readonly lsn: number; readonly arrivedAtMs: number } | undefined;
   /** The row of a get was loaded from the disk. It is read even if it has been evicted again. */
   isLoaded?: boolean;
 }

@@ -71,6 +71,8 @@ const componentRules: { readonly [Name in Composite]: Record<keyof Components[Na
     builtAtMs: keep,
     wantCheckpoint: keep,
     awaitsLease: keep,
+    confirmedLsn: whileServing,
+    isConfirmationAwaited: keep,
     // A split or merge does not reduce the followers' backlog, so throttling continues.
     throttle: whileServing,
     polls: whileServing,

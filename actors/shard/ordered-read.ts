@@ -31,9 +31,9 @@ import type { IndexSearch, OrderedRead, SliceJob } from "./jobs.js";
 import { lockedFor } from "./locks.js";
 import { parkedFilter } from "./parked-entries.js";
 import { examinedBy, matchRow, type Progress, readSlice, slicePlan } from "./range-read.js";
+import { expiryTimeOf } from "./read-confirmation.js";
 import { rowsInSliceBytes } from "./row-slices.js";
 import type { ShardState } from "./state.js";
-import { readTimeMs } from "./time.js";
 import { shardTuning } from "./tuning.js";
 
 const { entriesPerRow, maxPending } = shardTuning.reads;
@@ -107,7 +107,7 @@ export function orderedSlice(
   read: OrderedRead,
   part: PositionRange | undefined,
 ): Progress {
-  const slice = { state, job, read, timeMs: readTimeMs(state, state.stepAtMs, job.seenMs) };
+  const slice = { state, job, read, timeMs: expiryTimeOf(state, job, state.stepAtMs) };
   if (!usableIndexes(state).some(({ id }) => id === read.search?.walk.plan.index.id)) read.search = undefined;
   const { search, op } = read;
   if (op.isProbe) {

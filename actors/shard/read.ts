@@ -1,6 +1,6 @@
 // Decides which reads a replica may serve, and executes them in batches of rows.
 // - Strong reads need a serving primary with a lease that has not been fenced by a successor (I7). The check and the
-//   read happen in one step, after any wait for the disk.
+//   read happen in one step, after any wait for the disk. Without a lease, see `read-confirmation.ts`.
 // - For a bounded read, a follower requests the primary's LSN and catches up to it. Staleness counts from the request.
 // - A scan reads `limits.sliceRows` rows per step, and each row is current as of its step.
 // - On a partially copied primary, a read waits for missing rows; see `pull.ts`.
@@ -50,6 +50,7 @@ import { lockedFor, unlockedPart } from "./locks.js";
 import { startOrderedRead } from "./ordered-read.js";
 import { knownPart, lacks } from "./pull.js";
 import { isReverse } from "./range-read.js";
+import { canConfirm, expiryTimeOf, isConfirmed, requestConfirmation } from "./read-confirmation.js";
 import { isSealing } from "./reshape.js";
 import { partPlan, progressReport, readPart } from "./scan-slice.js";
 import type { Reader, ShardState } from "./state.js";
@@ -57,15 +58,20 @@ import { isBlocked } from "./status.js";
 import { readTimeMs } from "./time.js";
 import { shardTuning } from "./tuning.js";
 
-const { freshnessTimeoutMs, freshnessRetryMs, reportAfterMs, reportShare } = shardTuning.reads;
+const { confirmTimeoutMs, freshnessTimeoutMs, freshnessRetryMs, reportAfterMs, reportShare } = shardTuning.reads;
+const leaseEnded = noLease();
 
 type Permission = "now" | "wait" | Fault;
 type Get = Extract<ReadJob["op"], { op: "get" }>;
 
 /** Executes, queues or rejects a read. */
 export function takeRead(state: ShardState, job: ReadJob, context: Context): Effects {
-  const permission = mayRead(state, job.op.read, context.nowMs);
+  const permission = mayRun(state, job, context.nowMs);
   if (permission === "now") return read(state, job, context);
+  if (permission === leaseEnded && canConfirm(state, leaseOf(state), context.nowMs)) {
+    job.timeoutAtMs ??= context.nowMs + confirmTimeoutMs;
+    return queue(state, job) ?? requestConfirmation(state, job, context);
+  }
   if (permission !== "wait") return [refuse(state, job.slot, permission)];
   if (state.mode.kind !== "opening") {
     if (context.nowMs < state.freshness.rejectsUntilMs) return [refuse(state, job.slot, staleFor(job.op.read))];
@@ -73,6 +79,11 @@ export function takeRead(state: ShardState, job: ReadJob, context: Context): Eff
   }
   const refused = queue(state, job);
   return refused ?? askFreshness(state, job.op.read, context);
+}
+
+function mayRun(state: ShardState, job: ReadJob, nowMs: number): Permission {
+  const permission = mayRead(state, job.op.read, nowMs);
+  return permission === leaseEnded && isConfirmed(state, job) ? "now" : permission;
 }
 
 /** Queues a read, or returns its rejection if the queue is full. */
@@ -102,7 +113,7 @@ export function mayRead(state: ShardState, level: ReadLevel, nowMs: number): Per
   if (mode.kind === "serving") {
     if (state.promisedEpoch > mode.epoch) return notPrimary(state);
     if (nowMs < leaseUntilMs) return "now";
-    return level.level === "bounded" && nowMs - leaseUntilMs <= level.maxStaleMs ? "now" : noLease();
+    return level.level === "bounded" && nowMs - leaseUntilMs <= level.maxStaleMs ? "now" : leaseEnded;
   }
   if (mode.kind === "opening") return "wait";
   if (level.level === "strong") return notPrimary(state);
@@ -123,7 +134,7 @@ function read(state: ShardState, job: ReadJob, context: Context): Effects {
 
 function get(state: ShardState, job: ReadJob, op: Get, { nowMs }: Context): Effects {
   const awaitsDisk = (key: Bytes): boolean => job.isLoaded !== true && loadRow(state, job, key);
-  const result = rowAt(state, op, readTimeMs(state, nowMs, job.seenMs), awaitsDisk);
+  const result = rowAt(state, op, expiryTimeOf(state, job, nowMs), awaitsDisk);
   if (result === "uncached") return [];
   if (result !== undefined) return [answer(state, job.slot, result)];
   if (state.mode.kind !== "serving") return [refuse(state, job.slot, staleFor(op.read))];
@@ -189,6 +200,7 @@ function startSlices(state: ShardState, job: ReadJob, op: SliceJob["op"], contex
     slot: job.slot,
     deadlineAtMs: job.deadlineAtMs,
     seenMs: job.seenMs,
+    confirmation: job.confirmation,
     op,
     reportAtMs: context.nowMs + Math.min(reportAfterMs, (job.deadlineAtMs - context.nowMs) * reportShare),
     from: op.from,
@@ -236,7 +248,7 @@ export function onSlice(state: ShardState, id: number, context: Context): Effect
 function runSlice(state: ShardState, id: number, context: Context, isLoaded = false): Effects {
   const job = state.reads.scans.get(id);
   if (job === undefined) return [];
-  const permission = job.deadlineAtMs <= context.nowMs ? deadlinePassed() : mayRead(state, job.op.read, context.nowMs);
+  const permission = job.deadlineAtMs <= context.nowMs ? deadlinePassed() : mayRun(state, job, context.nowMs);
   if (permission !== "now" && permission !== "wait") return end(state, id, [refuse(state, job.slot, permission)]);
   // Waiting here would mix rows from before and after a change of primary, so the scan must restart.
   if (permission === "wait")
@@ -312,6 +324,11 @@ export function expireReads(state: ShardState, nowMs: number): Effects {
   if (!isPrimary && timedOut.length > 0) state.freshness.rejectsUntilMs = nowMs + freshnessRetryMs;
   return [
     ...refuseAll(state, late, deadlinePassed()),
-    ...timedOut.map(({ slot, op }) => refuse(state, slot, isPrimary ? rowLocked() : staleFor(op.read))),
+    ...timedOut.map((job) => refuse(state, job.slot, isPrimary ? obstacleOf(state, job) : staleFor(job.op.read))),
   ];
+}
+
+/** Why a read timed out on the primary. */
+function obstacleOf(state: ShardState, job: ReadJob): Fault {
+  return job.confirmation === undefined || isConfirmed(state, job) ? rowLocked() : leaseEnded;
 }

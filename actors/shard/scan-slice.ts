@@ -19,8 +19,8 @@ import { indexedRows, weighIndex } from "./indexed-read.js";
 import type { SliceJob } from "./jobs.js";
 import { orderedPlan, orderedSlice } from "./ordered-read.js";
 import { advancePast, examinedBy, matchRow, type Progress, readSlice, slicePlan } from "./range-read.js";
+import { expiryTimeOf } from "./read-confirmation.js";
 import type { ShardState } from "./state.js";
-import { readTimeMs } from "./time.js";
 
 /** The reads of `readPart`. */
 export function partPlan(state: ShardState, job: SliceJob, part: PositionRange | undefined): ReadPlan {
@@ -52,7 +52,7 @@ function scanSlice(state: ShardState, job: SliceJob, op: ScanOp, part: PositionR
   const projection = op.fields === undefined ? undefined : createProjection(op.fields);
   // Filtered or projected rows are copied, so that they do not retain the store's whole read buffer.
   const keepsAll = projection === undefined && op.filter === undefined;
-  const time = readTimeMs(state, state.stepAtMs, job.seenMs);
+  const time = expiryTimeOf(state, job, state.stepAtMs);
   const outcome = readSlice(state, job, part, op.limit - job.rows.length, (key, value) => {
     const { version, document } = readRow(value);
     const position = positionOfRowKey(key);
@@ -77,7 +77,7 @@ function aggregateSlice(state: ShardState, job: SliceJob, part: PositionRange): 
   const slice: { looked: number; fitting: number; fault: Fault | undefined } = {
     ...{ looked: 0, fitting: 0, fault: undefined },
   };
-  const time = readTimeMs(state, state.stepAtMs, job.seenMs);
+  const time = expiryTimeOf(state, job, state.stepAtMs);
   let work = 0;
   const seenBefore = job.rowsSeen;
   const needsKey = op.groupBy.some(usesKey);

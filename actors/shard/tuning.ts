@@ -5,6 +5,9 @@ export const shardTuning = {
     /** How long a bounded read waits for a follower to catch up before it is sent to the primary. */
     freshnessTimeoutMs: 250,
     freshnessRetryMs: 1000,
+    /** How long after its lease has ended a primary confirms reads through the log, and how long one read waits. */
+    confirmForMs: 30_000,
+    confirmTimeoutMs: 500,
     /** A long read replies with its progress after this time, or after `reportShare` of its remaining time if sooner. */
     reportAfterMs: 500,
     reportShare: 0.25,

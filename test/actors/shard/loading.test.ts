@@ -80,7 +80,7 @@ describe("shard: uncached data", () => {
   });
 
   const changes: Record<string, readonly [change: () => void, code: string]> = {
-    lease: [() => n1.lease(0), "UNAVAILABLE"],
+    lease: [() => n1.lease(-60_000), "UNAVAILABLE"],
     role: [() => n1.assign(2, "n2", ["n2"]), "NOT_PRIMARY"],
     deadline: [() => n1.pass(5000), "DEADLINE_EXCEEDED"],
   };

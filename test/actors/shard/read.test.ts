@@ -8,14 +8,17 @@ import { at, get, type Node, put, servingAlone } from "./replica-world.js";
 const bounded = (maxStaleMs: number) => ({ level: "bounded", maxStaleMs }) as const;
 
 describe("shard: reads", () => {
-  it("a strong read needs the lease, to the millisecond", () => {
+  it("a strong read needs the lease, to the millisecond, if the log is unreachable", () => {
     const { n1 } = servingAlone();
     n1.exec(put("a", 1));
+    n1.appendOutcomes.push("held");
     n1.lease(100);
     n1.pass(99);
     assert.deepEqual(n1.outcome(n1.exec(get("a"))), { n: 1 });
     n1.pass(1);
-    assert.equal(n1.outcome(n1.exec(get("a"))), "UNAVAILABLE");
+    const unleased = n1.exec(get("a"));
+    n1.pass(1000);
+    assert.equal(n1.outcome(unleased), "UNAVAILABLE");
     assert.deepEqual(n1.sees("a"), { n: 1 }, "level any needs no lease");
     n1.lease(100);
     assert.deepEqual(n1.outcome(n1.exec(get("a"))), { n: 1 });
@@ -64,7 +67,8 @@ describe("shard: reads", () => {
     n1.lease(100);
     n1.pass(300);
     assert.deepEqual(n1.outcome(n1.exec(get("a", bounded(200)))), { n: 1 });
-    assert.equal(n1.outcome(n1.exec(get("a", bounded(199)))), "UNAVAILABLE");
+    n1.appendOutcomes.push("held");
+    assert.equal(n1.outcome(n1.exec(get("a", bounded(199)))), "waiting");
   });
 
   describe("bounded reads on a follower", () => {
@@ -131,7 +135,7 @@ describe("shard: reads", () => {
     assert.equal(n2.outcome(job), "NOT_PRIMARY");
   });
 
-  it("a scan fails once the lease has expired", () => {
+  it("a scan fails once the lease has long expired", () => {
     const { n1 } = servingAlone();
     for (let batch = 0; batch < 3; batch++) n1.exec(...Array.from({ length: 300 }, (_, n) => put(`k${batch}-${n}`, n)));
     const scan = (limit: number) =>
@@ -150,7 +154,7 @@ describe("shard: reads", () => {
     assert.ok(whole?.op === "scan" && whole.rows.length === 900 && whole.next === undefined);
     const page = n1.result(scan(10));
     assert.ok(page?.op === "scan" && page.rows.length === 10 && page.next !== undefined);
-    n1.lease(0);
+    n1.lease(-60_000);
     assert.equal(n1.outcome(scan(1000)), "UNAVAILABLE");
   });
 });
