@@ -21,7 +21,7 @@ import { isTenantUser } from "../../src/names/users.js";
 import { type Boundary, createBoundary } from "../platform/boundary.js";
 import { headerOptionsOf } from "./header-lines.js";
 import { type NatsAddress, tlsOptionsOf } from "./nats-address.js";
-import { connectNats, type ReadOptions, rejectionsOf } from "./nats-client.js";
+import { ClientCertificateError, connectNats, type ReadOptions, rejectionsOf } from "./nats-client.js";
 import type { Denied, Transport } from "./transport.js";
 
 export interface OpenConnectionOptions extends Pick<ReadOptions, "isDataProofOfLife"> {
@@ -121,6 +121,7 @@ function refusalOf(error: unknown, address: NatsAddress): Fault {
   const where = servers.join(", ");
   const why = messageOf(error);
   if (error instanceof NatsError && error.isAuthError()) return rejectedLogin(address, why);
+  if (error instanceof ClientCertificateError) return fault("CONFIG", `the NATS server at ${where} ${why}`);
   if (tls !== undefined && error instanceof NatsError && error.code === ErrorCode.ServerOptionNotAvailable)
     return fault("CONFIG", `the NATS server at ${where} offers no TLS, but TLS is required: nothing was sent to it`);
   return fault("ENGINE", `no NATS server could be reached at ${where}: ${why}`, { retry: "yes" });

@@ -28,6 +28,21 @@ export interface ReadOptions {
   onMalformed?(error: unknown): void;
 }
 
+/** The server requires a client certificate, and there is none, or it answered the certificate with a TLS `alert`. */
+export class ClientCertificateError extends Error {
+  constructor(alert?: Error) {
+    super(
+      alert === undefined
+        ? "requires a client certificate: give one with --tls-cert and --tls-key, or with tls.cert and tls.key in connect"
+        : `rejected the client certificate (${Reflect.get(alert, "reason")}): it must be current, and signed by the CA that the server trusts`,
+    );
+  }
+}
+
+function isCertificateAlert(error: Error | undefined): boolean {
+  return error !== undefined && /^ERR_SSL_.*ALERT_(.*CERTIFICATE|UNKNOWN_CA)/.test(Reflect.get(error, "code"));
+}
+
 /** Replaces the library's `connect`. */
 export async function connectNats(options: ConnectionOptions, reading: ReadOptions = {}): Promise<NatsConnection> {
   const nats: NatsConnectionImpl = Reflect.construct(NatsConnectionImpl, [options]);
@@ -124,6 +139,8 @@ class CheckedProtocol extends ProtocolHandler {
     Object.assign(this, { transport: socket, info: undefined, pongs: [login], connectError: login.reject });
     void socket.closed().then(() => {
       this.connected = false;
+      // In TLS 1.3, the server judges the client's certificate after the client has completed the handshake.
+      if (isCertificateAlert(socket.closeError)) login.reject(new ClientCertificateError(socket.closeError));
       return this.isClosed() ? undefined : this.disconnected(socket.closeError ?? this.lastError);
     });
     return login;
@@ -193,6 +210,8 @@ class SingleSocket extends NodeTransport {
   override async peekInfo(): Promise<ServerInfo> {
     const info = await super.peekInfo();
     this.socket.on("error", () => undefined);
+    const isMutual = info.tls_required === true && info.tls_verify === true;
+    if (isMutual && this.options.tls?.certFile === undefined) throw new ClientCertificateError();
     return info;
   }
 

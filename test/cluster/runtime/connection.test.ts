@@ -85,6 +85,22 @@ describe("NATS connection", () => {
     assert.match(faultOf(await open({ ca: drawn.foreignCa })).message, /certificate/);
   });
 
+  it("says that a client certificate is missing or was rejected", async function () {
+    const drawn = await drawCertificates(await bench.folder());
+    if (drawn === undefined) return this.skip();
+    const { ca, server, client, expired, foreign } = drawn;
+    const secured = await bench.engine({ tls: { ca, ...server } });
+    const address = { servers: secured.coreServers, ...secured.credentials.client };
+    const open = (tls: object) =>
+      openConnection({ address: { ...address, tls: { ca, ...tls } }, name: "test", waitOnFirstConnect: false });
+    await unwrap(await open(client)).close();
+    assert.match(faultOf(await open({})).message, /requires a client certificate: give one with --tls-cert/);
+    for (const pair of [expired, foreign]) {
+      const { code, message } = faultOf(await open(pair));
+      assert.deepEqual([code, /rejected the client certificate/.test(message)], ["CONFIG", true], message);
+    }
+  });
+
   it("keeps messages of any size in order, also after a reconnect", async () => {
     const address = { servers: engine.coreServers, ...engine.credentials.core };
     const connection = unwrap(await openConnection({ address, name: "test", waitOnFirstConnect: false }));
