@@ -1,18 +1,16 @@
 // Implements `foreshard-start`: options, start-up messages and graceful shutdown. A failed start prints a fault code
 // and a short message, never a stack trace.
 
-import { relative } from "node:path";
 import { Command } from "commander";
 import { readSettings } from "../../cluster/platform/settings-file.js";
 import { packageVersion } from "../../cluster/platform/version.js";
 import { startCluster } from "../../cluster/supervisor/cluster.js";
 import { decodeOptions, type StartOptions } from "../../cluster/supervisor/options.js";
-import { allTables } from "../../cluster/supervisor/readiness.js";
-import type { RunningCluster } from "../../cluster/supervisor/running.js";
 import { type Fault, fail, type Result } from "../../src/kernel/fault.js";
 import { optionGroups } from "../../src/options/declarations.js";
 import { describeOption, flagOf, namedAsOptions } from "../../src/options/derived.js";
 import { localPathError } from "../../src/text/local-path.js";
+import { bannerOf, isJournal } from "./start-banner.js";
 
 const examples = `
 Examples:
@@ -65,7 +63,7 @@ async function main(): Promise<void> {
     process.exit();
   }
   if (!started.ok) return giveUp(started.fault);
-  if (!end.wasAsked()) welcome(started.value, options.value);
+  if (!end.wasAsked()) say(bannerOf(started.value, options.value, isJournal(process.stdout.fd)));
   await end.asked;
   say("\nStopping …");
   await started.value.stop();
@@ -108,58 +106,6 @@ function shutdownSignals() {
     });
   }
   return { asked, ask, wasAsked: () => isAsked };
-}
-
-function welcome(cluster: RunningCluster, options: StartOptions): void {
-  const names = (lines: readonly { readonly id: string }[]): string => lines.map(({ id }) => id).join(" ");
-  const near = relative(process.cwd(), cluster.dataDir) || ".";
-  const where = near.startsWith("..") ? cluster.dataDir : near;
-  const flag = where === "data" ? "" : ` --data-dir ${where}`;
-  if (cluster.closedTables.includes(allTables)) {
-    say(`Foreshard is running, but serves no queries yet. In another terminal, run: npx foreshard${flag} recover`);
-    return;
-  }
-  say(`
-Foreshard ${packageVersion()} serves queries (ready in ${(cluster.startedInMs / 1000).toFixed(1)} s).
-
-  nodes    ${names(cluster.nodes())}
-  routers  ${names(cluster.routers())}
-  control  ${names(cluster.control())}
-  nats     ${cluster.natsUrl}${serversText(cluster)}
-  data     ${cluster.dataDir}
-${cluster.pageUrl === undefined ? "" : `  page     ${cluster.pageUrl}  (metrics at /metrics)\n`}${warnings(cluster, options)}
-Try it from another terminal:
-
-  npx foreshard${flag} table create users --fragments 8
-  npx foreshard${flag} put users ada '{"name":"Ada","born":1815}'
-  npx foreshard${flag} get users ada
-
-or with any NATS client:
-
-  nats req -s ${cluster.natsUrl} -H Content-Type:application/json \\
-    foreshard.query.users.get '{"key":"ada"}'
-
-Ctrl-C stops it.`);
-}
-
-/** Empty for a single locally started server. */
-function serversText(cluster: RunningCluster): string {
-  const started = cluster.natsServers().length;
-  if (started === 1) return "";
-  return `  (${started > 1 ? `${started} servers, ` : ""}streams in ${cluster.streamCopies === 1 ? "one copy" : `${cluster.streamCopies} copies`})`;
-}
-
-function warnings(cluster: RunningCluster, options: StartOptions): string {
-  const lines: string[] = [];
-  if (options.durability === "interval")
-    lines.push("  durability is `interval`: a power loss may cost writes acknowledged in the last second.");
-  if (options.nats !== undefined && cluster.streamCopies === 1)
-    lines.push(
-      "  the streams are not replicated: writes fail while their NATS server is down. A restart with three servers replicates them.",
-    );
-  if (cluster.closedTables.length > 0)
-    lines.push(`  not all fragments serve yet: ${cluster.closedTables.join(", ")} (see \`npx foreshard incidents\`).`);
-  return lines.map((line) => `${line}\n`).join("");
 }
 
 function giveUp({ code, message }: Fault): void {
