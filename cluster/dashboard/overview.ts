@@ -6,6 +6,7 @@ import type { PlanInfo } from "../client/index.js";
 import type { ClusterMonitor } from "../monitoring/collector/monitor.js";
 import type { Band } from "../monitoring/collector/node-forecasts.js";
 import { type Check, checksOf, type Findings } from "../monitoring/health/checks.js";
+import type { Measurements } from "../monitoring/health/measurements.js";
 import { natsStatusChecks } from "../monitoring/health/nats-checks.js";
 import { publicationChecks } from "../monitoring/health/publications.js";
 import { learningText } from "../monitoring/messages/forecast.js";
@@ -109,11 +110,10 @@ function findingsOf(monitor: ClusterMonitor): Findings {
     forecasters: fragments.length === 0 ? undefined : forecasters,
     versions: [packageVersion()],
     ownVersion: packageVersion(),
-    metrics: metricsFor(monitor),
+    measured: measurementsOf(monitor),
     ...(scaling === undefined ? {} : { scaling }),
     storage: poller.storage(),
     held: poller.longLocks(),
-    skewMs: 0,
   };
 }
 
@@ -121,29 +121,19 @@ function outcomeOf(word: string): "healed" | "refused" | "noticed" {
   return word === "healed" || word === "refused" ? word : "noticed";
 }
 
-/** The metrics that the health checks read. */
-function metricsFor(monitor: ClusterMonitor): ReadonlyMap<string, number> {
+function measurementsOf(monitor: ClusterMonitor): Measurements {
   const nowMs = performance.now();
-  const roles = monitor.roles();
   const nodes = [...monitor.replicas.nodes()].filter(([id]) => monitor.poller.nodes().some((node) => node.id === id));
-  return new Map([
-    ...nodes.flatMap(([id, { heardAtMs, freeBytes }]): [string, number][] => [
-      [`foreshard_heartbeat_age_seconds{node="${id}"}`, (nowMs - heardAtMs) / 1000],
-      ...(freeBytes === undefined
-        ? []
-        : [[`foreshard_node_disk_free_bytes{node="${id}"}`, freeBytes] as [string, number]]),
-    ]),
-    ...[...monitor.leaseAges()].map(([partition, ageMs]): [string, number] => [
-      `foreshard_leader_lease_age_seconds{partition="${partition}"}`,
-      ageMs / 1000,
-    ]),
-    ...[...monitor.figures()].flatMap(([id, figures]): [string, number][] => [
-      [`foreshard_host_up{host="${id}",role="${roles.get(id)}"}`, figures === undefined ? 0 : 1],
-      ...(figures === undefined
-        ? []
-        : [[`foreshard_event_loop_delay_p99_seconds{host="${id}"}`, figures.loopDelayMs / 1000] as [string, number]]),
-    ]),
-  ]);
+  const hosts = [...monitor.figures()].flatMap(([id, figures]) => (figures === undefined ? [] : { ...figures, id }));
+  return {
+    freeBytes: Object.fromEntries(
+      nodes.flatMap(([id, { freeBytes }]) => (freeBytes === undefined ? [] : [[id, freeBytes]])),
+    ),
+    heartbeatSeconds: Object.fromEntries(nodes.map(([id, { heardAtMs }]) => [id, (nowMs - heardAtMs) / 1000])),
+    leaseSeconds: Object.fromEntries([...monitor.leaseAges()].map(([partition, ageMs]) => [partition, ageMs / 1000])),
+    loopDelaySeconds: Object.fromEntries(hosts.map(({ id, loopDelayMs }) => [id, loopDelayMs / 1000])),
+    hasForecaster: hosts.some(({ role }) => role === "forecaster"),
+  };
 }
 
 /** The plan comes from this cluster, at the same or an adjacent version; missing fields are skipped. */

@@ -301,7 +301,7 @@ function statsOf(spec: HostSpec, { connection, clients, store, gauges }: Open, w
   const { waiting, actors } = world.kernel.load();
   const memory = process.memoryUsage();
   // Reading resets the gauges, which would disturb a node's own sampling.
-  const late = spec.role === "node" ? { loopDelayMs: 0, loopDelayMaxMs: 0 } : gauges.read();
+  const late = spec.role === "node" ? gauges.lastDelay() : gauges.read();
   return {
     id: spec.id,
     role: spec.role,

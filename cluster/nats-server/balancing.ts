@@ -54,6 +54,16 @@ export class NatsBalancing {
     });
   }
 
+  /** The version of each external server that has been found, and of the connected one. */
+  versions(): Record<string, string> {
+    const { info } = this.ports.connection.nats;
+    const servers = [
+      ...(this.known?.servers ?? []),
+      ...(info ? [{ name: info.server_name, version: info.version }] : []),
+    ];
+    return Object.fromEntries(servers.map(({ name, version }) => [name, version]));
+  }
+
   start(): void {
     void this.run();
   }

@@ -9,7 +9,8 @@ import { movesStreamsSafely } from "./server-version.js";
 const refreshMs = 300_000;
 
 export class KnownServers {
-  private servers: readonly KnownServer[] = [];
+  /** The result of the latest search. */
+  servers: readonly KnownServer[] = [];
   private key = "";
   private foundAtMs = Number.NEGATIVE_INFINITY;
 

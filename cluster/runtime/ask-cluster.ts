@@ -18,13 +18,27 @@ export function askCluster(inbox: Inbox, op: OperationName, body: object = {}, t
 
 /** The node states and partition leaders in a `nodes` reply. */
 export const nodesAnswer = z.object({
-  nodes: z.array(z.object({ id: z.string(), state: z.string(), incarnation: z.string() })),
+  nodes: z.array(
+    z.object({
+      id: z.string(),
+      state: z.string(),
+      incarnation: z.string(),
+      draining: z.boolean().optional(),
+      replicas: z.number().optional(),
+    }),
+  ),
   partitions: z.array(z.object({ partition: z.number(), term: z.number(), leader: z.string(), seq: z.number() })),
 });
+export type NodesAnswer = z.output<typeof nodesAnswer>;
+
+/** Whether a node was drained and then stopped. */
+export function isRetired({ state, draining, replicas }: NodesAnswer["nodes"][number]): boolean {
+  return state !== "up" && draining === true && replicas === 0;
+}
 
 /** Returns the first expected node that is not up with its current incarnation. */
 export function missingNode(
-  nodes: z.output<typeof nodesAnswer>["nodes"],
+  nodes: NodesAnswer["nodes"],
   expected: Iterable<readonly [id: string, incarnation: string]>,
 ): string | undefined {
   for (const [id, incarnation] of expected)

@@ -11,15 +11,19 @@ import { type ThreadAccount, ThreadAccounts } from "../platform/thread-accounts.
 const nsPerMs = 1e6;
 
 export interface OpenGauges extends Gauges {
+  /** The event loop delay of the latest reading. Unlike `read`, this does not start a new interval. */
+  lastDelay(): Pick<GaugeReading, "loopDelayMs" | "loopDelayMaxMs">;
   close(): void;
 }
 
 export function openGauges(account: ThreadAccount = new ThreadAccounts().open()): OpenGauges {
   let delay: LoopDelay | undefined;
+  let last = { loopDelayMs: 0, loopDelayMaxMs: 0 };
   return {
     read(): GaugeReading {
       delay ??= monitorLoopDelay();
       const { p99Ms, maxMs } = delay.take();
+      last = { loopDelayMs: p99Ms, loopDelayMaxMs: maxMs };
       const memory = process.memoryUsage();
       const cpu = process.cpuUsage();
       return {
@@ -28,10 +32,10 @@ export function openGauges(account: ThreadAccount = new ThreadAccounts().open())
         residentBytes: memory.rss,
         heapBytes: memory.heapUsed,
         ...deviceBytes(),
-        loopDelayMs: p99Ms,
-        loopDelayMaxMs: maxMs,
+        ...last,
       };
     },
+    lastDelay: () => last,
     close: () => delay?.close(),
   };
 }

@@ -21,6 +21,7 @@ import { openInbox } from "../runtime/inbox.js";
 import { checkExporter } from "../runtime/tracing/exporter.js";
 import { announceDeath } from "./announcer.js";
 import { supervisorHandlers } from "./api/handlers.js";
+import { openMachines } from "./api/machines.js";
 import { openSupervisorService } from "./api/service.js";
 import { openTenantCredentials } from "./api/tenant-credentials.js";
 import { checkNamesFree, recordOwner } from "./cluster-identity.js";
@@ -187,19 +188,28 @@ async function bringUp(
     log,
   });
   closers.push(async () => tenantCredentials.close());
+  const machines = openMachines({
+    machine: options.machine,
+    dataDir: path,
+    access: access.value,
+    connection: connection.value,
+    inbox,
+    supervisor,
+    natsVersions: () => balancing.versions(),
+    log,
+    notice,
+  });
+  closers.push(async () => machines.close());
   const supervisorService = openSupervisorService(
     connection.value,
     supervisorHandlers({
       access: access.value,
       book: registry.value,
-      supervisor,
       inbox,
-      log,
       publications,
       natsLoad: () => balancing.load,
       tenantCredentials,
-      isOneOfSeveral,
-      notice: (text) => watch.onNotice?.(text),
+      machines,
     }),
     log,
   );

@@ -2,6 +2,7 @@
 
 import { leaderTuning } from "../../actors/leader/tuning.js";
 import { invariant } from "../../src/kernel/invariant.js";
+import { thresholds } from "../monitoring/tuning.js";
 
 export const supervisorTuning = {
   /** How long a start waits for the nodes to be up, and then for all fragments to serve. */
@@ -16,8 +17,15 @@ export const supervisorTuning = {
   pastHostExitMs: 5_000,
   /** How long to wait for a node that already has one of this machine's names. */
   nameProbeMs: 2_000,
-  /** How long a rolling restart waits for the cluster to recover from one step. */
+  /** How long a rolling restart waits for one step, and then for the cluster to recover from it. */
   restartRecoveryMs: 120_000,
+  /** The interval at which a rolling restart announces its progress, and the silence after which it counts as failed. */
+  restartAnnounceMs: 1_000,
+  restartSilenceMs: 60_000,
+  /** How long a survey waits for machines that it does not expect. */
+  surveyGraceMs: 500,
+  /** How long `machineStatus` waits for a machine, a heartbeat or a lease renewal. */
+  statusLimitMs: 6_000,
   /** Bounds of the interval at which the target node count is read. */
   minScalingPollMs: 250,
   maxScalingPollMs: 2_000,
@@ -40,3 +48,4 @@ invariant(
   "the ledger continues from the previous snapshot too",
 );
 invariant(supervisorTuning.versionPollMs < supervisorTuning.raiseTimeoutMs, "a start can see the version being raised");
+invariant(supervisorTuning.statusLimitMs > thresholds.maxLeaseSeconds * 1000, "doctor can notice a late lease");

@@ -1,10 +1,14 @@
 // Implements `foreshard doctor`, which runs health checks, suggests remedies and exits with 1 if it finds a problem.
 
 import type { Command } from "commander";
+import * as z from "zod";
 import { addressOf } from "../../cluster/client/address.js";
 import { type Client, connect, FaultError, type HealthReport } from "../../cluster/client/index.js";
 import { backupChecks } from "../../cluster/monitoring/health/backups.js";
 import { type Check, checksOf, type Findings } from "../../cluster/monitoring/health/checks.js";
+import { machineStatusSchema } from "../../cluster/monitoring/health/machine-status.js";
+import { machineChecks, measurementsOf } from "../../cluster/monitoring/health/machines.js";
+import type { Measurements } from "../../cluster/monitoring/health/measurements.js";
 import { natsChecks } from "../../cluster/monitoring/health/nats-checks.js";
 import { publicationChecks } from "../../cluster/monitoring/health/publications.js";
 import { thresholds } from "../../cluster/monitoring/tuning.js";
@@ -16,12 +20,11 @@ import { openInbox } from "../../cluster/runtime/inbox.js";
 import { exitCodes, faultOf } from "./failure.js";
 import { fetchHealth } from "./health.js";
 import { write, writeJson } from "./output.js";
-import { acting, addressFor, type CommonOptions, pageOf, withCommon } from "./session.js";
+import { acting, addressFor, type CommonOptions, withCommon } from "./session.js";
 import { visible } from "./terminal.js";
 
 const discoveryMs = 300;
-const statusTimeoutMs = 5_000;
-const metricsTimeoutMs = 3_000;
+const statusTimeoutMs = 8_000;
 
 export function addDoctorCommand(program: Command): void {
   withCommon(program.command("doctor"))
@@ -30,9 +33,9 @@ export function addDoctorCommand(program: Command): void {
 }
 
 async function doctor(options: CommonOptions): Promise<void> {
-  const nats = await inspectNats(options);
-  const { checks: clusterChecks, health } = await examine(options, nats.routerVersions);
-  const checks = [...clusterChecks, ...nats.checks];
+  const inspection = await inspectMachines(options);
+  const { checks: clusterChecks, health } = await examine(options, inspection);
+  const checks = [...clusterChecks, ...inspection.checks];
   const isHealthy = checks.every(hasNotFailed);
   if (options.json === true) await writeJson({ well: isHealthy, checks, health });
   else await printChecks(checks, conclusionOf(checks, health));
@@ -78,7 +81,7 @@ interface Examination {
 }
 
 /** An unreachable cluster is reported as a failed check. */
-async function examine(options: CommonOptions, versions: readonly string[]): Promise<Examination> {
+async function examine(options: CommonOptions, inspection: Inspection): Promise<Examination> {
   const address = await addressFor(options);
   let client: Client;
   try {
@@ -94,8 +97,14 @@ async function examine(options: CommonOptions, versions: readonly string[]): Pro
     const backups = client.cluster
       .backups()
       .then(backupChecks, () => [notChecked("backup", "continuous backups could not be listed")]);
-    const [findings, health] = await Promise.all([findingsOf(client, options, versions), fetchHealth(client.cluster)]);
-    const checks = checksOf({ ...findings, verdict: health.verdict, storage: health.storage });
+    const [findings, health, plans] = await Promise.all([
+      findingsOf(client, inspection),
+      fetchHealth(client.cluster),
+      client.cluster.plan().catch(() => undefined),
+    ]);
+    const scaling = plans?.find((plan) => plan.scaling !== undefined)?.scaling;
+    const checks = checksOf({ ...findings, verdict: health.verdict, storage: health.storage, scaling });
+    if (plans === undefined) checks.push(notChecked("scaling", "the plan could not be read"));
     return { checks: [...checks, ...publicationChecks(await publications), ...(await backups)], health };
   } catch (error) {
     if (faultOf(error).detail?.ledgerLost === true)
@@ -114,19 +123,13 @@ function unreachable(error: unknown, remedy: string): Examination {
   return { checks: [{ name: "queries", state: "wrong", found, remedy }], health: null };
 }
 
-async function findingsOf(
-  { cluster }: Client,
-  options: CommonOptions,
-  versions: readonly string[],
-): Promise<Omit<Findings, "verdict">> {
-  const [{ nodes, partitions }, tables, fragments, incidents, moves, page, plans, held] = await Promise.all([
+async function findingsOf({ cluster }: Client, { versions, measured }: Inspection): Promise<Omit<Findings, "verdict">> {
+  const [{ nodes, partitions }, tables, fragments, incidents, moves, held] = await Promise.all([
     cluster.nodes(),
     cluster.tables(),
     cluster.fragments(),
     cluster.incidents(),
     cluster.moves(),
-    pageOf(options).then(fetchMetrics),
-    cluster.plan().catch(() => []),
     cluster.transactions({ heldMs: thresholds.longLockMs }).catch(() => undefined),
   ]);
   const [first] = tables;
@@ -143,70 +146,67 @@ async function findingsOf(
     forecasters: first === undefined ? undefined : (forecast?.forecasters ?? []),
     versions,
     ownVersion: packageVersion(),
-    metrics: page?.metrics,
-    skewMs: page?.skewMs,
+    measured,
     held: held?.rows,
-    scaling: plans.find(({ scaling }) => scaling !== undefined)?.scaling,
   };
 }
 
-interface NatsFindings {
+/** What the supervisors and routers report. This needs no leader, so it works even when the cluster serves nothing. */
+interface Inspection {
   readonly checks: readonly Check[];
-  readonly routerVersions: readonly string[];
+  readonly versions: readonly string[];
+  readonly measured: Measurements | undefined;
 }
 
-/**
- * Checks the NATS servers. This needs no leader, so it works even when an exhausted account has stopped the cluster.
- */
-async function inspectNats(options: CommonOptions): Promise<NatsFindings> {
+async function inspectMachines(options: CommonOptions): Promise<Inspection> {
   const address = await addressOf(await addressFor(options));
   const opened = address.ok
-    ? await openConnection({ address: address.value, name: "foreshard-doctor", waitOnFirstConnect: false })
+    ? await openConnection({
+        address: address.value,
+        name: "foreshard-doctor",
+        waitOnFirstConnect: false,
+        retryTimeoutsMs: statusTimeoutMs,
+      })
     : address;
-  if (!opened.ok) return { checks: [notChecked("nats", "no server accepted a connection")], routerVersions: [] };
+  if (!opened.ok)
+    return { checks: [notChecked("nats", "no server accepted a connection")], versions: [], measured: undefined };
   const connection = opened.value;
-  const version = connection.nats.info?.version;
+  const version = connection.nats.info?.version ?? "";
   const inbox = openInbox(connection);
   try {
-    const [status, versions] = await Promise.all([
+    const [nats, { status, atMs }, routers] = await Promise.all([
       askCluster(inbox, "natsStatus", {}, statusTimeoutMs),
-      routerVersions(connection).catch(() => []),
+      askCluster(inbox, "machineStatus", {}, statusTimeoutMs).then((reply) => ({
+        status: machineStatusSchema.safeParse(reply).data,
+        atMs: Date.now(),
+      })),
+      discoverRouters(connection).catch(() => []),
     ]);
-    const checks = version === undefined ? [] : natsChecks(version, natsStatusSchema.safeParse(status).data);
-    return { checks, routerVersions: versions };
+    const machines = status?.machines ?? [];
+    return {
+      checks: [
+        ...machineChecks(
+          status,
+          atMs,
+          routers.map(({ id }) => id),
+        ),
+        ...natsChecks(version, natsStatusSchema.safeParse(nats).data, machines),
+      ],
+      versions: [...routers, ...machines].map((one) => one.version),
+      measured: status && measurementsOf(status),
+    };
   } finally {
     inbox.close();
     await connection.close();
   }
 }
 
-/** Returns the version of each router, as reported by NATS service discovery. */
-async function routerVersions({ nats }: Connection): Promise<string[]> {
-  const versions: string[] = [];
+const router = z.object({ id: z.string(), version: z.string() });
+
+/** Uses NATS service discovery. */
+async function discoverRouters({ nats }: Connection): Promise<z.output<typeof router>[]> {
+  const routers: z.output<typeof router>[] = [];
   const answers = await nats.requestMany("$SRV.PING.foreshard", "", { maxWait: discoveryMs });
-  for await (const answer of answers) versions.push(String(answer.json<{ readonly version?: unknown }>().version));
-  return versions;
-}
-
-interface PageFindings {
-  readonly metrics: ReadonlyMap<string, number>;
-  readonly skewMs: number | undefined;
-}
-
-async function fetchMetrics(url: string | undefined): Promise<PageFindings | undefined> {
-  if (url === undefined) return undefined;
-  const { origin, searchParams } = new URL(url);
-  const token = searchParams.get("token");
-  const headers: Record<string, string> = token === null ? {} : { authorization: `Bearer ${token}` };
-  const answer = await fetch(`${origin}/metrics`, { headers, signal: AbortSignal.timeout(metricsTimeoutMs) }).catch(
-    () => undefined,
-  );
-  if (answer?.ok !== true) return undefined;
-  const serverTimeMs = Date.parse(answer.headers.get("date") ?? "");
-  const metrics = new Map<string, number>();
-  for (const line of (await answer.text()).split("\n")) {
-    const at = line.lastIndexOf(" ");
-    if (at > 0 && !line.startsWith("#")) metrics.set(line.slice(0, at), Number(line.slice(at + 1)));
-  }
-  return { metrics, skewMs: Number.isNaN(serverTimeMs) ? undefined : serverTimeMs - Date.now() };
+  for await (const answer of answers) routers.push(router.parse(answer.json()));
+  return routers;
 }

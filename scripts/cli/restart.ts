@@ -13,7 +13,7 @@ const longWaitMs = 5_000;
 
 export function addRestartCommand(program: Command): void {
   withCommon(program.command("restart"))
-    .description("restart all hosts and nats-servers one at a time; a single nats-server is not restarted")
+    .description("restart the hosts of all machines one at a time, and the managed nats-servers if there are three")
     .option("--rolling", "restart one at a time (required)")
     .option("--watch", "only show the current or most recent restart")
     .option("--no-wait", "start the restart and return immediately")
@@ -64,8 +64,7 @@ async function follow(client: Client, quiet: boolean): Promise<RestartState> {
     if (state?.now != null) print(`${state.now} … (${state.done.length} done, ${state.left.length} remaining)`);
     // A short wait after each restart is normal and is not reported.
     if (state?.waitsFor == null) waitsSinceMs = performance.now();
-    else if (performance.now() - waitsSinceMs > longWaitMs)
-      waits(`${state.now}: waiting for the cluster to recover (${state.waitsFor})`);
+    else if (performance.now() - waitsSinceMs > longWaitMs) waits(`${state.now}: waiting (${state.waitsFor})`);
     await pause(pollIntervalMs);
   }
 }

@@ -77,7 +77,6 @@ const connectionFile = z.object({
   inboxPrefix: z.string().optional(),
   creds: z.string().optional(),
   tls: z.object({ ca: z.string().optional(), cert: z.string().optional(), key: z.string().optional() }).optional(),
-  pageUrl: z.string().optional(),
 });
 
 export async function addressFor(options: CommonOptions): Promise<ConnectOptions> {
@@ -126,14 +125,6 @@ function tlsOf({
     ...(tlsCert === undefined ? {} : { cert: tlsCert }),
     ...(tlsKey === undefined ? {} : { key: tlsKey }),
   };
-}
-
-/** The URL of the cluster's page. Undefined if the page is disabled or the cluster was given by address. */
-export async function pageOf({ url, dataDir }: CommonOptions): Promise<string | undefined> {
-  if (url !== undefined || (dataDir === undefined && (process.env.FORESHARD_URL ?? "") !== "")) return undefined;
-  const text = await readFile(join(resolve(dataDir ?? "data"), "connection.json"), "utf8").catch(() => "");
-  const parsed = connectionFile.safeParse(valueOfJson(text));
-  return parsed.success ? parsed.data.pageUrl : undefined;
 }
 
 /** Runs `work` with a connected client, and always closes the client. */

@@ -475,6 +475,11 @@ export const operations = {
     body: nothing,
     answer: "{source, account, load}",
   }),
+  machineStatus: at("supervisor", {
+    description: "the processes, disks, clock and NATS servers of every machine, and the machines that do not answer",
+    body: z.strictObject({}),
+    answer: "{machines, silent, heartbeats, leases}",
+  }),
   publishChanges: at("supervisor", {
     description: "publish the changes of a table into a JetStream stream of its own, for pull consumers",
     command: "changes publish",
@@ -564,7 +569,7 @@ export const operations = {
     answer: "{acts: [{seq, atMs, user, op, what, phase, decision?}], next}",
   }),
   rollingRestart: at("supervisor", {
-    description: "restart all hosts, and the nats-servers if there are three, one at a time",
+    description: "restart the hosts of all machines, and the managed nats-servers if there are three, one at a time",
     body: nothing,
     answer: "{begun}",
     audited: [],

@@ -18,6 +18,7 @@ import type {
 import { thresholds } from "../tuning.js";
 import { type Check, check } from "./check-result.js";
 import { incidentCheck } from "./incidents.js";
+import { type Measurements, measuredChecks } from "./measurements.js";
 import { storageChecks } from "./storage.js";
 
 export type { Check };
@@ -39,18 +40,16 @@ export interface Findings {
   >[];
   /** Undefined if there are no tables. */
   readonly forecasters: readonly ForecasterInfo[] | undefined;
-  /** The version of each router; `ownVersion` is that of this process. */
+  /** The version of each router and supervisor; `ownVersion` is that of this process. */
   readonly versions: readonly string[];
   readonly ownVersion: string;
-  /** Undefined: the metrics could not be read. */
-  readonly metrics: ReadonlyMap<string, number> | undefined;
+  /** Undefined if no supervisor answered. */
+  readonly measured: Measurements | undefined;
   /** Rows locked for at least `longLockMs`; undefined if unknown. */
   readonly held?: readonly Pick<LockInfo, "table" | "fragment" | "heldMs">[] | undefined;
   /** Undefined if autoscaling is off. */
   readonly scaling?: ScalingInfo | undefined;
   readonly storage?: StorageOutlook | undefined;
-  /** How far the cluster's clock is ahead of the local one; undefined if unknown. */
-  readonly skewMs: number | undefined;
 }
 
 export function checksOf(findings: Findings): Check[] {
@@ -66,9 +65,8 @@ export function checksOf(findings: Findings): Check[] {
     ...transactions(findings),
     forecasters(findings),
     versions(findings),
-    clock(findings),
     ...storageChecks(findings.storage, Number(fieldsOf(findings.scaling).most) > findings.nodes.length),
-    ...measured(findings),
+    ...measuredChecks(findings.measured),
   ];
 }
 
@@ -204,12 +202,10 @@ function transactions({ held }: Findings): Check[] {
 
 const firstForecast = "the first forecast comes a minute after the first query";
 
-function forecasters({ forecasters: all, metrics }: Findings): Check {
+function forecasters({ forecasters: all, measured }: Findings): Check {
   if (all === undefined) return check("forecasters", "unknown", "no tables yet");
-  const isUp = [...(metrics ?? [])].some(
-    ([series, value]) => value === 1 && /^foreshard_host_up\{.*role="forecaster"/.test(series),
-  );
-  if (all.length === 0 && (isUp || metrics === undefined))
+  const isUp = measured?.hasForecaster === true;
+  if (all.length === 0 && (isUp || measured === undefined))
     return check("forecasters", isUp ? "well" : "unknown", `no forecasts yet; ${firstForecast}`);
   if (all.length === 0)
     return check(
@@ -244,104 +240,9 @@ function versions({ versions: found, ownVersion }: Findings): Check {
   return check(
     "versions",
     "warning",
-    `this command is ${ownVersion}, routers are ${others.join(", ")}`,
+    `this command is ${ownVersion}, the cluster runs ${others.join(", ")}`,
     "Use the same version on both sides",
   );
-}
-
-function clock({ skewMs }: Findings): Check {
-  if (skewMs === undefined) return check("clock", "unknown", "not checked: the dashboard is unreachable");
-  if (Math.abs(skewMs) <= thresholds.maxSkewMs) return check("clock", "well", "within two seconds of this machine's");
-  return check(
-    "clock",
-    "warning",
-    `the cluster's clock is ${Math.round(Math.abs(skewMs) / 1000)} s ${skewMs > 0 ? "ahead of" : "behind"} this machine's`,
-    "Use NTP: load samples and profile schedules depend on the clock",
-  );
-}
-
-/** Checks based on metrics. */
-function measured({ metrics }: Findings): Check[] {
-  if (metrics === undefined)
-    return [
-      check(
-        "figures",
-        "unknown",
-        "the metrics cannot be read from here",
-        "Enable the dashboard (--page) and run this command on the cluster's machine",
-      ),
-    ];
-  return [
-    checkMinimum(
-      metrics,
-      "disks",
-      "foreshard_node_disk_free_bytes",
-      thresholds.minFreeBytes,
-      (bytes) => `${(bytes / 1024 ** 3).toFixed(1)} GiB free`,
-      "Free disk space: JetStream stops writing on a full disk",
-    ),
-    checkMaximum(
-      metrics,
-      "heartbeats",
-      "foreshard_heartbeat_age_seconds",
-      thresholds.maxHeartbeatSeconds,
-      "Late heartbeats make the node lose its lease; check its host.log",
-    ),
-    checkMaximum(
-      metrics,
-      "leases",
-      "foreshard_leader_lease_age_seconds",
-      thresholds.maxLeaseSeconds,
-      "The leader is not renewing its lease; check the control hosts",
-    ),
-    checkMaximum(
-      metrics,
-      "event loops",
-      "foreshard_event_loop_delay_p99_seconds",
-      thresholds.maxLoopDelaySeconds,
-      "The process is stalling; check its CPU limit and the machine's load",
-    ),
-  ];
-}
-
-function seriesOf(
-  metrics: ReadonlyMap<string, number>,
-  name: string,
-): { readonly label: string; readonly value: number }[] {
-  return [...metrics].flatMap(([series, value]) =>
-    series.startsWith(`${name}{`) ? [{ label: /="([^"]*)"/.exec(series)?.[1] ?? "?", value }] : [],
-  );
-}
-
-function checkMaximum(
-  metrics: ReadonlyMap<string, number>,
-  name: string,
-  metric: string,
-  limit: number,
-  remedy: string,
-): Check {
-  const all = seriesOf(metrics, metric);
-  if (all.length === 0) return check(name, "unknown", "no data yet");
-  const over = all.filter(({ value }) => value > limit);
-  const highest = Math.max(...all.map(({ value }) => value));
-  if (over.length === 0) return check(name, "well", `at most ${highest.toFixed(2)} s`);
-  return check(name, "warning", over.map(({ label, value }) => `${label}: ${value.toFixed(2)} s`).join(", "), remedy);
-}
-
-function checkMinimum(
-  metrics: ReadonlyMap<string, number>,
-  name: string,
-  metric: string,
-  limit: number,
-  format: (value: number) => string,
-  remedy: string,
-): Check {
-  const all = seriesOf(metrics, metric);
-  if (all.length === 0) return check(name, "unknown", "no node has reported its free space");
-  const under = all.filter(({ value }) => value < limit);
-  if (under.length > 0)
-    return check(name, "wrong", under.map(({ label, value }) => `${label}: ${format(value)}`).join(", "), remedy);
-  return check(name, "well", `at least ${format(Math.min(...all.map(({ value }) => value)))}`);
 }
 
 function named(fragments: readonly Fragment[]): string {

@@ -1,17 +1,35 @@
 // Health checks of the NATS servers: version, durability, account limits, availability and balance.
 
 import type { NatsLoad } from "../../../src/nats/balancer.js";
-import { installAdvice, isOutdated, recommendedVersion } from "../../nats-server/server-version.js";
+import { compareVersions, installAdvice, isOutdated, recommendedVersion } from "../../nats-server/server-version.js";
 import type { NatsStatus } from "../../nats-server/status.js";
 import { thresholds } from "../tuning.js";
 import type { Check } from "./checks.js";
+import type { MachineReport } from "./machine-status.js";
 
 const MiB = 1024 * 1024;
 
-/** `status` is undefined if no supervisor answered. */
-export function natsChecks(version: string, status: NatsStatus | undefined): Check[] {
+/** `version` is that of the server that this process reached. `status` is undefined if no supervisor answered. */
+export function natsChecks(
+  version: string,
+  status: NatsStatus | undefined,
+  machines: readonly MachineReport[],
+): Check[] {
   const durability = status?.source === "external" ? [durabilityCheck] : [];
-  return [serverCheck(version, status?.source), ...durability, ...natsStatusChecks(status)];
+  const versions = [version, ...machines.flatMap(({ natsVersions }) => Object.values(natsVersions))];
+  const source = machines.some(({ natsSource }) => natsSource === "bundled") ? "bundled" : status?.source;
+  const unlisted = (status?.load?.servers.length ?? 0) === 0 ? [unlistedCheck(status)] : [];
+  return [
+    serverCheck([...new Set(versions)].sort(compareVersions), source),
+    ...durability,
+    ...unlisted,
+    ...natsStatusChecks(status),
+  ];
+}
+
+function unlistedCheck(status: NatsStatus | undefined): Check {
+  const found = status === undefined ? "no supervisor has answered" : "JetStream has not listed them";
+  return { name: "nats servers", state: "unknown", found, remedy: "" };
 }
 
 /** The checks whose result can change while the cluster runs. */
@@ -38,10 +56,12 @@ function balanceCheck({ balancing, isBlocked }: NatsLoad): Check {
  * An outdated server yields advice rather than a failure, because scripts wait for `doctor` to pass on a healthy
  * cluster.
  */
-function serverCheck(version: string, source: NatsStatus["source"] | undefined): Check {
+function serverCheck(versions: readonly string[], source: NatsStatus["source"] | undefined): Check {
   const name = "nats-server";
-  if (source !== "bundled" && !isOutdated(version)) return { name, state: "well", found: version, remedy: "" };
-  const what = source === "bundled" ? `the bundled ${version}, a third party's copy,` : version;
+  const outdated = versions.find(isOutdated);
+  if (source !== "bundled" && outdated === undefined)
+    return { name, state: "well", found: versions.join(", "), remedy: "" };
+  const what = source === "bundled" ? `the bundled ${outdated ?? versions[0]}, a third party's copy,` : outdated;
   const remedy =
     source === "external"
       ? `Upgrade the NATS servers to ${recommendedVersion} or newer`

@@ -1,5 +1,6 @@
 // The supervisor's endpoint for operations on processes and users, which routers forward to it.
-// - Each request gets one reply, from one of the cluster's supervisors.
+// - One of the cluster's supervisors answers each request. `machineStatus` is answered by all, because NATS would keep
+//   choosing a supervisor that is frozen. The router uses the first reply.
 // - User changes are serialised.
 // - Authorisation relies on the NATS permissions for `foreshard.query._cluster.<op>`.
 
@@ -23,6 +24,8 @@ export interface SupervisorService {
   close(): void;
 }
 
+const everySupervisor = "everyKeeper";
+
 export function openSupervisorService(
   connection: Connection,
   handlers: SupervisorHandlers,
@@ -32,7 +35,8 @@ export function openSupervisorService(
   const requests = createRequests({
     connection,
     inbox,
-    request(_actor, { body, from }) {
+    request(actor, { body, from }) {
+      if ((fieldsOf(body).op === "machineStatus") !== (actor === everySupervisor)) return;
       void answer(body).then((said) => requests.reply(from, said.ok ? said.value : { fault: said.fault }));
     },
   });
@@ -61,10 +65,10 @@ export function openSupervisorService(
     return handler(body.value, typeof deadlineMs === "number" ? deadlineMs : 2 * limits.defaultDeadlineMs);
   }
 
-  const close = requests.openEndpoint({ subject: subjects.keeperAsk, actor: "keeper", queue: "supervisors" });
+  requests.openEndpoint({ subject: subjects.keeperAsk, actor: "keeper", queue: "supervisors" });
+  requests.openEndpoint({ subject: subjects.keeperAsk, actor: everySupervisor });
   return {
     close() {
-      close();
       requests.close();
       inbox.close();
     },

@@ -42,6 +42,7 @@ export interface HostStatus {
   readonly incarnation: string;
   /** The host has crashed and will not be restarted. */
   readonly isGivenUp?: boolean;
+  readonly isStarting?: boolean;
 }
 
 const startTimeoutMs = 60_000;
@@ -150,6 +151,7 @@ export class Supervisor {
 class Life {
   isEnding = false;
   private isGivenUp = false;
+  private isStarting = true;
   /** Only a host that has been up is restarted; a failed first start is returned to the caller. */
   private wasUp = false;
   /** The last start failed on a full disk. Such starts are repeated without limit. */
@@ -169,12 +171,14 @@ class Life {
   async begin(): Promise<Result<void>> {
     const incarnation = this.wiring.drawIncarnation();
     this.isGivenUp = false;
+    this.isStarting = true;
     const handle = this.wiring.openHost(this.plan.id, this.wiring.moduleUrl);
     this.handle = handle;
     this.incarnation = incarnation;
     this.wiring.began();
     void handle.ended.then((why) => this.onEnded(handle, incarnation, why));
     const started = await handle.start(this.plan.spec(incarnation), startTimeoutMs);
+    this.isStarting = false;
     if (started.ok) this.wasUp = true;
     this.isDiskFull = !started.ok && started.fault.detail?.diskFull === true;
     if (!started.ok && this.handle === handle) {
@@ -208,7 +212,8 @@ class Life {
 
   line(): HostStatus {
     const { id, role } = this.plan;
-    return { id, role, pid: this.handle?.pid ?? 0, incarnation: this.incarnation, isGivenUp: this.isGivenUp };
+    const { incarnation, isGivenUp, isStarting } = this;
+    return { id, role, pid: this.handle?.pid ?? 0, incarnation, isGivenUp, isStarting };
   }
 
   crash(): boolean {

@@ -216,6 +216,15 @@ describe("the Helm chart", function () {
       await cluster.until("replicas on both", async () => (await holdsReplicas(data0)) && holdsReplicas(data1));
     });
 
+    it("is examined by doctor from outside the pods", async () => {
+      // A busy computer may fail a check.
+      const report = await cluster.run(`${tlsCheck.replace(" nodes ", " doctor ")} || true`);
+      assert.match(
+        report,
+        /^ok +machines +foreshard-0, foreshard-1, foreshard-2, foreshard-data-0, foreshard-data-1$/m,
+      );
+    });
+
     it("serves /scaling on every machine with one token", async () => {
       const token = await pageToken();
       const machines = cluster.kubelet.ready().filter(({ name }) => /^foreshard-\d$/.test(name));
@@ -246,6 +255,7 @@ describe("the Helm chart", function () {
     it("can require client certificates", async () => {
       await cluster.reconnect({ ca: "ca.crt", cert: "client.crt", key: "client.key" });
       await cluster.requireClientCertificates();
+      await assert.rejects(cluster.run(tlsCheck), /requires a client certificate/);
       const withCertificate = `${tlsCheck} --tls-cert machines/client.crt --tls-key machines/client.key`;
       await cluster.until("five nodes", async () => upNodes(await cluster.run(withCertificate)) === 5);
     });

@@ -1,6 +1,7 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import type { FragmentInfo, NodeInfo, TableInfo } from "../../../cluster/client/index.js";
 import { type Check, checksOf, type Findings } from "../../../cluster/monitoring/health/checks.js";
+import type { Measurements } from "../../../cluster/monitoring/health/measurements.js";
 import { natsStatusChecks } from "../../../cluster/monitoring/health/nats-checks.js";
 import { conclusionOf } from "../../../scripts/cli/doctor.js";
 import { drainEffect, drainWarning } from "../../../scripts/cli/drain.js";
@@ -25,6 +26,13 @@ const fragment = {
     { node: "n2", state: "ready" },
   ],
 } as const;
+const measured: Measurements = {
+  freeBytes: { n1: 9e9 },
+  heartbeatSeconds: { n1: 0.1 },
+  leaseSeconds: { 0: 0.2 },
+  loopDelaySeconds: { n1: 0.01 },
+  hasForecaster: false,
+};
 const well: Findings = {
   verdict: assessHealth([idle("n1")]).verdict,
   nowMs: 1_000_000_000,
@@ -38,13 +46,7 @@ const well: Findings = {
   forecasters: [{ ...quietForecaster("f1"), series: 4 }],
   versions: ["0.1.0"],
   ownVersion: "0.1.0",
-  metrics: new Map([
-    ['foreshard_node_disk_free_bytes{node="n1"}', 9e9],
-    ['foreshard_heartbeat_age_seconds{node="n1"}', 0.1],
-    ['foreshard_leader_lease_age_seconds{partition="0"}', 0.2],
-    ['foreshard_event_loop_delay_p99_seconds{host="n1"}', 0.01],
-  ]),
-  skewMs: 5,
+  measured,
 };
 
 function judged(change: Partial<Findings>, name: string): Check {
@@ -130,9 +132,9 @@ describe("foreshard doctor", () => {
       [{ moves: [move] }, "moves", "warning", /move cancel/],
       [{ forecasters: [] }, "forecasters", "warning", /--forecasters/],
       [{ versions: ["0.0.9"] }, "versions", "warning", /same version/],
-      [{ skewMs: -60_000 }, "clock", "warning", /NTP/],
-      [{ metrics: new Map([['foreshard_node_disk_free_bytes{node="n1"}', 1e9]]) }, "disks", "wrong", /Free disk space/],
-      [{ metrics: new Map([['foreshard_heartbeat_age_seconds{node="n1"}', 8]]) }, "heartbeats", "warning", /lease/],
+      [{ measured: { ...measured, freeBytes: { n1: 1e9 } } }, "disks", "wrong", /Free disk space/],
+      [{ measured: { ...measured, heartbeatSeconds: { n1: 8 } } }, "heartbeats", "warning", /lease/],
+      [{ measured: { ...measured, loopDelaySeconds: { n1: 1 } } }, "event loops", "warning", /CPU limit/],
     ];
     for (const [change, name, state, remedy] of cases) {
       const found = judged(change, name);
@@ -185,21 +187,19 @@ describe("foreshard doctor", () => {
   it("says that nothing is wrong only if it has made every check", () => {
     const made = checksOf(well).filter(({ state }) => state === "well");
     strictEqual(conclusionOf(made, null), "Nothing is wrong.");
-    const remote = checksOf({ ...well, held: undefined, metrics: undefined, skewMs: undefined });
+    const remote = checksOf({ ...well, held: undefined, measured: undefined });
     strictEqual(
       conclusionOf(remote, null),
-      "No check failed, but these were not checked: transactions, clock, figures.",
+      "No check failed, but these were not checked: transactions, disks, heartbeats, leases, event loops.",
     );
   });
 
   it("reports checks without data as unknown", () => {
-    strictEqual(judged({ metrics: undefined }, "figures").state, "unknown");
-    strictEqual(judged({ metrics: new Map() }, "disks").state, "unknown");
-    strictEqual(judged({ skewMs: undefined }, "clock").state, "unknown");
+    strictEqual(judged({ measured: { ...measured, freeBytes: {} } }, "disks").state, "unknown");
     strictEqual(judged({ forecasters: undefined }, "forecasters").state, "unknown");
-    const young = new Map([['foreshard_host_up{host="f1",role="forecaster"}', 1]]);
+    const young = { ...measured, hasForecaster: true };
     strictEqual(
-      judged({ forecasters: [], metrics: young }, "forecasters").state,
+      judged({ forecasters: [], measured: young }, "forecasters").state,
       "well",
       "it has had nothing to say yet",
     );
