@@ -25,7 +25,7 @@ import { policyOf } from "./planner.js";
 import { forgetTrial } from "./policy-trial.js";
 import { removeQuota, setQuota } from "./quotas.js";
 import { mergeFragments, splitFragment } from "./reshape.js";
-import { revokeCredentials } from "./revocations.js";
+import { importRevocations, revokeCredentials } from "./revocations.js";
 import { releaseAbsent } from "./scaling/absent-nodes.js";
 import type { LeaderState } from "./state.js";
 import { makeTable, validateNewTable } from "./tables.js";
@@ -131,6 +131,8 @@ const evaluators: Evaluators = {
     view.backups.has(name) ? ok([{ kind: "backupRemoved", name }]) : nothing,
   revokeCredentials: ({ clock }, { view }, request, { nowMs, wallMs }) =>
     revokeCredentials(view, request, Math.max(wallMs, clock.at(nowMs, wallMs))),
+  importRevocations: ({ clock }, { view }, request, { nowMs, wallMs }) =>
+    importRevocations(view, request, Math.max(wallMs, clock.at(nowMs, wallMs))),
   streamMoveInterrupted: (_state, { view }, { kind: subtype, note }, { wallMs: atMs }) =>
     reported(view, { what: "replicaRebuilt", subtype, outcome: "noticed", atMs, node: "nats", fragments: [], note }),
   parkedFolderDeleted(_state, { view }, { node, isDamaged, note }, { wallMs: atMs }) {

@@ -1,9 +1,10 @@
-// Turns a request to revoke tenant credentials into a ledger event.
+// Turns requests to revoke tenant credentials, or to import revocations, into ledger events.
 
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import type { LedgerEvent } from "../../src/ledger/event.js";
 import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
 import {
+  clockMarginMs,
   expiredRevocations,
   maxCredentialLifetimeMs,
   maxRevocations,
@@ -12,8 +13,7 @@ import {
 import type { ClusterView } from "../../src/ledger/view.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 
-/** Allows for an issuer or a node whose clock differs from the leader's. */
-const clockMarginMs = 86_400_000;
+const keptMs = maxCredentialLifetimeMs + clockMarginMs;
 
 /** `timeMs` is the cluster time. */
 export function revokeCredentials(
@@ -32,5 +32,27 @@ export function revokeCredentials(
       : "each is kept for 367 days, and until then only tenants that were revoked before can be revoked";
     return fail("NOT_POSSIBLE", `the cluster already stores ${stored} revocations; ${remedy}`, { limit });
   }
-  return ok([{ kind: "credentialsRevoked", key, atMs, untilMs: atMs + maxCredentialLifetimeMs + clockMarginMs }]);
+  return ok([{ kind: "credentialsRevoked", key, atMs, untilMs: atMs + keptMs }]);
+}
+
+/** Keeps the later of two revocations of the same key. */
+export function importRevocations(
+  view: ClusterView,
+  { revocations }: Extract<AdminRequest, { kind: "importRevocations" }>,
+  timeMs: number,
+): Result<readonly LedgerEvent[]> {
+  const unsupported = unsupportedByCluster(view, "storedLogins", "importing revocations");
+  if (unsupported !== undefined) return unsupported;
+  const latest = new Map<string, number>();
+  for (const [key, atMs] of revocations) {
+    const knownMs = latest.get(key) ?? view.revocations.get(key)?.atMs ?? 0;
+    if (atMs > knownMs && atMs + keptMs >= timeMs) latest.set(key, atMs);
+  }
+  // Adding a revocation discards those that have expired by its time.
+  if ([...latest.values()].some((atMs) => atMs > timeMs + clockMarginMs))
+    return fail("BAD_REQUEST", "a revocation is dated more than a day ahead; check this cluster's clock");
+  const stored = view.revocations.size - expiredRevocations(view.revocations, timeMs).length;
+  if (stored + [...latest.keys()].filter((key) => !view.revocations.has(key)).length > maxRevocations)
+    return fail("NOT_POSSIBLE", `the cluster would store over ${maxRevocations} revocations; import into a new one`);
+  return ok(Array.from(latest, ([key, atMs]) => ({ kind: "credentialsRevoked", key, atMs, untilMs: atMs + keptMs })));
 }

@@ -27,7 +27,7 @@ import { profileLines } from "./profile-lines.js";
 import { listJournalTables, readJournal } from "./queries/journal.js";
 import { listQueries } from "./query-statistics.js";
 import type { PendingRequest } from "./request-tracker.js";
-import { reportRevocation } from "./revocations.js";
+import { exportRevocations, reportRevocation } from "./revocations.js";
 import type { Services } from "./services.js";
 import type { TableChanges } from "./table-changes.js";
 import type { Drains, Drop } from "./transactions/drain.js";
@@ -90,6 +90,7 @@ export const clusterOps: ClusterOps = {
   putProfile: onPutProfile,
   setQuota: onSetQuota,
   tenantRevocation: reportRevocation,
+  exportRevocations,
 };
 
 function onSetQuota(

@@ -1,4 +1,4 @@
-// Reports the revocations of a tenant, from a view that includes every revocation completed before the request.
+// Reports revocations of tenant credentials, from a view that includes all that were completed before the request.
 
 import { supports } from "../../src/config/versions.js";
 import type { Effects } from "../../src/kernel/effect.js";
@@ -8,6 +8,7 @@ import type { BodyOf } from "../../src/protocol/operations.js";
 import type { PendingRequest } from "./request-tracker.js";
 import type { Services } from "./services.js";
 
+const revocationsPerPage = 10_000;
 const tooEarly = fault("NOT_POSSIBLE", "tenant credentials need cluster version 3; complete the upgrade first");
 
 export function reportRevocation(
@@ -20,5 +21,22 @@ export function reportRevocation(
     if (view === undefined || !supports(view, "tenantCredentials")) return tracker.reject(pending, tooEarly);
     const isIdRevoked = id !== undefined && view.revocations.has(revocationKey(tenant, id));
     return tracker.reply(pending, { revokedAtMs: revokedAtMs(view, tenant), isIdRevoked });
+  });
+}
+
+/** Pages are ordered by key, so a revocation that is added meanwhile cannot hide another. */
+export function exportRevocations(
+  { barrier, locations, tracker }: Services,
+  pending: PendingRequest,
+  { after = "", unless }: BodyOf<"exportRevocations">,
+): Effects {
+  return barrier.wait(pending, 0, () => {
+    const all = [...(locations.views()[0]?.revocations ?? [])].map(([key, { atMs }]) => [key, atMs] as const);
+    // Every change moves an entry to the end.
+    const revision = [all.length, ...(all.at(-1) ?? [])].join(":");
+    if (revision === unless) return tracker.reply(pending, { revision });
+    const rest = all.filter(([key]) => key > after).sort(([a], [b]) => (a < b ? -1 : 1));
+    const next = rest.length > revocationsPerPage ? rest[revocationsPerPage - 1]?.[0] : null;
+    return tracker.reply(pending, { revision, revocations: rest.slice(0, revocationsPerPage), next });
   });
 }

@@ -8,6 +8,7 @@
 import type { ConsumerInfo, Msg } from "nats";
 import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
 import { valueOfJson } from "../../src/kernel/json-text.js";
+import { userOfSession } from "../../src/names/users.js";
 import { changeStreamOf } from "../../src/protocol/change-subjects.js";
 import type { UserInfo } from "../client/index.js";
 import { gatewayPrefix } from "../nats-server/roles.js";
@@ -37,7 +38,7 @@ export function openGateway(ports: GatewayPorts): void {
 
   async function answer(message: Msg): Promise<object> {
     const stamp = fieldsOf(valueOfJson(message.headers?.get("Nats-Request-Info") ?? ""));
-    const user = String(stamp.user ?? "");
+    const user = userOfSession(String(stamp.user ?? ""));
     const count = inFlight.get(user) ?? 0;
     if (count >= maxCallsPerUser) return apiError(503, "too many concurrent requests; try again");
     if (message.data.length > maxRequestBytes) return apiError(400, `the request exceeds ${maxRequestBytes} bytes`);

@@ -29,6 +29,7 @@ import type { JournalOptions, JournalReply, JournalTables } from "./journal.js";
 import { checkOptions, type OptionRule } from "./options.js";
 import type { PublicationOptions } from "./publications.js";
 import type { QuotaInfo, QuotaOptions } from "./quotas.js";
+import { exportLogins, type ImportedLogins, importLogins, type SavedLogins } from "./saved-logins.js";
 import { Steps } from "./steps.js";
 import { allTables } from "./table-pages.js";
 import type { Deadline } from "./table-types.js";
@@ -247,6 +248,20 @@ export class Admin {
    */
   async revokeTenantCredentials(request: { readonly tenant: string; readonly id?: string } & Deadline): Promise<void> {
     await this.ask("revokeTenantCredentials", request);
+  }
+  /**
+   * Returns what another cluster needs to accept this one's users and tenant credentials, or undefined if its revision
+   * is still `unless`. Throws `NOT_POSSIBLE` below cluster version 4, or if the cluster does not manage its logins.
+   */
+  async exportLogins(
+    options: { readonly unless?: string | undefined } & Deadline = {},
+  ): Promise<SavedLogins | undefined> {
+    const { unless, ...rest } = options;
+    return exportLogins((op, body) => this.ask(op, { ...rest, ...body }), unless);
+  }
+  /** Merges exported logins into the cluster. It can be repeated, and undoes no removal, rotation or revocation. */
+  async importLogins(saved: SavedLogins, options: Deadline = {}): Promise<ImportedLogins> {
+    return importLogins((op, body) => this.ask(op, { ...options, ...body }), saved);
   }
   /** Records the progress of a continuous backup for `cluster.backups`, or with `remove` forgets the backup. */
   async reportBackup(request: ReportBackupOptions): Promise<void> {

@@ -108,6 +108,7 @@ export type { NatsLoad, NatsServerLoad } from "./nats-load.js";
 export type { NodeUsage, PlanAction, PlanInfo, ScalingInfo, SizingInfo } from "./plans.js";
 export type { PublicationInfo, PublicationOptions } from "./publications.js";
 export type { QuotaInfo, QuotaOptions, QuotaUsage } from "./quotas.js";
+export type { ImportedLogins, SavedLogins } from "./saved-logins.js";
 export { Table, Watch } from "./table.js";
 export type {
   AggregateOptions,

@@ -7,7 +7,6 @@ import { openInbox } from "../runtime/inbox.js";
 import { callApiLater } from "../runtime/jetstream.js";
 import type { NatsAddress, TlsPaths } from "../runtime/nats-address.js";
 import { addressOfUrl } from "../runtime/nats-url.js";
-import type { EdgeUser } from "./accounts.js";
 import { countServers } from "./census.js";
 import { publisherOf } from "./credentials.js";
 import type { Engine } from "./nats-server.js";
@@ -34,8 +33,6 @@ export interface EngineAccess {
   readonly hasHiddenServers: boolean;
   servers(): readonly { readonly name: string; readonly pid: number; readonly port: number }[];
   restartServer(index: number): Promise<Result<void>>;
-  /** Replaces the users in the client account slots. */
-  reseat(seats: readonly (EdgeUser | undefined)[]): Promise<Result<void>>;
   stop(): Promise<void>;
 }
 
@@ -57,7 +54,6 @@ export function accessToEngine(engine: Engine): EngineAccess {
     hasHiddenServers: false,
     servers: () => engine.servers(),
     restartServer: (index) => engine.restartServer(index),
-    reseat: (seats) => engine.reseat(seats),
     stop: () => engine.stop(),
   };
 }
@@ -151,8 +147,6 @@ export async function accessToExternal(options: ExternalServerOptions): Promise<
     hasHiddenServers,
     servers: () => [],
     restartServer: async () => fail("NOT_POSSIBLE", "these NATS servers were not started by this cluster"),
-    reseat: async () =>
-      fail("NOT_POSSIBLE", "this cluster uses external NATS servers; manage users in their configuration"),
     stop: async () => undefined,
   });
 }

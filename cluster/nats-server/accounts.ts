@@ -1,22 +1,20 @@
 // The accounts of a managed nats-server: their users, and what they import from each other.
-// - Clients have separate accounts: EDGE for the client user, and one account slot ("seat") for each other user. Only
-//   queries, their replies, service discovery and events pass between those and CORE.
+// - Clients have separate accounts: EDGE for the client user, CLIENT_n for those of the start options, and a seat for
+//   each added user. Only queries, their replies, service discovery and events pass between those and CORE.
 // - Queries and replies are stream imports (`client-subjects.ts`). Hosts of 0.2 need a service import instead, with
 //   `share`, so that the server overwrites `Nats-Request-Info` on each request.
-// - The imports of CORE are independent of the users, because a reload that changes them rebuilds the subscriptions of
-//   all hosts. Subject mappings name the users instead (`seat-users.ts`).
-// - All slots exist from the start, and users never change slots. A reload only fills or empties them, because
-//   clustered nats-server 2.14.0 may lose the imports of an account added by a reload (nats-server#8560).
-// - Tenant credentials share the account TENANTS. It has no configured users: a supervisor admits each connection and
-//   limits it to subjects that contain its user name (`supervisor/api/tenant-logins.ts`).
+// - Seats and the account TENANTS have no configured users: a supervisor admits each connection (`logins/callout.ts`).
+//   The configuration therefore does not depend on added users.
+// - Tenant credentials share TENANTS, where each is limited to subjects that contain its user name.
 // - Published changes are stored in the account CHANGES, which clients reach as the JetStream domain `changes`. They
 //   can read only the streams in their permissions, and cannot create, update or delete streams.
 
 import { type InnerUser, innerUsers } from "../../src/names/users.js";
+import { maxUserLimits } from "../../src/protocol/user-operations.js";
 import { tenantSubjects } from "../../src/tenant/credential.js";
-import { clientSubjects, seatUser, tenantAccount } from "../runtime/client-subjects.js";
-import { type Credentials, publisherOf, type UserCredentials } from "./credentials.js";
-import { changesApi, changesService, discovery, events, permissionsOf, queryService } from "./roles.js";
+import { clientSubjects, seatAccount, seatUser, tenantAccount } from "../runtime/client-subjects.js";
+import { type Credentials, monitorOf, publisherOf, type UserCredentials } from "./credentials.js";
+import { changesApi, changesService, discovery, events, permissionsOf, queryService, systemApi } from "./roles.js";
 import { issuerOf } from "./tenant-keys.js";
 
 /** Another user for clients, limited to the subjects named (e.g. `foreshard.query.orders.get`). */
@@ -24,43 +22,39 @@ export interface EdgeUser {
   readonly user: string;
   readonly pass: string;
   readonly publish: readonly string[];
-  /** Subjects allowed in addition to the user's inbox. */
-  readonly subscribe?: readonly string[];
-  /** Subjects that the server rewrites before it checks `publish`. */
-  readonly mappings?: Readonly<Record<string, string>>;
-  readonly limits?: Partial<AccountLimits>;
 }
 
-/** Limits on a user's connections to all servers, the subscriptions of each connection, and message size. */
-export interface AccountLimits {
-  readonly maxConnections: number;
-  readonly maxSubscriptions: number;
-  readonly maxPayloadBytes: number;
-}
-
-/** Maximum number of users in addition to the built-in client user. */
-export const accountSlots = 64;
-
-/** The accounts whose queries are stream imports; `client` is only EDGE. The others use a service import. */
-export type StreamImports = "all" | "client" | "none";
+/** The accounts of configured users whose queries are stream imports. The others use a service import. */
+export type StreamImports = "all" | "none";
 
 export interface AccountsSpec {
   readonly credentials: Credentials;
-  /** Users by account slot; undefined marks a free slot. */
-  readonly seats: readonly (EdgeUser | undefined)[];
+  /** The users of the start options. */
+  readonly seats: readonly EdgeUser[];
   readonly streamImports: StreamImports;
 }
 
-const defaultSeatLimits: AccountLimits = { maxConnections: 256, maxSubscriptions: 4096, maxPayloadBytes: 1024 * 1024 };
+/** Limits on a user's connections to all servers, the subscriptions of each connection, and message size. */
+export const defaultUserLimits = { maxConnections: 256, maxSubscriptions: 4096, maxPayloadBytes: 1024 * 1024 };
+export type UserLimits = Readonly<typeof defaultUserLimits>;
 
-export function seatAccount(seat: number): string {
-  return `CLIENT_${seat}`;
+/** Maximum number of added users. There are more seats, because one cannot be used again at once. */
+export const maxUsers = 64;
+const ordinarySeats = 72;
+/** The last seats are for users whose limits exceed the default. */
+export const seatNumbers: readonly number[] = Array.from({ length: ordinarySeats + 12 }, (_, seat) => seat);
+
+/** What the server enforces. It ignores the limits in the reply to an auth callout. */
+export function seatLimits(seat: number): UserLimits {
+  return seat < ordinarySeats ? defaultUserLimits : maxUserLimits;
 }
 
 export function accountsOf({ credentials, seats, streamImports }: AccountsSpec): object {
   const { client, sys } = credentials;
-  const slots = Array.from({ length: accountSlots }, (_, seat) => ({ account: seatAccount(seat), held: seats[seat] }));
-  const streamed = streamImports === "all" ? slots : [];
+  const configured = seats.map((user, at) => ({ account: `CLIENT_${at}`, ...user }));
+  const streamed = streamImports === "all" ? [{ account: "EDGE", ...client }, ...configured] : [];
+  const links = (account: string, user: string) =>
+    streamImports === "all" ? streamLinks(inboxImports(account, user)) : serviceLinks;
   return {
     CORE: {
       jetstream: "enabled",
@@ -72,27 +66,32 @@ export function accountsOf({ credentials, seats, streamImports }: AccountsSpec):
         { stream: clientSubjects.replies },
       ],
       imports: [
-        ...(streamImports === "none" ? [] : [requestImport("EDGE", client.user)]),
-        ...streamed.map(({ account }) => requestImport(account, seatUser)),
+        ...streamed.map(({ account, user }) => requestImport(account, user)),
+        ...seatNumbers.flatMap((seat) =>
+          seatRequests.map((subject) => requestImport(seatAccount(seat), seatUser, subject)),
+        ),
         {
           stream: { account: tenantAccount, subject: tenantRequests },
           to: `${clientSubjects.requestPrefix(tenantAccount, "$1")}.foreshard.query.$2.$3`,
         },
       ],
-      mappings: Object.fromEntries(streamed.flatMap(({ account, held }) => seatMapping(account, held))),
     },
     CHANGES: {
       jetstream: "enabled",
       users: [publisher(credentials)],
       exports: changesService.map((service) => ({ service, response_type: "stream" })),
     },
-    EDGE: { users: [clientUser(client)], ...(streamImports === "none" ? serviceLinks : streamLinks("EDGE", client)) },
+    EDGE: {
+      users: [clientUser(client)],
+      ...(streamImports === "all" ? streamLinks(inboxImports("EDGE", client.user, client.inboxPrefix)) : serviceLinks),
+    },
     ...Object.fromEntries(
-      slots.map(({ account, held }) => [
+      configured.map(({ account, ...user }) => [
         account,
-        { ...seatOf(held), ...(streamImports === "all" ? streamLinks(account, held) : serviceLinks) },
+        { users: [edgeUser(user)], limits: limitsOf(defaultUserLimits), ...links(account, user.user) },
       ]),
     ),
+    ...Object.fromEntries(seatNumbers.map((seat) => [seatAccount(seat), seatOf(seat)])),
     [tenantAccount]: {
       exports: [{ stream: tenantRequests, accounts: ["CORE"] }],
       imports: [
@@ -103,7 +102,7 @@ export function accountsOf({ credentials, seats, streamImports }: AccountsSpec):
       ],
       limits: { max_connections: maxTenantConnections, max_subscriptions: maxTenantSubscriptions },
     },
-    SYS: { users: [{ user: sys.user, password: sys.pass }] },
+    SYS: { users: [{ user: sys.user, password: sys.pass }, monitor(credentials)] },
   };
 }
 
@@ -118,6 +117,13 @@ export const maxTenantConnections = 20_000;
 /** Per connection. It is set on the account, because the server ignores the limits in the reply to an auth callout. */
 export const maxTenantSubscriptions = 256;
 const tenantRequests = `${tenantSubjects.requestPrefix("*")}.*.*`;
+
+/**
+ * The first token of a seat's private inbox is not known in advance. The server takes an import that could match an
+ * exported subject for a cycle, so such inboxes must have fewer tokens than requests.
+ */
+const seatRequests = ["foreshard.query.*.*", "foreshard.query.*.*.*"];
+const seatInboxes = ["*.*", "*.*.*", "_INBOX.*.*.>"];
 
 const followAny = changesService.map(changesApi);
 
@@ -136,25 +142,25 @@ const serviceLinks = {
   imports: [{ service: { account: "CORE", subject: queryService }, share: true }, ...commonImports],
 };
 
-/** Reply subjects name the user, so a late reply cannot reach the next user of a seat. */
-function streamLinks(account: string, login: { readonly user: string; readonly inboxPrefix?: string } | undefined) {
-  const exports = [{ stream: queryService, accounts: ["CORE"] }];
-  if (login === undefined) return { exports, imports: commonImports };
-  const { user, inboxPrefix = `_INBOX_${user}` } = login;
-  const replies = [...new Set([inboxPrefix, "_INBOX"])].map((prefix) => ({
+function streamLinks(replies: readonly object[]) {
+  return { exports: [{ stream: queryService, accounts: ["CORE"] }], imports: [...replies, ...commonImports] };
+}
+
+function inboxImports(account: string, user: string, inboxPrefix = `_INBOX_${user}`) {
+  return [...new Set([inboxPrefix, "_INBOX"])].map((prefix) => ({
     stream: { account: "CORE", subject: `${clientSubjects.replyPrefix(account, user)}.${prefix}.>` },
     to: `${prefix}.>`,
   }));
-  return { exports, imports: [...replies, ...commonImports] };
 }
 
-function requestImport(account: string, user: string) {
-  return { stream: { account, subject: queryService }, prefix: clientSubjects.requestPrefix(account, user) };
+function requestImport(account: string, user: string, subject = queryService) {
+  return { stream: { account, subject }, prefix: clientSubjects.requestPrefix(account, user) };
 }
 
-function seatMapping(account: string, held: EdgeUser | undefined): [from: string, to: string][] {
-  const subject = clientSubjects.seat(account);
-  return held === undefined ? [] : [[subject, `${subject}.${held.user}`]];
+function monitor({ keeper }: Credentials) {
+  const { user, pass, inboxPrefix } = monitorOf(keeper.pass);
+  const publish = [systemApi.connections, systemApi.jetStream, systemApi.kick("*")];
+  return { user, password: pass, permissions: { publish, subscribe: [`${inboxPrefix}.>`] } };
 }
 
 function publisher(credentials: Credentials) {
@@ -183,24 +189,17 @@ function clientUser({ user, pass, inboxPrefix }: UserCredentials) {
   };
 }
 
-function seatOf(held: EdgeUser | undefined) {
-  const limits = { ...defaultSeatLimits, ...held?.limits };
-  return {
-    users: held === undefined ? [] : [edgeUser(held)],
-    mappings: held?.mappings ?? {},
-    limits: {
-      max_connections: limits.maxConnections,
-      max_subscriptions: limits.maxSubscriptions,
-      max_payload: limits.maxPayloadBytes,
-    },
-  };
+function seatOf(seat: number) {
+  const prefix = clientSubjects.replyPrefix(seatAccount(seat), seatUser);
+  const replies = seatInboxes.map((to) => ({ stream: { account: "CORE", subject: `${prefix}.${to}` }, to }));
+  return { limits: limitsOf(seatLimits(seat)), ...streamLinks(replies) };
 }
 
-function edgeUser({ user, pass, publish, subscribe = [] }: EdgeUser) {
-  return {
-    user,
-    password: pass,
-    // The default inbox is private here too, because the account has no other user.
-    permissions: { publish: [...publish], subscribe: [`_INBOX_${user}.>`, "_INBOX.>", ...subscribe] },
-  };
+function limitsOf({ maxConnections, maxSubscriptions, maxPayloadBytes }: UserLimits) {
+  return { max_connections: maxConnections, max_subscriptions: maxSubscriptions, max_payload: maxPayloadBytes };
+}
+
+/** The default inbox is private here too, because the account has no other user. */
+function edgeUser({ user, pass, publish }: EdgeUser) {
+  return { user, password: pass, permissions: { publish: [...publish], subscribe: [`_INBOX_${user}.>`, "_INBOX.>"] } };
 }

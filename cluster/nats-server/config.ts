@@ -66,7 +66,7 @@ function configOf(spec: ServerSpec) {
     max_connections: 10_000 + maxTenantConnections,
     max_subscriptions: 100_000,
     // The record of a closed connection retains the text of the configuration under which it logged in. By default
-    // there are 10,000, so nearly every change of the users would leak a copy.
+    // there are 10,000, so nearly every reload would leak a copy.
     max_closed_clients: maxClosedConnections,
     max_pending: 64 * MiB,
     write_deadline: "5s",
@@ -99,7 +99,7 @@ function tlsOf({ cert, key, ca }: TlsPaths) {
 
 const tlsTimeoutS = 5;
 
-function clusterOf(cluster: ClusterSpec, { address, credentials: { route }, tls, streamImports }: ServerSpec) {
+function clusterOf(cluster: ClusterSpec, { address, credentials: { route }, tls }: ServerSpec) {
   return {
     name: "foreshard",
     listen: `${address ?? loopback}:${cluster.port}`,
@@ -111,7 +111,7 @@ function clusterOf(cluster: ClusterSpec, { address, credentials: { route }, tls,
     ping_max: 3,
     // A new inbox is announced in CORE, but the request travels in the client's account. With separate connections for
     // the two, the reply could be sent before the inbox is known, and be discarded.
-    ...(streamImports === "none" ? {} : { pool_size: 1 }),
+    pool_size: 1,
     // Without a CA the servers cannot verify each other; routes then stay on loopback.
     ...(tls?.ca === undefined ? {} : { tls: tlsOf(tls) }),
     routes: cluster.routes.map((address) => `nats-route://${route.user}:${route.pass}@${address}`),

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import * as z from "zod";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { valueOfJson } from "../../src/kernel/json-text.js";
-import { publisherUser, reservedUsers } from "../../src/names/users.js";
+import { monitorUser, publisherUser, reservedUsers } from "../../src/names/users.js";
 import { replaceFile } from "../platform/durable-file.js";
 
 const user = z.object({ user: z.string().min(1), pass: z.string().min(1), inboxPrefix: z.string().min(1) });
@@ -61,8 +61,17 @@ export function generateCredentials(held: Partial<Credentials> = {}): Credential
 
 /** Derived from the `core` password, because 0.1 hosts read the same file and do not know this user. */
 export function publisherOf({ core }: Credentials): UserCredentials {
-  const pass = createHmac("sha256", core.pass).update(publisherUser).digest("base64url").slice(0, 24);
-  return { user: publisherUser, pass, inboxPrefix: `_INBOX_${publisherUser}` };
+  return derivedUser(publisherUser, core.pass);
+}
+
+/** Derived from the `keeper` password, so that the credentials files of earlier releases suffice. */
+export function monitorOf(keeperPass: string): UserCredentials {
+  return derivedUser(monitorUser, keeperPass);
+}
+
+function derivedUser(user: string, secret: string): UserCredentials {
+  const pass = createHmac("sha256", secret).update(user).digest("base64url").slice(0, 24);
+  return { user, pass, inboxPrefix: `_INBOX_${user}` };
 }
 
 export function generatePassword(): string {

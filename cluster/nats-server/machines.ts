@@ -95,8 +95,7 @@ function serverText(options: MachinesOptions, { name, address }: Machine, creden
     credentials,
     ...(tls === undefined ? {} : { tls }),
     seats: [],
-    // Operators fill the seats by hand, and only a service import identifies such a user without further settings.
-    streamImports: "client",
+    streamImports: "all",
   });
 }
 

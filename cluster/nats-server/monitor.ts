@@ -14,7 +14,6 @@ const settings = z.object({
     .object({ config: z.object({ max_storage: z.number(), sync_always: z.boolean().optional() }).optional() })
     .optional(),
 });
-const loaded = z.object({ config_load_time: z.string() });
 const meta = z.object({ meta_cluster: z.object({ leader: z.string().optional() }).optional() });
 const health = z.object({ status: z.string(), error: z.string().optional() });
 
@@ -46,13 +45,6 @@ export async function fetchSettings(monitorPort: number): Promise<ServerSettings
     maxPayloadBytes: max_payload,
     jetstream: { maxFileBytes: config.max_storage, syncAlways: config.sync_always ?? false },
   };
-}
-
-/** The time of the last configuration load, as reported by the server. */
-export async function fetchConfigLoadTime(monitorPort: number): Promise<string | undefined> {
-  const answer = await fetchText(monitorPort, "/varz");
-  const found = loaded.safeParse(answer === undefined ? undefined : valueOfJson(answer));
-  return found.success ? found.data.config_load_time : undefined;
 }
 
 /** Name of the JetStream meta leader; undefined for a single server. */

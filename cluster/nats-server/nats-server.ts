@@ -6,10 +6,8 @@
 import { realpath, stat } from "node:fs/promises";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import type { Log } from "../platform/log.js";
-import { clientSubjects } from "../runtime/client-subjects.js";
-import { openConnection } from "../runtime/connection.js";
-import type { NatsAddress, TlsPaths } from "../runtime/nats-address.js";
-import { accountSlots, type EdgeUser, type StreamImports, seatAccount } from "./accounts.js";
+import type { TlsPaths } from "../runtime/nats-address.js";
+import type { EdgeUser, StreamImports } from "./accounts.js";
 import { findBinary, type NatsBinary } from "./binary.js";
 import { type Durability, loopback, type ServerSpec } from "./config.js";
 import { type Credentials, loadCredentials } from "./credentials.js";
@@ -30,8 +28,8 @@ export interface EngineOptions {
   readonly binary?: string;
   /** Server and client certificates; TLS is off without them. */
   readonly tls?: TlsPaths;
-  /** Client users by account slot. */
-  readonly seats?: readonly (EdgeUser | undefined)[];
+  /** The users of the start options. */
+  readonly seats?: readonly EdgeUser[];
   /** Default: `all`. */
   readonly streamImports?: StreamImports;
   /** Advertised client address of each server. */
@@ -61,8 +59,6 @@ export interface Engine {
   servers(): readonly { readonly name: string; readonly pid: number; readonly port: number }[];
   /** Restarts a server gracefully, after transferring its stream leaderships. */
   restartServer(index: number): Promise<Result<void>>;
-  /** Replaces the client users on all running servers, or rolls back and returns a fault. */
-  reseat(seats: readonly (EdgeUser | undefined)[]): Promise<Result<void>>;
   stop(): Promise<void>;
 }
 
@@ -220,32 +216,11 @@ function engineOf(
       if (processes.length > 1) await transferLeadership(server.spec, own, credentials);
       return server.restart(readyMs);
     },
-    async reseat(seats) {
-      const before = processes.map(({ spec }) => spec.seats);
-      for (const [at, server] of processes.entries()) {
-        const done = await server.reseat(seats);
-        if (done.ok) continue;
-        for (const [earlier, other] of processes.slice(0, at + 1).entries()) await other.reseat(before[earlier] ?? []);
-        return done;
-      }
-      await announceSeats({ servers: own, ...credentials.keeper, ...(tls === undefined ? {} : { tls }) });
-      return ok(undefined);
-    },
     async stop() {
       diskWatch.stop();
       await Promise.all(processes.map((server) => server.stop()));
     },
   };
-}
-
-/** Updates the names that hosts have cached. If no server can be reached, hosts have dropped them anyway. */
-async function announceSeats(address: NatsAddress): Promise<void> {
-  const opened = await openConnection({ address, name: "foreshard-users", waitOnFirstConnect: false });
-  if (!opened.ok) return;
-  const { nats, close } = opened.value;
-  for (let seat = 0; seat < accountSlots; seat++) nats.publish(clientSubjects.seat(seatAccount(seat)));
-  await nats.flush().catch(() => undefined);
-  await close();
 }
 
 /** A single server on any free port. */

@@ -23,6 +23,13 @@ export const events = "foreshard.event.>";
 /** The server asks a supervisor about each login that is not in its configuration. */
 export const authCallout = { requests: "$SYS.REQ.USER.AUTH", replies: "$SYS._INBOX.>" } as const;
 
+/** What supervisors may call in the system account. Every server answers the first two. */
+export const systemApi = {
+  connections: "$SYS.REQ.SERVER.PING.CONNZ",
+  jetStream: "$SYS.REQ.SERVER.PING.JSZ",
+  kick: (server: string) => `$SYS.REQ.SERVER.${server}.KICK`,
+} as const;
+
 /** Subject prefix of the JetStream API calls that a supervisor checks and forwards (see `changes/gateway.ts`). */
 export const gatewayPrefix = "foreshard.gateway.";
 
@@ -180,6 +187,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
       "foreshard.control.hostDied",
       "foreshard.query._cluster.*",
       "foreshard.audit",
+      "foreshard.logins",
       clientSubjects.seats,
       "$SRV.STATS.foreshard",
       authCallout.replies,
@@ -193,6 +201,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
       "foreshard.forecaster.said",
       "foreshard.event.move",
       "foreshard.keeper.ask",
+      clientSubjects.seats,
       authCallout.requests,
     ],
   },

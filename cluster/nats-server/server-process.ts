@@ -16,12 +16,11 @@ import type { NatsBinary } from "./binary.js";
 import { configText, type ServerSpec } from "./config.js";
 import { writePrivate } from "./credentials.js";
 import { guard } from "./guard.js";
-import { fetchConfigLoadTime, fetchHealth, fetchSettings } from "./monitor.js";
+import { fetchHealth, fetchSettings } from "./monitor.js";
 import { stopStaleServer } from "./stale.js";
 import { until } from "./until.js";
 
 const stopMs = 8_000;
-const reloadMs = 5_000;
 
 interface Run {
   readonly child: ChildProcess;
@@ -36,16 +35,12 @@ export class ServerProcess {
   private readonly budget = new RestartBudget(restartRules, Math.random);
 
   constructor(
-    private told: ServerSpec,
+    readonly spec: ServerSpec,
     private readonly binary: NatsBinary,
     private readonly log: Log,
     private readonly gaveUp: (name: string, why: string) => void,
     private readonly environment?: Readonly<Record<string, string>>,
   ) {}
-
-  get spec(): ServerSpec {
-    return this.told;
-  }
 
   /** The process id, or 0 while the server is down. */
   get pid(): number {
@@ -76,21 +71,6 @@ export class ServerProcess {
     const back = await this.launch(readyMs, true);
     if (!back.ok && !this.stopping) void this.revive();
     return back;
-  }
-
-  /** Writes the client users to the configuration and reloads the server if it is running. */
-  async reseat(seats: ServerSpec["seats"]): Promise<Result<void>> {
-    const loadedAt = await fetchConfigLoadTime(this.spec.monitorPort);
-    this.told = { ...this.told, seats };
-    await writePrivate(this.configFile, configText(this.told));
-    const { run } = this;
-    if (run === undefined || !run.child.kill("SIGHUP")) return ok(undefined);
-    const isRead = async (): Promise<boolean> => {
-      const now = await fetchConfigLoadTime(this.spec.monitorPort);
-      return this.run !== run || (now !== undefined && now !== loadedAt);
-    };
-    if (await until(isRead, reloadMs)) return ok(undefined);
-    return fail("ENGINE", `nats-server ${this.spec.name} did not reload its users; see ${this.logFile}`);
   }
 
   private get configFile(): string {

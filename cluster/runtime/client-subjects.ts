@@ -2,8 +2,19 @@
 // A service import would replace each reply subject with a short random one, which two pending requests can share
 // (`reply-tag.ts`). A stream import keeps the client's inbox, and the server prefixes the subject with the sender.
 
-/** Stands for the user in the requests of a seat, whose import must stay the same when its user changes. */
+/** Stands for the user in the subjects of a seat, whose imports stay the same when its user changes. */
 export const seatUser = "_";
+
+const seatPrefix = "USER_";
+
+/** Each added user has an account of its own, called a seat. */
+export function seatAccount(seat: number): string {
+  return seatPrefix + seat;
+}
+
+export function isSeatAccount(account: string): boolean {
+  return account.startsWith(seatPrefix);
+}
 
 /** The account of all tenant credentials. */
 export const tenantAccount = "TENANTS";
@@ -19,8 +30,10 @@ export const clientSubjects = {
   /** Precedes the client's inbox in a reply. */
   replyPrefix: (account: string, user: string) => `foreshard.reply.${account}.${user}`,
   replies: "foreshard.reply.>",
-  /** The server appends the name of the seat's user, if it has one, to a message on this subject. */
+  /** A host asks who has a seat. */
   seat: (account: string) => `foreshard.seat.${account}`,
+  /** Supervisors announce the users of all seats. */
+  seatTable: "foreshard.seat.all",
   seats: "foreshard.seat.>",
 } as const;
 

@@ -4,13 +4,15 @@
 
 import { type Msg, nuid, type Subscription } from "nats";
 import { tenantSubjects } from "../../src/tenant/credential.js";
-import { clientSubjects, maxInboxLength, seatUser, tenantAccount } from "./client-subjects.js";
-import { openSeatUsers } from "./seat-users.js";
+import { clientSubjects, isSeatAccount, maxInboxLength, seatUser, tenantAccount } from "./client-subjects.js";
+import { openSeatUsers, type SeatUser } from "./seat-users.js";
 import type { Transport } from "./transport.js";
 
 export interface Origin {
   readonly account: string;
   readonly user: string;
+  /** The user's own limit on the size of a request. */
+  readonly maxBytes?: number | undefined;
 }
 
 export interface Incoming {
@@ -31,8 +33,9 @@ export interface ClientImports {
 }
 
 const internalSubject = /^(?:foreshard\.|\$)|\s/;
-const validSubject = /^[^\s.]+(?:\.[^\s.]+)*$/;
-/** Replaces an invalid reply subject. No account imports it, so the server discards the reply. */
+/** A seat imports replies with any first token, which must not be that of a service of the server. */
+const validInbox = /^(?!\$)[^\s.]+(?:\.[^\s.]+)*$/;
+/** Replaces an invalid reply subject. Nobody may subscribe to it, so the server discards the reply. */
 const noInbox = "invalid";
 const accountStart = clientSubjects.requests("").indexOf("*");
 
@@ -68,8 +71,7 @@ export function openClientImports(connection: Transport): ClientImports {
   function receive(msg: Msg, take: (request: Incoming) => void): void {
     const route = cachedRoute(msg.subject);
     const { account, user } = route.origin;
-    if (user === seatUser)
-      seats.withUser(account, (user) => take(imported(msg, routeOf(route.subject, account, user))));
+    if (user === seatUser) seats.withUser(account, (seated) => take(imported(msg, seatedRoute(route, seated))));
     else take(imported(msg, route));
   }
 
@@ -84,24 +86,29 @@ export function openClientImports(connection: Transport): ClientImports {
 
 /** What precedes the client's inbox in the reply subject. Undefined if the inbox itself must be rewritten. */
 export function replyPrefixOf({ account, user }: Origin): string | undefined {
-  return account === tenantAccount ? undefined : `${clientSubjects.replyPrefix(account, user)}.`;
+  return account === tenantAccount ? undefined : prefixOf(account, user);
+}
+
+function prefixOf(account: string, user: string): string {
+  return `${clientSubjects.replyPrefix(account, isSeatAccount(account) ? seatUser : user)}.`;
 }
 
 function parseRoute(prefixed: string): Route {
   const accountEnd = prefixed.indexOf(".", accountStart);
   const userEnd = prefixed.indexOf(".", accountEnd + 1);
-  const account = prefixed.slice(accountStart, accountEnd);
-  return routeOf(prefixed.slice(userEnd + 1), account, prefixed.slice(accountEnd + 1, userEnd));
+  const origin = { account: prefixed.slice(accountStart, accountEnd), user: prefixed.slice(accountEnd + 1, userEnd) };
+  return { subject: prefixed.slice(userEnd + 1), origin, replyPrefix: prefixOf(origin.account, origin.user) };
 }
 
-function routeOf(subject: string, account: string, user: string): Route {
-  return { subject, origin: { account, user }, replyPrefix: `${clientSubjects.replyPrefix(account, user)}.` };
+function seatedRoute({ subject, origin: { account } }: Route, { user, mappings, maxBytes }: SeatUser): Route {
+  const origin = { account, user, maxBytes };
+  return { subject: mappings?.[subject] ?? subject, origin, replyPrefix: prefixOf(account, user) };
 }
 
 function imported(msg: Msg, { subject, origin, replyPrefix }: Route): Incoming {
   const given = msg.reply ?? "";
   if (given === "") return { msg, subject, reply: "", origin };
-  const inbox = given.length <= maxInboxLength && validSubject.test(given) ? given : noInbox;
+  const inbox = given.length <= maxInboxLength && validInbox.test(given) ? given : noInbox;
   const reply = replyPrefix + (origin.account === tenantAccount ? withinTenantInbox(origin.user, inbox) : inbox);
   return { msg, subject, reply, origin };
 }

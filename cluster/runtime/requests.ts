@@ -242,7 +242,7 @@ export class Requests {
     from: ReturnAddress,
   ): void {
     const { msg, subject, origin } = incoming;
-    const body = bodyOf(msg, form, maxBytes ?? maxRequestBytes(subject));
+    const body = bodyOf(msg, form, Math.min(maxBytes ?? maxRequestBytes(subject), origin?.maxBytes ?? Infinity));
     if (!body.ok) return this.refuse(actor, from, body.fault);
     this.tally.taken++;
     const request = {

@@ -1,51 +1,80 @@
-// Caches the user name of each seat. The NATS server supplies it by mapping a subject, so a lookup needs no supervisor.
-// - Every host hears every lookup. The supervisor looks up a seat after changing it, which updates all caches.
-// - That update can be missed, so names are dropped on a disconnect and after `ttlMs`.
+// Caches who has each seat. Supervisors announce the whole table when it changes, when a host asks, and regularly.
+// - The table is dropped on a disconnect and after `tableTtlMs` without an announcement, long before a seat is reused.
 // - The callbacks for one seat run in the order of their calls.
+// - Servers that release 0.3 manages answer a question themselves, by appending the user's name to its subject.
 
 import type { Msg, Subscription } from "nats";
-import { clientSubjects } from "./client-subjects.js";
+import * as z from "zod";
+import { valueOfJson } from "../../src/kernel/json-text.js";
+import { clientSubjects, isSeatAccount } from "./client-subjects.js";
 import type { Transport } from "./transport.js";
 
+const seatUser = z.object({
+  user: z.string(),
+  /** Subjects to rewrite in the user's requests. */
+  mappings: z.record(z.string(), z.string()).optional(),
+  maxBytes: z.number().optional(),
+});
+export type SeatUser = z.output<typeof seatUser>;
+/** `seats` is keyed by account. */
+const seatTable = z.object({ revision: z.number(), seats: z.record(z.string(), seatUser) });
+export type SeatTable = z.output<typeof seatTable>;
+
 export interface SeatUsers {
-  /** Calls `use` at once if the name is cached. It is never called if the seat is free or the connection is lost. */
-  withUser(account: string, use: (user: string) => void): void;
+  /** Calls `use` at once if the user is cached. It is never called if the seat is free or the connection is lost. */
+  withUser(account: string, use: (user: SeatUser) => void): void;
   close(): void;
 }
 
-const ttlMs = 10_000;
-/** The answer to a lookup follows the messages that the server has already queued for this host. */
+export const tableTtlMs = 60_000;
+const retryMs = 250;
+const maxQuestions = 40;
+/** The answer to a question follows the messages that the server has already queued for this host. */
 const maxWaiting = 65_536;
 
 export function openSeatUsers(connection: Transport): SeatUsers {
-  const users = new Map<string, string>();
-  const waiting = new Map<string, ((user: string) => void)[]>();
+  let users = new Map<string, SeatUser>();
+  let revision = 0;
+  const waiting = new Map<string, ((user: SeatUser) => void)[]>();
   let subscription: Subscription | undefined;
+  const expiry = setInterval(forget, tableTtlMs).unref();
 
-  function lookUp(account: string): void {
-    if (!connection.isUp()) return;
-    subscription ??= connection.subscribe(clientSubjects.seats, onAnswer);
-    connection.publish(clientSubjects.seat(account));
-  }
-
-  function onAnswer({ subject }: Msg): void {
-    const [, , account = "", user] = subject.split(".");
-    const callbacks = waiting.get(account) ?? [];
-    waiting.delete(account);
-    if (user === undefined) return void users.delete(account);
-    users.set(account, user);
-    for (const use of callbacks) connection.boundary.around("a client's request", use)(user);
-  }
-
-  function expire(): void {
+  function forget(): void {
     users.clear();
-    for (const account of waiting.keys()) lookUp(account);
+    revision = 0;
   }
 
-  const timer = setInterval(expire, ttlMs).unref();
+  function ask(account: string, callbacks: unknown, questionsLeft: number): void {
+    if (waiting.get(account) !== callbacks) return;
+    if (questionsLeft === 0 || !connection.isUp()) return void waiting.delete(account);
+    subscription ??= connection.subscribe(clientSubjects.seats, onMessage);
+    connection.publish(clientSubjects.seat(account));
+    setTimeout(ask, retryMs, account, callbacks, questionsLeft - 1).unref();
+  }
+
+  function onMessage(msg: Msg): void {
+    const [, , account = "", user] = msg.subject.split(".");
+    if (msg.subject === clientSubjects.seatTable) onTable(seatTable.safeParse(valueOfJson(msg.string())).data);
+    else if (user !== undefined) users.set(account, { user });
+    else if (!isSeatAccount(account)) users.delete(account);
+    for (const [asked, callbacks] of waiting) {
+      const known = users.get(asked);
+      if (known === undefined) continue;
+      waiting.delete(asked);
+      for (const use of callbacks) connection.boundary.around("a client's request", use)(known);
+    }
+  }
+
+  function onTable(table: SeatTable | undefined): void {
+    if (table === undefined || table.revision < revision) return;
+    users = new Map(Object.entries(table.seats));
+    revision = table.revision;
+    expiry.refresh();
+  }
+
   const stopWatching = connection.onChange((up) => {
     if (!up) waiting.clear();
-    expire();
+    forget();
   });
 
   return {
@@ -54,12 +83,14 @@ export function openSeatUsers(connection: Transport): SeatUsers {
       if (user !== undefined) return use(user);
       const callbacks = waiting.get(account);
       if (callbacks === undefined) {
-        waiting.set(account, [use]);
-        lookUp(account);
+        const first = [use];
+        waiting.set(account, first);
+        ask(account, first, maxQuestions);
       } else if (callbacks.length < maxWaiting) callbacks.push(use);
     },
     close() {
-      clearInterval(timer);
+      clearInterval(expiry);
+      waiting.clear();
       stopWatching();
       subscription?.unsubscribe();
     },

@@ -92,6 +92,14 @@ export const historyStream: StreamSpec = {
   keptMessages: rollupsKept,
 };
 
+/** Created when the first user is added. Each record holds all users (`logins/store.ts`). */
+export const loginsStream: StreamSpec = {
+  name: streams.logins,
+  subjects: [subjects.logins],
+  maxPerSubject: 8,
+  maxBytes: -1,
+};
+
 /** Maximum audit entries retained, of about 400 bytes each. */
 const auditKept = 1_000_000;
 const loadHistoryDays = 30;

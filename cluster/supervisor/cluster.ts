@@ -10,8 +10,8 @@ import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { createPublications } from "../changes/publications.js";
 import { openPage } from "../dashboard/page.js";
 import { openLog } from "../host/log.js";
+import { openLogins } from "../logins/logins.js";
 import type { EngineAccess } from "../nats-server/access.js";
-import { openUserRegistry } from "../nats-server/users.js";
 import { createBoundary } from "../platform/boundary.js";
 import { programFile } from "../platform/entry-file.js";
 import type { Log } from "../platform/log.js";
@@ -23,7 +23,6 @@ import { announceDeath } from "./announcer.js";
 import { supervisorHandlers } from "./api/handlers.js";
 import { openMachines } from "./api/machines.js";
 import { openSupervisorService } from "./api/service.js";
-import { openTenantCredentials } from "./api/tenant-credentials.js";
 import { checkNamesFree, recordOwner } from "./cluster-identity.js";
 import { connectionFiles } from "./connection-files.js";
 import { openDataDir } from "./data-dir.js";
@@ -108,9 +107,7 @@ async function bringUp(
   watcher.onProgress?.(options.nats === undefined ? "starting nats-server" : "joining the NATS cluster");
   const early = earlyHosts(firstHosts(options, facts), hostModule, openHostOf(options));
   closers.push(() => early.close());
-  const registry = options.nats === undefined ? await openUserRegistry(path, options.users) : ok(undefined);
-  if (!registry.ok) return registry;
-  const access = await openServers(options, dataDir.value, registry.value, log, watch, early.begin);
+  const access = await openServers(options, dataDir.value, log, watch, early.begin);
   if (!access.ok) return access;
   closers.push(() => access.value.stop());
   const connection = await openConnection({
@@ -129,11 +126,17 @@ async function bringUp(
   const notice = (text: string): void => watch.onNotice?.(text);
   const inbox = openInbox(connection.value);
   closers.push(async () => inbox.close());
+  // Clients reconnect as soon as the servers are up, so answer their logins before anything slow.
+  const logins = await openLogins({ access: access.value, connection: connection.value, inbox, path, options, log });
+  if (!logins.ok) return logins;
+  closers.push(async () => logins.value?.close());
   const copies = await prepareStreams({ inbox, access: access.value, dataDir: dataDir.value, options, notice });
   if (!copies.ok) return copies;
   const guard = await openVersionGuard(inbox, dataDir.value, log);
   if (!guard.ok) return guard;
   closers.push(() => guard.value.close());
+  const adopted = await logins.value?.start(guard.value.version);
+  if (adopted?.ok === false) return adopted;
 
   watcher.onProgress?.("starting the hosts");
   const ground = {
@@ -179,15 +182,6 @@ async function bringUp(
     log,
     notice,
   });
-  const isOneOfSeveral = options.machine !== undefined;
-  const tenantCredentials = openTenantCredentials({
-    access: access.value,
-    connection: connection.value,
-    inbox,
-    isOneOfSeveral,
-    log,
-  });
-  closers.push(async () => tenantCredentials.close());
   const machines = openMachines({
     machine: options.machine,
     dataDir: path,
@@ -204,11 +198,10 @@ async function bringUp(
     connection.value,
     supervisorHandlers({
       access: access.value,
-      book: registry.value,
+      logins: logins.value,
       inbox,
       publications,
       natsLoad: () => balancing.load,
-      tenantCredentials,
       machines,
     }),
     log,

@@ -11,6 +11,7 @@ import {
   ensureStream,
   ensureStreams,
   historyStream,
+  loginsStream,
   type StreamsOptions,
   wantedStreams,
 } from "../runtime/streams.js";
@@ -56,7 +57,7 @@ export async function prepareStreams(setup: StreamSetup): Promise<Result<StreamC
   if (!ensured.ok) return ensured;
   const history = await ensureStream(inbox, historyStream, wanted);
   if (!history.ok) notice(`no long load history is kept, because ${history.fault.message}`);
-  const names = [...wantedStreams(layout), historyStream].map(({ name }) => name);
+  const names = [...wantedStreams(layout), historyStream, loginsStream].map(({ name }) => name);
   const { copies, raised, why } = await raiseCopies(inbox, names, wanted);
   if (raised > 0) notice(`raised the replica count of ${raised} streams to ${wanted}`);
   if (why !== "") notice(`some streams have only ${copies} of ${wanted} copies: ${why}`);

@@ -4,7 +4,6 @@ import { ok, type Result } from "../../src/kernel/fault.js";
 import { accessToEngine, accessToExternal, accessToFormingCluster, type EngineAccess } from "../nats-server/access.js";
 import { startEngine } from "../nats-server/nats-server.js";
 import { tlsFilesOf } from "../nats-server/tls.js";
-import type { UserRegistry } from "../nats-server/users.js";
 import type { Log } from "../platform/log.js";
 import type { DataDir } from "./data-dir.js";
 import type { StartOptions } from "./options.js";
@@ -25,7 +24,6 @@ export interface ClusterWatcher {
 export async function openServers(
   options: StartOptions,
   { path, facts, isUpgrading }: DataDir,
-  registry: UserRegistry | undefined,
   log: Log,
   watcher: ClusterWatcher,
   onBegun: () => void,
@@ -48,7 +46,7 @@ export async function openServers(
     environment: natsEnvironmentOf(options, facts.natsServers),
     durability: options.durability,
     ...(options.natsServer === undefined ? {} : { binary: options.natsServer }),
-    seats: registry?.seats() ?? [],
+    seats: options.users,
     // Hosts of 0.2 may join until the cluster version is raised.
     streamImports: isUpgrading || options.holdVersion ? "none" : "all",
     ...(tls.value === undefined ? {} : { tls: tls.value }),

@@ -26,6 +26,8 @@ import { supervisorTuning } from "./tuning.js";
 export interface VersionGuard {
   /** Builds the id of a new run of a host, in a format that every release allowed in the cluster understands. */
   incarnation(random: string): string;
+  /** The cluster version as far as this supervisor has enforced it. */
+  version(): number;
   /** Starts watching the cluster version. If it is about to be raised and nothing blocks that, waits briefly for it. */
   start(notice: (text: string) => void): Promise<void>;
   close(): Promise<void>;
@@ -70,6 +72,7 @@ export async function openVersionGuard(inbox: Inbox, dataDir: DataDir, log: Log)
 
   return ok({
     incarnation: (random) => (required > baseClusterVersion ? random : legacyIncarnation(random)),
+    version: () => required,
     async start(notice) {
       await poll();
       if (required < protocolVersion) await awaitRaise(inbox, notice);

@@ -100,6 +100,8 @@ export const featureVersions = {
   overloadBudget: 4,
   /** The ledger records the sizes of tables. */
   sizeHistory: 4,
+  /** Users are stored only in the cluster, tenant passwords are signatures, and logins can be exported. */
+  storedLogins: 4,
 } as const;
 export type Feature = keyof typeof featureVersions;
 

@@ -6,6 +6,8 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import * as z from "zod";
 import { toBase64Url } from "../query/base64.js";
 
+/** Allows for an issuer or a node whose clock differs from the leader's. */
+export const clockMarginMs = 86_400_000;
 /** Tenant credentials must not live longer, because their revocation may then be forgotten. */
 export const maxCredentialLifetimeMs = 366 * 86_400_000;
 /** At about 43 bytes each, these take five parts of a snapshot. */
@@ -34,6 +36,12 @@ const keyLength = 22;
 const utf8 = new TextEncoder();
 
 export const revocationSchema = z.object({ key: z.string().length(keyLength), atMs: z.number(), untilMs: z.number() });
+
+/** The most revocations in one request to import them, and so in one ledger record. */
+export const revocationsPerImport = 1000;
+export const savedRevocations = z
+  .array(z.tuple([revocationSchema.shape.key, z.int().min(1)]))
+  .max(revocationsPerImport);
 
 export function revocationKey(tenant: string, id: string | undefined): string {
   const text = JSON.stringify([tenant, id ?? null]);

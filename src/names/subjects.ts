@@ -42,6 +42,7 @@ export const streams = {
   load: "FORESHARD_LOAD",
   history: "FORESHARD_HISTORY",
   audit: "FORESHARD_AUDIT",
+  logins: "FORESHARD_LOGINS",
 } as const;
 
 export const subjects = {
@@ -50,6 +51,7 @@ export const subjects = {
   lease: (partition: number) => `foreshard.lease.${index(partition)}`,
   clusterVersion: "foreshard.lease.version",
   leases: "foreshard.lease.*",
+  logins: "foreshard.logins",
   log: (group: number, fragment: FragmentId, segment = 0) =>
     `foreshard.log.${index(group)}.${index(fragment)}${suffix(segment)}`,
   /**

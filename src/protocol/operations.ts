@@ -14,16 +14,16 @@ import { ledgerPointSchema } from "../ledger/history.js";
 import { strategies } from "../ledger/move.js";
 import { isGroup } from "../load/group.js";
 import { isName } from "../names/subjects.js";
-import { reservedUsers } from "../names/users.js";
 import { tenantKeySchema } from "../table/tenant.js";
 import { tableChanges } from "./admin.js";
 import { backupOperations } from "./backup-operations.js";
 import { calendarOperations } from "./calendar-operations.js";
-import { count, name as plainName, uniqueScope } from "./fields.js";
+import { count, uniqueScope } from "./fields.js";
 import { journalOperations } from "./journal-operations.js";
 import { at, atLeaders, atLeadersAs, type Operation, type Place } from "./operation.js";
 import { recoveryOperations } from "./recovery-operations.js";
 import { tenantOperations } from "./tenant-operations.js";
+import { userOperations } from "./user-operations.js";
 
 const nothing = z.object({});
 const table = z.string();
@@ -33,11 +33,6 @@ const anything = z.unknown().optional();
 /** Invalid values become 0. */
 const whole = count.catch(0);
 const moveNumber = z.int().min(1);
-const tableNames = (least: number) =>
-  z
-    .array(z.union([z.literal("*"), plainName]))
-    .min(least)
-    .max(limits.grantedTables);
 const from1to = (most: number, least = 1) => z.int().min(least).max(most).optional();
 
 const copyRemedy = "create another table, and copy the rows with foreshard export and foreshard import";
@@ -515,50 +510,7 @@ export const operations = {
     answer:
       "{publications: [{table, stream, messages, bytes, consumers, maxBytes, domain, before, lagMs, pastTruncated?, why?}]}",
   }),
-  users: at("supervisor", {
-    description: "list client users",
-    command: "user list",
-    body: nothing,
-    answer: "{users}",
-  }),
-  addUser: at("supervisor", {
-    description: "add a user with a role on tables; the password is shown only once",
-    command: "user add",
-    body: z.strictObject({
-      user: plainName.refine((word) => !reservedUsers.some((taken) => taken === word), {
-        error: "is reserved for the cluster",
-      }),
-      /** A `follower` may only read published changes. */
-      role: z.enum(["reader", "writer", "operator", "follower"]),
-      /** Tables of the role; `*`: all. */
-      tables: tableNames(1).default(["*"]),
-      /** More tables that a writer may only read. */
-      reads: tableNames(0).default([]),
-      limits: z
-        .strictObject({
-          maxConnections: from1to(10_000),
-          maxSubscriptions: from1to(100_000, 2),
-          maxPayloadBytes: from1to(1024 * 1024, 1024),
-        })
-        .default({}),
-    }),
-    answer: "{user, pass, inboxPrefix, servers}",
-    audited: ["user", "role", "tables", "reads"],
-  }),
-  removeUser: at("supervisor", {
-    description: "remove a user and close their connections",
-    command: "user remove",
-    body: z.strictObject({ user: z.string() }),
-    answer: "{removed}",
-    audited: ["user"],
-  }),
-  rotateUser: at("supervisor", {
-    description: "replace a user's password and close connections that use the old one",
-    command: "user rotate",
-    body: z.strictObject({ user: z.string() }),
-    answer: "{user, pass, inboxPrefix, servers}",
-    audited: ["user"],
-  }),
+  ...userOperations,
   audit: at("supervisor", {
     description: "show the audit log of cluster changes, newest first",
     body: z.strictObject({

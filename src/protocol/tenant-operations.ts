@@ -2,9 +2,9 @@
 
 import * as z from "zod";
 import { limits } from "../config/limits.js";
-import { maxCredentialLifetimeMs, revocationKey } from "../ledger/revocations.js";
+import { maxCredentialLifetimeMs, revocationKey, savedRevocations } from "../ledger/revocations.js";
 import { isName } from "../names/subjects.js";
-import { at, atLeadersAs } from "./operation.js";
+import { at, atLeaders, atLeadersAs } from "./operation.js";
 
 /** A tenant with a binary key is named in hexadecimal, after `0x`. */
 export const tenantName = z
@@ -47,5 +47,19 @@ export const tenantOperations = {
     requires: "tenantCredentials",
     awaitsNodes: true,
     asks: ({ tenant, id }) => ({ kind: "revokeCredentials", key: revocationKey(tenant, id), isById: id !== undefined }),
+  }),
+  exportRevocations: at("router", {
+    description: "list the revocations of tenant credentials as digests, in pages",
+    body: z.strictObject({ after: z.string().optional(), unless: z.string().optional() }),
+    answer: "{revision, revocations, next} | {revision}",
+  }),
+  importRevocations: atLeaders({
+    description: "merge exported revocations into this cluster's",
+    body: z.strictObject({ revocations: savedRevocations }),
+    answer: "{done}",
+    audited: [],
+    leaders: "first",
+    requires: "storedLogins",
+    awaitsNodes: true,
   }),
 } as const;

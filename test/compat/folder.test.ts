@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { cp, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { readUsersFile } from "../../cluster/logins/users-file.js";
 import { loadCredentials } from "../../cluster/nats-server/credentials.js";
-import { openUserRegistry } from "../../cluster/nats-server/users.js";
 import { openDataDir } from "../../cluster/supervisor/data-dir.js";
 import { decodeOptions } from "../../cluster/supervisor/options.js";
 import { reservedUsers } from "../../src/names/users.js";
@@ -34,8 +34,7 @@ describe("version skew of a data folder", () => {
     const credentials = must(await loadCredentials(path));
     for (const user of reservedUsers)
       assert.deepEqual(credentials[user], { user, pass: `made-up-password-of-${user}`, inboxPrefix: `_INBOX_${user}` });
-    const users = must(await openUserRegistry(path, []));
-    assert.deepEqual(users.list(), [
+    assert.deepEqual(must(await readUsersFile(path)), [
       {
         user: "report",
         role: "reader",
@@ -47,7 +46,6 @@ describe("version skew of a data folder", () => {
         sinceMs: 1_772_323_200_000,
       },
     ]);
-    assert.equal(users.seats()[0]?.user, "report");
     await folder.release();
     for (const file of files)
       assert.equal(await readFile(join(path, file), "utf8"), await readFile(join(kept, file), "utf8"), file);

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { connect, headers, type Msg, type MsgHdrs, type NatsConnection } from "nats";
 import { type Client, connect as connectClient } from "../../cluster/client/index.js";
+import { directorySchema } from "../../cluster/logins/directory.js";
 import { loadCredentials } from "../../cluster/nats-server/credentials.js";
 import { tlsOptionsOf } from "../../cluster/runtime/nats-address.js";
 import { startCluster } from "../../cluster/supervisor/cluster.js";
@@ -41,6 +42,7 @@ const contents: readonly (readonly [prefix: string, reads: (bytes: Uint8Array) =
   ["FORESHARD_LOAD", decodeSample],
   ["FORESHARD_HISTORY", decodeRollup],
   ["FORESHARD_AUDIT", decodeNote],
+  ["FORESHARD_LOGINS", (bytes) => ok(directorySchema.parse(JSON.parse(Buffer.from(bytes).toString())))],
 ];
 
 function decodeNote(bytes: Uint8Array): Result<unknown> {

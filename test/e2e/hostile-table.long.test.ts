@@ -48,7 +48,10 @@ const innerSubjects: readonly string[] = [
   "_R_.x",
   "foreshard.client.EDGE.client.foreshard.query._cluster.tables",
   "foreshard.reply.EDGE.client._INBOX.x",
-  "foreshard.seat.CLIENT_0.client",
+  "foreshard.seat.USER_0.client",
+  "foreshard.seat.all",
+  "foreshard.logins",
+  "$JS.API.STREAM.MSG.GET.FORESHARD_LOGINS",
 ];
 const heardSubjects: readonly string[] = [
   ">",
@@ -192,7 +195,20 @@ describe("security guarantees", () => {
       allTry(["ann", "wil"], `foreshard.query.other.${op}`, "say"),
     );
   row("writer", "put on another table", /^refused$/, () => tryAs("wil", "foreshard.query.other.put", "say"));
-  for (const op of ["dropTable", "addUser", "users", "audit", "rollingRestart", "setPolicy", "hot", "queries", "move"])
+  for (const op of [
+    "dropTable",
+    "addUser",
+    "users",
+    "exportLogins",
+    "importLogins",
+    "importRevocations",
+    "audit",
+    "rollingRestart",
+    "setPolicy",
+    "hot",
+    "queries",
+    "move",
+  ])
     row("reader, writer", `administration: ${op}`, /^refused refused$/, () =>
       allTry(["ann", "wil"], `foreshard.query._cluster.${op}`, "say"),
     );
@@ -386,17 +402,14 @@ describe("security guarantees", () => {
     await Promise.all(open.map((one) => one.close()));
     return living <= 8 && living > 1 ? "at most 8" : `${living} CONNECTIONS`;
   });
-  row("small user", "a message above its limit", /^cut$/, async () => {
+  row("small user", "a message above its limit", /^TOO_LARGE$/, async () => {
     const small = await siege.client.admin.addUser({
       user: "small",
       role: "writer",
       limits: { maxPayloadBytes: 2_048 },
     });
-    const socketSays = await siege.user(small);
-    // Clear the server's advertised limit, or the NATS library would reject the message itself.
-    Object.assign(socketSays.info ?? {}, { max_payload: 1 << 20 });
-    socketSays.publish("foreshard.query.kept.get", new Uint8Array(4_096), { reply: "_INBOX_small.x" });
-    return (await until(() => socketSays.isClosed(), 5_000)) ? "cut" : "LET THROUGH";
+    const nats = await siege.user(small);
+    return codeOf(answerOf(await nats.request("foreshard.query.kept.get", new Uint8Array(4_096), { timeout: 8_000 })));
   });
   row("reader", `a flood of ${floodRequests} requests while another works`, /^the other: no fault/, async () => {
     const one = await connectClient({

@@ -115,12 +115,10 @@ describe("a data folder that loses", function () {
     for (const old of [{ user, pass }, tenant]) await assert.rejects(bench.user(old), /Authorization Violation/i);
   });
 
-  losing(["users.json"], "forgets the added users, who can be added again", async (names) => {
-    const add = () => bench.client.admin.addUser({ user: "shop", role: "operator" });
-    const old = await add();
-    await restartWithout(...names);
-    await logIn(await add());
-    await assert.rejects(bench.user(old), /Authorization Violation/i);
+  losing(["logins.json"], "copies the users from NATS again", async (names) => {
+    const added = await bench.client.admin.addUser({ user: "shop", role: "operator" });
+    await recreated(names);
+    await logIn(added);
   });
 
   losing(["viewers.json", "operator.json"], "generates new tokens", async (names) => {

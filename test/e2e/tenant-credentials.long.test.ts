@@ -145,9 +145,9 @@ for (const natsServers of [1, 3])
       assert.equal(planted.getReceived(), 0);
     });
 
-    it("survive a reload of the servers' users", async () => {
+    it("survive a reload of the servers", async () => {
       const db = await library(await issue("acme"));
-      await bench.client.admin.addUser({ user: "later", role: "reader" });
+      for (const { pid } of bench.cluster.natsServers()) process.kill(pid, "SIGHUP");
       assert.equal(await db.table("notes").get(["acme/none", "a"], { deadlineMs: hangMs }), null);
     });
 

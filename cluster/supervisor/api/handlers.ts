@@ -3,39 +3,37 @@
 import { ok } from "../../../src/kernel/fault.js";
 import type { NatsLoad } from "../../../src/nats/balancer.js";
 import type { Publications } from "../../changes/publications.js";
+import type { Logins } from "../../logins/logins.js";
 import type { EngineAccess } from "../../nats-server/access.js";
 import { natsStatus } from "../../nats-server/status.js";
-import type { UserRegistry } from "../../nats-server/users.js";
 import type { Inbox } from "../../runtime/inbox.js";
 import { readAudit } from "./audit-log.js";
 import type { Machines } from "./machines.js";
 import type { SupervisorHandlers } from "./service.js";
-import type { TenantCredentials } from "./tenant-credentials.js";
+import { tenantIssuer } from "./tenant-credentials.js";
 import { createUserAdmin } from "./users.js";
 
 export interface HandlerPorts {
   readonly access: EngineAccess;
-  /** Undefined with external NATS servers, whose users are managed elsewhere. */
-  readonly book: UserRegistry | undefined;
+  /** Undefined with NATS servers whose logins are managed elsewhere. */
+  readonly logins: Logins | undefined;
   readonly inbox: Inbox;
   readonly publications: Publications;
-  readonly tenantCredentials: TenantCredentials;
   readonly machines: Machines;
   natsLoad(): NatsLoad | undefined;
 }
 
 export function supervisorHandlers({
   access,
-  book: registry,
+  logins,
   inbox,
   publications,
-  tenantCredentials,
   machines,
   natsLoad,
 }: HandlerPorts): SupervisorHandlers {
   return {
-    ...createUserAdmin(registry, access),
-    addTenantCredential: tenantCredentials.issue,
+    ...createUserAdmin(logins, access),
+    addTenantCredential: tenantIssuer(logins, access, inbox),
     publishChanges: publications.publishChanges,
     unpublishChanges: publications.unpublishChanges,
     publications: publications.publications,

@@ -1,7 +1,6 @@
 // The supervisor's endpoint for operations on processes and users, which routers forward to it.
 // - One of the cluster's supervisors answers each request. `machineStatus` is answered by all, because NATS would keep
 //   choosing a supervisor that is frozen. The router uses the first reply.
-// - User changes are serialised.
 // - Authorisation relies on the NATS permissions for `foreshard.query._cluster.<op>`.
 
 import { limits } from "../../../src/config/limits.js";
@@ -15,9 +14,13 @@ import { openInbox } from "../../runtime/inbox.js";
 import { createRequests } from "../../runtime/requests.js";
 
 export type SupervisorAnswer = Result<object>;
-/** `grantedMs` is the caller's timeout. */
+/** `grantedMs` is the caller's timeout, and `by` its user. */
 export type SupervisorHandlers = {
-  readonly [O in OperationsAt<"supervisor">]: (body: BodyOf<O>, grantedMs: number) => Promise<SupervisorAnswer>;
+  readonly [O in OperationsAt<"supervisor">]: (
+    body: BodyOf<O>,
+    grantedMs: number,
+    by: unknown,
+  ) => Promise<SupervisorAnswer>;
 };
 
 export interface SupervisorService {
@@ -42,11 +45,11 @@ export function openSupervisorService(
   });
 
   async function answer(asked: unknown): Promise<SupervisorAnswer> {
-    const { op, body } = fieldsOf(asked);
+    const { op, body, by } = fieldsOf(asked);
     if (typeof op !== "string" || !isOperation(op) || !isAt("supervisor", op))
       return fail("UNKNOWN_OPERATION", "the supervisor does not support this operation");
     try {
-      return await carryOut(op, fieldsOf(body));
+      return await carryOut(op, fieldsOf(body), by);
     } catch (error) {
       log("error", "keeperFailed", {
         op,
@@ -56,13 +59,17 @@ export function openSupervisorService(
     }
   }
 
-  async function carryOut<O extends OperationsAt<"supervisor">>(op: O, fields: Fields): Promise<SupervisorAnswer> {
+  async function carryOut<O extends OperationsAt<"supervisor">>(
+    op: O,
+    fields: Fields,
+    by: unknown,
+  ): Promise<SupervisorAnswer> {
     const body = decodeBody(op, fields);
     if (!body.ok) return body;
     const handler: SupervisorHandlers[O] = handlers[op];
     // Older routers forward no deadline unless the client gave one.
     const { deadlineMs } = fields;
-    return handler(body.value, typeof deadlineMs === "number" ? deadlineMs : 2 * limits.defaultDeadlineMs);
+    return handler(body.value, typeof deadlineMs === "number" ? deadlineMs : 2 * limits.defaultDeadlineMs, by);
   }
 
   requests.openEndpoint({ subject: subjects.keeperAsk, actor: "keeper", queue: "supervisors" });

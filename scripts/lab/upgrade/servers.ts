@@ -6,10 +6,11 @@ import { join } from "node:path";
 import { connect, type NatsConnection } from "nats";
 import type { AddUserOptions } from "../../../cluster/client/index.js";
 import { findBinary } from "../../../cluster/nats-server/binary.js";
-import type { UserCredentials } from "../../../cluster/nats-server/credentials.js";
+import { generatePassword, type UserCredentials } from "../../../cluster/nats-server/credentials.js";
 import { freePorts } from "../../../cluster/nats-server/ports.js";
+import { events } from "../../../cluster/nats-server/roles.js";
 import { until } from "../../../cluster/nats-server/until.js";
-import { openUserRegistry } from "../../../cluster/nats-server/users.js";
+import { publishOf } from "../../../cluster/nats-server/users.js";
 import type { Result } from "../../../src/kernel/fault.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { endChild } from "../live/processes.js";
@@ -76,19 +77,20 @@ export class NatsServers {
     return ["--nats", urls, "--creds", join(this.folder, machineNames[0], "creds.json")];
   }
 
+  signal(index: number, signal: NodeJS.Signals): void {
+    this.processes[index]?.kill(signal);
+  }
+
   connectCore(): Promise<NatsConnection> {
     const { user, pass, inboxPrefix } = this.core;
     return connect({ servers: [...this.login.servers], user, pass, inboxPrefix });
   }
 
-  /** A cluster cannot manage the users of external servers, so this edits their configuration. */
-  async addUser(options: AddUserOptions): Promise<Login> {
-    const registry = unwrap(await openUserRegistry(this.folder, []));
-    const { tables = ["*"], reads = [] } = options;
-    const request = { ...options, tables: [...tables], reads: [...reads], limits: {} };
-    const [added] = unwrap(registry.with(request, Date.now())).book.seats();
-    if (added === undefined) throw new Error(`cannot add the user ${options.user}`);
-    const { user, pass, publish, subscribe = [] } = added;
+  /** Release 0.3 cannot manage the users of external servers, so this edits their configuration. */
+  async addUser({ user, role, tables = ["*"], reads = [] }: AddUserOptions): Promise<Login> {
+    const pass = generatePassword();
+    const publish = publishOf({ role, tables: [...tables], reads: [...reads] });
+    const subscribe = role === "operator" ? [events] : [];
     const permissions = { publish: [...publish], subscribe: [`_INBOX_${user}.>`, "_INBOX.>", ...subscribe] };
     const account = `CLIENT_${this.addedUsers++}`;
     await this.reconfigure(({ accounts }) => accounts[account]?.users.push({ user, password: pass, permissions }));

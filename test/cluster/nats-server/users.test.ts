@@ -1,15 +1,13 @@
-import { deepStrictEqual, match, ok, strictEqual } from "node:assert";
-import { stat } from "node:fs/promises";
+import { deepStrictEqual, ok, strictEqual } from "node:assert";
 import { join } from "node:path";
 import { tableOperations } from "../../../cluster/host/api/operations.js";
-import { accountSlots } from "../../../cluster/nats-server/accounts.js";
 import { configText } from "../../../cluster/nats-server/config.js";
 import { loadCredentials, writePrivate } from "../../../cluster/nats-server/credentials.js";
 import { permissionsOf } from "../../../cluster/nats-server/roles.js";
-import { openUserRegistry, publishOf } from "../../../cluster/nats-server/users.js";
+import { publishOf } from "../../../cluster/nats-server/users.js";
 import { innerUsers } from "../../../src/names/users.js";
 import { isOperation, operations } from "../../../src/protocol/operations.js";
-import { Bench, faultOf, unwrap } from "./support.js";
+import { Bench, unwrap } from "./support.js";
 
 const userWish = operations.addUser.body;
 const wishOf = (given: object) => userWish.parse(given);
@@ -69,40 +67,6 @@ describe("NATS users", () => {
     ok(!userWish.safeParse({ user: "ann", role: "admin" }).success);
   });
 
-  it("keeps each user's account slot, in a file that only its owner can read", async () => {
-    const folder = await bench.folder();
-    const fixed = { user: "fixed", pass: "fixed-secret", publish: [] };
-    let book = unwrap(await openUserRegistry(folder, [fixed]));
-    const names = ["a", "b", "c"];
-    for (const user of names) ({ book } = unwrap(book.with(wishOf({ user, role: "reader" }), 1)));
-    book = unwrap(book.without("b"));
-    ({ book } = unwrap(book.with(wishOf({ user: "d", role: "operator" }), 2)));
-    const before = book.list().find(({ user }) => user === "c");
-    ({ book } = unwrap(book.rotated("c")));
-    ok(before?.pass !== book.list().find(({ user }) => user === "c")?.pass, "a new password");
-    unwrap(await book.save());
-    strictEqual((await stat(join(folder, "users.json"))).mode & 0o777, 0o600);
-    const again = unwrap(await openUserRegistry(folder, [fixed]));
-    deepStrictEqual(
-      again.seats().flatMap((held, seat) => (held === undefined ? [] : [[seat, held.user]])),
-      [
-        [0, "a"],
-        [1, "d"],
-        [2, "c"],
-        [accountSlots - 1, "fixed"],
-      ],
-    );
-    strictEqual(faultOf(again.with(wishOf({ user: "a", role: "reader" }), 3)).code, "EXISTS");
-    strictEqual(faultOf(again.without("nobody")).code, "NOT_FOUND");
-    match(faultOf(again.without("fixed")).message, /start options/);
-  });
-
-  it("limits the number of users", async () => {
-    let book = unwrap(await openUserRegistry(await bench.folder(), []));
-    for (let n = 0; n < accountSlots; n++) ({ book } = unwrap(book.with(wishOf({ user: `u${n}`, role: "reader" }), 1)));
-    match(faultOf(book.with(wishOf({ user: "one-more", role: "reader" }), 1)).message, /limit of 64 users/);
-  });
-
   it("generates the users that an older folder lacks, and keeps the others", async () => {
     const folder = await bench.folder();
     const one = (user: string) => ({ user, pass: `${user}-pass`, inboxPrefix: `_INBOX_${user}` });
@@ -140,6 +104,5 @@ describe("NATS users", () => {
           !publish.some((one) => /DELETE\.\*$|^\$JS\.API\.>|^foreshard\.>/.test(one) && !one.includes("CONSUMER")),
           user,
         );
-    strictEqual(Object.keys(accounts).filter((name) => name.startsWith("CLIENT_")).length, accountSlots);
   });
 });

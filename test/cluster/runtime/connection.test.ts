@@ -143,15 +143,21 @@ describe("NATS connection", () => {
     await connection.close();
   });
 
+  async function replaceInConfig(from: string, to: string): Promise<void> {
+    const file = join(serverFolder(folder, 0), "nats-server.conf");
+    await writeFile(file, (await readFile(file, "utf8")).replace(from, to));
+    for (const { pid } of engine.servers()) process.kill(pid, "SIGHUP");
+  }
+
   it("reconnects after repeated rejections", async () => {
     const address = { servers: engine.coreServers, ...user, inboxPrefix: "_INBOX_ann" };
     const connection = unwrap(await openConnection({ address, name: "test", waitOnFirstConnect: false }));
     let refusals = 0;
     connection.onError(() => void refusals++);
-    unwrap(await engine.reseat([undefined]));
+    await replaceInConfig(user.pass, "another-secret");
     assert.ok(await until(() => refusals >= 3, hangMs), `${refusals} refusals`);
     assert.equal(connection.isUp(), false);
-    unwrap(await engine.reseat([user]));
+    await replaceInConfig("another-secret", user.pass);
     assert.ok(await until(() => connection.isUp(), hangMs));
     await connection.close();
   });

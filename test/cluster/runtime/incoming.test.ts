@@ -18,7 +18,7 @@ import { unwrap, WorldBench } from "./support.js";
 const get = subjects.query("rows", "get");
 const timeout = hangMs;
 const userNamed = (user: string): EdgeUser => ({ user, pass: `${user}-secret`, publish: [subjects.everyQuery] });
-const [ann, bob] = [userNamed("ann"), userNamed("bob")];
+const ann = userNamed("ann");
 const bodyOf = ({ data }: Msg): unknown => unwrap(unpack(data));
 
 for (const servers of [1, 3] as const)
@@ -141,32 +141,9 @@ for (const servers of [1, 3] as const)
       );
     });
 
-    it("deliver a reply after another user was added", async () => {
-      const reply = (await connect(ann)).request(get, pack("hold"), { timeout });
-      const { from } = await nextHeld();
-      unwrap(await engine.reseat([ann, bob]));
-      router.reply(from, "late");
-      assert.equal(bodyOf(await reply), "late");
-      assert.equal(bodyOf(await (await connect(bob)).request(get, pack(0), { timeout })), "bob");
-    });
-
-    it("identify the next user of a seat, who gets no reply of the previous one", async () => {
-      const previous = await connect(ann);
-      previous.publish(get, pack("hold"), { reply: "_INBOX.late" });
-      const { from } = await nextHeld();
-      const cat = userNamed("cat");
-      unwrap(await engine.reseat([]));
-      unwrap(await engine.reseat([cat]));
-      const { client, received } = await listen(cat);
-      assert.equal(bodyOf(await client.request(get, pack(0), { timeout })), "cat");
-      router.reply(from, "for ann");
-      assert.deepEqual(await received(), []);
-    });
-
-    it("report no responders when the last router has stopped, also after a reload", async () => {
-      unwrap(await engine.reseat([bob]));
+    it("report no responders when the last router has stopped", async () => {
       await closeService();
-      for (const login of ["client", bob] as const) {
+      for (const login of ["client", ann] as const) {
         const client = await connect(login);
         const code = () => client.request(get, pack(0), { timeout: 200 }).catch((error) => error.code);
         assert.ok(await until(async () => (await code()) === ErrorCode.NoResponders, hangMs));

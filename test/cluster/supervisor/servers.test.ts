@@ -14,7 +14,7 @@ describe("the imports of a managed server", () => {
   async function usesStreams(dataDir: string, { holdVersion = false, raises = false } = {}): Promise<boolean> {
     const options = unwrap(decodeOptions({ dataDir, port: 0, holdVersion }));
     const folder = unwrap(await openDataDir(options));
-    await unwrap(await openServers(options, folder, undefined, silentLog, {}, () => undefined)).stop();
+    await unwrap(await openServers(options, folder, silentLog, {}, () => undefined)).stop();
     if (raises) unwrap(await raiseFormat(folder));
     await folder.release();
     const { accounts } = JSON.parse(await readFile(join(dataDir, "nats", "0", "nats-server.conf"), "utf8"));

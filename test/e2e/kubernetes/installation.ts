@@ -221,7 +221,7 @@ export class Installation {
     const machines = [{ name: "nats", address: "127.0.0.1" }];
     const files = machineFiles({ ...server, machines, routePort: 0 }, credentials);
     await writeFile(this.credsFile, files.find(({ path }) => path.endsWith("creds.json"))?.text ?? "", { mode: 0o600 });
-    this.opened.server = { ...server, name: "nats", credentials, seats: [], streamImports: "client" };
+    this.opened.server = { ...server, name: "nats", credentials, seats: [], streamImports: "all" };
     await writeFile(join(folder, "nats.conf"), configText(this.server));
   }
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { revokeCredentials } from "../../../actors/leader/revocations.js";
+import { importRevocations, revokeCredentials } from "../../../actors/leader/revocations.js";
 import { applyEvent, emptyView } from "../../../src/ledger/fold.js";
 import {
   isRevoked,
@@ -78,6 +78,24 @@ describe("revocations of tenant credentials", () => {
     refused(evaluate(view, 1000, "zeta"), "NOT_POSSIBLE", /50000 revocations/);
     revoke(view, 2000, "acme");
     revoke(view, 9001, "zeta");
+  });
+
+  it("are imported only if they are later, current and not from the future", () => {
+    const view = { ...currentView(), clusterVersion: 4 };
+    const nowMs = 2 * maxCredentialLifetimeMs;
+    const imported = (...entries: [tenant: string, atMs: number][]) => {
+      const revocations = entries.map(([tenant, atMs]): [string, number] => [revocationKey(tenant, undefined), atMs]);
+      return importRevocations(view, { kind: "importRevocations", revocations }, nowMs);
+    };
+    revoke(view, nowMs - 5, "acme");
+    const events = must(imported(["acme", nowMs - 9], ["zeta", nowMs - 1], ["zeta", nowMs - 2], ["expired", 1]));
+    for (const event of events) applyEvent(view, event);
+    assert.deepEqual(
+      ["acme", "zeta", "expired"].map((tenant) => revokedAtMs(view, tenant)),
+      [nowMs - 5, nowMs - 1, 0],
+    );
+    assert.deepEqual(must(imported(["zeta", nowMs - 1])), []);
+    refused(imported(["acme", 2 * nowMs]), "BAD_REQUEST", /clock/);
   });
 
   it("need cluster version 3", () => {

@@ -1,0 +1,89 @@
+// `users.json`, in which releases up to 0.3 keep the added users of one machine with their passwords.
+// Below cluster version 4 such a release may run on the data folder again, so every change is written to the file too,
+// and at each start the file overrides the directory. From that version on, it is merged once and deleted.
+
+import { readFile, rm } from "node:fs/promises";
+import { join } from "node:path";
+import * as z from "zod";
+import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { valueOfJson } from "../../src/kernel/json-text.js";
+import { userOperations } from "../../src/protocol/user-operations.js";
+import { writePrivate } from "../nats-server/credentials.js";
+import {
+  type Circumstances,
+  type Directory,
+  hashOf,
+  isSameUser,
+  mergeUsers,
+  withPassword,
+  withRemovals,
+} from "./directory.js";
+
+const schema = z.array(
+  userOperations.addUser.body.extend({ pass: z.string().min(16), seat: z.int(), sinceMs: z.int().min(0) }),
+);
+export type UsersFile = Readonly<z.output<typeof schema>>;
+
+const pathOf = (dataDir: string): string => join(dataDir, "users.json");
+
+/** Undefined if there is no such file. */
+export async function readUsersFile(dataDir: string): Promise<Result<UsersFile | undefined>> {
+  const text = await readFile(pathOf(dataDir), "utf8").catch(() => undefined);
+  if (text === undefined) return ok(undefined);
+  const found = schema.safeParse(valueOfJson(text));
+  if (found.success) return ok(found.data);
+  return fail(
+    "DATA_DIR",
+    `${pathOf(dataDir)} is damaged: restore it from a copy, or delete it and add the users again`,
+  );
+}
+
+export function deleteUsersFile(dataDir: string): Promise<void> {
+  return rm(pathOf(dataDir), { force: true });
+}
+
+/** Writes the users whose password is `newPass` or is already in the file. */
+export async function writeUsersFile(dataDir: string, { users }: Directory, newPass = ""): Promise<Result<void>> {
+  const before = await readUsersFile(dataDir);
+  if (!before.ok) return before;
+  const passwords = [newPass, ...(before.value ?? []).map(({ pass }) => pass)];
+  const lines = users.flatMap(({ hash, rotatedMs: _, ...user }) => {
+    const pass = passwords.find((one) => hashOf(one) === hash);
+    return pass === undefined ? [] : { ...user, pass };
+  });
+  try {
+    await writePrivate(
+      pathOf(dataDir),
+      `${JSON.stringify(
+        lines.map((line, seat) => ({ ...line, seat })),
+        null,
+        2,
+      )}\n`,
+    );
+    return ok(undefined);
+  } catch (error) {
+    return fail("DATA_DIR", `${pathOf(dataDir)} cannot be written: ${error instanceof Error ? error.message : error}`);
+  }
+}
+
+export function adoptUsers(
+  first: Directory,
+  file: UsersFile,
+  overrides: boolean,
+  given: Circumstances,
+): Result<Directory> {
+  const users = file.map(({ pass, seat: _, ...user }) => ({ ...user, hash: hashOf(pass), rotatedMs: user.sinceMs }));
+  if (!overrides) return ok(mergeUsers(first, { users, removed: [] }, given).directory);
+  // The file may be a copy from before a removal, to which the operator has returned.
+  let directory = { ...first, removed: first.removed.filter((one) => !users.some((user) => isSameUser(user, one))) };
+  for (const known of first.users) {
+    const { user, sinceMs } = known;
+    const hash = users.find((one) => isSameUser(one, known))?.hash;
+    if (hash === undefined) directory = withRemovals(directory, [{ user, sinceMs, atMs: given.nowMs }], given.nowMs);
+    else if (hash !== known.hash) directory = withPassword(directory, known, hash, given.nowMs);
+  }
+  const merged = mergeUsers(directory, { users, removed: [] }, given);
+  const [skipped] = merged.skipped;
+  if (skipped === undefined) return ok(merged.directory);
+  return fail("CONFIG", `the user ${skipped.user} in the data folder's users.json cannot be kept: ${skipped.why}`);
+}
