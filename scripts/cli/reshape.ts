@@ -1,6 +1,7 @@
 // Implements `foreshard split|merge|hot`.
 
 import type { Command } from "commander";
+import type { HotKeysResult } from "../../cluster/client/index.js";
 import { keyArgument } from "./arguments.js";
 import { UsageError } from "./failure.js";
 import { fragmentArgument } from "./move-lines.js";
@@ -12,6 +13,9 @@ import { keyText } from "./tables.js";
 interface SplitOptions extends CommonOptions {
   readonly at?: string;
 }
+
+const minPerSecond = 1;
+const maxLines = 20;
 
 /** Explains how a hot key with this share of its fragment's load affects a split. */
 function splitNote(share: number): string {
@@ -60,15 +64,23 @@ async function hot(table: string | undefined, options: CommonOptions): Promise<v
   const { fragments, silent } = await withClient(options, (client) => client.cluster.hot(table));
   if (options.json === true) return writeJson({ fragments, silent });
   if (silent.length > 0) await note(`no answer from ${silent.join(", ")}`);
-  const lines = fragments.flatMap(({ fragment, table: name, keys }) =>
-    keys.map(({ key, share, perSecond }) => [
-      `${name}/${fragment}`,
+  const lines = hotLines(fragments);
+  if (lines.length === 0) return note(`no key has ${minPerSecond} operation per second`);
+  await writeTable(["FRAGMENT", "KEY", "SHARE", "OPS/S", "NOTE"], lines.slice(0, maxLines));
+  if (lines.length > maxLines) note(`${lines.length - maxLines} more keys; see --json`);
+}
+
+/** The keys with a noticeable rate, the hottest first. */
+export function hotLines(fragments: HotKeysResult["fragments"]): string[][] {
+  return fragments
+    .flatMap(({ fragment, table, keys }) => keys.map((key) => ({ ...key, place: `${table}/${fragment}` })))
+    .filter(({ perSecond }) => perSecond >= minPerSecond)
+    .sort((a, b) => b.perSecond - a.perSecond)
+    .map(({ place, key, share, perSecond }) => [
+      place,
       keyText(key),
       `${(share * 100).toFixed(1)} %`,
       perSecond.toFixed(1),
       splitNote(share),
-    ]),
-  );
-  if (lines.length === 0) return note("no hot keys");
-  await writeTable(["FRAGMENT", "KEY", "SHARE", "OPS/S", "NOTE"], lines);
+    ]);
 }

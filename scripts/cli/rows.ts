@@ -276,6 +276,8 @@ async function aggregate(table: string, words: readonly string[], flags: Aggrega
       .aggregate({ ...options, onProgress })
       .finally(clear),
   );
+  if (groupBy.includes("key") && answer.groups.every(({ group }) => Reflect.get(group, "key") == null))
+    note("no document has a field named key; to group by the row's key, use --by @partition or --by @sort");
   if (flags.json === true) return writeJson(answer);
   const names = [...new Set(answer.groups.flatMap((group) => Object.keys(group)))].filter((name) => name !== "group");
   await writeTable(
