@@ -201,6 +201,15 @@ describe("the Helm chart", function () {
       await assert.rejects(cluster.upgrade("nats.tls.caSecret=nats-tls"), /the secret nats-tls has no key ca.crt/);
     });
 
+    it("is examined and restarted from outside the pods", async () => {
+      const command = (words: string): string => tlsCheck.replace(" nodes ", ` ${words} `);
+      const restarted = await cluster.run(command("restart --rolling"));
+      assert.equal(restarted.match(/^restarted: (.*)/m)?.[1]?.split(" ").length, 12, restarted);
+      // A busy computer may fail another check.
+      const report = await cluster.run(`${command("doctor")} || true`);
+      assert.match(report, /^ok +machines +foreshard-0, foreshard-1, foreshard-2$/m);
+    });
+
     it("adds pods under load, and they take replicas", async () => {
       await cluster.upgrade("autoscaling.maxPods=2");
       const rows = cluster.client.table("rows");
@@ -214,15 +223,6 @@ describe("the Helm chart", function () {
         .until("two data pods", async () => (await cluster.podCount()) === 2)
         .finally(() => clearInterval(load));
       await cluster.until("replicas on both", async () => (await holdsReplicas(data0)) && holdsReplicas(data1));
-    });
-
-    it("is examined by doctor from outside the pods", async () => {
-      // A busy computer may fail a check.
-      const report = await cluster.run(`${tlsCheck.replace(" nodes ", " doctor ")} || true`);
-      assert.match(
-        report,
-        /^ok +machines +foreshard-0, foreshard-1, foreshard-2, foreshard-data-0, foreshard-data-1$/m,
-      );
     });
 
     it("serves /scaling on every machine with one token", async () => {
