@@ -23,6 +23,11 @@ export interface ConnectOptions {
   readonly name?: string;
   /** How long `connect` waits for a starting cluster, in milliseconds. Default 0: the first attempt must succeed. */
   readonly waitMs?: number;
+  /**
+   * The `deadlineMs` of calls that give none; default 5,000, at most 60,000. It applies to each step of a long operation,
+   * but not to watches. It can lengthen the deadline of `admin` and `cluster` calls, but does not shorten it.
+   */
+  readonly deadlineMs?: number;
 }
 
 /** A credentials file takes precedence over a user and password in the options or the URL. */

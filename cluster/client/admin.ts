@@ -23,6 +23,7 @@ import type {
   SplitOptions,
   UserLogin,
 } from "./cluster-types.js";
+import { defaultDeadlineOf } from "./default-deadline.js";
 import { optionNames } from "./deprecated.js";
 import type { ProfileOptions } from "./forecasts.js";
 import type { JournalOptions, JournalReply, JournalTables } from "./journal.js";
@@ -349,7 +350,8 @@ export class Admin {
 
   private ask(op: OperationName, body: object, renamed: FieldNames = {}): Promise<Fields> {
     const checked = checkOptions(op, body, ruleOf(op, body, Object.keys(renamed)));
-    return this.call(subjects.cluster(op), { deadlineMs: adminTuning.deadlineMs, ...withOldNames(checked, renamed) });
+    const deadlineMs = Math.max(adminTuning.deadlineMs, defaultDeadlineOf(this.call));
+    return this.call(subjects.cluster(op), { deadlineMs, ...withOldNames(checked, renamed) });
   }
 
   private askAfter(done: string, op: OperationName, body: object): Promise<Fields> {

@@ -15,7 +15,7 @@ import { callTuning } from "./tuning.js";
 
 export type Fields = Readonly<Record<string, unknown>>;
 /** Returns the reply body or throws a `FaultError`. */
-export type Call = (subject: string, body: Fields) => Promise<Fields>;
+export type Call = ((subject: string, body: Fields) => Promise<Fields>) & { readonly defaultDeadlineMs?: number };
 
 /** One attempt. `done` is called once, within the request's deadline, with the reply body or `{fault}`. */
 export type Ask = (subject: string, body: Fields, done: (answer: unknown) => void, trace?: string) => void;

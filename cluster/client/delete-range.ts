@@ -21,6 +21,7 @@ const keysOnly = ["_"];
 interface Deletion {
   readonly ask: (op: string, body: Fields) => Promise<Fields>;
   readonly range: Fields;
+  readonly defaults: Fields;
   readonly steps: Steps;
   deleted: number;
 }
@@ -32,7 +33,14 @@ export async function deleteRange(
 ): Promise<{ readonly deleted: number }> {
   const { signal, onProgress, ...range } = checkOptions("deleteRange", options, optionRules.deleteRange);
   const ask: Deletion["ask"] = (op, body) => call(subjects.query(table, op), body);
-  const deletion: Deletion = { ask, range: snapshot(range), steps: new Steps({ signal, onProgress }), deleted: 0 };
+  const defaults = withoutUndefined({ deadlineMs: call.defaultDeadlineMs });
+  const deletion: Deletion = {
+    ask,
+    defaults,
+    range: snapshot(range),
+    steps: new Steps({ signal, onProgress }),
+    deleted: 0,
+  };
   try {
     await deleteOnRouter(deletion).catch((error: unknown) => {
       if (!hasCode(error, "FORBIDDEN") || deletion.deleted > 0) throw error;
@@ -46,7 +54,7 @@ export async function deleteRange(
 }
 
 async function deleteOnRouter(deletion: Deletion): Promise<void> {
-  const body = isRestricted(deletion.range) ? deletion.range : { ...deletion.range, all: true };
+  const body = { ...deletion.defaults, ...deletion.range, ...(!isRestricted(deletion.range) && { all: true }) };
   // Only a step that certainly deleted nothing is repeated, or the count would be wrong.
   const mayRepeat = ({ code, retry, detail }: FaultError): boolean =>
     deletion.range.deadlineMs === undefined &&

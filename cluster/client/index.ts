@@ -12,6 +12,7 @@ import { registeredProvider, tracingOf } from "../runtime/tracing/tracing.js";
 import { addressOf, type ConnectOptions } from "./address.js";
 import { createCall } from "./call.js";
 import { type Client, createClient } from "./client.js";
+import { checkDefaultDeadline, withDefaultDeadline } from "./default-deadline.js";
 import { type EdgeWorld, openEdgeWorld } from "./edge-world.js";
 import { openTenantWorld } from "./tenant-world.js";
 import { createTracedCall } from "./traced-call.js";
@@ -161,6 +162,9 @@ export type {
   TypedRow,
   TypedStep,
   TypedTable,
+  TypedTransactionScan,
+  TypedTransactionStep,
+  TypedTransactionTable,
   ValueAt,
 } from "./typed-table.js";
 export type { UpdateFirstOptions, UpdateFirstRange } from "./update-first.js";
@@ -170,13 +174,14 @@ export type { UpdateFirstOptions, UpdateFirstRange } from "./update-first.js";
  * respond within that time.
  */
 export async function connect(options: string | ConnectOptions): Promise<Client> {
-  const { name = "foreshard-client", waitMs = 0 } = typeof options === "string" ? {} : (options ?? {});
+  const { name = "foreshard-client", waitMs = 0, deadlineMs } = typeof options === "string" ? {} : (options ?? {});
+  if (deadlineMs !== undefined) checkDefaultDeadline(deadlineMs);
   const endMs = performance.now() + waitMs;
   for (;;) {
     const address = await addressOf(options);
     try {
       if (!address.ok) throw new FaultError(address.fault);
-      const client = await connectOnce(address.value, name, waitMs > 0 ? 0 : connectTuning.secondAttemptMs);
+      const client = await connectOnce(address.value, name, waitMs > 0 ? 0 : connectTuning.secondAttemptMs, deadlineMs);
       if (waitMs > 0) await untilServed(client, endMs);
       return client;
     } catch (error) {
@@ -206,7 +211,12 @@ async function untilServed({ cluster, close }: Client, endMs: number): Promise<v
   }
 }
 
-async function connectOnce(address: NatsAddress, name: string, retryTimeoutsMs: number): Promise<Client> {
+async function connectOnce(
+  address: NatsAddress,
+  name: string,
+  retryTimeoutsMs: number,
+  deadlineMs: number | undefined,
+): Promise<Client> {
   const connection = await openConnection({
     address,
     name,
@@ -225,7 +235,7 @@ async function connectOnce(address: NatsAddress, name: string, retryTimeoutsMs: 
     provider === undefined
       ? createCall(world.ask, world.shed)
       : createTracedCall(world.ask, tracingOf(provider), world.shed);
-  return createClient(call, async () => {
+  return createClient(deadlineMs === undefined ? call : withDefaultDeadline(call, deadlineMs), async () => {
     await world.close();
     await connection.value.close();
   });

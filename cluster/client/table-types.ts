@@ -30,7 +30,7 @@ export interface Change<Doc> {
 }
 
 export interface Deadline {
-  /** Timeout of the call in milliseconds, including retries. Default 5,000, at most 60,000. */
+  /** Timeout of the call in milliseconds, including retries. At most 60,000; by default that of `connect`, or 5,000. */
   readonly deadlineMs?: number;
 }
 /** Options of calls that take as many requests as the size of the table requires. */

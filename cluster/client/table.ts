@@ -6,6 +6,7 @@ import { limits } from "../../src/config/limits.js";
 import { FaultError, notRepeatable } from "../platform/fault-error.js";
 import type { GroupOf } from "./aggregate-types.js";
 import { type Call, type Fields, newRequestId, withoutUndefined } from "./call.js";
+import { defaultDeadlineOf } from "./default-deadline.js";
 import { deleteRange } from "./delete-range.js";
 import { noteOperators } from "./operators.js";
 import { checkChange, checkOptions, checkSteps, optionRules, pageLimit } from "./options.js";
@@ -119,7 +120,7 @@ export class Table<Doc extends object = Fields> {
     decide: (doc: Doc | undefined) => Doc | null | undefined | Promise<Doc | null | undefined>,
     options: ModifyOptions = {},
   ): Promise<Row<Doc> | null> {
-    const { deadlineMs = limits.defaultDeadlineMs, ...terms } = snapshot(
+    const { deadlineMs = defaultDeadlineOf(this.call), ...terms } = snapshot(
       checkOptions("modify", options, optionRules.modify),
     );
     const rowKey = snapshot(key);

@@ -5,15 +5,21 @@ import { badRequest, checkTableName } from "./options.js";
 import { typeName } from "./snapshot.js";
 import type { Changes, Key, Page, PageOptions, Row, ScanOptions, StepTerms, WriteOptions } from "./table-types.js";
 import type { Attempt } from "./transaction-attempt.js";
+import type { TypedTransactionTable } from "./typed-table.js";
 
 /** Passed to the function of `transact`. Reads are validated, and writes applied, when the function returns. */
 export class Transaction {
   constructor(private readonly attempt: Attempt) {}
 
   /** Returns a handle for a table within this transaction. */
-  table<Doc extends object = Fields>(name: string): TransactionTable<Doc> {
+  table<Doc extends object = Fields>(name: string): TransactionTable<Doc>;
+  /** Returns a handle whose keys, paths, filters, patches and changes are checked by the compiler. */
+  table<Doc extends object, K extends Key>(name: string): TypedTransactionTable<Doc, K>;
+  /** @hidden Repeated, because `ReturnType` sees only the last signature. */
+  table<Doc extends object = Fields>(name: string): TransactionTable<Doc>;
+  table(name: string): unknown {
     checkTableName(name);
-    return new TransactionTable<Doc>(this.attempt, name);
+    return new TransactionTable(this.attempt, name);
   }
 }
 

@@ -5,13 +5,13 @@
 
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import { limits } from "../../src/config/limits.js";
 import { fault } from "../../src/kernel/fault.js";
 import { subjects } from "../../src/names/subjects.js";
 import { newTransactionId, type TransactionId } from "../../src/query/phase.js";
 import { maxHoldMs } from "../../src/query/reservation-phase.js";
 import { FaultError } from "../platform/fault-error.js";
 import { type Call, type Fields, newRequestId } from "./call.js";
+import { defaultDeadlineOf } from "./default-deadline.js";
 import { shownKey } from "./key-text.js";
 import { noteOperators } from "./operators.js";
 import { badRequest, checkOptions, checkSteps, optionRules } from "./options.js";
@@ -68,7 +68,7 @@ export async function runTransaction<T>(
   options: TransactOptions,
   turns: RowTurns = createRowTurns(),
 ): Promise<T> {
-  const { deadlineMs = limits.defaultDeadlineMs, requestId } = checkOptions("transact", options, optionRules.transact);
+  const { deadlineMs = defaultDeadlineOf(call), requestId } = checkOptions("transact", options, optionRules.transact);
   if (requestId !== undefined) throw badRequest(noRequestId);
   const runs = new Runs(call, work, deadlineMs);
   let last = await runs.first();
@@ -86,6 +86,7 @@ interface Run<T> {
 
 class Runs<T> {
   private count = 0;
+  private conflicts = 0;
   private prioritised = 0;
   private reservation: TransactionId | undefined;
   private readonly startedAtMs = Date.now();
@@ -121,6 +122,7 @@ class Runs<T> {
   }
 
   async retry(last: Run<T>, conflict: Conflict, turns: RowTurns): Promise<Run<T>> {
+    this.conflicts++;
     const waitMs = Math.random() * Math.min(conflictTuning.maxBackoffMs, 2 ** (this.count - 1));
     if (waitMs >= this.leftMs() - 1) throw this.exhausted(conflict);
     await pause(waitMs);
@@ -159,9 +161,11 @@ class Runs<T> {
     const { count: attempts, deadlineMs } = this;
     const row = key === undefined ? undefined : { key: shownKey(key), rowKey: key };
     const what = row === undefined ? "rows" : `row ${row.key}`;
-    const note =
-      `the transaction did not commit within ${deadlineMs} ms (attempts: ${attempts}), because other writers kept ` +
-      `changing ${what} of table ${table}; increase deadlineMs, or make the function faster`;
+    const why =
+      this.conflicts === 1
+        ? `one write changed ${what} of table ${table}, and there was no time to complete another attempt; the function was slow, or a fragment was unavailable`
+        : `other writers kept changing ${what} of table ${table}`;
+    const note = `the transaction did not commit within ${deadlineMs} ms (attempts: ${attempts}), because ${why}. Increase deadlineMs, or make the function faster`;
     return new FaultError(fault("CONFLICT", note, { table, ...row, attempts, deadlineMs }));
   }
 

@@ -154,8 +154,9 @@ export interface TypedTable<Doc extends object, K extends Key> {
     ops: readonly TypedStep<Doc, K>[],
     options?: Writing<Omit<WriteOptions, "ifVersion">, Doc>,
   ): Promise<{ readonly versions: readonly number[] }>;
-  page(options: Scanning<PageOptions, Doc, K> & Named<Doc>): Promise<TypedPage<PartOf<Doc>, K>>;
-  page(options?: Scanning<PageOptions, Doc, K>): Promise<TypedPage<Doc, K>>;
+  // With an overload, TypeScript could not infer the result in a loop that passes its cursor to the next call (TS7022).
+  /** The documents keep the type `Doc` even with `fields`. Assign the page to `TypedPage<PartOf<Doc>, K>` in that case. */
+  page(options?: Scanning<PageOptions, Doc, K> & Partial<Named<Doc>>): Promise<TypedPage<Doc, K>>;
   explain(options?: Scanning<PageOptions, Doc, K> & Partial<Named<Doc>>): Promise<ScanPlan>;
   scan(
     options: Scanning<ScanOptions & LongOperation, Doc, K> & Named<Doc>,
@@ -171,4 +172,28 @@ export interface TypedTable<Doc extends object, K extends Key> {
   watch(
     options?: Omit<WatchOptions, "filter"> & { readonly filter?: FilterOf<Doc> },
   ): Watch<Doc> & AsyncIterable<Change<Doc> & { readonly key: K }>;
+}
+
+/** An operation of `transact`, to be checked with `satisfies TypedTransactionStep<User, string>`. */
+export type TypedTransactionStep<Doc, K> = { readonly table: string } & (
+  | TypedStep<Doc, K>
+  | ({ readonly op: "check"; readonly key: K; readonly ifVersion?: number } & If<Doc>)
+);
+
+/** Await it for all rows, or iterate with `for await` to read only the pages that are needed. */
+export type TypedTransactionScan<Doc, K> = Promise<readonly TypedRow<Doc, K>[]> & AsyncIterable<TypedRow<Doc, K>>;
+
+/** A `TransactionTable` that is checked like a `TypedTable`: `tx.table<User, string>("users")`. */
+export interface TypedTransactionTable<Doc extends object, K extends Key> {
+  readonly name: string;
+  get(key: K): Promise<TypedRow<Doc, K> | null>;
+  getMany(keys: readonly K[]): Promise<(TypedRow<Doc, K> | null)[]>;
+  scan(range: Scanning<ScanOptions, Doc, K> & Named<Doc>): TypedTransactionScan<PartOf<Doc>, K>;
+  scan(range?: Scanning<ScanOptions, Doc, K>): TypedTransactionScan<Doc, K>;
+  page: TypedTable<Doc, K>["page"];
+  put(key: K, doc: Doc, terms?: Terms<Doc>): Promise<void>;
+  insert(key: K, doc: Doc, terms?: Terms<Doc>): Promise<void>;
+  update(key: K, patch: PatchOf<Doc>, terms?: Terms<Doc> & { readonly upsert?: boolean }): Promise<void>;
+  change(key: K, change: ChangesOf<Doc>, terms?: Terms<Doc> & { readonly upsert?: boolean }): Promise<void>;
+  delete(key: K, terms?: Pick<Terms<Doc>, "ifVersion" | "if">): Promise<void>;
 }

@@ -23,7 +23,7 @@ export interface EmbeddedCluster {
   /** Names of the nodes: `n1`, `n2`, … */
   readonly nodes: readonly string[];
   /** Connects as the given user, or by default as the user in `url`. `stop` closes the client. */
-  connect(as?: Pick<ConnectOptions, "user" | "pass" | "name">): Promise<Client>;
+  connect(as?: Pick<ConnectOptions, "user" | "pass" | "name" | "deadlineMs">): Promise<Client>;
   /** Simulates a crash of a node, which then restarts automatically. Returns false if there is no such node. */
   kill(node: string): boolean;
   /** Stops the cluster and removes its temporary folder. May be called more than once. */

@@ -28,11 +28,11 @@ function keepDeclaredTypes(context, signature, declaration) {
   declare(signature, declaration?.type);
 }
 
-/** TypeDoc's own check would also require comments on `TypedTable`, whose methods are documented on `Table`. */
+/** TypeDoc's own check would also require comments on the typed tables, whose methods are documented on the plain ones. */
 function uncommented(project) {
   return project
     .getReflectionsByKind(ReflectionKind.Function | ReflectionKind.Class | ReflectionKind.Method)
-    .filter((one) => one.parent.name !== "TypedTable")
+    .filter((one) => !one.parent.name.startsWith("Typed"))
     .filter((one) => ![one, ...(one.signatures ?? [])].some((part) => part.hasComment()));
 }
 

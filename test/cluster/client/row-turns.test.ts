@@ -56,6 +56,25 @@ describe("transaction functions that contend for a row", () => {
     assert.match(error.message, /within 200 ms .* row "stock" of table accounts/);
   });
 
+  it("do not blame contention if one conflict was followed by an outage", async () => {
+    let hasConflicted = false;
+    const call: Call = async (subject, { deadlineMs }) => {
+      if (hasConflicted) {
+        await new Promise((resolve) => setTimeout(resolve, Number(deadlineMs) - 10));
+        throw new FaultError(fault("DEADLINE_EXCEEDED", "the fragment has no primary"));
+      }
+      hasConflicted = subject.endsWith(".transact");
+      if (hasConflicted) throw new FaultError(fault("CONFLICT", "it changed", { step: 0 }));
+      return { row: { key: "stock", version: 1, doc: {} } };
+    };
+    const work = async (tx: Transaction): Promise<void> =>
+      tx.table("accounts").put("copy", { found: await tx.table("accounts").get("stock") });
+    await assert.rejects(
+      runTransaction(call, work, { deadlineMs: 200 }),
+      /one write changed row "stock" .* unavailable/,
+    );
+  });
+
   it("stop waiting at their deadline", async () => {
     const turns = createRowTurns();
     const rows = new Map([["accounts stock", true]]);

@@ -2,7 +2,18 @@
 
 import assert from "node:assert/strict";
 import type { Fields } from "../../../cluster/client/call.js";
-import { type Client, type Key, Table, type TypedTable } from "../../../cluster/client/index.js";
+import { createClient } from "../../../cluster/client/client.js";
+import {
+  type Client,
+  type Key,
+  type PartOf,
+  Table,
+  type Transaction,
+  type TransactionTable,
+  type TypedPage,
+  type TypedTable,
+  type TypedTransactionStep,
+} from "../../../cluster/client/index.js";
 
 interface User {
   readonly name: string;
@@ -66,6 +77,68 @@ describe("client: tables with types for documents and keys", () => {
     });
     assert.deepEqual(whole, { key: ["oslo", new Date(0)] });
     assert.deepEqual(part, { partition: "oslo", from: new Date(0) });
+  });
+
+  it("infer the result of a loop over pages", async () => {
+    const cursors = ["second", null];
+    const call = async () => ({ rows: [{ key: "ada", version: 1, doc: { name: "Ada" } }], cursor: cursors.shift() });
+    const users = createClient(call, async () => undefined).table<User, string>("users");
+    const names: string[] = [];
+    let cursor: string | null = null;
+    do {
+      const page = await users.page({ filter: { age: { ge: 18 } }, cursor });
+      names.push(...page.rows.map(({ doc }) => doc.name));
+      cursor = page.cursor;
+    } while (cursor !== null);
+    assert.deepEqual(names, ["Ada", "Ada"]);
+    (await users.page({ fields: ["name"] })) satisfies TypedPage<PartOf<User>, string>;
+    // @ts-expect-error no such field
+    await users.page({ fields: ["nme"] });
+  });
+
+  it("check the same in transactions", async () => {
+    const bodies: Fields[] = [];
+    const call = async (_subject: string, body: Fields): Promise<Fields> => {
+      bodies.push(body);
+      return { row: null };
+    };
+    const db = createClient(call, async () => undefined);
+    await db.transact(async (tx) => {
+      const users = tx.table<User, string>("users");
+      const age: number | undefined = (await users.get("ada"))?.doc.age;
+      await users.update("ada", { age: (age ?? 0) + 1 }, { upsert: true, if: { name: { exists: false } } });
+    });
+    await db.transact([
+      { table: "users", op: "update", key: "ada", patch: { age: 1 } } satisfies TypedTransactionStep<User, string>,
+      // @ts-expect-error an age is a number
+      { table: "users", op: "update", key: "ada", patch: { age: "1" } } satisfies TypedTransactionStep<User, string>,
+    ]);
+    assert.equal(bodies.length, 3);
+
+    void (async (tx: Transaction): Promise<void> => {
+      const users = tx.table<User, string>("users");
+      for await (const { key, doc } of users.scan({ filter: { "address.city": "Oslo" } }))
+        await users.change(key, { tags: { append: doc.name } });
+      let cursor: string | null = null;
+      do {
+        const page = await users.page({ cursor });
+        cursor = page.cursor;
+      } while (cursor !== null);
+      // @ts-expect-error a key of this table is text
+      await users.update(7, { age: 1 });
+      // @ts-expect-error an age is a number
+      await users.update("ada", { age: "old" });
+      // @ts-expect-error text has no sum
+      await users.change("ada", { name: { add: 1 } });
+      // @ts-expect-error no such path
+      await users.scan({ filter: { "address.town": "Oslo" } });
+      // @ts-expect-error no such field
+      await users.delete("ada", { if: { nme: "Ada" } });
+
+      await tx.table<User>("users").update(7, { anything: 1 });
+      const inferred: TransactionTable<User> = tx.table("users");
+      inferred satisfies ReturnType<Transaction["table"]>;
+    });
   });
 
   it("do not restrict programs that specify only the document type", async () => {
