@@ -15,10 +15,10 @@ import { isName, partitionOfTable } from "../../src/names/subjects.js";
 import type { Done, IndexLine } from "../../src/protocol/admin.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import { valueKeySchema } from "../../src/query/claims.js";
-import { decodeOrderBy } from "../../src/query/decode.js";
+import { decodeOrderBy } from "../../src/query/decode-order.js";
+import { filterIn } from "../../src/query/decode-parts.js";
 import { parsePath, pathText } from "../../src/query/path.js";
 import type { FieldPath } from "../../src/query/query.js";
-import { decodeRangeFilter } from "../../src/query/tenant-filter.js";
 import type { IndexDef, TableDef, UniqueScope } from "../../src/table/table.js";
 import type { Draft } from "./draft.js";
 import {
@@ -90,7 +90,8 @@ export function createIndex(
     ...failed.map(({ id }) => ({ kind: "indexDropped", table: table.id, index: id }) as const),
     { kind: "indexCreated", table: table.id, index: created },
   ];
-  if (request.unique === undefined) return ok(create(index));
+  const entersLists = supports(view, "documentQueries") && fields.value.some((path) => path.length > 1);
+  if (request.unique === undefined) return ok(create({ ...index, ...(entersLists && { entersLists }) }));
   const unique = { ...index, unique: request.unique };
   if (request.unique === "partition" || isOneFragment(view, table)) return ok(create(unique));
   const made = tableOfValues(state, draft, table, index);
@@ -272,12 +273,12 @@ export function explainRead(state: LeaderState, request: Of<"explainRead">): Res
   if (table === undefined) return unknownTable(request.table);
   const lines = indexLines(state, { kind: "listIndexes", table: table.name });
   if (!lines.ok) return lines;
-  const filter = request.filter == null ? ok(undefined) : decodeRangeFilter(request.filter);
+  const filter = filterIn(request.filter ?? undefined);
   if (!filter.ok) return filter;
-  const order = request.orderBy == null ? ok(undefined) : decodeOrderBy(request.orderBy);
+  const order = decodeOrderBy(request.orderBy ?? undefined);
   if (!order.ok) return order;
   const ready = (table.indexes ?? []).filter((_, at) => lines.value[at]?.state === "ready");
-  return ok(explainPlan(table, ready, filter.value, order.value));
+  return ok(explainPlan(table, ready, filter.value, order.value?.order));
 }
 
 function unknownTable(name: string): { ok: false; fault: Fault } {

@@ -5,6 +5,7 @@
 import type { Context } from "../../src/kernel/context.js";
 import type { Effect, Effects, Request } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
+import { fieldsOf } from "../../src/kernel/fields.js";
 import { type ClientGroups, groupOf } from "../../src/load/group.js";
 import { subjects } from "../../src/names/subjects.js";
 import { isTenantUser } from "../../src/names/users.js";
@@ -21,6 +22,7 @@ import { startAggregate } from "./queries/aggregate.js";
 import type { RangeDeletes } from "./queries/delete-range.js";
 import type { ForwardedDeletes } from "./queries/forwarded-deletes.js";
 import { startGet, startGetMany } from "./queries/get.js";
+import { sampleLists } from "./queries/list-sample.js";
 import { phantomsOp, startPhantoms } from "./queries/phantoms.js";
 import { startScan } from "./queries/scan.js";
 import { startWatch } from "./queries/watch.js";
@@ -115,7 +117,11 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
     const query = decodeQuery(op, body, table.def, hash, locations.views()[0]);
     if (!query.ok) return tracker.reject(pending, query.fault);
     tracker.setDeadline(pending, query.value.deadlineMs, context);
-    return start(pending, table, query.value, context);
+    const { value } = query;
+    if (value.op !== "scan" || value.explain !== true) return start(pending, table, value, context);
+    return sampleLists(transactions, { pending, table, body: fieldsOf(body) }, context, (warnings, later) =>
+      start(pending, table, { ...value, warnings }, later),
+    );
   }
 
   function start<K extends Query["op"]>(

@@ -1,4 +1,4 @@
-// Finds a fragment's first rows in the order of a field. Two searches feed one bounded list, and the first to finish
+// Finds a fragment's first rows in the order of some fields. Two searches feed one bounded list, and the first to finish
 // answers: a walk of an index in that order, and a sweep of the range in key order. The sweep always works. It also
 // wins when most entries are of no use, as for a small tenant among large ones, so it gets a share of the slices.
 //
@@ -84,20 +84,23 @@ export function noteIndexedWrites({ reads }: ShardState, writes: readonly StoreW
 }
 
 /** The reads of `orderedSlice`. */
-export function orderedPlan(
+export function* orderedPlan(
   state: ShardState,
   job: SliceJob,
   { search, op }: OrderedRead,
   part: PositionRange | undefined,
 ): ReadPlan {
   if (search === undefined || (!op.isProbe && part !== undefined && sweepsNext(job, search, op)))
-    return part === undefined || op.isProbe ? [] : slicePlan(state, job, part, limits.sliceRows);
+    return yield* part === undefined || op.isProbe ? [] : slicePlan(state, job, part, limits.sliceRows);
   const rows = [...search.pending].flatMap(([name, row]) => [
     row,
     ...(state.locks.rows.get(name) ?? []).map(({ id }) => lockPosition(row, id)),
   ]);
-  const entries = search.end === undefined ? search.walk.nextSpans(entriesPerRow * limits.sliceRows) : [];
-  return [[...entries, ...rows.map((position) => rowKey(state.replica.prefix, position))]];
+  let keys = rows.map((position) => rowKey(state.replica.prefix, position));
+  for (const entries of search.end === undefined ? search.walk.nextSpans(entriesPerRow * limits.sliceRows) : [[]]) {
+    yield [...entries, ...keys];
+    keys = [];
+  }
 }
 
 /** `part` is what the sweep may read now. */
@@ -130,12 +133,13 @@ function isSweepDue({ walk, sweptRows, end }: IndexSearch, { limit }: ScanOp): b
 }
 
 function sweep(slice: Slice, part: PositionRange): Progress {
-  const { top, hasAllValues } = slice.read;
+  const { top, hasAllValues, order } = slice.read;
+  const isInOrder = hasAllValues && order.fields.length === 1;
   const outcome = readSlice(slice.state, slice.job, part, limits.sliceRows, (key, value) => {
     const position = positionOfRowKey(key);
     if (!offer(slice, position, value)) return "skipped";
-    // Rows without a value are in the order of the sweep.
-    return hasAllValues && top.endsBy({ sortKey: emptyBytes, position }) ? "last" : "matched";
+    // Rows without a value for the only field are in the order of the sweep.
+    return isInOrder && top.endsBy({ sortKey: emptyBytes, position }) ? "last" : "matched";
   });
   if (outcome !== "more") return resultOf(slice, undefined);
   const { job, read } = slice;
@@ -182,7 +186,7 @@ function searchIndex(slice: Slice, search: IndexSearch): Progress {
 function walkEntries(slice: Slice, { walk, pending }: IndexSearch): IndexSearch["end"] {
   const { state, job, read } = slice;
   const { op, top } = read;
-  const before = walk.entries;
+  const { entries: before, seeks: seeksBefore } = walk;
   const isOver = (): boolean =>
     (top.bound !== undefined && top.endsBy(walk.frontier)) || walk.entries >= (op.maxEntries ?? Infinity);
   // The rows that were pending may have completed the page.
@@ -192,7 +196,7 @@ function walkEntries(slice: Slice, { walk, pending }: IndexSearch): IndexSearch[
   let uncached = 0;
   const maxUncached = Math.min(op.limit + before + 1, rowsInSliceBytes(state));
   const countParked = before < maxGathered ? undefined : parkedFilter(state, limits.sliceRows);
-  walk.advance((position) => {
+  walk.advance(limits.sliceRows, (position) => {
     countParked?.(position);
     if (contains(op, position) && job.isOwn?.(position) !== false) {
       rows++;
@@ -206,7 +210,9 @@ function walkEntries(slice: Slice, { walk, pending }: IndexSearch): IndexSearch[
   });
   job.entriesSeen += walk.entries - before;
   job.indexesUsed.add(walk.plan.index.name);
-  const work = examineWork(rows, bytes, true) + examineWork(walk.entries - before - rows, 0) / entriesPerRow;
+  const work =
+    examineWork(rows + walk.seeks - seeksBefore, bytes, true) +
+    examineWork(walk.entries - before - rows, 0) / entriesPerRow;
   state.wiring.shared.work?.examined(job.slot, work, rows);
   if (walk.isExhausted) return { frontier: walk.mayLackValues() ? walk.frontier : undefined };
   return isOver() || op.isProbe ? { frontier: walk.frontier } : undefined;
@@ -235,7 +241,7 @@ function offer(slice: Slice, position: Position, value: Bytes): boolean {
 /** Returns undefined unless the row matches. */
 function placeOf({ job, read, timeMs }: Slice, position: Position, document: Bytes): Place | undefined {
   if (!matchRow(job, position, document, timeMs)) return undefined;
-  return { sortKey: sortKeyOf(read.order, job.extract.from(document)), position };
+  return { sortKey: sortKeyOf(read.order, read.op.reverse, job.extract.from(document)), position };
 }
 
 /** Whether a locked row belongs in the reply, either as it is or as a transaction would leave it. */

@@ -230,7 +230,7 @@ function startSlices(state: ShardState, job: ReadJob, op: SliceJob["op"], contex
 /** The fields needed for filtering, ordering, grouping and aggregation. */
 function fieldsAsked(op: SliceJob["op"]): readonly FieldPath[] {
   const filtered = op.filter === undefined ? [] : fieldsOf(op.filter);
-  if (op.op === "scan") return op.order === undefined ? filtered : [...filtered, op.order.field];
+  if (op.op === "scan") return [...filtered, ...(op.order?.fields.map(({ path }) => path) ?? [])];
   return [
     ...filtered,
     ...op.groupBy.flatMap(termFields),

@@ -1,6 +1,6 @@
 // Derives the type of an aggregate's result from its options. Names that are not literals have the type `unknown`.
 
-import type { ValueAt } from "./field-paths.js";
+import type { Unwound, ValueAt } from "./field-paths.js";
 import type { Key } from "./table-types.js";
 
 type Literal<Name> = Name extends string ? (string extends Name ? never : Name) : never;
@@ -38,7 +38,10 @@ type TermValue<Doc, K, Term> = Term extends { readonly bucket: string }
   ? Date
   : Term extends { readonly key: infer Part }
     ? KeyPart<K, Part>
-    : FieldValue<Doc, Term extends { readonly field: infer Path } ? Path : Term>;
+    : FieldValue<
+        Term extends { readonly each: true } ? Unwound<Doc> : Doc,
+        Term extends { readonly field: infer Path } ? Path : Term
+      >;
 
 type KeyPart<K, Part> = Part extends "tenant"
   ? string

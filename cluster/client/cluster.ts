@@ -5,9 +5,10 @@ import type { HealthReport } from "../../src/health/report.js";
 import type { LoadHistory } from "../../src/load/load-history.js";
 import { subjects } from "../../src/names/subjects.js";
 import type { OperationName } from "../../src/protocol/operations.js";
+import { withWarnings } from "../../src/query/list-warnings.js";
 import type { BackupInfo } from "./backup-reports.js";
 import type { CalendarInfo } from "./calendar.js";
-import { type Call, withoutUndefined } from "./call.js";
+import { type Call, type Fields, withoutUndefined } from "./call.js";
 import type {
   AuditEntry,
   AuditPage,
@@ -29,13 +30,14 @@ import type {
 } from "./cluster-types.js";
 import { addCurrentNames, resultNames } from "./deprecated.js";
 import type { ForecastOptions, ForecastResult, ProfileInfo } from "./forecasts.js";
+import { listWarnings } from "./list-sample.js";
 import type { NatsLoad } from "./nats-load.js";
 import { checkOptions } from "./options.js";
 import type { PlanInfo } from "./plans.js";
 import type { PublicationInfo } from "./publications.js";
 import type { QuotaInfo } from "./quotas.js";
 import { allTables } from "./table-pages.js";
-import type { Deadline, OrderBy, SuggestedIndex } from "./table-types.js";
+import type { Deadline, OrderBy, ScanPlan } from "./table-types.js";
 
 interface FragmentPage {
   readonly fragments: readonly FragmentInfo[];
@@ -71,10 +73,12 @@ export class Cluster {
   async explain(
     table: string,
     filter?: object,
-    options: { readonly orderBy?: OrderBy } = {},
-  ): Promise<{ readonly indexes: readonly string[]; readonly why: string; readonly suggestedIndex?: SuggestedIndex }> {
+    options: { readonly orderBy?: OrderBy | readonly OrderBy[] } = {},
+  ): Promise<Pick<ScanPlan, "indexes" | "why" | "suggestedIndex" | "warnings">> {
     const { orderBy } = checkOptions("explain", options, { names: ["orderBy"], guards: [] });
-    return this.ask("explain", { table, filter, orderBy });
+    const plan = await this.ask<Pick<ScanPlan, "indexes" | "why">>("explain", { table, filter, orderBy });
+    const scan = (body: Fields): Promise<Fields> => this.call(subjects.query(table, "scan"), body);
+    return withWarnings(plan, await listWarnings({ filter, orderBy }, scan));
   }
   /** Lists the nodes and the leader of each control partition. */
   async nodes(): Promise<{ readonly nodes: readonly NodeInfo[]; readonly partitions: readonly PartitionInfo[] }> {

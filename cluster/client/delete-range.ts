@@ -6,6 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { limits } from "../../src/config/limits.js";
 import { subjects } from "../../src/names/subjects.js";
 import { isRestricted } from "../../src/query/delete-range.js";
+import { decodeRangeFilter } from "../../src/query/tenant-filter.js";
 import { afterPartialWork, FaultError } from "../platform/fault-error.js";
 import { type Call, type Fields, newRequestId, withoutUndefined } from "./call.js";
 import { checkOptions, optionRules } from "./options.js";
@@ -87,6 +88,9 @@ async function nextStep(deletion: Deletion, body: Fields): Promise<Fields> {
 }
 
 async function deleteRowByRow(deletion: Deletion): Promise<void> {
+  // The scan is a read, and would accept an empty `$and`.
+  const filter = decodeRangeFilter(deletion.range.filter ?? {});
+  if (!filter.ok) throw new FaultError(filter.fault);
   let cursor: unknown = null;
   do {
     const scan = { ...forIteration(deletion.range), fields: keysOnly, cursor };

@@ -15,6 +15,15 @@ export type PathOf<Doc, Depth extends number = 4> = [Depth] extends [never]
         | ([Inner<Doc[Name]>] extends [never] ? never : `${Name}.${PathOf<Inner<Doc[Name]>, Deeper[Depth]>}`);
     }[keyof Doc & string];
 
+export type Element<Value> = Has<Value> extends readonly (infer One)[] ? One : never;
+
+/** A document with each list replaced by one of its elements, as a group with `each` sees it. */
+export type Unwound<Value> = Value extends Scalar
+  ? Value
+  : Value extends readonly (infer One)[]
+    ? Unwound<One>
+    : { [Name in keyof Value]: Unwound<Value[Name]> };
+
 /** The type of the value at a path. */
 export type ValueAt<Doc, Path extends string> = Path extends keyof Doc
   ? Doc[Path]

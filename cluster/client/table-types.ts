@@ -84,7 +84,11 @@ export type FieldChange =
   /** Appends an element or an array of them. `distinct` skips duplicates; `last` keeps only the last n elements. */
   | { readonly append: unknown; readonly distinct?: boolean; readonly last?: number }
   /** Removes all elements equal to this value, or to any value in this array. */
-  | { readonly remove: unknown };
+  | { readonly remove: unknown }
+  /** Changes the elements that match `where`, which is written like the operand of `some`. The path `$` is the element. */
+  | { readonly each: Changes; readonly where?: unknown }
+  /** Removes the elements that match. */
+  | { readonly removeWhere: unknown };
 /** Operations by field path, such as `address.city`. */
 export type Changes = Readonly<Record<string, FieldChange>>;
 /** Selects rows by key range (`from` inclusive, `to` exclusive) or `prefix`, and by `filter`. Default: all rows. */
@@ -113,8 +117,8 @@ export interface ScanOptions extends RangeOptions {
   /** Maximum number of rows per page. It does not end a `scan`; `maxRows` does. */
   readonly limit?: number;
   readonly fields?: readonly string[];
-  /** Default: key order. */
-  readonly orderBy?: OrderBy;
+  /** Up to 8 fields. Rows that are equal in all are in key order, in the direction of the last. Default: key order. */
+  readonly orderBy?: OrderBy | readonly OrderBy[];
   /** Maximum number of rows that the call returns in total. */
   readonly maxRows?: number;
   /**
@@ -132,6 +136,8 @@ export interface ScanPlan {
   /** The indexes that were used. */
   readonly indexes: readonly string[];
   readonly why: string;
+  /** Paths that run into a list in the first rows of the range, each with the right form. `why` repeats them. */
+  readonly warnings?: readonly string[];
   /** An index with which this scan would examine fewer rows. Pass it to `createIndex` with a table and a name. */
   readonly suggestedIndex?: SuggestedIndex;
   readonly rowsExamined: number;
@@ -169,7 +175,12 @@ export interface AggregateSpec {
 }
 /** Groups by a field, or by the tenant, partition key or sort key, optionally rounded down to a time bucket. */
 export type GroupSpec<Path extends string = string> = (
-  | { readonly field: Path; readonly key?: never }
+  | {
+      readonly field: Path;
+      /** Counts a row once for each element of the lists along the path. All other paths then see that element. */
+      readonly each?: boolean;
+      readonly key?: never;
+    }
   | { readonly key: "tenant" | "partition" | "sort"; readonly field?: never }
 ) & {
   /** Applies to dates, Unix timestamps and ISO 8601 text. The group is the bucket's start, as a date. */

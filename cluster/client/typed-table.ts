@@ -2,7 +2,7 @@
 // At run time a typed table is an ordinary `Table`.
 
 import type { GroupOf } from "./aggregate-types.js";
-import type { Has, Inner, PathOf, ValueAt } from "./field-paths.js";
+import type { Element, Has, Inner, PathOf, Unwound, ValueAt } from "./field-paths.js";
 import type { Watch } from "./table.js";
 import type {
   AggregateOptions,
@@ -29,8 +29,6 @@ import type { UpdateFirstRange } from "./update-first.js";
 
 export type { PathOf, ValueAt };
 
-type Element<Value> = Has<Value> extends readonly (infer One)[] ? One : never;
-
 type Condition<Value> =
   | Value
   | {
@@ -46,6 +44,22 @@ type Condition<Value> =
       readonly ieq?: Has<Value> extends string ? string : never;
       readonly iprefix?: Has<Value> extends string ? string : never;
       readonly contains?: Has<Value> extends string ? string : Element<Value>;
+      readonly icontains?: Has<Value> extends string | readonly string[] ? string : never;
+      readonly some?: [Element<Value>] extends [never] ? never : ElementFilter<Element<Value>>;
+      readonly every?: [Element<Value>] extends [never] ? never : ElementFilter<Element<Value>>;
+    };
+
+/** In a filter on the fields of an element, a field with the name of an operator is written like `$.in`. */
+type ElementPath<Path extends string> = Path extends keyof Exclude<Condition<0>, 0> ? `$.${Path}` : Path;
+type ElementFilter<One> =
+  | ([Inner<One>] extends [never]
+      ? Condition<One>
+      : { readonly [Path in PathOf<Inner<One>> as ElementPath<Path>]?: Condition<ValueAt<Inner<One>, Path>> })
+  | {
+      readonly $?: Condition<One>;
+      readonly $and?: readonly ElementFilter<One>[];
+      readonly $or?: readonly ElementFilter<One>[];
+      readonly $not?: ElementFilter<One>;
     };
 
 export type FilterOf<Doc> = { readonly [Path in PathOf<Doc>]?: Condition<ValueAt<Doc, Path>> } & {
@@ -78,7 +92,13 @@ type FieldChangeOf<Value> =
               readonly distinct?: boolean;
               readonly last?: number;
             }
-          | { readonly remove: Element<Value> | readonly Element<Value>[] });
+          | { readonly remove: Element<Value> | readonly Element<Value>[] }
+          | { readonly each: ElementChanges<Element<Value>>; readonly where?: ElementFilter<Element<Value>> }
+          | { readonly removeWhere: ElementFilter<Element<Value>> });
+
+type ElementChanges<One> =
+  | ([Inner<One>] extends [never] ? never : ChangesOf<Inner<One>>)
+  | { readonly $: FieldChangeOf<One> | { readonly unset: true } };
 
 export type ChangesOf<Doc> = { readonly [Path in PathOf<Doc>]?: FieldChangeOf<ValueAt<Doc, Path>> };
 
@@ -100,10 +120,13 @@ type Range<Options, Doc, K> = Omit<Options, "filter" | "fields" | "partition" | 
   readonly prefix?: Bound<K>;
 };
 type Scanning<Options, Doc, K> = Range<Omit<Options, "orderBy">, Doc, K> & {
-  readonly orderBy?: Omit<OrderBy, "field"> & { readonly field: PathOf<Doc> };
+  readonly orderBy?: OrderByOf<Doc> | readonly OrderByOf<Doc>[];
 };
-type AggregateSpecOf<Doc> = Omit<AggregateSpec, "field"> & { readonly field?: PathOf<Doc> };
-type GroupTermOf<Doc> = PathOf<Doc> | GroupSpec<PathOf<Doc>>;
+type OrderByOf<Doc> = Omit<OrderBy, "field"> & { readonly field: PathOf<Doc> };
+/** Paths into lists are allowed, because they refer to the element if a group has `each`. */
+type GroupedPath<Doc> = PathOf<Doc> | PathOf<Unwound<Doc>>;
+type AggregateSpecOf<Doc> = Omit<AggregateSpec, "field"> & { readonly field?: GroupedPath<Doc> };
+type GroupTermOf<Doc> = GroupedPath<Doc> | GroupSpec<GroupedPath<Doc>>;
 type Writing<Options, Doc> = Omit<Options, "if"> & If<Doc>;
 type Terms<Doc> = Writing<StepTerms, Doc>;
 

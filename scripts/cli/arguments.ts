@@ -113,26 +113,29 @@ export function aggregateArgument(text: string): AggregateSpec {
   };
 }
 
-/** `amount`, `amount:desc`, or as in SQL, `amount DESC`. */
-export function orderArgument(text: string): OrderBy {
-  const [, field, direction] = /^(.+?)(?::|\s+)(asc|desc)$/i.exec(text.trim()) ?? [];
-  if (field !== undefined) return { field, direction: direction?.toLowerCase() === "desc" ? "desc" : "asc" };
-  if (!/[:,]/.test(text)) return { field: text };
-  throw new UsageError(`--order-by takes one field, such as amount or amount:desc, not ${JSON.stringify(text)}`);
+/** `amount`, `rating:desc,price`, or as in SQL, `rating DESC, price`. */
+export function orderArguments(text: string): OrderBy[] {
+  return text.split(",").map((word) => {
+    const [, field, direction] = /^(.+?)(?::|\s+)(asc|desc)$/i.exec(word.trim()) ?? [];
+    if (field !== undefined) return { field, direction: direction?.toLowerCase() === "desc" ? "desc" : "asc" };
+    if (word.trim() !== "" && !word.includes(":")) return { field: word.trim() };
+    throw new UsageError(`--order-by takes fields such as amount or rating:desc,price, not ${JSON.stringify(text)}`);
+  });
 }
 
 const keyParts = ["tenant", "partition", "sort"] as const;
 const buckets = ["minute", "hour", "day", "week", "month", "year"] as const;
 
-/** `status`, `@tenant`, `created:day`, `@sort:hour`. Other words with `@` or `:` are field names. */
+/** `status`, `@tenant`, `created:day`, `@sort:hour`, `tags:each`, `visits:each:day`. Other words with `@` or `:` are field names. */
 export function groupArguments(text: string, timeZone: string | undefined): (string | (GroupSpec & { as: string }))[] {
   const terms = listArgument(text).map((word) => {
     const bucket = buckets.find((unit) => word.endsWith(`:${unit}`));
     const name = bucket === undefined ? word : word.slice(0, -bucket.length - 1);
     const key = keyParts.find((part) => name === `@${part}`);
-    if (key === undefined && bucket === undefined) return word;
+    const source = name.endsWith(":each") ? { field: name.slice(0, -":each".length), each: true } : { field: name };
+    if (key === undefined && bucket === undefined && source.field === name) return word;
     const rounding = bucket && { bucket, ...(timeZone !== undefined && { timeZone }) };
-    return { ...(key === undefined ? { field: name } : { key }), ...rounding, as: word };
+    return { ...(key === undefined ? source : { key }), ...rounding, as: word };
   });
   if (timeZone !== undefined && !terms.some((term) => typeof term !== "string" && "bucket" in term))
     throw new UsageError("--time-zone needs a time bucket, such as --by created:day");

@@ -7,7 +7,7 @@ import { UsageError } from "./failure.js";
 import { formatOf } from "./import-source.js";
 import { runLongCommand } from "./long-command.js";
 import { note } from "./output.js";
-import { type RangeFlags, rangeOptions, ranging } from "./rows.js";
+import { type RangeFlags, rangeOptions, ranging, warnOfLists } from "./rows.js";
 import { acting, withClient, withCommon } from "./session.js";
 
 interface ExportFlags extends RangeFlags {
@@ -35,6 +35,7 @@ async function exportRows(name: string, file: string, flags: ExportFlags): Promi
   const isShown = flags.json !== true && file !== "-";
   const { rows, left } = await withClient(flags, async (client) => {
     const { table, clusterCreatedMs }: Pick<ExportJob, "table" | "clusterCreatedMs"> = await client.cluster.table(name);
+    if (flags.json !== true) await warnOfLists(client, name, job.options);
     return runLongCommand("export", isShown, (command) =>
       runExport(client, { ...job, ...command, table, clusterCreatedMs }),
     );

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import type { Client, GetOptions, RangeOptions, Row, ScanOptions } from "../../cluster/client/index.js";
+import { listWarnings } from "../../cluster/client/list-sample.js";
 import {
   aggregateArgument,
   documentArgument,
@@ -10,13 +11,14 @@ import {
   groupArguments,
   keyArgument,
   listArgument,
-  orderArgument,
+  orderArguments,
 } from "./arguments.js";
 import { exitCodes, UsageError } from "./failure.js";
 import { countRows } from "./long-operation.js";
 import { cellText, jsonText, note, write, writeJson, writeTable } from "./output.js";
 import { acting, type CommonOptions, deadlineOf, milliseconds, positive, withClient, withCommon } from "./session.js";
 import { keyText } from "./tables.js";
+import { visible } from "./terminal.js";
 
 interface ReadFlags extends CommonOptions {
   readonly level?: string;
@@ -35,7 +37,7 @@ interface ScanFlags extends RangeFlags {
   readonly limit?: number;
   readonly all?: boolean;
   readonly reverse?: boolean;
-  readonly orderBy?: string;
+  readonly orderBy?: string[];
   readonly caseInsensitive?: boolean;
   readonly fields?: string;
 }
@@ -68,11 +70,15 @@ export function addRowCommands(program: Command): void {
     .option("--if-version <version>", "only if the row has this version", wholeNumber)
     .action(acting(remove));
   ranging(withCommon(program.command("scan").argument("<table>")))
-    .description("read rows in key order, or in the order of a field")
+    .description("read rows in key order, or in the order of fields")
     .option("--limit <rows>", `how many rows to show (default: ${shownByDefault})`, positive("--limit"))
     .option("--all", "show all rows")
     .option("--reverse", "scan in descending order")
-    .option("--order-by <field>", "sort by this field; amount:desc sorts in descending order")
+    .option(
+      "--order-by <fields>",
+      "sort by these fields, comma-separated; amount:desc sorts in descending order",
+      gather,
+    )
     .option("--case-insensitive", "with --order-by, sort strings regardless of case")
     .option("--fields <paths>", "only these fields, comma-separated")
     .option("--explain", "show the plan instead of the rows; with --order-by, also the rows that one page examines")
@@ -88,7 +94,7 @@ export function addRowCommands(program: Command): void {
     .description("count, sum, min, max and avg over rows; without --deadline, takes as long as it needs")
     .option(
       "--by <fields>",
-      "group by these fields or @tenant, @partition, @sort, comma-separated; created:day groups by minute, hour, day, week, month or year",
+      "group by these fields or @tenant, @partition, @sort, comma-separated; created:day groups by minute, hour, day, week, month or year, and tags:each by the elements of a list",
     )
     .option("--time-zone <name>", "time zone of the time buckets, such as Europe/Oslo (default: UTC)")
     .option("--explain", "show which indexes would be used and why, without running the query")
@@ -218,11 +224,20 @@ function orderOptions({ orderBy, reverse, caseInsensitive }: ScanFlags): Pick<Sc
     if (caseInsensitive === true) throw new UsageError("--case-insensitive needs --order-by");
     return reverse === true ? { reverse } : {};
   }
-  const { field, direction } = orderArgument(orderBy);
-  if (reverse === true && direction !== undefined)
-    throw new UsageError(`give either --reverse or the direction in --order-by ${orderBy}`);
-  const chosen = direction ?? (reverse === true ? "desc" : "asc");
-  return { orderBy: { field, direction: chosen, ...(caseInsensitive === true && { caseInsensitive }) } };
+  const fields = orderBy.flatMap(orderArguments);
+  if (reverse === true && fields.some(({ direction }) => direction !== undefined))
+    throw new UsageError(`give either --reverse or the direction in --order-by ${orderBy.join()}`);
+  const defaults = {
+    direction: reverse === true ? "desc" : "asc",
+    ...(caseInsensitive && { caseInsensitive }),
+  } as const;
+  return { orderBy: fields.map((field) => ({ ...defaults, ...field })) };
+}
+
+/** A path that runs into a list is valid, but rarely means what the user intended. */
+export async function warnOfLists(client: Client, table: string, query: object): Promise<void> {
+  const warnings = await listWarnings({ ...query }, (sample) => client.table(table).page(sample));
+  for (const warning of warnings) note(`warning: ${visible(warning)}`);
 }
 
 async function scan(table: string, flags: ScanFlags): Promise<void> {
@@ -247,6 +262,7 @@ async function show(
   maxRows: number,
   json: boolean,
 ): Promise<{ rows: number; more: boolean }> {
+  await warnOfLists(client, table, options);
   let rows = 0;
   const { onProgress, clear } = countRows(!json, "rows examined");
   // One more row tells whether there are more. On a page of its own, it could cost a second search of the table.
@@ -270,12 +286,13 @@ async function aggregate(table: string, words: readonly string[], flags: Aggrega
   const columns = groupBy.map((term) => (typeof term === "string" ? term : term.as));
   const options = { ...rangeOptions(flags), aggregates: words.map(aggregateArgument), groupBy };
   const { onProgress, clear } = countRows(flags.json !== true, "rows read");
-  const answer = await withClient(flags, (client) =>
-    client
+  const answer = await withClient(flags, async (client) => {
+    await warnOfLists(client, table, options);
+    return client
       .table(table)
       .aggregate({ ...options, onProgress })
-      .finally(clear),
-  );
+      .finally(clear);
+  });
   if (groupBy.includes("key") && answer.groups.every(({ group }) => Reflect.get(group, "key") == null))
     note("no document has a field named key; to group by the row's key, use --by @partition or --by @sort");
   if (flags.json === true) return writeJson(answer);
@@ -298,6 +315,7 @@ async function watch(
   const end = (): void => stop.abort();
   process.once("SIGINT", end).once("SIGTERM", end);
   await withClient(flags, async (client) => {
+    await warnOfLists(client, table, { filter });
     const feed = client.table(table).watch({
       signal: stop.signal,
       ...(flags.unmatched === true ? { unmatched: true } : {}),

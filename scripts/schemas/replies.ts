@@ -18,7 +18,7 @@ const plan = {
   why: text,
   rowsExamined: count,
   fragments: listOf(openObject({ fragment: count, rowsExamined: count, entriesRead: count, indexes: listOf(text) })),
-} satisfies Record<Exclude<keyof ScanPlan, "suggestedIndex">, Schema>;
+} satisfies Record<Exclude<keyof ScanPlan, "suggestedIndex" | "warnings">, Schema>;
 
 const fault = openObject(
   { code: { ...text, examples: Object.keys(faultCodes) }, message: text },
@@ -44,7 +44,7 @@ export const replies: { readonly [O in DataOperationName]: Schema } = {
   batch: openObject({ versions: listOf(count) }, { rows: listOf(written) }),
   scan: openObject(
     { rows: listOf(ref("Row")), cursor },
-    { plan: openObject(plan, { suggestedIndex: { type: "object" } }), rowsExamined: count },
+    { plan: openObject(plan, { suggestedIndex: { type: "object" }, warnings: listOf(text) }), rowsExamined: count },
   ),
   aggregate: anyOf(
     openObject({ groups: listOf(ref("Group")), rowsSeen: count }, { cursor }),

@@ -7,7 +7,7 @@ import { limits } from "../../src/config/limits.js";
 import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
 import type { DataOperationName } from "../../src/protocol/data-operations.js";
 import { checkRangeOp, checkRangeShape } from "../../src/query/range-check.js";
-import { aggregateShape, stepShapes } from "../../src/query/request.js";
+import { aggregateShape, orderFieldShape, stepShapes } from "../../src/query/request.js";
 import { anyOf, listOf, orNull, ref, type Schema, type Schemas, text } from "./schema.js";
 
 const key = ref("Key");
@@ -16,6 +16,7 @@ const fieldSchemas: Schemas = {
   ...{ doc: ref("Document"), patch: ref("Document"), change: ref("Changes") },
   ...{ filter: ref("RangeFilter"), if: ref("Filter"), expiresAt: orNull(ref("Time")) },
   ...{ aggregates: listOf(ref("Aggregate")), ops: listOf(ref("BatchStep")), scan: ref("scanRequest") },
+  orderBy: anyOf(ref("OrderBy"), { ...listOf(ref("OrderBy")), maxItems: limits.orderByFields }),
 };
 
 /** Required fields that zod treats as optional, by operation or step. */
@@ -69,6 +70,7 @@ export function requestDefinitions(): Schemas {
   const all = { ...stepShapes, [checkRangeOp]: checkRangeShape };
   return {
     Aggregate: converted(aggregateShape),
+    OrderBy: converted(orderFieldShape),
     BatchStep: anyOf(...Object.entries(writes).map(([op, shape]) => stepOf(op, shape, false))),
     TransactionStep: anyOf(...Object.entries(all).map(([op, shape]) => stepOf(op, shape, true))),
   };

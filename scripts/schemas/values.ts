@@ -7,12 +7,14 @@ import { forbiddenNames } from "../../src/query/value.js";
 import { anyOf, closedObject, flag, listOf, number, ref, type Schema, type Schemas, text, yes } from "./schema.js";
 
 const value = ref("Value");
+const element = ref("ElementFilter");
 const marked = [ref("Date"), ref("Bytes")];
 const scalars = [{ type: "null" }, flag, number, text, ...marked];
 
 const comparisons: { readonly [Op in Exclude<Filter["op"], "and" | "or" | "not" | "tenant">]: Schema } = {
   ...{ eq: value, ne: value, lt: value, le: value, gt: value, ge: value, contains: value },
-  ...{ in: listOf(value), prefix: text, ieq: text, iprefix: text, exists: flag },
+  ...{ in: listOf(value), prefix: text, ieq: text, iprefix: text, icontains: text, exists: flag },
+  ...{ some: element, every: element },
 };
 
 const operators: { readonly [Op in Operation["op"]]: Schema } = {
@@ -24,13 +26,15 @@ const operators: { readonly [Op in Operation["op"]]: Schema } = {
   greatest: closedObject({ greatest: value }),
   append: closedObject({ append: value }, { distinct: flag, last: { type: "integer", minimum: 1 } }),
   remove: closedObject({ remove: value }),
+  each: closedObject({ each: ref("Changes") }, { where: element }),
+  removeWhere: closedObject({ removeWhere: element }),
 };
 
 function filterWith(members: Schemas): Schema {
-  const filters = { ...listOf(ref("Filter")), minItems: 1 };
+  const filters = listOf(ref("Filter"));
   return {
     type: "object",
-    properties: { $and: filters, $or: filters, $not: ref("Filter"), ...members },
+    properties: { $and: filters, $or: { ...filters, minItems: 1 }, $not: ref("Filter"), ...members },
     patternProperties: { "^[^$]": ref("Condition") },
     additionalProperties: false,
   };
@@ -53,6 +57,12 @@ export const valueDefinitions: Schemas = {
     ...anyOf(text, number, ...marked, listOf(ref("Key"))),
   },
   Condition: anyOf(...scalars, listOf(value), { ...closedObject({}, comparisons), minProperties: 1 }),
+  ElementFilter: anyOf(...scalars, listOf(value), {
+    description: "Operators apply to the element itself, and other names to its fields.",
+    type: "object",
+    properties: { ...comparisons, $and: listOf(element), $or: { ...listOf(element), minItems: 1 }, $not: element },
+    additionalProperties: ref("Condition"),
+  }),
   Filter: filterWith({}),
   RangeFilter: filterWith({ $tenant: { ...text, minLength: 1 } }),
   Changes: {

@@ -38,6 +38,7 @@ export const limits = {
   projectionFields: 256,
   aggregates: 64,
   groupByFields: 8,
+  orderByFields: 8,
   groups: 10_000,
   /** Maximum encoded size of an aggregate's groups, which must fit in one reply. */
   groupsBytes: 640 * 1024,

@@ -102,6 +102,8 @@ export const featureVersions = {
   sizeHistory: 4,
   /** Users are stored only in the cluster, tenant passwords are signatures, and logins can be exported. */
   storedLogins: 4,
+  /** Conditions, changes, groups and index entries for the elements of lists; `icontains`; ordering by several fields. */
+  documentQueries: 4,
 } as const;
 export type Feature = keyof typeof featureVersions;
 

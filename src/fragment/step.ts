@@ -2,7 +2,7 @@
 
 import type { Bytes } from "../kernel/bytes.js";
 import { type Fault, fault, ok, type Result } from "../kernel/fault.js";
-import { applyFieldChanges } from "../query/change.js";
+import { applyFieldChanges } from "../query/apply-change.js";
 import { checkDocument, decodeDocument, encodeDocument } from "../query/document.js";
 import { fieldsOf } from "../query/extract.js";
 import { matches } from "../query/filter.js";

@@ -2,14 +2,16 @@
 // - A row has no entry if the first indexed field is missing or an object. A missing later field is stored as
 // `noValue`, so that lookups by the leading fields find the row.
 // - Each list member is indexed. A row that would need too many entries gets a single one, which every lookup reads.
+// - In an index that `entersLists`, a path through lists yields all values that it reaches, as if they were one list.
 
 import { indexPrefixBytes } from "../fragment/layout.js";
 import { isLockEntry } from "../fragment/lock-entry.js";
 import { type Bytes, byteText, joinBytes } from "../kernel/bytes.js";
-import { fieldValues } from "../query/claim-keys.js";
 import { FieldExtract } from "../query/extract.js";
+import { comparedAs } from "../query/fold-case.js";
 import { type FieldValues, formerSpellings } from "../query/former-spellings.js";
-import type { Document } from "../query/query.js";
+import { valueAt } from "../query/path.js";
+import type { Document, FieldPath, Value } from "../query/query.js";
 import type { IndexDef } from "../table/table.js";
 import { anyValue, endOfValueKey, noValue, valueKeys } from "./value-key.js";
 
@@ -36,8 +38,22 @@ export function prepareIndexes(defs: readonly IndexDef[], of = defs): Indexes {
 
 /** The encoded field values of each index entry of `document`. */
 export function entryValues(index: IndexDef, document: Document): readonly Bytes[] {
-  const current = encodeEntries(fieldValues(index, document));
+  const current = encodeEntries(index.fields.map((field) => comparedAs(index, indexedValue(index, document, field))));
   return index.unicode ? current : withFormerEntries(index, document, current);
+}
+
+export function indexedValue({ entersLists }: IndexDef, document: Document, field: FieldPath): Value | undefined {
+  const value = valueAt(document, field);
+  if (value !== undefined || entersLists !== true) return value;
+  const members = membersAt(document, field);
+  return members.length === 0 ? undefined : members;
+}
+
+function membersAt(value: Value | undefined, path: FieldPath): readonly Value[] {
+  if (value === undefined) return [];
+  if (path.length === 0) return Array.isArray(value) ? value : [value];
+  if (Array.isArray(value)) return value.flatMap((element) => membersAt(element, path));
+  return membersAt(valueAt(value, path.slice(0, 1)), path.slice(1));
 }
 
 /** Adds the entries that an earlier release may have written. Returns `entries` itself if the row is not affected. */

@@ -3,10 +3,10 @@
 import { limits } from "../config/limits.js";
 import { fieldsOf } from "../query/extract.js";
 import { pathText } from "../query/path.js";
-import type { Filter, Order } from "../query/query.js";
+import type { FieldPath, Filter, Order } from "../query/query.js";
 import type { IndexDef, TableDef } from "../table/table.js";
 import { fixedKey, type OrderPlan, planOrder } from "./order-plan.js";
-import { conditionsOn, describeLookups, planLookups } from "./plan.js";
+import { describeLookups, planLookups } from "./plan.js";
 
 export interface SuggestedIndex {
   readonly fields: readonly string[];
@@ -56,8 +56,13 @@ function whyNoLookup(table: IndexedTable, filter: Filter): string {
   if (coming !== undefined) return `${describeLookups(coming)} matches the filter but is still being built`;
   const those = (table.indexes ?? []).map(({ name, fields }) => `${name} (${fields.map(pathText).join(", ")})`);
   if (those.length === 0) return `table ${table.name} has no index`;
-  const ignoresCase = fieldsOf(filter).some((field) => ignoresCaseOf(filter, pathText(field)));
-  const hint = ignoresCase ? "; ieq and iprefix need a case-insensitive index" : "";
+  const renewed = planLookups(
+    filter,
+    declared(table).map((index) => ({ ...index, entersLists: true })),
+  );
+  if (renewed !== undefined)
+    return `${describeLookups(renewed)} has no entries for the objects of a list, because it is unique or was created before cluster version 4`;
+  const hint = conditionsIn(filter).some(ignoresCase) ? "; ieq and iprefix need a case-insensitive index" : "";
   return `no index begins with a field that the filter fixes or bounds; there are ${those.join(", ")}${hint}`;
 }
 
@@ -73,14 +78,21 @@ function explainOrder(
   if (best !== undefined && best.index !== plan?.index)
     return { indexes, why: `${why}; index ${best.index.name} has this order but is still being built` };
   const suggestedIndex = suggestForOrder(filter, order);
-  if (plan !== undefined && plan.fixedFields + 1 >= suggestedIndex.fields.length) return { indexes, why };
+  if (plan !== undefined && plan.fixedFields + plan.levels.length >= suggestedIndex.fields.length)
+    return { indexes, why };
   return withAdvice(table, { indexes, why }, suggestedIndex);
 }
 
-function explainWalk({ index, fixedFields }: OrderPlan, order: Order): ReadPlan {
+function explainWalk({ index, fixedFields, levels }: OrderPlan, order: Order): ReadPlan {
   const fixed = index.fields.slice(0, fixedFields).map(pathText).join(", ");
   const source = `index ${index.name}${fixed === "" ? "" : `, by the value of ${fixed}`}`;
-  return { indexes: [index.name], why: `rows are read in the order of ${pathText(order.field)} from ${source}` };
+  const rest = order.fields.slice(levels.length);
+  const ties = rest.length === 0 ? "" : `, and all that are equal in it are read and sorted by ${namesOf(rest)}`;
+  return { indexes: [index.name], why: `rows are read in the order of ${namesOf(levels)} from ${source}${ties}` };
+}
+
+function namesOf(fields: Order["fields"]): string {
+  return fields.map(({ path }) => pathText(path)).join(", ");
 }
 
 function explainSort(
@@ -91,16 +103,18 @@ function explainSort(
 ): ReadPlan {
   const { indexes, why } = filter === undefined ? { indexes: [], why: "" } : explainFilter(table, ready, filter);
   const source = indexes.length === 0 ? "all rows are read" : why;
-  return { indexes, why: `${source}, and each fragment keeps its first rows by ${pathText(order.field)}` };
+  return { indexes, why: `${source}, and each fragment keeps its first rows by ${namesOf(order.fields)}` };
 }
 
 /** The fields that the filter fixes, followed by one that it bounds. */
 function suggestForFilter(filter: Filter): SuggestedIndex | undefined {
-  const candidates = [...new Map(fieldsOf(filter).map((path) => [pathText(path), path]))].flatMap(([field, path]) => {
-    const collation = ignoresCaseOf(filter, field) && { caseInsensitive: true as const };
-    const lookups = planLookups(filter, [{ id: 0, name: "", fields: [path], ...collation }]);
-    return lookups === undefined ? [] : { field, isFixed: lookups.every(({ spans }) => spans.length === 0) };
-  });
+  const candidates = [...new Map(conditionsIn(filter).map(({ path }) => [pathText(path), path]))].flatMap(
+    ([field, path]) => {
+      const collation = ignoresCaseOf(filter, field) && { caseInsensitive: true as const };
+      const lookups = planLookups(filter, [{ id: 0, name: "", fields: [path], entersLists: true, ...collation }]);
+      return lookups === undefined ? [] : { field, isFixed: lookups.every(({ spans }) => spans.length === 0) };
+    },
+  );
   const fixed = candidates.filter(({ isFixed }) => isFixed);
   const chosen = [...fixed, ...candidates.filter(({ isFixed }) => !isFixed).slice(0, 1)];
   const fields = chosen.slice(0, limits.indexFields).map(({ field }) => field);
@@ -109,16 +123,37 @@ function suggestForFilter(filter: Filter): SuggestedIndex | undefined {
 }
 
 function suggestForOrder(filter: Filter | undefined, order: Order): SuggestedIndex {
-  const last = pathText(order.field);
+  const ordered = [...new Set(order.fields.map(({ path }) => pathText(path)))];
   const paths = filter === undefined ? [] : fieldsOf(filter);
   const fixed = paths.filter((field) => fixedKey({ caseInsensitive: true }, filter, field) !== undefined);
-  const leading = [...new Set(fixed.map(pathText))].filter((field) => field !== last).slice(0, limits.indexFields - 1);
-  const ignoresCase = order.caseInsensitive || leading.some((field) => ignoresCaseOf(filter, field));
-  return { fields: [...leading, last], ...(ignoresCase && { caseInsensitive: true }) };
+  const leading = [...new Set(fixed.map(pathText))]
+    .filter((field) => !ordered.includes(field))
+    .slice(0, limits.indexFields - 1);
+  const folds =
+    order.fields.some(({ caseInsensitive }) => caseInsensitive) ||
+    leading.some((field) => ignoresCaseOf(filter, field));
+  return { fields: [...leading, ...ordered].slice(0, limits.indexFields), ...(folds && { caseInsensitive: true }) };
+}
+
+interface Condition {
+  readonly op: Filter["op"];
+  /** The field of an index that could serve it. */
+  readonly path: FieldPath;
+}
+
+function conditionsIn(filter: Filter | undefined, within: FieldPath = []): readonly Condition[] {
+  if (filter === undefined || filter.op === "not" || filter.op === "tenant" || filter.op === "every") return [];
+  if ("all" in filter) return filter.all.flatMap((part) => conditionsIn(part, within));
+  const path = [...within, ...filter.field];
+  return filter.op === "some" ? conditionsIn(filter.of, path) : [{ op: filter.op, path }];
+}
+
+function ignoresCase({ op }: Condition): boolean {
+  return op === "ieq" || op === "iprefix";
 }
 
 function ignoresCaseOf(filter: Filter | undefined, field: string): boolean {
-  return conditionsOn(filter, field.split(".")).some(({ op }) => op === "ieq" || op === "iprefix");
+  return conditionsIn(filter).some((condition) => ignoresCase(condition) && pathText(condition.path) === field);
 }
 
 /** A shell command. Field names are user text, so they are quoted if necessary. */

@@ -4,10 +4,9 @@
 import { documentStart, indexKey, isRowKey, positionOfRowKey } from "../fragment/layout.js";
 import { type Bytes, byteText, emptyBytes, sameBytes } from "../kernel/bytes.js";
 import type { StoreWrite } from "../kernel/effect.js";
-import { valueAt } from "../query/path.js";
 import type { Document } from "../query/query.js";
 import type { IndexDef } from "../table/table.js";
-import { entryValues, type Indexes, withFormerEntries } from "./entries.js";
+import { entryValues, type Indexes, indexedValue, withFormerEntries } from "./entries.js";
 
 /** `before` returns the stored value for a row key. Omit it if all rows are new. */
 export function indexWrites(
@@ -40,8 +39,8 @@ export function indexWrites(
 }
 
 /** Fast path: most updates do not change indexed fields. */
-function areSame({ fields }: IndexDef, old: Document, updated: Document): boolean {
-  return fields.every((field) => valueAt(old, field) === valueAt(updated, field));
+function areSame(index: IndexDef, old: Document, updated: Document): boolean {
+  return index.fields.every((field) => indexedValue(index, old, field) === indexedValue(index, updated, field));
 }
 
 /** All index entries of a row. */

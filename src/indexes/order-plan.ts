@@ -1,10 +1,10 @@
-// Chooses the index that yields rows in the order of a field: one in which the filter fixes all earlier fields to a
-// single value. The planned entries include those of all matching rows that have a sortable value.
+// Chooses the index that yields rows in the order of one or more fields: one in which the filter fixes all earlier fields
+// to a single value. The planned entries include those of all matching rows that have a sortable first value.
 
 import { type Bytes, compareBytes, emptyBytes, joinBytes } from "../kernel/bytes.js";
 import { comparedAs, foldedPrefix } from "../query/fold-case.js";
 import { pathText } from "../query/path.js";
-import type { FieldPath, Filter, Order } from "../query/query.js";
+import type { FieldPath, Filter, Order, OrderField } from "../query/query.js";
 import type { IndexDef } from "../table/table.js";
 import { byTextAndDate, conditionsOn, fixedKeys } from "./plan.js";
 import { isSortable } from "./sort-key.js";
@@ -12,15 +12,20 @@ import { isTruncated, type KeySpan, prefixEnd, sortableKeys, spanOfPrefix, typeS
 
 export interface OrderPlan {
   readonly index: IndexDef;
-  /** The number of fields before the order field, and their encoded values. */
+  /** The number of fields before the first field of the order, and their encoded values. */
   readonly fixedFields: number;
   readonly prefix: Bytes;
-  /** The keys of the order field that the filter allows, in ascending order. */
+  /** The leading fields of the order that follow them in the index. */
+  readonly levels: readonly [OrderLevel, ...OrderLevel[]];
+  /** Entries that are equal in all levels are in scan order, because neither index nor order has further fields. */
+  readonly ordersTies: boolean;
+}
+
+export interface OrderLevel extends OrderField {
+  /** The keys of this field that the filter allows, in ascending order. */
   readonly spans: readonly KeySpan[];
   /** The filter excludes rows without a sortable value. */
   readonly requiresValue: boolean;
-  /** Entries of equal values are not in position order. */
-  readonly hasLaterFields: boolean;
   /** False if only one of the index and the query ignores case. Other types are still in order. */
   readonly sortsStrings: boolean;
 }
@@ -30,32 +35,39 @@ export function planOrder(order: Order, filter: Filter | undefined, defs: readon
   return plans.sort((a, b) => rank(b) - rank(a))[0];
 }
 
-function rank({ fixedFields, sortsStrings, hasLaterFields }: OrderPlan): number {
-  return 4 * fixedFields + (sortsStrings ? 2 : 0) + (hasLaterFields ? 0 : 1);
+function rank({ fixedFields, levels, ordersTies }: OrderPlan): number {
+  const sortsStrings = levels.every((level) => level.sortsStrings);
+  return 16 * fixedFields + 4 * levels.length + (sortsStrings ? 2 : 0) + (ordersTies ? 1 : 0);
 }
 
-function planWith(index: IndexDef, order: Order, filter: Filter | undefined): OrderPlan | undefined {
-  const fixedFields = index.fields.map(pathText).indexOf(pathText(order.field));
-  const sortsStrings = (index.caseInsensitive === true) === order.caseInsensitive;
-  if (fixedFields < 0 || (fixedFields === 0 && !sortsStrings)) return undefined;
+function planWith(index: IndexDef, { fields }: Order, filter: Filter | undefined): OrderPlan | undefined {
+  const names = index.fields.map(pathText);
+  const fixedFields = names.indexOf(pathText(fields[0]?.path ?? []));
+  if (fixedFields < 0) return undefined;
+  const unserved = fields.findIndex(({ path }, at) => names[fixedFields + at] !== pathText(path));
+  const served = unserved < 0 ? fields : fields.slice(0, unserved);
+  const [first, ...others] = served.map((field) => levelOf(index, field, filter));
+  if (first === undefined || (fixedFields === 0 && !first.sortsStrings)) return undefined;
   let prefix = emptyBytes;
   for (const field of index.fields.slice(0, fixedFields)) {
     const key = fixedKey(index, filter, field);
     if (key === undefined) return undefined;
     prefix = joinBytes(prefix, key);
   }
-  const conditions = conditionsOn(filter, order.field);
+  const ordersTies = unserved < 0 && names.length === fixedFields + fields.length;
+  return { index, fixedFields, prefix, levels: [first, ...others], ordersTies };
+}
+
+function levelOf(index: IndexDef, field: OrderField, filter: Filter | undefined): OrderLevel {
+  const conditions = conditionsOn(filter, field.path);
   const alternatives = (byTextAndDate(conditions) ?? [[]]).map((ofType) =>
     [...conditions, ...ofType].flatMap((condition) => spanOf(index, condition) ?? []),
   );
   return {
-    index,
-    fixedFields,
-    prefix,
+    ...field,
     spans: alternatives.map((spans) => spans.reduce(intersection, sortableKeys)),
     requiresValue: alternatives.every((spans) => spans.length > 0),
-    hasLaterFields: index.fields.length > fixedFields + 1,
-    sortsStrings,
+    sortsStrings: (index.caseInsensitive === true) === field.caseInsensitive,
   };
 }
 

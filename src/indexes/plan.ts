@@ -1,14 +1,15 @@
 // Chooses the index and key ranges for a filter. They yield a superset, so the filter is rechecked on each row.
 // - Equality on all fields gives entries in row order ("exact"); a range gives them in value order ("spans").
 // - Indexes that match more fields are preferred, then those with the fewest values to look up.
+// - The conditions inside `some` select list members. Those of two `some` may hold for different members.
 
 import { type Bytes, joinBytes } from "../kernel/bytes.js";
 import { comparedAs, foldedPrefix } from "../query/fold-case.js";
-import { pathText } from "../query/path.js";
+import { pathText, startsWithPath } from "../query/path.js";
 import type { FieldPath, Filter, Value } from "../query/query.js";
 import { pairIn } from "../query/text-dates.js";
 import type { IndexDef } from "../table/table.js";
-import { anyValue, type KeySpan, prefixEnd, spanBetween, spanOfPrefix, valueKey } from "./value-key.js";
+import { anyValue, asMember, type KeySpan, prefixEnd, spanBetween, spanOfPrefix, valueKey } from "./value-key.js";
 
 /** The keys and key ranges to read from one index. */
 export interface Lookup {
@@ -36,12 +37,17 @@ export function planLookups(filter: Filter | undefined, defs: readonly IndexDef[
   }
   if (best !== undefined) return [best];
   for (const condition of conditions) {
-    const parts = condition.op === "or" ? condition.all.map((part) => planLookups(part, defs)) : [];
+    const parts = alternativesOf(condition).map((part) => planLookups(part, defs));
     if (parts.length === 0 || parts.some((part) => part === undefined)) continue;
     const lookups = parts.flatMap((part) => part ?? []);
     if (lookups.reduce((sum, { exact }) => sum + exact.length, 0) <= maxExactKeys) return lookups;
   }
   return undefined;
+}
+
+function alternativesOf(condition: Filter): readonly Filter[] {
+  if (condition.op === "some") return alternativesOf(condition.of).map((of) => ({ ...condition, of }));
+  return condition.op === "or" ? condition.all : [];
 }
 
 /** Describes the chosen indexes and fields, for display. */
@@ -58,6 +64,22 @@ export function conditionsOn(filter: Filter | undefined, field: FieldPath): read
   return filter === undefined ? [] : conjuncts(filter).filter((condition) => isAbout(condition, field));
 }
 
+/** For each `some` that reaches `field`: conditions that one of the list members which the index has for it satisfies. */
+function memberConditions(
+  index: IndexDef,
+  conditions: readonly Filter[],
+  field: FieldPath,
+): readonly (readonly Filter[])[] {
+  return conditions.flatMap((condition) => {
+    if (condition.op !== "some" || !startsWithPath(field, condition.field)) return [];
+    const rest = field.slice(condition.field.length);
+    // The index does not tell which members belong to a nested list, or are one.
+    const own = conditionsOn(condition.of, rest).filter((one) => (pairIn(one)?.[0] ?? one).op !== "contains");
+    if (rest.length === 0) return [own];
+    return index.entersLists ? [own, ...memberConditions(index, conjuncts(condition.of), rest)] : [];
+  });
+}
+
 function conjuncts(filter: Filter): readonly Filter[] {
   return filter.op === "and" ? filter.all.flatMap(conjuncts) : [filter];
 }
@@ -71,12 +93,18 @@ function lookupIn(index: IndexDef, conditions: readonly Filter[]): Lookup | unde
   let exact: readonly Bytes[] = [new Uint8Array(0)];
   for (const [at, field] of index.fields.entries()) {
     const own = conditions.filter((condition) => isAbout(condition, field));
-    const fixed = fixedKeys(index, own);
+    const members = memberConditions(index, conditions, field);
+    const fixed =
+      fixedKeys(index, own) ??
+      members
+        .map((one) => fixedKeys(index, one))
+        .find(Boolean)
+        ?.map(asMember);
     if (fixed !== undefined && exact.length * fixed.length <= maxExactKeys) {
       exact = exact.flatMap((before) => fixed.map((key) => joinBytes(before, key)));
       continue;
     }
-    const spans = spansOfPairs(index, own) ?? spansOf(index, own);
+    const spans = spansOfPairs(index, own) ?? spansOf(index, own) ?? memberSpans(index, members);
     if (spans !== undefined) return spanned(index, exact, spans.spans, at + 1, spans.exact);
     if (at === 0) return undefined;
     return {
@@ -87,6 +115,11 @@ function lookupIn(index: IndexDef, conditions: readonly Filter[]): Lookup | unde
     };
   }
   return { index, exact: [...exact, anyValue], spans: [], fields: index.fields.length };
+}
+
+function memberSpans(index: Collation, members: readonly (readonly Filter[])[]): ReturnType<typeof spansOf> {
+  const found = members.map((one) => spansOfPairs(index, one) ?? spansOf(index, one)).find(Boolean);
+  return found && { spans: found.spans.map(({ from, to }) => ({ from: asMember(from), to: asMember(to) })), exact: [] };
 }
 
 function spanned(
@@ -112,11 +145,7 @@ function spanned(
 
 function isAbout(filter: Filter, field: FieldPath): boolean {
   const condition = pairIn(filter)?.[0] ?? filter;
-  return (
-    "field" in condition &&
-    condition.field.length === field.length &&
-    condition.field.every((name, at) => name === field[at])
-  );
+  return "field" in condition && condition.field.length === field.length && startsWithPath(field, condition.field);
 }
 
 /** The keys to which the conditions restrict a field, or undefined if they allow other values too. */

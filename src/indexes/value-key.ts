@@ -36,6 +36,11 @@ export function valueKey(value: Value, inList = false, maxBytes = partBytes): By
   return undefined;
 }
 
+/** Converts the key of a value, or a bound of such keys, to that of a list member. */
+export function asMember(key: Bytes): Bytes {
+  return Uint8Array.from(key, (byte, at) => (at === 0 ? byte + member : byte));
+}
+
 /** Keys between two bounds: `from` inclusive, `to` exclusive. */
 export interface KeySpan {
   readonly from: Bytes;

@@ -60,6 +60,7 @@ export const indexSchema = z.object({
   refused: z.string().optional(),
   caseInsensitive: z.literal(true).optional(),
   unicode: z.literal(true).optional(),
+  entersLists: z.literal(true).optional(),
 });
 
 export const quotaSchema = z.object({

@@ -145,7 +145,17 @@ function settingsOut({ ttlMs, indexes, valuesOf, tenantKey }: TableDef): readonl
  * The fifth element is always false: libraries of 0.2 read it as `enforced`, and would then look up nulls, which unique
  * indexes no longer contain.
  */
-function indexOut({ id, name, fields, values, enforced, caseInsensitive, unicode }: IndexDef): readonly unknown[] {
+function indexOut({
+  id,
+  name,
+  fields,
+  values,
+  enforced,
+  caseInsensitive,
+  unicode,
+  entersLists,
+}: IndexDef): readonly unknown[] {
+  if (entersLists) return [id, name, fields, null, false, false, caseInsensitive === true, true, null, true];
   // Libraries of 0.3 fold case differently. If they knew the hidden table, they would miss rows and release valid claims.
   if (caseInsensitive === true)
     return [id, name, fields, null, false, enforced === true, true, unicode === true, values ?? null];
@@ -267,12 +277,22 @@ function nodeFrom([id, zone, weight, up, draining, hasTransactions, version]: re
 
 /** Decodes only the index fields that routers need. */
 function indexFrom(item: readonly unknown[]): IndexDef | undefined {
-  const [id, name, fields, plain, wasEnforced, isEnforced = wasEnforced, caseInsensitive, unicode, values = plain] =
-    item;
+  const [
+    id,
+    name,
+    fields,
+    plain,
+    wasEnforced,
+    isEnforced = wasEnforced,
+    caseInsensitive,
+    unicode,
+    values = plain,
+    entersLists,
+  ] = item;
   const paths = listOf(fields, (path) => (path.every((part) => typeof part === "string") ? path : undefined));
   if (!isCount(id) || typeof name !== "string" || paths === undefined) return undefined;
   const index: IndexDef = { id, name, fields: paths, ...(caseInsensitive === true && { caseInsensitive }) };
-  if (typeof values !== "string") return index;
+  if (typeof values !== "string") return entersLists === true ? { ...index, entersLists } : index;
   return {
     ...index,
     unique: "table",

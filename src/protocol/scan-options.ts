@@ -1,20 +1,21 @@
 // Encodes the optional last element of a scan, and of its result, between routers and nodes. Both are maps.
 // The decoders return undefined for malformed input.
 
+import { limits } from "../config/limits.js";
 import { isFields } from "../kernel/fields.js";
 import type { Examined, ScanOp, ScanResult } from "../query/exec.js";
 import { decodePlace, encodePlace } from "../query/order.js";
 import { parsePath, pathText } from "../query/path.js";
+import type { Order, OrderField } from "../query/query.js";
 
 type Options = Pick<ScanOp, "order" | "maxEntries" | "isProbe" | "explain" | "isResumable">;
 type Extras = Pick<ScanResult, "frontier" | "walked" | "examined">;
 
 export function encodeScanOptions({ order, maxEntries, isProbe, explain, isResumable }: Options): readonly unknown[] {
   if (order === undefined) return explain ? [{ explain }] : [];
-  const after = order.after === undefined ? null : encodePlace(order.after);
   return [
     {
-      order: [pathText(order.field), order.caseInsensitive, after],
+      order: encodeOrder(order),
       ...(maxEntries !== undefined && { maxEntries }),
       ...(isProbe && { isProbe }),
       ...(explain && { explain }),
@@ -39,13 +40,27 @@ export function decodeScanOptions(given: unknown): Options | undefined {
   };
 }
 
-function decodeOrder(given: unknown): Options["order"] {
-  if (!Array.isArray(given) || given.length !== 3) return undefined;
-  const [field, caseInsensitive, givenAfter]: readonly unknown[] = given;
-  const parsed = parsePath(typeof field === "string" ? field : "");
-  if (!("path" in parsed) || typeof caseInsensitive !== "boolean") return undefined;
+/** The last field and `after` are followed by the earlier fields, for which release 0.3 rejects the order. */
+function encodeOrder({ fields, after }: Order): readonly unknown[] {
+  const encoded = fields.map(({ path, caseInsensitive, isInverted }) => [pathText(path), caseInsensitive, isInverted]);
+  const [path, caseInsensitive] = encoded.pop() ?? [];
+  return [path, caseInsensitive, after === undefined ? null : encodePlace(after), ...encoded];
+}
+
+function decodeOrder(given: unknown): Order | undefined {
+  if (!Array.isArray(given) || given.length < 3 || given.length > 2 + limits.orderByFields) return undefined;
+  const [path, caseInsensitive, givenAfter, ...earlier]: readonly unknown[] = given;
+  const fields = [...earlier, [path, caseInsensitive, false]].map(decodeOrderField);
   const after = decodePlace(givenAfter);
-  return after === undefined && givenAfter !== null ? undefined : { field: parsed.path, caseInsensitive, after };
+  if (after === undefined && givenAfter !== null) return undefined;
+  return fields.every((field) => field !== undefined) ? { fields, after } : undefined;
+}
+
+function decodeOrderField(given: unknown): OrderField | undefined {
+  const [field, caseInsensitive, isInverted]: readonly unknown[] = Array.isArray(given) ? given : [];
+  const parsed = parsePath(typeof field === "string" ? field : "");
+  if (!("path" in parsed) || typeof caseInsensitive !== "boolean" || typeof isInverted !== "boolean") return undefined;
+  return { path: parsed.path, caseInsensitive, isInverted };
 }
 
 export function encodeScanExtras({ frontier, walked, examined }: Extras): readonly unknown[] {

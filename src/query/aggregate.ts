@@ -18,14 +18,15 @@ import {
   roundedMean,
   roundedSum,
 } from "./exact-sum.js";
-import { termName, termValue } from "./grouping.js";
+import { eachPath, type FieldReader, termName, termValue, unwind } from "./grouping.js";
 import { valueAt } from "./path.js";
-import type { Aggregate, AggregateFn, Document, GroupTerm, Value } from "./query.js";
+import type { Aggregate, AggregateFn, Document, FieldPath, GroupTerm, Value } from "./query.js";
 import { canonicalValue, cleanValue, compareValues, isFields, sortedFields, utf8Length } from "./value.js";
 
 export interface Groups {
   readonly groupBy: readonly GroupTerm[];
   readonly aggregates: readonly Aggregate[];
+  readonly each: FieldPath | undefined;
   readonly byKey: Map<string, Group>;
   /** An upper bound of the encoded size. */
   bytes: number;
@@ -50,7 +51,7 @@ export interface GroupRow {
 }
 
 export function createGroups(groupBy: readonly GroupTerm[], aggregates: readonly Aggregate[]): Groups {
-  const groups: Groups = { groupBy, aggregates, byKey: new Map(), bytes: 64 };
+  const groups: Groups = { groupBy, aggregates, each: eachPath(groupBy), byKey: new Map(), bytes: 64 };
   // Without groupBy there is exactly one group, even if there are no rows.
   if (groupBy.length === 0) groupOf(groups, []);
   return groups;
@@ -58,15 +59,46 @@ export function createGroups(groupBy: readonly GroupTerm[], aggregates: readonly
 
 /** Adds a row to its group. `rowKey` is needed to group by key. After TOO_MANY_GROUPS, the groups are unusable. */
 export function addRow(groups: Groups, document: Document, rowKey?: RowKey): Result<void> {
-  const { tallies } = groupOfRow(groups, document, rowKey);
+  if (groups.each === undefined) {
+    addValues(groups, (path) => valueAt(document, path), rowKey);
+    return withinLimits(groups);
+  }
+  let compared = 0;
+  for (const read of unwind(document, groups.each)) {
+    compared += addValues(groups, read, rowKey);
+    for (const { fn, field = [] } of groups.aggregates)
+      if (fn === "min" || fn === "max") compared += sizeOf(read(field));
+    const within = compared > maxComparedRows * limits.documentBytes ? repeatsTooMuch : withinLimits(groups);
+    if (!within.ok) return within;
+  }
+  return fits;
+}
+
+/** `each` repeats a row's other values for every element. This bounds that work, in rows of the maximum size. */
+const maxComparedRows = 16;
+const repeatsTooMuch = fail(
+  "TOO_LARGE",
+  "grouping with each would repeat a large value for every element of a long list; use smaller fields in groupBy, min and max",
+);
+
+/** Returns the length of the group's key. Most rows belong to an existing group, so only that key is computed first. */
+function addValues(groups: Groups, read: FieldReader, rowKey: RowKey | undefined): number {
+  let key = "";
+  for (const term of groups.groupBy) key += keyTextOf(termValue(term, read, rowKey));
+  const { tallies } =
+    groups.byKey.get(key) ??
+    groupOf(
+      groups,
+      groups.groupBy.map((term) => termValue(term, read, rowKey)),
+    );
   let index = 0;
   for (const { fn, field } of groups.aggregates) {
     const tally = tallies[index++];
     if (tally === undefined) continue;
-    const value = field === undefined ? true : valueAt(document, field);
+    const value = field === undefined ? true : read(field);
     if (value !== undefined && value !== null) groups.bytes += addValue(fn, tally, value);
   }
-  return withinLimits(groups);
+  return key.length;
 }
 
 /** Encodes a partial result for `mergeGroups` on the router. */
@@ -127,18 +159,6 @@ function groupFields(groupBy: readonly GroupTerm[], values: readonly (Value | un
     if (value !== undefined) fields[termName(term)] = value;
   }
   return fields;
-}
-
-/** Most rows belong to an existing group, so only the group's key string is computed first. */
-function groupOfRow(groups: Groups, document: Document, rowKey: RowKey | undefined): Group {
-  let key = "";
-  for (const term of groups.groupBy) key += keyTextOf(termValue(term, document, rowKey));
-  const known = groups.byKey.get(key);
-  if (known !== undefined) return known;
-  return groupOf(
-    groups,
-    groups.groupBy.map((term) => termValue(term, document, rowKey)),
-  );
 }
 
 function keyTextOf(value: Value | undefined): string {

@@ -22,8 +22,9 @@ export function positionAt(target: Target, given: unknown): Result<Position> {
   return key.ok ? positionOf(target.table, key.value, target.hash) : key;
 }
 
+/** The filter of a read. */
 export function filterIn(given: unknown): Result<Filter | undefined> {
-  return given === undefined ? ok(undefined) : decodeRangeFilter(given);
+  return given === undefined ? ok(undefined) : decodeRangeFilter(given, { isRead: true });
 }
 
 export function pathIn(text: string): Result<FieldPath> {

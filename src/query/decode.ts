@@ -14,15 +14,16 @@ import {
   decodeWatchCursor,
   fingerprintOfAny,
 } from "./cursor.js";
+import { decodeOrderBy } from "./decode-order.js";
 import { each, filterIn, pathIn, positionAt, type Target } from "./decode-parts.js";
 import { decodeBatch, decodeSingle } from "./decode-write.js";
 import { filterForms } from "./filter-forms.js";
-import { decodeGroupTerm, encodeGroupTerm, termName } from "./grouping.js";
-import { hasValue } from "./order.js";
+import { decodeGroupTerm, eachPath, encodeGroupTerm, termName } from "./grouping.js";
+import { isInKeyOrder } from "./order.js";
 import { pathText } from "./path.js";
 import type { Aggregate, FieldPath, Filter, GroupTerm, Order, Query, ReadLevel } from "./query.js";
 import { decodeRange, noTenantKey } from "./range.js";
-import { aggregateShape, type Fields, isDeadline, orderByShape, readFields, shapes } from "./request.js";
+import { aggregateShape, type Fields, isDeadline, readFields, shapes } from "./request.js";
 import { tenantOfFilter } from "./tenant-filter.js";
 import { fieldNameError, isFields } from "./value.js";
 
@@ -101,19 +102,21 @@ function decodeGetMany(body: unknown, target: Target): Result<Query> {
 function decodeScan(body: unknown, target: Target): Result<Query> {
   const asked = readFields(shapes.scan, body, "a scan request");
   if (!asked.ok) return asked;
-  const { reverse, limit, cursor, orderBy, explain, partial } = asked.value;
+  const { reverse, limit, cursor, explain, partial } = asked.value;
   const range = decodeRange(target.table, asked.value, target.hash);
   if (!range.ok) return range;
   const filter = filterIn(asked.value.filter);
   if (!filter.ok) return filter;
   const common = decodeReading(asked.value);
   if (!common.ok) return common;
+  const orderBy = decodeOrderBy(asked.value.orderBy);
+  if (!orderBy.ok) return orderBy;
   const flags = { ...(explain && { explain }), ...(partial && { partial }) };
   const scan = { op: "scan", limit, filter: filter.value, ...common.value, ...flags } as const;
-  if (orderBy !== undefined)
+  if (orderBy.value !== undefined)
     return reverse
       ? fail("BAD_REQUEST", 'reverse applies to key order; with orderBy, use "direction": "desc"')
-      : decodeOrdered({ ...scan, ...range.value, reverse: orderBy.direction === "desc" }, orderBy, cursor, target);
+      : decodeOrdered({ ...scan, ...range.value, reverse: orderBy.value.reverse }, orderBy.value.order, cursor, target);
   const bound = ["scan", range.value.from, range.value.to ?? null, reverse];
   const fingerprint = fingerprintFor(target, filter.value, (form) => [...bound, form]);
   const rest = resumed(range.value, cursor, reverse, fingerprint, target.hash);
@@ -124,37 +127,29 @@ function decodeScan(body: unknown, target: Target): Result<Query> {
 
 function decodeOrdered(
   scan: Omit<Extract<Query, { op: "scan" }>, "fingerprint">,
-  orderBy: Fields<typeof orderByShape>,
+  order: Order,
   cursor: string | null | undefined,
   target: Target,
 ): Result<Query> {
-  const order = orderOf(orderBy);
-  if (!order.ok) return order;
   const { from, to, reverse, filter } = scan;
   const bound = ["ordered", from, to ?? null, reverse];
-  const { field, caseInsensitive } = order.value;
-  const fingerprint = fingerprintFor(target, filter, (form) => [...bound, form, field, caseInsensitive]);
-  if (cursor === undefined || cursor === null) return ok({ ...scan, fingerprint, order: order.value });
+  const fields = order.fields.flatMap(({ path, caseInsensitive, isInverted }) => [
+    path,
+    caseInsensitive,
+    ...(isInverted ? ["inverted"] : []),
+  ]);
+  const fingerprint = fingerprintFor(target, filter, (form) => [...bound, form, ...fields]);
+  if (cursor === undefined || cursor === null) return ok({ ...scan, fingerprint, order });
   const step = decodeStepCursor(fingerprint, cursor, target.hash);
   const last = step.ok ? ok(step.value.last) : decodeOrderCursor(fingerprint, cursor, target.hash);
   if (!last.ok) return last;
   // Without `partial`, as in a transaction, the page must not contain rows that an earlier request has read.
   const page = { ...scan, fingerprint, ...(step.ok && scan.partial && { resumed: step.value }) };
-  if (last.value === undefined) return ok({ ...page, order: order.value });
+  if (last.value === undefined) return ok({ ...page, order });
   const { position } = last.value;
   // Rows without a value come last and in key order, so among them the cursor also narrows the range.
-  const rest = hasValue(last.value) ? {} : restFrom(scan, reverse ? position : afterBytes(position), reverse);
-  return ok({ ...page, ...rest, order: { ...order.value, after: last.value } });
-}
-
-export function decodeOrderBy(given: unknown): Result<Order> {
-  const asked = readFields(orderByShape, given, "orderBy");
-  return asked.ok ? orderOf(asked.value) : asked;
-}
-
-function orderOf({ field, caseInsensitive = false }: Fields<typeof orderByShape>): Result<Order> {
-  const path = pathIn(field);
-  return path.ok ? ok({ field: path.value, caseInsensitive }) : fail("BAD_REQUEST", `orderBy: ${path.fault.message}`);
+  const rest = isInKeyOrder(last.value) ? restFrom(scan, reverse ? position : afterBytes(position), reverse) : {};
+  return ok({ ...page, ...rest, order: { ...order, after: last.value } });
 }
 
 /** The remaining range after the cursor, clipped to the requested range. */
@@ -222,6 +217,11 @@ function decodeGroupBy(given: readonly unknown[], { tenantKey, key }: TableDef):
     decodeGroupTerm(one, { tenantKey, hasSortKey: key.sort !== undefined }),
   );
   if (!terms.ok) return terms;
+  if (terms.value.filter((term) => eachPath([term]) !== undefined).length > 1)
+    return fail(
+      "BAD_REQUEST",
+      'only one group may have "each"; paths into the same list then refer to the same element',
+    );
   const names = terms.value.map(termName);
   // Repeating a plain path is harmless.
   const twice = names.find((name, at) => given[names.indexOf(name)] !== given[at]);

@@ -11,6 +11,7 @@ import type { Target } from "./decode-parts.js";
 import type { DeleteMark } from "./delete-progress.js";
 import { decodeScanBody } from "./range-check.js";
 import { readFields, shapes } from "./request.js";
+import { decodeRangeFilter } from "./tenant-filter.js";
 
 const rangeMask = { partition: true, from: true, to: true, prefix: true, filter: true } as const;
 
@@ -58,6 +59,9 @@ export function decodeDeleteRange(body: unknown, target: Target): Result<RangeDe
   const { all, cursor, limit, deadlineMs, ...range } = asked.value;
   const [unset] = Object.entries(range).find(([, value]) => value === undefined) ?? [];
   if (unset !== undefined) return fail("BAD_REQUEST", `${unset} of deleteRange is undefined; give a value, or omit it`);
+  // The scan is a read, and would accept an empty `$and`.
+  const filter = decodeRangeFilter(range.filter ?? {});
+  if (!filter.ok) return filter;
   if (all !== true && !isRestricted(range)) return fail("BAD_REQUEST", unrestricted);
   if (typeof cursor === "string" && !cursor.startsWith(cursorPrefix))
     return fail("BAD_CURSOR", "this is not a cursor of deleteRange; start again without a cursor");

@@ -19,6 +19,7 @@ export function filterForms(filter: Filter | undefined, cluster: Versioned | und
 function canonicalForm(filter: Filter): Value {
   if ("all" in filter) return [filter.op, filter.all.map(canonicalForm).sort(compareValues)];
   if (filter.op === "not") return [filter.op, canonicalForm(filter.of)];
+  if ("of" in filter) return [filter.op, filter.field, canonicalForm(filter.of)];
   if (filter.op === "tenant") return [filter.op, filter.tenant];
   if (filter.op === "in") return [filter.op, filter.field, filter.values.map(canonicalValue).sort(compareValues)];
   return [filter.op, filter.field, canonicalValue(filter.value)];

@@ -2,20 +2,23 @@
 //   filter    = { path: condition, …, "$and": [filter, …], "$or": [filter, …], "$not": filter }
 //   condition = value (means eq; not an object) | { op: operand, … }
 //   op        = eq ne lt le gt ge (a value) | in (values) | prefix (text) | exists (true or false) | contains (a value)
-//               | ieq iprefix (text; like eq and prefix, but ignoring case)
+//               | ieq iprefix icontains (text; like eq, prefix and contains, but ignoring case) | some every (an element)
+//   element   = a filter on its fields, or a condition on the element itself; `$.in` is its field named `in`
 // - Values of different types are unequal, and neither less nor greater: `lt` and the like hold only within one type.
 // - An absent field satisfies only `ne` and `exists: false` (before `$not` is applied). null is a value, not absence.
-// - Decoding has bounds; matching takes time linear in filter and document.
+// - Only lists satisfy `some` and `every`. An element that is not an object has no fields.
+// - Decoding has bounds; matching visits each value of the document at most once for each condition.
 
 import { limits } from "../config/limits.js";
 import { type Fault, fault, ok, type Result } from "../kernel/fault.js";
 import { quoted } from "../kernel/quoted.js";
 import { foldCase } from "./fold-case.js";
-import { parsePath, pathText, valueAt } from "./path.js";
-import type { Comparator, Document, FieldPath, Filter, Value } from "./query.js";
+import { elementPathText, parseElementPath, parsePath, pathText, valueAt } from "./path.js";
+import type { Comparator, FieldPath, Filter, Value } from "./query.js";
 import { cleanValue, compareValues, isFields, typeOfValue } from "./value.js";
 
-export function matches(filter: Filter, document: Document): boolean {
+/** `document` may also be an element of a list. */
+export function matches(filter: Filter, document: Value): boolean {
   switch (filter.op) {
     case "and":
       return filter.all.every((part) => matches(part, document));
@@ -37,11 +40,33 @@ function holds(condition: Condition, found: Value | undefined): boolean {
   if (found === undefined) return condition.op === "ne";
   if (condition.op === "in") return condition.values.some((value) => compareValues(found, value) === 0);
   if (condition.op === "prefix") return typeof found === "string" && found.startsWith(condition.value);
-  if (condition.op === "ieq") return typeof found === "string" && foldCase(found) === foldCase(condition.value);
-  if (condition.op === "iprefix")
-    return typeof found === "string" && foldCase(found).startsWith(foldCase(condition.value));
+  if (condition.op === "ieq") return equalsFolded(found, folded(condition));
+  if (condition.op === "iprefix") return typeof found === "string" && foldCase(found).startsWith(folded(condition));
+  if (condition.op === "icontains") return containsFolded(found, folded(condition));
   if (condition.op === "contains") return contains(found, condition.value);
+  if (condition.op === "some") return Array.isArray(found) && found.some((one) => matches(condition.of, one));
+  if (condition.op === "every") return Array.isArray(found) && found.every((one) => matches(condition.of, one));
   return compares(condition.op, found, condition.value);
+}
+
+/** An operand may be long, and is compared with every element of every row, so it is folded only once. */
+const foldedOperands = new WeakMap<object, string>();
+
+function folded(condition: { readonly value: string }): string {
+  const known = foldedOperands.get(condition);
+  if (known !== undefined) return known;
+  const text = foldCase(condition.value);
+  foldedOperands.set(condition, text);
+  return text;
+}
+
+function equalsFolded(found: Value, text: string): boolean {
+  return typeof found === "string" && foldCase(found) === text;
+}
+
+function containsFolded(found: Value, text: string): boolean {
+  if (Array.isArray(found)) return found.some((element) => equalsFolded(element, text));
+  return typeof found === "string" && foldCase(found).includes(text);
 }
 
 function contains(found: Value, value: Value): boolean {
@@ -59,10 +84,24 @@ function compares(op: Comparator, found: Value, value: Value): boolean {
   return op === "gt" ? order > 0 : order >= 0;
 }
 
+export interface FilterOptions {
+  /** Accepts an empty `$and`, which matches everything. In a write, it is more likely a mistake. */
+  readonly isRead?: boolean;
+}
+
 /** Fails with BAD_FILTER, naming the invalid part and the expected form, or with TOO_DEEP or TOO_LARGE. */
-export function decodeFilter(given: unknown): Result<Filter> {
-  const walk: Walk = { nodes: 0, fault: undefined };
-  const filter = readFilter(walk, given, "filter", 0);
+export function decodeFilter(given: unknown, { isRead = false }: FilterOptions = {}): Result<Filter> {
+  const walk: Walk = { isRead, nodes: 0, fault: undefined };
+  return resultOf(walk, readFilter(walk, given, "filter", 0));
+}
+
+/** Decodes what `some` takes. `place` names it in error messages. */
+export function decodeElementFilter(given: unknown, place: string): Result<Filter> {
+  const walk: Walk = { isRead: false, nodes: 0, fault: undefined };
+  return resultOf(walk, readElement(walk, given, place, 0));
+}
+
+function resultOf(walk: Walk, filter: Filter | undefined): Result<Filter> {
   return filter === undefined
     ? { ok: false, fault: walk.fault ?? fault("BAD_FILTER", "the filter is invalid") }
     : ok(filter);
@@ -70,37 +109,79 @@ export function decodeFilter(given: unknown): Result<Filter> {
 
 /** The inverse of `decodeFilter`. The result stays within the same limits. */
 export function encodeFilter(filter: Filter): unknown {
+  return encodeWith(pathText, filter);
+}
+
+/** The inverse of `decodeElementFilter`. */
+export function encodeElementFilter(filter: Filter): unknown {
+  return encodeWith(elementFieldName, filter);
+}
+
+function elementFieldName(path: FieldPath): string {
+  const text = elementPathText(path);
+  return isOperator(text) ? `$.${text}` : text;
+}
+
+function encodeWith(nameOf: (path: FieldPath) => string, filter: Filter): unknown {
   switch (filter.op) {
     case "and":
-    case "or":
-      if (filter.all.length === 0) return {};
-      if (filter.all[0]?.op === "tenant") return Object.assign({}, ...filter.all.map(encodeFilter));
-      return { [`$${filter.op}`]: filter.all.map(encodeFilter) };
+    case "or": {
+      const parts = filter.all.map((part) => encodeWith(nameOf, part));
+      return parts.length === 0 || filter.all[0]?.op === "tenant"
+        ? Object.assign({}, ...parts)
+        : { [`$${filter.op}`]: parts };
+    }
     case "tenant":
       return { $tenant: filter.tenant };
     case "not":
-      return { $not: encodeFilter(filter.of) };
-    case "in":
-      return { [pathText(filter.field)]: { in: filter.values } };
-    default:
-      return { [pathText(filter.field)]: { [filter.op]: filter.value } };
+      return { $not: encodeWith(nameOf, filter.of) };
+    default: {
+      const operand =
+        "of" in filter ? encodeElementFilter(filter.of) : filter.op === "in" ? filter.values : filter.value;
+      const condition = { [filter.op]: operand };
+      return filter.field.length === 0 ? condition : { [nameOf(filter.field)]: condition };
+    }
   }
 }
 
 interface Walk {
+  readonly isRead: boolean;
   nodes: number;
   fault: Fault | undefined;
 }
 
+type ReadFilter = (walk: Walk, given: unknown, place: string, depth: number) => Filter | undefined;
+
 function readFilter(walk: Walk, given: unknown, place: string, depth: number): Filter | undefined {
-  // A Map or a Promise has no entries of its own and would match every row.
-  if (!isFields(given) || Object.prototype.toString.call(given) !== "[object Object]")
-    return refuse(walk, `${place} must be an object such as {"age": {"ge": 18}}`);
+  if (!isPlain(given)) return refuse(walk, `${place} must be an object such as {"age": {"ge": 18}}`);
   return readAll(walk, Object.entries(given), depth, (name, value, at) =>
     name.startsWith("$")
-      ? readJunction(walk, name, value, `${place}.${name}`, at)
-      : readField(walk, name, value, place, at),
+      ? readJunction(walk, name, value, `${place}.${name}`, at, readFilter)
+      : readField(walk, parsePath(name), value, `${place}[${quoted(name)}]`, at),
   );
+}
+
+/** A Map or a Promise has no entries of its own and would match every row. */
+function isPlain(given: unknown): given is object {
+  return isFields(given) && Object.prototype.toString.call(given) === "[object Object]";
+}
+
+function readElement(walk: Walk, given: unknown, place: string, depth: number): Filter | undefined {
+  if (!isPlain(given)) return readCondition(walk, [], "eq", given, place, depth);
+  const names = Object.keys(given);
+  const operator = names.find(isOperator);
+  const field = names.find((name) => !isOperator(name) && !name.startsWith("$"));
+  if (operator !== undefined && field !== undefined)
+    return refuse(
+      walk,
+      `${place} mixes the operator ${operator} with the field ${quoted(field)}; a field named ${operator} is written "$.${operator}"`,
+    );
+  return readAll(walk, Object.entries(given), depth, (name, value, at) => {
+    if (isOperator(name)) return readCondition(walk, [], name, value, place, at);
+    return /^\$[^.]/.test(name)
+      ? readJunction(walk, name, value, `${place}.${name}`, at, readElement)
+      : readField(walk, parseElementPath(name), value, `${place}[${quoted(name)}]`, at);
+  });
 }
 
 type ReadPart = (name: string, given: unknown, depth: number) => Filter | undefined;
@@ -124,18 +205,25 @@ function readAll(
   return { op: "and", all };
 }
 
-function readJunction(walk: Walk, name: string, given: unknown, place: string, depth: number): Filter | undefined {
+function readJunction(
+  walk: Walk,
+  name: string,
+  given: unknown,
+  place: string,
+  depth: number,
+  read: ReadFilter,
+): Filter | undefined {
   if (!enter(walk, depth)) return undefined;
   if (name === "$not") {
-    const of = readFilter(walk, given, place, depth + 1);
+    const of = read(walk, given, place, depth + 1);
     return of === undefined ? undefined : { op: "not", of };
   }
   if (name !== "$and" && name !== "$or") return refuse(walk, `${place.slice(0, 200)} is unknown; ${junctionHelp}`);
-  if (!Array.isArray(given) || given.length === 0)
+  if (!Array.isArray(given) || (given.length === 0 && !(walk.isRead && name === "$and")))
     return refuse(walk, `${place} must be an array of at least one filter`);
   const all: Filter[] = [];
   for (const [index, element] of given.entries()) {
-    const part = readFilter(walk, element, `${place}[${index}]`, depth + 1);
+    const part = read(walk, element, `${place}[${index}]`, depth + 1);
     if (part === undefined) return undefined;
     all.push(part);
   }
@@ -145,9 +233,13 @@ function readJunction(walk: Walk, name: string, given: unknown, place: string, d
 const junctionHelp =
   "there are $and, $or and $not, and $tenant at the top level of a range's filter; field names may not begin with $";
 
-function readField(walk: Walk, name: string, given: unknown, place: string, depth: number): Filter | undefined {
-  const parsed = parsePath(name);
-  const here = `${place}[${quoted(name)}]`;
+function readField(
+  walk: Walk,
+  parsed: ReturnType<typeof parsePath>,
+  given: unknown,
+  here: string,
+  depth: number,
+): Filter | undefined {
   if ("mistake" in parsed) return refuse(walk, `the field in ${here} ${parsed.mistake}`);
   const { path } = parsed;
   if (!isFields(given)) return readCondition(walk, path, "eq", given, here, depth);
@@ -156,7 +248,7 @@ function readField(walk: Walk, name: string, given: unknown, place: string, dept
   return readAll(walk, conditions, depth, (op, operand, at) => readCondition(walk, path, op, operand, here, at));
 }
 
-const operatorHelp = `write a value, or an object of eq, ne, lt, le, gt, ge, in, prefix, exists, contains, ieq, iprefix; to compare with a whole object use {"eq": {…}}`;
+const operatorHelp = `write a value, or an object of eq, ne, lt, le, gt, ge, in, prefix, exists, contains, ieq, iprefix, icontains, some, every; to compare with a whole object use {"eq": {…}}`;
 
 /** The mapped type makes a missing operator a compile error. */
 const operators: { readonly [Op in Condition["op"]]: true } = {
@@ -171,7 +263,10 @@ const operators: { readonly [Op in Condition["op"]]: true } = {
   prefix: true,
   ieq: true,
   iprefix: true,
+  icontains: true,
   exists: true,
+  some: true,
+  every: true,
 };
 
 function isOperator(op: string): op is Condition["op"] {
@@ -192,11 +287,15 @@ function readCondition(
     return typeof given === "boolean"
       ? { op, field, value: given }
       : refuse(walk, `${place}.exists must be true or false`);
+  if (op === "some" || op === "every") {
+    const of = readElement(walk, given, `${place}.${op}`, depth + 1);
+    return of && { op, field, of };
+  }
   const value = readValue(walk, given, `${place}.${op}`);
   if (value === undefined) return undefined;
   if (op === "in")
     return Array.isArray(value) ? { op, field, values: value } : refuse(walk, `${place}.in must be an array of values`);
-  if (op === "prefix" || op === "ieq" || op === "iprefix")
+  if (op === "prefix" || op === "ieq" || op === "iprefix" || op === "icontains")
     return typeof value === "string" ? { op, field, value } : refuse(walk, `${place}.${op} must be a string`);
   return op === "contains" ? { op, field, value } : { op, field, value };
 }

@@ -50,6 +50,7 @@ export function needsRecheck(index: IndexDef, document: Document): boolean {
 export function findsAllBeforeRebuild(index: IndexDef, filter: Filter): boolean {
   if ("all" in filter) return filter.all.every((part) => findsAllBeforeRebuild(index, part));
   if (!("field" in filter) || !index.fields.some(([name]) => name === filter.field[0])) return true;
+  if ("of" in filter) return false;
   const isEquality = filter.op === "eq" || filter.op === "ieq" || filter.op === "in";
   const isAffected = (text: string): boolean =>
     !isEquality || isLong(text) || (index.caseInsensitive === true && hasEquivalents.test(text));

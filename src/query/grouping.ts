@@ -1,4 +1,5 @@
 // Decodes and evaluates the terms of `groupBy`: a field or a part of the key, optionally rounded to a time bucket.
+// With `each`, a row counts once for each element of the lists along the field's path.
 // The router puts the table's tenant key into a term, so that all fragments use the same one while it is being altered.
 
 import { fail, ok, type Result } from "../kernel/fault.js";
@@ -33,15 +34,44 @@ export function usesKey(term: GroupTerm): boolean {
   return termFields(term).length === 0;
 }
 
+/** The field of the term with `each`. There is at most one. */
+export function eachPath(terms: readonly GroupTerm[]): FieldPath | undefined {
+  for (const term of terms) if (!isFieldPath(term) && "each" in term.source) return term.source.field;
+  return undefined;
+}
+
+export type FieldReader = (path: FieldPath) => Value | undefined;
+
+/** The row once for each element along `path`, with the element in place of its list. An empty list counts as absent. */
+export function unwind(document: Document, path: FieldPath): Iterable<FieldReader> {
+  /** The value at each beginning of the path, by its length. */
+  const chosen: (Value | undefined)[] = [document];
+  const read: FieldReader = (other) => {
+    let shared = 0;
+    while (shared < path.length && path[shared] === other[shared]) shared++;
+    return valueAt(chosen[shared], other.slice(shared));
+  };
+  function* from(length: number): Generator<FieldReader> {
+    if (length === path.length) return yield read;
+    const value = valueAt(chosen[length], path.slice(length, length + 1));
+    const elements = Array.isArray(value) ? value : [value];
+    for (const element of elements.length === 0 ? [undefined] : elements) {
+      chosen[length + 1] = element;
+      yield* from(length + 1);
+    }
+  }
+  return from(0);
+}
+
 /** `key` is required if the term `usesKey`. Rows for which this is undefined form a group of their own. */
-export function termValue(term: GroupTerm, document: Document, key: RowKey | undefined): Value | undefined {
-  if (isFieldPath(term)) return valueAt(document, term);
-  const value = sourceValue(term.source, document, key);
+export function termValue(term: GroupTerm, read: FieldReader, key: RowKey | undefined): Value | undefined {
+  if (isFieldPath(term)) return read(term);
+  const value = sourceValue(term.source, read, key);
   return term.bucket === undefined ? value : bucketOf(value, term.bucket.unit, term.bucket.zone);
 }
 
-function sourceValue(source: GroupSource, document: Document, key: RowKey | undefined): Value | undefined {
-  if ("field" in source) return valueAt(document, source.field);
+function sourceValue(source: GroupSource, read: FieldReader, key: RowKey | undefined): Value | undefined {
+  if ("field" in source) return read(source.field);
   return source.key === "tenant" ? tenantOfKey(source.tenantKey, key?.[0]) : key?.[source.key === "sort" ? 1 : 0];
 }
 
@@ -61,12 +91,13 @@ export function decodeGroupTerm(given: unknown, table: GroupedTable): Result<Gro
   return fail("BAD_REQUEST", `there is no time zone ${quoted(timeZone ?? "")}; use a name such as Europe/Oslo`);
 }
 
-function decodeSource({ field, key }: Fields<typeof groupShape>, table: GroupedTable): Result<GroupSource> {
+function decodeSource({ field, each, key }: Fields<typeof groupShape>, table: GroupedTable): Result<GroupSource> {
   if (field !== undefined && key === undefined) {
     const path = pathIn(field);
-    return path.ok ? ok({ field: path.value }) : path;
+    return path.ok ? ok({ field: path.value, ...(each && { each }) }) : path;
   }
   if (field !== undefined || key === undefined) return fail("BAD_REQUEST", "a group needs either field or key");
+  if (each) return fail("BAD_REQUEST", "each needs a field that holds a list, not a key");
   if (key === "sort" && !table.hasSortKey)
     return fail("BAD_REQUEST", 'this table has no sort key; group by {"key": "partition"}');
   if (key !== "tenant") return ok({ key });
@@ -83,7 +114,7 @@ export function encodeGroupTerm(term: GroupTerm): unknown {
   if (isFieldPath(term)) return pathText(term);
   const { source, bucket, as } = term;
   return {
-    ...("field" in source ? { field: pathText(source.field) } : source),
+    ...("field" in source ? { ...source, field: pathText(source.field) } : source),
     ...(bucket && { bucket: bucket.unit, timeZone: bucket.zone.name }),
     as,
   };

@@ -1,13 +1,16 @@
 // The order of the rows of a scan with `orderBy`.
-// - Rows sort by the field's sort key (`indexes/sort-key.ts`), then by position. A descending scan reverses both.
-// - Rows without a sort key come last in either direction, because an index has no entry for a missing field.
+// - Rows sort by their sort key (`indexes/sort-key.ts`), then by position. A descending scan reverses both.
+// - Rows without a value in the first field come last in either direction, because an index has no entry for them.
 
 import { compareBytes, emptyBytes } from "../kernel/bytes.js";
 import { positionBytesLimit } from "../table/key.js";
 import type { Place } from "./query.js";
 
-/** Strings and bytes that agree in this many encoded bytes are ordered by position. It bounds the size of cursors. */
+/** The fields of an order share this many bytes equally, and longer values are truncated. It bounds the size of cursors. */
 export const sortKeyBytes = 16 * 1024;
+
+/** Begins the sort key of a row that lacks the first of several fields. With one field, that key is empty. */
+export const noFirstValue = 0x02;
 
 const lowest: Place = { sortKey: Uint8Array.of(0x00), position: emptyBytes };
 const highest: Place = { sortKey: Uint8Array.of(0xff), position: emptyBytes };
@@ -19,8 +22,14 @@ export function comparePlaces(a: Place, b: Place, descending: boolean): number {
   return descending ? -difference : difference;
 }
 
+/** Whether the first field has a sortable value. */
 export function hasValue({ sortKey }: Place): boolean {
-  return sortKey.length > 0;
+  return sortKey.length > 0 && sortKey[0] !== noFirstValue;
+}
+
+/** Whether the rows from this place on are ordered by their positions alone. */
+export function isInKeyOrder({ sortKey }: Place): boolean {
+  return sortKey.length === 0;
 }
 
 /** The place before all rows. */

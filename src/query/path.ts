@@ -1,7 +1,7 @@
 // Parses and resolves dotted field paths such as `address.city`. Paths do not descend into arrays.
 
 import { limits } from "../config/limits.js";
-import type { Document, FieldPath, Value } from "./query.js";
+import type { FieldPath, Value } from "./query.js";
 import { fieldNameError, isFields } from "./value.js";
 
 /** Parses a dotted path, or returns an error message. */
@@ -17,23 +17,37 @@ export function parsePath(text: string): { readonly path: FieldPath } | { readon
   return { path };
 }
 
+/** Parses a path that is relative to an element of a list: `$` is the element itself, and `$.a` is the same as `a`. */
+export function parseElementPath(text: string): ReturnType<typeof parsePath> {
+  return text === "$" ? { path: [] } : parsePath(text.startsWith("$.") ? text.slice(2) : text);
+}
+
 export function pathText(path: FieldPath): string {
   return path.join(".");
 }
 
+/** The inverse of `parseElementPath`. */
+export function elementPathText(path: FieldPath): string {
+  return pathText(path[0] === undefined || path[0].startsWith("$") ? ["$", ...path] : path);
+}
+
+export function startsWithPath(path: FieldPath, start: FieldPath): boolean {
+  return start.every((name, at) => name === path[at]);
+}
+
 /** The value at `path`, or undefined. Inherited properties are ignored. */
-export function valueAt(document: Document, path: FieldPath): Value | undefined {
-  let fields = document;
-  let value: Value | undefined;
-  for (let at = 0; at < path.length; at++) {
-    // The document itself is an object, but nested values need not be.
-    if (at > 0) {
-      if (!isFields(value)) return undefined;
-      fields = value;
-    }
-    const name = path[at] ?? "";
-    value = Object.hasOwn(fields, name) ? fields[name] : undefined;
-    if (value === undefined) return undefined;
+export function valueAt(root: Value | undefined, path: FieldPath): Value | undefined {
+  let value = root;
+  for (const name of path) {
+    if (!isFields(value) || !Object.hasOwn(value, name)) return undefined;
+    value = value[name];
   }
   return value;
+}
+
+/** The shortest beginning of `path`, or all of it, at which there is a list. */
+export function listOnPath(root: Value, path: FieldPath): FieldPath | undefined {
+  for (let length = 0; length <= path.length; length++)
+    if (Array.isArray(valueAt(root, path.slice(0, length)))) return path.slice(0, length);
+  return undefined;
 }

@@ -24,7 +24,7 @@ export type ReadLevel =
   | { readonly level: "bounded"; readonly maxStaleMs: number };
 
 export type Comparator = "eq" | "ne" | "lt" | "le" | "gt" | "ge";
-/** The segments of a dotted path such as `address.city`. */
+/** The segments of a dotted path such as `address.city`. Relative to an element of a list, [] is the element itself. */
 export type FieldPath = readonly string[];
 
 export type Filter =
@@ -33,8 +33,12 @@ export type Filter =
   | { readonly op: "prefix"; readonly field: FieldPath; readonly value: string }
   | { readonly op: "ieq"; readonly field: FieldPath; readonly value: string }
   | { readonly op: "iprefix"; readonly field: FieldPath; readonly value: string }
+  | { readonly op: "icontains"; readonly field: FieldPath; readonly value: string }
   | { readonly op: "exists"; readonly field: FieldPath; readonly value: boolean }
   | { readonly op: "contains"; readonly field: FieldPath; readonly value: Value }
+  /** The paths in `of` are relative to an element of the list. */
+  | { readonly op: "some"; readonly field: FieldPath; readonly of: Filter }
+  | { readonly op: "every"; readonly field: FieldPath; readonly of: Filter }
   | { readonly op: "and" | "or"; readonly all: readonly Filter[] }
   | { readonly op: "not"; readonly of: Filter }
   /** See `tenant-filter.ts`. */
@@ -51,7 +55,10 @@ export type Operation =
       readonly distinct: boolean;
       readonly last: number | undefined;
     }
-  | { readonly op: "remove"; readonly values: readonly Value[] };
+  | { readonly op: "remove"; readonly values: readonly Value[] }
+  /** The paths in `changes` and `where` are relative to an element of the list. */
+  | { readonly op: "each"; readonly changes: readonly FieldChange[]; readonly where: Filter | undefined }
+  | { readonly op: "removeWhere"; readonly where: Filter };
 
 export interface FieldChange {
   readonly field: FieldPath;
@@ -68,7 +75,7 @@ export interface Aggregate {
 }
 
 export type GroupSource =
-  | { readonly field: FieldPath }
+  | { readonly field: FieldPath; readonly each?: true }
   | { readonly key: "partition" | "sort" }
   | { readonly key: "tenant"; readonly tenantKey: TenantKey };
 export type TimeUnit = "minute" | "hour" | "day" | "week" | "month" | "year";
@@ -81,16 +88,22 @@ export type GroupTerm =
       readonly as: string;
     };
 
-/** A point in the order of a scan; see `order.ts`. `sortKey` is empty for a row without a sortable value. */
+/** A point in the order of a scan; see `order.ts`. */
 export interface Place {
   readonly sortKey: Bytes;
   readonly position: Position;
 }
 
-/** A decoded `orderBy`. The direction is the scan's `reverse`. */
-export interface Order {
-  readonly field: FieldPath;
+export interface OrderField {
+  readonly path: FieldPath;
   readonly caseInsensitive: boolean;
+  /** Its direction is the opposite of the scan's. */
+  readonly isInverted: boolean;
+}
+
+/** A decoded `orderBy`. The scan's `reverse` is the direction of the last field. */
+export interface Order {
+  readonly fields: readonly OrderField[];
   /** The last row of the previous page. */
   readonly after?: Place | undefined;
 }
@@ -180,6 +193,8 @@ export type Query = { readonly deadlineMs: number } & (
       /** Absent: key order. */
       readonly order?: Order;
       readonly explain?: true;
+      /** With `explain`: see `list-warnings.ts`. */
+      readonly warnings?: readonly string[];
       /** A slow search returns the rows that are certain so far, possibly none, and a cursor. */
       readonly partial?: true;
       /** In key order: the request has a cursor. */

@@ -52,17 +52,15 @@ export const once = { requestId, deadlineMs, returnDoc };
 const path = z.string({ error: mustBe("a field path such as address.city") });
 const flag = z.boolean({ error: mustBe("true or false") }).optional();
 
-export const orderByShape = z.strictObject(
-  {
-    field: path,
-    direction: z.enum(["asc", "desc"], { error: mustBe('"asc" or "desc"') }).default("asc"),
-    caseInsensitive: flag,
-  },
-  { error: mustBe('one object such as {"field": "amount", "direction": "desc"}') },
-);
+export const orderFieldShape = z.strictObject({
+  field: path,
+  direction: z.enum(["asc", "desc"], { error: mustBe('"asc" or "desc"') }).default("asc"),
+  caseInsensitive: flag,
+});
 
 export const groupShape = z.strictObject({
   field: path.optional(),
+  each: flag,
   key: z.enum(["tenant", "partition", "sort"], { error: mustBe('"tenant", "partition" or "sort"') }).optional(),
   bucket: z
     .enum(["minute", "hour", "day", "week", "month", "year"], {
@@ -73,7 +71,7 @@ export const groupShape = z.strictObject({
   as: z.string({ error: mustBe("a name for the result") }).optional(),
 });
 const groupRule = mustBe(
-  'a field path, {"key": "tenant", "partition" or "sort"}, or {"field", "bucket": "minute", "hour", "day", "week", "month" or "year", "timeZone"}',
+  'a field path, {"field", "each": true}, {"key": "tenant", "partition" or "sort"}, or {"field", "bucket": "minute", "hour", "day", "week", "month" or "year", "timeZone"}',
 );
 const groupBy = z
   .array(z.union([path, groupShape], { error: groupRule }), { error: mustBe("an array of field paths") })
@@ -94,7 +92,7 @@ export const shapes = {
     limit: whole(1, limits.scanLimit, " of rows").default(limits.scanDefaultLimit),
     cursor,
     fields,
-    orderBy: orderByShape.optional(),
+    orderBy: anything,
     partial: flag,
     explain: flag,
     ...read,

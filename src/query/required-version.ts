@@ -1,24 +1,40 @@
-// Finds operations that nodes of release 0.2 cannot decode. They must not be sent until the cluster version is raised,
-// because such a node would reject the whole message, including the other operations in it.
+// Finds operations that nodes of an earlier release cannot decode. They must not be sent until the cluster version is
+// raised, because such a node would reject the whole message, including the other operations in it.
 
 import type { Feature } from "../config/versions.js";
 import type { Op } from "./exec.js";
-import { isFieldPath } from "./grouping.js";
+import { eachPath, isFieldPath } from "./grouping.js";
 import type { Filter } from "./query.js";
 
-/** The feature that the operation needs, and its description for an error message. */
+/** The newest feature that the operation needs, and its description for an error message. */
 export function requirementOf(op: Op): readonly [Feature, string] | undefined {
   if (op.op === "get") return undefined;
-  if (op.op === "scan" && op.order !== undefined) return ["orderedQueries", "orderBy"];
+  const operators = filtersOf(op).flatMap(operatorsIn);
+  const newer = operators.find((name) => name === "some" || name === "every" || name === "icontains");
+  if (newer !== undefined) return ["documentQueries", `a filter with ${newer}`];
+  if (op.op === "write" && op.steps.some(({ change }) => change?.some(({ operation }) => "where" in operation)))
+    return ["documentQueries", "a change with each or removeWhere"];
+  if (op.op === "aggregate" && eachPath(op.groupBy) !== undefined)
+    return ["documentQueries", "grouping by the elements of a list"];
+  if (op.op === "scan" && op.order !== undefined)
+    return op.order.fields.length > 1
+      ? ["documentQueries", "orderBy with several fields"]
+      : ["orderedQueries", "orderBy"];
   if (op.op === "scan" && op.explain) return ["orderedQueries", "explaining a scan"];
   if (op.op === "aggregate" && !op.groupBy.every(isFieldPath))
     return ["orderedQueries", "grouping by key or time bucket"];
-  const filters = op.op === "write" ? op.steps.map(({ condition }) => condition) : [op.filter];
-  return filters.some(ignoresCase) ? ["caseInsensitiveIndexes", "a filter with ieq or iprefix"] : undefined;
+  const ignoresCase = operators.includes("ieq") || operators.includes("iprefix");
+  return ignoresCase ? ["caseInsensitiveIndexes", "a filter with ieq or iprefix"] : undefined;
 }
 
-function ignoresCase(filter: Filter | undefined): boolean {
-  if (filter === undefined) return false;
-  if ("all" in filter) return filter.all.some(ignoresCase);
-  return filter.op === "not" ? ignoresCase(filter.of) : filter.op === "ieq" || filter.op === "iprefix";
+function filtersOf(op: Exclude<Op, { op: "get" }>): readonly (Filter | undefined)[] {
+  if (op.op !== "write") return [op.filter];
+  const reserved = op.phase?.kind === "reserve" ? op.phase.ranges.map(({ filter }) => filter) : [];
+  return [...op.steps.map(({ condition }) => condition), ...reserved];
+}
+
+function operatorsIn(filter: Filter | undefined): readonly Filter["op"][] {
+  if (filter === undefined) return [];
+  if ("all" in filter) return filter.all.flatMap(operatorsIn);
+  return filter.op === "not" ? operatorsIn(filter.of) : [filter.op];
 }

@@ -1,7 +1,7 @@
 // Describes an operation without its keys and values, so that statistics can group the runs of one query.
 
 import type { Op } from "./exec.js";
-import { isFieldPath, termFields } from "./grouping.js";
+import { eachPath, isFieldPath, termFields } from "./grouping.js";
 import { pathText } from "./path.js";
 import type { Aggregate, Filter, GroupTerm, Order, Value } from "./query.js";
 import { withoutPairs } from "./text-dates.js";
@@ -43,7 +43,7 @@ export function shapeOf(op: ShapedOp): QueryShape {
     const groups = op.groupBy.length === 0 ? "" : ` group by ${op.groupBy.map(termText).join(", ")}`;
     return { text: clipped(`aggregate ${op.aggregates.map(aggregateText).join(", ")}${where}${groups}`), filter };
   }
-  const order = op.order && { field: op.order.field, caseInsensitive: op.order.caseInsensitive };
+  const order = op.order && { fields: op.order.fields };
   return { text: clipped(`scan${where}${orderText(order, op.reverse)}`), filter, order };
 }
 
@@ -63,6 +63,9 @@ function withoutValues(filter: Filter): Filter | undefined {
       const of = withoutValues(filter.of);
       return of && { op: "not", of };
     }
+    case "some":
+    case "every":
+      return { ...filter, of: withoutValues(filter.of) ?? { op: "and", all: [] } };
     case "exists":
       return filter;
     case "in":
@@ -70,6 +73,7 @@ function withoutValues(filter: Filter): Filter | undefined {
     case "prefix":
     case "iprefix":
     case "ieq":
+    case "icontains":
       return { ...filter, value: "" };
     default:
       return { ...filter, value: placeholderFor(filter.value) };
@@ -87,13 +91,19 @@ function filterText(filter: Filter): string {
   if ("all" in filter) return filter.all.map(nested).join(` ${filter.op} `);
   if (filter.op === "not") return `not ${nested(filter.of)}`;
   if (filter.op === "tenant") return "$tenant = ?";
-  if (filter.op === "exists") return `${pathText(filter.field)} ${filter.value ? "exists" : "is missing"}`;
-  return `${pathText(filter.field)} ${symbols[filter.op] ?? filter.op} ?`;
+  const field = pathText(filter.field) || "$";
+  if ("of" in filter) return `${field} ${filter.op} (${filterText(filter.of)})`;
+  if (filter.op === "exists") return `${field} ${filter.value ? "exists" : "is missing"}`;
+  return `${field} ${symbols[filter.op] ?? filter.op} ?`;
 }
 
 function orderText(order: Order | undefined, reverse: boolean): string {
   if (order === undefined) return reverse ? " order by key desc" : "";
-  return ` order by ${pathText(order.field)}${order.caseInsensitive ? " ignoring case" : ""}${reverse ? " desc" : ""}`;
+  const fields = order.fields.map(
+    ({ path, caseInsensitive, isInverted }) =>
+      `${pathText(path)}${caseInsensitive ? " ignoring case" : ""}${reverse === isInverted ? "" : " desc"}`,
+  );
+  return ` order by ${fields.join(", ")}`;
 }
 
 function aggregateText({ fn, field }: Aggregate): string {
@@ -102,7 +112,8 @@ function aggregateText({ fn, field }: Aggregate): string {
 
 function termText(term: GroupTerm): string {
   const source = !isFieldPath(term) && "key" in term.source ? term.source.key : termFields(term).map(pathText).join();
-  return isFieldPath(term) || term.bucket === undefined ? source : `${term.bucket.unit}(${source})`;
+  const value = eachPath([term]) === undefined ? source : `each(${source})`;
+  return isFieldPath(term) || term.bucket === undefined ? value : `${term.bucket.unit}(${value})`;
 }
 
 function clipped(text: string): string {

@@ -8,17 +8,17 @@ import { fail, ok, type Result } from "../kernel/fault.js";
 import { isFields } from "../kernel/fields.js";
 import type { Position } from "../table/table.js";
 import { type TenantTable, tenantAt } from "../table/tenant.js";
-import { decodeFilter } from "./filter.js";
+import { decodeFilter, type FilterOptions } from "./filter.js";
 import type { Filter } from "./query.js";
 
 /** Decodes the filter of a range. Unlike the condition of a write, it may contain `$tenant`. */
-export function decodeRangeFilter(given: unknown): Result<Filter> {
-  if (!isFields(given) || !Object.hasOwn(given, "$tenant")) return decodeFilter(given);
+export function decodeRangeFilter(given: unknown, options?: FilterOptions): Result<Filter> {
+  if (!isFields(given) || !Object.hasOwn(given, "$tenant")) return decodeFilter(given, options);
   const { $tenant: tenant, ...members } = given;
   if (typeof tenant !== "string" || tenant === "" || tenant.length > 2 * limits.keyBytes)
     return fail("BAD_FILTER", "filter.$tenant must be the name of a tenant, as a string that is not empty");
   if (Object.keys(members).length === 0) return ok(withTenant(undefined, tenant));
-  const rest = decodeFilter(members);
+  const rest = decodeFilter(members, options);
   return rest.ok ? ok(withTenant(rest.value, tenant)) : rest;
 }
 

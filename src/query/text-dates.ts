@@ -5,11 +5,13 @@
 
 import { type Fields, isFields } from "../kernel/fields.js";
 import { parseInstant } from "../table/instant.js";
+import { decodeChange, encodeChange } from "./change.js";
 import { encodeFilter } from "./filter.js";
-import type { Filter, Value } from "./query.js";
+import type { FieldChange, Filter, Value } from "./query.js";
 import { decodeRangeFilter } from "./tenant-filter.js";
 import { compareValues } from "./value.js";
 
+const readOps = new Set(["scan", "aggregate", "watch", "checkRange", "explain"]);
 const rangeOps = new Set(["scan", "aggregate", "watch", "updateFirst", "checkRange", "deleteRange", "explain"]);
 
 /** Rewrites the filters and conditions in a request to `subject`. Invalid ones are left for the decoder to reject. */
@@ -21,18 +23,43 @@ export function withTextDates(subject: string, body: unknown): unknown {
 }
 
 function rewritten(op: unknown, fields: Fields): Fields {
+  return withPairedChange(withPairedFilter(op, fields));
+}
+
+function withPairedFilter(op: unknown, fields: Fields): Fields {
   const name = typeof op === "string" && rangeOps.has(op) ? "filter" : "if";
   if (fields[name] === undefined) return fields;
-  const filter = decodeRangeFilter(fields[name]);
+  const filter = decodeRangeFilter(fields[name], { isRead: typeof op === "string" && readOps.has(op) });
   if (!filter.ok) return fields;
   const wire = encodeFilter(paired(filter.value, op === "deleteRange", false));
   // A filter that was within the limits must not be rejected because of the added conditions.
   return decodeRangeFilter(wire).ok ? { ...fields, [name]: wire } : fields;
 }
 
+function withPairedChange(fields: Fields): Fields {
+  if (!isFields(fields.change) || !Object.values(fields.change).some(selectsElements)) return fields;
+  const change = decodeChange(fields.change);
+  if (!change.ok) return fields;
+  const wire = encodeChange(change.value.map(pairedChange));
+  return decodeChange(wire).ok ? { ...fields, change: wire } : fields;
+}
+
+function selectsElements(operation: unknown): boolean {
+  return isFields(operation) && ("each" in operation || "removeWhere" in operation);
+}
+
+function pairedChange({ field, operation }: FieldChange): FieldChange {
+  if (operation.op === "removeWhere")
+    return { field, operation: { ...operation, where: paired(operation.where, false, false) } };
+  if (operation.op !== "each") return { field, operation };
+  const where = operation.where && paired(operation.where, false, false);
+  return { field, operation: { op: "each", changes: operation.changes.map(pairedChange), where } };
+}
+
 function paired(filter: Filter, onlyExclusions: boolean, isNegated: boolean): Filter {
   if ("all" in filter) return { ...filter, all: filter.all.map((part) => paired(part, onlyExclusions, isNegated)) };
   if (filter.op === "not") return { op: "not", of: paired(filter.of, onlyExclusions, !isNegated) };
+  if ("of" in filter) return { ...filter, of: paired(filter.of, onlyExclusions, isNegated) };
   const dated = onDates(filter);
   const excludes = (filter.op === "ne") !== isNegated;
   if (dated === undefined || (onlyExclusions && !excludes)) return filter;
@@ -84,5 +111,5 @@ export function pairIn(filter: Filter): readonly [text: Filter, date: Filter] | 
 /** The filter as the client wrote it. */
 export function withoutPairs(filter: Filter): Filter {
   if ("all" in filter) return pairIn(filter)?.[0] ?? { ...filter, all: filter.all.map(withoutPairs) };
-  return filter.op === "not" ? { op: "not", of: withoutPairs(filter.of) } : filter;
+  return "of" in filter ? { ...filter, of: withoutPairs(filter.of) } : filter;
 }

@@ -26,7 +26,7 @@ export const updateFirstShape = orderedRangeShape.extend({
 export interface UpdateFirst {
   /** The body of the scan for candidates, without a limit. */
   readonly scan: Fields;
-  readonly orderField: FieldPath | undefined;
+  readonly orderFields: readonly FieldPath[];
   /** The write, at the position of the anchor. Its condition is the filter. */
   readonly write: WriteStep;
   readonly anchor: WriteStep;
@@ -58,24 +58,24 @@ export function decodeUpdateFirst(body: unknown, target: Target, defaults: Updat
   const write = decodeTransactionStep({ ...action, key: anchor.value.key, if: condition, ttlMs, expiresAt }, target);
   if (!write.ok) return write;
   const mayBeRetry = givenId !== undefined;
-  const orderField = query.value.order?.field;
-  return ok({ scan, orderField, write: write.value, anchor: anchor.value.step, requestId, mayBeRetry, deadlineMs });
+  const orderFields = query.value.order?.fields.map(({ path }) => path) ?? [];
+  return ok({ scan, orderFields, write: write.value, anchor: anchor.value.step, requestId, mayBeRetry, deadlineMs });
 }
 
 /**
  * The conditions under which a scanned row still matches and has the same place in the order. Its version serves only
- * if the value does not fit into a filter, because a row with frequent unrelated writes would never be chosen.
+ * if the values do not fit into a filter, because a row with frequent unrelated writes would never be chosen.
  */
 export function candidateConditions(
-  { write: { condition }, orderField }: UpdateFirst,
+  { write: { condition }, orderFields }: UpdateFirst,
   { version, doc }: { readonly version: number; readonly doc: Document },
 ): Pick<WriteStep, "condition" | "ifVersion"> {
   const matching = condition === undefined ? {} : { condition };
-  if (orderField === undefined) return matching;
-  const value = valueAt(doc, orderField);
-  const inPlace = { [pathText(orderField)]: value === undefined ? { exists: false } : { eq: value } };
-  const both = decodeFilter({ $and: [inPlace, condition === undefined ? {} : encodeFilter(condition)] });
-  const fits = both.ok && pack(value ?? null).length <= maxOrderValueBytes;
+  if (orderFields.length === 0) return matching;
+  const values = orderFields.map((path) => [pathText(path), valueAt(doc, path)] as const);
+  const inPlace = values.map(([name, value]) => ({ [name]: value === undefined ? { exists: false } : { eq: value } }));
+  const both = decodeFilter({ $and: [...inPlace, condition === undefined ? {} : encodeFilter(condition)] });
+  const fits = both.ok && values.every(([, value]) => pack(value ?? null).length <= maxOrderValueBytes);
   return fits ? { condition: both.value } : { ...matching, ifVersion: version };
 }
 

@@ -40,6 +40,8 @@ export interface IndexDef {
   readonly enforced?: true | undefined;
   /** The index was created or rebuilt at cluster version 4 or later. For the others, see `query/former-spellings.ts`. */
   readonly unicode?: true | undefined;
+  /** Its paths continue into the objects of lists. Never set on a unique index, or below cluster version 4. */
+  readonly entersLists?: true | undefined;
   /** Describes the duplicate that made validation fail. The index is no longer maintained and should be dropped. */
   readonly refused?: string | undefined;
 }

@@ -1,4 +1,5 @@
-// Ordered queries, grouping and case-insensitive indexes on real servers: in the library, as JSON and on the command line.
+// Ordered queries, lists, grouping and case-insensitive indexes on real servers: in the library, as JSON and on the
+// command line.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -12,6 +13,7 @@ import { startCluster } from "../../cluster/supervisor/cluster.js";
 import { decodeOptions } from "../../cluster/supervisor/options.js";
 import type { RunningCluster } from "../../cluster/supervisor/running.js";
 import { collect } from "../../scripts/lab/combined/run.js";
+import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
 import { must } from "../results.js";
 
 const program = new URL("../../scripts/foreshard.js", import.meta.url).pathname;
@@ -24,9 +26,24 @@ describe("ordered queries", () => {
   let cluster: RunningCluster;
   let db: Client;
 
-  async function foreshard(...args: string[]): Promise<string> {
+  function run(...args: string[]): Promise<{ stdout: string; stderr: string }> {
     const env = { ...process.env, FORESHARD_URL: cluster.natsUrl };
-    return (await promisify(execFile)(process.execPath, [program, ...args], { env })).stdout;
+    return promisify(execFile)(process.execPath, [program, ...args], { env });
+  }
+  const foreshard = async (...args: string[]): Promise<string> => (await run(...args)).stdout;
+
+  async function askJson(op: string, body: object): Promise<Fields> {
+    const url = new URL(cluster.natsUrl);
+    const nats = await natsConnect({ servers: url.host, user: url.username, pass: url.password });
+    try {
+      const json = headers();
+      json.set("Content-Type", "application/json");
+      return (
+        await nats.request(`foreshard.query.${op}`, JSON.stringify(body), { headers: json, timeout: 30_000 })
+      ).json();
+    } finally {
+      await nats.close();
+    }
   }
 
   before(async () => {
@@ -70,17 +87,8 @@ describe("ordered queries", () => {
 
   it("accept the library's cursor in a JSON request", async () => {
     const { cursor } = await db.table("orders").page({ orderBy, limit: 2 });
-    const url = new URL(cluster.natsUrl);
-    const nats = await natsConnect({ servers: url.host, user: url.username, pass: url.password });
-    try {
-      const json = headers();
-      json.set("Content-Type", "application/json");
-      const body = JSON.stringify({ orderBy, limit: 1, cursor, fields: ["mail"] });
-      const reply = await nats.request("foreshard.query.orders.scan", body, { headers: json, timeout: 10_000 });
-      assert.deepEqual(reply.json<{ rows: { doc: object }[] }>().rows[0]?.doc, { mail: "B597@x" });
-    } finally {
-      await nats.close();
-    }
+    const { rows } = await askJson("orders.scan", { orderBy, limit: 1, cursor, fields: ["mail"] });
+    assert.deepEqual((rows as { doc: object }[])[0]?.doc, { mail: "B597@x" });
   });
 
   it("find the row that has an address in another case", async () => {
@@ -101,5 +109,109 @@ describe("ordered queries", () => {
     assert.match(await foreshard(...first, "amount", "--explain"), /from index by-amount\n.*ROWS EXAMINED/s);
     const by = ["--by", "@tenant,@sort:year", "--time-zone", "Europe/Oslo"];
     assert.match(await foreshard("aggregate", "orders", "count", ...by), /t5\W+1969-12-31T23:00.*100/);
+  });
+
+  describe("on lists", () => {
+    const filter = { rooms: { some: { kind: "bedroom", beds: { ge: 2 } } } };
+    const query = { filter, orderBy: [{ field: "rating", direction: "desc" }, { field: "price" }] } as const;
+    const listing = (rating: number, price: number, beds: number) => ({
+      ...{ rating, price, tags: ["wifi", `t${rating}`] },
+      rooms: [
+        { kind: "bedroom", beds },
+        { kind: "attic", beds: 3 },
+      ],
+    });
+    const keysOf = (page: { readonly rows?: unknown }): unknown[] => (page.rows as Fields[]).map(({ key }) => key);
+    const expected = ["b/1", "a/3", "a/1"];
+
+    before(async () => {
+      await db.admin.createTable({ name: "listings", tenantKey: "prefix:/", fragments: 3 });
+      const rows = {
+        "a/1": listing(4, 10, 2),
+        "a/2": listing(5, 5, 1),
+        "a/3": listing(5, 30, 2),
+        "b/1": listing(5, 20, 4),
+      };
+      await Promise.all(Object.entries(rows).map(([key, doc]) => db.table("listings").put(key, doc)));
+      for (const fields of [
+        ["rooms.kind", "rooms.beds"],
+        ["rating", "price"],
+      ])
+        await db.admin.createIndex({ table: "listings", name: `by-${fields[0]?.split(".")[0]}`, fields });
+    });
+
+    it("filter and sort through indexes, in the library and as JSON", async () => {
+      const listings = db.table("listings");
+      const first = await listings.page({ ...query, limit: 1 });
+      const rest = await askJson("listings.scan", { ...query, cursor: first.cursor });
+      assert.deepEqual([...keysOf(first), ...keysOf(rest)], expected);
+      const [ordered, filtered] = [await listings.explain(query), await listings.explain({ filter })];
+      assert.deepEqual(
+        [ordered.indexes.slice(0, 1), filtered.indexes, filtered.rowsExamined],
+        [["by-rating"], ["by-rooms"], 4],
+      );
+      assert.match(filtered.why, /^the filter is looked up in index by-rooms/);
+      const other = { ...query, orderBy: [{ field: "rating" }, { field: "price" }], cursor: first.cursor };
+      await assert.rejects(listings.page(other), { code: "BAD_CURSOR" });
+    });
+
+    it("accept an empty $and only in reads", async () => {
+      const everything = { filter: { $and: [] } };
+      assert.equal(keysOf(await askJson("listings.scan", { ...everything, orderBy: [] })).length, 4);
+      await assert.rejects(db.table("listings").deleteRange(everything), { code: "BAD_FILTER" });
+      assert.equal(
+        fieldsOf((await askJson("listings.deleteRange", { ...everything, all: true })).fault).code,
+        "BAD_FILTER",
+      );
+    });
+
+    it("show a tenant only its own rows and groups", async () => {
+      const tenant = await connect(await db.admin.addTenantCredential({ tenant: "a" }));
+      try {
+        assert.deepEqual(keysOf(await tenant.table("listings").page(query)), ["a/3", "a/1"]);
+        const groupBy = [{ field: "tags", each: true }];
+        const { groups } = await tenant.table("listings").aggregate({ groupBy, aggregates: [{ fn: "count" }] });
+        assert.deepEqual(
+          groups.map(({ group, count }) => `${group.tags} ${count}`),
+          ["t4 1", "t5 2", "wifi 3"],
+        );
+      } finally {
+        await tenant.close();
+      }
+    });
+
+    it("say where a path runs into a list", async () => {
+      const mistaken = { "rooms.beds": 2 };
+      const advice = /rooms is a list.*; write {"rooms":{"some":{"beds":{"eq":2}}}}/;
+      assert.match((await db.table("listings").explain({ filter: mistaken })).why, advice);
+      assert.match((await db.cluster.explain("listings", mistaken)).why, advice);
+      assert.match((await run("scan", "listings", "--where", "rooms.beds = 2")).stderr, advice);
+      const sorted = await run(
+        "scan",
+        "listings",
+        "--filter",
+        JSON.stringify(filter),
+        "--order-by",
+        "rating:desc,price",
+      );
+      assert.deepEqual([sorted.stdout.match(/^\S+/gm), sorted.stderr], [expected, ""]);
+      assert.match(await foreshard("aggregate", "listings", "sum:rooms.beds", "--by", "rooms.kind:each"), /attic\W+12/);
+    });
+
+    it("change elements in transactions, and watch for them", async () => {
+      const listings = db.table("listings");
+      const { cursor } = await askJson("listings.watch", { filter, waitMs: 0 });
+      const change = { rooms: { each: { beds: { add: 1 } }, where: { kind: "bedroom" } } };
+      const seen = await db.transact(async (tx) => {
+        await tx.table("listings").change("a/2", change);
+        return keysOf(await tx.table("listings").page(query));
+      });
+      assert.deepEqual(seen, ["a/2", ...expected]);
+      const { changes } = await askJson("listings.watch", { filter, cursor, waitMs: 20_000 });
+      assert.deepEqual(keysOf({ rows: changes }), ["a/2"]);
+      const first = await listings.updateFirst({ ...query, change: { rooms: { removeWhere: { kind: "bedroom" } } } });
+      assert.deepEqual([first?.key, first?.doc.rooms], ["a/2", [{ kind: "attic", beds: 3 }]]);
+      assert.deepEqual(await listings.deleteRange({ filter: { rooms: { every: { kind: "attic" } } } }), { deleted: 1 });
+    });
   });
 });

@@ -30,6 +30,6 @@ function isAhead(query: ScanQuery, position: Position, document: Bytes): boolean
   const { order, reverse } = query;
   if (!contains(query, position)) return false;
   if (order?.after === undefined) return true;
-  const sortKey = sortKeyOf(order, documentOf(document, undefined).doc);
+  const sortKey = sortKeyOf(order, reverse, documentOf(document, undefined).doc);
   return comparePlaces({ sortKey, position }, order.after, reverse) > 0;
 }

@@ -5,6 +5,7 @@ import { explainPlan } from "../../../src/indexes/explain.js";
 import { fault } from "../../../src/kernel/fault.js";
 import type { FragmentId } from "../../../src/names/subjects.js";
 import type { Examined } from "../../../src/query/exec.js";
+import { withWarnings } from "../../../src/query/list-warnings.js";
 import type { TableDef } from "../../../src/table/table.js";
 import type { RouterConfig } from "../config.js";
 import type { QueryOf } from "../services.js";
@@ -55,5 +56,5 @@ export function planField(table: TableDef, query: QueryOf<"scan">, all: Examined
   const exception = `; ${unused} of ${fragments.length} fragments did not use it, because it is incomplete there or would not help`;
   const why = plan.indexes.length > 0 && unused > 0 ? plan.why + exception : plan.why;
   const rowsExamined = fragments.reduce((sum, one) => sum + one.rowsExamined, 0);
-  return { plan: { ...plan, indexes, why, rowsExamined, fragments } };
+  return { plan: withWarnings({ ...plan, indexes, why, rowsExamined, fragments }, query.warnings) };
 }

@@ -186,7 +186,7 @@ function mergePage(
   const { order, reverse, filter, limit, fields } = query;
   const placed = (one: ScannedRow): ScannedRow & Place => ({
     ...one,
-    sortKey: order === undefined ? emptyBytes : sortKeyOf(order, one.row.doc),
+    sortKey: order === undefined ? emptyBytes : sortKeyOf(order, reverse, one.row.doc),
   });
   const compare = (a: Place, b: Place): number => comparePlaces(a, b, reverse);
   const storedRows = stored.rows.map(placed);

@@ -84,7 +84,7 @@ class Search {
 
   private scan(cursor: string | null, limit: number, context: Context): Effects {
     const { pending, table, request } = this;
-    const fields = request.orderField === undefined ? keysOnly : [pathText(request.orderField)];
+    const fields = request.orderFields.length === 0 ? keysOnly : request.orderFields.map(pathText);
     const body = { ...request.scan, cursor, limit, fields };
     return scanPage(this.transactions, { pending, table, body, isOnly: true }, context, (page, later) =>
       page.ok ? this.pick(page.value, 0, later) : this.fail(page.fault),

@@ -14,14 +14,26 @@ export function anyCase(text: string): string {
   return text.toUpperCase().toLowerCase();
 }
 
+export function isObject(value: unknown): value is Doc {
+  return Object.prototype.toString.call(value) === "[object Object]";
+}
+
+export function fieldOf(root: unknown, path: string): unknown {
+  return path.split(".").reduce((value, name) => (isObject(value) ? value[name] : undefined), root);
+}
+
 /** Sorts rows that are given in key order. */
-export function inOrder<Row extends { readonly doc: Doc }>(rows: readonly Row[], order: OrderBy): Row[] {
-  const directed = order.direction === "desc" ? rows.toReversed() : rows;
-  return directed.toSorted((a, b) => compareDocs(a.doc, b.doc, order));
+export function inOrder<Row extends { readonly doc: Doc }>(
+  rows: readonly Row[],
+  order: OrderBy | readonly OrderBy[],
+): Row[] {
+  const fields = [order].flat();
+  const directed = fields.at(-1)?.direction === "desc" ? rows.toReversed() : rows;
+  return directed.toSorted((a, b) => fields.reduce((found, one) => found || compareDocs(a.doc, b.doc, one), 0));
 }
 
 export function compareDocs(a: Doc, b: Doc, { field, direction, caseInsensitive }: OrderBy): number {
-  const [left, right] = [a, b].map((doc) => rankOf(doc[field], caseInsensitive === true));
+  const [left, right] = [a, b].map((doc) => rankOf(fieldOf(doc, field), caseInsensitive === true));
   if (left === undefined || right === undefined) return Number(left === undefined) - Number(right === undefined);
   const difference = left.type - right.type || left.number - right.number || Buffer.compare(left.bytes, right.bytes);
   return direction === "desc" ? -difference : difference;

@@ -1,14 +1,16 @@
-// Checks ordered pages, grouping and case-insensitive uniqueness on a table with a single writer, whose rows are
+// Checks ordered pages, lists, grouping and case-insensitive uniqueness on a table with a single writer, whose rows are
 // therefore known exactly. Meanwhile its fragments split, merge and move, and its indexes come and go.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { inspect, isDeepStrictEqual } from "node:util";
 import type { Fields } from "../../../cluster/client/call.js";
 import type { Page, Table } from "../../../cluster/client/index.js";
-import { supports } from "../../../src/config/versions.js";
+import { type Feature, supports } from "../../../src/config/versions.js";
 import type { Random } from "../../../src/kernel/random.js";
 import { subjects } from "../../../src/names/subjects.js";
-import { anyCase, type Doc, inOrder, type OrderBy, ownerOfMail, periodNames } from "./order-model.js";
+import { elementGroups, type ListChange, selects, withListChange } from "./document-model.js";
+import { drawFilter, drawListing, drawOrder } from "./listings.js";
+import { anyCase, type Doc, inOrder, isObject, type OrderBy, ownerOfMail, periodNames } from "./order-model.js";
 import { changePlacement } from "./placement.js";
 import { asFault, type Run } from "./run.js";
 import { keyText, pick, TestTable } from "./scenario.js";
@@ -22,11 +24,18 @@ const long = "x".repeat(230);
 const scalars = [1, 2, 2, 3, -0.5, true, "a", "B", "b", "É", "é", `${long}a`, `${long}B`, new Date(5), Buffer.of(0)];
 const values = [...scalars, undefined, null, [1, 2], [], { v: 1 }];
 const mails = ["ada@x", "Ada@X", "ADA@x", "straße@x", "STRASSE@x", "åse@x", "ÅSE@x", "bo@x", "Bo@x", "cy@x"];
-const indexes = [{ fields: ["v"] }, { fields: ["g", "v"] }, { fields: ["v", "g"] }];
+const indexes = [["v"], ["g", "v"], ["v", "g"], ["rating", "price"], ["rooms.kind", "rooms.beds"]].map((fields) => ({
+  fields,
+}));
 /** Deadlines short enough to end a read before it has finished. */
 const stepDeadlinesMs = [10, 40, 200];
 const maxStepDeadlineMs = 5000;
 const buildTimeoutMs = 90_000;
+
+interface Scope {
+  readonly scope: object;
+  includes(row: { key: string; doc: Doc }): boolean;
+}
 
 export class OrderedTable {
   private readonly rows = new Map<string, Doc>();
@@ -64,6 +73,11 @@ export class OrderedTable {
     await this.round();
     await this.checkGroups();
     await this.checkSteps();
+  }
+
+  private async supports(feature: Feature): Promise<boolean> {
+    const { partitions } = await this.run.retry(() => this.run.db.cluster.nodes());
+    return partitions.every((partition) => supports(partition, feature));
   }
 
   private get handle(): Table {
@@ -107,12 +121,13 @@ export class OrderedTable {
     await this.checkPages();
     if (this.random.next() < 0.5) await this.checkSteps();
     if (this.random.next() < 0.2) await this.checkGroups();
+    if (await this.supports("documentQueries")) await this.checkLists();
   }
 
   private drawDoc(mail: string | undefined): Doc {
     const { random } = this;
     const at = new Date(Date.UTC(2026, 2, 28) + random.below(100) * 3_600_000);
-    const fields = { v: pick(random, values), g: random.below(2), at, mail };
+    const fields = { ...drawListing(random), v: pick(random, values), g: random.below(2), at, mail };
     return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
   }
 
@@ -168,10 +183,13 @@ export class OrderedTable {
   }
 
   private async checkPages(): Promise<void> {
-    const { run, random } = this;
+    const { random } = this;
     const direction = pick(random, ["asc", "desc"] as const);
-    const orderBy: OrderBy = { field: "v", direction, caseInsensitive: random.next() < 0.3 };
-    const { scope, includes } = this.drawScope();
+    await this.comparePages({ field: "v", direction, caseInsensitive: random.next() < 0.3 }, this.drawScope());
+  }
+
+  private async comparePages(orderBy: OrderBy | readonly OrderBy[], { scope, includes }: Scope): Promise<void> {
+    const { run, random } = this;
     const options = { ...scope, orderBy, limit: pick(random, [2, 3, 5, 8, 100]), fields: ["g"] };
     const found: string[] = [];
     let cursor: string | null = null;
@@ -187,11 +205,52 @@ export class OrderedTable {
     this.expect(`the pages of ${text(options)}`, found, expected);
   }
 
+  /** Changes the elements of a list, and then filters and groups by them. */
+  private async checkLists(): Promise<void> {
+    const { run, random } = this;
+    await this.changeElements();
+    const filter = drawFilter(random);
+    await this.comparePages(drawOrder(random), { scope: { filter }, includes: ({ doc }) => selects(filter, doc) });
+    if (random.next() < 0.7) return;
+    const field = pick(random, ["tags", "rooms.kind"]);
+    const groupBy = [{ field, each: true, as: "value" }] as const;
+    const { groups } = await run.retry(() => this.handle.aggregate({ groupBy, aggregates: [{ fn: "count" }] }));
+    const nameOf = (value: unknown): string => text(value instanceof Uint8Array ? [...value, "bytes"] : value);
+    const isScalar = (value: unknown): boolean => !Array.isArray(value) && !isObject(value);
+    const found = groups.flatMap(({ group, count }) => Array.from({ length: count }, () => group.value));
+    const expected = [...this.rows.values()].flatMap((doc) => elementGroups(doc, field));
+    const [names = [], expectedNames = []] = [found, expected].map((all) =>
+      all.map((value) => (isScalar(value) ? nameOf(value) : "other")).sort(),
+    );
+    this.expect(`the groups by each ${field}`, names, expectedNames);
+  }
+
+  private async changeElements(): Promise<void> {
+    const { run, random } = this;
+    const key = pick(random, keys);
+    const where = drawFilter(random, "rooms");
+    const rooms: ListChange = random.next() < 0.3 ? { removeWhere: where } : { each: { beds: { set: 3 } }, where };
+    const expected = withListChange(this.rows.get(key) ?? {}, "rooms", rooms);
+    const requestId = `${name}-${++this.writes}`;
+    let isApplied = true;
+    await run.administer(() =>
+      this.handle.change(this.table.key(key), { rooms }, { requestId }).catch((error: unknown) => {
+        const { code, detail } = asFault(error);
+        if (code !== "NOT_POSSIBLE" || detail.field === undefined) throw error;
+        isApplied = false;
+      }),
+    );
+    run.expect(
+      "ordered",
+      isApplied === (expected !== undefined),
+      () => `${text(rooms)} on ${key}: applied ${isApplied}`,
+    );
+    if (expected !== undefined) this.rows.set(key, expected);
+  }
+
   /** An aggregate and an ordered scan give exact results, wherever their steps end. */
   private async checkSteps(): Promise<void> {
-    const { run } = this;
-    const { partitions } = await run.retry(() => run.db.cluster.nodes());
-    if (!partitions.every((partition) => supports(partition, "resumableReads"))) return;
+    if (!(await this.supports("resumableReads"))) return;
     const chosen = this.keyOrder
       .map((key) => ({ key, doc: this.rows.get(key) ?? {} }))
       .filter(({ doc }) => doc.g === 1);
@@ -205,7 +264,8 @@ export class OrderedTable {
       groups.map(({ count, sum }) => `${count} ${sum}`),
       [`${keys.length} ${chosen.length}`],
     );
-    const orderBy: OrderBy = { field: "v", direction: pick(this.random, ["asc", "desc"] as const) };
+    const byValue: OrderBy = { field: "v", direction: pick(this.random, ["asc", "desc"] as const) };
+    const orderBy = this.random.next() < 0.5 ? byValue : drawOrder(this.random);
     const pages = await this.readInSteps("scan", { orderBy, filter: { g: 1 }, limit: 8 });
     const found = pages.flatMap(({ rows }) => rows as Page<Doc>["rows"]).map(({ key }) => keyText(key));
     this.expect(
@@ -232,10 +292,10 @@ export class OrderedTable {
     return replies;
   }
 
-  private drawScope(): { scope: object; includes: (row: { key: string; doc: Doc }) => boolean } {
+  private drawScope(): Scope {
     const tenant = pick(this.random, tenants);
     const isB = (v: unknown): boolean => typeof v === "string" && anyCase(v) === "b";
-    const scopes: ReturnType<OrderedTable["drawScope"]>[] = [
+    const scopes: Scope[] = [
       { scope: {}, includes: () => true },
       { scope: { filter: { g: 1 } }, includes: ({ doc }) => doc.g === 1 },
       { scope: { filter: { v: { gt: 1 } } }, includes: ({ doc }) => typeof doc.v === "number" && doc.v > 1 },
@@ -268,5 +328,5 @@ export class OrderedTable {
 }
 
 function text(value: unknown): string {
-  return inspect(value, { depth: 4, breakLength: Number.POSITIVE_INFINITY, maxStringLength: 20 });
+  return inspect(value, { depth: 8, breakLength: Number.POSITIVE_INFINITY, maxStringLength: 20 });
 }

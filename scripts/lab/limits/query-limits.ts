@@ -108,6 +108,14 @@ export const queryLimits = {
     );
   }),
   groupByFields: query("aggregate", (probe, size) => expectGroups(probe, paths(size), 5)),
+  orderByFields: query("scan", async (probe, size) => {
+    const rows = await page(probe, { orderBy: paths(size).map((field) => ({ field })), filter: { n: { lt: 3 } } });
+    expectEqual(
+      "the order",
+      rows.map(({ doc }) => doc.n),
+      [0, 1, 2],
+    );
+  }),
   groups: query("aggregate", (probe, size) => expectGroups(probe, ["n"], size)),
   watchChanges: query("watch", (probe, limit) => watch(probe, { limit })),
   watchWaitMs: query("watch", (probe, waitMs) => watch(probe, { limit: 1, waitMs })),

@@ -14,7 +14,7 @@ import { at, type FakeLog, finish, get, Node, put, servingAlone, write } from ".
 const byN: IndexDef = { id: 1, name: "by-n", fields: [["n"]] };
 const range = { from: new Uint8Array(0), to: undefined, filter: undefined, read: { level: "strong" } } as const;
 const count: Op = { op: "aggregate", ...range, groupBy: [], aggregates: [{ fn: "count", as: "n" }] };
-const order = { field: ["n"], caseInsensitive: false };
+const order = { fields: [{ path: ["n"], caseInsensitive: false, isInverted: false }] };
 
 function scan(options: Partial<ScanOp> = {}): ScanOp {
   return { op: "scan", ...range, reverse: false, limit: 20, maxBytes: 1e6, fields: undefined, ...options };

@@ -1,13 +1,17 @@
 // A fragment's part of a scan with `orderBy`: the same rows with any index or none, at a cost that the index bounds.
 
 import assert from "node:assert/strict";
+import { selects } from "../../../scripts/lab/combined/document-model.js";
+import * as listings from "../../../scripts/lab/combined/listings.js";
 import { inOrder } from "../../../scripts/lab/combined/order-model.js";
 import { pick } from "../../../scripts/lab/combined/scenario.js";
 import { limits } from "../../../src/config/limits.js";
 import { fieldsOf } from "../../../src/kernel/fields.js";
 import { seededRandom } from "../../../src/kernel/random.js";
+import { decodeOrderBy } from "../../../src/query/decode-order.js";
 import type { OrderedRow, ScanOp, ScanResult } from "../../../src/query/exec.js";
 import { decodeFilter, matches } from "../../../src/query/filter.js";
+import { comparePlaces, startOfRows } from "../../../src/query/order.js";
 import type { Document, Order, Place } from "../../../src/query/query.js";
 import { withTextDates } from "../../../src/query/text-dates.js";
 import type { IndexDef } from "../../../src/table/table.js";
@@ -18,7 +22,7 @@ import { end, prepare } from "./phases.js";
 import { at, type Node, put, servingAlone, write } from "./replica-world.js";
 
 const byN: IndexDef = { id: 1, name: "by-n", fields: [["n"]] };
-const order: Order = { field: ["n"], caseInsensitive: false };
+const order: Order = { fields: [{ path: ["n"], caseInsensitive: false, isInverted: false }] };
 
 function top(options: Partial<ScanOp> = {}): ScanOp {
   return {
@@ -78,7 +82,11 @@ describe("shard: ordered reads", () => {
         const found: string[] = [];
         let after: Place | undefined;
         for (let isLast = false; !isLast && found.length <= rows.length; ) {
-          const op = top({ ...options, ...size, order: { field: ["v"], caseInsensitive, after } });
+          const op = top({
+            ...options,
+            ...size,
+            order: { fields: [{ path: ["v"], caseInsensitive, isInverted: false }], after },
+          });
           const result = resultOf(node, node.exec(op));
           found.push(...keysOf(result));
           after = result.rows.at(-1) as OrderedRow;
@@ -91,6 +99,80 @@ describe("shard: ordered reads", () => {
       }
     }
     assert.ok(walks > 100, `only ${walks} pages used an index`);
+  });
+
+  it("return the model's rows for lists and several fields, also after a frontier", () => {
+    let indexed = 0;
+    for (let seed = 1; seed <= 2; seed++) {
+      const random = seededRandom(seed);
+      restoreLimits();
+      restoreLimits = override(limits, { sliceRows: seed % 4 < 2 ? 4 : 256 });
+      const defs = (listings.indexSets[seed % 2] ?? []).map(({ fields, caseInsensitive }, at): IndexDef => {
+        const paths = fields.map((field) => field.split("."));
+        return { id: at + 1, name: `i${at}`, fields: paths, caseInsensitive, unicode: true, entersLists: true };
+      });
+      const node = serving(defs);
+      const draw = () =>
+        Array.from({ length: 40 }, (_, n) => ({ key: `k${n + 10}`, doc: listings.drawListing(random) }));
+      const [earlier, rows] = [draw(), draw()];
+      for (const all of [earlier, rows])
+        node.exec(...all.map(({ key, doc }) => write("put", key, doc, key + (all === rows))));
+      for (let query = 0; query < 30; query++) {
+        const given = listings.drawFilter(random);
+        const orderBy = listings.drawOrder(random);
+        const { order, reverse } = must(decodeOrderBy(orderBy)) ?? assert.fail();
+        const options = { filter: must(decodeFilter(given)), reverse, limit: pick(random, [2, 7, 100]) };
+        const found: string[] = [];
+        for (let after: Place | undefined = startOfRows(reverse), page = 0; after !== undefined; page++) {
+          // A limited walk ends at a frontier, which need not be the place of a row.
+          const budget = page < 3 && random.next() < 0.5 && { maxEntries: 1 + random.below(9) };
+          const result = resultOf(node, node.exec(top({ ...options, ...budget, order: { ...order, after } })));
+          found.push(...keysOf(result));
+          const isAhead: boolean = result.frontier === undefined || comparePlaces(result.frontier, after, reverse) > 0;
+          if (isAhead) after = result.frontier;
+          if (result.examined?.indexes.length) indexed++;
+          assert.ok(page < 100);
+        }
+        const matching = rows.filter(({ doc }) => selects(given, doc));
+        const what = `seed ${seed}, ${JSON.stringify([given, orderBy])}`;
+        assert.deepEqual(
+          found,
+          inOrder(matching, orderBy).map(({ key }) => key),
+          what,
+        );
+        const { order: _order, ...inKeyOrder } = top({ ...options, reverse: false, limit: 100 });
+        assert.deepEqual(
+          keysOf(resultOf(node, node.exec(inKeyOrder))),
+          matching.map(({ key }) => key),
+          what,
+        );
+      }
+    }
+    assert.ok(indexed > 80, `only ${indexed} pages used an index`);
+  });
+
+  it("examine only the page for any directions of a compound index, however many rows tie in the first field", () => {
+    const node = serving([{ id: 1, name: "i", fields: [["a"], ["b"]] }]);
+    const rows = Array.from({ length: 600 }, (_, n) => ({ key: `k${n + 100}`, doc: { a: n % 2, b: n % 7 } }));
+    node.exec(...rows.map(({ key, doc }) => write("put", key, doc, key)));
+    for (const first of ["asc", "desc"] as const)
+      for (const second of ["asc", "desc"] as const) {
+        const orderBy = [
+          { field: "a", direction: first },
+          { field: "b", direction: second },
+        ];
+        const { order, reverse } = must(decodeOrderBy(orderBy)) ?? assert.fail();
+        const read = (limit: number, after?: Place) =>
+          resultOf(node, node.exec(top({ reverse, limit, order: { ...order, after } })));
+        const page = read(20, read(290).frontier);
+        assert.deepEqual(
+          keysOf(page),
+          inOrder(rows, orderBy)
+            .slice(290, 310)
+            .map(({ key }) => key),
+        );
+        assert.deepEqual(page.examined, { rows: 20, entries: 20, indexes: ["i"] });
+      }
   });
 
   it("examine only the page with an index, and all rows without", () => {

@@ -51,4 +51,39 @@ describe("client: ordered queries", () => {
     const means: number[] = untyped.groups.map((row) => row.avg_amount);
     assert.deepEqual([numbers, dates, names, means].flat(), []);
   });
+
+  it("type the elements of lists", async () => {
+    interface Listing {
+      rating: number;
+      title: string;
+      tags?: string[];
+      rooms: { kind: "bedroom" | "bath"; beds: number; in?: string; windows: { size: number }[] }[];
+    }
+    const listings = ({ table: () => endless() } as unknown as Client).table<Listing, string>("listings");
+    await listings.page({
+      filter: { rooms: { some: { kind: "bedroom", beds: { ge: 2 } } }, title: { icontains: "cabin" }, $and: [] },
+      orderBy: [{ field: "rating", direction: "desc" }, { field: "title" }],
+    });
+    await listings.page({ filter: { tags: { every: { prefix: "a" }, some: "b" } } });
+    await listings.page({ filter: { rooms: { some: { "$.in": "x", $or: [{ windows: { some: { size: 1 } } }] } } } });
+    await listings.change("a", { rooms: { each: { beds: { add: 1 } }, where: { kind: "bath" } } });
+    await listings.change("a", {
+      tags: { each: { $: { set: "b" } }, where: "a" },
+      rooms: { removeWhere: { beds: 0 } },
+    });
+    // @ts-expect-error no such field in an element
+    await listings.page({ filter: { rooms: { some: { bed: 2 } } } });
+    // @ts-expect-error not a list
+    await listings.page({ filter: { title: { some: "a" } } });
+    // @ts-expect-error a path does not enter a list
+    await listings.page({ orderBy: [{ field: "rooms.beds" }] });
+    // @ts-expect-error not a number
+    await listings.change("a", { rooms: { each: { kind: { add: 1 } } } });
+    const { groups } = await listings.aggregate({
+      aggregates: [{ fn: "sum", field: "rooms.beds", as: "beds" }],
+      groupBy: [{ field: "rooms.kind", each: true, as: "kind" }],
+    });
+    const found: ["bedroom" | "bath" | undefined, number][] = groups.map(({ group, beds }) => [group.kind, beds]);
+    assert.deepEqual(found, []);
+  });
 });

@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { applyFieldChanges, decodeChange, encodeChange } from "../../../src/query/change.js";
+import { applyFieldChanges } from "../../../src/query/apply-change.js";
+import { decodeChange, encodeChange } from "../../../src/query/change.js";
 import type { Document } from "../../../src/query/query.js";
 import { faultOf, must } from "../../results.js";
 

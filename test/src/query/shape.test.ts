@@ -14,11 +14,12 @@ const scan = (filter: object, more: Partial<ScanOp> = {}) =>
     filter: must(decodeRangeFilter(filter)),
     ...more,
   });
+const by = (name: string, isInverted = false) => ({ path: [name], caseInsensitive: false, isInverted });
 const suggested = (filter: object) => explainPlan({ name: "t" }, [], scan(filter).filter).suggestedIndex;
 
 describe("the shape of a query", () => {
   it("names the fields, operators and order", () => {
-    const order = { field: ["rating"], caseInsensitive: false };
+    const order = { fields: [by("rating")] };
     assert.equal(
       scan({ price: { ge: 5 }, "address.city": "Oslo", $or: [{ a: { in: [1] } }, { b: { exists: false } }] }).text,
       "scan where (a in ? or b is missing) and address.city = ? and price >= ?",
@@ -31,13 +32,27 @@ describe("the shape of a query", () => {
     );
   });
 
+  it("shows conditions on elements and several directions, and suggests an index for them", () => {
+    const filter = { rooms: { some: { kind: "secret", beds: { ge: 2 } } }, tags: { every: { icontains: "secret" } } };
+    const shape = scan(filter, { order: { fields: [by("rating", true), by("price")] } });
+    assert.equal(
+      shape.text,
+      "scan where rooms some (beds >= ? and kind = ?) and tags every ($ icontains ?) order by rating desc, price",
+    );
+    assert.doesNotMatch(JSON.stringify(shape), /secret/);
+    assert.deepEqual(suggested(filter), { fields: ["rooms.kind", "rooms.beds"] });
+    assert.deepEqual(explainPlan({ name: "t" }, [], shape.filter, shape.order).suggestedIndex, {
+      fields: ["rating", "price"],
+    });
+  });
+
   it("does not depend on values, their number, the tenant or the order of conditions", () => {
     const usual = scan({ a: "x", b: { in: ["x"] }, c: { prefix: "x" }, d: "x" });
     fc.assert(
       fc.property(fc.array(fc.stringMatching(/^secret[a-z]{1,8}$/), { minLength: 1, maxLength: 8 }), (values) => {
         const [value] = values;
         const filter = { $tenant: value, $or: values.map((d) => ({ d })), c: { prefix: value }, b: { in: values } };
-        const order = { field: ["a"], caseInsensitive: false, after: { sortKey: emptyBytes, position: emptyBytes } };
+        const order = { fields: [by("a")], after: { sortKey: emptyBytes, position: emptyBytes } };
         assert.deepEqual(scan({ ...filter, a: value }), usual);
         assert.doesNotMatch(JSON.stringify(scan({ ...filter, e: values }, { order })), /secret|after/);
       }),

@@ -1,0 +1,188 @@
+// Applies the field operators of `change.ts` to a document.
+
+import { limits } from "../config/limits.js";
+import { fail, ok, type Result } from "../kernel/fault.js";
+import { addDecimal } from "./decimal.js";
+import { matches } from "./filter.js";
+import { listOnPath, pathText, valueAt } from "./path.js";
+import type { Document, FieldChange, FieldPath, Operation, Value } from "./query.js";
+import { compareValues, isFields, typeOfValue } from "./value.js";
+
+/** `each` repeats its changes, so their work is limited before the size of the result is known. */
+interface Budget {
+  left: number;
+}
+
+/** Applies all changes. CONFLICT if a sum is out of bounds; NOT_POSSIBLE if a value does not suit its operator. */
+export function applyFieldChanges(document: Document, changes: readonly FieldChange[]): Result<Document> {
+  const changed = applyAll(document, changes, [], { left: maxRepeats() });
+  return changed.ok ? ok(changed.value as Document) : changed;
+}
+
+function maxRepeats(): number {
+  return 4 * limits.documentNodes;
+}
+
+/** Changes a document, or the element of a list that `at` names. A result of undefined removes the element. */
+function applyAll(
+  root: Value,
+  changes: readonly FieldChange[],
+  at: FieldPath,
+  budget: Budget,
+): Result<Value | undefined> {
+  let changed = root;
+  for (const { field, operation } of changes) {
+    const worked = applyOperator(valueAt(changed, field), operation, [...at, ...field], budget);
+    if (!worked.ok || field.length === 0) return worked;
+    const next = place(changed, field, worked.value);
+    if (next === undefined) return noParent(changed, field, at);
+    changed = next;
+  }
+  return ok(changed);
+}
+
+function noParent(root: Value, field: FieldPath, at: FieldPath): Result<never> {
+  const name = pathText([...at, ...field]);
+  const list = listOnPath(root, field);
+  const why =
+    list === undefined
+      ? "a parent field is not an object"
+      : `${pathText([...at, ...list])} is a list; change its elements with {"each": {…}, "where": {…}}`;
+  return fail("NOT_POSSIBLE", `${name} cannot be set, because ${why}`, { field: name });
+}
+
+/** Applies an operator to a field's value. A result of undefined removes the field. */
+function applyOperator(
+  held: Value | undefined,
+  operation: Operation,
+  field: FieldPath,
+  budget: Budget,
+): Result<Value | undefined> {
+  switch (operation.op) {
+    case "set":
+      return ok(operation.value);
+    case "setIfAbsent":
+      return ok(held ?? (held === null ? null : operation.value));
+    case "unset":
+      return ok(undefined);
+    case "least":
+    case "greatest": {
+      if (held === undefined) return ok(operation.value);
+      if (typeOfValue(held) !== typeOfValue(operation.value))
+        return wrongType(field, held, typeOfValue(operation.value));
+      const order = compareValues(held, operation.value);
+      return ok((operation.op === "least") === order <= 0 ? held : operation.value);
+    }
+    case "add":
+      return sum(held, operation, field);
+    case "append":
+    case "remove":
+      return listed(held, operation, field);
+    case "each":
+    case "removeWhere":
+      if (held === undefined) return ok(undefined);
+      if (!Array.isArray(held)) return wrongType(field, held, "array");
+      if (operation.op === "each") return changeEach(held, operation, field, budget);
+      return ok(held.filter((element) => !matches(operation.where, element)));
+  }
+}
+
+function changeEach(
+  list: readonly Value[],
+  { changes, where }: Extract<Operation, { op: "each" }>,
+  field: FieldPath,
+  budget: Budget,
+): Result<Value> {
+  const cost = changes.reduce(
+    (sum, { operation }) => sum + (operation.op === "append" ? operation.values.length : 0),
+    changes.length,
+  );
+  const after: Value[] = [];
+  for (const [index, element] of list.entries()) {
+    const isChosen = where === undefined || matches(where, element);
+    if (isChosen) budget.left -= cost;
+    if (budget.left < 0) return tooManyRepeats(field);
+    const changed = isChosen ? applyAll(element, changes, [...field, String(index)], budget) : ok(element);
+    if (!changed.ok) return changed;
+    if (changed.value !== undefined) after.push(changed.value);
+  }
+  return ok(after);
+}
+
+function tooManyRepeats(field: FieldPath): Result<never> {
+  const limit = maxRepeats();
+  const message = `the changes to the elements of ${pathText(field)} exceed ${limit} operators and appended values; select fewer elements with where`;
+  return fail("TOO_LARGE", message, { limit });
+}
+
+function sum(
+  held: Value | undefined,
+  { by, min, max }: Extract<Operation, { op: "add" }>,
+  field: FieldPath,
+): Result<number> {
+  if (held !== undefined && typeof held !== "number") return wrongType(field, held, "number");
+  const before = held ?? 0;
+  const after = addDecimal(before, by);
+  const name = pathText(field);
+  const detail = { field: name, held: before };
+  if (min !== undefined && after < min)
+    return fail("CONFLICT", `${name} is ${before}: after adding ${by} it would fall below ${min}`, detail);
+  if (max !== undefined && after > max)
+    return fail("CONFLICT", `${name} is ${before}: after adding ${by} it would rise above ${max}`, detail);
+  if (!Number.isFinite(after) || (Number.isSafeInteger(by) && by !== 0 && isInexact(after)))
+    return fail(
+      "CONFLICT",
+      `${name} is ${before}: adding ${by} would exceed the range of exact integers, ±(2^53-1)`,
+      detail,
+    );
+  return ok(after);
+}
+
+/** Whether the integer is too large to be incremented exactly. */
+function isInexact(value: number): boolean {
+  return Number.isInteger(value) && !Number.isSafeInteger(value);
+}
+
+function listed(
+  held: Value | undefined,
+  operation: Extract<Operation, { op: "append" | "remove" }>,
+  field: FieldPath,
+): Result<Value | undefined> {
+  if (held !== undefined && !Array.isArray(held)) return wrongType(field, held, "array");
+  const before = (held ?? []) as readonly Value[];
+  const isIn = (values: readonly Value[], value: Value) => values.some((other) => compareValues(other, value) === 0);
+  if (operation.op === "remove")
+    return ok(held === undefined ? undefined : before.filter((value) => !isIn(operation.values, value)));
+  const after = [...before];
+  for (const value of operation.values) if (!operation.distinct || !isIn(after, value)) after.push(value);
+  return ok(operation.last === undefined ? after : after.slice(-operation.last));
+}
+
+/** Sets `value` at the path, creating missing objects. Returns undefined if the path crosses a non-object. */
+function place(parent: Value, [name = "", ...rest]: FieldPath, value: Value | undefined): Value | undefined {
+  if (!isFields(parent)) return value === undefined ? parent : undefined;
+  const held = Object.hasOwn(parent, name) ? parent[name] : undefined;
+  let inner = value;
+  if (rest.length > 0) {
+    if (held === undefined && value === undefined) return parent;
+    inner = place(held === undefined ? {} : held, rest, value);
+    if (inner === undefined) return undefined;
+  }
+  if (inner !== undefined) return { ...parent, [name]: inner };
+  const { [name]: _gone, ...others } = parent;
+  return others;
+}
+
+function wrongType(field: FieldPath, held: Value, wanted: string): Result<never> {
+  const name = pathText(field);
+  const detail = { field: name, holds: typeOfValue(held) };
+  return fail(
+    "NOT_POSSIBLE",
+    `${name} holds ${withArticle(typeOfValue(held))}, and this change needs ${withArticle(wanted)}`,
+    detail,
+  );
+}
+
+function withArticle(type: string): string {
+  return type === "null" || type === "bytes" ? type : `${/^[aeiou]/.test(type) ? "an" : "a"} ${type}`;
+}
