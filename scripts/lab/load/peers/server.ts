@@ -11,7 +11,7 @@ import type { Cleanup } from "../../live/cleanup.js";
 import { endChild, processTreeOf } from "../../live/processes.js";
 import type { PeerAddress, RunningPeer } from "./peer.js";
 
-const readyMs = 15_000;
+const readyMs = 60_000;
 
 export interface Place {
   readonly folder: string;
@@ -21,13 +21,13 @@ export interface Place {
 }
 
 /** Starts `count` servers with arguments from `argumentsFor` and waits until they listen. Clients use the first. */
-export async function startServers(
+export async function startServers<Address = PeerAddress>(
   cleanup: Cleanup,
   command: string,
   count: number,
   argumentsFor: (place: Place, all: readonly Place[]) => Promise<readonly string[]> | readonly string[],
-  addressOf: (place: Place) => PeerAddress,
-): Promise<RunningPeer> {
+  addressOf: (place: Place) => Address,
+): Promise<Omit<RunningPeer, "address"> & { readonly address: Address }> {
   const ports = await freePorts(2 * count);
   const undos: (() => Promise<unknown> | unknown)[] = [];
   const places = await Promise.all(
