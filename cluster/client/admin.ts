@@ -26,6 +26,7 @@ import type {
 import { defaultDeadlineOf } from "./default-deadline.js";
 import { optionNames } from "./deprecated.js";
 import type { ProfileOptions } from "./forecasts.js";
+import type { GrowOptions, GrowthPlan, Resized, ResizeOptions } from "./growth.js";
 import type { JournalOptions, JournalReply, JournalTables } from "./journal.js";
 import { checkOptions, type OptionRule } from "./options.js";
 import type { PublicationOptions } from "./publications.js";
@@ -285,6 +286,21 @@ export class Admin {
         waiting(missing);
       }
     }
+  }
+  /** Starts changing the number of nodes on a machine. The count persists across restarts. */
+  async resize(request: ResizeOptions): Promise<Resized> {
+    return (await this.ask("resize", request)) as unknown as Resized;
+  }
+  /**
+   * Starts growing a cluster on one machine to three NATS servers, or to several machines. Requests pause once for
+   * about `pauseMs`. `cluster.growthState` reports the progress. Repeating the call is harmless.
+   */
+  async grow(request: GrowOptions): Promise<GrowthPlan> {
+    return (await this.ask("grow", request)) as unknown as GrowthPlan;
+  }
+  /** Abandons a growth that is still waiting for its servers. */
+  async cancelGrowth(): Promise<void> {
+    await this.ask("cancelGrowth", {});
   }
   /** Removes a node that is permanently down. */
   async removeNode(node: string): Promise<void> {

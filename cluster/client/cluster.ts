@@ -30,6 +30,7 @@ import type {
 } from "./cluster-types.js";
 import { addCurrentNames, resultNames } from "./deprecated.js";
 import type { ForecastOptions, ForecastResult, ProfileInfo } from "./forecasts.js";
+import type { GrowthState } from "./growth.js";
 import { listWarnings } from "./list-sample.js";
 import type { NatsLoad } from "./nats-load.js";
 import { checkOptions } from "./options.js";
@@ -175,6 +176,11 @@ export class Cluster {
   /** Reads the audit log of administrative requests and their outcomes, newest first. */
   async audit(limit?: number, before?: number): Promise<AuditPage & { readonly entries: readonly AuditEntry[] }> {
     return this.ask("audit", { limit, before }, resultNames.audit);
+  }
+
+  /** Returns the progress of `admin.grow`. */
+  async growthState(): Promise<GrowthState> {
+    return this.ask<GrowthState>("growthState");
   }
 
   /** Returns the progress of the latest rolling restart. */

@@ -105,6 +105,7 @@ export type {
   ProfileOptions,
   SeriesForecastInfo,
 } from "./forecasts.js";
+export type { GrowOptions, GrowthPlan, GrowthState, Resized, ResizeOptions } from "./growth.js";
 export type { NatsLoad, NatsServerLoad } from "./nats-load.js";
 export type { NodeUsage, PlanAction, PlanInfo, ScalingInfo, SizingInfo } from "./plans.js";
 export type { PublicationInfo, PublicationOptions } from "./publications.js";

@@ -50,7 +50,7 @@ export function accessToEngine(engine: Engine): EngineAccess {
     client: addressOf("client"),
     publisher: { ...addressOf("core"), ...publisherOf(engine.credentials) },
     natsUrl: engine.clientUrl,
-    copies: engine.coreServers.length,
+    copies: Math.min(severalServers, engine.coreServers.length),
     hasHiddenServers: false,
     servers: () => engine.servers(),
     restartServer: (index) => engine.restartServer(index),
@@ -82,7 +82,7 @@ const messageBytes = 1024 * 1024;
 
 /** Whether the servers may just be starting. Configuration errors and old versions are not retried. */
 function isTransient({ code, detail }: Fault): boolean {
-  return code === "UNAVAILABLE" || (code === "ENGINE" && detail?.version === undefined);
+  return code === "UNAVAILABLE" || (code === "ENGINE" && detail?.version === undefined && detail?.retry !== "no");
 }
 
 export interface ExternalServerOptions {
@@ -224,8 +224,10 @@ async function inspect(address: NatsAddress): Promise<Result<ReachedServer>> {
         "UNAVAILABLE",
         `JetStream does not answer at ${where}: a majority of its servers must be running and connected`,
       );
-    const note = `the NATS servers at ${where} do not offer JetStream to this user: enable it for the account`;
-    return fail("ENGINE", note);
+    const note = `the NATS servers at ${where} do not offer JetStream to this user`;
+    if (address.user !== "client") return fail("ENGINE", `${note}: enable it for the account`);
+    const remedy = "after foreshard grow --machines, start with --join; after foreshard machines, use --creds";
+    return fail("ENGINE", `${note}, which is for applications: ${remedy}`, { retry: "no" });
   } finally {
     inbox.close();
     await opened.value.close();

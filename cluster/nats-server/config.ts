@@ -28,9 +28,15 @@ export interface ServerSpec extends AccountsSpec {
   readonly maxFileBytes: number;
   /** Absent: no TLS. */
   readonly tls?: TlsPaths;
+  /** Tags for the placement of streams. */
+  readonly tags?: readonly string[];
+  /** The other servers may be down for long, so this one is ready as soon as it accepts connections. */
+  readonly hasRemotePeers?: boolean;
 }
 
 export interface ClusterSpec {
+  /** Default: `foreshard`. Servers accept routes only within their cluster. */
+  readonly name?: string;
   readonly port: number;
   /** Route address advertised to the other servers. */
   readonly advertise?: string;
@@ -52,6 +58,7 @@ export function configText(spec: ServerSpec): string {
 function configOf(spec: ServerSpec) {
   return {
     server_name: spec.name,
+    ...(spec.tags?.length ? { server_tags: spec.tags } : {}),
     listen: `${spec.address ?? loopback}:${spec.port}`,
     ...(spec.advertise === undefined ? {} : { client_advertise: spec.advertise }),
     http: `${loopback}:${spec.monitorPort}`,
@@ -101,7 +108,7 @@ const tlsTimeoutS = 5;
 
 function clusterOf(cluster: ClusterSpec, { address, credentials: { route }, tls }: ServerSpec) {
   return {
-    name: "foreshard",
+    name: cluster.name ?? "foreshard",
     listen: `${address ?? loopback}:${cluster.port}`,
     ...(cluster.advertise === undefined ? {} : { advertise: cluster.advertise }),
     authorization: { user: route.user, password: route.pass },

@@ -12,13 +12,17 @@ import { valueOfJson } from "../../src/kernel/json-text.js";
 import { monitorUser, publisherUser, reservedUsers } from "../../src/names/users.js";
 import { replaceFile } from "../platform/durable-file.js";
 
-const user = z.object({ user: z.string().min(1), pass: z.string().min(1), inboxPrefix: z.string().min(1) });
-export type UserCredentials = Readonly<z.infer<typeof user>>;
+export const userCredentials = z.object({
+  user: z.string().min(1),
+  pass: z.string().min(1),
+  inboxPrefix: z.string().min(1),
+});
+export type UserCredentials = Readonly<z.infer<typeof userCredentials>>;
 
 /** The built-in users: one per actor kind, `keeper` for the supervisor, and `core` for direct maintenance. */
 export type Credentials = { readonly [U in (typeof reservedUsers)[number]]: UserCredentials };
 
-const schema = z.partialRecord(z.enum(reservedUsers), user);
+const schema = z.partialRecord(z.enum(reservedUsers), userCredentials);
 /** Users that exist in every version. */
 const oldest = ["core", "client", "sys", "route"] as const;
 

@@ -1,6 +1,7 @@
 // Transfers a server's stream leaderships before a planned stop; a step-down is much shorter than an election.
 // This is best effort: remaining streams elect a leader after the stop, and failures do not abort the restart.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "nats";
 import { tlsOptionsOf } from "../runtime/nats-address.js";
 import { connectNats } from "../runtime/nats-client.js";
@@ -9,12 +10,14 @@ import type { Credentials } from "./credentials.js";
 import { fetchMetaLeader } from "./monitor.js";
 import { until } from "./until.js";
 
+const limitMs = 8_000;
+
 export async function transferLeadership(
   spec: ServerSpec,
   servers: readonly string[],
   credentials: Credentials,
 ): Promise<void> {
-  await handOver(spec, servers, credentials).catch(() => undefined);
+  await Promise.race([handOver(spec, servers, credentials).catch(() => undefined), sleep(limitMs, 0, { ref: false })]);
 }
 
 async function handOver(
@@ -50,7 +53,8 @@ async function stepDownStreams(connection: NatsConnection, server: string): Prom
   const ledHere = async (): Promise<string[]> => {
     const led: string[] = [];
     // The server returns 256 streams per page.
-    for await (const info of manager.streams.list()) if (info.cluster?.leader === server) led.push(info.config.name);
+    for await (const info of manager.streams.list())
+      if (info.cluster?.leader === server && info.config.num_replicas > 1) led.push(info.config.name);
     return led;
   };
   const stepDown = (stream: string) =>

@@ -99,7 +99,7 @@ function serverText(options: MachinesOptions, { name, address }: Machine, creden
   });
 }
 
-function hostOf(address: string): string {
+export function hostOf(address: string): string {
   return isIP(address) === 6 ? `[${address}]` : address;
 }
 

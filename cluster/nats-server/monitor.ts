@@ -24,9 +24,9 @@ export interface ServerSettings {
   readonly jetstream?: { readonly maxFileBytes: number; readonly syncAlways: boolean };
 }
 
-/** Returns "ok" or a description of the problem. */
-export async function fetchHealth(monitorPort: number): Promise<string> {
-  const answer = await fetchText(monitorPort, "/healthz");
+/** Returns "ok" or a description of the problem. `isServerOnly` disregards the streams and the other servers. */
+export async function fetchHealth(monitorPort: number, isServerOnly = false): Promise<string> {
+  const answer = await fetchText(monitorPort, isServerOnly ? "/healthz?js-server-only=true" : "/healthz");
   if (answer === undefined) return "does not answer";
   const found = health.safeParse(valueOfJson(answer));
   if (!found.success) return "returned an invalid health report";

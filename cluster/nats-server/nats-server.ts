@@ -1,7 +1,7 @@
-// Starts, supervises and stops one or three managed nats-servers, choosing binary, ports, credentials and disk limits.
+// Starts, supervises and stops this machine's managed nats-servers, choosing binary, ports, credentials and disk limits.
 // - After a successful start the servers are healthy, have JetStream and run as configured.
 // - A failed start leaves no process.
-// - The servers listen only on loopback.
+// - The servers listen only on loopback, unless their layout has several machines.
 
 import { realpath, stat } from "node:fs/promises";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
@@ -13,6 +13,7 @@ import { type Durability, loopback, type ServerSpec } from "./config.js";
 import { type Credentials, loadCredentials } from "./credentials.js";
 import { type WatchedDisk, watchDisks } from "./disk-watch.js";
 import { type StoreDisk, storeDisks } from "./disks.js";
+import { type Layout, serversOf, specIn } from "./layout.js";
 import { transferLeadership } from "./leadership.js";
 import { freePorts, isFree, portError } from "./ports.js";
 import { ServerProcess } from "./server-process.js";
@@ -22,7 +23,10 @@ export interface EngineOptions {
   readonly dataDir: string;
   /** Client port. Default: 4222 if it is free, otherwise any free port. 0 selects any free port. */
   readonly port?: number;
-  readonly servers: 1 | 3;
+  /** On this machine. */
+  readonly servers: 0 | 1 | 3;
+  /** Absent until the cluster has grown. */
+  readonly layout?: Layout | undefined;
   readonly durability: Durability;
   /** Path of a nats-server; absent: the newest installed one, else the bundled one. */
   readonly binary?: string;
@@ -59,6 +63,8 @@ export interface Engine {
   servers(): readonly { readonly name: string; readonly pid: number; readonly port: number }[];
   /** Restarts a server gracefully, after transferring its stream leaderships. */
   restartServer(index: number): Promise<Result<void>>;
+  /** Restarts the first server on another client port. */
+  listenOn(port: number): Promise<Result<void>>;
   stop(): Promise<void>;
 }
 
@@ -84,7 +90,7 @@ export async function startEngine(options: EngineOptions): Promise<Result<Engine
     if (started.ok) {
       const disks = await disksOf(dataDir, stores.value, started.value);
       const disk = watchDisks(disks, options.log, readyMs);
-      return ok(engineOf(started.value, credentials.value, binary.value, disk));
+      return ok(engineOf(started.value, credentials.value, binary.value, disk, options));
     }
     if (tries === 3 || !(await somePortTaken(specs.value))) return started;
     options.log("warn", "portTaken", { tries });
@@ -148,12 +154,14 @@ async function specsOf(options: EngineOptions, common: Common): Promise<Result<S
       streamImports: options.streamImports ?? "all",
     };
   });
-  return ok(specs);
+  const { layout } = options;
+  return ok(layout === undefined ? specs : specs.map((spec, index) => specIn(layout, spec, index)));
 }
 
 /** 0 selects any free port. */
-async function firstPort({ port, log }: EngineOptions): Promise<Result<number>> {
+async function firstPort({ port, log, layout }: EngineOptions): Promise<Result<number>> {
   if (port === 0) return ok(0);
+  if (layout?.network !== undefined) return ok(layout.network.port);
   const wanted = port ?? defaultPort;
   const problem = await portError(wanted);
   if (problem === undefined) return ok(wanted);
@@ -197,27 +205,35 @@ function engineOf(
   credentials: Credentials,
   binary: NatsBinary,
   diskWatch: { readonly stop: () => void },
+  { layout, tls }: EngineOptions,
 ): Engine {
-  const own = processes.map(({ spec }) => `${loopback}:${spec.port}`);
-  const coreServers = processes.map(({ spec }, at) => spec.advertise ?? own[at] ?? "");
+  const machines = layout?.network && serversOf(layout.network, layout.network.self);
+  const own = () => machines ?? processes.map(({ spec }) => `${loopback}:${spec.port}`);
+  const coreServers = () => machines ?? processes.map(({ spec }) => spec.advertise ?? `${loopback}:${spec.port}`);
   const { user, pass } = credentials.client;
-  const tls = processes[0]?.spec.tls;
+  async function restart(index: number, port?: number): Promise<Result<void>> {
+    const server = processes[index];
+    if (server === undefined) return fail("UNKNOWN_NODE", `there is no nats-server ${index}`);
+    if (server.spec.cluster !== undefined) await transferLeadership(server.spec, own(), credentials);
+    return server.restart(readyMs, port);
+  }
   return {
-    clientUrl: `${tls === undefined ? "nats" : "tls"}://${user}:${pass}@${coreServers[0]}`,
-    coreServers,
+    get clientUrl() {
+      return `${tls === undefined ? "nats" : "tls"}://${user}:${pass}@${coreServers()[0]}`;
+    },
+    get coreServers() {
+      return coreServers();
+    },
     credentials,
     tls,
     version: binary.version,
     isBundled: binary.isBundled,
     servers: () => processes.map(({ spec, pid }) => ({ name: spec.name, pid, port: spec.port })),
-    async restartServer(index) {
-      const server = processes[index];
-      if (server === undefined) return fail("UNKNOWN_NODE", `there is no nats-server ${index}`);
-      if (processes.length > 1) await transferLeadership(server.spec, own, credentials);
-      return server.restart(readyMs);
-    },
+    restartServer: (index) => restart(index),
+    listenOn: (port) => restart(0, port),
     async stop() {
       diskWatch.stop();
+      for (const { spec } of processes) if (spec.hasRemotePeers) await transferLeadership(spec, own(), credentials);
       await Promise.all(processes.map((server) => server.stop()));
     },
   };

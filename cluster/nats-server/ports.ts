@@ -1,4 +1,4 @@
-// Checks and allocates TCP ports on loopback.
+// Checks and allocates TCP ports, by default on loopback.
 
 import { type AddressInfo, createServer } from "node:net";
 import { loopback } from "./config.js";
@@ -8,11 +8,15 @@ export async function isFree(port: number): Promise<boolean> {
 }
 
 /** Returns why the port cannot be used, or undefined if it is free. */
-export async function portError(port: number): Promise<string | undefined> {
-  const found = await listenOnce(port);
+export async function portError(port: number, host = loopback): Promise<string | undefined> {
+  const found = await listenOnce(port, host);
   if (typeof found === "number") return undefined;
   if (found === "EADDRINUSE") return `port ${port} is already in use`;
   return found === "EACCES" ? `port ${port} requires root privileges` : `port ${port} cannot be used (${found})`;
+}
+
+export async function isLocalAddress(host: string): Promise<boolean> {
+  return typeof (await listenOnce(0, host)) === "number";
 }
 
 /** Returns `count` distinct free ports. They are not reserved, so the caller must retry if one gets taken. */
@@ -27,11 +31,11 @@ export async function freePorts(count: number): Promise<number[]> {
 }
 
 /** Returns the bound port or an error code. */
-function listenOnce(port: number): Promise<number | string> {
+function listenOnce(port: number, host = loopback): Promise<number | string> {
   return new Promise((resolve) => {
     const server = createServer();
     server.once("error", (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
-    server.listen({ port, host: loopback, exclusive: true }, () => {
+    server.listen({ port, host, exclusive: true }, () => {
       const { port: got } = server.address() as AddressInfo;
       server.close(() => resolve(got));
     });

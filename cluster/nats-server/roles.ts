@@ -207,7 +207,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
   },
   // For direct maintenance by the data folder's owner (step-downs, repair), not for long-lived connections.
   core: {
-    publish: ["foreshard.>", "$JS.API.>", "$JS.ACK.>", "$JS.FC.>", ...clientAnswers, discovery],
+    publish: ["foreshard.>", "$JS.API.>", "$JS.ACK.>", "$JS.FC.>", "$JS.SNAPSHOT.>", ...clientAnswers, discovery],
     subscribe: ["foreshard.>", "$JS.EVENT.ADVISORY.>", discovery],
   },
 };

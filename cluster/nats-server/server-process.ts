@@ -35,7 +35,7 @@ export class ServerProcess {
   private readonly budget = new RestartBudget(restartRules, Math.random);
 
   constructor(
-    readonly spec: ServerSpec,
+    public spec: ServerSpec,
     private readonly binary: NatsBinary,
     private readonly log: Log,
     private readonly gaveUp: (name: string, why: string) => void,
@@ -62,8 +62,12 @@ export class ServerProcess {
     await this.end(this.run);
   }
 
-  /** Restarts gracefully on the same ports. A failed start is retried like a crash. */
-  async restart(readyMs: number): Promise<Result<void>> {
+  /** Restarts gracefully, by default on the same ports. A failed start is retried like a crash. */
+  async restart(readyMs: number, port = this.spec.port): Promise<Result<void>> {
+    if (port !== this.spec.port) {
+      this.spec = { ...this.spec, port };
+      await writePrivate(this.configFile, configText(this.spec));
+    }
     const run = this.run;
     this.run = undefined;
     await this.end(run);
@@ -136,7 +140,7 @@ export class ServerProcess {
     const settled = await until(
       async () => {
         if (ended !== undefined || this.stopping) return true;
-        health = await fetchHealth(this.spec.monitorPort);
+        health = await fetchHealth(this.spec.monitorPort, this.spec.hasRemotePeers);
         return health === "ok" && ended === undefined;
       },
       readyMs,

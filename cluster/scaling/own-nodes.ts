@@ -1,5 +1,5 @@
-// Starts and stops nodes on this machine to match the node count that the leader requests.
-// - Only a node that the leader has released is stopped. Its folder is parked only after the cluster has removed the
+// Starts and stops nodes on this machine to match the node count that the leader or an operator requests.
+// - Only a node that has been released is stopped. Its folder is parked only after the cluster has removed the
 //   node; if the release was revoked meanwhile, the node is restarted.
 // - New nodes take the lowest free numbers.
 
@@ -29,7 +29,13 @@ const removalPollMs = 250;
 const maxSkippedPolls = 64;
 const nodesAnswer = z.object({ nodes: z.array(z.object({ id: z.string() })) });
 
-export function scaleOwnNodes(own: OwnNodes, pauseMs = removalPollMs): Scaler {
+type Target = Pick<Figures, "running" | "release" | "why">;
+
+export interface OwnScaler extends Scaler {
+  follow(target: Target, end: AbortSignal): Promise<void>;
+}
+
+export function scaleOwnNodes(own: OwnNodes, pauseMs = removalPollMs): OwnScaler {
   let failures = 0;
   let skipped = 0;
 
@@ -41,7 +47,7 @@ export function scaleOwnNodes(own: OwnNodes, pauseMs = removalPollMs): Scaler {
     }
     return false;
   }
-  async function end(id: string, { why }: Figures, stop: AbortSignal): Promise<void> {
+  async function end(id: string, { why }: Target, stop: AbortSignal): Promise<void> {
     await own.leave(id);
     if (await waitForRemoval(id, stop)) {
       await own.forget(id);
@@ -54,7 +60,7 @@ export function scaleOwnNodes(own: OwnNodes, pauseMs = removalPollMs): Scaler {
       again.ok ? `${id} is needed again and was restarted` : `${id} failed to restart: ${again.fault.message}`,
     );
   }
-  async function start({ why }: Figures): Promise<boolean> {
+  async function start({ why }: Target): Promise<boolean> {
     const started = await own.start();
     if (started.ok) {
       failures = 0;

@@ -1,15 +1,14 @@
 // The composition root: starts the data folder, NATS, streams and hosts, and shuts them down again.
 // - A failed start reports its cause and leaves nothing running or locked.
 // - `stop` shuts down gracefully in bounded time.
+// - When the cluster grows, everything but the data folder and the NATS servers is closed and brought up again.
 // - The ready file exists exactly while queries are served. It and the connection file are written atomically.
 
 import { randomBytes } from "node:crypto";
 import { mkdir } from "node:fs/promises";
-import { join } from "node:path";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { createPublications } from "../changes/publications.js";
 import { openPage } from "../dashboard/page.js";
-import { openLog } from "../host/log.js";
 import { openLogins } from "../logins/logins.js";
 import type { EngineAccess } from "../nats-server/access.js";
 import { createBoundary } from "../platform/boundary.js";
@@ -25,8 +24,9 @@ import { openMachines } from "./api/machines.js";
 import { openSupervisorService } from "./api/service.js";
 import { checkNamesFree, recordOwner } from "./cluster-identity.js";
 import { connectionFiles } from "./connection-files.js";
-import { openDataDir } from "./data-dir.js";
 import { type EarlyHosts, earlyHosts } from "./early-hosts.js";
+import { Growth } from "./growth/growth.js";
+import { awaitStreams } from "./growth/joining.js";
 import { natsBalancingOf } from "./nats-balancing.js";
 import type { StartOptions } from "./options.js";
 import { type HostRecord, hostRecord, markPastHostsDead } from "./past-hosts.js";
@@ -34,10 +34,12 @@ import { firstHosts, folderOf, plansOf } from "./plans.js";
 import { prepareStreams } from "./prepare-streams.js";
 import { type HostPlan, type HostRole, type HostStatus, Supervisor } from "./processes/supervisor.js";
 import { waitUntilReady } from "./readiness.js";
+import { Resizing } from "./resizing.js";
 import { memoryErrorOf, openHostOf } from "./resource-plan.js";
 import type { RunningCluster } from "./running.js";
 import { heldNodes, openScaling } from "./scaling.js";
 import { type ClusterWatcher, openServers } from "./servers.js";
+import { openSite, type Site } from "./site.js";
 import { readStartCalendar, storeCalendar } from "./start-calendar.js";
 import { supervisorTuning } from "./tuning.js";
 import { openVersionGuard, type VersionGuard } from "./version-guard.js";
@@ -55,15 +57,41 @@ export async function startCluster(
 ): Promise<Result<RunningCluster>> {
   const problem = nodeVersionError() ?? memoryErrorOf(options, options.natsServers ?? 1);
   if (problem !== undefined) return fail("CONFIG", problem);
+  const exportable = options.traces === undefined ? ok(undefined) : await checkExporter();
+  if (!exportable.ok) return exportable;
+  const calendar = await readStartCalendar(options, (text) => watcher.onNotice?.(text));
+  if (!calendar.ok) return calendar;
+  const opened = await openSite(options).catch(startFailure);
+  if (!opened.ok) return opened;
+  const site = opened.value;
   const closers: Closers = [];
-  try {
-    const started = await bringUp(options, watcher, closers);
-    if (!started.ok) await closeAll(closers);
-    return started;
-  } catch (error) {
-    await closeAll(closers);
-    return fail("INTERNAL", `startup failed: ${error instanceof Error ? error.message : String(error)}`);
+  let stopping: Promise<void> | undefined;
+  function stop(): Promise<void> {
+    stopping ??= growth
+      .close()
+      .then(() => closeAll(closers))
+      .then(() => site.close());
+    return stopping;
   }
+  const isCancelled = (): boolean => stopping !== undefined || watcher.isCancelled?.() === true;
+  const growth: Growth = new Growth(site, watcher, {
+    suspend: () => closeAll(closers),
+    async resume() {
+      const { onProgress: _, ...quiet } = watcher;
+      const again = await bringUp(site, growth, undefined, { ...quiet, isCancelled }, closers).catch(startFailure);
+      if (again.ok) Object.assign(cluster, again.value);
+      return again;
+    },
+  });
+  const started = await bringUp(site, growth, calendar.value, watcher, closers).catch(startFailure);
+  if (!started.ok) return stop().then(() => started);
+  const cluster: RunningCluster = { ...started.value, stop };
+  growth.start();
+  return ok(cluster);
+}
+
+function startFailure(error: unknown): Result<never> {
+  return fail("INTERNAL", `startup failed: ${error instanceof Error ? error.message : String(error)}`);
 }
 
 async function closeAll(closers: Closers): Promise<void> {
@@ -71,15 +99,14 @@ async function closeAll(closers: Closers): Promise<void> {
 }
 
 async function bringUp(
-  options: StartOptions,
+  site: Site,
+  growth: Growth,
+  calendar: Parameters<typeof storeCalendar>[1] | undefined,
   watcher: ClusterWatcher,
   closers: Closers,
-): Promise<Result<RunningCluster>> {
+): Promise<Result<Omit<RunningCluster, "stop">>> {
   const begunMs = performance.now();
-  const exportable = options.traces === undefined ? ok(undefined) : await checkExporter();
-  if (!exportable.ok) return exportable;
-  const calendar = await readStartCalendar(options, (text) => watcher.onNotice?.(text));
-  if (!calendar.ok) return calendar;
+  const { options, dataDir, log } = site;
   // Restarts change pids, so the connection files must be rewritten.
   let refresh = async (): Promise<void> => undefined;
   let notifyPage = (_notice: string): void => undefined;
@@ -91,25 +118,21 @@ async function bringUp(
       void refresh();
     },
   };
-  const dataDir = await openDataDir(options);
-  if (!dataDir.ok) return dataDir;
-  closers.push(() => dataDir.value.release());
-  const { path, facts } = dataDir.value;
+  site.notice = (text) => watch.onNotice?.(text);
+  const { path, facts } = dataDir;
   // An existing folder may have more servers than the options say.
   const shortage = memoryErrorOf(options, facts.natsServers);
   if (shortage !== undefined) return fail("CONFIG", shortage);
-  const log = openLog(
-    { level: options.logLevel, ...(options.logTo === "files" ? { file: join(path, "cluster.log") } : {}) },
-    { host: "cluster" },
-  );
   const boundary = createBoundary(log);
 
   watcher.onProgress?.(options.nats === undefined ? "starting nats-server" : "joining the NATS cluster");
   const early = earlyHosts(firstHosts(options, facts), hostModule, openHostOf(options));
   closers.push(() => early.close());
-  const access = await openServers(options, dataDir.value, log, watch, early.begin);
+  const serverWatch = { ...watcher, onNotice: (text: string) => site.notice(text) };
+  const access = site.access ? ok(site.access) : await openServers(options, dataDir, log, serverWatch, early.begin);
   if (!access.ok) return access;
-  closers.push(() => access.value.stop());
+  site.access = access.value;
+  early.begin();
   const connection = await openConnection({
     address: access.value.inner.keeper,
     name: "foreshard-supervisor",
@@ -130,9 +153,11 @@ async function bringUp(
   const logins = await openLogins({ access: access.value, connection: connection.value, inbox, path, options, log });
   if (!logins.ok) return logins;
   closers.push(async () => logins.value?.close());
-  const copies = await prepareStreams({ inbox, access: access.value, dataDir: dataDir.value, options, notice });
+  const arrived = await awaitStreams(dataDir, access.value, watch);
+  if (!arrived.ok) return arrived;
+  const copies = await prepareStreams({ inbox, access: access.value, dataDir, options, notice });
   if (!copies.ok) return copies;
-  const guard = await openVersionGuard(inbox, dataDir.value, log);
+  const guard = await openVersionGuard(inbox, dataDir, log);
   if (!guard.ok) return guard;
   closers.push(() => guard.value.close());
   const adopted = await logins.value?.start(guard.value.version);
@@ -140,7 +165,7 @@ async function bringUp(
 
   watcher.onProgress?.("starting the hosts");
   const ground = {
-    dataDir: dataDir.value,
+    dataDir,
     inner: access.value.inner,
     copies: copies.value.wanted,
     version: packageVersion(),
@@ -149,7 +174,10 @@ async function bringUp(
   for (const { role, id } of plans) await mkdir(folderOf(path, role, id), { recursive: true, mode: 0o700 });
   const past = await markPastHostsDead(path);
   const nodes = plans.filter(({ role }) => role === "node").map(({ id }) => id);
-  const free = options.nats === undefined ? ok(undefined) : await checkNamesFree(access.value.inner.router, nodes);
+  const free =
+    (options.nats ?? options.machine) === undefined
+      ? ok(undefined)
+      : await checkNamesFree(access.value.inner.router, nodes);
   if (!free.ok) return free;
   const record = hostRecord(path);
   closers.push(() => record.settled());
@@ -194,6 +222,9 @@ async function bringUp(
     notice,
   });
   closers.push(async () => machines.close());
+  const scalingPorts = { options, ground, supervisor, inbox, log, notice };
+  const resizing = new Resizing(site, scalingPorts);
+  closers.push(() => resizing.close());
   const supervisorService = openSupervisorService(
     connection.value,
     supervisorHandlers({
@@ -203,6 +234,8 @@ async function bringUp(
       publications,
       natsLoad: () => balancing.load,
       machines,
+      growth: growth.handlers,
+      resizing,
     }),
     log,
   );
@@ -214,11 +247,12 @@ async function bringUp(
   watcher.onProgress?.("waiting until queries are served");
   const served = await checkServed(access.value, supervisor, facts.controlPartitions, watcher);
   if (!served.ok) return served;
-  if (options.machine === undefined && served.value.length === 0) await recordOwner(inbox, dataDir.value);
+  if (options.machine === undefined && served.value.length === 0) await recordOwner(inbox, dataDir);
   await guard.value.start(notice);
   supervisor.startLate();
-  const cluster = clusterOf(access.value, supervisor, path, closers, {
+  const cluster = clusterOf(access.value, supervisor, path, {
     startedInMs: Math.round(performance.now() - begunMs),
+    machine: options.machine,
     closedTables: served.value,
     pageUrl: shown?.url,
     streamCopies: copies.value.actual,
@@ -227,8 +261,9 @@ async function bringUp(
   void publications.resume().catch((error: unknown) => log("warn", "changesNotPublished", { why: String(error) }));
   closers.push(async () => balancing.close());
   balancing.start();
-  closers.push(await openScaling({ options, ground, supervisor, inbox, log, notice }));
-  if (calendar.value !== undefined) await storeCalendar(inbox, calendar.value, notice);
+  closers.push(await openScaling(scalingPorts));
+  resizing.start();
+  if (calendar !== undefined) await storeCalendar(inbox, calendar, notice);
   const files = connectionFiles(options, access.value, cluster);
   closers.push(() => files.remove());
   await files.write();
@@ -327,11 +362,9 @@ function clusterOf(
   access: EngineAccess,
   supervisor: Supervisor,
   dataDir: string,
-  closers: Closers,
-  start: Pick<RunningCluster, "startedInMs" | "closedTables" | "pageUrl" | "streamCopies">,
-): RunningCluster {
+  start: Pick<RunningCluster, "startedInMs" | "machine" | "closedTables" | "pageUrl" | "streamCopies">,
+): Omit<RunningCluster, "stop"> {
   const lines = (role: HostRole) => linesOf(supervisor, role).map(({ id, pid }) => ({ id, pid }));
-  let stopping: Promise<void> | undefined;
   return {
     ...start,
     natsUrl: access.natsUrl,
@@ -345,9 +378,5 @@ function clusterOf(
     leave: (id) => supervisor.leave(id),
     restart: (id) => supervisor.restart(id),
     restartServer: (index) => access.restartServer(index),
-    stop() {
-      stopping ??= closeAll(closers);
-      return stopping;
-    },
   };
 }

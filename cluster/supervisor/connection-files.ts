@@ -22,7 +22,7 @@ export interface ConnectionFiles {
 export function connectionFiles(
   options: Pick<StartOptions, "creds" | "readyFile">,
   access: EngineAccess,
-  cluster: RunningCluster,
+  cluster: Omit<RunningCluster, "stop">,
 ): ConnectionFiles {
   const own = join(cluster.dataDir, connectionFile);
   const ready = options.readyFile === undefined ? undefined : resolve(options.readyFile);
@@ -55,7 +55,7 @@ export function connectionFiles(
   };
 }
 
-function readyContent(cluster: RunningCluster): object {
+function readyContent(cluster: Omit<RunningCluster, "stop">): object {
   return {
     natsUrl: cluster.natsUrl,
     nodes: cluster.nodes(),

@@ -1,6 +1,6 @@
 // Opens a cluster's data folder, which is private, has a format version, and is locked by one cluster at a time.
 // - A folder in a newer format is left untouched; an older one is migrated when the cluster version is raised.
-// - The numbers of servers, log groups and control partitions are fixed at creation.
+// - The numbers of log groups and control partitions are fixed at creation. That of servers changes only by growth.
 // - `foreshard.json` has a copy, and a start restores either file from the other.
 
 import { randomBytes } from "node:crypto";
@@ -13,6 +13,7 @@ import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { valueOfJson } from "../../src/kernel/json-text.js";
 import { fixedByFolder } from "../../src/options/declarations.js";
 import { writePrivate } from "../nats-server/credentials.js";
+import { layoutSchema } from "../nats-server/layout.js";
 import { lockFolder } from "./lock.js";
 import { type Migration, migrate } from "./migration.js";
 import type { StartOptions } from "./options.js";
@@ -35,12 +36,16 @@ const made = z.object({
   format: z.int().min(baseFormat).max(dataFormat),
   clusterId: z.string(),
   createdMs: z.number(),
-  natsServers: z.union([z.literal(1), z.literal(3)]),
+  natsServers: z.literal([0, 1, 3]),
   logGroups: z.number().int(),
   controlPartitions: z.number().int(),
+  /** The NATS servers, once the cluster has grown. */
+  layout: layoutSchema.optional(),
+  /** The layout that is being prepared. */
+  nextLayout: layoutSchema.optional(),
 });
 
-/** Settings fixed when the folder was created. */
+/** Settings that start options cannot change. */
 export type FolderFacts = Readonly<z.infer<typeof made>>;
 
 export interface DataDir {
@@ -52,9 +57,11 @@ export interface DataDir {
   release(): Promise<void>;
 }
 
+export type JoinedFacts = Omit<FolderFacts, "format" | "createdMs">;
 type Fixed = Pick<StartOptions, "dataDir" | "natsServers" | "logGroups" | "controlPartitions">;
 
-export async function openDataDir(options: Fixed): Promise<Result<DataDir>> {
+/** `joined` replaces the facts of a new folder. */
+export async function openDataDir(options: Fixed, joined?: JoinedFacts): Promise<Result<DataDir>> {
   const path = resolve(options.dataDir);
   const writable = await makeFolder(path);
   if (!writable.ok) return writable;
@@ -64,7 +71,7 @@ export async function openDataDir(options: Fixed): Promise<Result<DataDir>> {
   const file = join(real, "foreshard.json");
   if (!existsSync(file)) await mirror(join(real, copyName), file);
   const existed = existsSync(file);
-  const facts = await factsOf(real, options);
+  const facts = await factsOf(real, options, joined);
   if (facts.ok) {
     await mirror(file, join(real, copyName));
     const isUpgrading = existed && facts.value.format === baseFormat;
@@ -84,6 +91,15 @@ export async function raiseFormat({ path }: DataDir, clusterVersion = protocolVe
   const migrated = await migrate({ path, file, content, format, migrations });
   await mirror(file, join(path, copyName));
   return migrated;
+}
+
+/** Changes the facts in one durable step. The format must be current, or a migration might write at the same time. */
+export async function changeFacts(dataDir: DataDir, changes: Partial<FolderFacts>): Promise<DataDir> {
+  const file = join(dataDir.path, "foreshard.json");
+  const facts = { ...dataDir.facts, ...changes, format: dataFormat };
+  await writePrivate(file, `${JSON.stringify(facts, null, 2)}\n`);
+  await mirror(file, join(dataDir.path, copyName));
+  return { ...dataDir, facts, isUpgrading: false };
 }
 
 /** Failures are ignored, so that a cluster still starts on a full disk. */
@@ -108,10 +124,10 @@ async function makeFolder(path: string): Promise<Result<void>> {
   }
 }
 
-async function factsOf(path: string, options: Fixed): Promise<Result<FolderFacts>> {
+async function factsOf(path: string, options: Fixed, joined?: JoinedFacts): Promise<Result<FolderFacts>> {
   const file = join(path, "foreshard.json");
   const text = await readFile(file, "utf8").catch(() => undefined);
-  if (text === undefined) return makeFacts(path, file, options);
+  if (text === undefined) return makeFacts(path, file, options, joined);
   const stored = valueOfJson(text);
   const content = made.safeParse(stored).success
     ? ok(stored)
@@ -122,7 +138,12 @@ async function factsOf(path: string, options: Fixed): Promise<Result<FolderFacts
   return fail("DATA_DIR", `${file} is damaged: delete it and start again, which restores it from ${copyName}`);
 }
 
-async function makeFacts(path: string, file: string, options: Fixed): Promise<Result<FolderFacts>> {
+async function makeFacts(
+  path: string,
+  file: string,
+  options: Fixed,
+  joined?: JoinedFacts,
+): Promise<Result<FolderFacts>> {
   const names = (await readdir(path)).filter((name) => !name.startsWith(".") && !name.startsWith("lock"));
   const foreignFiles: string[] = [];
   for (const name of names) if (!(await isPrepared(path, name))) foreignFiles.push(name);
@@ -133,6 +154,7 @@ async function makeFacts(path: string, file: string, options: Fixed): Promise<Re
     natsServers: options.natsServers ?? fixedByFolder.natsServers,
     logGroups: options.logGroups ?? fixedByFolder.logGroups,
     controlPartitions: options.controlPartitions ?? fixedByFolder.controlPartitions,
+    ...(joined && { ...joined, format: dataFormat }),
   };
   if (foreignFiles.includes("nodes") && foreignFiles.includes("cluster.log"))
     return fail(
@@ -156,11 +178,16 @@ async function isPrepared(path: string, name: string): Promise<boolean> {
 }
 
 function agree(facts: FolderFacts, options: Fixed, path: string): Result<FolderFacts> {
-  const names = ["natsServers", "logGroups", "controlPartitions"] as const;
+  // The command that started a cluster before it grew must still start it.
+  const names = [...(facts.layout ? [] : (["natsServers"] as const)), "logGroups", "controlPartitions"] as const;
   const changed = names.find((name) => options[name] !== undefined && options[name] !== facts[name]);
   if (changed === undefined) return ok(facts);
+  const remedy =
+    changed === "natsServers" && options.natsServers === 3
+      ? "start without the option, and then run: foreshard grow --nats-servers 3"
+      : "leave the option out, or name another folder with --data-dir";
   return fail(
     "CONFIG",
-    `the data folder ${path} was made with ${changed} ${facts[changed]} and cannot be opened with ${options[changed]}: leave the option out, or name another folder with --data-dir`,
+    `the data folder ${path} was made with ${changed} ${facts[changed]} and cannot be opened with ${options[changed]}: ${remedy}`,
   );
 }

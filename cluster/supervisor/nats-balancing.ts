@@ -14,7 +14,7 @@ interface Ports extends Pick<BalancingPorts, "connection" | "log" | "notice"> {
 export function natsBalancingOf({ options, access, supervisor, ...ports }: Ports): NatsBalancing {
   return new NatsBalancing({
     ...ports,
-    addresses: access.source === "external" ? access.inner.keeper.servers : undefined,
+    addresses: access.source === "external" || options.machine !== undefined ? access.inner.keeper.servers : undefined,
     mode: options.natsBalancing,
     sampleIntervalMs: options.sampleInterval,
     isLocal: (host) => supervisor.hosts().some(({ id }) => id === host),

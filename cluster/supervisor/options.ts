@@ -6,11 +6,31 @@ import type { Fields } from "../../src/kernel/fields.js";
 import { fixedByFolder, nodeRange } from "../../src/options/declarations.js";
 import { declaredOptions, decodeValues, type OptionValues } from "../../src/options/derived.js";
 import { validatePageAddress } from "../dashboard/address.js";
+import type { Layout } from "../nats-server/layout.js";
 
 export type StartOptions = OptionValues & {
   /** The upper end of a range of nodes, which enables autoscaling. `nodes` is the lower end. */
   readonly mostNodes?: number | undefined;
+  /** The value of the option `nodes`, if `foreshard resize` has replaced it. */
+  readonly resizedFrom?: number;
+  /** The hosts keep the names that they had before the cluster grew to several machines. */
+  readonly isOrigin?: boolean;
 };
+
+/** The options in effect for a data folder whose cluster may have grown to several machines. */
+export function optionsIn(layout: Layout | undefined, given: StartOptions): Result<StartOptions> {
+  if (layout !== undefined && given.nats !== undefined)
+    return fail("CONFIG", "this data folder has NATS servers of its own: leave out nats, or name another folder");
+  if (layout?.network === undefined) return ok(given);
+  const { self, isOrigin, port } = layout.network;
+  // Zones that were made up for one machine would hide that its nodes fail together.
+  const options = { ...given, machine: self, isOrigin, port, zones: isOrigin ? [] : given.zones };
+  const problem =
+    given.port && given.port !== port
+      ? `all machines of this cluster use port ${port}: leave the option port out`
+      : scalingError(options);
+  return problem === undefined ? ok(options) : fail("CONFIG", problem);
+}
 
 export function decodeOptions(given: Fields): Result<StartOptions> {
   const decoded = decodeWithRange(given);
@@ -47,9 +67,12 @@ function scalingError({ nodes, mostNodes, machine, scaleCommand, forecasters }: 
 }
 
 /** Routers and control processes may be omitted only on one of several machines. */
-function machineError({ machine, nats, routers, control }: StartOptions): string | undefined {
+function machineError({ machine, nats, join, routers, control }: StartOptions): string | undefined {
   if (machine !== undefined)
-    return nats === undefined ? "machine requires an existing NATS cluster: specify it with --nats URL" : undefined;
+    return (nats ?? join) === undefined
+      ? "machine requires an existing NATS cluster: specify it with --nats URL or --join FILE"
+      : undefined;
+  if (join !== undefined) return "join needs the name of this machine: specify it with --machine NAME";
   const missing = routers === 0 ? "routers" : control === 0 ? "control" : undefined;
   if (missing === undefined) return undefined;
   return `${missing} must be at least 1: only one machine of several (option machine) may leave that to the others`;
@@ -80,6 +103,9 @@ function contradiction(options: StartOptions, chosen: Fields): string | undefine
     if (stray !== undefined)
       return `${stray} applies only to the managed nats-server and cannot be combined with nats: leave one out`;
   }
+  const decided = ["natsServers", "natsAdvertise", "routeAdvertise", "logGroups", "controlPartitions"];
+  const overruled = options.join === undefined ? undefined : decided.find((name) => chosen[name] !== undefined);
+  if (overruled !== undefined) return `${overruled} cannot be combined with join, whose file decides it: leave it out`;
   const machineProblem = machineError(options);
   if (machineProblem !== undefined) return machineProblem;
   if (options.machine === undefined && options.replicas > options.nodes)

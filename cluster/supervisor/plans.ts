@@ -83,8 +83,8 @@ export function initialLogGroups({ nodes }: StartOptions, { controlPartitions, l
   return Math.min(logGroups, controlPartitions * Math.max(severalServers, nodes));
 }
 
-export function idOf({ machine }: StartOptions, role: Role, index: number): string {
-  return `${machine === undefined ? "" : `${machine}-`}${initials[role]}${index + 1}`;
+export function idOf({ machine, isOrigin }: StartOptions, role: Role, index: number): string {
+  return `${machine === undefined || isOrigin ? "" : `${machine}-`}${initials[role]}${index + 1}`;
 }
 
 export function folderOf(dataDir: string, role: Role, id: string): string {

@@ -12,6 +12,8 @@ export interface RunningCluster {
   /** URL of the dashboard, which also serves `/metrics`. Undefined if the dashboard is disabled. */
   readonly pageUrl: string | undefined;
   readonly dataDir: string;
+  /** This machine's name, if the cluster has several. */
+  readonly machine?: string | undefined;
   /** How long the start took. */
   readonly startedInMs: number;
   /** Copies that the NATS servers hold of each stream. */

@@ -37,9 +37,9 @@ interface Parts extends ScalingPorts {
   readonly incidents: IncidentReporter;
 }
 
-/** With local autoscaling, the nodes above the minimum that exist in the data folder. */
+/** With local autoscaling or after a resize, the nodes above the minimum that exist in the data folder. */
 export async function heldNodes(options: StartOptions, ground: HostEnvironment): Promise<readonly HostPlan[]> {
-  return options.mostNodes === undefined || options.scaleCommand !== undefined
+  return (options.mostNodes ?? options.resizedFrom) === undefined || options.scaleCommand !== undefined
     ? []
     : extraNodesWithData(options, ground);
 }
@@ -76,7 +76,7 @@ async function startScaling(ports: Parts): Promise<() => Promise<void>> {
   await applyBounds(ports);
   if (options.mostNodes === undefined) {
     const left = (await extraNodesWithData(options, ports.ground)).map(({ id }) => id);
-    if (left.length > 0)
+    if (left.length > 0 && options.resizedFrom === undefined)
       ports.notice(
         `${left.join(" ")} may hold data of an earlier run, and ${left.length === 1 ? "is" : "are"} not started: nodes ${options.nodes}..${options.nodes + left.length} starts them, and removes them once they are empty`,
       );
@@ -169,7 +169,7 @@ function nodesOf(supervisor: Supervisor, counts: (line: HostStatus) => boolean =
   return supervisor.hosts().flatMap((line) => (line.role === "node" && counts(line) ? [line.id] : []));
 }
 
-function ownNodes(ports: Parts): OwnNodes {
+export function ownNodes(ports: Parts): OwnNodes {
   const { options, ground, supervisor, inbox, notice } = ports;
   const { path } = ground.dataDir;
   let noted = 0;

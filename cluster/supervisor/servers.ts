@@ -2,7 +2,7 @@
 
 import { ok, type Result } from "../../src/kernel/fault.js";
 import { accessToEngine, accessToExternal, accessToFormingCluster, type EngineAccess } from "../nats-server/access.js";
-import { startEngine } from "../nats-server/nats-server.js";
+import { type Engine, startEngine } from "../nats-server/nats-server.js";
 import { tlsFilesOf } from "../nats-server/tls.js";
 import type { Log } from "../platform/log.js";
 import type { DataDir } from "./data-dir.js";
@@ -23,14 +23,14 @@ export interface ClusterWatcher {
 /** `onBegun` is called once the servers are spawned, before they are ready. */
 export async function openServers(
   options: StartOptions,
-  { path, facts, isUpgrading }: DataDir,
+  dataDir: DataDir,
   log: Log,
   watcher: ClusterWatcher,
   onBegun: () => void,
 ): Promise<Result<EngineAccess>> {
-  const tls = await tlsFilesOf(options);
-  if (!tls.ok) return tls;
   if (options.nats !== undefined) {
+    const tls = await tlsFilesOf(options);
+    if (!tls.ok) return tls;
     onBegun();
     watcher.onNotice?.(
       "durability is not checked: to survive a power loss, the NATS servers need sync_interval: always",
@@ -39,8 +39,22 @@ export async function openServers(
     const join = options.machine === undefined ? accessToExternal : accessToFormingCluster;
     return join({ url: options.nats, creds: options.creds, tls: tls.value, copies: options.streamCopies, isCancelled });
   }
-  const engine = await startEngine({
+  const engine = await startManagedServers(options, dataDir, log, watcher, onBegun);
+  return engine.ok ? ok(accessToEngine(engine.value)) : engine;
+}
+
+export async function startManagedServers(
+  options: StartOptions,
+  { path, facts, isUpgrading }: DataDir,
+  log: Log,
+  watcher: ClusterWatcher,
+  onBegun: () => void = () => undefined,
+): Promise<Result<Engine>> {
+  const tls = await tlsFilesOf(options);
+  if (!tls.ok) return tls;
+  return startEngine({
     dataDir: path,
+    layout: facts.layout,
     ...(options.port === undefined ? {} : { port: options.port }),
     servers: facts.natsServers,
     environment: natsEnvironmentOf(options, facts.natsServers),
@@ -61,7 +75,6 @@ export async function openServers(
     // Spawning is much slower from a process with many threads, so the servers go first.
     onBegun,
   });
-  return engine.ok ? ok(accessToEngine(engine.value)) : engine;
 }
 
 function engineNotice(event: string, fields: Readonly<Record<string, unknown>> = {}): string | undefined {

@@ -37,6 +37,11 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     `foreshard transact '[{"table": "users", "op": "put", "key": "ann", "doc": {}}, {"table": "mails", "op": "insert", "key": "a@b.c", "doc": {}}]'`,
     "foreshard transact transfer.json --request-id transfer-7",
   ],
+  resize: ["foreshard resize --nodes 5", "foreshard resize --nodes 2 --machine west"],
+  grow: [
+    "foreshard grow --nats-servers 3 --dry-run",
+    "foreshard grow --machines east=10.0.0.1,west=10.0.0.2,north=10.0.0.3",
+  ],
   queries: ["foreshard queries", "foreshard queries orders --limit 5 --reset"],
   transactions: ["foreshard transactions", "foreshard transactions accounts --held 1s --json"],
   "changes publish": ["foreshard changes publish users --past", "foreshard changes publish orders --before"],

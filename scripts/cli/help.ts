@@ -38,6 +38,8 @@ export const commandGroups: Readonly<Record<string, readonly string[]>> = {
     "audit",
     "restart",
     "upgrade",
+    "resize",
+    "grow",
     "machines",
     "controller",
     "completion",

@@ -102,6 +102,8 @@ const files: readonly CommandFile[] = [
     commands: ["restart"],
     load: async () => (await import("./restart.js")).addRestartCommand,
   },
+  { commands: ["resize"], load: async () => (await import("./resize.js")).addResizeCommand },
+  { commands: ["grow"], load: async () => (await import("./grow.js")).addGrowCommand },
   { commands: ["recover"], load: async () => (await import("./recover.js")).addRecoverCommand },
   { commands: ["upgrade"], load: async () => (await import("./upgrade.js")).addUpgradeCommands },
   {

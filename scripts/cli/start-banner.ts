@@ -24,7 +24,7 @@ export function bannerOf(cluster: RunningCluster, options: StartOptions, isLogge
   const flag = where === "data" ? "" : ` --data-dir ${where}`;
   if (cluster.closedTables.includes(allTables))
     return `Foreshard is running, but serves no queries yet. In another terminal, run: npx foreshard${flag} recover`;
-  const isPublic = isLogged || options.machine !== undefined;
+  const isPublic = isLogged || (options.machine ?? cluster.machine) !== undefined;
   const natsUrl = isPublic ? cluster.natsUrl.replace(/\/\/.*@/, "//") : cluster.natsUrl;
   const pageUrl = isPublic ? cluster.pageUrl?.replace(/\?.*/, "") : cluster.pageUrl;
   const summary = `

@@ -20,7 +20,7 @@ Examples:
   $ npx foreshard-start --nats-servers 3             a real three-server NATS cluster, streams in three copies
   $ npx foreshard-start --nats nats://10.0.0.5:4222 --creds core.json
                                                      on an existing NATS cluster
-  $ npx foreshard-start --nats nats://10.0.0.5:4222 --creds core.json --machine east
+  $ npx foreshard-start --join join.json --machine west
                                                      one machine of several: see docs/operate/deployment.md
   $ npx foreshard-start --config cluster.yaml        the same options from a file
 

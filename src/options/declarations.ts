@@ -137,6 +137,11 @@ const externalNats = {
     type: types.path("file"),
     help: 'credentials for `--nats`: JSON `{"user", "pass"}` or a NATS credentials file',
   },
+  join: {
+    type: types.path("file"),
+    help: "join a cluster as `--machine`, with the file from `foreshard grow`",
+    needsManagedNats: true,
+  },
   machine: {
     type: types.name(32),
     help: "this machine's name among several on one NATS cluster; it is also the zone of its nodes",
@@ -170,7 +175,7 @@ const managedNats = {
   natsServers: {
     type: types.oneOf([1, 3]),
     defaultText: `${fixedByFolder.natsServers}`,
-    help: "3 starts a NATS cluster that replicates the log; fixed at the first start",
+    help: "3 starts a NATS cluster that replicates the log; after the first start, use `foreshard grow`",
     needsManagedNats: true,
   },
   natsAdvertise: {

@@ -19,6 +19,7 @@ import { tableChanges } from "./admin.js";
 import { backupOperations } from "./backup-operations.js";
 import { calendarOperations } from "./calendar-operations.js";
 import { count, uniqueScope } from "./fields.js";
+import { growthOperations } from "./growth-operations.js";
 import { journalOperations } from "./journal-operations.js";
 import { at, atLeaders, atLeadersAs, type Operation, type Place } from "./operation.js";
 import { recoveryOperations } from "./recovery-operations.js";
@@ -520,6 +521,7 @@ export const operations = {
     }),
     answer: "{acts: [{seq, atMs, user, op, what, phase, decision?}], next}",
   }),
+  ...growthOperations,
   rollingRestart: at("supervisor", {
     description: "restart the hosts of all machines, and the managed nats-servers if there are three, one at a time",
     body: nothing,

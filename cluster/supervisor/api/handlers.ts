@@ -7,8 +7,11 @@ import type { Logins } from "../../logins/logins.js";
 import type { EngineAccess } from "../../nats-server/access.js";
 import { natsStatus } from "../../nats-server/status.js";
 import type { Inbox } from "../../runtime/inbox.js";
+import type { Growth } from "../growth/growth.js";
+import type { Resizing } from "../resizing.js";
 import { readAudit } from "./audit-log.js";
 import type { Machines } from "./machines.js";
+import { serveResize } from "./resize.js";
 import type { SupervisorHandlers } from "./service.js";
 import { tenantIssuer } from "./tenant-credentials.js";
 import { createUserAdmin } from "./users.js";
@@ -20,6 +23,8 @@ export interface HandlerPorts {
   readonly inbox: Inbox;
   readonly publications: Publications;
   readonly machines: Machines;
+  readonly growth: Growth["handlers"];
+  readonly resizing: Resizing;
   natsLoad(): NatsLoad | undefined;
 }
 
@@ -29,11 +34,15 @@ export function supervisorHandlers({
   inbox,
   publications,
   machines,
+  growth,
+  resizing,
   natsLoad,
 }: HandlerPorts): SupervisorHandlers {
   return {
     ...createUserAdmin(logins, access),
     addTenantCredential: tenantIssuer(logins, access, inbox),
+    ...growth,
+    resize: serveResize(machines, resizing),
     publishChanges: publications.publishChanges,
     unpublishChanges: publications.unpublishChanges,
     publications: publications.publications,
