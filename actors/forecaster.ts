@@ -26,7 +26,7 @@ import { createAggregators, followClock } from "./forecaster/clock.js";
 import { collectHistory, curvesTimer, firstCurvesMs, onGathered } from "./forecaster/curves.js";
 import { onComputed, pump, rebuildOutdated } from "./forecaster/fits.js";
 import { createForecastCache } from "./forecaster/forecast-cache.js";
-import { closeSlots, forgetOld, onReplayed, onSample, reassignSeries } from "./forecaster/ingest.js";
+import { closeSlots, forgetOld, onReplayed, onSample, reassignSeries, rereadHistory } from "./forecaster/ingest.js";
 import { inheritMerge, inheritSplit } from "./forecaster/inheritance.js";
 import { createMembers } from "./forecaster/members.js";
 import { declare } from "./forecaster/profiles.js";
@@ -246,7 +246,8 @@ function onTail(state: ForecasterState, message: WorldMessage, context: Context)
     // No series is owned until membership has settled; the replay covers what happened before.
     if (state.settled) for (const event of step.events) onEvent(state, tail.view.partition, event, context);
     const total = refreshCalendar(state) ? refitTotal(state, context) : none;
-    return [...step.effects, ...total, ...armTurn(state)];
+    const isImported = state.settled && step.events.some(({ kind }) => kind === "loadHistoryImported");
+    return [...step.effects, ...total, ...(isImported ? rereadHistory(state, context) : none), ...armTurn(state)];
   }
   return none;
 }

@@ -88,6 +88,16 @@ export function reassignSeries(
   return needsTotal || gained > 0 ? readPast(state, wallMs) : none;
 }
 
+/** Builds all series again, because the stored history has gained earlier hours. */
+export function rereadHistory(state: ForecasterState, context: Context): Effects {
+  for (const key of [...state.entries.keys()]) dropEntry(state, key, context.nowMs);
+  state.pendingWork.adoptions = [];
+  state.total.running = undefined;
+  state.total.said = undefined;
+  if (state.replay !== undefined) state.replay.isOutdated = true;
+  return reassignSeries(state, context, true);
+}
+
 function readPast(state: ForecasterState, wallMs: number, attempt = 1): Effects {
   if (state.replay !== undefined) {
     state.replay.again = true;
@@ -110,8 +120,9 @@ function readPast(state: ForecasterState, wallMs: number, attempt = 1): Effects 
 export function onReplayed(state: ForecasterState, replayed: Replayed, context: Context): Effects {
   const { wallMs } = context;
   const { pasts, records, isPartial } = replayed;
-  const { again = false, attempt = 1 } = state.replay ?? {};
+  const { again = false, attempt = 1, isOutdated = false } = state.replay ?? {};
   state.replay = undefined;
+  if (isOutdated) return readPast(state, wallMs);
   const warnings: Effects = isPartial
     ? [{ kind: "log", level: "warn", event: "pastIncomplete", fields: { attempt } }]
     : [];

@@ -164,8 +164,8 @@ export interface ForecasterState {
   readonly fits: { rebuilds: FitJob[]; refits: FitJob[]; readonly running: Map<Ticket, FitBatch>; failed: number };
   /** Replayed histories used by the current rebuilds. */
   pasts: readonly Past[];
-  /** The running replay; `again` requests another one after it. */
-  replay: { readonly id: string; again: boolean; readonly attempt: number } | undefined;
+  /** The running replay; `again` requests another one after it, and `isOutdated` one instead of it. */
+  replay: { readonly id: string; again: boolean; isOutdated?: boolean; readonly attempt: number } | undefined;
   replays: number;
   /** Set after the first membership check. Nothing is forecast before then. */
   settled: boolean;

@@ -12,6 +12,7 @@ import { fenceHolds } from "../../src/ledger/drop-fence.js";
 import type { Incident, LedgerEvent } from "../../src/ledger/event.js";
 import { lastLsnOf } from "../../src/ledger/first-lsn.js";
 import { replicasOn, tableNamed } from "../../src/ledger/lookup.js";
+import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import { alterTable } from "./alter-table.js";
@@ -104,6 +105,8 @@ const evaluators: Evaluators = {
     return fail("UNKNOWN_PROFILE", `there is no profile ${quoted(name)}`);
   },
   setCalendar: (_state, draft, { calendar }) => setCalendar(draft.view, calendar),
+  rereadLoadHistory: (_state, { view }) =>
+    unsupportedByCluster(view, "loadHistoryImport", "importing load history") ?? ok([{ kind: "loadHistoryImported" }]),
   moveFragment: onMoveCommand,
   cancelMove: onCancelCommand,
   rollbackMove: onRollbackCommand,

@@ -12,7 +12,7 @@ import type { Context } from "../../src/kernel/context.js";
 import { type Effects, none, type Request } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
 import { rejected } from "../../src/kernel/rejected.js";
-import { groupOf, otherGroup, unnamedGroup } from "../../src/load/group.js";
+import { backupGroup, groupOf, otherGroup, unnamedGroup } from "../../src/load/group.js";
 import { opRequestBytes } from "../../src/load/kinds.js";
 import { QueryRecorder } from "../../src/load/query-recorder.js";
 import { isTenantGroup, noTenant } from "../../src/load/tenant-group.js";
@@ -45,7 +45,8 @@ export function onExec(state: NodeState, request: Request, access: Access | unde
   const exec = withAllFields(decoded.value, divided?.parts ?? restricted?.parts ?? decoded.value.parts);
   const user = access === undefined || request.user === "" ? undefined : request.user;
   const caller = access === undefined ? undefined : groupOf(request.user, state.config.clientGroups ?? {});
-  if (exec.shed !== undefined) noteShed(state, exec, access, caller);
+  if (exec.shed !== undefined && !exec.parts.some((part) => isForBackup(exec, part)))
+    noteShed(state, exec, access, caller);
   // Commits and aborts have reserved capacity, because rejecting them would keep rows locked.
   const settles = exec.parts.every(({ ops }) => ops.every(resolvesTransaction));
   const full = loadFault(state, exec, settles ? 2 : 1);
@@ -141,7 +142,7 @@ function noteUnserved(
   { nowMs }: Context,
 ): void {
   for (const [at, part] of exec.parts.entries()) {
-    const cell = cellOf(state, part, groupIn(exec, part, caller), divided?.tenants[at])?.cell;
+    const cell = cellOf(state, exec, part, groupIn(exec, part, caller), divided?.tenants[at])?.cell;
     if (cell !== undefined) for (const op of part.ops) state.sampling?.unserved.refused(op, cell, fullRetryMs, nowMs);
   }
 }
@@ -212,9 +213,10 @@ function begin(
   for (const part of exec.parts) {
     const group = groupIn(exec, part, caller.group);
     const tenant = divided?.tenants[flows.length];
-    cells.push(cellOf(state, part, group, tenant));
+    cells.push(cellOf(state, exec, part, group, tenant));
     const table = state.shards.get(part.fragment)?.table;
-    recorders.push(table && new QueryRecorder(state.queries, table, tenant ?? noTenant));
+    const isRecorded = table !== undefined && !isForBackup(exec, part);
+    recorders.push(isRecorded ? new QueryRecorder(state.queries, table, tenant ?? noTenant) : undefined);
     flows.push({ group, member: tenant || (table?.name ?? "") });
     results.push(new Array<OpResult | undefined>(part.ops.length).fill(undefined));
   }
@@ -252,16 +254,25 @@ function begin(
   return admit(state, id, job, context);
 }
 
+/** Only operators can read the journal. Other clients can at most keep their scans and watches out of the statistics. */
+function isForBackup({ groups }: ExecRequest, { ops }: FragmentOps): boolean {
+  if (groups?.[0] === backupGroup) return ops.every(({ op }) => op === "scan" || op === "changes");
+  return ops[0]?.op === "changes" && ops.every((op) => op.op === "changes" && op.journal !== undefined);
+}
+
 function cellOf(
   state: NodeState,
-  { fragment, ops }: FragmentOps,
+  exec: ExecRequest,
+  part: FragmentOps,
   group: string,
   tenant = noTenant,
 ): Counted | undefined {
   const { sampling, shards } = state;
+  const { fragment, ops } = part;
   const slot = shards.get(fragment);
   if (slot === undefined || sampling === undefined) return undefined;
   const table = slot.table.id;
+  if (isForBackup(exec, part)) return { cell: sampling.backups.cell(fragment, table, backupGroup), tally: undefined };
   return {
     cell:
       tenant === noTenant

@@ -122,7 +122,7 @@ function count({ cells, recorders }: Job, part: number, op: Op, result: OpResult
   const counted = cells[part];
   const kind = kindOf(op);
   const ending = endingOf(result.op === "fault" ? retryOf(result.fault.code) : undefined);
-  if (counted !== undefined) noteIn(counted.tally, kind, ending, serviceMs);
+  if (counted?.tally !== undefined) noteIn(counted.tally, kind, ending, serviceMs);
   if (ending === "again") return;
   const bytes = opRequestBytes(op) + opReplyBytes(result);
   const work = requestWork(op, bytes, returnedRows(result));

@@ -23,6 +23,8 @@ const askTimeoutMs = 2000;
 
 export interface Sampling {
   readonly counter: LoadCounter;
+  /** Counts the reads of backups, which appear in no sample. */
+  readonly backups: LoadCounter;
   readonly tenants: LargestTenants;
   readonly tallies: Tallies;
   readonly unserved: UnservedLoad;
@@ -54,6 +56,7 @@ export function createSampling(
   onInterval: (cells: readonly CountedCell[], spanMs: number, interval: number) => void = () => undefined,
 ): Sampling {
   const counter = createCounter();
+  const backups = createCounter();
   const tenants = new LargestTenants();
   const tallies = createTallies();
   const unserved = createUnservedLoad();
@@ -105,6 +108,7 @@ export function createSampling(
       unserved: sumOf(({ ops }) => ops.find(({ kind }) => kind === unservedKind)?.count ?? 0),
       servedWork: sumOf(({ work, unservedWork }) => work - unservedWork),
       followerWork,
+      backupWork: backups.take().reduce((sum, { work, unservedWork }) => sum + work - unservedWork, 0),
       writeWork: followerWork + sumOf(writeWorkOf),
       unservedWork: sumOf(({ unservedWork }) => unservedWork),
       readMs: readMsOf(cells),
@@ -134,6 +138,7 @@ export function createSampling(
 
   return {
     counter,
+    backups,
     tenants,
     tallies,
     unserved,

@@ -140,7 +140,8 @@ export interface ShardSlot {
 /** An operation's counters for load forecasting and for monitoring. */
 export interface Counted {
   readonly cell: Cell;
-  readonly tally: Tally;
+  /** Undefined for a backup. */
+  readonly tally: Tally | undefined;
 }
 
 /** A batch divided into parts of one tenant each. */

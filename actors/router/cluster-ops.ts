@@ -23,6 +23,7 @@ import type { Leaders } from "./leaders.js";
 import { listLocks } from "./locks.js";
 import type { NodeSurvey } from "./node-survey.js";
 import { requestPause } from "./pause.js";
+import { exportPlanning, importProfile } from "./planning.js";
 import { profileLines } from "./profile-lines.js";
 import { listJournalTables, readJournal } from "./queries/journal.js";
 import { listQueries } from "./query-statistics.js";
@@ -88,6 +89,8 @@ export const clusterOps: ClusterOps = {
     return leaders.submit({ pending, partition: 0, request, changes: true, done }, context);
   },
   putProfile: onPutProfile,
+  exportPlanning,
+  importProfile,
   setQuota: onSetQuota,
   tenantRevocation: reportRevocation,
   exportRevocations,

@@ -14,6 +14,8 @@ export interface RouterConfig extends HostSettings {
   readonly reach: "core" | "edge";
   /** After its start, the router holds requests until the leaders have compared their ledgers with the nodes. */
   readonly confirmsLedger?: boolean;
+  /** The router is inside the client of a backup. */
+  readonly isBackup?: boolean;
   /** Maximum requests in flight. Default: `limits.routerRequests`. */
   readonly maxRequests?: number;
   /** Client group by user. By default, each user is a separate group. */

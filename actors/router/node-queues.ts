@@ -13,6 +13,7 @@ import { none } from "../../src/kernel/effect.js";
 import type { Fault } from "../../src/kernel/fault.js";
 import { IdMap } from "../../src/kernel/id-map.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
+import { backupGroup } from "../../src/load/group.js";
 import { type DirectAccess, type NodeId, subjects } from "../../src/names/subjects.js";
 import { encodeExec } from "../../src/protocol/exec-codec.js";
 import type { FragmentOps } from "../../src/query/exec.js";
@@ -367,7 +368,8 @@ export class NodeQueues {
       router,
       point: this.config.reach === "edge" ? this.ports.locations.point(partition) : undefined,
     };
-    const body = encodeExec(this.sendsGroups ? { ...request, groups: batchParts.groups } : request);
+    const groups = this.sendsGroups ? batchParts.groups : this.config.isBackup === true ? [backupGroup] : undefined;
+    const body = encodeExec(groups === undefined ? request : { ...request, groups });
     const timeoutMs = queue.lane === "quick" ? Math.min(timeLeftMs, adaptTimeout(tryMs, queue)) : tryMs;
     const ask = { kind: "ask", subject: queue.subject, body, timeoutMs, ticket } as const;
     return behalf === undefined ? ask : { ...ask, behalf };

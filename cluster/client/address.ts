@@ -28,6 +28,8 @@ export interface ConnectOptions {
    * but not to watches. It can lengthen the deadline of `admin` and `cluster` calls, but does not shorten it.
    */
   readonly deadlineMs?: number;
+  /** @internal Used by `foreshard backup`, whose scans and watches do not count as load. */
+  readonly isBackup?: boolean;
 }
 
 /** A credentials file takes precedence over a user and password in the options or the URL. */

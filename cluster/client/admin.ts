@@ -5,6 +5,7 @@ import { type FieldNames, withOldNames } from "../../src/config/renamed-fields.j
 import { fault } from "../../src/kernel/fault.js";
 import { subjects } from "../../src/names/subjects.js";
 import { type OperationName, operationOf } from "../../src/protocol/operations.js";
+import type { planningOperations } from "../../src/protocol/planning-operations.js";
 import type { RecoveryStatus } from "../../src/protocol/recovery-status.js";
 import { afterPartialWork, FaultError } from "../platform/fault-error.js";
 import type { ReportBackupOptions } from "./backup-reports.js";
@@ -176,6 +177,10 @@ export class Admin {
   /** @internal Used by `foreshard backup --continuous`. */
   async journal(request: JournalOptions): Promise<JournalReply> {
     return (await this.ask("journal", request)) as unknown as JournalReply;
+  }
+  /** @internal Used by backups and restores, which validate the reply. */
+  planning(op: keyof typeof planningOperations, body: object = {}): Promise<unknown> {
+    return this.ask(op, body);
   }
   /** Replaces the calendar of special days. Throws `BAD_REQUEST` if it is malformed. */
   async setCalendar(request: CalendarOptions): Promise<void> {

@@ -58,7 +58,7 @@ class LocalRequest implements Request, ReplyTo {
   }
 }
 
-export async function openEdgeWorld(connection: Connection): Promise<EdgeWorld> {
+export async function openEdgeWorld(connection: Connection, isBackup = false): Promise<EdgeWorld> {
   const hash = await loadHash();
   const id = randomUUID().replaceAll("-", "");
   const waiting = new IdMap<LocalRequest>();
@@ -108,7 +108,10 @@ export async function openEdgeWorld(connection: Connection): Promise<EdgeWorld> 
     setImmediate(turn);
   }
   function begin(): void {
-    const router = createRouter({ id: `client-${id}`, partitions: 0, timing: defaultTiming, reach: "edge" }, { hash });
+    const router = createRouter(
+      { id: `client-${id}`, partitions: 0, timing: defaultTiming, reach: "edge", isBackup },
+      { hash },
+    );
     shedding = router.shedding;
     kernel.spawn(routerActorId, router);
     kernel.deliver(routerActorId, { kind: "start" });

@@ -175,14 +175,25 @@ export type { UpdateFirstOptions, UpdateFirstRange } from "./update-first.js";
  * respond within that time.
  */
 export async function connect(options: string | ConnectOptions): Promise<Client> {
-  const { name = "foreshard-client", waitMs = 0, deadlineMs } = typeof options === "string" ? {} : (options ?? {});
+  const {
+    name = "foreshard-client",
+    waitMs = 0,
+    deadlineMs,
+    isBackup = false,
+  } = typeof options === "string" ? {} : (options ?? {});
   if (deadlineMs !== undefined) checkDefaultDeadline(deadlineMs);
   const endMs = performance.now() + waitMs;
   for (;;) {
     const address = await addressOf(options);
     try {
       if (!address.ok) throw new FaultError(address.fault);
-      const client = await connectOnce(address.value, name, waitMs > 0 ? 0 : connectTuning.secondAttemptMs, deadlineMs);
+      const client = await connectOnce(
+        address.value,
+        name,
+        waitMs > 0 ? 0 : connectTuning.secondAttemptMs,
+        deadlineMs,
+        isBackup,
+      );
       if (waitMs > 0) await untilServed(client, endMs);
       return client;
     } catch (error) {
@@ -217,6 +228,7 @@ async function connectOnce(
   name: string,
   retryTimeoutsMs: number,
   deadlineMs: number | undefined,
+  isBackup: boolean,
 ): Promise<Client> {
   const connection = await openConnection({
     address,
@@ -229,7 +241,7 @@ async function connectOnce(
   const credential = credentialOf(user);
   const world: EdgeWorld =
     credential === undefined
-      ? await openEdgeWorld(connection.value)
+      ? await openEdgeWorld(connection.value, isBackup)
       : openTenantWorld(connection.value, user, credential);
   const provider = registeredProvider();
   const call =

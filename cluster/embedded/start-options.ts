@@ -2,7 +2,7 @@
 // - The defaults cannot conflict with another cluster: free ports, a new folder, no page.
 // - Invalid options give the same error messages as in a normal start.
 
-import type { Result } from "../../src/kernel/fault.js";
+import { fail, type Result } from "../../src/kernel/fault.js";
 import { decodeOptions, type StartOptions } from "../supervisor/options.js";
 import type { EmbeddedOptions } from "./options.js";
 
@@ -12,6 +12,8 @@ const fewLogGroups = 4;
 export function startOptionsOf(options: EmbeddedOptions, temporary: string | undefined): Result<StartOptions> {
   const { onNotice: _onNotice, sampleIntervalMs, latencyObjectiveMs, ...rest } = options;
   const given = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
+  if ("backup" in given || "backupRetention" in given)
+    return fail("CONFIG", "an embedded cluster runs no backup of its own: run foreshard backup --continuous beside it");
   return decodeOptions({
     port: 0,
     page: "off",

@@ -188,6 +188,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
       "foreshard.query._cluster.*",
       "foreshard.audit",
       "foreshard.logins",
+      "foreshard.history",
       clientSubjects.seats,
       "$SRV.STATS.foreshard",
       authCallout.replies,

@@ -75,6 +75,15 @@ export const settingsSchema = z.object({
   quotas: z.array(quota).optional(),
   publications: z.array(publication).optional(),
 });
+const clusterFile = z.string().regex(/^\d{8,}\.cluster$/);
+/** The files that hold what belongs to no table. Each part is absent if the cluster has not supplied it. */
+export const clusterFilesSchema = z.object({
+  logins: clusterFile.optional(),
+  planning: clusterFile.optional(),
+  loadHistory: z
+    .object({ files: z.array(clusterFile), position: z.object({ created: z.string(), seq: count }) })
+    .optional(),
+});
 export const manifestSchema = settingsSchema.extend({
   format: z.literal(backupFormat),
   id: z.string(),
@@ -84,12 +93,16 @@ export const manifestSchema = settingsSchema.extend({
   cut: z.object({ fromMs: count, toMs: count }),
   since: z.object({ id: z.string(), folder: z.string() }).nullable(),
   tables: z.array(table),
+  /** Absent in a backup of chosen tables. */
+  cluster: clusterFilesSchema.optional(),
 });
 
 export type Manifest = z.output<typeof manifestSchema>;
 export type Definition = z.output<typeof definitionSchema>;
 export type TableEntry = z.output<typeof table>;
 export type FileEntry = z.output<typeof fileSchema>;
+
+export type ClusterFiles = z.output<typeof clusterFilesSchema>;
 
 export interface Backup {
   readonly folder: string;

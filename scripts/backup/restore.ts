@@ -25,6 +25,8 @@ export interface RestoreOptions extends CheckOptions {
   readonly rateBytes?: number | undefined;
   /** The file in which progress is recorded. If it exists, the restore continues from there. */
   readonly checkpoint?: string | undefined;
+  /** A last step, which a run that continues from the checkpoint repeats. */
+  afterTables?(): Promise<void>;
 }
 
 export interface Restored {
@@ -81,6 +83,7 @@ export async function restoreBackup(client: Client, options: RestoreOptions): Pr
     throw error;
   }
   await restoreSettings(run, plan, plan.quotas.names);
+  await options.afterTables?.();
   await checkpoint?.remove();
   return restored;
 }

@@ -1,9 +1,11 @@
-// Reads what a backup records besides rows: indexes, quotas and publications.
+// Reads what a backup records of tables besides rows: definitions, quotas and publications.
 
-import { type Client, FaultError, type TableInfo } from "../../cluster/client/index.js";
-import type { Quota } from "../../src/quota/quota.js";
+import { type Client, FaultError, type FragmentInfo, type TableInfo } from "../../cluster/client/index.js";
+import { pack } from "../../src/kernel/msgpack.js";
+import { toBase64 } from "../../src/query/base64.js";
+import { ownedKeys, type Quota } from "../../src/quota/quota.js";
 import { withRetries } from "../rows/retry.js";
-import type { Manifest, TableEntry } from "./manifest.js";
+import type { Definition, Manifest, TableEntry } from "./manifest.js";
 
 export interface CurrentQuota extends Quota {
   /** Undefined while the cluster is counting. */
@@ -12,6 +14,44 @@ export interface CurrentQuota extends Quota {
 
 /** A cluster serves without its supervisor, so neither backup nor restore waits long for it. */
 export const supervisorAttempts = 3;
+
+export async function definitionOf(client: Client, name: string): Promise<Definition> {
+  const { table } = await withRetries(() => client.cluster.table(name));
+  const { partitioning, key, replicas, ttlMs, tenantKey } = table;
+  const fragments = await withRetries(() => client.cluster.fragments(name));
+  const indexes = await readIndexes(client, table);
+  return {
+    name,
+    partitioning,
+    key,
+    replicas,
+    fragments: fragments.length,
+    ...(ttlMs === undefined ? {} : { ttlMs }),
+    ...(tenantKey === undefined ? {} : { tenantKey }),
+    ...(indexes.length === 0 ? {} : { indexes }),
+    splitAt: toBase64(pack(partitioning === "range" ? cutsOf(fragments) : [])),
+  };
+}
+
+function cutsOf(fragments: readonly FragmentInfo[]): readonly unknown[] {
+  return fragments.flatMap(({ from }) => (from === null ? [] : [from]));
+}
+
+export async function settingsOf(
+  client: Client,
+  options: { readonly tables: readonly string[] | undefined; onWarning?(text: string): void },
+): Promise<Pick<Manifest, "quotas" | "publications">> {
+  const isChosen = (table: string): boolean => options.tables?.includes(table) ?? true;
+  const quotas = (await readQuotas(client))
+    ?.filter(({ keys }) => options.tables === undefined || keys.some((key) => isChosen(ownedKeys(key).table)))
+    .map(({ used: _, ...quota }) => quota);
+  const publications = (await readPublications(client))?.filter(({ table }) => isChosen(table));
+  if (quotas === undefined)
+    options.onWarning?.("quotas are not in this backup: the cluster did not list them for this user");
+  if (publications === undefined)
+    options.onWarning?.("publications are not in this backup: the supervisor did not list them");
+  return { quotas, publications };
+}
 
 /** Includes indexes that are being built, but not those that were refused. */
 export async function readIndexes(client: Client, table: TableInfo): Promise<NonNullable<TableEntry["indexes"]>> {

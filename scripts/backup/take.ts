@@ -7,12 +7,9 @@
 // - A checkpoint is written after each step, from which an interrupted backup can continue.
 
 import { randomUUID } from "node:crypto";
-import type { Client, FragmentInfo } from "../../cluster/client/index.js";
+import type { Client } from "../../cluster/client/index.js";
 import { loadHash } from "../../cluster/platform/hash.js";
 import { packageVersion } from "../../cluster/platform/version.js";
-import { pack } from "../../src/kernel/msgpack.js";
-import { toBase64 } from "../../src/query/base64.js";
-import { ownedKeys } from "../../src/quota/quota.js";
 import { unlessAborted, withRetries } from "../rows/retry.js";
 import { createRowCheck, type RowCheck, type SourceRow } from "../rows/row-check.js";
 import {
@@ -22,6 +19,7 @@ import {
   removeFilesExcept,
   writeCheckpoint,
 } from "./backup-checkpoint.js";
+import { copyCluster } from "./cluster/copy.js";
 import { contentsOf, Digest, partsOf } from "./contents.js";
 import { copyRows } from "./copy-rows.js";
 import { cutBetween } from "./cut.js";
@@ -37,7 +35,7 @@ import {
   writeManifest,
 } from "./manifest.js";
 import { createRateLimiter } from "./rate-limit.js";
-import { readIndexes, readPublications, readQuotas } from "./settings.js";
+import { definitionOf, settingsOf } from "./settings.js";
 import { storageOf } from "./storage/choice.js";
 import { pathBeside } from "./storage/location.js";
 import { Fence } from "./storage/storage.js";
@@ -141,7 +139,10 @@ async function readTables(
     await copyTables(client, tables, options, save);
     const since = last === undefined ? null : sinceOf(folder, last);
     const identity = { id: randomUUID(), madeBy: packageVersion(), beganMs: checkpoint.beganMs, since };
-    return { format: backupFormat, ...identity, ...(await cutTables(client, tables, options)) };
+    const cut = await cutTables(client, tables, options);
+    const warn = (text: string): void => options.onWarning?.(text);
+    const cluster = options.tables === undefined && { cluster: await copyCluster(client, folder, warn) };
+    return { format: backupFormat, ...identity, ...cut, ...cluster };
   } finally {
     await Promise.all(tables.map((table) => table.close()));
   }
@@ -200,46 +201,8 @@ async function chosen(client: Client, names: readonly string[] | undefined): Pro
   return new Set(names ?? (await withRetries(() => client.cluster.tables())).map(({ name }) => name));
 }
 
-export async function settingsOf(
-  client: Client,
-  options: Pick<BackupOptions, "tables" | "onWarning">,
-): Promise<Pick<Manifest, "quotas" | "publications">> {
-  const isChosen = (table: string): boolean => options.tables?.includes(table) ?? true;
-  const quotas = (await readQuotas(client))
-    ?.filter(({ keys }) => options.tables === undefined || keys.some((key) => isChosen(ownedKeys(key).table)))
-    .map(({ used: _, ...quota }) => quota);
-  const publications = (await readPublications(client))?.filter(({ table }) => isChosen(table));
-  if (quotas === undefined)
-    options.onWarning?.("quotas are not in this backup: the cluster did not list them for this user");
-  if (publications === undefined)
-    options.onWarning?.("publications are not in this backup: the supervisor did not list them");
-  return { quotas, publications };
-}
-
 function sinceOf(folder: string, { folder: last, manifest }: Backup): NonNullable<Manifest["since"]> {
   return { id: manifest.id, folder: pathBeside(folder, last) };
-}
-
-export async function definitionOf(client: Client, name: string): Promise<Definition> {
-  const { table } = await withRetries(() => client.cluster.table(name));
-  const { partitioning, key, replicas, ttlMs, tenantKey } = table;
-  const fragments = await withRetries(() => client.cluster.fragments(name));
-  const indexes = await readIndexes(client, table);
-  return {
-    name,
-    partitioning,
-    key,
-    replicas,
-    fragments: fragments.length,
-    ...(ttlMs === undefined ? {} : { ttlMs }),
-    ...(tenantKey === undefined ? {} : { tenantKey }),
-    ...(indexes.length === 0 ? {} : { indexes }),
-    splitAt: toBase64(pack(partitioning === "range" ? cutsOf(fragments) : [])),
-  };
-}
-
-function cutsOf(fragments: readonly FragmentInfo[]): readonly unknown[] {
-  return fragments.flatMap(({ from }) => (from === null ? [] : [from]));
 }
 
 /** Updates by earlier releases could grow a row beyond what a restore may write. */

@@ -9,6 +9,7 @@ import { readDuration } from "../../src/text/duration.js";
 import { readCatalog } from "../backup/continuous/catalog.js";
 import { type Coverage, timeText } from "../backup/continuous/coverage.js";
 import { type ContinuousOptions, runContinuousBackup } from "../backup/continuous/run.js";
+import { runWithStandby } from "../backup/continuous/standby.js";
 import { UsageError } from "./failure.js";
 import { note, write, writeJson } from "./output.js";
 import { type CommonOptions, withClient } from "./session.js";
@@ -23,7 +24,10 @@ export function retention(text: string): number {
 }
 
 /** Prints one line when all tables can first be restored, and one when the backup is stopped. */
-export async function backUpContinuously(flags: CommonOptions, options: Omit<ContinuousOptions, "signal">) {
+export async function backUpContinuously(
+  flags: CommonOptions & { readonly standby?: boolean },
+  options: Omit<ContinuousOptions, "signal">,
+) {
   const stop = new AbortController();
   const interrupt = (): void => stop.abort();
   let isAnnounced = false;
@@ -32,14 +36,20 @@ export async function backUpContinuously(flags: CommonOptions, options: Omit<Con
     isAnnounced = true;
   };
   const onWarning = (text: string): void => note(`${timeText(Date.now())} ${visible(text)}`);
-  process.once("SIGINT", interrupt).once("SIGTERM", interrupt);
+  const run = flags.standby === true ? runWithStandby : runContinuousBackup;
+  // A cluster that runs its own backup closes the IPC channel to stop it.
+  const events = ["SIGINT", "SIGTERM", ...(flags.standby === true ? ["disconnect"] : [])];
+  if (flags.standby === true && process.connected === false) return;
+  for (const event of events) process.once(event, interrupt);
   try {
-    const coverage = await withClient(flags, (client) =>
-      runContinuousBackup(client, { ...options, signal: stop.signal, onCovered, onWarning }),
+    const coverage = await withClient({ ...flags, isBackup: true }, (client) =>
+      run(client, { ...options, signal: stop.signal, onCovered, onWarning }),
     );
-    await announce(flags, "stopped", options.folder, coverage);
+    if (coverage !== undefined) await announce(flags, "stopped", options.folder, coverage);
+  } catch (error) {
+    if (!stop.signal.aborted || error !== stop.signal.reason) throw error;
   } finally {
-    process.removeListener("SIGINT", interrupt).removeListener("SIGTERM", interrupt);
+    for (const event of events) process.removeListener(event, interrupt);
   }
 }
 

@@ -7,7 +7,9 @@ import { fault } from "../../src/kernel/fault.js";
 import { readCheckpoint } from "../backup/backup-checkpoint.js";
 import { timeText } from "../backup/continuous/coverage.js";
 import { type CheckOptions, checkRestore, type Restored, restoreBackup } from "../backup/restore.js";
-import { keyVariable } from "../backup/storage/encryption.js";
+import { checkClusterFiles, type RestoredSettings } from "../backup/restore-cluster.js";
+import { checkWholeRestore, restoreSettingsOnly, restoreWhole } from "../backup/restore-whole.js";
+import { keyError, keyVariable } from "../backup/storage/encryption.js";
 import { isInBucket } from "../backup/storage/location.js";
 import { type BackupOptions, takeBackup } from "../backup/take.js";
 import { gather, listArgument } from "./arguments.js";
@@ -24,6 +26,7 @@ const defaultRate = 8;
 interface BackupFlags extends CommonOptions {
   readonly out?: string;
   readonly continuous?: boolean;
+  readonly standby?: boolean;
   readonly retention?: number;
   readonly forget?: string;
   readonly tables?: string;
@@ -35,6 +38,8 @@ interface BackupFlags extends CommonOptions {
 interface RestoreFlags extends CommonOptions {
   readonly from: string;
   readonly at?: number;
+  readonly cluster?: boolean;
+  readonly settingsOnly?: boolean;
   readonly tenant?: string;
   readonly tables?: string;
   readonly as?: readonly string[];
@@ -54,6 +59,7 @@ export function addBackupCommands(program: Command): void {
     .option("--rate <MiB>", `maximum read rate in MiB per second (default: ${defaultRate})`, positive("--rate"))
     .option("--resume", "continue the unfinished backup in this folder")
     .option("--continuous", "record all changes until stopped, so that any time can be restored")
+    .option("--standby", "with --continuous: while another process writes this backup, wait to take over from it")
     .option("--retention <duration>", "how far back --continuous can restore (default: as before, or 7d)", retention)
     .option("--forget <name>", "only remove a continuous backup from doctor and the metrics; its folder is kept")
     .action(acting(backup));
@@ -61,6 +67,8 @@ export function addBackupCommands(program: Command): void {
     .description("restore tables from a backup and its base backups, then verify digests; the tables must not exist")
     .requiredOption("--from <location>", "the folder or s3://BUCKET/PREFIX of a backup of any kind")
     .option("--at <time>", atHelp, pastTime("--at"))
+    .option("--cluster", "restore everything into a new cluster: tables, logins, planner settings and load history")
+    .option("--settings-only", "restore what --cluster does, except the tables")
     .option("--tenant <name>", "only this tenant's rows; to put them into the live tables, use: tenant restore")
     .option("--tables <names>", "comma-separated table names (default: all)")
     .option("--as <old=new>", "restore a table under another name; repeatable", gather)
@@ -81,8 +89,8 @@ async function backup(flags: BackupFlags): Promise<void> {
     throw new UsageError("--forget takes no backup, so omit --out and --continuous");
   if (forget !== undefined) return forgetBackup(flags, forget);
   if (folder === undefined) throw new UsageError("required option '--out <location>' not specified");
-  if (process.env[keyVariable] !== undefined && !isInBucket(folder))
-    throw new UsageError(`only backups to S3 are encrypted: unset ${keyVariable}, or use --out s3://BUCKET/PREFIX`);
+  const wrongKey = keyError(process.env[keyVariable], folder);
+  if (wrongKey !== undefined) throw new UsageError(wrongKey);
   if (flags.since !== undefined && isInBucket(flags.since) !== isInBucket(folder))
     throw new UsageError("--out and --since must both be folders, or both be in S3");
   const tables = flags.tables === undefined ? undefined : listArgument(flags.tables);
@@ -98,11 +106,12 @@ async function backUpOnce(
   options: Pick<BackupOptions, "folder" | "tables" | "rateBytes">,
 ): Promise<void> {
   if (flags.retention !== undefined) throw new UsageError("--retention needs --continuous");
+  if (flags.standby !== undefined) throw new UsageError("--standby needs --continuous");
   if ((flags.incremental === true) !== (flags.since !== undefined))
     throw new UsageError("--incremental and --since FOLDER must be used together; FOLDER is the base backup");
   const startedMs = performance.now();
   const job = { ...options, since: flags.since, resumes: flags.resume === true, onWarning: note };
-  const manifest = await inBackground("backup", flags, (client, command) =>
+  const manifest = await inBackground("backup", { ...flags, isBackup: true }, (client, command) =>
     takeBackup(client, { ...job, ...command }).catch(async (error: unknown) => {
       const isTemporary = command.signal.aborted || !(error instanceof FaultError) || error.retry !== "no";
       if (isTemporary && flags.json !== true && (await readCheckpoint(job.folder)) !== undefined)
@@ -132,6 +141,11 @@ async function backUpOnce(
 }
 
 async function restore(flags: RestoreFlags): Promise<void> {
+  const { cluster, settingsOnly, at: atMs, checkpoint, check, filesOnly } = flags;
+  if ((cluster ?? settingsOnly) && (flags.tables ?? flags.as ?? flags.tenant) !== undefined)
+    throw new UsageError("--cluster and --settings-only restore no single tables, so omit --tables, --as and --tenant");
+  if (settingsOnly && (cluster ?? atMs ?? checkpoint ?? check ?? filesOnly) !== undefined)
+    throw new UsageError("--settings-only restores the latest settings; omit --cluster, --at, --checkpoint and checks");
   const tables = flags.tables === undefined ? undefined : listArgument(flags.tables);
   const names = new Map((flags.as ?? []).map(renaming));
   const notes: string[] = [];
@@ -143,9 +157,9 @@ async function restore(flags: RestoreFlags): Promise<void> {
   const onTime = (atMs: number): void => {
     at = timeText(atMs);
   };
-  const options = { folder: flags.from, atMs: flags.at, tenant: flags.tenant, tables, names, onWarning, onTime };
+  const options = { folder: flags.from, atMs, tenant: flags.tenant, tables, names, onWarning, onTime };
   try {
-    const isCheck = flags.check === true || flags.filesOnly === true;
+    const isCheck = check === true || filesOnly === true;
     const outcome = await (isCheck ? runCheck : runRestore)(flags, options);
     await report(flags, outcome, notes, at);
   } catch (error) {
@@ -156,6 +170,7 @@ async function restore(flags: RestoreFlags): Promise<void> {
 
 interface Outcome {
   readonly tables: readonly Restored[];
+  readonly settings?: RestoredSettings;
   /** What `--check` verified. Absent after an actual restore. */
   readonly scope?: "files" | "cluster";
 }
@@ -163,14 +178,18 @@ interface Outcome {
 async function runRestore(flags: RestoreFlags, options: CheckOptions): Promise<Outcome> {
   const rateBytes = flags.rate === undefined ? undefined : flags.rate * MiB;
   const job = { ...options, rateBytes, checkpoint: flags.checkpoint };
-  return {
-    tables: await inBackground("restore", flags, (client, command) => restoreBackup(client, { ...job, ...command })),
-  };
+  return inBackground<Outcome>("restore", flags, async (client, command) => {
+    if (flags.cluster === true) return restoreWhole(client, { ...job, ...command });
+    if (flags.settingsOnly === true) return { tables: [], settings: await restoreSettingsOnly(client, job) };
+    return { tables: await restoreBackup(client, { ...job, ...command }) };
+  });
 }
 
 async function runCheck(flags: RestoreFlags, options: CheckOptions): Promise<Outcome> {
   const client = flags.filesOnly === true ? undefined : await connectIfRunning(flags);
   try {
+    if (flags.cluster === true) await checkWholeRestore(client, options);
+    else if (flags.filesOnly === true && flags.tables === undefined) await checkClusterFiles(options.folder);
     const tables = await runLongCommand("check", flags.json !== true, (command) =>
       checkRestore(client, { ...options, ...command }),
     );
@@ -199,18 +218,26 @@ const verdicts = {
 } as const;
 
 async function report(
-  { json }: RestoreFlags,
-  { tables, scope }: Outcome,
+  { json, settingsOnly }: RestoreFlags,
+  { tables, settings, scope }: Outcome,
   notes: readonly string[],
   at: string | undefined,
 ): Promise<void> {
-  if (json === true) return writeJson({ checked: scope !== undefined, scope, at, tables, notes });
-  await writeTable(
-    ["TABLE", scope === undefined ? "RESTORED AS" : "CHECKED AS", "ROWS", "DIGEST (SAME)", "EXPIRED"],
-    tables.map((line) => Object.values(line)),
-  );
+  if (json === true)
+    return writeJson({ checked: scope !== undefined, scope, at, tables, ...(settings && { settings }), notes });
+  if (settingsOnly !== true)
+    await writeTable(
+      ["TABLE", scope === undefined ? "RESTORED AS" : "CHECKED AS", "ROWS", "DIGEST (SAME)", "EXPIRED"],
+      tables.map((line) => Object.values(line)),
+    );
+  if (settings !== undefined) await write(settingsText(settings));
   if (at !== undefined) await write(`as of ${at}\n`);
   if (scope !== undefined) await write(`${verdicts[scope]}\n`);
+}
+
+function settingsText(settings: RestoredSettings): string {
+  const { users = 0, revocations = 0, policy, calendarDays = 0, profiles = 0, loadHistoryHours = 0 } = settings;
+  return `users: ${users}; revocations: ${revocations}; policy: ${policy === true ? "restored" : "unchanged"}; special days: ${calendarDays}; profiles: ${profiles}; hours of load history: ${loadHistoryHours}\n`;
 }
 
 function renaming(text: string): readonly [string, string] {
@@ -232,7 +259,7 @@ function lowerPriority(): void {
 /** Runs `work` at low priority, with a progress bar on a terminal. */
 function inBackground<T>(
   name: string,
-  flags: CommonOptions,
+  flags: Parameters<typeof withClient>[0],
   work: (client: Client, command: LongCommand) => Promise<T>,
 ): Promise<T> {
   lowerPriority();

@@ -128,8 +128,11 @@ function tlsOf({
 }
 
 /** Runs `work` with a connected client, and always closes the client. */
-export async function withClient<T>(options: CommonOptions, work: (client: Client) => Promise<T>): Promise<T> {
-  const client = await connect(await addressFor(options));
+export async function withClient<T>(
+  options: CommonOptions & Pick<ConnectOptions, "isBackup">,
+  work: (client: Client) => Promise<T>,
+): Promise<T> {
+  const client = await connect({ ...(await addressFor(options)), isBackup: options.isBackup === true });
   try {
     return await work(client);
   } finally {

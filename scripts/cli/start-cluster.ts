@@ -10,6 +10,7 @@ import { type Fault, fail, type Result } from "../../src/kernel/fault.js";
 import { optionGroups } from "../../src/options/declarations.js";
 import { describeOption, flagOf, namedAsOptions } from "../../src/options/derived.js";
 import { localPathError } from "../../src/text/local-path.js";
+import { backupOptionError, startBackup } from "../backup/service.js";
 import { bannerOf, isJournal } from "./start-banner.js";
 
 const examples = `
@@ -47,10 +48,13 @@ async function main(): Promise<void> {
   ignoreOutputErrors();
   const options = await chosenOptions(command.opts());
   if (!options.ok) return giveUp(options.fault);
+  const wrongBackup = backupOptionError(options.value);
+  if (wrongBackup !== undefined) return giveUp({ code: "CONFIG", message: wrongBackup });
+  const onNotice = (notice: string): void => say(`  ${new Date().toISOString().slice(11, 19)} UTC  ${notice}`);
   const end = shutdownSignals();
   const started = await startCluster(options.value, {
     onProgress: (step) => say(`  ${step} …`),
-    onNotice: (notice) => say(`  ${new Date().toISOString().slice(11, 19)} UTC  ${notice}`),
+    onNotice,
     onFailed(why) {
       process.exitCode = 1;
       say(`\n${why}`);
@@ -64,8 +68,10 @@ async function main(): Promise<void> {
   }
   if (!started.ok) return giveUp(started.fault);
   if (!end.wasAsked()) say(bannerOf(started.value, options.value, isJournal(process.stdout.fd)));
+  const stopBackup = startBackup(options.value, started.value.dataDir, onNotice);
   await end.asked;
   say("\nStopping …");
+  await stopBackup();
   await started.value.stop();
   say("Stopped. All acknowledged data is in the data folder.");
   process.exit();

@@ -26,3 +26,8 @@ export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefin
     void work.then(resolve, reject).finally(() => signal?.removeEventListener("abort", abort));
   });
 }
+
+/** Returns false, early, once the signal is aborted. */
+export function pause(ms: number, signal: AbortSignal): Promise<boolean> {
+  return sleep(Math.max(0, ms), true, { signal }).catch(() => false);
+}

@@ -96,6 +96,8 @@ export const featureVersions = {
   cacheWarming: 4,
   /** Splits by size, and ahead of a key that grows with time. */
   plannedSplits: 4,
+  /** Forecasters are told when the load history has been restored. */
+  loadHistoryImport: 4,
   /** The scaler's overload budget. */
   overloadBudget: 4,
   /** The ledger records the sizes of tables. */

@@ -241,6 +241,8 @@ const event = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("profileRemoved"), name }),
   /** Replaces or clears the calendar of special days, which the first control partition stores. */
   z.object({ kind: z.literal("calendarChanged"), calendar: calendarSchema.optional() }),
+  /** Makes the forecasters read the load history again. */
+  z.object({ kind: z.literal("loadHistoryImported") }),
   /** The first control partition stores backup reports and revocations too. */
   z.object({ kind: z.literal("backupReported"), report: backupReportSchema }),
   sizesSampledSchema,

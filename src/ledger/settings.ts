@@ -22,6 +22,7 @@ export const settingsAppliers = {
     view.quotas.set(quota.group, quota);
   },
   sizesSampled: applySizes,
+  loadHistoryImported(): void {},
   leaseChanged(view: ClusterView, { leaseMs }: Of<"leaseChanged">): void {
     view.leaseMs = leaseMs;
   },

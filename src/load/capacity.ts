@@ -191,7 +191,7 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
         mix.work = mix.work * kept + work;
       }
       window.spanMs += spanMs;
-      window.work += work;
+      window.work += work + (interval.backupWork ?? 0);
       window.writeWork += interval.writeWork ?? 0;
       window.served += served;
       window.unserved += unserved;

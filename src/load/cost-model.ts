@@ -19,6 +19,8 @@ export interface WorkDone {
   readonly servedWork?: number;
   readonly followerWork?: number;
   readonly unservedWork?: number;
+  /** Work for backups, which explains CPU use but is no load. */
+  readonly backupWork?: number;
   /** The work of applying writes, as a primary or follower. */
   readonly writeWork?: number;
   /** Mean time of a single read; undefined where there were too few. */

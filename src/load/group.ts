@@ -13,6 +13,9 @@ export const unnamedGroup = "unnamed";
 /** Group of all tenant credentials. Their load is attributed to tenants by key, like any other. */
 export const tenantCredentialsGroup = "tenants";
 
+/** What a backup's client sends as its only group. Its reads are no client load, but its user's rates still apply. */
+export const backupGroup = "(backup)";
+
 /** Maps user names to client groups. */
 export type ClientGroups = Readonly<Record<string, string>>;
 

@@ -15,6 +15,8 @@ export const rollupSlots = 12;
 /** Nine weeks, so that the eight which a forecaster keeps are always complete. */
 export const rollupsKept = 9 * 7 * 24;
 export const maxRollupBytes = 168 * 1024;
+/** A page of roll-ups ends once it has this size. With the last one, and as base64, it still fits into a request. */
+export const rollupPageBytes = 192 * 1024;
 
 /** A position in the load stream. `created` identifies the stream, whose sequences restart if it is recreated. */
 export interface LoadPosition {

@@ -123,6 +123,15 @@ const hosts = {
     help: "history that the log keeps for watches and incremental backups: a total size, a time, or both, such as `20GiB,24h`; `foreshard health` shows the time that it covers",
     setting: "logRetention",
   },
+  backup: {
+    type: types.text("location"),
+    help: "keep a continuous backup in this folder or in `s3://BUCKET/PREFIX`; of several machines with the same bucket and prefix, one writes and the others stand by",
+  },
+  backupRetention: {
+    type: types.duration("1s", "3650d", "30d"),
+    defaultText: "as before, or 7d",
+    help: "how far back `--backup` can restore",
+  },
   lease: {
     type: types.duration(`${defaultTiming.nodeLeaseMs}ms`, "30s", "5s"),
     default: `${defaultTiming.nodeLeaseMs}ms`,

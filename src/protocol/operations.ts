@@ -22,6 +22,7 @@ import { count, uniqueScope } from "./fields.js";
 import { growthOperations } from "./growth-operations.js";
 import { journalOperations } from "./journal-operations.js";
 import { at, atLeaders, atLeadersAs, type Operation, type Place } from "./operation.js";
+import { planningOperations } from "./planning-operations.js";
 import { recoveryOperations } from "./recovery-operations.js";
 import { tenantOperations } from "./tenant-operations.js";
 import { userOperations } from "./user-operations.js";
@@ -392,6 +393,7 @@ export const operations = {
   }),
   ...calendarOperations,
   ...backupOperations,
+  ...planningOperations,
   ...tenantOperations,
   setQuota: at("router", {
     description: "set a client group's rate and storage limits; omitted fields are unchanged, null removes a limit",

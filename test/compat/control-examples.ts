@@ -13,7 +13,7 @@ import { aProfile, bytes, verified } from "./parts.js";
 /** Version 0.1 has no indexes or quotas, so its leaders reject these. */
 type Newer =
   | ("clusterVersion" | "holdVersion" | "releaseVersion" | "dropDrainedTable" | "streamMoveInterrupted")
-  | ("parkedFolderDeleted" | "releaseNode" | "setCalendar" | "importRevocations")
+  | ("parkedFolderDeleted" | "releaseNode" | "rereadLoadHistory" | "setCalendar" | "importRevocations")
   | ("createIndex" | "dropIndex" | "listIndexes" | "explainRead")
   | ("reportBackup" | "removeBackup" | "listBackups" | "revokeCredentials" | "awaitNodes" | "alterTable")
   | ("setQuota" | "removeQuota" | "listQuotas" | "health" | "recovery" | "recover");

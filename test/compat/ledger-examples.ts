@@ -37,6 +37,7 @@ type Newer =
   | "clusterVersionRaised"
   | "credentialsRevoked"
   | "leaseChanged"
+  | "loadHistoryImported"
   | "sizesSampled"
   | "nodeTargetChanged"
   | "tableAltered"

@@ -10,6 +10,7 @@ import type { Inbox } from "../../runtime/inbox.js";
 import type { Growth } from "../growth/growth.js";
 import type { Resizing } from "../resizing.js";
 import { readAudit } from "./audit-log.js";
+import { exportLoadHistory, importLoadHistory } from "./load-history.js";
 import type { Machines } from "./machines.js";
 import { serveResize } from "./resize.js";
 import type { SupervisorHandlers } from "./service.js";
@@ -48,6 +49,8 @@ export function supervisorHandlers({
     publications: publications.publications,
     natsStatus: async () => ok({ ...(await natsStatus(access, inbox)), load: natsLoad() }),
     audit: (body) => readAudit(inbox, body),
+    exportLoadHistory: (body) => exportLoadHistory(inbox, body),
+    importLoadHistory: (body) => importLoadHistory(inbox, body),
     machineStatus: async (_body, grantedMs) => ok(await machines.status(grantedMs)),
     rollingRestart: (_body, grantedMs) => machines.restart.begin(grantedMs),
     restartState: async () => ok(await machines.restart.state()),

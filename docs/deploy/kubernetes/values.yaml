@@ -38,6 +38,14 @@ page:
   # An existing secret with the dashboard's token under the key `token`. Default: foreshard-page is generated.
   tokenSecret: ""
 
+# A continuous backup, which one of the machines writes. See docs/operate/backup.md.
+backup:
+  # s3://BUCKET/PREFIX; empty for no backup.
+  location: ""
+  retention: 7d
+  # An existing secret whose keys become environment variables: AWS_… and FORESHARD_BACKUP_KEY.
+  secret: ""
+
 # Permanent pods, each with a node, a router, a control process and a forecaster.
 machines:
   replicas: 3

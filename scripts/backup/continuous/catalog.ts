@@ -4,8 +4,16 @@
 // - Times are backup time (`timeline.ts`), except for `reportedMs` and `clusterCreatedMs`.
 
 import * as z from "zod";
+import { clusterFileNames } from "../cluster/files.js";
 import { damaged } from "../faults.js";
-import { definitionSchema, fileSchema, readChecked, settingsSchema, writeChecked } from "../manifest.js";
+import {
+  clusterFilesSchema,
+  definitionSchema,
+  fileSchema,
+  readChecked,
+  settingsSchema,
+  writeChecked,
+} from "../manifest.js";
 import { pathIn } from "../storage/location.js";
 import type { Fence } from "../storage/storage.js";
 
@@ -14,7 +22,7 @@ export const catalogName = "continuous.json";
 const catalogFormats = [1, 2] as const;
 
 const time = z.number();
-const name = z.string().regex(/^\d{8,}\.(rows|changes|settings)$/);
+const name = z.string().regex(/^\d{8,}\.(rows|changes|settings|cluster)$/);
 const base = z.object({
   /** The copy is fuzzy. With the changes, it yields the table as of this time or any later one. */
   fromMs: time,
@@ -74,10 +82,14 @@ const catalog = z.object({
   offsetMs: z.number().default(0),
   steadyFromMs: time.default(0),
   periods: z.array(period).optional(),
+  /** Set in a bucket when its writer has stopped, so that the next one need not wait. */
+  isReleased: z.boolean().optional(),
   /** Numbers files and sources. */
   nextNumber: z.number(),
   spans: z.array(span),
   settings: z.array(z.object({ fromMs: time, name })),
+  /** Only the latest state is kept. Absent in a backup of chosen tables. */
+  cluster: clusterFilesSchema.optional(),
   positions: z.array(position),
   /** The `PendingWrites` before `positions`, as base64-encoded msgpack. */
   pending: z.string().nullable(),
@@ -114,7 +126,7 @@ export async function readSettings(folder: string, file: string): Promise<Settin
   return settings;
 }
 
-export function newFileName(content: Catalog, kind: "rows" | "changes" | "settings"): string {
+export function newFileName(content: Catalog, kind: "rows" | "changes" | "settings" | "cluster"): string {
   return `${String(content.nextNumber++).padStart(8, "0")}.${kind}`;
 }
 
@@ -122,12 +134,12 @@ export function isFileName(text: string): boolean {
   return name.safeParse(text).success;
 }
 
-export function fileNames({ spans, settings }: Catalog): ReadonlySet<string> {
+export function fileNames({ spans, settings, cluster }: Catalog): ReadonlySet<string> {
   const ofSpans = spans.flatMap(({ bases, changes }) => [
     ...bases.flatMap(({ folder }) => folder ?? []),
     ...changes.map((file) => file.name),
   ]);
-  return new Set([...ofSpans, ...settings.map((file) => file.name)]);
+  return new Set([...ofSpans, ...settings.map((file) => file.name), ...clusterFileNames(cluster)]);
 }
 
 /** The files of changes that must be applied to `base`. */

@@ -3,13 +3,14 @@
 
 import { hostname } from "node:os";
 import { join, resolve } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { unknownTable } from "../../../actors/router/errors.js";
 import { FaultError } from "../../../cluster/client/index.js";
 import type { JournalTables } from "../../../cluster/client/journal.js";
 import { lockFolder } from "../../../cluster/supervisor/lock.js";
 import { fault } from "../../../src/kernel/fault.js";
-import { damaged, refusal } from "../faults.js";
+import { pause } from "../../rows/retry.js";
+import { clusterFileNames } from "../cluster/files.js";
+import { damaged, otherWriter, refusal } from "../faults.js";
 import type { FileEntry } from "../manifest.js";
 import { storageOf } from "../storage/choice.js";
 import { absolute, isInBucket, pathIn } from "../storage/location.js";
@@ -31,17 +32,22 @@ export interface FolderOptions {
   readonly tables: readonly string[] | undefined;
   /** Defaults to that of the previous run. */
   readonly retentionMs: number | undefined;
+  /** While the backup waits for another writer, this makes it fail with the signal's reason. */
+  readonly signal: AbortSignal;
   onWarning?(text: string): void;
+  /** If given, it is called instead of failing while another backup writes to the bucket. */
+  onOtherWriter?(): void;
 }
 
 export const defaultRetentionMs = 7 * 86_400_000;
 export const useNewFolder = "continue in a new folder";
-const maxNameLength = 256;
+export const maxNameLength = 256;
 /**
  * A backup to a bucket that has written no checkpoint for this long is taken over. That restarts its copies of tables,
  * so the wait must outlast a failover of the cluster.
  */
 const takeoverMs = 20_000;
+const takeoverPollMs = 2000;
 /** More than a running backup can have given to files that its stored catalog does not list. */
 const skippedNumbers = 100_000;
 
@@ -59,7 +65,9 @@ export async function lockBackup(folder: string): Promise<() => Promise<void>> {
   const { code, detail } = lock.fault;
   const holder = detail?.pid === undefined ? "" : ` (pid ${detail.pid})`;
   throw new FaultError(
-    fault(code, `another backup is writing to ${folder}${holder}: stop it, or choose another folder`),
+    fault(code, `another backup is writing to ${folder}${holder}: stop it, or choose another folder`, {
+      isOtherWriter: true,
+    }),
   );
 }
 
@@ -67,14 +75,13 @@ export async function lockBackup(folder: string): Promise<() => Promise<void>> {
 export async function openCatalog(options: FolderOptions, cluster: JournalTables, fence: Fence): Promise<Catalog> {
   const { clusterCreatedMs } = cluster;
   const { folder, tables, retentionMs } = options;
-  const found = await readCatalog(folder, fence);
-  if (found !== undefined && found.clusterCreatedMs !== clusterCreatedMs) throw otherCluster();
+  const found = await awaitTurn(options, clusterCreatedMs, fence);
   const name = (isInBucket(folder) ? absolute(folder) : `${hostname()}:${resolve(folder)}`).slice(-maxNameLength);
   const catalog = found ?? emptyCatalog({ name, clusterCreatedMs, tables: null, retentionMs: defaultRetentionMs });
   const known = new Set([...cluster.tables.map((table) => table.name), ...(catalog.tables ?? [])]);
   const unknown = tables?.find((table) => !known.has(table));
   if (unknown !== undefined) throw new FaultError(unknownTable(unknown));
-  if (found !== undefined && isInBucket(folder)) await takeOver(options, found, fence);
+  if (found !== undefined && isInBucket(folder)) await takeOver(folder, found, fence);
   await checkSizes(folder, catalog);
   catalog.tables = tables === undefined ? null : [...tables];
   catalog.retentionMs = retentionMs ?? catalog.retentionMs;
@@ -87,15 +94,41 @@ export async function openCatalog(options: FolderOptions, cluster: JournalTables
   return catalog;
 }
 
+/** Returns the stored catalog, if any, once it has no writer. */
+async function awaitTurn(options: FolderOptions, clusterCreatedMs: number, fence: Fence): Promise<Catalog | undefined> {
+  const { folder, signal, onWarning, onOtherWriter } = options;
+  for (let seen: { readonly version: string | undefined; readonly atMs: number } | undefined; ; ) {
+    const found = await readCatalog(folder, fence);
+    if (found !== undefined && found.clusterCreatedMs !== clusterCreatedMs) throw otherCluster();
+    if (found === undefined || found.isReleased === true || !isInBucket(folder)) return found;
+    if (seen === undefined)
+      onWarning?.(`waiting up to ${takeoverMs / 1000} s to see whether another backup is writing to ${folder}`);
+    else if (seen.version !== fence.version) {
+      if (onOtherWriter === undefined) throw otherWriter(folder);
+      onOtherWriter();
+    }
+    if (seen === undefined || seen.version !== fence.version)
+      seen = { version: fence.version, atMs: performance.now() };
+    if (performance.now() >= seen.atMs + takeoverMs) return found;
+    await pause(takeoverPollMs, signal);
+    signal.throwIfAborted();
+  }
+}
+
 /**
- * Fails if another backup writes the catalog meanwhile. Otherwise that backup can never write it again. It may still
- * create or delete files that the catalog does not list, so their numbers are skipped.
+ * Fails if another backup has written the catalog since it was read. Otherwise that backup can never write it again. It
+ * may still create or delete files that the catalog does not list, so their numbers are skipped.
  */
-async function takeOver({ folder, onWarning }: FolderOptions, catalog: Catalog, fence: Fence): Promise<void> {
-  onWarning?.(`waiting ${takeoverMs / 1000} s to see whether another backup is writing to ${folder}`);
-  await sleep(takeoverMs);
+async function takeOver(folder: string, catalog: Catalog, fence: Fence): Promise<void> {
   catalog.nextNumber += skippedNumbers;
+  catalog.isReleased = undefined;
   await writeCatalog(folder, catalog, fence);
+}
+
+/** Call after the last write. The catalog in memory may be ahead of the files, so the stored one is marked. */
+export async function releaseCatalog(folder: string, fence: Fence): Promise<void> {
+  const stored = isInBucket(folder) ? await readCatalog(folder) : undefined;
+  if (stored !== undefined) await writeCatalog(folder, { ...stored, isReleased: true }, fence);
 }
 
 /** The files of rows and changes, with their paths in the folder as names. */
@@ -108,7 +141,8 @@ export function recordFiles({ spans }: Catalog): FileEntry[] {
 
 /** Throws if a file is missing or truncated. */
 export async function checkSizes(folder: string, catalog: Catalog): Promise<void> {
-  const files = [...recordFiles(catalog), ...catalog.settings.map((file) => ({ ...file, bytes: 1 }))];
+  const small = [...catalog.settings.map(({ name }) => name), ...clusterFileNames(catalog.cluster)];
+  const files = [...recordFiles(catalog), ...small.map((name) => ({ name, bytes: 1 }))];
   const sizes = await storageOf(folder).sizes(
     folder,
     files.map(({ name }) => name),

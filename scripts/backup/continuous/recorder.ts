@@ -4,6 +4,7 @@ import type { Client } from "../../../cluster/client/index.js";
 import type { Hash } from "../../../src/kernel/hash.js";
 import { pack, unpack } from "../../../src/kernel/msgpack.js";
 import { watchPlaceOf } from "../../../src/query/cursor.js";
+import type { ClusterCopy } from "../cluster/copy.js";
 import { damaged } from "../faults.js";
 import { writeChecked } from "../manifest.js";
 import type { RateLimiter } from "../rate-limit.js";
@@ -29,6 +30,8 @@ export interface RecorderOptions {
   readonly fence: Fence;
   readonly hash: Hash;
   readonly pace: RateLimiter;
+  /** Undefined in a backup of chosen tables. */
+  readonly cluster: ClusterCopy | undefined;
   warn(text: string): void;
 }
 
@@ -69,7 +72,7 @@ export class Recorder {
       return `the backup of ${late.map(({ table }) => table).join(", ")} waits, because ${causes.join(", and ")}`;
     if (this.isHeldBack && coveredMs > 0 && order.passMs > coveredMs + heldBackMs)
       return "the backup waits for an open transaction; see foreshard transactions";
-    return journals.clock.problem ?? this.bases.problem;
+    return journals.clock.problem ?? this.bases.problem ?? options.cluster?.problem;
   }
 
   /** Starts the copies that are due. Call it directly after a checkpoint. */
@@ -98,7 +101,7 @@ export class Recorder {
 
   /** Stores the writes whose time is final. Call it directly after a pass. After an error the recorder is unusable. */
   async checkpoint(): Promise<void> {
-    const { folder, catalog } = this.options;
+    const { folder, catalog, cluster } = this.options;
     const { journals, order } = this;
     const stalled = this.stalledSources();
     const { untilMs, writes, blocked } = order.release(stalled.size > 0);
@@ -109,11 +112,14 @@ export class Recorder {
     journals.undated.clear();
     await this.append(writes);
     await this.saveSettings();
+    // Logins are read after the pass, so the covered time holds for revocations too.
+    await cluster?.copyLogins();
     if (catalog.coveredMs === 0) catalog.oldestMs = untilMs;
     catalog.coveredMs = Math.max(catalog.coveredMs, untilMs);
     catalog.positions = this.journals.positions();
     catalog.pending = Buffer.from(pack(this.order.save())).toString("base64");
     const before = fileNames(catalog);
+    catalog.cluster = cluster?.files;
     prune(catalog);
     const coverage = coverageOf(catalog);
     expectReport(catalog, coverage.coveredUntilMs);

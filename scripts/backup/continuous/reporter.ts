@@ -1,10 +1,10 @@
 // The slow work of a continuous backup: reports its progress to the cluster, and watches quotas and publications.
 // Neither delays the reading of the journals, and a failure of either is only retried.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, FaultError } from "../../../cluster/client/index.js";
 import { backupStopped, isRestorable } from "../../../src/ledger/backup-reports.js";
-import { settingsOf } from "../take.js";
+import { pause } from "../../rows/retry.js";
+import { settingsOf } from "../settings.js";
 import type { Catalog, Settings } from "./catalog.js";
 import type { Recorder } from "./recorder.js";
 import { expectReport, isRolledBack } from "./rollback.js";
@@ -87,9 +87,4 @@ export class Reporter {
       known = now;
     } while (await pause(reportEveryMs, signal));
   }
-}
-
-/** Returns false, early, once the signal is aborted. */
-export function pause(ms: number, signal: AbortSignal): Promise<boolean> {
-  return sleep(Math.max(0, ms), true, { signal }).catch(() => false);
 }

@@ -5,15 +5,16 @@ import { type Client, FaultError } from "../../../cluster/client/index.js";
 import type { JournalTables } from "../../../cluster/client/journal.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
 import { backupStopped } from "../../../src/ledger/backup-reports.js";
-import { withRetries } from "../../rows/retry.js";
+import { pause, withRetries } from "../../rows/retry.js";
+import { ClusterCopy } from "../cluster/copy.js";
 import { isOtherWriter } from "../faults.js";
 import { createRateLimiter } from "../rate-limit.js";
 import { Fence } from "../storage/storage.js";
-import { type Catalog, readSettings } from "./catalog.js";
+import { type Catalog, newFileName, readSettings } from "./catalog.js";
 import { type Coverage, coversAllTables } from "./coverage.js";
-import { explainWriteError, type FolderOptions, lockBackup, openCatalog } from "./folder.js";
+import { explainWriteError, type FolderOptions, lockBackup, openCatalog, releaseCatalog } from "./folder.js";
 import { Recorder } from "./recorder.js";
-import { pause, Reporter } from "./reporter.js";
+import { Reporter } from "./reporter.js";
 import { Scrubber } from "./scrubber.js";
 
 export interface ContinuousOptions extends FolderOptions {
@@ -21,6 +22,8 @@ export interface ContinuousOptions extends FolderOptions {
   readonly rateBytes: number;
   /** Ends the backup, once it covers the writes that were acknowledged before. */
   readonly signal: AbortSignal;
+  /** Called once this process is the only writer. */
+  onOpened?(): void;
   /** Called after each checkpoint at which every table can be restored. */
   onCovered?(coverage: Coverage): void;
 }
@@ -41,7 +44,10 @@ export async function runContinuousBackup(client: Client, options: ContinuousOpt
     const cluster = await identifyCluster(client);
     const unlock = await lockBackup(options.folder);
     try {
-      return await record(client, options, cluster);
+      const fence = new Fence();
+      const coverage = await record(client, options, await openCatalog(options, cluster, fence), fence);
+      await releaseCatalog(options.folder, fence);
+      return coverage;
     } finally {
       await unlock();
     }
@@ -62,15 +68,17 @@ async function identifyCluster({ admin }: Client): Promise<JournalTables> {
   }
 }
 
-async function record(client: Client, options: ContinuousOptions, cluster: JournalTables): Promise<Coverage> {
+async function record(client: Client, options: ContinuousOptions, catalog: Catalog, fence: Fence): Promise<Coverage> {
   const { folder } = options;
   const warn = (text: string): void => options.onWarning?.(text);
-  const fence = new Fence();
-  const catalog = await openCatalog(options, cluster, fence);
+  options.onOpened?.();
   const lastSettings = catalog.settings.at(-1);
   const settings = lastSettings === undefined ? {} : await readSettings(folder, lastSettings.name);
   const pace = createRateLimiter(options.rateBytes);
-  const recorder = new Recorder({ client, folder, catalog, fence, hash: await loadHash(), pace, warn });
+  const newName = (): string => newFileName(catalog, "cluster");
+  const copy =
+    catalog.tables === null ? new ClusterCopy({ client, folder, newName, warn }, catalog.cluster) : undefined;
+  const recorder = new Recorder({ client, folder, catalog, fence, hash: await loadHash(), pace, cluster: copy, warn });
   const reporter = new Reporter(client, catalog, recorder, warn);
   const ending = new AbortController();
   const reporting = reporter.reportRepeatedly(ending.signal);
@@ -79,6 +87,8 @@ async function record(client: Client, options: ContinuousOptions, cluster: Journ
   const loop = new Loop(recorder, reporter, options, catalog);
   let isReplaced = false;
   try {
+    await copy?.copyPlanning();
+    void copy?.followPlanning(ending.signal);
     await loop.follow();
     await recorder.bases.close();
     await loop.catchUp();
@@ -91,7 +101,7 @@ async function record(client: Client, options: ContinuousOptions, cluster: Journ
     throw explained;
   } finally {
     ending.abort();
-    await Promise.all([recorder.bases.close(), reporting]);
+    await Promise.all([recorder.bases.close(), reporting, copy?.close()]);
     if (!loop.isOtherCluster && !isReplaced) await reporter.report();
   }
 }

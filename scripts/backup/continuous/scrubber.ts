@@ -2,13 +2,13 @@
 // It reads the catalog from disk, because only that one describes completed writes.
 
 import { createHash } from "node:crypto";
+import { pause } from "../../rows/retry.js";
 import { damaged } from "../faults.js";
 import type { FileEntry } from "../manifest.js";
 import { storageOf } from "../storage/choice.js";
 import { isInBucket, pathIn } from "../storage/location.js";
 import { type Catalog, fileNames, readCatalog } from "./catalog.js";
 import { checkSizes, recordFiles, useNewFolder } from "./folder.js";
-import { pause } from "./reporter.js";
 
 /** Listing a bucket takes a paid request for every thousand objects. */
 const sizesEveryMs = { folder: 10_000, bucket: 600_000 };

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Client } from "../../../cluster/client/index.js";
 import type { Definition } from "../manifest.js";
-import { definitionOf } from "../take.js";
+import { definitionOf } from "../settings.js";
 import type { Catalog, Span } from "./catalog.js";
 import type { Source } from "./journals.js";
 

@@ -4,6 +4,7 @@
 
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";
 import { damaged, refusal } from "../faults.js";
+import { isInBucket } from "./location.js";
 
 export const keyVariable = "FORESHARD_BACKUP_KEY";
 /** The key is not stretched, so it must be random rather than a passphrase. */
@@ -13,14 +14,22 @@ const [idBytes, saltBytes, keyBytes, nonceBytes, tagBytes] = [8, 32, 32, 12, 16]
 const headerBytes = magic.length + idBytes + saltBytes;
 const algorithm = "aes-256-gcm";
 
+const tooShort = `${keyVariable} must have at least ${minKeyLength} characters: use openssl rand -base64 32`;
+
+/** Why no backup can be written to `location` with this key. */
+export function keyError(key: string | undefined, location: string): string | undefined {
+  if (key === undefined) return undefined;
+  if (!isInBucket(location)) return `only backups to S3 are encrypted: unset ${keyVariable}, or use s3://BUCKET/PREFIX`;
+  return key.trim().length < minKeyLength ? tooShort : undefined;
+}
+
 export class Encryption {
   private readonly secret: string | undefined;
 
   /** Without a key, objects stay as they are. */
   constructor(key: string | undefined) {
     this.secret = key?.trim();
-    if (this.secret !== undefined && this.secret.length < minKeyLength)
-      throw refusal(`${keyVariable} must have at least ${minKeyLength} characters: use openssl rand -base64 32`);
+    if (this.secret !== undefined && this.secret.length < minKeyLength) throw refusal(tooShort);
   }
 
   get overheadBytes(): number {

@@ -56,6 +56,20 @@ describe("roll-ups of the load history", () => {
     assert.ok(values.every((value, at) => Math.abs(value / (7 * 24 + Math.floor(at / 12) + 1) - 1) < 0.0005));
   });
 
+  it("are used by a running forecaster once they have been imported", () => {
+    const office = new Office(1, () => 300);
+    office.skewMs += dayMs;
+    office.begin("f1").runUntil(1, 0.25);
+    for (let hour = 0; hour < 24; hour++) {
+      const bytes = encodeRollup(hourOf(startMs / slotMs + 12 * hour, [["0/shop", 300]]));
+      office.rollups.push({ seq: office.rollups.length + 1, bytes, timeMs: office.wallMs });
+    }
+    office.append({ kind: "loadHistoryImported" });
+    office.runUntil(1, 0.5);
+    assert.ok((office.series?.record.observed ?? 0) > 100, `${office.series?.record.observed} slots observed`);
+    assert.ok((office.total?.history?.loads.length ?? 0) > 24 * 12);
+  });
+
   it("are written once each, by several forecasters whose appends time out", () => {
     const office = new Office(3, () => 300).runUntil(0, 3);
     office.losesAcks = true;

@@ -1,7 +1,7 @@
 // Tests the Helm chart and `foreshard controller` against a real API server, StatefulSet controller and scheduler.
 
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
@@ -45,6 +45,7 @@ describe("the Helm chart", function () {
       "nats.servers={127.0.0.1}": /schema.*servers/s,
       "autoscaling.minPods=7": /minPods \(7\) must not be above autoscaling.maxPods \(6\)/,
       "options.nodes=2": /options.nodes is set by the chart/,
+      "backup.location=/var/backups": /schema.*location/s,
       "failureDomain=rack": /schema.*failureDomain.*host.*zone.*none/s,
       "nats.tls.caSecret=ca/ca.crt": /schema.*caSecret/s,
       "nats.tls.secret=ca": /schema.*tls.*secret/s,
@@ -72,6 +73,25 @@ describe("the Helm chart", function () {
       "foreshard-data": ["rack", "kubernetes.io/hostname"],
       "foreshard-controller": undefined,
     });
+  });
+
+  it("gives the machines, and only them, the backup that the README sets up", async () => {
+    const namespace = "backed-up";
+    const copy = join(folder ?? "", "chart");
+    await cp(chart, copy, { recursive: true });
+    await mkdir(join(copy, "machines"));
+    await writeFile(join(copy, "machines/backup.env"), "AWS_REGION=eu-west-1\n");
+    await plane.client("helm", namespace, ["install", "foreshard", chart, "--create-namespace"]);
+    for (const line of commandsUnder("Back up to S3"))
+      await plane.shell(line.replace("-n foreshard", `-n ${namespace}`), copy);
+    const get = async (what: string) => JSON.parse(await plane.client("kubectl", namespace, ["get", what, "-o=json"]));
+    const [machine] = (await get("statefulset/foreshard")).spec.template.spec.containers;
+    assert.deepEqual(machine.args.slice(-2), ["--backup=s3://backups/shop", "--backup-retention=7d"]);
+    assert.deepEqual((await get(`secret/${machine.envFrom[0].secretRef.name}`)).data, {
+      AWS_REGION: btoa("eu-west-1"),
+    });
+    assert.doesNotMatch(JSON.stringify((await get("statefulset/foreshard-data")).spec), /backup/);
+    await plane.client("helm", namespace, ["uninstall", "foreshard"]);
   });
 
   it("never schedules two pods in one failure domain, unless that is allowed", async () => {

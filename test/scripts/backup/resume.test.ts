@@ -61,7 +61,8 @@ describe("an interrupted", function () {
       );
       assert.equal(last.rows(), 0);
       assert.ok(names.filter((name) => name.includes(".changes.")).length > 3, String(names));
-      assert.deepEqual(readdirSync(folder).sort(), ["manifest.json", ...names.sort()]);
+      const others = readdirSync(folder).filter((name) => !name.endsWith(".cluster"));
+      assert.deepEqual(others.sort(), ["manifest.json", ...names.sort()]);
       await restore(db, folder, { t: "copy" });
       assert.deepEqual(await rowsOf(db, "copy"), await rowsOf(db, "t"));
     }));

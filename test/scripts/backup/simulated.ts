@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Client } from "../../../cluster/client/index.js";
+import { type Client, FaultError, type SavedLogins } from "../../../cluster/client/index.js";
 import { backupChecks } from "../../../cluster/monitoring/health/backups.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
 import { runContinuousBackup } from "../../../scripts/backup/continuous/run.js";
@@ -52,6 +52,8 @@ export async function simulate(test: (site: Site) => Promise<void>, changes: Par
 export class Site {
   readonly warnings: string[] = [];
   readonly folder: string;
+  /** Stands in for the supervisor, which is not simulated. Undefined: it does not answer. */
+  loginsRevision: string | undefined = "first";
   private stop = new AbortController();
   private running: Promise<unknown> | undefined;
 
@@ -61,6 +63,14 @@ export class Site {
     readonly root: string,
   ) {
     this.folder = join(root, "continuous");
+    const planning = db.admin.planning.bind(db.admin);
+    const noHistory = { rollups: [], position: { created: "", seq: 0 }, more: false };
+    db.admin.planning = async (op, body) => (op === "exportLoadHistory" ? noHistory : planning(op, body));
+    db.admin.exportLogins = async (options) => {
+      const revision = this.loginsRevision;
+      if (revision === undefined) throw new FaultError({ code: "UNAVAILABLE", message: "no supervisor" });
+      return revision === options?.unless ? undefined : ({ revision } as SavedLogins);
+    };
   }
 
   async startBackup(tables?: readonly string[], retentionMs = 1_800_000): Promise<void> {

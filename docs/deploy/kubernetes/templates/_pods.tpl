@@ -63,7 +63,7 @@ A pod is one node, and a node holds at most one replica of a fragment, so separa
 {{/* The start options of all pods. */}}
 {{- define "foreshard.options" -}}
 {{- $fixed := dict "nats" (join "," .Values.nats.servers) "creds" "/etc/foreshard/creds/creds.json" "dataDir" "/var/lib/foreshard/data" "nodes" 1 "page" "0.0.0.0:8220" }}
-{{- range concat (keys $fixed) (list "machine" "routers" "control" "forecasters" "mostNodes" "scaleCommand" "holdVersion") }}
+{{- range concat (keys $fixed) (list "machine" "routers" "control" "forecasters" "mostNodes" "scaleCommand" "holdVersion" "backup" "backupRetention") }}
 {{- if hasKey $.Values.options . }}
 {{- fail (printf "options.%s is set by the chart: remove it, and see values.yaml" .) }}
 {{- end }}
@@ -75,7 +75,7 @@ A pod is one node, and a node holds at most one replica of a fragment, so separa
 {{- end }}
 
 {{/*
-The spec of a StatefulSet, without `replicas`. Takes `root`, `pod`, `component` and `args`.
+The spec of a StatefulSet, without `replicas`. Takes `root`, `pod`, `component`, `args` and optionally `envSecret`.
 The selector, the service name and the claim cannot change in an upgrade.
 */}}
 {{- define "foreshard.statefulSetSpec" -}}
@@ -125,6 +125,11 @@ template:
           - --config=/etc/foreshard/options/options.json
           - --machine=$(POD_NAME)
           {{- toYaml .args | nindent 10 }}
+        {{- with .envSecret }}
+        envFrom:
+          - secretRef:
+              name: {{ . | quote }}
+        {{- end }}
         env:
           - name: POD_NAME
             valueFrom:

@@ -83,7 +83,7 @@ describe("backups in S3", function () {
     await succeeds(`backup --out ${urlOf("chain/next/")} --incremental --since ${urlOf("chain/full")}`, key);
     assert.deepEqual(await restored("kept", `--from ${urlOf("chain/next")}`, key), await docsOf(db, "kept"));
     const objects = await server.objects("chain");
-    assert.equal(objects.size, 4);
+    assert.equal(objects.size, 8);
     for (const [name, bytes] of objects) assert.doesNotMatch(bytes.toString("latin1"), /confidential|kept/, name);
 
     const check = `restore --from ${urlOf("chain/next")} --files-only`;
@@ -106,6 +106,7 @@ describe("backups in S3", function () {
 
   it("explains wrong credentials and a missing bucket", async () => {
     await fails(/check AWS_ACCESS_KEY_ID/, `backup --out ${urlOf("denied")}`, "AWS_SECRET_ACCESS_KEY=wrong");
+    await fails(/check AWS_ACCESS_KEY_ID/, `backup --continuous --out ${urlOf("denied")}`, "AWS_ACCESS_KEY_ID=wrong");
     await fails(/create the bucket/, "backup --continuous --out s3://absent/history");
     assert.equal((await server.objects("denied")).size, 0);
   });
@@ -141,7 +142,6 @@ describe("backups in S3", function () {
     await Promise.race([first.ended, new Promise((resolve) => first.child.stdout?.once("data", resolve))]);
     const times = [await write(1), await write(2), await write(3)];
     assert.ok([...(await server.objects("history")).keys()].some((name) => /\.changes\.at\d+$/.test(name)));
-    await fails(/backup of another cluster/, `${line} --url ${target.cluster.natsUrl}`);
 
     first.child.kill("SIGSTOP");
     const second = start(line);
@@ -157,6 +157,15 @@ describe("backups in S3", function () {
       (await db.cluster.backups()).map(({ name, gaps }) => [name, gaps]),
       [[url, []]],
     );
+
+    const objects = await server.objects("history");
+    await fails(/backup of another cluster/, `${line} --url ${target.cluster.natsUrl}`);
+    await fails(/is not encrypted/, line, key);
+    assert.deepEqual(await server.objects("history"), objects);
+    const lost = [...objects.keys()].find((name) => name.endsWith(".changes"));
+    await server.s3.deleteObject({ Bucket: bucket, Key: lost });
+    await fails(/changes is damaged: it is missing/, `restore --from ${url} --files-only`);
+    await fails(/changes is damaged: it is (missing|truncated)/, line);
   });
 
   it("lists more objects than one reply holds, and removes none with a similar name", async () => {
