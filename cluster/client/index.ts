@@ -185,6 +185,7 @@ export async function connect(options: string | ConnectOptions): Promise<Client>
   const endMs = performance.now() + waitMs;
   for (;;) {
     const address = await addressOf(options);
+    const begunMs = performance.now();
     try {
       if (!address.ok) throw new FaultError(address.fault);
       const client = await connectOnce(
@@ -198,7 +199,7 @@ export async function connect(options: string | ConnectOptions): Promise<Client>
       return client;
     } catch (error) {
       if (!(error instanceof FaultError)) throw error;
-      const isLogin = error.code === "FORBIDDEN" && address.ok && mayBeAdmittedLater(address.value);
+      const isLogin = error.code === "FORBIDDEN" && address.ok && mayBeAdmittedLater(address.value, begunMs);
       const pauseMs = isLogin ? connectTuning.loginRetryMs : connectTuning.retryMs;
       if ((error.retry === "no" && !isLogin) || performance.now() + pauseMs >= endMs) throw error;
       await pause(pauseMs);
@@ -206,9 +207,11 @@ export async function connect(options: string | ConnectOptions): Promise<Client>
   }
 }
 
-/** The server rejects even a valid tenant credential while no supervisor answers. */
-function mayBeAdmittedLater({ user = "" }: NatsAddress): boolean {
-  return (credentialOf(user)?.expiresAtMs ?? 0) > Date.now();
+/** The server rejects even a valid login while no supervisor answers, but only after waiting for one. */
+function mayBeAdmittedLater({ user = "" }: NatsAddress, begunMs: number): boolean {
+  const credential = credentialOf(user);
+  if (credential !== undefined) return credential.expiresAtMs > Date.now();
+  return performance.now() - begunMs >= connectTuning.unansweredLoginMs;
 }
 
 /** The NATS servers accept connections before the routers are up. */

@@ -1,5 +1,6 @@
 // Answers the NATS server's auth callout, which it sends for every login that its configuration does not accept.
-// Only a server can publish on the callout subject, so the signature of its request is not verified.
+// - NATS gives each request to one supervisor, which claims it. If that one is frozen or cut off, another takes over.
+// - Only a server can publish on the callout subject, so the signature of its request is not verified.
 
 import { sign } from "node:crypto";
 import type { KeyPair } from "@nats-io/jwt";
@@ -29,6 +30,7 @@ export interface Login {
 }
 
 const serverTimeoutMs = 2000;
+const takeOverMs = 200;
 
 /** Returns a function that stops answering. */
 export function serveCallout(
@@ -66,14 +68,32 @@ export function serveCallout(
     });
   }
 
-  const failed = (error: unknown): void => log("error", "loginFailed", { why: String(error) });
-  const subscription = connection.subscribe(
-    authCallout.requests,
-    (msg) => void onRequest(msg).catch(failed),
-    "supervisors",
-  );
+  /** By reply subject. */
+  const claimed = new Set<string>();
+  const claims = `${connection.inboxPrefix}.loginClaims`;
+
+  function noteClaim(reply: string): void {
+    claimed.add(reply);
+    setTimeout(() => claimed.delete(reply), serverTimeoutMs).unref();
+  }
+
+  function take(msg: Msg): void {
+    const { reply = "" } = msg;
+    if (claimed.has(reply) || !connection.isUp()) return;
+    noteClaim(reply);
+    connection.publish(claims, Buffer.from(reply));
+    onRequest(msg).catch((error: unknown) => log("error", "loginFailed", { why: String(error) }));
+  }
+
+  const subscriptions = [
+    connection.subscribe(authCallout.requests, take, "supervisors"),
+    connection.subscribe(authCallout.requests, (msg) =>
+      setTimeout(take, takeOverMs * (1 + Math.random()), msg).unref(),
+    ),
+    connection.subscribe(claims, (msg) => noteClaim(msg.string())),
+  ];
   return () => {
-    if (!connection.nats.isClosed()) subscription.unsubscribe();
+    if (!connection.nats.isClosed()) for (const subscription of subscriptions) subscription.unsubscribe();
   };
 }
 

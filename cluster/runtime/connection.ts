@@ -17,7 +17,8 @@ import {
   type Status,
 } from "nats";
 import { type Fault, fault, ok, type Result } from "../../src/kernel/fault.js";
-import { isTenantUser } from "../../src/names/users.js";
+import { isName } from "../../src/names/subjects.js";
+import { isTenantUser, reservedUsers } from "../../src/names/users.js";
 import { type Boundary, createBoundary } from "../platform/boundary.js";
 import { headerOptionsOf } from "./header-lines.js";
 import { type NatsAddress, tlsOptionsOf } from "./nats-address.js";
@@ -53,7 +54,7 @@ const maxBackoffMs = 5000;
 const headerRoomBytes = 1024;
 const connectTimeoutMs = 3000;
 const defaultRetryTimeoutsMs = 30_000;
-/** A server that reloads its configuration, as for every change of users, rejects the logins that are in progress. */
+/** A server that reloads its configuration rejects the logins that are in progress. */
 export const maxRejectedLogins = 3;
 /** The server gives the same answer in both cases. */
 const tenantCauses =
@@ -131,10 +132,12 @@ function rejectedLogin({ servers, user, creds }: NatsAddress, why: string): Faul
   const rejected = `the NATS server at ${servers.join(", ")} rejected`;
   if (user !== undefined && isTenantUser(user))
     return fault("FORBIDDEN", `${rejected} this tenant credential: ${tenantCauses}`);
+  const isAdded = user !== undefined && isName(user) && !reservedUsers.some((reserved) => reserved === user);
+  const hint = isAdded ? "; an added user is also rejected while no supervisor runs" : "";
   const nobody = creds === undefined ? "an anonymous connection" : "these credentials";
   return fault(
     "FORBIDDEN",
-    `${rejected} ${user === undefined ? nobody : `the user ${user} with this password`}: ${why}`,
+    `${rejected} ${user === undefined ? nobody : `the user ${user} with this password`}: ${why}${hint}`,
   );
 }
 

@@ -233,6 +233,12 @@ describe("logins", function () {
       assert.equal(await count(), revocations.length + 2);
     });
 
+    it("admit a writer with as many tables as possible", async () => {
+      const tables = Array.from({ length: 256 }, (_, n) => `t${n}`.padEnd(64, "x"));
+      const wide = await single.client.admin.addUser({ user: "wide", role: "writer", tables });
+      assert.deepEqual(await admitsOnSingle(wide), [true]);
+    });
+
     it("refill their stream from the data folder after it was lost", async () => {
       const manager = await (await single.insider()).jetstreamManager();
       await manager.streams.delete("FORESHARD_LOGINS");
