@@ -15,6 +15,7 @@ import {
   hashOf,
   isSameUser,
   mergeUsers,
+  type SavedUser,
   withPassword,
   withRemovals,
 } from "./directory.js";
@@ -73,17 +74,23 @@ export function adoptUsers(
   given: Circumstances,
 ): Result<Directory> {
   const users = file.map(({ pass, seat: _, ...user }) => ({ ...user, hash: hashOf(pass), rotatedMs: user.sinceMs }));
-  if (!overrides) return ok(mergeUsers(first, { users, removed: [] }, given).directory);
+  const base = overrides ? overridden(first, users, given.nowMs) : first;
+  const { directory, skipped } = mergeUsers(base, { users, removed: [] }, given);
+  const accounted = [...directory.users, ...directory.removed];
+  const lost = users.find((user) => !accounted.some((one) => isSameUser(one, user)));
+  if (lost === undefined) return ok(directory);
+  const why = skipped.find(({ user }) => user === lost.user)?.why;
+  return fail("CONFIG", `the user ${lost.user} in the data folder's users.json cannot be kept: ${why}`);
+}
+
+function overridden(first: Directory, users: readonly SavedUser[], nowMs: number): Directory {
   // The file may be a copy from before a removal, to which the operator has returned.
   let directory = { ...first, removed: first.removed.filter((one) => !users.some((user) => isSameUser(user, one))) };
   for (const known of first.users) {
     const { user, sinceMs } = known;
     const hash = users.find((one) => isSameUser(one, known))?.hash;
-    if (hash === undefined) directory = withRemovals(directory, [{ user, sinceMs, atMs: given.nowMs }], given.nowMs);
-    else if (hash !== known.hash) directory = withPassword(directory, known, hash, given.nowMs);
+    if (hash === undefined) directory = withRemovals(directory, [{ user, sinceMs, atMs: nowMs }], nowMs);
+    else if (hash !== known.hash) directory = withPassword(directory, known, hash, nowMs);
   }
-  const merged = mergeUsers(directory, { users, removed: [] }, given);
-  const [skipped] = merged.skipped;
-  if (skipped === undefined) return ok(merged.directory);
-  return fail("CONFIG", `the user ${skipped.user} in the data folder's users.json cannot be kept: ${skipped.why}`);
+  return directory;
 }

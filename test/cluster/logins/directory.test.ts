@@ -131,5 +131,6 @@ describe("the directory of logins", () => {
     assert.deepEqual(hashes(followed), { ann: hashOf("changed"), cat: hashOf("cat"), dan: hashOf("dan") });
     assert.deepEqual(must(adoptUsers(followed, file, true, given)), followed);
     assert.deepEqual(hashes(must(adoptUsers(stored, file, false, given))), hashes(having("ann", "bob", "cat")));
+    refused(adoptUsers(stored, [lineOf("fixed", "any")], false, given), "CONFIG", /fixed .* cannot be kept/);
   });
 });
