@@ -27,7 +27,7 @@ import { NodeWindows } from "./router/overload/node-windows.js";
 import { ShedReports } from "./router/overload/shed-reports.js";
 import { admissionPolicies } from "./router/overload/tuning.js";
 import { RangeDeletes, rangeDeletesTimer } from "./router/queries/delete-range.js";
-import { ForwardedDeletes } from "./router/queries/forwarded-deletes.js";
+import { ForwardedSteps } from "./router/queries/forwarded-steps.js";
 import { createRequestHandler, graceTimer, type RequestHandler } from "./router/request-handler.js";
 import { createRequestTracker, type RequestTracker, routerStopping, sweepTimer } from "./router/request-tracker.js";
 import { scanWatchdogTimer } from "./router/scan-watchdog.js";
@@ -68,7 +68,7 @@ interface RouterState {
   readonly requestHandler: RequestHandler;
   readonly transactions: Transactions;
   readonly rangeDeletes: RangeDeletes;
-  readonly forwardedDeletes: ForwardedDeletes;
+  readonly forwardedSteps: ForwardedSteps;
   readonly drains: Drains;
   readonly telling: ResolutionQueue;
   stopping: boolean;
@@ -86,7 +86,8 @@ export function createRouter(config: RouterConfig, { hash }: RouterPorts): Route
   const dispatcher = new Dispatcher(config, { queues, locations, source, reports, windows });
   const tracker = createRequestTracker(dispatcher, { ...config, cachesTables: config.reach === "edge" });
   const leaders = createLeaders(config, tracker, locations, tickets);
-  const tableChanges = createTableChanges(config, tracker, locations, leaders, hash);
+  const startSubrequest: StartSubrequest = (request, context) => requestHandler.startSubrequest(request, context);
+  const tableChanges = createTableChanges(config, tracker, locations, leaders, hash, startSubrequest);
   const survey = createNodeSurvey(tracker, locations, tickets, config.timing.askTimeoutMs);
   const telling = createResolutionQueue();
   const requestId = requestIds(config.id);
@@ -95,12 +96,11 @@ export function createRouter(config: RouterConfig, { hash }: RouterPorts): Route
   const drains = createDrains(services, survey);
   const clusterRequests = createClusterRequests({ ...services, leaders, tableChanges, survey, drains }, tickets);
   const subrequests = new Subrequests();
-  const startSubrequest: StartSubrequest = (request, context) => requestHandler.startSubrequest(request, context);
   const transactions = new Transactions(services, startSubrequest);
   const rangeDeletes = new RangeDeletes(tracker, startSubrequest);
-  const forwardedDeletes = new ForwardedDeletes(tracker, tickets);
-  const executors = { clusterRequests, transactions, rangeDeletes, forwardedDeletes };
-  const requestHandler: RequestHandler = createRequestHandler(services, { ...executors, subrequests, source });
+  const forwardedSteps = new ForwardedSteps(tracker, tickets);
+  const executors = { clusterRequests, transactions, rangeDeletes, forwardedSteps };
+  const requestHandler: RequestHandler = createRequestHandler(services, { ...executors, subrequests, source, leaders });
   const policy = admissionPolicies[config.reach];
   const admission = new Admission(policy, { ...services, windows, reports, start: requestHandler.accept });
   const guard = new LedgerGuard(config, source, tickets, (request, context) => admission.accept(request, context));
@@ -177,7 +177,7 @@ const handlers: Handlers<RouterState, RouterMessage> = {
       state.leaders.answered(ticket, outcome, context) ??
       state.survey.answered(ticket, outcome) ??
       state.clusterRequests.answered(ticket, outcome) ??
-      state.forwardedDeletes.answered(ticket, outcome) ??
+      state.forwardedSteps.answered(ticket, outcome) ??
       state.barrier.answered(message, context) ??
       state.guard.answered(ticket, outcome, context) ??
       onViews(state, message, context)

@@ -48,6 +48,7 @@ export const programs = {
     stalls: test("nats-stall", "connections and rows after NATS stalls of 5 to 60 s", {
       FORESHARD_STALLS: "5,15,30,60",
     }),
+    "update-range": lab("check/update-range", "a million rows updated once, through a node kill, a split and a resume"),
     upgrade: lab("check/upgrade", "a rolling upgrade from an earlier release under load"),
   },
 };

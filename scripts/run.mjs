@@ -10,7 +10,7 @@ const isNamed = args[0] !== undefined && !args[0].startsWith("-");
 const name = isNamed ? args.shift() : Object.keys(choices).find((one) => choices[one].isDefault);
 
 function usage() {
-  const lines = Object.entries(choices).map(([one, { description }]) => `  ${one.padEnd(12)}${description}`);
+  const lines = Object.entries(choices).map(([one, { description }]) => `  ${one.padEnd(14)}${description}`);
   return `Usage: npm run ${group} -- NAME [options]\n\n${lines.join("\n")}\n`;
 }
 

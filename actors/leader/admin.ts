@@ -20,10 +20,11 @@ import { reportBackup } from "./backup-reports.js";
 import { setCalendar } from "./calendar.js";
 import type { LeaderConfig } from "./config.js";
 import type { Draft } from "./draft.js";
-import { createIndex, dropIndex, dropValues } from "./indexes.js";
+import { createIndex, dropIndex } from "./indexes.js";
 import { onCancelCommand, onMoveCommand, onReplicasCommand, onRollbackCommand } from "./moves/commands.js";
 import { policyOf } from "./planner.js";
 import { forgetTrial } from "./policy-trial.js";
+import { createProgressTable } from "./progress-table.js";
 import { removeQuota, setQuota } from "./quotas.js";
 import { mergeFragments, splitFragment } from "./reshape.js";
 import { importRevocations, revokeCredentials } from "./revocations.js";
@@ -62,6 +63,7 @@ export function evaluate(
 const evaluators: Evaluators = {
   createTable: (state, draft, request) => validateNewTable(state, draft, request) ?? makeTable(state, draft, request),
   alterTable: (_state, { view }, request) => alterTable(view, request),
+  createProgressTable: (state, draft, { table }) => createProgressTable(state, draft, table),
   dropTable,
   dropDrainedTable: (state, draft, request, context) =>
     dropTable(state, draft, { ...request, kind: "dropTable" }, context),
@@ -209,7 +211,11 @@ function dropTable(
     const status = sessions.status(primary, id);
     return status?.state === "serving" ? status.lsn : undefined;
   });
-  return ok([{ kind: "tableDropped", table: table.id, lastLsn }, ...dropValues(draft.view, table.indexes ?? [])]);
+  const hidden = [...draft.view.tables.values()].filter(({ valuesOf }) => valuesOf === name);
+  return ok([
+    { kind: "tableDropped", table: table.id, lastLsn },
+    ...hidden.map(({ id }) => ({ kind: "tableDropped", table: id }) as const),
+  ]);
 }
 
 /** Returns an error message if autoscaling is impossible with the policy's bounds. */

@@ -2,6 +2,7 @@
 
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { quoted } from "../../src/kernel/quoted.js";
+import { schemaFault } from "../../src/ledger/capacity.js";
 import type { LedgerEvent } from "../../src/ledger/event.js";
 import { userTableNamed } from "../../src/ledger/lookup.js";
 import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
@@ -19,11 +20,19 @@ export function alterTable(
   if (unsupported !== undefined) return unsupported;
   const problem = request.tenantKey == null ? undefined : tenantKeyProblem(request.tenantKey, table.key);
   if (problem !== undefined) return fail("BAD_REQUEST", problem);
+  const why = schemaFault(view, table.name, request.schema);
+  if (why !== undefined) return { ok: false, fault: why };
+  const schema = changed(table.schema, request.schema);
   const replicas = request.replicas ?? table.replicas;
   const ttlMs = changed(table.ttlMs, request.ttlMs);
   const tenantKey = changed(table.tenantKey, request.tenantKey);
-  if (replicas === table.replicas && ttlMs === table.ttlMs && tenantKey === table.tenantKey) return ok([]);
-  const settings = { ...(ttlMs !== undefined && { ttlMs }), ...(tenantKey !== undefined && { tenantKey }) };
+  if (replicas === table.replicas && ttlMs === table.ttlMs && tenantKey === table.tenantKey && schema === table.schema)
+    return ok([]);
+  const settings = {
+    ...(ttlMs !== undefined && { ttlMs }),
+    ...(tenantKey !== undefined && { tenantKey }),
+    ...(schema !== undefined && { schema }),
+  };
   const hidden = [...view.tables.values()].filter((one) => one.valuesOf === table.name && one.replicas !== replicas);
   return ok([
     { kind: "tableAltered", table: table.id, replicas, ...settings },

@@ -123,7 +123,7 @@ function tableOfValues(
  * dropped index of the table, because primaries recognise by this name whether a transaction maintains the current
  * index.
  */
-function nameForValues({ config, hash }: LeaderState, view: ClusterView, wanted: string, id: number): string {
+export function nameForValues({ config, hash }: LeaderState, view: ClusterView, wanted: string, id: number): string {
   const tag = id === 1 ? "" : `_${id}`;
   const begin = wanted.slice(0, limits.nameLength - suffixLength - tag.length) + tag;
   for (let number = 0; ; number++) {

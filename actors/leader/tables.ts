@@ -3,7 +3,7 @@
 import { limits } from "../../src/config/limits.js";
 import { supports } from "../../src/config/versions.js";
 import { type Fault, fail, ok, type Result } from "../../src/kernel/fault.js";
-import { capacityFault } from "../../src/ledger/capacity.js";
+import { capacityFault, schemaFault } from "../../src/ledger/capacity.js";
 import type { LedgerEvent } from "../../src/ledger/event.js";
 import { firstLsnOf } from "../../src/ledger/first-lsn.js";
 import { pointOf } from "../../src/ledger/history.js";
@@ -48,13 +48,14 @@ export function makeTable(
     replicas: request.replicas === 0 ? defaultReplicas : request.replicas,
     ...(request.ttlMs === undefined ? {} : { ttlMs: request.ttlMs }),
     ...(request.tenantKey !== undefined && { tenantKey: request.tenantKey }),
+    ...(request.schema !== undefined && { schema: request.schema }),
     ...(firstLsn > 1 && { firstLsn }),
     ...(history !== "" && { history }),
     ...(valuesOf !== undefined && { valuesOf }),
   };
   const ranges = rangesOf(state, table, request);
   if (!ranges.ok) return ranges;
-  const full = capacityFault(draft.view, ranges.value);
+  const full = capacityFault(draft.view, ranges.value) ?? schemaFault(draft.view, table.name, table.schema);
   if (full !== undefined) return { ok: false, fault: full };
   const groups = createdGroups(state.config, draft.view);
   const { partition } = state.config;

@@ -8,6 +8,7 @@ import type { BodyOf } from "../../src/protocol/operations.js";
 import { decodeBound, splitRange } from "../../src/table/key.js";
 import type { KeySchema, KeyType, Partitioning, RowKey, TableDef } from "../../src/table/table.js";
 import { tenantKeyProblem } from "../../src/table/tenant.js";
+import { decodeSchema } from "../../src/validation/table-schema.js";
 
 export type CreateTable = Extract<AdminRequest, { kind: "createTable" }>;
 
@@ -28,6 +29,8 @@ export function createTableRequest(
   if (!splitAt.ok) return splitAt;
   const fragments = fragmentCount(partitioning, rest.fragments, splitAt.value.length);
   if (!fragments.ok) return fragments;
+  const schema = rest.schema == null ? undefined : decodeSchema(rest.schema);
+  if (schema?.ok === false) return schema;
   return ok({
     kind: "createTable",
     name,
@@ -39,6 +42,7 @@ export function createTableRequest(
     ...(ttlMs === undefined ? {} : { ttlMs }),
     ...(tenantKey === undefined ? {} : { tenantKey }),
     ...(minVersion === undefined ? {} : { minVersion }),
+    ...(schema && { schema: schema.value }),
   });
 }
 
@@ -54,10 +58,15 @@ export function differenceFrom(found: TableDef, request: CreateTable, replicas: 
     ["replicas", found.replicas, replicas === 0 ? found.replicas : replicas],
     ["ttlMs", found.ttlMs ?? "none", request.ttlMs ?? "none"],
     ["tenantKey", found.tenantKey ?? "none", request.tenantKey ?? "none"],
+    ["schema", found.schema, request.schema],
   ] as const;
   const differing = settings.filter(([, has, wanted]) => has !== wanted);
   if (differing.length === 0) return undefined;
-  const list = differing.map(([name, has, wanted]) => `${name} ${has} instead of ${wanted}`).join(", ");
+  const list = differing
+    .map(([name, has, wanted]) =>
+      name === "schema" ? `${has ? "another" : "no"} schema` : `${name} ${has} instead of ${wanted}`,
+    )
+    .join(", ");
   const differs = differing.map(([name]) => name);
   const remedy = differs.some((name) => name === "partitioning" || name === "key")
     ? "its key and partitioning cannot be changed, so use its settings or another name"

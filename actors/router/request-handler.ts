@@ -2,6 +2,7 @@
 // - Handlers receive only validated requests.
 // - If the views are not loaded or the table is unknown, a request waits briefly, since the table may be new.
 
+import { limits } from "../../src/config/limits.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effect, Effects, Request } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
@@ -15,16 +16,20 @@ import { decodeQuery } from "../../src/query/decode.js";
 import { tablesIn } from "../../src/query/decode-transaction.js";
 import { decodeDeleteRange } from "../../src/query/delete-range.js";
 import type { Query } from "../../src/query/query.js";
+import { decodeUpdateRange } from "../../src/query/update-range.js";
 import { type ClusterRequests, needsView } from "./cluster-requests.js";
 import { unknownOperation, unknownTable } from "./errors.js";
+import type { Leaders } from "./leaders.js";
 import type { Located, ViewSource } from "./locations.js";
 import { startAggregate } from "./queries/aggregate.js";
+import { startSchemaCheck } from "./queries/check-rows.js";
 import type { RangeDeletes } from "./queries/delete-range.js";
-import type { ForwardedDeletes } from "./queries/forwarded-deletes.js";
+import type { ForwardedSteps } from "./queries/forwarded-steps.js";
 import { startGet, startGetMany } from "./queries/get.js";
 import { sampleLists } from "./queries/list-sample.js";
 import { phantomsOp, startPhantoms } from "./queries/phantoms.js";
 import { startScan } from "./queries/scan.js";
+import { startUpdateRange } from "./queries/update-range.js";
 import { startWatch } from "./queries/watch.js";
 import { writer } from "./queries/write.js";
 import { clusterTable, parseSubject, type QuerySubject, timeoutOf } from "./query-subject.js";
@@ -81,14 +86,15 @@ const graceMs = 120;
 export interface RequestHandlerParts {
   readonly clusterRequests: ClusterRequests;
   readonly transactions: Transactions;
+  readonly leaders: Leaders;
   readonly rangeDeletes: RangeDeletes;
-  readonly forwardedDeletes: ForwardedDeletes;
+  readonly forwardedSteps: ForwardedSteps;
   readonly subrequests: Subrequests;
   readonly source: ViewSource;
 }
 
 export function createRequestHandler(services: Services, parts: RequestHandlerParts): RequestHandler {
-  const { clusterRequests: cluster, transactions, rangeDeletes, forwardedDeletes, subrequests, source } = parts;
+  const { clusterRequests: cluster, transactions, rangeDeletes, forwardedSteps, subrequests, source } = parts;
   const { tracker, locations, hash } = services;
   const recoveries = new Recoveries(services);
   const starters: Starters = { ...readers, write: writer(transactions) };
@@ -112,6 +118,8 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
     pending.restart = () => awaitTable(pending, table.def.name, op, body, context);
     if (op === phantomsOp) return startPhantoms(services, pending, table, body, context);
     if (op === "deleteRange") return onDeleteRange(pending, table, body, context);
+    if (op === "updateRange") return onUpdateRange(pending, table, body, context);
+    if (op === "checkSchema") return onCheckSchema(pending, table, body, context);
     const startOperation = transactionOperations.get(op);
     if (startOperation !== undefined) return startOperation(transactions, pending, table, body, context);
     const query = decodeQuery(op, body, table.def, hash, locations.views()[0]);
@@ -139,8 +147,23 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
     const request = decodeDeleteRange(body, { table: def, hash, cluster: locations.views()[0] });
     if (!request.ok) return tracker.reject(pending, request.fault);
     return services.config.reach === "edge"
-      ? forwardedDeletes.forward(pending, def.name, body, request.value.deadlineMs, context)
+      ? forwardedSteps.forward(pending, def.name, "deleteRange", body, request.value.deadlineMs, context)
       : rangeDeletes.begin(pending, def.name, request.value, context);
+  }
+
+  function onUpdateRange(pending: PendingRequest, table: Located, body: unknown, context: Context): Effects {
+    const request = decodeUpdateRange(body, { table: table.def, hash, cluster: locations.views()[0] });
+    if (!request.ok) return tracker.reject(pending, request.fault);
+    return services.config.reach === "edge"
+      ? forwardedSteps.forward(pending, table.def.name, "updateRange", body, request.value.deadlineMs, context)
+      : startUpdateRange(parts, pending, table, request.value, context);
+  }
+
+  function onCheckSchema(pending: PendingRequest, table: Located, body: unknown, context: Context): Effects {
+    const timeoutMs = timeoutOf(body) ?? limits.defaultDeadlineMs;
+    return services.config.reach === "edge"
+      ? forwardedSteps.forward(pending, table.def.name, "checkSchema", body, timeoutMs, context)
+      : startSchemaCheck(transactions, pending, table, body, context);
   }
 
   /** Starts a transaction once all its tables are known. */

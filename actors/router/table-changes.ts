@@ -1,23 +1,27 @@
 // Creates, alters and drops tables, and splits and merges fragments. Each operation completes when its result appears
 // in this router's view. `createTable` also waits until the fragments serve requests, and `alterTable` until the nodes
-// use a new TTL or tenant key.
+// use a new TTL, tenant key or schema.
 
 import type { Context } from "../../src/kernel/context.js";
 import { type Effect, type Effects, none } from "../../src/kernel/effect.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
+import { type Fault, fault, ok } from "../../src/kernel/fault.js";
 import type { Hash } from "../../src/kernel/hash.js";
+import { schemaFault } from "../../src/ledger/capacity.js";
 import { tableNamed } from "../../src/ledger/lookup.js";
 import { isOverridden } from "../../src/ledger/table-settings.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import { isName } from "../../src/names/subjects.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import type { BodyOf } from "../../src/protocol/operations.js";
+import { decodeSchema } from "../../src/validation/table-schema.js";
 import type { RouterConfig } from "./config.js";
 import { createTableRequest, differenceFrom } from "./create-table.js";
 import { unknownTable } from "./errors.js";
+import { faultIn } from "./faults.js";
 import type { LeaderCall, Leaders } from "./leaders.js";
 import type { Locations } from "./locations.js";
 import type { PendingRequest, RequestTracker } from "./request-tracker.js";
+import type { StartSubrequest } from "./subrequests.js";
 import type { Drained } from "./transactions/drain.js";
 import { dropRequest } from "./transactions/drain.js";
 
@@ -36,7 +40,7 @@ export interface TableChanges {
   viewChanged(): Effects;
 }
 
-const nothingToAlter = fault("BAD_REQUEST", "alterTable needs at least one of ttlMs, replicas and tenantKey");
+const nothingToAlter = fault("BAD_REQUEST", "alterTable needs at least one of ttlMs, replicas, tenantKey and schema");
 const viewIsBehind = fault("UNAVAILABLE", "the table was not dropped: this router does not know it yet; try again");
 
 export function createTableChanges(
@@ -45,6 +49,7 @@ export function createTableChanges(
   locations: Locations,
   leaders: Leaders,
   hash: Hash,
+  startSubrequest: StartSubrequest,
 ): TableChanges {
   let waiting: { readonly pending: PendingRequest; ready(): object | undefined }[] = [];
 
@@ -63,6 +68,31 @@ export function createTableChanges(
   function viewOf(table: string): ClusterView | undefined {
     const partition = locations.partitionOf(table);
     return locations.views().find((view) => view.partition === partition);
+  }
+
+  /** A leader of an earlier release would ignore the schema. */
+  function schemaObstacle(name: string, schema: string | null | undefined): Fault | undefined {
+    const view = viewOf(name);
+    return view && schemaFault(view, name, schema);
+  }
+
+  /** Adds the first step of `checkSchema` to the reply. */
+  function withViolations(pending: PendingRequest, name: string, viewSeq: number, context: Context): Effects {
+    const body = { deadlineMs: Math.max(1, Math.floor((pending.deadlineMs - context.nowMs) / 2)) };
+    const done = (check: object): Effects => {
+      const why = faultIn(check);
+      if (why === undefined) return awaitAltered(pending, name, viewSeq, check);
+      const note = `the schema is in force, but the rows could not be checked (${why.message}); use checkSchema`;
+      return tracker.reject(pending, fault("UNKNOWN_OUTCOME", note, { cause: why.code }));
+    };
+    return startSubrequest({ parent: pending, table: name, op: "checkSchema", body, isOnly: true, done }, context);
+  }
+
+  function awaitAltered(pending: PendingRequest, name: string, viewSeq: number, more: object = {}): Effects {
+    return waitFor(pending, `table ${name} was altered`, () => {
+      const altered = alteredIn(viewOf(name), name, viewSeq);
+      return altered && { ...altered, ...more };
+    });
   }
 
   function serving(name: string): object | undefined {
@@ -95,6 +125,8 @@ export function createTableChanges(
       const request = createTableRequest(body, hash, config.tableReplicas);
       if (!request.ok) return tracker.reject(pending, request.fault);
       const { name } = request.value;
+      const obstacle = schemaObstacle(name, request.value.schema);
+      if (obstacle !== undefined) return tracker.reject(pending, obstacle);
       const ready = (viewSeq: number): object | undefined => {
         const found = locations.table(name);
         if (found === undefined) return undefined;
@@ -110,13 +142,20 @@ export function createTableChanges(
       const maybeDone = body.ifAbsent === true;
       return submit(name, { pending, request: request.value, maybeDone, wasDone, done }, context);
     },
-    alterTable(pending, body, context) {
+    alterTable(pending, { schema: given, checkRows = true, ...body }, context) {
       const { name, replicas, ttlMs, tenantKey } = body;
-      const concernsNodes = ttlMs !== undefined || tenantKey !== undefined;
+      const decoded = given === undefined || given === null ? ok(given) : decodeSchema(given);
+      if (!decoded.ok) return tracker.reject(pending, decoded.fault);
+      const schema = decoded.value;
+      const obstacle = schemaObstacle(name, schema);
+      if (obstacle !== undefined) return tracker.reject(pending, obstacle);
+      const concernsNodes = ttlMs !== undefined || tenantKey !== undefined || schema !== undefined;
       if (!concernsNodes && replicas === undefined) return tracker.reject(pending, nothingToAlter);
-      const done: LeaderCall["done"] = ({ viewSeq }) =>
-        waitFor(pending, `table ${name} was altered`, () => alteredIn(viewOf(name), name, viewSeq));
-      const request = { kind: "alterTable", ...body } as const;
+      const done: LeaderCall["done"] = ({ viewSeq }, later) =>
+        schema != null && checkRows
+          ? withViolations(pending, name, viewSeq, later)
+          : awaitAltered(pending, name, viewSeq);
+      const request = { kind: "alterTable", ...body, ...(schema !== undefined && { schema }) } as const;
       const call = { pending, partition: locations.partitionOf(name), request, changes: true, done };
       return concernsNodes ? leaders.submitAndAwait(call, context, name) : leaders.submit(call, context);
     },
@@ -163,10 +202,11 @@ function alteredIn(view: ClusterView | undefined, name: string, viewSeq: number)
   if (view === undefined || view.seq < viewSeq) return undefined;
   const table = tableNamed(view, name);
   if (table === undefined) return { fault: unknownTable(name) };
-  const { id, replicas, ttlMs, tenantKey } = table;
+  const { id, replicas, ttlMs, tenantKey, schema } = table;
   const fragments = (view.order.get(id) ?? []).flatMap((fragment) => view.fragments.get(fragment) ?? []);
   return {
     ...{ table: name, replicas, ...(ttlMs !== undefined && { ttlMs }), ...(tenantKey !== undefined && { tenantKey }) },
+    ...(schema !== undefined && { schema: JSON.parse(schema) }),
     copies: Math.min(...fragments.map((fragment) => fragment.replicas.filter(({ state }) => state === "ready").length)),
     overridden: fragments.filter((fragment) => isOverridden(fragment, replicas)).map((fragment) => fragment.id),
   };

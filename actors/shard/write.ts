@@ -11,8 +11,9 @@ import { contains } from "../../src/fragment/range.js";
 import type { FragmentRecord } from "../../src/fragment/record.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effects } from "../../src/kernel/effect.js";
-import { type Fault, type FaultCode, fault } from "../../src/kernel/fault.js";
+import { type Fault, fault } from "../../src/kernel/fault.js";
 import { checkPosition } from "../../src/table/key.js";
+import { type SchemaCheck, schemaCheckOf } from "../../src/validation/table-schema.js";
 import {
   deadlinePassed,
   lockTimeoutMs,
@@ -157,8 +158,8 @@ function verify(state: ShardState, epoch: number, context: Context): Effects {
   );
 }
 
-function nextBatch(state: ShardState, { nowMs }: Context, watch: GrowthGuard | undefined): Batch {
-  const time = rowTime(state, nowMs);
+function nextBatch(state: ShardState, { nowMs }: Context, watch: GrowthGuard | undefined, schema?: SchemaCheck): Batch {
+  const time = schema === undefined ? rowTime(state, nowMs) : { ...rowTime(state, nowMs), check: schema.check };
   return createBatch({
     format: supports(state.assignment, "recordSections") ? "tagged" : "legacy",
     refersToChanges: logsHorizon(state),
@@ -177,12 +178,15 @@ function nextBatch(state: ShardState, { nowMs }: Context, watch: GrowthGuard | u
 
 function buildRecord(state: ShardState, epoch: number, context: Context): Effects {
   const growth = growthGuard(state);
-  const batch = nextBatch(state, context, growth);
+  const schema = schemaCheckOf(state.config.table);
+  const batch = nextBatch(state, context, growth, schema);
   const answers: Done[] = [];
   const jobs: WriteJob[] = [];
   const waiting = createWaiting(state);
   let taken = 0;
   for (const job of state.writes.items) {
+    if (schema?.shouldYield) break;
+    schema?.beginRequest();
     taken++;
     if (job.deadlineAtMs > context.nowMs && waiting.takes(job)) continue;
     const isLate = job.deadlineAtMs <= context.nowMs;
@@ -206,10 +210,11 @@ function buildRecord(state: ShardState, epoch: number, context: Context): Effect
   state.writes.take(taken);
   state.writes.prepend(waiting.jobs);
   batch.deleteExpired(withoutClaims(state, takeExpired(state, context.nowMs)));
-  if (answers.length === 0 && batch.isEmpty) return [];
+  const resume = schema?.shouldYield ? [wake("throttle", 1)] : undefined;
+  if (answers.length === 0 && batch.isEmpty) return resume ?? [];
   // Nothing needs logging: all requests were retries, rejected or expired, so their replies depend only on earlier
   // records.
-  if (batch.isEmpty) return [report(state, unfenced(state, answers, context)), ...pump(state, context)];
+  if (batch.isEmpty) return [report(state, unfenced(state, answers, context)), ...(resume ?? pump(state, context))];
   return send(state, epoch, context, batch, { answers, jobs, growth });
 }
 
@@ -222,13 +227,12 @@ function unfenced(state: ShardState, answers: Done[], context: Context): Done[] 
   if (permission === "now") return answers;
   const why = permission === "wait" ? noLease() : permission;
   return answers.map((one) =>
-    one.result.op === "fault" && revealsRow(one.result.fault.code)
-      ? { ...one, result: { op: "fault", fault: why } }
-      : one,
+    one.result.op === "fault" && revealsRow(one.result.fault) ? { ...one, result: { op: "fault", fault: why } } : one,
   );
 }
 
-function revealsRow(code: FaultCode): boolean {
+function revealsRow({ code, detail }: Fault): boolean {
+  if (code === "BAD_DOCUMENT") return detail?.keyword !== undefined;
   return code === "CONFLICT" || code === "EXISTS" || code === "NOT_FOUND" || code === "NOT_POSSIBLE";
 }
 

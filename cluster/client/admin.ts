@@ -24,6 +24,7 @@ import type {
   SplitOptions,
   UserLogin,
 } from "./cluster-types.js";
+import type { ClusterVersionInfo } from "./cluster-version.js";
 import { defaultDeadlineOf } from "./default-deadline.js";
 import { optionNames } from "./deprecated.js";
 import type { ProfileOptions } from "./forecasts.js";
@@ -32,26 +33,13 @@ import type { JournalOptions, JournalReply, JournalTables } from "./journal.js";
 import { checkOptions, type OptionRule } from "./options.js";
 import type { PublicationOptions } from "./publications.js";
 import type { QuotaInfo, QuotaOptions } from "./quotas.js";
+import { withAllViolations } from "./row-checks.js";
 import { exportLogins, type ImportedLogins, importLogins, type SavedLogins } from "./saved-logins.js";
 import { Steps } from "./steps.js";
 import { allTables } from "./table-pages.js";
 import type { Deadline } from "./table-types.js";
 import type { TenantCredentialOptions, TenantLogin } from "./tenant-credentials.js";
 import { adminTuning } from "./tuning.js";
-
-/** The state of an upgrade. Version 3 corresponds to release 0.3. */
-export interface ClusterVersionInfo {
-  /** The cluster version. Older releases cannot join the cluster. */
-  readonly version: number;
-  /** The highest version that the leader implements. */
-  readonly latest: number;
-  /** Whether an operator holds the version back. */
-  readonly held: boolean;
-  /** Other reasons why the version is not raised, each with its remedy. */
-  readonly waitingFor: readonly string[];
-  /** The running processes and their protocol versions. */
-  readonly processes: readonly { readonly name: string; readonly version: number }[];
-}
 
 /** Administrative operations. Each throws `FORBIDDEN` without permission for `foreshard.query._cluster.<op>`. */
 export class Admin {
@@ -64,11 +52,15 @@ export class Admin {
     return typeof copies === "number" ? { ...made, copies } : made;
   }
   /**
-   * Changes a table's default TTL, replica count or tenant key, online. Every request that starts after the call has
-   * returned uses the new TTL and tenant key. Repeating the call is harmless. Throws `UNKNOWN_TABLE`.
+   * Changes a table's default TTL, replica count, tenant key or schema, online. Every request that starts after the
+   * call has returned uses the new TTL, tenant key and schema. With a schema, it reads all rows and reports those that
+   * violate it; `signal` cancels only that. Repeating the call is harmless. Throws `UNKNOWN_TABLE`.
    */
   async alterTable(request: AlterTableOptions): Promise<AlterTableResult> {
-    return (await this.ask("alterTable", request)) as unknown as AlterTableResult;
+    const rule = ruleOf("alterTable", request, ["signal", "onProgress"]);
+    const { signal, onProgress, ...settings } = checkOptions("alterTable", request, rule);
+    const reply = await this.ask("alterTable", settings);
+    return (await withAllViolations(this.call, reply, { signal, onProgress })) as unknown as AlterTableResult;
   }
   /**
    * Permanently removes a table and its rows, after waiting for its open transactions. `force` does not wait, and may

@@ -1,5 +1,6 @@
 // Options and results of cluster and administrative operations.
 
+import type { CheckSchemaOptions, RowCheck } from "./row-checks.js";
 import type { Deadline, Key, SuggestedIndex } from "./table-types.js";
 
 export type KeyTypeName = "string" | "number" | "date" | "bytes" | "tuple" | "any";
@@ -15,6 +16,8 @@ export interface TableInfo {
   readonly ttlMs?: number;
   /** The part of the partition key that names the tenant, if any. */
   readonly tenantKey?: "partition" | `prefix:${string}`;
+  /** The JSON Schema of the documents, if any. */
+  readonly schema?: Readonly<Record<string, unknown>>;
   /** Absent if there are none. `Cluster.indexes` reports build progress. */
   readonly indexes?: readonly Pick<IndexInfo, "name" | "fields" | "unique" | "caseInsensitive">[];
 }
@@ -163,14 +166,16 @@ export interface CreateTableOptions extends Deadline {
    * the first `/`. Of an array, only the first element counts. Load is then queued, limited and forecast by tenant.
    */
   readonly tenantKey?: "partition" | `prefix:${string}`;
-  /** Accepts an existing table with the same partitioning, key, `ttlMs`, `tenantKey` and (if given) `replicas`. */
+  /** A JSON Schema that every written document must satisfy. */
+  readonly schema?: object;
+  /** Accepts an existing table with the same settings. `replicas` is compared only if it is given. */
   readonly ifAbsent?: boolean;
   /** All row versions will be at least this large: for a table that replaces one of another cluster. */
   readonly minVersion?: number;
 }
 
 /** Omitted settings are unchanged. */
-export interface AlterTableOptions extends Deadline {
+export interface AlterTableOptions extends Deadline, Pick<CheckSchemaOptions, "signal" | "onProgress"> {
   readonly name: string;
   /** Default TTL of rows written from now on; null for none. Existing rows keep their expiry time. */
   readonly ttlMs?: number | null;
@@ -178,10 +183,16 @@ export interface AlterTableOptions extends Deadline {
   readonly replicas?: number;
   /** Null for none. It applies to existing rows too, and so changes which rows a tenant's credentials can access. */
   readonly tenantKey?: "partition" | `prefix:${string}` | null;
+  /** A JSON Schema for documents written from now on; null for none. Existing rows are checked, and kept. */
+  readonly schema?: object | null;
+  /** False sets the schema without reading the existing rows. */
+  readonly checkRows?: boolean;
 }
 
-/** The settings of a table after `alterTable`. */
-export interface AlterTableResult extends Pick<TableInfo, "replicas" | "ttlMs" | "tenantKey"> {
+/** The settings of a table after `alterTable`, and the result of checking its rows if a schema was set. */
+export interface AlterTableResult
+  extends Pick<TableInfo, "replicas" | "ttlMs" | "tenantKey" | "schema">,
+    Partial<RowCheck> {
   readonly table: string;
   /** The fewest complete replicas that any fragment has now. */
   readonly copies: number;

@@ -2,8 +2,6 @@
 // the client scans the range and deletes the rows itself. It never starts again after rows were deleted, because that
 // would also delete those that have been recreated since. A cancelled call ends only when no delete is in flight.
 
-import { setTimeout as pause } from "node:timers/promises";
-import { limits } from "../../src/config/limits.js";
 import { subjects } from "../../src/names/subjects.js";
 import { isRestricted } from "../../src/query/delete-range.js";
 import { decodeRangeFilter } from "../../src/query/tenant-filter.js";
@@ -12,9 +10,8 @@ import { type Call, type Fields, newRequestId, withoutUndefined } from "./call.j
 import { checkOptions, optionRules } from "./options.js";
 import { forIteration, requestPage } from "./partial-pages.js";
 import { snapshot } from "./snapshot.js";
-import { Steps } from "./steps.js";
+import { askRouter, Steps } from "./steps.js";
 import type { DeleteRangeOptions, Row } from "./table-types.js";
-import { stepTuning } from "./tuning.js";
 
 /** A projection that leaves the documents out. */
 const keysOnly = ["_"];
@@ -69,22 +66,13 @@ async function deleteOnRouter(deletion: Deletion): Promise<void> {
   } while (cursor !== null);
 }
 
-/** Retries until the deadline while no router is available. */
-async function nextStep(deletion: Deletion, body: Fields): Promise<Fields> {
-  const { retryMs } = stepTuning;
-  const endMs = performance.now() + Number(body.deadlineMs ?? limits.defaultDeadlineMs);
-  for (let attempt = body; ; ) {
-    try {
-      return await deletion.ask("deleteRange", attempt);
-    } catch (error) {
+function nextStep(deletion: Deletion, body: Fields): Promise<Fields> {
+  const send = (attempt: Fields): Promise<Fields> =>
+    deletion.ask("deleteRange", attempt).catch((error: unknown) => {
       if (error instanceof FaultError) deletion.deleted += Number(error.detail.deleted ?? 0);
-      const leftMs = Math.floor(endMs - performance.now()) - retryMs;
-      if (!hasCode(error, "UNAVAILABLE") || leftMs < retryMs) throw error;
-      await pause(retryMs);
-      deletion.steps.signal?.throwIfAborted();
-      attempt = { ...body, deadlineMs: leftMs };
-    }
-  }
+      throw error;
+    });
+  return askRouter(send, body, deletion.steps.signal);
 }
 
 async function deleteRowByRow(deletion: Deletion): Promise<void> {

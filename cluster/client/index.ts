@@ -32,7 +32,6 @@ export type { Fault, FaultCode } from "../../src/kernel/fault.js";
 export type { LoadHistory } from "../../src/load/load-history.js";
 export { FaultError } from "../platform/fault-error.js";
 export type { ConnectOptions } from "./address.js";
-export type { ClusterVersionInfo } from "./admin.js";
 export { Admin } from "./admin.js";
 export type { GroupOf } from "./aggregate-types.js";
 export type { BackupGap, BackupInfo, BackupReport, ReportBackupOptions } from "./backup-reports.js";
@@ -72,6 +71,7 @@ export type {
   UserLogin,
   VerifyInfo,
 } from "./cluster-types.js";
+export type { ClusterVersionInfo } from "./cluster-version.js";
 export type {
   AggregateAnswer,
   AggregateAsk,
@@ -110,6 +110,7 @@ export type { NatsLoad, NatsServerLoad } from "./nats-load.js";
 export type { NodeUsage, PlanAction, PlanInfo, ScalingInfo, SizingInfo } from "./plans.js";
 export type { PublicationInfo, PublicationOptions } from "./publications.js";
 export type { QuotaInfo, QuotaOptions, QuotaUsage } from "./quotas.js";
+export type { CheckSchemaOptions, RowCheck, Violation } from "./row-checks.js";
 export type { ImportedLogins, SavedLogins } from "./saved-logins.js";
 export { Table, Watch } from "./table.js";
 export type {
@@ -169,6 +170,7 @@ export type {
   ValueAt,
 } from "./typed-table.js";
 export type { UpdateFirstOptions, UpdateFirstRange } from "./update-first.js";
+export type { UpdateRangeOptions, UpdateRangeResult, UpdateRangeSettings } from "./update-range.js";
 
 /**
  * Connects to a cluster. Throws a `FaultError` if no server is reachable or, with `waitMs`, if the cluster does not

@@ -3,7 +3,7 @@
 // - After an attempt without a reply, a write never fails with an error that claims it was not applied.
 
 import { faultIn } from "../../actors/router/faults.js";
-import { unansweredDelete } from "../../actors/router/queries/forwarded-deletes.js";
+import { unansweredDelete } from "../../actors/router/queries/forwarded-steps.js";
 import { timeoutOf } from "../../actors/router/query-subject.js";
 import { limits } from "../../src/config/limits.js";
 import type { AskOutcome } from "../../src/kernel/effect.js";

@@ -3,7 +3,9 @@
 // operation therefore fails as promptly as a single request, and a long one outlasts a failover.
 
 import { setTimeout as pause } from "node:timers/promises";
+import { limits } from "../../src/config/limits.js";
 import { FaultError } from "../platform/fault-error.js";
+import type { Fields } from "./call.js";
 import { badRequest } from "./options.js";
 import type { LongOperation } from "./table-types.js";
 import { stepTuning } from "./tuning.js";
@@ -44,6 +46,27 @@ export class Steps {
   /** Like `run`, for a step without effects, which a cancellation need not wait for. */
   read<T>(step: () => Promise<T>, mayRepeat?: (error: FaultError) => boolean): Promise<T> {
     return untilAborted(this.run(step, mayRepeat), this.signal);
+  }
+}
+
+/** Sends a step that a router of the cluster executes, and repeats it until its deadline while none is available. */
+export async function askRouter(
+  send: (body: Fields) => Promise<Fields>,
+  body: Fields,
+  signal: AbortSignal | undefined,
+): Promise<Fields> {
+  const { retryMs } = stepTuning;
+  const endMs = performance.now() + Number(body.deadlineMs ?? limits.defaultDeadlineMs);
+  for (let attempt = body; ; ) {
+    try {
+      return await send(attempt);
+    } catch (error) {
+      const leftMs = Math.floor(endMs - performance.now()) - retryMs;
+      if (!(error instanceof FaultError) || error.code !== "UNAVAILABLE" || leftMs < retryMs) throw error;
+      await pause(retryMs);
+      signal?.throwIfAborted();
+      attempt = { ...body, deadlineMs: leftMs };
+    }
   }
 }
 

@@ -11,6 +11,7 @@ import { deleteRange } from "./delete-range.js";
 import { noteOperators } from "./operators.js";
 import { checkChange, checkOptions, checkSteps, optionRules, pageLimit } from "./options.js";
 import { completeAggregate, forIteration, requestPage } from "./partial-pages.js";
+import { type CheckSchemaOptions, checkSchema, type RowCheck } from "./row-checks.js";
 import { snapshot } from "./snapshot.js";
 import { Steps, untilAborted } from "./steps.js";
 import type {
@@ -39,6 +40,7 @@ import type {
 } from "./table-types.js";
 import { conflictTuning } from "./tuning.js";
 import { type UpdateFirstOptions, updateFirst } from "./update-first.js";
+import { type UpdateRangeOptions, type UpdateRangeResult, updateRange } from "./update-range.js";
 
 /**
  * A handle for one table. Invalid requests throw `BAD_KEY`, `BAD_DOCUMENT`, `UNKNOWN_TABLE` and similar codes; any call
@@ -247,6 +249,19 @@ export class Table<Doc extends object = Fields> {
    */
   deleteRange(range: DeleteRangeOptions): Promise<{ readonly deleted: number }> {
     return deleteRange(this.call, this.name, range);
+  }
+
+  /**
+   * Updates each matching row of a range exactly once, in audited steps that are not atomic together. After an error
+   * or a crash, repeat the call with the same `requestId` to continue. `deadlineMs` applies to each step.
+   */
+  updateRange(options: UpdateRangeOptions): Promise<UpdateRangeResult> {
+    return updateRange(this.call, this.name, options);
+  }
+
+  /** Reads all rows in steps, and reports those that violate the schema. Throws `NOT_POSSIBLE` if there is none. */
+  checkSchema(options: CheckSchemaOptions = {}): Promise<RowCheck> {
+    return checkSchema(this.call, this.name, options);
   }
 
   /**

@@ -3,6 +3,7 @@
 
 import type { GroupOf } from "./aggregate-types.js";
 import type { Element, Has, Inner, PathOf, Unwound, ValueAt } from "./field-paths.js";
+import type { CheckSchemaOptions, RowCheck } from "./row-checks.js";
 import type { Watch } from "./table.js";
 import type {
   AggregateOptions,
@@ -26,6 +27,7 @@ import type {
   WriteOptions,
 } from "./table-types.js";
 import type { UpdateFirstRange } from "./update-first.js";
+import type { UpdateRangeResult, UpdateRangeSettings } from "./update-range.js";
 
 export type { PathOf, ValueAt };
 
@@ -186,6 +188,11 @@ export interface TypedTable<Doc extends object, K extends Key> {
   ): AsyncGenerator<TypedRow<PartOf<Doc>, K>, void, undefined>;
   scan(options?: Scanning<ScanOptions & LongOperation, Doc, K>): AsyncGenerator<TypedRow<Doc, K>, void, undefined>;
   deleteRange(range: Range<DeleteRangeOptions, Doc, K>): Promise<{ readonly deleted: number }>;
+  updateRange(
+    options: Range<UpdateRangeSettings, Doc, K> &
+      ({ readonly patch: PatchOf<Doc> } | { readonly change: ChangesOf<Doc> }),
+  ): Promise<UpdateRangeResult>;
+  checkSchema(options?: CheckSchemaOptions): Promise<RowCheck>;
   aggregate<const Spec extends AggregateSpecOf<Doc>, const Term extends GroupTermOf<Doc> = never>(
     options: Range<Omit<AggregateOptions, "aggregates" | "groupBy">, Doc, K> & {
       readonly aggregates: readonly Spec[];

@@ -82,11 +82,14 @@ async function createAndFill(run: RestoreRun, plan: TablePlan, written: DigestsB
   }
   try {
     if (isNew) await run.checkpoint?.created(options.name, plan.digest);
+    // An interrupted run may have set the schema already, and older rows may violate it.
+    if (entry.schema && !isNew) await setSchema(run, options.name, null);
     const valid = indexes.filter(({ name }) => !violations.has(name));
     if (!plan.defersIndexes) for (const index of valid) await createIndex(run, options.name, index);
     const expired = await writeRows(run, plan, written);
     if (plan.defersIndexes) for (const index of valid) await createIndex(run, options.name, index);
     for (const index of indexes) if (violations.has(index.name)) await tryViolatedIndex(run, plan, index);
+    if (entry.schema) await setSchema(run, options.name, entry.schema);
     return expired;
   } catch (error) {
     await discard(run, options.name);
@@ -105,6 +108,10 @@ async function createTable({ client }: RestoreRun, plan: TablePlan, isRetry: boo
     if (!(error instanceof FaultError) || error.code !== "BAD_REQUEST") throw error;
     await client.admin.createTable(options);
   }
+}
+
+async function setSchema({ client }: RestoreRun, name: string, schema: object | null): Promise<void> {
+  await withRetries(() => client.admin.alterTable({ name, schema, checkRows: false }), adminAttempts);
 }
 
 async function createIndex({ client }: RestoreRun, table: string, { unique, ...index }: IndexShape): Promise<void> {

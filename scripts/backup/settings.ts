@@ -17,7 +17,7 @@ export const supervisorAttempts = 3;
 
 export async function definitionOf(client: Client, name: string): Promise<Definition> {
   const { table } = await withRetries(() => client.cluster.table(name));
-  const { partitioning, key, replicas, ttlMs, tenantKey } = table;
+  const { partitioning, key, replicas, ttlMs, tenantKey, schema } = table;
   const fragments = await withRetries(() => client.cluster.fragments(name));
   const indexes = await readIndexes(client, table);
   return {
@@ -28,6 +28,7 @@ export async function definitionOf(client: Client, name: string): Promise<Defini
     fragments: fragments.length,
     ...(ttlMs === undefined ? {} : { ttlMs }),
     ...(tenantKey === undefined ? {} : { tenantKey }),
+    ...(schema === undefined ? {} : { schema }),
     ...(indexes.length === 0 ? {} : { indexes }),
     splitAt: toBase64(pack(partitioning === "range" ? cutsOf(fragments) : [])),
   };

@@ -12,7 +12,12 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   ],
   "table list": ["foreshard table list", "foreshard table list --json"],
   "table describe": ["foreshard table describe users"],
-  "table alter": ["foreshard table alter sessions --ttl 1h", "foreshard table alter users --replicas 5 --ttl none"],
+  "table alter": [
+    "foreshard table alter sessions --ttl 1h",
+    "foreshard table alter users --replicas 5 --ttl none",
+    "foreshard table alter listings --schema schema.json",
+  ],
+  "table check": ["foreshard table check listings"],
   "table drop": ["foreshard table drop users --yes"],
   "index create": [
     "foreshard index create users by-mail email                 look-ups by one field",
@@ -27,6 +32,10 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   ],
   get: ["foreshard get users ann", "foreshard get users ann bob --json"],
   delete: ["foreshard delete users ann"],
+  "update-range": [
+    `foreshard update-range listings --where "city = Oslo" --change '{"price": {"add": 5}}' --dry-run`,
+    `foreshard update-range listings --all --patch '{"legacy": null}' --id drop-legacy --rate 1000`,
+  ],
   scan: [
     `foreshard scan users --where "age >= 18" --fields name`,
     `foreshard scan users --where "age >= 18" --explain`,

@@ -12,6 +12,7 @@ export const commandGroups: Readonly<Record<string, readonly string[]>> = {
       "put",
       "get",
       "delete",
+      "update-range",
       "scan",
       "aggregate",
       "watch",

@@ -41,6 +41,7 @@ const files: readonly CommandFile[] = [
     commands: ["put", "get", "delete", "scan", "aggregate", "watch"],
     load: async () => (await import("./rows.js")).addRowCommands,
   },
+  { commands: ["update-range"], load: async () => (await import("./update-range.js")).addUpdateRangeCommand },
   { commands: ["transact"], load: async () => (await import("./transact.js")).addTransactCommand },
   { commands: ["queries"], load: async () => (await import("./queries.js")).addQueriesCommand },
   { commands: ["transactions"], load: async () => (await import("./locks.js")).addTransactionsCommand },

@@ -120,7 +120,11 @@ function reading(command: Command): Command {
 }
 
 export function ranging(command: Command): Command {
-  return reading(command)
+  return selecting(reading(command));
+}
+
+export function selecting(command: Command): Command {
+  return command
     .option("--partition <key>", "only rows with this partition key; other bounds then apply to the sort key")
     .option("--from <key>", "start key (inclusive)")
     .option("--to <key>", "end key (exclusive)")

@@ -1,15 +1,24 @@
-// Implements `foreshard table create|alter|list|describe|drop`.
+// Implements `foreshard table create|alter|check|list|describe|drop`.
 
+import { readFile } from "node:fs/promises";
 import { type Command, Option } from "commander";
 import type { AlterTableOptions } from "../../cluster/client/cluster-types.js";
-import type { CreateTableOptions, Key, KeyTypeName, TableInfo } from "../../cluster/client/index.js";
+import type {
+  CheckSchemaOptions,
+  CreateTableOptions,
+  Key,
+  KeyTypeName,
+  RowCheck,
+  TableInfo,
+} from "../../cluster/client/index.js";
 import type { TenantKey } from "../../src/table/table.js";
 import { isTenantKey, tenantKeyRule } from "../../src/table/tenant.js";
 import { readDuration } from "../../src/text/duration.js";
-import { keyArgument, listArgument } from "./arguments.js";
-import { UsageError } from "./failure.js";
+import { documentArgument, keyArgument, listArgument } from "./arguments.js";
+import { exitCodes, UsageError } from "./failure.js";
+import { countRows, interruptible } from "./long-operation.js";
 import { commandOf } from "./operation-command.js";
-import { jsonText, write, writeJson, writeList, writeTable } from "./output.js";
+import { jsonText, note, write, writeJson, writeList, writeTable } from "./output.js";
 import { acting, type CommonOptions, deadlineOf, positive, withClient, withCommon } from "./session.js";
 import { visible } from "./terminal.js";
 
@@ -21,15 +30,18 @@ interface CreateOptions extends CommonOptions {
   readonly replicas?: number;
   readonly tenantKey?: string;
   readonly ttl?: string;
+  readonly schema?: string;
+  readonly check?: boolean;
 }
 
 const tenantKeyHelp = "what names the tenant: partition (the partition key), or prefix:/ (its text before /)";
+const schemaHelp = "JSON Schema of the documents: a file, or the JSON itself";
 const ttlHelp = "default TTL of new rows, such as 90s, 1h or 30d";
 
 const keyTypes: readonly KeyTypeName[] = ["string", "number", "date", "bytes", "tuple", "any"];
 
 export function addTableCommands(program: Command): void {
-  const table = program.command("table").description("create, alter, list, describe and drop tables");
+  const table = program.command("table").description("create, alter, check, list, describe and drop tables");
   withCommon(commandOf(table, "createTable").argument("<name>"))
     .option("--range", "keep rows in key order (default: spread them by hash)")
     .option(
@@ -45,15 +57,22 @@ export function addTableCommands(program: Command): void {
     )
     .option("--tenant-key <part>", tenantKeyHelp)
     .option("--ttl <duration>", `${ttlHelp} (default: none)`)
+    .option("--schema <file>", schemaHelp)
     .action(acting(create));
   const altering = withCommon(commandOf(table, "alterTable").argument("<name>"))
     .option("--ttl <duration>", `${ttlHelp}, or none; existing rows keep their expiry`)
     .option("--replicas <count>", "replicas per fragment", positive("--replicas"))
     .option("--tenant-key <part>", `${tenantKeyHelp}, or none`)
+    .option("--schema <file>", `${schemaHelp}, or none; existing rows that violate it are listed`)
+    .option("--no-check", "with --schema, do not read the existing rows")
     .action(acting(alter));
   // Accepted so that the cluster rejects them with a remedy.
   for (const flags of ["--range", "--key <types>", "--fragments <count>", "--split <keys>"])
     altering.addOption(new Option(flags).hideHelp());
+  withCommon(table.command("check").argument("<name>"))
+    .description("list the rows that violate the table's schema")
+    .option("--cursor <cursor>", "continue an interrupted check")
+    .action(acting(check));
   withCommon(commandOf(table, "tables")).action(acting(list));
   withCommon(commandOf(table, "table").argument("<name>")).action(acting(describe));
   withCommon(commandOf(table, "dropTable").argument("<name>"))
@@ -72,6 +91,7 @@ async function create(name: string, options: CreateOptions): Promise<void> {
     ...(options.replicas === undefined ? {} : { replicas: options.replicas }),
     ...(options.tenantKey === undefined ? {} : { tenantKey: tenantKeyOf(options.tenantKey) }),
     ...(options.ttl === undefined || options.ttl === "none" ? {} : { ttlMs: ttlOf(options.ttl) }),
+    ...(options.schema === undefined || options.schema === "none" ? {} : { schema: await schemaOf(options.schema) }),
     ...deadlineOf(options),
   };
   const made = await withClient(options, (client) => client.admin.createTable(request));
@@ -82,21 +102,30 @@ async function create(name: string, options: CreateOptions): Promise<void> {
 }
 
 async function alter(name: string, options: CreateOptions): Promise<void> {
-  const { ttl, replicas, tenantKey, key, range, fragments, split } = options;
+  const { ttl, replicas, tenantKey, schema, key, range, fragments, split } = options;
   const fixed = { key, partitioning: range, fragments, splitAt: split };
-  if ([ttl, replicas, tenantKey, ...Object.values(fixed)].every((given) => given === undefined))
-    throw new UsageError("give at least one of --ttl, --replicas and --tenant-key");
+  if ([ttl, replicas, tenantKey, schema, ...Object.values(fixed)].every((given) => given === undefined))
+    throw new UsageError("give at least one of --ttl, --replicas, --tenant-key and --schema");
   const request: AlterTableOptions = {
     name,
     ...fixed,
     ...(ttl !== undefined && { ttlMs: ttl === "none" ? null : ttlOf(ttl) }),
     ...(replicas !== undefined && { replicas }),
     ...(tenantKey !== undefined && { tenantKey: tenantKey === "none" ? null : tenantKeyOf(tenantKey) }),
+    ...(schema !== undefined && { schema: schema === "none" ? null : await schemaOf(schema) }),
+    ...(options.check === false && { checkRows: false }),
     ...deadlineOf(options),
   };
-  const altered = await withClient(options, (client) => client.admin.alterTable(request));
+  const altered = await withClient(options, (client) =>
+    request.schema == null
+      ? client.admin.alterTable(request)
+      : checking(name, options, (watching) => client.admin.alterTable({ ...request, ...watching })),
+  );
+  if (altered === undefined) return;
   if (options.json === true) return writeJson(altered);
   await write(`table ${name} was altered: ${settingsText(altered)}\n`);
+  if (altered.violating === 0) await write(`all ${altered.examined} rows satisfy the schema\n`);
+  await writeViolations(altered, "violate the schema");
   if (replicas === undefined) return;
   if (altered.overridden.length > 0)
     await write(
@@ -108,6 +137,54 @@ async function alter(name: string, options: CreateOptions): Promise<void> {
     );
 }
 
+async function check(name: string, options: CommonOptions & { readonly cursor?: string }): Promise<void> {
+  const start = { ...(options.cursor !== undefined && { cursor: options.cursor }), ...deadlineOf(options) };
+  const found = await withClient(options, (client) =>
+    checking(name, options, (watching) => client.table(name).checkSchema({ ...start, ...watching })),
+  );
+  if (found === undefined) return;
+  if (found.violating > 0) process.exitCode = exitCodes.fault;
+  if (options.json === true) return writeJson(found);
+  if (found.violating === 0) await write(`all ${found.examined} rows satisfy the schema\n`);
+  await writeViolations(found, "violate the schema");
+}
+
+/** Shows the progress of a schema check. Returns undefined after Ctrl-C. */
+async function checking<T>(
+  name: string,
+  { json }: CommonOptions,
+  work: (watching: Required<Pick<CheckSchemaOptions, "signal" | "onProgress">>) => Promise<T>,
+): Promise<T | undefined> {
+  const counter = countRows(json !== true, "rows checked");
+  let resume = "";
+  const onProgress: CheckSchemaOptions["onProgress"] = ({ examined, cursor }) => {
+    resume = ` --cursor ${cursor}`;
+    counter.onProgress({ rows: examined });
+  };
+  const result = await interruptible("the schema stays in force", (signal) =>
+    work({ signal, onProgress }).finally(counter.clear),
+  );
+  if (result === undefined) note(`continue with: foreshard table check ${name}${resume}`);
+  return result;
+}
+
+export async function writeViolations(check: Partial<RowCheck>, what: string): Promise<void> {
+  const { examined, violating = 0, violations = [] } = check;
+  if (violating === 0) return;
+  const part = violations.length < violating ? `; ${violations.length} of them are` : "";
+  await write(`${violating} of ${examined} rows ${what}${part}:\n`);
+  for (const { key, message } of violations) await write(`${keyText(key)}\t${visible(message)}\n`);
+}
+
+async function schemaOf(argument: string): Promise<object> {
+  const text = argument.trimStart().startsWith("{")
+    ? argument
+    : await readFile(argument, "utf8").catch((error: Error) => {
+        throw new UsageError(`--schema must be a JSON object or a readable file: ${error.message}`);
+      });
+  return documentArgument(text.replace(/^\uFEFF/, ""), "the schema");
+}
+
 /** The unit is required, because seconds that are taken for milliseconds would make rows expire early. */
 function ttlOf(text: string): number {
   const ttlMs = /^[\d\s.]*$/.test(text) ? 0 : Math.round(readDuration(text));
@@ -115,9 +192,10 @@ function ttlOf(text: string): number {
   throw new UsageError(`--ttl must be none or a duration with a unit, such as 90s or 30d, not ${JSON.stringify(text)}`);
 }
 
-function settingsText({ tenantKey, ttlMs, replicas }: Pick<TableInfo, "tenantKey" | "ttlMs" | "replicas">): string {
+function settingsText(settings: Pick<TableInfo, "tenantKey" | "ttlMs" | "replicas" | "schema">): string {
+  const { tenantKey, ttlMs, replicas, schema } = settings;
   const tenant = tenantKey === undefined ? "" : `tenant key ${tenantKey}, `;
-  return `${tenant}${ttlMs === undefined ? "" : `TTL ${exactDuration(ttlMs)}, `}${replicas} replicas`;
+  return `${tenant}${schema ? "a schema, " : ""}${ttlMs === undefined ? "" : `TTL ${exactDuration(ttlMs)}, `}${replicas} replicas`;
 }
 
 /** Uses the largest unit that needs no rounding. */
@@ -169,6 +247,7 @@ async function describe(name: string, options: CommonOptions): Promise<void> {
   await write(
     `${table.name}: partitioned by ${table.partitioning}, key ${partition}${sort === undefined ? "" : `, then ${sort}`}, ${settingsText(table)}, ${table.serving} of ${table.fragments} fragments available\n\n`,
   );
+  if (table.schema !== undefined) await write(`schema: ${jsonText(table.schema)}\n\n`);
   await writeTable(
     ["FRAGMENT", "FROM", "TO", "PRIMARY", "EPOCH", "REPLICAS"],
     fragments.map(({ id, from, to, primary, epoch, replicas }) => [

@@ -25,6 +25,9 @@ const fault = openObject(
   { detail: { type: "object" } },
 );
 
+const violations = listOf(openObject({ key: ref("Key"), message: text }, { field: text }));
+const rowCheck = { examined: count, violating: count, violations };
+
 export const errorReply: Schema = openObject({ fault });
 
 export const replyDefinitions: Schemas = {
@@ -52,6 +55,8 @@ export const replies: { readonly [O in DataOperationName]: Schema } = {
   ),
   watch: openObject({ changes: listOf(ref("Change")), cursor: text }, { more: yes }),
   deleteRange: openObject({ deleted: count, cursor }),
+  updateRange: openObject({ updated: count, cursor }, rowCheck),
+  checkSchema: openObject({ ...rowCheck, cursor }),
   transact: openObject({ committed: yes }),
   phantoms: anyOf(
     openObject({ marks: listOf({ type: "object" }) }),

@@ -6,6 +6,8 @@ import { loadHash } from "../../cluster/platform/hash.js";
 import { fault } from "../../src/kernel/fault.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { pack } from "../../src/kernel/msgpack.js";
+import { decodeDocument } from "../../src/query/document.js";
+import { SchemaCheck } from "../../src/validation/table-schema.js";
 import { clusterTimeMs } from "../backup/cluster-time.js";
 import { keyId } from "../backup/contents.js";
 import { refusal } from "../backup/faults.js";
@@ -63,6 +65,7 @@ export async function planTenantRestore(client: Client, selection: TenantSelecti
   const tables: TableDifference[] = [];
   for (const pair of await pairTables(planning, saved, notes)) {
     const difference = await compare(planning, pair);
+    await checkSchema(planning, difference);
     await checkUniqueIndexes(planning, difference);
     tables.push(difference);
   }
@@ -150,6 +153,21 @@ export async function* rowsToWrite({ table, saved, added, replaced }: TableDiffe
       // Without an explicit null, the table's default TTL would apply.
       if (added.has(id) || replaced.has(id)) yield check({ expiresAt: null, ...row, number: ++number });
     }
+}
+
+/** The live table's schema may be newer than the rows. */
+async function checkSchema({ hash }: Planning, difference: TableDifference): Promise<void> {
+  const { name, schema } = difference.table;
+  if (schema === undefined) return;
+  const validator = new SchemaCheck(schema, JSON.stringify(schema));
+  for await (const { key, doc } of rowsToWrite(difference, hash)) {
+    validator.beginRequest();
+    const why = validator.check(decodeDocument(doc));
+    if (why === undefined) continue;
+    const remedy = `remove the schema during the restore: foreshard table alter ${name} --schema none`;
+    const message = `row ${JSON.stringify(key)} of ${name} cannot be restored, because ${why.message}; ${remedy}`;
+    throw new FaultError({ ...why, message });
+  }
 }
 
 /** Another tenant may have taken a value since the backup, and an index may be newer than the backup. */

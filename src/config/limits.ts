@@ -65,6 +65,16 @@ export const limits = {
   /** Maximum indexes per table, and fields per index. */
   indexes: 16,
   indexFields: 4,
+  /** The JSON text of one schema, and of all schemas in a control partition. */
+  schemaBytes: 32 * 1024,
+  partitionSchemaBytes: 2 * 1024 * 1024,
+  /** The subschemas of a schema and their nesting, once its references are inlined. */
+  subschemas: 512,
+  schemaDepth: 64,
+  /** The instructions of a schema's compiled patterns. */
+  patternStates: 10_000,
+  /** How long the id of a finished range update is remembered. */
+  finishedUpdateMs: 30 * 86_400_000,
   /** Maximum number of tables that one user's grants may name. */
   grantedTables: 256,
   /** The user name of a tenant credential appears twice in a NATS protocol line, which has at most 4,096 bytes. */

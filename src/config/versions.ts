@@ -106,6 +106,10 @@ export const featureVersions = {
   storedLogins: 4,
   /** Conditions, changes, groups and index entries for the elements of lists; `icontains`; ordering by several fields. */
   documentQueries: 4,
+  /** Tables with a JSON Schema. */
+  tableSchemas: 4,
+  /** The hidden tables that hold the progress of range updates. */
+  rangeUpdates: 4,
 } as const;
 export type Feature = keyof typeof featureVersions;
 

@@ -21,7 +21,7 @@ export interface Stored {
   readonly document: Bytes | undefined;
 }
 
-/** The inputs for checking and setting expiry times. */
+/** The inputs for checking and setting expiry times, and the check of the table's schema. */
 export interface RowTime {
   /** The cluster's time, milliseconds since 1970. */
   readonly timeMs: number;
@@ -29,6 +29,7 @@ export interface RowTime {
   readonly ttlMs: number;
   /** New lifetimes count from after this jump of the time, which would otherwise end them early. */
   readonly pendingJumpMs?: number;
+  readonly check?: ((document: Document) => Fault | undefined) | undefined;
 }
 
 interface Row {
@@ -49,6 +50,8 @@ export function executeStep(step: WriteStep, before: Stored, time: RowTime): Res
   if (step.act === "check") return checked(step, row !== undefined, before.document);
   const document = documentAfter(step, row?.document);
   if (!document.ok) return document;
+  const violation = time.check?.(decodeDocument(document.value));
+  if (violation !== undefined) return { ok: false, fault: violation };
   const expiresMs = expiryAfter(step, row, time);
   if (expiresMs > time.timeMs) return ok(withExpiry(document.value, expiresMs));
   return {

@@ -1,7 +1,9 @@
 // Keeps the metadata of a control partition small enough for its snapshots, whatever the length of its split keys.
 
+import { limits } from "../config/limits.js";
 import { type Fault, fault } from "../kernel/fault.js";
 import type { PositionRange } from "../table/table.js";
+import { unsupportedByCluster } from "./node-versions.js";
 import type { ClusterView } from "./view.js";
 
 /** The snapshot stream drops its oldest part beyond this number. It must hold a snapshot and its replacement. */
@@ -21,4 +23,16 @@ export function capacityFault(view: ClusterView, added: readonly PositionRange[]
     "NOT_POSSIBLE",
     `the fragments and split keys of a control partition are limited to ${maxFragmentsMiB} MiB; merge fragments or drop a table first`,
   );
+}
+
+/** Why the table `name` cannot have this schema, if it cannot. */
+export function schemaFault(view: ClusterView, name: string, schema: string | null | undefined): Fault | undefined {
+  if (schema == null) return undefined;
+  const others = [...view.tables.values()].filter((table) => table.name !== name);
+  const utf8 = new TextEncoder();
+  const bytes = [{ schema }, ...others].reduce((sum, table) => sum + utf8.encode(table.schema ?? "").length, 0);
+  const limit = limits.partitionSchemaBytes;
+  if (bytes <= limit) return unsupportedByCluster(view, "tableSchemas", "a schema")?.fault;
+  const note = `the schemas of a control partition are limited to ${limit} bytes together; remove or shorten one first`;
+  return fault("NOT_POSSIBLE", note, { limit });
 }

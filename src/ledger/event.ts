@@ -44,6 +44,7 @@ export const tableSchema = z
     history: historyIdSchema.optional(),
     valuesOf: name.optional(),
     tenantKey: tenantKeySchema.optional(),
+    schema: z.string().optional(),
   })
   .transform(({ key: { partition, sort }, ...table }) => ({
     ...table,
@@ -158,13 +159,14 @@ const event = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("nodeRemoved"), node: name }),
   z.object({ kind: z.literal("tableCreated"), table: tableSchema, fragments: z.array(fragment).min(1) }),
   z.object({ kind: z.literal("tableDropped"), table: count, lastLsn: count.optional() }),
-  /** Replaces all three settings. An absent one is removed. */
+  /** Replaces all four settings. An absent one is removed. */
   z.object({
     kind: z.literal("tableAltered"),
     table: count,
     replicas: z.int().min(1).max(limits.replicas),
     ttlMs: z.number().positive().optional(),
     tenantKey: tenantKeySchema.optional(),
+    schema: z.string().optional(),
   }),
   z.object({ kind: z.literal("indexCreated"), table: count, index: indexSchema }),
   /** The existing rows were checked against a unique index. It is now enforced, unless there is a `duplicate`. */

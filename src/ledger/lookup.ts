@@ -10,10 +10,17 @@ export function tableNamed(view: ClusterView, name: string): TableDef | undefine
   return id === undefined ? undefined : view.tables.get(id);
 }
 
-/** Like `tableNamed`, but without the hidden tables that hold the values of unique indexes. */
+/** Like `tableNamed`, but without hidden tables. */
 export function userTableNamed(view: ClusterView, name: string): TableDef | undefined {
   const table = tableNamed(view, name);
   return table?.valuesOf === undefined ? table : undefined;
+}
+
+/** The hidden table with the progress of a table's range updates, if it has had any. Unique values have tuple keys. */
+export function progressTableOf(view: ClusterView, name: string): TableDef | undefined {
+  for (const table of view.tables.values())
+    if (table.valuesOf === name && table.key.partition === "string") return table;
+  return undefined;
 }
 
 /** The fragment whose range holds `position`; undefined when there is no such table. */

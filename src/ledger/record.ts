@@ -12,7 +12,7 @@ import { type LedgerEvent, type LedgerRecord, recordSchema } from "./event.js";
 
 /** Fields in one fixed order: equal tables have equal bytes. */
 export function tableWire(table: TableDef): unknown {
-  const { id, name, partitioning, key, replicas, ttlMs, firstLsn, history, valuesOf, tenantKey } = table;
+  const { id, name, partitioning, key, replicas, ttlMs, firstLsn, history, valuesOf, tenantKey, schema } = table;
   const wire = { id, name, partitioning, key: { partition: key.partition, sort: key.sort ?? null }, replicas };
   return {
     ...wire,
@@ -21,6 +21,7 @@ export function tableWire(table: TableDef): unknown {
     ...(history !== undefined && { history }),
     ...(valuesOf !== undefined && { valuesOf }),
     ...(tenantKey !== undefined && { tenantKey }),
+    ...(schema !== undefined && { schema }),
   };
 }
 

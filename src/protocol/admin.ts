@@ -48,8 +48,11 @@ export const leaderRequests = [
     ttlMs: z.number().positive().max(limits.ttlMs).optional(),
     tenantKey: tenantKeySchema.optional(),
     minVersion: count.max(maxFirstVersion).optional(),
+    /** JSON text that the router has validated. */
+    schema: z.string().optional(),
   }),
-  z.object({ kind: z.literal("alterTable"), name: z.string(), ...tableChanges }),
+  z.object({ kind: z.literal("alterTable"), name: z.string(), ...tableChanges, schema: z.string().nullish() }),
+  z.object({ kind: z.literal("createProgressTable"), table: z.string() }),
   z.object({
     kind: z.literal("dropTable"),
     name: z.string(),

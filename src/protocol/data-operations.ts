@@ -21,6 +21,8 @@ export const dataOperations = {
   aggregate: { access: "read", description: "count, sum, min, max, avg over a range, in groups" },
   watch: { access: "read", description: "changes after a cursor, or from now on; waits for the first" },
   deleteRange: { access: "write", description: "delete the matching rows of a range, in steps" },
+  updateRange: { access: "write", description: "update each matching row of a range once, in steps" },
+  checkSchema: { access: "read", description: "the rows that violate the table's schema, in steps" },
   updateFirst: { access: "write", description: "update the first matching row that is not locked, and return it" },
   transact: { access: "write", description: "apply writes and check conditions atomically" },
   reserve: { access: "write", description: "make other writers of some rows wait briefly, for a transaction" },

@@ -108,18 +108,20 @@ export const operations = {
       /** Default TTL of new rows. */
       ttlMs: from1to(limits.ttlMs),
       tenantKey: tenantKeySchema.optional(),
+      /** A JSON Schema for the documents. */
+      schema: anything,
       /** All row versions will be at least this large. */
       minVersion: z.int().min(0).max(maxFirstVersion).optional(),
       /** Succeeds if an identical table already exists. */
       ifAbsent: z.boolean().optional(),
     }),
     answer: "{table, fragments, replicas}",
-    audited: ["name", "partitioning", "fragments", "replicas"],
+    audited: ["name", "partitioning", "fragments", "replicas", "schema"],
   }),
   alterTable: at("router", {
-    description: "change a table's default TTL, replica count or tenant key, online",
+    description: "change a table's default TTL, replica count, tenant key or schema, online",
     command: "table alter",
-    body: z.strictObject({ name, ...tableChanges }),
+    body: z.strictObject({ name, ...tableChanges, schema: anything, checkRows: z.boolean().optional() }),
     rejects: {
       key: copyRemedy,
       partitioning: copyRemedy,
@@ -127,8 +129,9 @@ export const operations = {
       splitAt: reshapeRemedy,
       indexes: "use createIndex and dropIndex",
     },
-    answer: "{table, replicas, ttlMs?, tenantKey?, copies, overridden}",
-    audited: ["name", "ttlMs", "replicas", "tenantKey"],
+    answer:
+      "{table, replicas, ttlMs?, tenantKey?, schema?, copies, overridden, examined?, violating?, violations?, cursor?}",
+    audited: ["name", "ttlMs", "replicas", "tenantKey", "schema"],
   }),
   dropTable: at("router", {
     description: "drop a table and all its rows",

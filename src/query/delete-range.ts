@@ -4,7 +4,7 @@
 import * as z from "zod";
 import { limits } from "../config/limits.js";
 import type { Bytes } from "../kernel/bytes.js";
-import { fail, ok, type Result } from "../kernel/fault.js";
+import { type Fault, fail, fault, ok, type Result } from "../kernel/fault.js";
 import { type Fields, isFields } from "../kernel/fields.js";
 import { decodeDeleteMark, encodeDeleteMark } from "./cursor.js";
 import type { Target } from "./decode-parts.js";
@@ -57,12 +57,8 @@ export function decodeDeleteRange(body: unknown, target: Target): Result<RangeDe
   const asked = readFields(deleteRangeShape, body, "a deleteRange request");
   if (!asked.ok) return asked;
   const { all, cursor, limit, deadlineMs, ...range } = asked.value;
-  const [unset] = Object.entries(range).find(([, value]) => value === undefined) ?? [];
-  if (unset !== undefined) return fail("BAD_REQUEST", `${unset} of deleteRange is undefined; give a value, or omit it`);
-  // The scan is a read, and would accept an empty `$and`.
-  const filter = decodeRangeFilter(range.filter ?? {});
-  if (!filter.ok) return filter;
-  if (all !== true && !isRestricted(range)) return fail("BAD_REQUEST", unrestricted);
+  const why = rangeFault("deleteRange", range, all);
+  if (why !== undefined) return { ok: false, fault: why };
   if (typeof cursor === "string" && !cursor.startsWith(cursorPrefix))
     return fail("BAD_CURSOR", "this is not a cursor of deleteRange; start again without a cursor");
   const [scanPart, markPart] = cursor?.slice(cursorPrefix.length).split(".", 2) ?? [];
@@ -74,5 +70,14 @@ export function decodeDeleteRange(body: unknown, target: Target): Result<RangeDe
   return mark.ok ? ok({ target, fingerprint, range, scanCursor, mark: mark.value, limit, deadlineMs }) : mark;
 }
 
-const unrestricted =
-  'deleteRange needs partition, from, to, prefix or a filter with $tenant; to delete across the whole table, add "all": true';
+/** Rejects a range that may select more rows than the caller meant. */
+export function rangeFault(op: "deleteRange" | "updateRange", range: Fields, all = false): Fault | undefined {
+  const [unset] = Object.entries(range).find(([, value]) => value === undefined) ?? [];
+  if (unset !== undefined) return fault("BAD_REQUEST", `${unset} of ${op} is undefined; give a value, or omit it`);
+  // The scan is a read, and would accept an empty `$and`.
+  const filter = decodeRangeFilter(range.filter ?? {});
+  if (!filter.ok) return filter.fault;
+  if (all || isRestricted(range)) return undefined;
+  const remedy = `to ${op === "deleteRange" ? "delete" : "update"} across the whole table, add "all": true`;
+  return fault("BAD_REQUEST", `${op} needs partition, from, to, prefix or a filter with $tenant; ${remedy}`);
+}

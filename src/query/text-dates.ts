@@ -1,7 +1,7 @@
 // Lets the filters of an `application/json` request match dates. Its replies show a date exactly like a string, so a
 // condition on such text becomes a pair: the condition itself, and the same one on the date.
-// In a range delete, only conditions that exclude rows are paired. It therefore deletes no row that either the text
-// alone or a scan with the same filter would spare.
+// In a range delete or update, only conditions that exclude rows are paired. It therefore changes no row that either the
+// text alone or a scan with the same filter would spare.
 
 import { type Fields, isFields } from "../kernel/fields.js";
 import { parseInstant } from "../table/instant.js";
@@ -12,7 +12,7 @@ import { decodeRangeFilter } from "./tenant-filter.js";
 import { compareValues } from "./value.js";
 
 const readOps = new Set(["scan", "aggregate", "watch", "checkRange", "explain"]);
-const rangeOps = new Set(["scan", "aggregate", "watch", "updateFirst", "checkRange", "deleteRange", "explain"]);
+const rangeOps = new Set([...readOps, "updateFirst", "deleteRange", "updateRange"]);
 
 /** Rewrites the filters and conditions in a request to `subject`. Invalid ones are left for the decoder to reject. */
 export function withTextDates(subject: string, body: unknown): unknown {
@@ -31,7 +31,7 @@ function withPairedFilter(op: unknown, fields: Fields): Fields {
   if (fields[name] === undefined) return fields;
   const filter = decodeRangeFilter(fields[name], { isRead: typeof op === "string" && readOps.has(op) });
   if (!filter.ok) return fields;
-  const wire = encodeFilter(paired(filter.value, op === "deleteRange", false));
+  const wire = encodeFilter(paired(filter.value, op === "deleteRange" || op === "updateRange", false));
   // A filter that was within the limits must not be rejected because of the added conditions.
   return decodeRangeFilter(wire).ok ? { ...fields, [name]: wire } : fields;
 }

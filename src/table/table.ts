@@ -57,13 +57,16 @@ export interface TableDef {
   /** Default TTL of new rows, in milliseconds. If absent, rows do not expire by default. */
   readonly ttlMs?: number | undefined;
   readonly tenantKey?: TenantKey | undefined;
+  /** The JSON Schema that written documents must satisfy, as JSON text. Clients' views omit it. */
+  readonly schema?: string | undefined;
   /** The LSN at which the logs of the table's fragments begin; 1 if absent. See `ledger/first-lsn.ts`. */
   readonly firstLsn?: number | undefined;
   /** The ledger history in which the table was created; absent below cluster version 4. See `tableIdentity`. */
   readonly history?: string | undefined;
   readonly indexes?: readonly IndexDef[] | undefined;
   /**
-   * Set on the hidden table of a unique index, and names the indexed table. Users cannot see or write hidden tables.
+   * Set on a hidden table, and names its owner. It holds the values of a unique index, or the progress of range updates
+   * (`progressTableOf`). Users cannot see or write hidden tables.
    */
   readonly valuesOf?: string | undefined;
 }

@@ -7,7 +7,7 @@ import { tenantOfKey } from "../table/tenant.js";
 import type { TenantCredential } from "./credential.js";
 
 /** The details that are kept when an error names another row. */
-const harmless = ["index", "table", "step", "requestId", "retryAfterMs", "deleted"];
+const harmless = ["index", "table", "step", "requestId", "retryAfterMs", "deleted", "updated", "cursor", "failedKey"];
 
 /** `tenantKey` is that of the table in which the error occurred, if it is known. */
 export function redacted(why: Fault, { tenant }: TenantCredential, tenantKey: TenantKey | undefined): Fault {

@@ -55,6 +55,20 @@ export const deleteTuning = {
   replyMarginMs: 500,
 } as const;
 
+export const updateTuning = {
+  /** The rows of one transaction, which stay locked for a round trip. The number doubles until a batch fails. */
+  initialRows: 32,
+  maxRows: 256,
+  slowGrowth: 1.125,
+  /** Each row of a batch carries the filter and the change. Together they may take this much. */
+  writeBytes: 128 * 1024,
+  /** A step begins no further batch after this part of its timeout, or after `maxStepMs`. */
+  timeoutShare: 0.3,
+  maxStepMs: 2000,
+  /** The rows in one step of a dry run or schema check. The reply must have room for a violation of each. */
+  checkedRows: 400,
+} as const;
+
 export const watchTuning = {
   /** How long one read of a fragment waits for a change. */
   minWaitMs: 5,

@@ -47,6 +47,11 @@ export function inOp(index: number, { code, message, detail }: Fault): Fault {
 /** Like `inStep`, for a transaction that one fragment has rejected as a batch. */
 export function inBatch(request: Request, why: Fault): Fault {
   const step = request.steps.length === 1 ? 0 : why.detail?.step;
-  if (typeof step !== "number" || !["CONFLICT", "EXISTS", "NOT_FOUND"].includes(why.code)) return why;
+  if (typeof step !== "number" || !["CONFLICT", "EXISTS", "NOT_FOUND", "BAD_DOCUMENT"].includes(why.code)) return why;
   return inStep(request, step, { ...why, message: why.message.replace(/^step \d+ of \d+: /, "") });
+}
+
+/** Whether the row was deleted or no longer meets its conditions. A counter's bound also fails with CONFLICT. */
+export function isNoMatch({ code, detail }: Fault): boolean {
+  return code === "NOT_FOUND" || (code === "CONFLICT" && (detail?.found ?? detail?.asked) !== undefined);
 }

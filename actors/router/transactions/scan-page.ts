@@ -34,6 +34,8 @@ export interface PageRequest {
   readonly isOnly: boolean;
   /** Default: until the request's deadline. */
   readonly timeoutMs?: number;
+  /** A slow search may end the page early, even without rows. */
+  readonly mayBeShort?: boolean;
 }
 
 export interface ScannedRow {
@@ -49,7 +51,7 @@ export interface ScannedPage {
 /** `then` is not called once the request has finished. */
 export function scanPage(
   { services, startSubrequest }: Scanner,
-  { pending, table: { def }, body, isOnly, timeoutMs = Infinity }: PageRequest,
+  { pending, table: { def }, body, isOnly, timeoutMs = Infinity, mayBeShort = false }: PageRequest,
   context: Context,
   then: Callback<Result<ScannedPage>>,
 ): Effects {
@@ -65,7 +67,7 @@ export function scanPage(
   const deadlineMs = Math.max(1, Math.floor(Math.min(timeoutMs, pending.deadlineMs - context.nowMs)));
   const done = (reply: Fields, later: Context): Effects => (pending.finished ? none : then(pageIn(reply), later));
   // Transactions infer the range that a page covers from its last row.
-  const scan = { ...body, deadlineMs, partial: false };
+  const scan = { ...body, deadlineMs, partial: mayBeShort };
   const subrequest = { parent: pending, table: def.name, op: "scan", body: scan, isOnly, done };
   return startSubrequest(subrequest, context);
 }

@@ -35,7 +35,7 @@ import { bytesOf } from "./parts.js";
 import { recall, routeOf } from "./prepare.js";
 import { readStored } from "./read-rows.js";
 import { replyWithOutcome, type TransactionOutcome, type TransactionSpec } from "./request.js";
-import { namedRow } from "./row-faults.js";
+import { isNoMatch, namedRow } from "./row-faults.js";
 import { keysOnly, type ScannedPage, type ScannedRow, scanPage } from "./scan-page.js";
 import { updateFirstTuning } from "./tuning.js";
 
@@ -228,8 +228,3 @@ class Search {
 
 /** The empty msgpack map. */
 const noFields = Uint8Array.of(0x80);
-
-/** Whether the row was deleted or no longer meets its conditions. A counter's bound also fails with CONFLICT. */
-function isNoMatch({ code, detail }: Fault): boolean {
-  return code === "NOT_FOUND" || (code === "CONFLICT" && (detail?.found ?? detail?.asked) !== undefined);
-}

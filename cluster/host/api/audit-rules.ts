@@ -17,27 +17,29 @@ const maxElementLength = 64;
 
 /** Returns undefined for an operation that is not audited. */
 export function ruleOf(table: string, op: string): AuditRule | undefined {
-  if (table !== clusterTable) return op === "deleteRange" ? rangeDeleteRule(table) : undefined;
+  if (table !== clusterTable) return op === "deleteRange" || op === "updateRange" ? rangeRule(table) : undefined;
   const names = isOperation(op) ? operationOf(op).audited : undefined;
   return names && { ofRequest: (body) => picked(body, names, shortOf) };
 }
 
-/** The values of a filter are contents of documents, so only its fields are recorded. */
-function rangeDeleteRule(table: string): AuditRule {
+/** The values of a filter or change are contents of documents, so only their fields are recorded. */
+function rangeRule(table: string): AuditRule {
   return {
     ofRequest(body) {
       const { $tenant: tenant, ...conditions } = fieldsOf(body.filter);
       const fields = Object.keys(conditions);
+      const changed = Object.keys(fieldsOf(body.change ?? body.patch));
       return {
         table: shortOf(table),
-        ...picked({ ...body, tenant }, ["tenant", "partition", "from", "to", "prefix", "all"], shortKeyOf),
+        ...picked({ ...body, tenant }, ["tenant", "partition", "from", "to", "prefix", "all", "dryRun"], shortKeyOf),
         ...(fields.length > 0 ? { filter: shortOf(fields) } : {}),
+        ...(changed.length > 0 ? { change: shortOf(changed) } : {}),
         ...(typeof body.cursor === "string" ? { continued: true } : {}),
       };
     },
     ofReply(reply) {
-      const deleted = reply.deleted ?? faultIn(reply)?.detail?.deleted;
-      return { deleted, ...(typeof reply.cursor === "string" ? { more: true } : {}) };
+      const counts = picked({ ...faultIn(reply)?.detail, ...reply }, ["deleted", "updated"], shortOf);
+      return { ...counts, ...(typeof reply.cursor === "string" ? { more: true } : {}) };
     },
   };
 }
@@ -50,7 +52,7 @@ function picked(body: Fields, names: readonly string[], shorten: (value: unknown
 function shortOf(value: unknown): unknown {
   if (typeof value === "string") return value.slice(0, maxTextLength);
   if (typeof value === "number" || typeof value === "boolean" || value === null) return value;
-  if (!Array.isArray(value)) return undefined;
+  if (!Array.isArray(value)) return isFields(value) ? "…" : undefined;
   return value.slice(0, maxElements).map((one) => (typeof one === "string" ? one.slice(0, maxElementLength) : "…"));
 }
 

@@ -1,5 +1,5 @@
-// Writes the audit log of administrative requests and range deletes (user, operation, time, outcome) to an append-only
-// stream.
+// Writes the audit log of administrative requests, range deletes and range updates (user, operation, time, outcome) to
+// an append-only stream.
 // - A request is recorded before the router sees it; a single connection preserves that order.
 // - The outcome is recorded when the reply is sent.
 // - A record has only names, numbers and the bounds of a range, never documents or passwords.

@@ -1,6 +1,7 @@
 // Service discovery metadata for the operations on rows: a description and the shapes of request and reply.
 
 import type * as z from "zod";
+import { checkSchemaShape } from "../../../actors/router/queries/check-rows.js";
 import { phantomsShape } from "../../../actors/router/queries/phantoms.js";
 import { previewShape } from "../../../actors/router/transactions/preview.js";
 import { reserveShape } from "../../../actors/router/transactions/reserve.js";
@@ -9,6 +10,7 @@ import { transactionShape } from "../../../src/query/decode-transaction.js";
 import { deleteRangeShape } from "../../../src/query/delete-range.js";
 import { shapes } from "../../../src/query/request.js";
 import { updateFirstShape } from "../../../src/query/update-first.js";
+import { updateRangeShape } from "../../../src/query/update-range.js";
 
 export interface OperationInfo {
   readonly description: string;
@@ -21,6 +23,8 @@ export interface OperationInfo {
 export const requestShapes: { readonly [O in DataOperationName]: z.ZodObject } = {
   ...shapes,
   deleteRange: deleteRangeShape,
+  updateRange: updateRangeShape,
+  checkSchema: checkSchemaShape,
   transact: transactionShape,
   phantoms: phantomsShape,
   updateFirst: updateFirstShape,
@@ -41,6 +45,8 @@ const answers: { readonly [O in DataOperationName]: string } = {
   aggregate: "{groups: [{group, <as>: value}], rowsSeen} | {cursor, rowsSeen}",
   watch: "{changes: [{key, version, doc | null}], cursor}",
   deleteRange: "{deleted, cursor: string | null}",
+  updateRange: "{updated, cursor: string | null}",
+  checkSchema: "{examined, violating, violations: [{key, field, message}], cursor: string | null}",
   updateFirst: "{row: {key, version, doc} | null}",
   transact: "{committed}",
   reserve: "{reservation}",

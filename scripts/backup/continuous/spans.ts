@@ -90,8 +90,8 @@ function isCurrent(definition: Definition, { info }: Source): boolean {
   const isDefined = (name: string): boolean => definition.indexes?.some((index) => index.name === name) === true;
   const listed = info.indexes?.filter(({ name, unique }) => unique === null || isDefined(name)) ?? [];
   const [expected, found] = [listed, definition.indexes ?? []].map((indexes) => indexes.map(({ name }) => name).join());
-  const settings = ["ttlMs", "tenantKey", "replicas"] as const;
-  return expected === found && settings.every((name) => definition[name] === info[name]);
+  const settings = ["ttlMs", "tenantKey", "replicas", "schema"] as const;
+  return expected === found && settings.every((name) => isDeepStrictEqual(definition[name], info[name]));
 }
 
 /** Splits and merges alone do not count, because they would add definitions all the time. */

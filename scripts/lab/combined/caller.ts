@@ -25,7 +25,7 @@ import { type Drawing, FirstUpdate, scanAndWrite, writeAndRead } from "./transac
 export { type Action, actionFeatures, type CallerOptions };
 
 /** Errors that depend on the data; the model checks these. */
-const dataErrors = ["CONFLICT", "EXISTS", "NOT_FOUND", "NOT_POSSIBLE", "BAD_REQUEST"];
+const dataErrors = ["CONFLICT", "EXISTS", "NOT_FOUND", "NOT_POSSIBLE", "BAD_REQUEST", "BAD_DOCUMENT"];
 /** Well within the two minutes for which a request id is remembered. */
 const resendForMs = 60_000;
 const longDeadlineMs = 20_000;
@@ -277,6 +277,8 @@ export class Caller {
         if (isUnknown) recordUnknown(request.startMs);
         // While a unique index is being built, a row that has a duplicate cannot be written.
         if (reply.code === "EXISTS" && run.has("unique")) return;
+        // The chosen row may be older than the schema.
+        if (reply.code === "BAD_DOCUMENT" && run.has("schema")) return;
         throw reply;
       }
       this.checkError({ ...request, startMs: sentMs }, reply);

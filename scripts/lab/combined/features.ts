@@ -32,12 +32,14 @@ export const allFeatures = [
   "ordered",
   "deleteRange",
   "credentials",
+  "schema",
+  "updateRange",
 ] as const;
 export type Feature = (typeof allFeatures)[number];
 
 /** The features and request shapes that are postponed while the cluster version is held. */
 export type Deferrable =
-  | Extract<Feature, "tenants" | "calendar" | "alter" | "ordered">
+  | Extract<Feature, "tenants" | "calendar" | "alter" | "ordered" | "schema" | "updateRange">
   | "spanningBatches"
   | "fullTransactions"
   | "uniqueNulls";

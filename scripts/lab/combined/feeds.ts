@@ -103,16 +103,16 @@ export async function checkFeed(run: Run, feed: Feed): Promise<void> {
     run.expect("feeds", error === undefined, () => `${name}: write ${doc.stamp} was applied despite ${error}`);
     run.expect(
       "feeds",
-      (versions.get(doc.stamp) ?? version) === version,
+      (versions.get(`${id} ${doc.stamp}`) ?? version) === version,
       () => `${name}: ${doc.stamp} was applied twice`,
     );
-    versions.set(doc.stamp, version);
+    versions.set(`${id} ${doc.stamp}`, version);
   }
 }
 
 /** Returns the `stamp` (unique write id) of the last write to each row in each acknowledged request. */
 function acknowledgedStamps(run: Run, table: string): unknown[] {
-  const isWrite = (step: Step): boolean => step.table === table && step.op !== "check";
+  const isWrite = (step: Step): boolean => step.table === table && step.op !== "check" && !step.skipsMismatch;
   return run.tenants
     .flatMap(({ history }) => history.filter(({ outcome }) => outcome === "ok"))
     .flatMap(({ steps }) => [...new Map(steps.filter(isWrite).map((step) => [step.key, stampOf(step)])).values()])

@@ -41,6 +41,8 @@ export interface Step extends Address {
   /** Every write sets a new `stamp` field, so the model compares stamps where the engine compares versions. */
   readonly ifVersion?: { readonly version: number; readonly stamp: unknown };
   readonly if?: Filter;
+  /** A missing row, or one that does not match `if`, is left as it is instead of failing the step. */
+  readonly skipsMismatch?: true;
   readonly ttlMs?: number;
   readonly expiresAtMs?: number | null;
 }
@@ -76,6 +78,12 @@ export interface UniqueRule extends Period {
   readonly perPartition: boolean;
 }
 
+export interface SchemaRule extends Period {
+  readonly table: string;
+  readonly field: string;
+  readonly maximum: number;
+}
+
 export interface QuotaRule extends Period {
   /** Table names, without the `#generation` suffix. */
   readonly tables: readonly string[];
@@ -97,6 +105,7 @@ export interface Rules {
   readonly ttlChanges?: readonly TtlChange[];
   readonly unique: readonly UniqueRule[];
   readonly quotas: readonly QuotaRule[];
+  readonly schemas?: readonly SchemaRule[];
 }
 
 export function rowId({ table, key }: Address): string {
@@ -212,6 +221,7 @@ class Evaluation {
     const hasCondition = step.ifVersion !== undefined || step.if !== undefined;
     const replaces = step.op === "put" || step.op === "delete";
     const row = replaces && !hasCondition ? undefined : this.current(id);
+    if (step.skipsMismatch && (row === undefined || !matches(row.doc, step.if))) return;
     if (step.ifVersion !== undefined && step.ifVersion.stamp !== row?.doc.stamp) this.reject("CONFLICT");
     if (!matches(row?.doc ?? {}, step.if)) this.reject("CONFLICT");
     if (typeof step.expiresAtMs === "number" && step.expiresAtMs <= this.operation.endMs + this.rules.skewMs)
@@ -233,6 +243,13 @@ class Evaluation {
         if (row === undefined && step.upsert !== true) this.reject("NOT_FOUND");
         this.written.set(id, { doc: this.modified(row?.doc ?? {}, step), expiry: this.expiryAfter(step, row) });
     }
+    if (step.op !== "check") this.checkSchemas(step.table, this.written.get(id)?.doc);
+  }
+
+  private checkSchemas(written: string, doc: Doc | undefined): void {
+    for (const { table, field, maximum, sure, possible } of this.rules.schemas ?? [])
+      if (table === written && Number(doc?.[field]) > maximum && overlaps(possible, this.operation))
+        this.reject("BAD_DOCUMENT", contains(sure, this.operation));
   }
 
   private modified(before: Doc, step: Step): Doc {

@@ -84,7 +84,7 @@ export class RangeDeletes {
 }
 
 /** Selects rows of one tenant, in one of the ways that the table allows. */
-function select({ definition, hasSortKey }: TestTable, { name, keys }: Tenant, random: Random): Selection {
+export function select({ definition, hasSortKey }: TestTable, { name, keys }: Tenant, random: Random): Selection {
   const filter = pick<Filter>(random, [{}, {}, { flag: true }, { n: random.below(5) }]);
   const partition = `${name}/${random.below(3)}`;
   const inPartition = keys.filter((key) => key.startsWith(`${partition}/`));

@@ -6,7 +6,7 @@ import type { Random } from "../../../src/kernel/random.js";
 import type { CheckResult } from "../consistency/history.js";
 import type { Environment } from "./environment.js";
 import { type Deferrable, type Feature, Overlaps } from "./features.js";
-import type { Doc, Filter, Interval, Operation, Read, UniqueRule } from "./model.js";
+import type { Doc, Filter, Interval, Operation, Read, SchemaRule, UniqueRule } from "./model.js";
 import { Outages } from "./outages.js";
 import { drawTables, drawTenants, keyText, type Tenant, type TestTable } from "./scenario.js";
 
@@ -30,6 +30,7 @@ export class Run {
   readonly tenants: readonly Tenant[];
   readonly tables: readonly TestTable[];
   readonly unique: UniqueRule[] = [];
+  readonly schemas: SchemaRule[] = [];
   readonly defaultTtlMs = new Map<string, number>();
   readonly overlaps = new Overlaps();
   readonly outages = new Outages();

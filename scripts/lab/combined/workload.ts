@@ -13,6 +13,7 @@ import { Intruder, tenantTables } from "./credentials.js";
 import type { Environment } from "./environment.js";
 import type { Feature } from "./features.js";
 import { checkFeed, type Feed, openPublication, openWatch } from "./feeds.js";
+import { setSchemasRepeatedly } from "./json-schemas.js";
 import { type Interval, type Operation, type Rules, rowId } from "./model.js";
 import { OrderedQueries } from "./ordered.js";
 import { resizeRepeatedly } from "./parking.js";
@@ -21,6 +22,7 @@ import { PointInTime } from "./point-in-time.js";
 import { checkQueryStatistics } from "./query-statistics.js";
 import { checkQuota, setRowQuota } from "./quotas.js";
 import { RangeDeletes } from "./range-deletes.js";
+import { updateRepeatedly } from "./range-updates.js";
 import { describeOperation, Run, readsOfScan } from "./run.js";
 import {
   droppedTable,
@@ -106,6 +108,8 @@ export class CombinedWorkload {
     if (run.has("ordered")) spawn(run.whenAllowed("ordered", () => this.ordered.drive()));
     if (run.has("calendar")) spawn(run.whenAllowed("calendar", () => this.calendar.changeRepeatedly()));
     if (run.has("deleteRange")) spawn(this.rangeDeletes.deleteRepeatedly());
+    if (run.has("updateRange")) spawn(run.whenAllowed("updateRange", () => updateRepeatedly(run)));
+    if (run.has("schema")) spawn(run.whenAllowed("schema", () => setSchemasRepeatedly(run)));
     if (tenantTables(run).length > 0) spawn(new Intruder(run).tryRepeatedly());
     if (run.has("backup")) spawn(this.backups.takeRepeatedly());
     if (run.has("pitr") && run.has("faults")) for (const table of run.tables) spawn(this.pointInTime.probe(table));
@@ -132,8 +136,8 @@ export class CombinedWorkload {
 
   /** The arguments of `findDeadEnd` for each tenant. */
   histories(): readonly { readonly history: readonly Operation[]; readonly rules: Rules }[] {
-    const { tenants, unique, defaultTtlMs, env } = this.run;
-    const common = { skewMs: env.skewMs, defaultTtlMs, ttlChanges: this.alterations.ttlChanges, unique };
+    const { tenants, unique, schemas, defaultTtlMs, env } = this.run;
+    const common = { skewMs: env.skewMs, defaultTtlMs, ttlChanges: this.alterations.ttlChanges, unique, schemas };
     return tenants.map(({ history, quotas }) => ({ history, rules: { ...common, quotas } }));
   }
 

@@ -81,12 +81,24 @@ async function useGrants({ bed, table }: Probe, size: number): Promise<void> {
   await bed.retry(() => bed.db.admin.removeUser(login.user)).catch(ignoring("NOT_FOUND"));
 }
 
+function referenceChain(depth: number): object {
+  const links = Array.from({ length: depth - 2 }, (_, at) => [at, { $ref: `#/$defs/${at + 1}` }]);
+  return { $ref: "#/$defs/0", $defs: { ...Object.fromEntries(links), [depth - 2]: {} } };
+}
+
 export const definitionLimits = {
   nameLength: definition({
     table: (probe, size) => useTable(probe, { name: nameOf(probe.bed, size) }),
     index: (probe, size) => addIndex(probe, 1, nameOf(probe.bed, size)),
   }),
   replicas: definition({ table: (probe, replicas) => useTable(probe, { replicas }) }),
+  schemaBytes: definition({
+    table: (probe, size) => useTable(probe, { schema: { title: "x".repeat(size - '{"title":""}'.length) } }),
+  }),
+  subschemas: definition({
+    table: (probe, size) => useTable(probe, { schema: { allOf: times(size - 1, () => true) } }),
+  }),
+  schemaDepth: definition({ table: (probe, size) => useTable(probe, { schema: referenceChain(size) }) }),
   indexFields: definition({ index: (probe, size) => addIndex(probe, size) }),
   indexes: definition({
     index: counted(

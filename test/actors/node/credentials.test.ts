@@ -48,7 +48,7 @@ describe("tenant credentials", () => {
   before(() => {
     cluster = new SmallCluster();
     for (const [name, layout] of Object.entries(layouts)) {
-      cluster.admin("createTable", { name, key, ...layout });
+      cluster.admin("createTable", { name, key, ...layout, schema: {} });
       cluster.admin("createIndex", { table: name, name: "by-mail", fields: ["mail"], unique: true });
       // `acmeco` begins like `acme`, and `loose` has no tenant.
       for (const partition of ["acme/1", "acme/3", "acmeco/1", "rival/1", "loose"]) {
@@ -79,6 +79,8 @@ describe("tenant credentials", () => {
           [acme, "shared", requestsOn("shared", "acme/1", "acme")[op]],
           ["tenant~damaged", table, own],
         ];
+        // A schema check names no rows.
+        if (op === "checkSchema") attempts.splice(0, 3);
         if (op === "transact") attempts.push(...attempts.map(([user, , body]) => [user, "_cluster", body] as const));
         if (dataOperations[op].access === "write") attempts.push([userOf({ role: "reader" }), table, own]);
         for (const [at, [user, name, body]] of attempts.entries())
@@ -92,6 +94,7 @@ describe("tenant credentials", () => {
         ask("client", table, "put", { key: ["acme/9", "row"], doc: {} });
         const reply = ask(acme, table, op, requestsOn(table, "acme/9", "acme")[op]);
         assert.equal(reply.fault, undefined, JSON.stringify(reply));
+        if (op === "checkSchema") assert.equal(reply.examined, 3);
         assert.equal(codeOf(ask("client", table, "deleteRange", { partition: "acme/9" })), "ok");
       }
     });

@@ -143,6 +143,19 @@ export const libraryCalls: Readonly<Record<string, LibraryCall>> = {
     },
     after: { b: 2 },
   },
+  "Table.updateRange": {
+    requests: ["updateRange"],
+    async run({ orders, partition }) {
+      same(await orders.updateRange({ partition, filter: { n: { gt: 2 } }, change: { n: { add: 5 } } }), {
+        updated: 1,
+      });
+    },
+    after: { ...unchanged, c: 8 },
+  },
+  "Table.checkSchema": {
+    requests: ["checkSchema"],
+    run: async ({ orders }) => same((await orders.checkSchema()).violations, []),
+  },
   "Table.updateFirst": {
     requests: ["updateFirst"],
     async run({ orders, partition }) {

@@ -54,7 +54,7 @@ describe("plain NATS clients", () => {
     admin = await cluster.connect();
     opened.push(admin);
     const key = { partition: "string", sort: "string" } as const;
-    await admin.admin.createTable({ name: "orders", key, fragments: 2, tenantKey: "partition" });
+    await admin.admin.createTable({ name: "orders", key, fragments: 2, tenantKey: "partition", schema: {} });
     await admin.admin.createTable({ name: "typed", key: { partition: "any", sort: "any" }, fragments: 2 });
     await admin.admin.createIndex({ table: "typed", name: "code", fields: ["code"], unique: true });
     for (const name of ["stock", "prices", "secrets"]) await admin.admin.createTable({ name, fragments: 1 });

@@ -21,7 +21,9 @@ describe("manual", () => {
   });
 
   it("names only commands, options and scripts that exist", () => {
-    const lines = pages.flatMap((page) => [...pageText(page).matchAll(/(?<!["/])foreshard ([a-z]+)((?: [^`\n]*)?)/g)]);
+    const lines = pages.flatMap((page) => [
+      ...pageText(page).matchAll(/(?<!["/])foreshard ([a-z][a-z-]*)((?: [^`\n]*)?)/g),
+    ]);
     assert.ok(lines.length > 80, "commands to judge");
     const commands = full.commands;
     for (const [line, name = "", rest = ""] of lines) {

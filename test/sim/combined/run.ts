@@ -95,6 +95,8 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
     await sleep(2500);
     const held: Deferrable[] = [
       "uniqueNulls",
+      "schema",
+      "updateRange",
       "spanningBatches",
       "tenants",
       "calendar",

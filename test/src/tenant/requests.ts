@@ -25,6 +25,8 @@ export function requestsOn(table: string, partition: string, tenant: string): Re
     reserve: { ranges: [{ partition }], holdMs: 1 },
     preview: { ops: [{ op: "update", key, patch: doc }], key },
     delete: { key },
+    checkSchema: {},
+    updateRange: { partition, patch: doc },
     deleteRange: { partition },
   };
 }

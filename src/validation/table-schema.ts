@@ -1,0 +1,88 @@
+// A table's optional JSON Schema: validates a new one, and provides the check that writes must pass.
+
+import { limits } from "../config/limits.js";
+import { type Fault, fail, fault, ok, type Result } from "../kernel/fault.js";
+import { type Fields, isFields } from "../kernel/fields.js";
+import type { Document } from "../query/query.js";
+import { canonicalValue, cleanValue } from "../query/value.js";
+import type { TableDef } from "../table/table.js";
+import { JsonView } from "./json-view.js";
+import { checkSyntax, Validator } from "./validator.js";
+
+/** A step takes up to about 0.1 µs. */
+const maxSteps = { request: 4_000_000, turn: 500_000 } as const;
+const utf8 = new TextEncoder();
+const validators = new WeakMap<object, Validator>();
+
+const costlyDocument = fault(
+  "BAD_DOCUMENT",
+  "checking this document against the table's schema takes too much work; shorten its strings and lists, or simplify the schema's alternatives and begin its patterns with ^",
+  { field: "", keyword: "cost" },
+);
+const costlyRequest = fault(
+  "TOO_LARGE",
+  "checking these documents against the table's schema takes too much work; write fewer in one request",
+);
+
+/** Validates a client's schema and returns the text to store. Equal schemas have equal text. */
+export function decodeSchema(given: unknown): Result<string> {
+  if (!isFields(given)) return invalid('it must be an object such as {"type": "object", "required": ["price"]}');
+  const cleaned = cleanValue(given);
+  if (!cleaned.ok) return invalid(cleaned.fault.message);
+  const text = JSON.stringify(new JsonView(canonicalValue(cleaned.value)).root);
+  const limit = limits.schemaBytes;
+  if (utf8.encode(text).length > limit)
+    return fail("TOO_LARGE", `a schema is limited to ${limit} bytes of JSON; remove its descriptions`, { limit });
+  try {
+    const schema: Fields = JSON.parse(text);
+    checkSyntax(schema);
+    if (![schema.type ?? "object"].flat().includes("object")) return invalid('its type must be "object"');
+    // Generated code is compiled by its first call.
+    new Validator(schema).check({}, maxSteps.request);
+    return ok(text);
+  } catch (error) {
+    return invalid((error instanceof Error ? error.message : String(error)).replace(/^strict mode: /, ""));
+  }
+}
+
+/** Returns undefined for a table without a schema. */
+export function schemaCheckOf(table: TableDef): SchemaCheck | undefined {
+  return table.schema === undefined ? undefined : new SchemaCheck(table, table.schema);
+}
+
+/** Checks the documents of one turn of the event loop, and counts the work. */
+export class SchemaCheck {
+  private steps = 0;
+  private stepsBeforeRequest = 0;
+
+  /** `owner` is immutable. The compiled schema is cached for as long as it lives. */
+  constructor(
+    private readonly owner: object,
+    private readonly schema: string,
+  ) {}
+
+  /** The caller should let other work run before the next request. */
+  get shouldYield(): boolean {
+    return this.steps >= maxSteps.turn;
+  }
+
+  /** The documents that follow must be checked together, so they share a budget. */
+  beginRequest(): void {
+    this.stepsBeforeRequest = this.steps;
+  }
+
+  /** Returns BAD_DOCUMENT with the field and keyword, or TOO_LARGE if the request has used up its budget. */
+  readonly check = (document: Document): Fault | undefined => {
+    const validator = validators.get(this.owner) ?? new Validator(JSON.parse(this.schema));
+    validators.set(this.owner, validator);
+    const left = maxSteps.request - (this.steps - this.stepsBeforeRequest);
+    const { steps, isComplete, violation } = validator.check(document, left);
+    this.steps += steps;
+    if (isComplete) return violation;
+    return steps === left && left < maxSteps.request ? costlyRequest : costlyDocument;
+  };
+}
+
+function invalid(why: string): Result<never> {
+  return fail("BAD_REQUEST", `the schema is invalid: ${why.slice(0, 500)}`);
+}
