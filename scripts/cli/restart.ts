@@ -54,6 +54,7 @@ async function follow(client: Client, quiet: boolean): Promise<RestartState> {
   const print = once(quiet);
   const waits = once(quiet);
   let waitsSinceMs = performance.now();
+  let step: string | null | undefined;
   for (;;) {
     const state = await client.cluster.restartState().catch((error: unknown) => {
       // A reply may be lost while a router restarts.
@@ -63,8 +64,9 @@ async function follow(client: Client, quiet: boolean): Promise<RestartState> {
     if (state?.running === false) return state;
     if (state?.now != null) print(`${state.now} … (${state.done.length} done, ${state.left.length} remaining)`);
     // A short wait after each restart is normal and is not reported.
-    if (state?.waitsFor == null) waitsSinceMs = performance.now();
+    if (state?.waitsFor == null || state.now !== step) waitsSinceMs = performance.now();
     else if (performance.now() - waitsSinceMs > longWaitMs) waits(`${state.now}: waiting (${state.waitsFor})`);
+    step = state?.now;
     await pause(pollIntervalMs);
   }
 }

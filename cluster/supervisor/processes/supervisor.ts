@@ -133,6 +133,7 @@ export class Supervisor {
     if (life === undefined) return ok(undefined);
     if (life.plan.role === "router") return life.replace(leaveTimeoutMs);
     await this.leave(id);
+    if (this.isStopping) return fail("UNAVAILABLE", "the cluster is stopping");
     life.isEnding = false;
     return life.begin();
   }

@@ -226,6 +226,13 @@ for (const [isolation, openHost] of Object.entries(doors)) {
       deepStrictEqual(deaths, []);
     });
 
+    it("does not start a host again if it is stopped during a restart", async () => {
+      const { supervisor, journal } = await trial([["n1", "node"]]);
+      unwrap(await supervisor.start());
+      const [restarted] = await Promise.all([supervisor.restart("n1"), supervisor.stop()]);
+      deepStrictEqual([restarted.ok, await journal()], [false, ["start n1", "leave n1"]]);
+    });
+
     it("kills a host that exceeds its stop timeout", async () => {
       const handle = openHost("n1", moduleUrl);
       const journal = join(await bench.folder(), "journal");
