@@ -4,7 +4,7 @@ import type { MachineStatus } from "../../monitoring/health/machine-status.js";
 import type { EngineAccess } from "../../nats-server/access.js";
 import type { Connection } from "../../runtime/connection.js";
 import { openPeers } from "../peers/peers.js";
-import { type ReportPorts, serveReports } from "../peers/report.js";
+import { type ReportPorts, serveReports, serverNames } from "../peers/report.js";
 import { machineStatus } from "../peers/status.js";
 import type { SurveyPorts } from "../peers/survey.js";
 import type { Supervisor } from "../processes/supervisor.js";
@@ -32,9 +32,7 @@ export function openMachines(ports: Ports): Machines {
     peers,
     nowMs: () => performance.now(),
     run: ({ kind, name }) =>
-      kind === "host"
-        ? supervisor.restart(name)
-        : access.restartServer(access.servers().findIndex((server) => server.name === name)),
+      kind === "host" ? supervisor.restart(name) : access.restartServer(serverNames(access).indexOf(name)),
   });
   return {
     peers,

@@ -45,12 +45,17 @@ export function serveReports(ports: ReportPorts): void {
   });
 }
 
+/** The server of a grown cluster has the name of its machine, which would be ambiguous in a list of processes. */
+export function serverNames(access: ReportPorts["access"]): string[] {
+  return access.servers().map(({ name }) => (name.startsWith("nats-") ? name : `nats-${name}`));
+}
+
 function inventoryOf({ peers, machine = "", supervisor, access }: ReportPorts): Inventory {
   return {
     id: peers.id,
     name: machine,
     hosts: supervisor.hosts().map(({ id, role, incarnation }) => ({ id, role, incarnation })),
-    servers: access.servers().map(({ name }) => name),
+    servers: serverNames(access),
   };
 }
 
@@ -86,7 +91,7 @@ function silenceOf({ isStarting, pid }: HostStatus): "starting" | "down" | "unre
 function disksOf({ dataDir, supervisor, access }: ReportPorts): Promise<MachineReport["disks"]> {
   const folders = [
     ...supervisor.hosts().flatMap(({ id, role }) => (role === "node" ? { id, path: folderOf(dataDir, role, id) } : [])),
-    ...access.servers().map(({ name }, index) => ({ id: name, path: serverFolder(dataDir, index) })),
+    ...serverNames(access).map((id, index) => ({ id, path: serverFolder(dataDir, index) })),
   ];
   return Promise.all(
     folders.map(async ({ id, path }) => {
