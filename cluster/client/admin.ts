@@ -5,7 +5,6 @@ import { type FieldNames, withOldNames } from "../../src/config/renamed-fields.j
 import { fault } from "../../src/kernel/fault.js";
 import { subjects } from "../../src/names/subjects.js";
 import { type OperationName, operationOf } from "../../src/protocol/operations.js";
-import type { planningOperations } from "../../src/protocol/planning-operations.js";
 import type { RecoveryStatus } from "../../src/protocol/recovery-status.js";
 import { afterPartialWork, FaultError } from "../platform/fault-error.js";
 import type { ReportBackupOptions } from "./backup-reports.js";
@@ -171,7 +170,10 @@ export class Admin {
     return (await this.ask("journal", request)) as unknown as JournalReply;
   }
   /** @internal Used by backups and restores, which validate the reply. */
-  planning(op: keyof typeof planningOperations, body: object = {}): Promise<unknown> {
+  planning(
+    op: "exportPlanning" | "importProfile" | "exportLoadHistory" | "importLoadHistory" | "rereadLoadHistory",
+    body: object = {},
+  ): Promise<unknown> {
     return this.ask(op, body);
   }
   /** Replaces the calendar of special days. Throws `BAD_REQUEST` if it is malformed. */
