@@ -32,7 +32,8 @@ export class S3Server {
     this.s3 = new S3({ endpoint: `http://127.0.0.1:${port}`, region: "us-east-1", forcePathStyle: true, credentials });
   }
 
-  static async start(folder: string): Promise<S3Server> {
+  /** `host` is the address of the proxy. */
+  static async start(folder: string, host = "127.0.0.1"): Promise<S3Server> {
     const config = join(folder, "s3.json");
     const credentials = [{ accessKey: accessKeyId, secretKey: secretAccessKey }];
     await writeFile(config, JSON.stringify({ identities: [{ name: "tester", credentials, actions: ["Admin"] }] }));
@@ -48,7 +49,7 @@ export class S3Server {
       await server.s3.createBucket({ Bucket: bucket }).catch(() => undefined);
       return server.put("ready", Buffer.from("yes")).then(Boolean, () => false);
     };
-    await once(server.proxy.listen(0, "127.0.0.1"), "listening");
+    await once(server.proxy.listen(0, host), "listening");
     if (await until(isWritable, 120_000, 250)) return server;
     await server.stop();
     assert.fail("SeaweedFS did not start");
@@ -56,8 +57,9 @@ export class S3Server {
 
   /** Explicit settings, with every other source of credentials switched off. */
   get environment(): Record<string, string> {
+    const { address, port } = this.proxy.address() as AddressInfo;
     return {
-      AWS_ENDPOINT_URL_S3: `http://127.0.0.1:${(this.proxy.address() as AddressInfo).port}`,
+      AWS_ENDPOINT_URL_S3: `http://${address}:${port}`,
       AWS_REGION: "us-east-1",
       AWS_ACCESS_KEY_ID: accessKeyId,
       AWS_SECRET_ACCESS_KEY: secretAccessKey,
