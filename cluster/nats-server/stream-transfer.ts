@@ -7,6 +7,7 @@
 import { createInbox, type Msg } from "nats";
 import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
 import { streams } from "../../src/names/subjects.js";
+import type { StreamPlacement } from "../../src/nats/load.js";
 import type { Connection } from "../runtime/connection.js";
 import { numberOf, stringOf } from "../runtime/jetstream.js";
 import { updatedConfig } from "../runtime/stream-identity.js";
@@ -18,16 +19,18 @@ import { until } from "./until.js";
 const callMs = 20_000;
 /** After the last chunk, the server unpacks the whole snapshot. */
 const unpackMs = 3_600_000;
+/** Requests are lost while a restarted server settles its routes. The caller repeats them. */
+const updateMs = 1500;
 const probeMs = 50;
-const turnMs = 300;
+const turnMs = 150;
 const chunkBytes = 512 * 1024;
 const probeName = "FORESHARD_PROBE";
 
 /** The `config` and `state` of every stream. */
-export async function streamsOf(connection: Connection): Promise<readonly Fields[]> {
+export async function streamsOf(connection: Connection, timeoutMs = callMs): Promise<readonly Fields[]> {
   const infos: Fields[] = [];
   for (;;) {
-    const { streams: page, total, missing } = await call(connection, "STREAM.LIST", { offset: infos.length });
+    const { streams: page, total, missing } = await call(connection, "STREAM.LIST", { offset: infos.length }, timeoutMs);
     if (Array.isArray(missing) && missing.length > 0) throw new Error(`the stream ${missing[0]} has no leader`);
     const listed = Array.isArray(page) ? page.map(fieldsOf) : [];
     infos.push(...listed);
@@ -132,19 +135,23 @@ function openQueue(connection: Connection) {
  */
 export async function replicateStreams(connection: Connection): Promise<void> {
   const isLease = (info: Fields): number => Number(nameOf(info) === streams.lease);
-  const pinned = (await streamsOf(connection)).filter(isPinned).sort((a, b) => isLease(a) - isLease(b));
+  const pinned = (await streamsOf(connection, updateMs)).filter(isPinned).sort((a, b) => isLease(a) - isLease(b));
   // JetStream drops requests about a stream without a leader.
   const isLed = (info: Fields) => () =>
     call(connection, `STREAM.INFO.${nameOf(info)}`, {}, probeMs).then(
-      (now) => placementOf(now, "").copies.filter(({ isUp }) => isUp).length > 1,
+      (now) => isReplicated(placementOf(now, "")),
       () => false,
     );
   for (const info of pinned) {
     const config = updatedConfig(info, { num_replicas: severalServers, placement: undefined });
-    await call(connection, `STREAM.UPDATE.${nameOf(info)}`, config);
+    await call(connection, `STREAM.UPDATE.${nameOf(info)}`, config, updateMs);
     await until(isLed(info), turnMs);
   }
   await Promise.all(pinned.map((info) => until(isLed(info), callMs)));
+}
+
+function isReplicated({ leader, copies }: StreamPlacement): boolean {
+  return leader !== "" && copies.length > 1;
 }
 
 async function call({ nats }: Connection, api: string, body: object = {}, timeout = callMs): Promise<Fields> {

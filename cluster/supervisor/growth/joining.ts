@@ -24,8 +24,9 @@ import { type JoinFile, joinFileIn, readJoinFile } from "./join-file.js";
 import { certificateError } from "./preconditions.js";
 
 const pollMs = 200;
-const callMs = 2000;
+const callMs = 1000;
 const noticeAfterMs = 3000;
+const replicateMs = 15_000;
 
 /** Opens the data folder of a machine that was started with a join file. */
 export async function joinCluster(path: string, options: StartOptions): Promise<Result<DataDir>> {
@@ -120,15 +121,15 @@ export async function awaitStreams(
     // If a server has just failed, the cluster serves on single copies, and `Growth` replicates them later.
     return replicateAll(accounts).then(
       () => "",
-      (error: unknown) => (performance.now() < noticeAtMs ? messageOf(error) : ""),
+      (error: unknown) => (performance.now() < begunMs + replicateMs ? messageOf(error) : ""),
     );
   }
-  const noticeAtMs = performance.now() + noticeAfterMs;
+  const begunMs = performance.now();
   let reported = "";
   for (; watcher.isCancelled?.() !== true; await sleep(pollMs)) {
     const why = await withAccounts({ dataDir: dataDir.path, access }, obstacle).catch(messageOf);
     if (why === "") return ok(undefined);
-    if (why === reported || performance.now() < noticeAtMs) continue;
+    if (why === reported || performance.now() < begunMs + noticeAfterMs) continue;
     reported = why;
     watcher.onNotice?.(`waiting: ${why}`);
   }
