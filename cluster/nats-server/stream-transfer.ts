@@ -24,13 +24,19 @@ const updateMs = 1500;
 const probeMs = 50;
 const turnMs = 150;
 const chunkBytes = 512 * 1024;
+/** A snapshot has up to 8 MiB in flight, and the server drops a connection with 64 MiB pending. */
+const concurrentCopies = 4;
 const probeName = "FORESHARD_PROBE";
 
 /** The `config` and `state` of every stream. */
 export async function streamsOf(connection: Connection, timeoutMs = callMs): Promise<readonly Fields[]> {
   const infos: Fields[] = [];
   for (;;) {
-    const { streams: page, total, missing } = await call(connection, "STREAM.LIST", { offset: infos.length }, timeoutMs);
+    const {
+      streams: page,
+      total,
+      missing,
+    } = await call(connection, "STREAM.LIST", { offset: infos.length }, timeoutMs);
     if (Array.isArray(missing) && missing.length > 0) throw new Error(`the stream ${missing[0]} has no leader`);
     const listed = Array.isArray(page) ? page.map(fieldsOf) : [];
     infos.push(...listed);
@@ -64,9 +70,11 @@ export async function probeRoom(target: Connection, bytes: number): Promise<void
 }
 
 export async function copyStreams(source: Connection, target: Connection, withConsumers: boolean): Promise<void> {
-  const copies = await Promise.allSettled(
-    (await streamsOf(source)).map((info) => copy(source, target, info, withConsumers)),
-  );
+  const left = [...(await streamsOf(source))];
+  async function work(): Promise<void> {
+    for (let info = left.pop(); info !== undefined; info = left.pop()) await copy(source, target, info, withConsumers);
+  }
+  const copies = await Promise.allSettled(Array.from({ length: concurrentCopies }, work));
   for (const outcome of copies) if (outcome.status === "rejected") throw outcome.reason;
   const copied = new Map((await streamsOf(target)).map((info) => [nameOf(info), info]));
   for (const info of await streamsOf(source))
