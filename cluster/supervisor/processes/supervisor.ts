@@ -49,14 +49,15 @@ const startTimeoutMs = 60_000;
 const diskFullRetryMs = 2000;
 const leaveTimeoutMs = 30_000;
 /**
- * Shutdown order: callers before the hosts they call, each step with a timeout. Nodes do not hand over their primaries,
- * since all of them are stopping. The leader resigns, so that the next start need not wait for its lease.
+ * Shutdown order, each step with a timeout. The leader resigns, so that the next start need not wait for its lease. It
+ * stops before the nodes, which it would otherwise report as lost while they flush. Nodes do not hand over their
+ * primaries, since all of them are stopping.
  */
 const shutdownOrder: readonly { readonly role: HostRole; readonly leaving: boolean; readonly limitMs: number }[] = [
   { role: "router", leaving: false, limitMs: 5_000 },
   { role: "forecaster", leaving: false, limitMs: 5_000 },
-  { role: "node", leaving: false, limitMs: 10_000 },
   { role: "control", leaving: true, limitMs: 5_000 },
+  { role: "node", leaving: false, limitMs: 10_000 },
 ];
 
 export class Supervisor {

@@ -78,7 +78,7 @@ for (const [isolation, openHost] of Object.entries(doors)) {
       return { supervisor, deaths, givenUp, logged, journal };
     }
 
-    it("starts all hosts, forwards their reports, and stops routers, then nodes, then control", async () => {
+    it("starts all hosts, forwards their reports, and stops routers, then control, then nodes", async () => {
       const { supervisor, journal, deaths } = await trial([
         ["c1", "control"],
         ["n1", "node"],
@@ -94,7 +94,7 @@ for (const [isolation, openHost] of Object.entries(doors)) {
         deepStrictEqual(told.value, { id, incarnation });
       }
       await supervisor.stop();
-      deepStrictEqual((await journal()).slice(-3), ["stop r1", "stop n1", "leave c1"]);
+      deepStrictEqual((await journal()).slice(-3), ["stop r1", "leave c1", "stop n1"]);
       deepStrictEqual(deaths, []);
       if (isolation === "processes") for (const { pid } of lines) ok(!isAlive(pid));
     });
