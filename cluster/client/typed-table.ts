@@ -179,9 +179,8 @@ export interface TypedTable<Doc extends object, K extends Key> {
     ops: readonly TypedStep<Doc, K>[],
     options?: Writing<Omit<WriteOptions, "ifVersion">, Doc>,
   ): Promise<{ readonly versions: readonly number[] }>;
-  // With an overload, TypeScript could not infer the result in a loop that passes its cursor to the next call (TS7022).
-  /** The documents keep the type `Doc` even with `fields`. Assign the page to `TypedPage<PartOf<Doc>, K>` in that case. */
-  page(options?: Scanning<PageOptions, Doc, K> & Partial<Named<Doc>>): Promise<TypedPage<Doc, K>>;
+  page(options: Scanning<PageOptions, Doc, K> & Named<Doc>): Promise<TypedPage<PartOf<Doc>, K>>;
+  page(options?: Scanning<PageOptions, Doc, K>): Promise<TypedPage<Doc, K>>;
   explain(options?: Scanning<PageOptions, Doc, K> & Partial<Named<Doc>>): Promise<ScanPlan>;
   scan(
     options: Scanning<ScanOptions & LongOperation, Doc, K> & Named<Doc>,

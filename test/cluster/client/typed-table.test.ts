@@ -79,19 +79,21 @@ describe("client: tables with types for documents and keys", () => {
     assert.deepEqual(part, { partition: "oslo", from: new Date(0) });
   });
 
-  it("infer the result of a loop over pages", async () => {
+  it("allow a loop over pages, and give selected fields a partial type", async () => {
     const cursors = ["second", null];
     const call = async () => ({ rows: [{ key: "ada", version: 1, doc: { name: "Ada" } }], cursor: cursors.shift() });
     const users = createClient(call, async () => undefined).table<User, string>("users");
     const names: string[] = [];
     let cursor: string | null = null;
     do {
-      const page = await users.page({ filter: { age: { ge: 18 } }, cursor });
+      const page: TypedPage<User, string> = await users.page({ filter: { age: { ge: 18 } }, cursor });
       names.push(...page.rows.map(({ doc }) => doc.name));
       cursor = page.cursor;
     } while (cursor !== null);
     assert.deepEqual(names, ["Ada", "Ada"]);
     (await users.page({ fields: ["name"] })) satisfies TypedPage<PartOf<User>, string>;
+    // @ts-expect-error only some fields were selected
+    (await users.page({ fields: ["name"] })) satisfies TypedPage<User, string>;
     // @ts-expect-error no such field
     await users.page({ fields: ["nme"] });
   });
@@ -121,7 +123,7 @@ describe("client: tables with types for documents and keys", () => {
         await users.change(key, { tags: { append: doc.name } });
       let cursor: string | null = null;
       do {
-        const page = await users.page({ cursor });
+        const page: TypedPage<User, string> = await users.page({ cursor });
         cursor = page.cursor;
       } while (cursor !== null);
       // @ts-expect-error a key of this table is text
