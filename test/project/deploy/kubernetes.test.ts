@@ -89,8 +89,8 @@ describe("docs/deploy/kubernetes", () => {
     const { "00$include": include, ...limits } = values.config.merge;
     for (const [name, value] of Object.entries(limits)) assert.equal(own[name], value, name);
     const { jetstream, cluster } = own;
-    const { name, pool_size } = Object(cluster);
-    assert.deepEqual(values.config.cluster.merge, { name, pool_size });
+    const { name, pool_size, ping_interval, ping_max } = Object(cluster);
+    assert.deepEqual(values.config.cluster.merge, { name, pool_size, ping_interval, ping_max });
     assert.equal(
       new Map(Object.entries(jetstream ?? {})).get("sync_interval"),
       values.config.jetstream.merge.sync_interval,

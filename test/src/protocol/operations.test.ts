@@ -32,7 +32,8 @@ describe("declared operations", () => {
     const direct = operationNames.filter((op) => isAt("leaders", op) && !("asks" in operations[op]));
     assert.ok(direct.length > 0);
     const body = { node: "n1", name: "nightly", move: 4, table: "users", group: "acme", from: "nodes" };
-    for (const kind of direct) assert.equal(must(decodeAdminRequest({ ...body, kind, by: "ops" })).kind, kind);
+    for (const kind of direct)
+      assert.equal(must(decodeAdminRequest({ ...body, kind, revocations: [], by: "ops" })).kind, kind);
   });
 
   it("audit only fields that they accept", () => {
