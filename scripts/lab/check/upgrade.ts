@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { Command } from "commander";
 import { connect } from "../../../cluster/client/index.js";
 import { seededRandom } from "../../../src/kernel/random.js";
-import { allFeatures } from "../combined/features.js";
+import { allFeatures, type Deferrable } from "../combined/features.js";
 import { liveEnvironment } from "../combined/live.js";
 import { CombinedWorkload } from "../combined/workload.js";
 import { describe, passed } from "../consistency/history.js";
@@ -44,10 +44,12 @@ async function upgrade(cleanup: Cleanup, previousBuild: string) {
 
   const cluster = { login, folder, ready: { natsUrl }, addUser: servers.addUser.bind(servers) };
   const environment = await liveEnvironment(cleanup, cluster, false);
-  const workload = await CombinedWorkload.open(environment, options.seed, allFeatures);
+  const deferred = new Set<Deferrable>(["schema", "updateRange"]);
+  const workload = await CombinedWorkload.open({ ...environment, deferred }, options.seed, allFeatures);
   const application = await OldApplication.start(cleanup, previousBuild, natsUrl, seededRandom(options.seed));
   const dwellMs = options.dwell * 1000;
-  const rollout = new Rollout({ previousBuild, machines, newcomer: machine("south"), db, core, application, dwellMs });
+  const [newcomer, onRaised] = [machine("south"), () => deferred.clear()];
+  const rollout = new Rollout({ previousBuild, machines, newcomer, db, core, application, dwellMs, onRaised });
   workload.start();
   await rollout.run();
 

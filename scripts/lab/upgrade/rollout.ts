@@ -21,6 +21,7 @@ export interface Deployment {
   readonly application: OldApplication;
   /** How long the workload runs after each step. */
   readonly dwellMs: number;
+  onRaised(): void;
 }
 
 const raiseEvent: LedgerEvent["kind"] = "clusterVersionRaised";
@@ -44,6 +45,7 @@ export class Rollout {
     await this.replace(east, "SIGTERM", currentBuild);
     await this.expectHeld();
     await this.raiseAndKill();
+    this.deployment.onRaised();
     await west.stop("SIGTERM");
     await this.expectRejected(west, /format 3/);
     await this.expectRejected(newcomer, /upgrade it to 0\.4/);
