@@ -20,7 +20,7 @@ export interface WatchedConnection {
 }
 
 const silentTicks = 4;
-const patienceLastsMs = 60_000;
+const backoffResetMs = 60_000;
 /** The routes may be gone for good, as after servers were removed. */
 const maxSearchesForMajority = 10;
 
@@ -29,7 +29,7 @@ export class ServerWatch {
   private isReplyAwaited = false;
   /** Ticks since the server last sent anything, while a reply is awaited. */
   private ticks = 0;
-  private patience = silentTicks;
+  private timeoutTicks = silentTicks;
   private movedAtMs = Number.NEGATIVE_INFINITY;
   private isSearching = false;
   /** The largest list of servers that was announced. The library forgets a server whose route is lost. */
@@ -66,7 +66,7 @@ export class ServerWatch {
     this.isArmed = false;
     const own = this.connection.info();
     if (own === undefined) return this.received();
-    if (performance.now() - this.movedAtMs > patienceLastsMs) this.patience = silentTicks;
+    if (performance.now() - this.movedAtMs > backoffResetMs) this.timeoutTicks = silentTicks;
     // The first tick may follow the request at once.
     if (this.isReplyAwaited && ++this.ticks === 2) this.connection.ping();
     const seeksMajority = this.searchesLeft > 0 && this.isInMinority(own);
@@ -75,7 +75,7 @@ export class ServerWatch {
   }
 
   private isSilent(): boolean {
-    return this.ticks > this.patience;
+    return this.ticks > this.timeoutTicks;
   }
 
   private isInMinority(server: Greeting): boolean {
@@ -100,7 +100,7 @@ export class ServerWatch {
   }
 
   private move(address: string): void {
-    if (this.isSilent()) this.patience *= 2;
+    if (this.isSilent()) this.timeoutTicks *= 2;
     this.movedAtMs = performance.now();
     this.received();
     this.connection.moveTo(address);
