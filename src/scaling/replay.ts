@@ -101,8 +101,8 @@ export class Replay {
     this.needed.set(slot, nodesFor(conditions, load));
     this.paid.set(slot, Math.max(from, to));
     this.overloaded.set(slot, overloaded);
-    // No price would prevent an overload of the largest cluster.
-    if (this.needed.at(slot) <= conditions.most)
+    // No price would prevent a burst beyond the fixed size, because the planner keeps no reserve above that.
+    if (this.needed.at(slot) <= (this.review?.heldNodes ?? conditions.most))
       this.recentOverload += (overloaded - this.recentOverload) / (7 * daySlots);
     if (overloaded > 0) this.calmAt = slot + calmSlots;
   }

@@ -58,6 +58,15 @@ describe("the scaling controller", () => {
     assert.ok(Math.max(wanted, ...plan.map(({ nodes }) => nodes)) <= 15, JSON.stringify(plan));
   });
 
+  it("keeps no more reserve after a burst that the fixed size would not have served either", () => {
+    const costAfter = (burst: number): number => {
+      const load = (slot: number): number => (slot >= 1300 && slot < 1312 ? burst : wave(slot));
+      return new ScaledCluster(noisy(load, 0.1), 6, { moveMs: 3_600_000 }).run(1).meanNodes;
+    };
+    const [withinMaximum, beyondMaximum] = [costAfter(18), costAfter(23)];
+    assert.ok(withinMaximum <= beyondMaximum, `${withinMaximum} against ${beyondMaximum}`);
+  });
+
   it("keeps headroom above the fixed size while the load of a large cluster grows", () => {
     const growing = (slot: number): number => 6 * wave(slot) * 1.05 ** (slot / daySlots);
     const cluster = new ScaledCluster(noisy(growing), 5, { most: 200 });
