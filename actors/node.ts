@@ -73,6 +73,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
   const { id, incarnation, sampleIntervalMs: intervalMs = 0, capacityLimit } = config;
   const power = createCapacityMeter(capacityLimit, {
     resources: wiring.resources,
+    diskReadsPerSecond: config.diskReadsPerSecond,
     stored: readStoredCapacity(wiring.store),
   });
   const reportDemand = createDemandReporter();

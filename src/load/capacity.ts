@@ -42,6 +42,8 @@ export interface MeterOptions {
   readonly resources?: ResourceGauge | undefined;
   /** The estimate of the node's previous run. */
   readonly stored?: Prior | undefined;
+  /** The read limit that the operator has stated. */
+  readonly diskReadsPerSecond?: number | undefined;
 }
 
 /** Utilisation at which a modelled node reaches its capacity. Queueing delay grows quickly above it. */
@@ -57,6 +59,7 @@ const coresMs = 10_000;
 /** A few cache misses, as after a start, say nothing about the mix at full load. */
 const minDiskUtilization = 0.05;
 const measuredDisk = { source: "saturation", uncertainty: 1.25 } as const;
+const statedDisk = { ...measuredDisk, source: "extrapolated" } as const;
 const assumedDisk = { source: "extrapolated", uncertainty: 2 } as const;
 
 export function createCapacityMeter(limit: CapacityLimit | undefined, options: MeterOptions = {}): CapacityMeter {
@@ -71,7 +74,7 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
   let nodesOnMachine = 1;
   const atStart = resources?.take();
   let cores = Math.min(1, atStart?.cpu.quota?.cores ?? 1);
-  const diskMeter = atStart?.disk && new DiskMeter(atStart.disk);
+  const diskMeter = atStart?.disk && new DiskMeter(atStart.disk, options.diskReadsPerSecond);
   /** The work per second at which the disk would be at its limit. */
   let diskWork = Number.POSITIVE_INFINITY;
   let pressure: Pressure | undefined;
@@ -150,7 +153,8 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
     const { workPerCore, source, uncertainty } = efficiency;
     const report: NodeCapacity = { ...common, workPerCore, source, uncertainty, capacityWork, capacityQps, basis };
     if (capacityWork < diskWork) return report;
-    return { ...report, isDiskBound: true, basis: "learned", ...(diskMeter?.isMeasured ? measuredDisk : assumedDisk) };
+    const unmeasured = options.diskReadsPerSecond === undefined ? assumedDisk : statedDisk;
+    return { ...report, isDiskBound: true, basis: "learned", ...(diskMeter?.isMeasured ? measuredDisk : unmeasured) };
   }
 
   return {

@@ -108,7 +108,10 @@ export class DiskMeter {
   private readonly writes = new Limit();
   private assumedReadLimit: number = diskTuning.assumedReadsPerSecond;
 
-  constructor(private before: DiskCounters) {}
+  constructor(
+    private before: DiskCounters,
+    private readonly statedReadLimit?: number,
+  ) {}
 
   /** Whether a limit has been measured. */
   get isMeasured(): boolean {
@@ -140,15 +143,15 @@ export class DiskMeter {
       this.writes.observe(writeWork, mainUse === "writes", spanMs);
     }
     this.assumedReadLimit = Math.max(this.assumedReadLimit, diskTuning.assumedHeadroom * reads);
+    const readLimit = this.reads.rate ?? this.statedReadLimit;
     const utilization = Math.max(
-      reads / (this.reads.rate ?? this.assumedReadLimit),
+      reads / (readLimit ?? this.assumedReadLimit),
       writeWork / (this.writes.rate ?? Number.POSITIVE_INFINITY),
     );
     // Background work is not to blame if the requests that it displaces would exceed the limit on their own.
-    const isOverloaded =
-      queue === "reads" && reads * window.demandRatio > (this.reads.rate ?? Number.POSITIVE_INFINITY);
+    const isOverloaded = queue === "reads" && reads * window.demandRatio > (readLimit ?? Number.POSITIVE_INFINITY);
     const exhaustedBy = isOverloaded ? "reads" : mainUse;
-    return { ...traffic, readLimit: this.reads.rate, utilization: Math.min(1, utilization), exhaustedBy };
+    return { ...traffic, readLimit, utilization: Math.min(1, utilization), exhaustedBy };
   }
 }
 

@@ -226,6 +226,12 @@ const background = {
     default: 256,
     help: "maximum rate of each fragment copy",
   },
+  diskReads: {
+    type: types.whole(1, 10_000_000, "reads/s"),
+    defaultText: "3000, until the disk has been saturated",
+    help: "read limit (IOPS) of each node's disk, for capacity estimates; a measured limit replaces it",
+    setting: "diskReadsPerSecond",
+  },
   backgroundIo: {
     type: types.whole(1, 10_000, "MiB/s"),
     default: 64,

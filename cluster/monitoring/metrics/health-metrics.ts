@@ -33,7 +33,7 @@ export function healthMetrics({ gauge }: MetricSet, monitor: Pick<ClusterMonitor
   const shed = perNode("foreshard_node_shed_operations_per_second", "Demand rejected by the node or its clients");
   const diskReads = perNode("foreshard_node_disk_reads_per_second", "Device reads for requests and replication");
   const backgroundReads = perNode("foreshard_node_disk_background_reads_per_second", "Device reads for other work");
-  const readLimit = perNode("foreshard_node_disk_read_limit_per_second", "Measured limit of device reads");
+  const readLimit = perNode("foreshard_node_disk_read_limit_per_second", "Measured or stated limit of device reads");
   const readTime = perNode("foreshard_node_disk_read_seconds", "Mean duration of a device read, including queues");
   const diskUse = perNode("foreshard_node_disk_utilization_ratio", "Share of the disk's limit that requests use");
   const cacheHits = perNode("foreshard_node_cache_hit_ratio", "Share of reads that did not need the device");

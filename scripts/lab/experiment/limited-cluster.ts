@@ -1,6 +1,6 @@
 // The cluster of the scaling experiment: nodes with limited memory and disk reads, on a table that is built once.
 // - All runs use the same data folder in turn, as the days of one cluster would. Each starts with empty caches.
-// - The cluster is told neither its capacity nor its read limit.
+// - The cluster is told the read limit, as for a provisioned volume, but not its capacity.
 
 import { existsSync } from "node:fs";
 import { mkdir, rm, symlink, writeFile } from "node:fs/promises";
@@ -66,7 +66,13 @@ export class LimitedCluster {
       ...nodeLimits,
       nodes: `${minNodes}..${conditions.nodes + conditions.extraNodes}`,
       isolation: "processes",
-      more: ["--sample-interval", `${sampleMs}ms`, "--latency-objective", `${conditions.latencyObjective}ms`],
+      more: [
+        "--sample-interval",
+        `${sampleMs}ms`,
+        "--latency-objective",
+        `${conditions.latencyObjective}ms`,
+        ...(nodeLimits.nodeReads === undefined ? [] : ["--disk-reads", `${nodeLimits.nodeReads}`]),
+      ],
     });
     await symlink(data, cluster.dataDir);
     await cluster.start();

@@ -21,7 +21,7 @@ interface Second {
 }
 
 /** Returns a function that runs a node for five seconds. */
-function modelledNode(): (second: Second) => NodeCapacity {
+function modelledNode(diskReadsPerSecond?: number): (second: Second) => NodeCapacity {
   const reads = { cachedReads: 0, diskReads: 0, readWaitMs: 0, readBusyMs: 0, backgroundReads: 0 };
   const disk = { ...reads, stalledMs: 0, readBytes: 0, writtenBytes: 0 };
   let [own, turns] = [0, 0];
@@ -29,7 +29,11 @@ function modelledNode(): (second: Second) => NodeCapacity {
     cpu: { own, thread: own, waiting: 0, machine: { cores: 16, used: own }, quota: undefined },
     ...{ turns, appends: 0, appendMs: 0, isDiskBehind: false, disk: { ...disk } },
   });
-  const meter = createCapacityMeter(undefined, { objectiveMs: 100, resources: { machine: "one", take } });
+  const meter = createCapacityMeter(undefined, {
+    objectiveMs: 100,
+    diskReadsPerSecond,
+    resources: { machine: "one", take },
+  });
   return ({ gets, limit, background, isCpuBound, measuredMs }) => {
     const served = Math.min(gets, limit);
     const readMs = measuredMs ?? (gets > limit || background || isCpuBound ? 200 : 1);
@@ -77,6 +81,13 @@ describe("capacity with a limited disk", () => {
       assert.equal(utilizationOf(run({ gets: limit / 4, limit })), 0.25);
       assert.ok(utilizationOf(run({ gets: 2 * limit, limit: 10 * limit })) <= 0.5);
     });
+
+  it("uses a stated limit before any overload, and a measured one after it", () => {
+    const run = modelledNode(200);
+    assert.equal(utilizationOf(run({ gets: 150, limit: 160 })), 0.75);
+    run({ gets: 320, limit: 160 });
+    assert.equal(utilizationOf(run({ gets: 80, limit: 160 })), 0.5);
+  });
 
   it("does not take a busy event loop for a slow disk", () => {
     const { pressure } = modelledNode()({ gets: 20_000, limit: 1e6, isCpuBound: true });
