@@ -67,9 +67,9 @@ export function takeWatcher(
   const permission = fromNow ? mayRead(state, { level: "strong" }, context.nowMs) : "now";
   if (permission !== "now") return [refuse(state, slot, permission === "wait" ? stillOpening : permission)];
   const isJournal = op.journal !== undefined;
-  if (isJournal && merged === undefined && op.afterLsn > replica.lsn && knowsEnd(state))
-    return [refuse(state, slot, fault("TRIMMED", `the log of fragment ${replica.fragment} has lost its last records`))];
   const [afterHash, ...endedHashes] = (op.hashes ?? []).map((hash) => hash ?? undefined);
+  if (isJournal && afterHash === undefined && merged === undefined && op.afterLsn > replica.lsn && knowsEnd(state))
+    return [refuse(state, slot, fault("TRIMMED", `the log of fragment ${replica.fragment} has lost its last records`))];
   const watcher: Watcher = {
     slot,
     table: state.config.table,
@@ -277,7 +277,9 @@ function asApplied(state: ShardState, { merged }: Watcher, record: FragmentRecor
 function onMissing(state: ShardState, watcher: Watcher): Effects {
   if (hasFound(watcher)) return finish(state, watcher);
   watcher.search = new SequenceSearch(watcher.afterSeq);
-  const skip = watcher.journal ? undefined : idleSkip(state.replica, watcher.afterLsn, watcher.merged?.right);
+  // A reader of the journal that sends no hash compares those in the pages, and so could not verify a skip.
+  const maySkip = watcher.journal === undefined || watcher.afterHash !== undefined;
+  const skip = maySkip ? idleSkip(state.replica, watcher.afterLsn, watcher.merged?.right) : undefined;
   if (skip !== undefined && !differs(watcher.afterHash, skip.fromHash)) {
     watcher.afterLsn = skip.toLsn;
     watcher.afterHash = skip.toHash;

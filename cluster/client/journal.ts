@@ -1,4 +1,4 @@
-// Types of the operations by which a continuous backup reads the logs of all tables.
+// Types of the operations by which a backup reads the logs of all tables.
 
 import type { TableInfo } from "./cluster-types.js";
 
@@ -12,6 +12,8 @@ export interface JournalTable extends TableInfo {
 export interface JournalTables {
   readonly tables: readonly JournalTable[];
   readonly clusterCreatedMs: number;
+  /** Absent from release 0.3, which replies only at version 3. */
+  readonly clusterVersion?: number;
 }
 
 export interface JournalOptions {
@@ -20,6 +22,7 @@ export interface JournalOptions {
   readonly detail: "rows" | "locks";
   /** `start`, `now`, or the cursor of an earlier reply. */
   readonly from: string;
+  readonly hashes?: boolean;
   readonly deadlineMs?: number;
 }
 

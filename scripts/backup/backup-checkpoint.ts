@@ -1,9 +1,9 @@
 // The state of an unfinished backup, from which `backup --resume` continues. It is removed with the last step.
 // Invariant: the files that it lists are durable, and each table's changes reach past the time at which its listed rows
-// were read. A feed that continues from `cursor` therefore also proves that those rows were not rolled back.
+// were read. Continuing from the bookmark therefore also proves that those rows were not rolled back.
 
 import * as z from "zod";
-import { type FileEntry, fileSchema, manifestSchema, readChecked, writeChecked } from "./manifest.js";
+import { bookmarkSchema, type FileEntry, fileSchema, manifestSchema, readChecked, writeChecked } from "./manifest.js";
 import { storageOf } from "./storage/choice.js";
 import { pathIn } from "./storage/location.js";
 import type { Fence } from "./storage/storage.js";
@@ -13,11 +13,8 @@ const checkpointName = "checkpoint.json";
 const files = z.array(fileSchema).readonly();
 const tableSchema = z.object({
   table: z.string(),
-  clusterCreatedMs: z.number().optional(),
   full: z.boolean(),
   copy: z.object({ files, cursor: z.string().nullish() }),
-  /** The position of the change feed, and the changes before it. */
-  cursor: z.string(),
   changes: files,
 });
 const schema = z.object({
@@ -28,6 +25,7 @@ const schema = z.object({
   /** Each resumed run increments it, which fences the previous one. */
   runs: z.number().optional(),
   tables: z.array(tableSchema).readonly(),
+  bookmark: bookmarkSchema.optional(),
   /** Set after the cut, when only the digests remain to be computed. */
   draft: manifestSchema.optional(),
 });

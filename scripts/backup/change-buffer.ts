@@ -19,9 +19,12 @@ export class ChangeBuffer {
     private readonly maxBytes: number,
   ) {}
 
-  /** Takes the changes at once, and resolves when there is room for more. */
+  /** Takes the changes at once and in any order, and resolves when there is room for more. */
   async add(changes: readonly BackupRecord[]): Promise<void> {
-    for (const change of changes) this.latest.set(keyId(change.key), change);
+    for (const change of changes) {
+      const id = keyId(change.key);
+      if (change.version >= (this.latest.get(id)?.version ?? 0)) this.latest.set(id, change);
+    }
     this.bytes += packMessage(changes).length + changes.length * changeOverheadBytes;
     if (this.bytes >= this.maxBytes) await this.flush();
   }
@@ -32,8 +35,6 @@ export class ChangeBuffer {
     this.latest.clear();
     this.bytes = 0;
     const files = this.written.then(() => this.write(changes));
-    // The result of a cut that is repeated is never awaited.
-    files.catch(() => undefined);
     this.written = files;
     return files;
   }

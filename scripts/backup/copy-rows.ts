@@ -1,5 +1,6 @@
 // Copies the rows of a table into backup files, in key order.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, FaultError, type Page, type ScanOptions } from "../../cluster/client/index.js";
 import { forIteration } from "../../cluster/client/partial-pages.js";
 import { unlessAborted, withRetries } from "../rows/retry.js";
@@ -41,9 +42,15 @@ export async function copyRows(
   const writer = new RecordWriter(options.folder, table, "rows", [...(from?.files ?? [])]);
   let cursor = from?.cursor;
   let limit = cursor === undefined ? firstPageRows : bulkPageRows;
+  let ahead: Promise<Page<object> | undefined> | undefined;
   try {
-    for (let copied = 0; cursor !== null && copied < maxBytes; limit = Math.min(bulkPageRows, 2 * limit)) {
-      const page = await unlessAborted(readPage(client, table, cursor, limit, options), signal);
+    for (let copied = 0; cursor !== null && copied < maxBytes; ) {
+      const page = await unlessAborted(ahead ?? readPage(client, table, cursor, limit, options), signal);
+      limit = Math.min(bulkPageRows, 2 * limit);
+      // The node reads the next page while this one is encoded. The request leaves at the end of the turn.
+      ahead = page?.cursor ? readPage(client, table, page.cursor, limit, options) : undefined;
+      ahead?.catch(() => undefined);
+      await sleep(0);
       if (page === undefined) continue;
       const bytes = await writer.write(page.rows);
       options.onProgress?.(page.rows.length);

@@ -50,10 +50,8 @@ export const definitionSchema = z.object({
   splitAt: z.string(),
 });
 const table = definitionSchema.extend({
-  /** Change feed position at which the next incremental backup starts. Its record hashes identify the history. */
+  /** Earlier releases require this field. */
   cursor: z.string(),
-  /** Identifies the cluster in which the cursor is valid. */
-  clusterCreatedMs: z.number().optional(),
   /** Each fragment's log position at the time of the backup. */
   marks: z.array(z.object({ fragment: count, lsn: z.number().int(), seq: z.number().int() })),
   /** True if this backup holds a full copy of the table rather than an increment. */
@@ -86,6 +84,25 @@ export const clusterFilesSchema = z.object({
     .object({ files: z.array(clusterFile), position: z.object({ created: z.string(), seq: count }) })
     .optional(),
 });
+/** How far the journal of one table has been read. */
+export const positionSchema = z.object({
+  name: z.string(),
+  id: z.number(),
+  valuesOf: z.string().optional(),
+  source: z.number(),
+  cursor: z.string(),
+  /** By fragment, the LSN and hash of the last record before the cursor. */
+  heads: z.record(z.string(), z.tuple([z.number(), z.string()])).default({}),
+  /** Set while passes leave this journal out: the time of the last one that included it. */
+  stalledMs: z.number().optional(),
+});
+/** Where a resumed or incremental backup continues to read the journals. */
+export const bookmarkSchema = z.object({
+  clusterCreatedMs: z.number(),
+  positions: z.array(positionSchema),
+  /** The locks and the unstored writes before `positions`. */
+  pending: z.string(),
+});
 export const manifestSchema = settingsSchema.extend({
   format: z.literal(backupFormat),
   id: z.string(),
@@ -95,11 +112,14 @@ export const manifestSchema = settingsSchema.extend({
   cut: z.object({ fromMs: count, toMs: count }),
   since: z.object({ id: z.string(), folder: z.string() }).nullable(),
   tables: z.array(table),
+  /** Absent before release 0.4. */
+  bookmark: bookmarkSchema.optional(),
   /** Absent in a backup of chosen tables. */
   cluster: clusterFilesSchema.optional(),
 });
 
 export type Manifest = z.output<typeof manifestSchema>;
+export type Bookmark = z.output<typeof bookmarkSchema>;
 export type Definition = z.output<typeof definitionSchema>;
 export type TableEntry = z.output<typeof table>;
 export type FileEntry = z.output<typeof fileSchema>;

@@ -1,86 +1,129 @@
-// One table of a running backup: its change feed, and the rows copied so far.
+// The tables of a running backup, with the rows and changes that have been stored so far.
 
 import type { Client } from "../../cluster/client/index.js";
+import { featureVersions } from "../../src/config/versions.js";
+import type { Hash } from "../../src/kernel/hash.js";
+import { watchPlaceOf } from "../../src/query/cursor.js";
+import type { WatchMark } from "../../src/query/query.js";
 import { withRetries } from "../rows/retry.js";
 import { removeFilesExcept, type TableCheckpoint } from "./backup-checkpoint.js";
 import { ChangeBuffer } from "./change-buffer.js";
-import { type Discontinuity, Feed, type Receiver } from "./feed.js";
-import type { Definition, TableEntry } from "./manifest.js";
-import { RecordWriter } from "./record-file.js";
+import type { JournalPosition } from "./continuous/catalog.js";
+import { writeDecoder } from "./continuous/change-writer.js";
+import type { RowWrite } from "./continuous/commit-order.js";
+import { identifyCluster } from "./continuous/journals.js";
+import { refusal } from "./faults.js";
+import { JournalFollower, tableReplaced } from "./journal-follower.js";
+import type { Bookmark, Definition, Manifest, TableEntry } from "./manifest.js";
+import { type BackupRecord, RecordWriter } from "./record-file.js";
 
 export interface TableBackupOptions {
   readonly client: Client;
+  readonly hash: Hash;
   readonly folder: string;
   readonly bufferBytes: number;
-  readonly signal?: AbortSignal | undefined;
+  readonly signal: AbortSignal;
   onWarning?(text: string): void;
 }
 
-type TableState = Omit<TableCheckpoint, "cursor" | "changes">;
-
-const discontinuities: Readonly<Record<Discontinuity, string>> = {
-  otherHistory: "was replaced or rolled back after the previous backup",
-  unverifiable: "can be checked against a previous backup only if both are of cluster version 4",
-};
-
-/** An incremental backup continues from the previous one as from a checkpoint that has no rows left to copy. */
-export function checkpointAfter({ name, clusterCreatedMs, cursor }: TableEntry): TableCheckpoint {
-  return { table: name, clusterCreatedMs, full: false, copy: { files: [], cursor: null }, cursor, changes: [] };
+export interface Progress {
+  readonly tables: readonly TableCheckpoint[];
+  readonly bookmark?: Bookmark | undefined;
 }
 
-export class TableBackup {
-  private constructor(
-    readonly state: TableState,
-    readonly feed: Feed,
-    private readonly buffer: ChangeBuffer,
-  ) {}
+export interface TableBackup {
+  readonly state: Omit<TableCheckpoint, "changes">;
+  readonly buffer: ChangeBuffer;
+  recordOf(write: RowWrite): BackupRecord;
+}
 
-  /** Continues from `saved` if the table descends from it, and otherwise begins a full copy. */
-  static async open(
-    table: string,
-    saved: TableCheckpoint | undefined,
-    options: TableBackupOptions,
-  ): Promise<TableBackup> {
-    const { client, folder, bufferBytes, signal } = options;
-    const answer = await withRetries(() => client.cluster.table(table));
-    const clusterCreatedMs = "clusterCreatedMs" in answer ? Number(answer.clusterCreatedMs) : undefined;
+/** An incremental backup continues from the previous one as from a checkpoint that has no rows left to copy. */
+export function progressAfter({ tables, bookmark }: Manifest): Progress {
+  const copy = { files: [], cursor: null };
+  return { tables: tables.map(({ name }) => ({ table: name, full: false, copy, changes: [] })), bookmark };
+}
+
+export class TableBackups {
+  readonly tables: TableBackup[] = [];
+  private readonly bySource = new Map<number, TableBackup>();
+
+  constructor(private readonly options: TableBackupOptions) {}
+
+  /** Continues each table from `saved` if it descends from that, and otherwise begins a full copy. */
+  async open(names: readonly string[], saved: Progress): Promise<JournalFollower> {
+    const { options, bySource } = this;
+    const { tables, clusterCreatedMs, clusterVersion = 0 } = await identifyCluster(options.client);
+    const states = new Map(saved.tables.map((state) => [state.table, state]));
+    const verifiable = saved.bookmark?.positions.filter((one) => names.includes(one.name) && this.hasHashes(one)) ?? [];
+    // Table and fragment numbers repeat in another cluster.
+    const isSameCluster =
+      saved.bookmark?.clusterCreatedMs === clusterCreatedMs && clusterVersion >= featureVersions.cursorHistories;
+    const ids = new Map(tables.map(({ name, id }) => [name, id]));
+    const positions = verifiable.filter(({ name, id }) => isSameCluster && ids.get(name) === id);
+    for (const { name, source } of positions) bySource.set(source, await this.begin(name, states.get(name)));
+    const from = { clusterCreatedMs, positions, pending: saved.bookmark?.pending };
+    const follower = new JournalFollower({ ...options, tables: names, from, receive: (all) => this.receive(all) });
+    const sources = await follower.open();
+    for (const { name, source } of positions)
+      if (sources.get(name) !== source) await bySource.get(source)?.buffer.close();
+    for (const name of names) {
+      const source = sources.get(name);
+      const continued = source === undefined ? undefined : bySource.get(source);
+      const table = continued ?? (await this.begin(name));
+      if (source === undefined) throw tableReplaced(name);
+      bySource.set(source, table);
+      this.tables.push(table);
+      if (continued !== undefined || !states.has(name)) continue;
+      const why = verifiable.some((one) => one.name === name)
+        ? "was replaced or rolled back after the previous backup"
+        : "can be checked against a previous backup only if both are of cluster version 4";
+      options.onWarning?.(`${name} ${why}, so it is copied in full`);
+    }
+    return follower;
+  }
+
+  /** Stores the buffered changes. */
+  checkpoint(): Promise<TableCheckpoint[]> {
+    return Promise.all(this.tables.map(async ({ state, buffer }) => ({ ...state, changes: await buffer.flush() })));
+  }
+
+  /** The table's entry in the manifest, without its digest. Call it after the cut. */
+  async entryOf({ state, buffer }: TableBackup, definition: Definition, { positions }: Bookmark): Promise<TableEntry> {
+    const cursor = positions.find(({ name }) => name === state.table)?.cursor ?? "";
+    const files = [...state.copy.files, ...(await buffer.flush())];
+    return { ...definition, cursor, marks: [...this.marksIn(cursor)], full: state.full, files, rows: 0, digest: "" };
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.bySource.values()].map(({ buffer }) => buffer.close()));
+  }
+
+  private async begin(table: string, saved?: TableCheckpoint): Promise<TableBackup> {
+    const { client, folder, bufferBytes, signal } = this.options;
+    signal.throwIfAborted();
+    const recordOf = writeDecoder((await withRetries(() => client.cluster.table(table))).table);
     const { full = true, copy = { files: [] }, changes = [] } = saved ?? {};
     await removeFilesExcept(folder, [...copy.files, ...changes], table);
     const buffer = new ChangeBuffer(new RecordWriter(folder, table, "changes", [...changes]), bufferBytes);
-    const receive: Receiver = (batch) => buffer.add(batch).then(() => signal?.throwIfAborted());
-    const state = { table, clusterCreatedMs, full, copy };
-    if (saved === undefined) return new TableBackup(state, await Feed.open(client, table, receive), buffer);
-    // Table and fragment numbers repeat in another cluster.
-    const isSameCluster =
-      clusterCreatedMs === undefined || (saved.clusterCreatedMs ?? clusterCreatedMs) === clusterCreatedMs;
-    const feed = isSameCluster ? await Feed.resume(client, table, receive, saved.cursor) : "otherHistory";
-    if (feed instanceof Feed) return new TableBackup(state, feed, buffer);
-    await buffer.close();
-    options.onWarning?.(`${table} ${discontinuities[feed]}, so it is copied in full`);
-    return TableBackup.open(table, undefined, options);
+    return { state: { table, full, copy }, buffer, recordOf };
   }
 
-  /** The state at the time of the call. */
-  async checkpoint(): Promise<TableCheckpoint> {
-    return { ...this.state, cursor: this.feed.cursor, changes: await this.buffer.flush() };
-  }
-
-  /** Ends the backup at this moment, if the returned function is called. The entry lacks its digest. */
-  cut(definition: Definition): () => Promise<TableEntry> {
-    const { clusterCreatedMs, full, copy } = this.state;
-    const position = { clusterCreatedMs, cursor: this.feed.cursor, marks: [...this.feed.marks], full };
-    const changes = this.buffer.flush();
-    return async () => ({
-      ...definition,
-      ...position,
-      files: [...copy.files, ...(await changes)],
-      rows: 0,
-      digest: "",
+  /** Ignores the writes of a table whose copy has not begun, because that will contain them. */
+  private async receive(writes: readonly RowWrite[]): Promise<void> {
+    const adding = [...new Set(writes.map(({ source }) => source))].map((source) => {
+      const table = this.bySource.get(source);
+      return table?.buffer.add(writes.filter((write) => write.source === source).map(table.recordOf));
     });
+    await Promise.all(adding);
   }
 
-  close(): Promise<void> {
-    this.feed.close();
-    return this.buffer.close();
+  private hasHashes({ cursor }: JournalPosition): boolean {
+    return this.marksIn(cursor).every(({ hash }) => hash !== undefined);
+  }
+
+  private marksIn(cursor: string): readonly WatchMark[] {
+    const place = watchPlaceOf(cursor, this.options.hash);
+    if (!place.ok) throw refusal("this version cannot read the cluster's cursors: use the same version as the cluster");
+    return place.value.marks;
   }
 }

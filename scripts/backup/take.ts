@@ -1,7 +1,6 @@
-// Takes an online backup. The change feeds of all tables are followed from before the first row is read until a common
-// consistency point (the cut) after the last. Rows and changes together reproduce each fragment's state at the cut.
-// - Every write acknowledged before the cut begins is included. Writes during the cut (`cut` in the manifest) are
-//   included up to each fragment's log position.
+// Takes an online backup. The journals are followed from before the first row is read until a commit time (the cut) after
+// the last. Rows and changes together reproduce the tables at the cut.
+// - Every write acknowledged before the cut begins is included, and no transaction is included in part.
 // - The manifest is written only after all files have been read back and their digests computed.
 // - Reads are limited to `rateBytes` per second, and memory does not grow with the rows or changes.
 // - A checkpoint is written after each step, from which an interrupted backup can continue.
@@ -10,7 +9,7 @@ import { randomUUID } from "node:crypto";
 import type { Client } from "../../cluster/client/index.js";
 import { loadHash } from "../../cluster/platform/hash.js";
 import { packageVersion } from "../../cluster/platform/version.js";
-import { unlessAborted, withRetries } from "../rows/retry.js";
+import { withRetries } from "../rows/retry.js";
 import { createRowCheck, type RowCheck, type SourceRow } from "../rows/row-check.js";
 import {
   type BackupCheckpoint,
@@ -22,8 +21,8 @@ import {
 import { copyCluster } from "./cluster/copy.js";
 import { contentsOf, Digest, partsOf } from "./contents.js";
 import { copyRows } from "./copy-rows.js";
-import { cutBetween } from "./cut.js";
 import { refusal } from "./faults.js";
+import type { JournalFollower } from "./journal-follower.js";
 import {
   type Backup,
   backupFormat,
@@ -34,12 +33,12 @@ import {
   type TableEntry,
   writeManifest,
 } from "./manifest.js";
-import { createRateLimiter } from "./rate-limit.js";
+import { createRateLimiter, type RateLimiter } from "./rate-limit.js";
 import { definitionOf, settingsOf } from "./settings.js";
 import { storageOf } from "./storage/choice.js";
 import { pathBeside } from "./storage/location.js";
 import { Fence } from "./storage/storage.js";
-import { checkpointAfter, TableBackup } from "./table-backup.js";
+import { progressAfter, type TableBackup, TableBackups } from "./table-backup.js";
 import { tableOptionsOf } from "./table-options.js";
 
 export interface BackupOptions {
@@ -74,7 +73,7 @@ export async function takeBackup(client: Client, options: BackupOptions): Promis
   const checkpoint = await openFolder(options, before.at(-1), fence);
   await writeCheckpoint(folder, checkpoint, fence);
   const draft = checkpoint.draft ?? (await readTables(client, options, checkpoint, before.at(-1), fence));
-  await writeCheckpoint(folder, { ...checkpoint, tables: [], draft }, fence);
+  await writeCheckpoint(folder, { ...checkpoint, tables: [], bookmark: undefined, draft }, fence);
   await removeFilesExcept(
     folder,
     draft.tables.flatMap(({ files }) => files),
@@ -115,62 +114,53 @@ async function readTables(
   last: Backup | undefined,
   fence: Fence,
 ): Promise<Manifest> {
-  const { folder, signal, stepBytes = defaultStepBytes } = options;
+  const { folder, stepBytes = defaultStepBytes } = options;
   const names = await chosen(client, options.tables);
   const bufferBytes = stepBytes / 2 / Math.min(maxBufferShares, names.size);
-  const starts = [...checkpoint.tables, ...(last?.manifest.tables.map(checkpointAfter) ?? [])];
-  const tables: TableBackup[] = [];
-  const save = async (): Promise<void> => {
-    const states = await Promise.all(tables.map((table) => table.checkpoint()));
-    await writeCheckpoint(folder, { ...checkpoint, tables: states }, fence);
-  };
+  const ended = new AbortController();
+  const signal = AbortSignal.any([ended.signal, options.signal ?? ended.signal]);
+  const backups = new TableBackups({ ...options, client, hash: await loadHash(), bufferBytes, signal });
   try {
-    for (const name of names) {
-      signal?.throwIfAborted();
-      tables.push(
-        await TableBackup.open(
-          name,
-          starts.find(({ table }) => table === name),
-          { ...options, client, bufferBytes },
-        ),
-      );
+    const saved = checkpoint.tables.length > 0 || last === undefined ? checkpoint : progressAfter(last.manifest);
+    const follower = await backups.open([...names], saved);
+    options.onPhase?.("rows copied");
+    const pace = createRateLimiter(options.rateBytes);
+    for (;;) {
+      const progress = { tables: await backups.checkpoint(), bookmark: follower.bookmark() };
+      const isComplete = await follower.during(async (signal) => {
+        await writeCheckpoint(folder, { ...checkpoint, ...progress }, fence);
+        return copyStep(client, backups.tables, { ...options, signal }, pace);
+      });
+      if (isComplete) break;
+      await follower.catchUp();
     }
-    await save();
-    await copyTables(client, tables, options, save);
     const since = last === undefined ? null : sinceOf(folder, last);
     const identity = { id: randomUUID(), madeBy: packageVersion(), beganMs: checkpoint.beganMs, since };
-    const cut = await cutTables(client, tables, options);
+    const cut = await cutTables(client, backups, follower, options);
     const warn = (text: string): void => options.onWarning?.(text);
     const cluster = options.tables === undefined && { cluster: await copyCluster(client, folder, warn) };
     return { format: backupFormat, ...identity, ...cut, ...cluster };
   } finally {
-    await Promise.all(tables.map((table) => table.close()));
+    ended.abort();
+    await backups.close();
   }
 }
 
-async function copyTables(
+/** Copies the rows between two checkpoints. Returns true if there were fewer than that. */
+async function copyStep(
   client: Client,
   tables: readonly TableBackup[],
   options: BackupOptions,
-  save: () => Promise<void>,
-): Promise<void> {
-  const { signal, stepBytes: maxBytes = defaultStepBytes } = options;
-  const pace = createRateLimiter(options.rateBytes);
-  const unsaved = new Set<TableBackup>();
-  let unsavedBytes = 0;
-  options.onPhase?.("rows copied");
-  for (const table of tables)
-    for (const { state } = table; state.copy.cursor !== null; ) {
-      const from = state.copy;
-      state.copy = await copyRows(client, state.table, { ...options, from, maxBytes }, pace);
-      unsaved.add(table);
-      unsavedBytes += bytesOf(state.copy.files) - bytesOf(from.files);
-      if (unsavedBytes < maxBytes) continue;
-      await unlessAborted(Promise.all([...unsaved].map(({ feed }) => feed.catchUp())), signal);
-      await save();
-      unsaved.clear();
-      unsavedBytes = 0;
-    }
+  pace: RateLimiter,
+): Promise<boolean> {
+  let maxBytes = options.stepBytes ?? defaultStepBytes;
+  for (const { state } of tables) {
+    const from = state.copy;
+    state.copy = await copyRows(client, state.table, { ...options, from, maxBytes }, pace);
+    maxBytes -= bytesOf(state.copy.files) - bytesOf(from.files);
+    if (maxBytes <= 0) return false;
+  }
+  return true;
 }
 
 function bytesOf(files: readonly FileEntry[]): number {
@@ -179,22 +169,20 @@ function bytesOf(files: readonly FileEntry[]): number {
 
 async function cutTables(
   client: Client,
-  tables: readonly TableBackup[],
+  backups: TableBackups,
+  follower: JournalFollower,
   options: BackupOptions,
-): Promise<Pick<Manifest, "cut" | "tables" | "quotas" | "publications">> {
-  // The feeds are still open and fail if a table is replaced, so definitions and rows belong to the same table.
+): Promise<Pick<Manifest, "cut" | "bookmark" | "tables" | "quotas" | "publications">> {
+  // The cut fails if a table has been replaced, so definitions and rows belong to the same table.
   const definitions = new Map<TableBackup, Definition>();
-  for (const table of tables) definitions.set(table, await definitionOf(client, table.state.table));
-  const settings = await settingsOf(client, options);
-  const fromMs = Date.now();
-  const entries = await cutBetween(client.admin, {
-    tables: tables.map(({ state }) => state.table),
-    reach: async () => void (await unlessAborted(Promise.all(tables.map(({ feed }) => feed.reach())), options.signal)),
-    take: () => [...definitions].map(([table, definition]) => table.cut(definition)),
-    onWarning: (text) => options.onWarning?.(text),
+  const settings = await follower.during(async () => {
+    for (const table of backups.tables) definitions.set(table, await definitionOf(client, table.state.table));
+    return settingsOf(client, options);
   });
-  const cut = { fromMs, toMs: Date.now() };
-  return { cut, tables: await Promise.all(entries.map((entry) => entry())), ...settings };
+  const cut = await follower.cut();
+  const bookmark = follower.bookmark();
+  const entries = [...definitions].map(([table, definition]) => backups.entryOf(table, definition, bookmark));
+  return { cut, bookmark, tables: await Promise.all(entries), ...settings };
 }
 
 async function chosen(client: Client, names: readonly string[] | undefined): Promise<ReadonlySet<string>> {

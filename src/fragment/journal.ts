@@ -1,4 +1,4 @@
-// The journal: the view of a fragment's log from which a continuous backup derives commit times. Unlike the change
+// The journal: the view of a fragment's log from which a backup derives commit times. Unlike the change
 // feed, it shows when each record was written, the locks that it took and released, and splits and merges.
 // Nodes encode pages of it, routers pass them on, and the backup decodes them.
 

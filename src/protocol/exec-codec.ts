@@ -142,8 +142,8 @@ const opEncoders: Encoders<Op> = {
 };
 
 function encodeFeedOptions({ ended, merged, journal, pageBytes, hashes }: Extract<Op, { op: "changes" }>): Wire {
-  if (journal !== undefined) return [ended ?? [], merged ?? null, journal, pageBytes ?? null];
-  if (hashes !== undefined) return [ended ?? [], merged ?? null, null, null, hashes];
+  if (journal !== undefined || hashes !== undefined)
+    return [ended ?? [], merged ?? null, journal ?? null, pageBytes ?? null, ...(hashes ? [hashes] : [])];
   if (merged !== undefined) return [ended ?? [], merged];
   return ended === undefined ? [] : [ended];
 }
@@ -328,18 +328,17 @@ function readChanges(wire: Wire): Op | undefined {
   if (ended === undefined) return op;
   if (!Array.isArray(ended) || ended.length > maxRememberedMerges || !ended.every(isCount)) return undefined;
   if (merged === undefined) return { ...op, ended };
-  if (hashes !== undefined) {
-    if (!Array.isArray(hashes) || hashes.length !== ended.length + 1 || journal !== null) return undefined;
-    if (!hashes.every((hash) => hash === null || isCount(hash)) || (merged !== null && !isCount(merged)))
-      return undefined;
-    return { ...op, ended, hashes, ...(merged !== null && { merged }) };
-  }
-  if (journal !== undefined) {
-    if ((journal !== "rows" && journal !== "locks") || (merged !== null && !isCount(merged))) return undefined;
-    if (pageBytes != null && !isCount(pageBytes)) return undefined;
-    return { ...op, ended, journal, ...(merged !== null && { merged }), ...(pageBytes != null && { pageBytes }) };
-  }
-  return isCount(merged) ? { ...op, ended, merged } : undefined;
+  if (journal === undefined) return isCount(merged) ? { ...op, ended, merged } : undefined;
+  if (hashes !== undefined && !areHashes(hashes, ended.length + 1)) return undefined;
+  if (merged !== null && !isCount(merged)) return undefined;
+  const feed = { ...op, ended, ...(hashes && { hashes }), ...(merged !== null && { merged }) };
+  if (journal === null) return hashes && feed;
+  if ((journal !== "rows" && journal !== "locks") || (pageBytes != null && !isCount(pageBytes))) return undefined;
+  return { ...feed, journal, ...(pageBytes != null && { pageBytes }) };
+}
+
+function areHashes(given: unknown, count: number): given is (number | null)[] {
+  return Array.isArray(given) && given.length === count && given.every((hash) => hash === null || isCount(hash));
 }
 
 function readRange(from: unknown, to: unknown): { from: Position; to: Position | undefined } | undefined {

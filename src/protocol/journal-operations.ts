@@ -1,4 +1,4 @@
-// Declares the operations by which a continuous backup reads the journal (`src/fragment/journal.ts`).
+// Declares the operations by which a backup reads the journal (`src/fragment/journal.ts`).
 
 import * as z from "zod";
 import { limits } from "../config/limits.js";
@@ -7,13 +7,13 @@ import { at } from "./operation.js";
 
 export const journalOperations = {
   journalTables: at("router", {
-    description: "list the tables that a continuous backup follows, including those of unique indexes",
+    description: "list the tables that a backup follows, including those of unique indexes",
     command: "backup",
     body: z.strictObject({ after: z.string().optional() }),
-    answer: "{tables, clusterCreatedMs}",
+    answer: "{tables, clusterCreatedMs, clusterVersion}",
   }),
   journal: at("router", {
-    description: "read a table's log for a continuous backup",
+    description: "read a table's log for a backup",
     command: "backup",
     body: z.strictObject({
       table: z.string(),
@@ -21,6 +21,8 @@ export const journalOperations = {
       detail: z.enum(journalDetails),
       /** `start`, `now`, or the cursor of an earlier reply. */
       from: z.string().max(limits.documentBytes),
+      /** Puts record hashes in the cursor, as a watch does. Release 0.3 cannot read such a cursor. */
+      hashes: z.boolean().optional(),
     }),
     answer: "{pages, cursor, more}",
   }),

@@ -253,7 +253,7 @@ export const operations = {
     answer: "{rows, silent}",
   }),
   pauseTransactions: at("router", {
-    description: "briefly pause new transactions so that a backup is consistent",
+    description: "briefly pause new transactions for the backups of releases 0.2 and 0.3",
     body: z.strictObject({
       token: z.string().min(1).max(limits.nameLength),
       forMs: z.number().min(0).max(5000),

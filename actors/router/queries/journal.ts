@@ -1,11 +1,10 @@
-// Serves the journal (`src/fragment/journal.ts`) to a continuous backup.
+// Serves the journal (`src/fragment/journal.ts`) to backups.
 
 import { limits } from "../../../src/config/limits.js";
-import { supports } from "../../../src/config/versions.js";
 import { emptyBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import type { Effects } from "../../../src/kernel/effect.js";
-import { fault, ok, type Result } from "../../../src/kernel/fault.js";
+import { ok, type Result } from "../../../src/kernel/fault.js";
 import { mergedInto } from "../../../src/ledger/lineage.js";
 import type { ClusterView } from "../../../src/ledger/view.js";
 import { markAt } from "../../../src/ledger/watch-marks.js";
@@ -32,7 +31,6 @@ export function listJournalTables(
   const views = locations.views();
   if (partition < views.length)
     return barrier.wait(pending, partition, () => listJournalTables(services, pending, describe, after, partition + 1));
-  if (!views.every((view) => supports(view, "backupReports"))) return tracker.reject(pending, versionTooLow);
   const tables = views.flatMap((view) =>
     [...view.tables.values()].map((table) => ({
       ...describe(view, table),
@@ -40,25 +38,27 @@ export function listJournalTables(
       ...(table.valuesOf !== undefined && { valuesOf: table.valuesOf }),
     })),
   );
-  return tracker.reply(pending, { ...tablesPage(tables, after), clusterCreatedMs: views[0]?.createdMs ?? 0 });
+  return tracker.reply(pending, {
+    ...tablesPage(tables, after),
+    clusterCreatedMs: views[0]?.createdMs ?? 0,
+    clusterVersion: Math.min(...views.map((view) => view.clusterVersion)),
+  });
 }
 
 export function readJournal(
   services: Services,
   pending: PendingRequest,
-  { table: name, id, detail, from }: BodyOf<"journal">,
+  { table: name, id, detail, from, hashes = false }: BodyOf<"journal">,
   context: Context,
 ): Effects {
   const { tracker, locations, hash } = services;
   const table = locations.table(name);
   if (table?.def.id !== id) return tracker.reject(pending, unknownTable(name));
-  if (!locations.views().every((view) => supports(view, "backupReports")))
-    return tracker.reject(pending, versionTooLow);
   const fingerprint = fingerprintOf(table.def, "journal", hash);
   const after = namedPlace(services, table, from) ?? decodeWatchCursor(fingerprint, from, hash);
   if (!after.ok) return tracker.reject(pending, after.fault);
   const query = { after: after.value, fingerprint, waitMs: 0, limit: limits.watchChanges, filter: undefined };
-  return startPoll(services, pending, table, { ...query, journal: detail }, context);
+  return startPoll(services, pending, table, { ...query, journal: detail, hashes }, context);
 }
 
 function namedPlace({ locations }: Services, table: Located, from: string): Result<WatchPlace> | undefined {
@@ -72,8 +72,3 @@ function namedPlace({ locations }: Services, table: Located, from: string): Resu
   const all = [...live, ...merged.map(({ right, base }) => ({ id: right, base }))];
   return ok({ viewSeq: locations.seq(table), marks: all.map(({ id, base }) => markAt(id, base?.lsn ?? 0)) });
 }
-
-const versionTooLow = fault(
-  "NOT_POSSIBLE",
-  "a continuous backup needs cluster version 3: upgrade all hosts, and see foreshard upgrade status",
-);

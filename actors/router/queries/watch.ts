@@ -37,6 +37,8 @@ const maxAnswerBytes = limits.replyBytes / 2;
 /** With `journal`, the poll returns pages of the journal instead of changes. */
 type Poll = Pick<QueryOf<"watch">, "after" | "fingerprint" | "waitMs" | "limit" | "filter" | "unmatched"> & {
   readonly journal?: JournalDetail;
+  /** Whether the cursor gets record hashes. Default: true. */
+  readonly hashes?: boolean;
 };
 
 interface Watch {
@@ -292,9 +294,8 @@ function collect(
   return undefined;
 }
 
-/** The pages of a journal contain the hashes, and its reader compares them. */
 function keepsHashes({ services, table, query }: Watch): boolean {
-  return query.journal === undefined && supports(services.locations.views()[table.partition], "cursorHistories");
+  return query.hashes !== false && supports(services.locations.views()[table.partition], "cursorHistories");
 }
 
 /**

@@ -10,6 +10,7 @@ import {
   clusterFilesSchema,
   definitionSchema,
   fileSchema,
+  positionSchema,
   readChecked,
   settingsSchema,
   writeChecked,
@@ -51,17 +52,6 @@ const span = z.object({
   bases: z.array(base),
   changes: z.array(changeFile),
 });
-const position = z.object({
-  name: z.string(),
-  id: z.number(),
-  valuesOf: z.string().optional(),
-  source: z.number(),
-  cursor: z.string(),
-  /** By fragment, the LSN and hash of the last record before the cursor. */
-  heads: z.record(z.string(), z.tuple([z.number(), z.string()])).default({}),
-  /** Set while passes leave this journal out: the time of the last one that included it. */
-  stalledMs: time.optional(),
-});
 /** A period without a known clock jump. It is unobserved if the backup was not running. */
 const period = z.object({ fromMs: time, toMs: time, offsetMs: z.number(), isObserved: z.boolean() });
 const catalog = z.object({
@@ -90,7 +80,7 @@ const catalog = z.object({
   settings: z.array(z.object({ fromMs: time, name })),
   /** Only the latest state is kept. Absent in a backup of chosen tables. */
   cluster: clusterFilesSchema.optional(),
-  positions: z.array(position),
+  positions: z.array(positionSchema),
   /** The `PendingWrites` before `positions`, as base64-encoded msgpack. */
   pending: z.string().nullable(),
 });
@@ -100,7 +90,7 @@ export type Span = z.output<typeof span>;
 export type Period = z.output<typeof period>;
 export type Base = z.output<typeof base>;
 export type ChangeFile = z.output<typeof changeFile>;
-export type JournalPosition = z.output<typeof position>;
+export type JournalPosition = z.output<typeof positionSchema>;
 export type Settings = z.output<typeof settingsSchema>;
 
 export function emptyCatalog(given: Pick<Catalog, "name" | "clusterCreatedMs" | "tables" | "retentionMs">): Catalog {

@@ -3,12 +3,13 @@
 
 import { createHash, type Hash } from "node:crypto";
 import { changeOf } from "../../../actors/router/rows.js";
+import type { Definition } from "../manifest.js";
 import { type BackupRecord, blocksOf, fileBytes } from "../record-file.js";
 import { storageOf } from "../storage/choice.js";
 import { pathIn } from "../storage/location.js";
 import type { FileWriter } from "../storage/storage.js";
 import { type Catalog, type ChangeFile, newFileName, type Span } from "./catalog.js";
-import type { TimedWrite } from "./commit-order.js";
+import type { RowWrite, TimedWrite } from "./commit-order.js";
 
 const blockRows = 1000;
 
@@ -62,13 +63,15 @@ export class ChangeWriter {
   }
 }
 
-function recordsOf({ table: name, definitions }: Span, writes: readonly TimedWrite[]): BackupRecord[] {
+function recordsOf({ definitions }: Span, writes: readonly TimedWrite[]): BackupRecord[] {
+  const recordOf = writeDecoder(definitions[0]?.definition);
+  return writes.map((write) => ({ ...recordOf(write), timeMs: write.timeMs }));
+}
+
+export function writeDecoder(shape?: Pick<Definition, "partitioning" | "key">): (write: RowWrite) => BackupRecord {
   // Decoding a key does not depend on its declared types.
-  const partitioning = definitions[0]?.definition.partitioning ?? "hash";
-  const sort = definitions[0]?.definition.key.sort && { sort: "any" as const };
-  const table = { id: 0, name, partitioning, key: { partition: "any" as const, ...sort }, replicas: 0 };
-  return writes.map(({ position, version, document, timeMs }) => ({
-    ...changeOf(table, { lsn: 0, position, version, document: document ?? undefined }),
-    timeMs,
-  }));
+  const key = { partition: "any" as const, ...(shape?.key.sort && { sort: "any" as const }) };
+  const table = { id: 0, name: "", partitioning: shape?.partitioning ?? "hash", key, replicas: 0 };
+  return ({ position, version, document }) =>
+    changeOf(table, { lsn: 0, position, version, document: document ?? undefined });
 }

@@ -181,6 +181,19 @@ export class CommitOrder {
     return { untilMs, writes, blocked };
   }
 
+  /**
+   * Removes all writes without dating them, and keeps only the locks. They all precede the `latestMs` of the next whole
+   * pass, so only states after that time remain consistent.
+   */
+  takeWrites(): RowWrite[] {
+    const writes = [...this.records, ...this.transactions.values()].flatMap((one) => one.writes.splice(0));
+    const holders = new Set([...this.locks.values()].map(({ id }) => id));
+    for (const id of this.transactions.keys()) if (!holders.has(id)) this.transactions.delete(id);
+    this.records = [];
+    this.size = this.transactions.size;
+    return writes;
+  }
+
   save(): PendingWrites {
     const { pass, passMs, records, transactions, locks } = this;
     return { pass, passMs, records, transactions: [...transactions], locks: [...locks] };

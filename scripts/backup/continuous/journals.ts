@@ -3,8 +3,10 @@
 // A source is an uninterrupted reading of one table's journal. If records are lost, the table gets a new source.
 
 import { type Client, FaultError } from "../../../cluster/client/index.js";
-import type { JournalReply, JournalTable } from "../../../cluster/client/journal.js";
+import type { JournalReply, JournalTable, JournalTables } from "../../../cluster/client/journal.js";
+import { featureVersions } from "../../../src/config/versions.js";
 import { decodeJournalPage, type JournalPage } from "../../../src/fragment/journal.js";
+import { withRetries } from "../../rows/retry.js";
 import type { Catalog, JournalPosition, Span } from "./catalog.js";
 import { ClockTracker } from "./clock-tracker.js";
 import type { CommitOrder } from "./commit-order.js";
@@ -19,6 +21,18 @@ export interface Source extends JournalPosition {
   info?: JournalTable;
 }
 
+export interface JournalListener {
+  warn(text: string): void;
+  /** Called after each reply. Reading continues when the promise resolves. */
+  onRead?(): Promise<void>;
+  /** Called before a source whose records were trimmed is replaced. */
+  onTrimmed?(source: Source): void;
+}
+
+/** Nodes keep 128 records of a fragment in memory. Passes are spaced so that they rarely need older ones. */
+const recordsPerPass = 48;
+export const minPauseMs = 20;
+const maxPauseMs = 1000;
 const tablesAtOnce = 8;
 const deadlineMs = 10_000;
 /** For a journal whose last read failed, while the other tables wait. */
@@ -29,7 +43,10 @@ const maxPending = 4_000_000;
 export class Journals {
   readonly sources: Map<number, Source>;
   /** The most records that one fragment contributed to the last pass. */
-  busiest = 0;
+  private busiest = 0;
+  private pauseMs = maxPauseMs / 4;
+  /** Whether the cluster can check record hashes in cursors. */
+  private hasHashes = false;
   /** Set from the detection of a rollback until a checkpoint has stored the resulting gap. */
   hasUnsavedRollback = false;
   /** Whether the last pass found a table that is about to be dropped. */
@@ -44,10 +61,10 @@ export class Journals {
     private readonly client: Client,
     private readonly catalog: Catalog,
     private readonly order: CommitOrder,
-    private readonly warn: (text: string) => void,
+    private readonly listener: JournalListener,
   ) {
     this.sources = new Map(catalog.positions.map((position) => [position.source, { ...position, origin: "start" }]));
-    this.clock = new ClockTracker(catalog, order.passMs, warn);
+    this.clock = new ClockTracker(catalog, order.passMs, listener.warn);
   }
 
   isBackedUp({ name, valuesOf }: Pick<Source, "name" | "valuesOf">): boolean {
@@ -56,6 +73,13 @@ export class Journals {
 
   positions(): JournalPosition[] {
     return [...this.sources.values()].map(({ origin: _, createdMs: __, info: ___, ...position }) => position);
+  }
+
+  /** The time to wait after a pass, adapted to the rate of records. */
+  nextPauseMs(): number {
+    const factor = Math.min(2, recordsPerPass / Math.max(1, this.busiest));
+    this.pauseMs = Math.min(maxPauseMs, Math.max(minPauseMs, this.pauseMs * factor));
+    return this.pauseMs;
   }
 
   /** The sources that passes leave out. */
@@ -121,7 +145,7 @@ export class Journals {
         blocking ??= new FaultError({ code: error.code, message: `${source.name} cannot be read: ${error.message}` });
       else if (source.stalledMs === undefined) {
         source.stalledMs = this.order.passMs;
-        this.warn(`${this.describeStall(source)}; the other tables continue without it`);
+        this.listener.warn(`${this.describeStall(source)}; the other tables continue without it`);
       }
     }
     if (blocking !== undefined) throw blocking;
@@ -138,6 +162,7 @@ export class Journals {
       id,
       detail: this.isBackedUp(source) ? "rows" : "locks",
       from,
+      ...(this.hasHashes && { hashes: true }),
       deadlineMs,
     });
   }
@@ -148,11 +173,12 @@ export class Journals {
       for (let source = queue.shift(); source !== undefined; source = queue.shift()) {
         try {
           endsMs.set(source, await this.readToEnd(source, signal));
-          if (source.stalledMs !== undefined) this.warn(`${source.valuesOf ?? source.name} is available again`);
+          if (source.stalledMs !== undefined)
+            this.listener.warn(`${source.valuesOf ?? source.name} is available again`);
           source.stalledMs = undefined;
           this.stalls.forget(source);
         } catch (error) {
-          if (isLost(error)) this.restart(source, "the log no longer holds its changes");
+          if (isLost(error)) this.replace(source, error);
           else errors.set(source, error);
         }
       }
@@ -185,6 +211,7 @@ export class Journals {
       );
       source.heads = heads;
       source.cursor = reply.cursor;
+      await this.listener.onRead?.();
       if (this.order.size > maxPending) this.restartAll("the backup was too far behind");
       else if (!reply.more) return timeMs;
       else if (reply.cursor === from)
@@ -215,8 +242,9 @@ export class Journals {
   }
 
   private async list(): Promise<void> {
-    const { tables, clusterCreatedMs } = await this.client.admin.journalTables();
+    const { tables, clusterCreatedMs, clusterVersion = 0 } = await this.client.admin.journalTables();
     if (clusterCreatedMs !== this.catalog.clusterCreatedMs) throw otherCluster();
+    this.hasHashes = clusterVersion >= featureVersions.cursorHistories;
     const listed = new Map(tables.map((table) => [`${table.name} ${table.id}`, table]));
     for (const source of this.sources.values()) {
       const key = `${source.name} ${source.id}`;
@@ -249,6 +277,11 @@ export class Journals {
     this.order.forget(source);
   }
 
+  private replace(source: Source, { code }: FaultError): void {
+    if (code === "TRIMMED") this.listener.onTrimmed?.(source);
+    this.restart(source, code === "TRIMMED" ? "the log no longer holds its changes" : "its log was rolled back");
+  }
+
   /** Without the locks of a unique index, the order of its table's writes is unknown too. */
   private restart(lost: Source, why: string): void {
     const indexed = [...this.sources.values()].filter(({ name }) => name === lost.valuesOf);
@@ -256,7 +289,7 @@ export class Journals {
       if (!this.sources.has(source.source)) continue;
       this.end(source);
       this.begin(source, this.order.passMs === 0 ? "start" : "gap");
-      if (this.isBackedUp(source)) this.warn(`${source.name} has a gap and is copied again: ${why}`);
+      if (this.isBackedUp(source)) this.listener.warn(`${source.name} has a gap and is copied again: ${why}`);
     }
   }
 
@@ -266,7 +299,7 @@ export class Journals {
   }
 }
 
-function isLost(error: unknown): boolean {
+function isLost(error: unknown): error is FaultError {
   return error instanceof FaultError && ["TRIMMED", "BAD_CURSOR"].includes(error.code);
 }
 
@@ -279,4 +312,16 @@ function pageOf(encoded: Uint8Array): JournalPage {
 export function otherCluster(): FaultError {
   const message = "this folder holds the continuous backup of another cluster: choose a new folder";
   return new FaultError({ code: "NOT_POSSIBLE", message, detail: { isOtherCluster: true } });
+}
+
+export async function identifyCluster({ admin }: Client): Promise<JournalTables> {
+  try {
+    return await withRetries(() => admin.journalTables());
+  } catch (error) {
+    if (!(error instanceof FaultError) || error.code !== "UNKNOWN_OPERATION") throw error;
+    throw new FaultError({
+      code: "NOT_POSSIBLE",
+      message: "this backup needs hosts of Foreshard 0.3 or newer: upgrade them, or use the command of their release",
+    });
+  }
 }

@@ -2,21 +2,20 @@
 
 import type { Client } from "../../../cluster/client/index.js";
 import type { Hash } from "../../../src/kernel/hash.js";
-import { pack, unpack } from "../../../src/kernel/msgpack.js";
 import { watchPlaceOf } from "../../../src/query/cursor.js";
 import type { ClusterCopy } from "../cluster/copy.js";
-import { damaged } from "../faults.js";
 import { writeChecked } from "../manifest.js";
 import type { RateLimiter } from "../rate-limit.js";
 import { pathIn } from "../storage/location.js";
 import type { Fence } from "../storage/storage.js";
 import { Bases } from "./bases.js";
-import { type Catalog, catalogName, fileNames, newFileName, type Settings, writeCatalog } from "./catalog.js";
+import { type Catalog, fileNames, newFileName, type Settings, writeCatalog } from "./catalog.js";
 import { ChangeWriter } from "./change-writer.js";
 import { CommitOrder, type PendingWrites, type TimedWrite } from "./commit-order.js";
 import { type Coverage, coverageOf, prune } from "./coverage.js";
 import { removeFiles } from "./folder.js";
 import { Journals } from "./journals.js";
+import { decodePending, encodePending } from "./pending.js";
 import { expectReport } from "./rollback.js";
 import { Spans } from "./spans.js";
 
@@ -50,7 +49,7 @@ export class Recorder {
   constructor(private readonly options: RecorderOptions) {
     const { client, folder, catalog, pace, warn } = options;
     this.order = new CommitOrder(pendingIn(catalog));
-    this.journals = new Journals(client, catalog, this.order, warn);
+    this.journals = new Journals(client, catalog, this.order, { warn });
     this.spans = new Spans(client, catalog);
     this.changes = new ChangeWriter(folder, catalog);
     this.bases = new Bases(client, folder, catalog, this.changes, pace);
@@ -117,7 +116,7 @@ export class Recorder {
     if (catalog.coveredMs === 0) catalog.oldestMs = untilMs;
     catalog.coveredMs = Math.max(catalog.coveredMs, untilMs);
     catalog.positions = this.journals.positions();
-    catalog.pending = Buffer.from(pack(this.order.save())).toString("base64");
+    catalog.pending = encodePending(this.order.save());
     const before = fileNames(catalog);
     catalog.cluster = cluster?.files;
     prune(catalog);
@@ -165,10 +164,6 @@ export class Recorder {
   }
 }
 
-/** The catalog's checksum and format vouch for the shape. */
 export function pendingIn({ pending }: Catalog): PendingWrites | undefined {
-  if (pending === null) return undefined;
-  const content = unpack(Buffer.from(pending, "base64"));
-  if (!content.ok) throw damaged(catalogName, "its pending writes cannot be read");
-  return content.value as PendingWrites;
+  return pending === null ? undefined : decodePending(pending);
 }

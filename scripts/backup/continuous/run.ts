@@ -2,17 +2,18 @@
 // the folder ends the run, and leaves the last checkpoint intact.
 
 import { type Client, FaultError } from "../../../cluster/client/index.js";
-import type { JournalTables } from "../../../cluster/client/journal.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
+import { featureVersions } from "../../../src/config/versions.js";
 import { backupStopped } from "../../../src/ledger/backup-reports.js";
-import { pause, withRetries } from "../../rows/retry.js";
+import { pause } from "../../rows/retry.js";
 import { ClusterCopy } from "../cluster/copy.js";
-import { isOtherWriter } from "../faults.js";
+import { isOtherWriter, refusal } from "../faults.js";
 import { createRateLimiter } from "../rate-limit.js";
 import { Fence } from "../storage/storage.js";
 import { type Catalog, newFileName, readSettings } from "./catalog.js";
 import { type Coverage, coversAllTables } from "./coverage.js";
 import { explainWriteError, type FolderOptions, lockBackup, openCatalog, releaseCatalog } from "./folder.js";
+import { identifyCluster, minPauseMs } from "./journals.js";
 import { Recorder } from "./recorder.js";
 import { Reporter } from "./reporter.js";
 import { Scrubber } from "./scrubber.js";
@@ -31,10 +32,7 @@ export interface ContinuousOptions extends FolderOptions {
 const checkpointEveryMs = 1000;
 /** While a drop waits for the backup. */
 const hurriedCheckpointMs = 100;
-const minPauseMs = 20;
 const retryAfterMs = 500;
-/** Nodes keep 128 records of a fragment in memory. Passes are spaced so that they rarely need older ones. */
-const recordsPerPass = 48;
 const stopTimeoutMs = 10_000;
 /** Shorter interruptions, such as a failover, are not worth reporting. */
 const quietMs = 5000;
@@ -42,6 +40,8 @@ const quietMs = 5000;
 export async function runContinuousBackup(client: Client, options: ContinuousOptions): Promise<Coverage> {
   try {
     const cluster = await identifyCluster(client);
+    if (cluster.clusterVersion !== undefined && cluster.clusterVersion < featureVersions.backupReports)
+      throw refusal("a continuous backup needs cluster version 3: upgrade all hosts, and see foreshard upgrade status");
     const unlock = await lockBackup(options.folder);
     try {
       const fence = new Fence();
@@ -53,18 +53,6 @@ export async function runContinuousBackup(client: Client, options: ContinuousOpt
     }
   } catch (error) {
     throw explainWriteError(error, options.folder);
-  }
-}
-
-async function identifyCluster({ admin }: Client): Promise<JournalTables> {
-  try {
-    return await withRetries(() => admin.journalTables());
-  } catch (error) {
-    if (!(error instanceof FaultError) || error.code !== "UNKNOWN_OPERATION") throw error;
-    throw new FaultError({
-      code: "NOT_POSSIBLE",
-      message: "a continuous backup needs Foreshard 0.3: upgrade all hosts",
-    });
   }
 }
 
@@ -120,10 +108,9 @@ class Loop {
   async follow(): Promise<void> {
     const { recorder, options } = this;
     const { signal } = options;
-    let pauseMs = checkpointEveryMs / 4;
+    let pauseMs = 0;
     for (let dueMs = 0; await this.pass(signal); await pause(Math.min(pauseMs, dueMs - performance.now()), signal)) {
-      const factor = Math.min(2, recordsPerPass / Math.max(1, recorder.journals.busiest));
-      pauseMs = Math.min(checkpointEveryMs, Math.max(minPauseMs, pauseMs * factor));
+      pauseMs = recorder.journals.nextPauseMs();
       if (performance.now() < dueMs - minPauseMs && !recorder.journals.isDropPending) continue;
       // A second pass makes the times of the first one final.
       if (!(await this.pass(signal))) return;

@@ -30,6 +30,26 @@ describe("an ordinary backup", () => {
       { holdVersion: true },
     ));
 
+  it("continues an idle table whose log a busy one has had trimmed", () =>
+    simulate(
+      async (site) => {
+        const { db, root } = site;
+        for (const name of ["t", "busy"]) await db.admin.createTable({ name, fragments: 1 });
+        await site.put("t", "a");
+        const [idle, busy] = [await backUp(db, root, ["t"]), await backUp(db, root, ["busy"])];
+        for (let n = 0; n < 600; n++)
+          await db
+            .table("busy")
+            .put("k", { text: "x".repeat(2000) })
+            .then(() => sleep(300));
+        await site.put("t", "b");
+        await assert.rejects(backUp(db, root, ["busy"], busy), /the log no longer holds all changes of busy/);
+        const next = await backUp(db, root, ["t"], idle);
+        assert.deepEqual([await isFull(next), await site.keysAt("t", undefined, next)], [false, "ab"]);
+      },
+      { logGroups: 1, logRetainBytes: 20_000, logTailKept: 10 },
+    ));
+
   it("is restored at the end of a chain of more than a thousand", () =>
     simulate(async (site) => {
       const { db, root } = site;

@@ -51,7 +51,8 @@ describe("an interrupted", function () {
         );
       await db.table("t").delete(1);
       const writing = (async () => {
-        for (let n = 0; n < 20; n++) await db.table("t").put(2 + (n % 5) * 70, { changed: n });
+        for (let n = 0; n < 20; n++)
+          await db.table("t").put(2 + (n % 5) * 70, { changed: n, text: "x".repeat(40_000) });
       })();
       await assert.rejects(takeBackup(db, { ...options, ...observe(/verified/, 1) }), /interrupted/);
       await writing;
