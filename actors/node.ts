@@ -16,6 +16,7 @@ import { StoredView } from "../src/ledger/stored-view.js";
 import { createTail } from "../src/ledger/tail.js";
 import { createCapacityMeter } from "../src/load/capacity.js";
 import { utilizationOf } from "../src/load/capacity-report.js";
+import { spareReadsOf } from "../src/load/disk.js";
 import { QueryStatistics } from "../src/load/query-statistics.js";
 import { SharedReader } from "../src/log/shared-reader.js";
 import { type FragmentId, subjects } from "../src/names/subjects.js";
@@ -122,6 +123,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
             state.shedDemand.closeInterval(spanMs);
             const { senders } = state.shedDemand;
             const { pressure } = power.power;
+            wiring.store.setSpareReads?.(spareReadsOf(pressure?.disk));
             state.recentSamples.add({ interval, pressure, hotKey: hotKeyOf(state, cells), senders });
           })
         : undefined,

@@ -3,7 +3,7 @@
 import type { StoreIo } from "../../src/load/disk.js";
 import { tuning } from "./tuning.js";
 
-const [rateAt, freeFromAt, contendedUntilAt, waitAt, readsAt, cellCount] = [0, 1, 2, 3, 4, 5] as const;
+const [rateAt, freeFromAt, contendedUntilAt, waitAt, readsAt, spacingAt, cellCount] = [0, 1, 2, 3, 4, 5, 6] as const;
 
 /** Unlike `performance.now`, it has the same origin in all threads. */
 const sharedNowMs = (): number => Number(process.hrtime.bigint()) / 1e6;
@@ -28,6 +28,11 @@ export class IoBudget {
     this.cells[contendedUntilAt] = nowMs + tuning.background.contendedMs;
   }
 
+  /** Limits that lower rate further, so that no queue forms at a disk whose limit is known. */
+  setSpareReads(perSecond: number): void {
+    this.cells[spacingAt] = 1000 / perSecond;
+  }
+
   /** Call for reads of any kind. Fast ones count more: a queue at the disk delays all reads, a busy CPU only some. */
   observe(waitedMs: number): void {
     const { contendedMs, waitSmoothing } = tuning.background;
@@ -39,7 +44,7 @@ export class IoBudget {
   reserve(bytes: number, nowMs = sharedNowMs()): number {
     const { contendedShare, minReadBytes, readsPerWait } = tuning.background;
     const aloneMs = (1000 * Math.max(bytes, minReadBytes)) / this.cell(rateAt);
-    const yieldingMs = Math.max(aloneMs / contendedShare, this.cell(waitAt) / readsPerWait);
+    const yieldingMs = Math.max(aloneMs / contendedShare, this.cell(waitAt) / readsPerWait, this.cell(spacingAt));
     const startMs = Math.max(nowMs, this.cell(freeFromAt));
     this.cells[freeFromAt] = startMs + (nowMs < this.cell(contendedUntilAt) ? yieldingMs : aloneMs);
     this.cells[readsAt] = this.reads + 1;

@@ -275,6 +275,7 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
       salvage: (from, to) => salvageIn(writer.disk, overlay(), from, to),
       isCached: (read) => prefetcher.isCached(read),
       io: () => io.counters(),
+      setSpareReads: (perSecond) => io.budget.setSpareReads(perSecond),
       needsBackpressure,
       compression: context.zstd,
       digests: writer.digests.control(() => upkeep.start()),

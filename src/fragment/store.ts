@@ -58,6 +58,8 @@ export interface Store {
   /** Whether so many commits wait for the disk that new writes should wait too. */
   needsBackpressure?(): boolean;
   io?(): StoreIo;
+  /** Limits background reads while requests use the disk too. */
+  setSpareReads?(perSecond: number): void;
   /** Called once no node can be downgraded to a release that cannot read compressed values. */
   allowCompression?(): void;
   /** Used for the chunks of copies. */

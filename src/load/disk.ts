@@ -81,6 +81,9 @@ export const diskTuning = {
   /** Until it is measured, the read limit is that of a basic cloud volume, or a multiple of the highest rate so far. */
   assumedReadsPerSecond: 3000,
   assumedHeadroom: 2,
+  /** Background reads fill the disk up to this share of its limit, but always get the smaller share. */
+  maxFilledShare: 0.85,
+  minBackgroundShare: 1 / 8,
   /** A disk that completes nothing for this long is reported as stalled. */
   stalledMs: 5000,
 } as const;
@@ -88,6 +91,13 @@ export const diskTuning = {
 /** Undefined unless the disk is stalled. */
 export function stallOf(io: StoreIo | undefined): number | undefined {
   return io !== undefined && io.stalledMs >= diskTuning.stalledMs ? io.stalledMs : undefined;
+}
+
+/** The reads per second that requests leave to background work. Infinite while the disk's limit is unknown. */
+export function spareReadsOf(load: Pick<DiskLoad, "readLimit" | "readsPerSecond"> | undefined): number {
+  if (load?.readLimit === undefined) return Number.POSITIVE_INFINITY;
+  const { maxFilledShare, minBackgroundShare } = diskTuning;
+  return Math.max(minBackgroundShare * load.readLimit, maxFilledShare * load.readLimit - load.readsPerSecond);
 }
 
 /** The rate that the disk has sustained while it was exhausted. */

@@ -67,6 +67,8 @@ export class LimitedCluster {
       nodes: `${minNodes}..${conditions.nodes + conditions.extraNodes}`,
       isolation: "processes",
       more: [
+        // The default rate suits a disk with many times these reads.
+        ...["--scrub-rate", "0"],
         "--sample-interval",
         `${sampleMs}ms`,
         "--latency-objective",

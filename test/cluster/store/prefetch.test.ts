@@ -13,6 +13,7 @@ import { joinBytes } from "../../../src/kernel/bytes.js";
 import type { StoreRead } from "../../../src/kernel/effect.js";
 import type { Fault } from "../../../src/kernel/fault.js";
 import { type Random, seededRandom } from "../../../src/kernel/random.js";
+import { spareReadsOf } from "../../../src/load/disk.js";
 import { must } from "../../results.js";
 import { asJob, contentsOf, durably, eventually, evict, keyOf, rowsOf } from "./compaction-support.js";
 
@@ -191,6 +192,17 @@ describe("background I/O budget", () => {
     budget.contend(0);
     budget.reserve(4096, 0);
     assert.equal(Math.round(budget.reserve(4096, 0)), 80);
+  });
+
+  it("takes only the reads that requests leave of a known limit, but at least an eighth", () => {
+    const rateBeside = (readsPerSecond: number, readLimit?: number): number => {
+      const budget = IoBudget.of();
+      budget.setSpareReads(spareReadsOf({ readsPerSecond, readLimit }));
+      budget.contend(0);
+      budget.reserve(4096, 0);
+      return Math.round(1000 / budget.reserve(4096, 0));
+    };
+    assert.deepEqual([rateBeside(100, 400), rateBeside(400, 400), rateBeside(100)], [240, 50, 1024]);
   });
 
   it("does not take pauses of the event loop, or an earlier burst, for a slow disk", () => {
