@@ -2,6 +2,7 @@
 // the folder ends the run, and leaves the last checkpoint intact.
 
 import { type Client, FaultError } from "../../../cluster/client/index.js";
+import type { JournalTables } from "../../../cluster/client/journal.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
 import { featureVersions } from "../../../src/config/versions.js";
 import { backupStopped } from "../../../src/ledger/backup-reports.js";
@@ -40,7 +41,7 @@ const quietMs = 5000;
 export async function runContinuousBackup(client: Client, options: ContinuousOptions): Promise<Coverage> {
   try {
     const cluster = await identifyCluster(client);
-    if (cluster.clusterVersion !== undefined && cluster.clusterVersion < featureVersions.backupReports)
+    if (!supportsContinuous(cluster))
       throw refusal("a continuous backup needs cluster version 3: upgrade all hosts, and see foreshard upgrade status");
     const unlock = await lockBackup(options.folder);
     try {
@@ -54,6 +55,10 @@ export async function runContinuousBackup(client: Client, options: ContinuousOpt
   } catch (error) {
     throw explainWriteError(error, options.folder);
   }
+}
+
+export function supportsContinuous({ clusterVersion }: JournalTables): boolean {
+  return clusterVersion === undefined || clusterVersion >= featureVersions.backupReports;
 }
 
 async function record(client: Client, options: ContinuousOptions, catalog: Catalog, fence: Fence): Promise<Coverage> {

@@ -7,6 +7,7 @@ import { isRestorable } from "../../../src/ledger/backup-reports.js";
 import { type Catalog, readCatalog } from "../../backup/continuous/catalog.js";
 import { coverageOf, spansWithoutCopy } from "../../backup/continuous/coverage.js";
 import { pendingIn } from "../../backup/continuous/recorder.js";
+import { supportsContinuous } from "../../backup/continuous/run.js";
 import { readRecords } from "../../backup/record-file.js";
 import { openSnapshot } from "../../backup/snapshot.js";
 import { checkAtomicity } from "./backups.js";
@@ -103,7 +104,7 @@ export class PointInTime {
   }
 
   private async isSupported(): Promise<boolean> {
-    return (await this.run.db.admin.journalTables().catch(() => undefined)) !== undefined;
+    return this.run.db.admin.journalTables().then(supportsContinuous, () => false);
   }
 
   private failed(startMs: number, error: unknown): void {
