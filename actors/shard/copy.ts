@@ -186,13 +186,13 @@ export function onCopyTimer(state: ShardState, copy: CopyRun): CopyStep {
   return applyArrived(state, copy, [progress(state, copy, { kind: "commit", writes })]);
 }
 
-/** Only the source is asked again. Another peer that fails counts as lacking the page. */
+/** A peer other than the source counts as lacking the page only after several failures, since all rows are then read. */
 function onHistoryAnswer(state: ShardState, copy: CopyRun, fetch: HistoryFetch, outcome: AskOutcome): CopyStep {
   fetch.ticket = 0;
   const answer = outcome.kind === "answer" ? readPeerAnswer(state, outcome.body) : undefined;
   const page = answer?.ok === true && "history" in answer.value ? answer.value.history : undefined;
-  if (page === undefined && fetch.peer === copy.source)
-    return again(state, copy, undefined, `${copy.source} did not send its change history`);
+  if (page === undefined && (fetch.peer === copy.source || copy.tries + 1 < triesPerChunk))
+    return again(state, copy, undefined, `${fetch.peer} did not send its change history`);
   copy.tries = 0;
   const writes = takeHistory(state, copy, fetch, page ?? emptyBytes);
   return applyArrived(state, copy, writes.length === 0 ? [] : [progress(state, copy, { kind: "commit", writes })]);

@@ -3,7 +3,6 @@
 //   control partition acts.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { AbsenceWatch } from "../../src/nats/absence.js";
 import { Balancer, type BalancingMode, type Decision, type NatsLoad, type Step } from "../../src/nats/balancer.js";
 import type { Log } from "../platform/log.js";
 import { askCluster, nodesAnswer } from "../runtime/ask-cluster.js";
@@ -38,8 +37,6 @@ export class NatsBalancing {
   private readonly inbox: Inbox;
   private readonly balancer: Balancer;
   private readonly known: KnownServers | undefined;
-  /** Undefined for the servers of one machine, which cannot be cut off from each other. */
-  private readonly absence: AbsenceWatch | undefined;
   private readonly closing = new AbortController();
   /** Incidents that no leader has recorded yet. */
   private unreported: readonly string[] = [];
@@ -48,7 +45,6 @@ export class NatsBalancing {
     const { connection, addresses, mode, sampleIntervalMs: intervalMs } = ports;
     this.inbox = openInbox(connection);
     this.known = addresses && new KnownServers(connection, addresses);
-    this.absence = addresses === undefined || mode === "off" ? undefined : new AbsenceWatch();
     const settleMs = Math.max(minSettleMs, 3 * intervalMs);
     this.balancer = new Balancer(mode, {
       settleMs,
@@ -83,8 +79,7 @@ export class NatsBalancing {
       await this.round().catch((error: unknown) =>
         this.ports.log("warn", "natsBalancingFailed", { why: String(error) }),
       );
-      const isUrgent = this.balancer.isMoving || this.absence?.isActive === true;
-      const pauseMs = isUrgent ? minPollMs : Math.max(minPollMs, this.ports.sampleIntervalMs / 2);
+      const pauseMs = this.balancer.isMoving ? minPollMs : Math.max(minPollMs, this.ports.sampleIntervalMs / 2);
       await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined);
     }
   }
@@ -106,7 +101,6 @@ export class NatsBalancing {
 
   private async observe(): Promise<Decision | undefined> {
     const list = await listStreams(this.inbox, this.ports.connection.nats.info?.server_name ?? "");
-    await this.keepTermsAhead(list);
     const known = list && list.cluster !== "" ? await this.known?.find(list.cluster, holdersOf(list)) : undefined;
     const decision = this.balancer.observe({ streams: [], isComplete: false, ...list, known }, performance.now());
     const { load, incidents } = decision;
@@ -115,19 +109,6 @@ export class NatsBalancing {
     for (const note of incidents) this.ports.log("warn", "streamMoveInterrupted", { note });
     this.unreported = [...this.unreported, ...incidents].slice(-maxUnreported);
     return decision;
-  }
-
-  /** A transfer that fails stays due. */
-  private async keepTermsAhead(list: StreamList | undefined): Promise<void> {
-    const due = this.absence?.observe(list?.streams ?? [], performance.now()) ?? [];
-    if (due.length === 0 || (await this.isActing()) !== true) return;
-    await Promise.all(due.map((step) => this.request(step)));
-  }
-
-  private request(step: Step): ReturnType<typeof callApiLater> {
-    const [call, body] = requestFor(step);
-    this.ports.log("info", "natsBalancing", { ...step });
-    return callApiLater(this.inbox, `${call}.${step.stream}`, body, callTimeoutMs);
   }
 
   /** Undefined if the leader is not known. */
@@ -139,9 +120,10 @@ export class NatsBalancing {
 
   private async carryOut(step: Step): Promise<void> {
     const { log } = this.ports;
-    const [call] = requestFor(step);
+    const [call, body] = requestFor(step);
     this.balancer.started(step, performance.now());
-    const answer = await this.request(step);
+    log("info", "natsBalancing", { ...step });
+    const answer = await callApiLater(this.inbox, `${call}.${step.stream}`, body, callTimeoutMs);
     if (answer.kind === "ok") return;
     const why =
       answer.kind === "error"

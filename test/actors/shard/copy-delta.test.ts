@@ -128,6 +128,23 @@ describe("shard: copying over existing rows", () => {
     assertSame(n2, n1);
   });
 
+  for (const timeouts of [2, 100])
+    it(`asks a peer for the history that the source lacks, ${timeouts > 2 ? "but not for ever" : "also a slow one"}`, () => {
+      const { log, n1, n2 } = outdated(changeFew);
+      const n3 = new Node("n3", log, { ...defaultCopyBounds, chunkBytes: 4096 });
+      n3.assign(1, "n1", ["n1"]);
+      copy(n3, n1);
+      loseHistory(n1);
+      n2.assign(1, "n1", ["n1", "n3"]);
+      let asked = 0;
+      for (let round = 0; round < 1000 && !n2.is("following"); round++) {
+        if (n2.asks[0]?.subject === "foreshard.node.n3.peer" && asked++ < timeouts) n2.timeOut();
+        else if (n2.letAnswer(n3) + n2.letAnswer(n1) === 0) n2.pass(5);
+      }
+      assert.deepEqual([asked, n2.shared.rowsRead >= rows], timeouts > 2 ? [5, true] : [3, false]);
+      assertSame(n2, n1);
+    });
+
   it("catches up a finished copy whose log has been trimmed", () => {
     const { log, n1 } = outdated((primary) => primary.exec(put("k1", -1)));
     const n3 = new Node("n3", log, { ...defaultCopyBounds, chunkBytes: 4096 });
