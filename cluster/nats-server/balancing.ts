@@ -3,6 +3,7 @@
 //   control partition acts.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { AbsenceWatch } from "../../src/nats/absence.js";
 import { Balancer, type BalancingMode, type Decision, type NatsLoad, type Step } from "../../src/nats/balancer.js";
 import type { Log } from "../platform/log.js";
 import { askCluster, nodesAnswer } from "../runtime/ask-cluster.js";
@@ -27,6 +28,7 @@ export interface BalancingPorts {
 }
 
 const minPollMs = 500;
+const absencePollMs = 2500;
 const minSettleMs = 5000;
 const callTimeoutMs = 5000;
 const maxUnreported = 16;
@@ -65,7 +67,19 @@ export class NatsBalancing {
   }
 
   start(): void {
-    void this.run();
+    const { addresses, mode, sampleIntervalMs } = this.ports;
+    void this.repeat(
+      () => this.round(),
+      () => (this.balancer.isMoving ? 0 : sampleIntervalMs / 2),
+    );
+    // The servers of one machine cannot be cut off from each other.
+    if (addresses === undefined || mode === "off") return;
+    // This cannot be part of a round, which spends many seconds probing an absent server.
+    const absence = new AbsenceWatch();
+    void this.repeat(
+      () => this.keepTermsAhead(absence),
+      () => (absence.isActive ? 0 : absencePollMs),
+    );
   }
 
   close(): void {
@@ -73,14 +87,11 @@ export class NatsBalancing {
     this.inbox.close();
   }
 
-  private async run(): Promise<void> {
+  private async repeat(work: () => Promise<void>, pauseMs: () => number): Promise<void> {
     const { signal } = this.closing;
     while (!signal.aborted) {
-      await this.round().catch((error: unknown) =>
-        this.ports.log("warn", "natsBalancingFailed", { why: String(error) }),
-      );
-      const pauseMs = this.balancer.isMoving ? minPollMs : Math.max(minPollMs, this.ports.sampleIntervalMs / 2);
-      await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined);
+      await work().catch((error: unknown) => this.ports.log("warn", "natsBalancingFailed", { why: String(error) }));
+      await sleep(Math.max(minPollMs, pauseMs()), undefined, { signal, ref: false }).catch(() => undefined);
     }
   }
 
@@ -111,6 +122,19 @@ export class NatsBalancing {
     return decision;
   }
 
+  /** A transfer that fails stays due. */
+  private async keepTermsAhead(absence: AbsenceWatch): Promise<void> {
+    const list = await listStreams(this.inbox, "");
+    const due = absence.observe(list?.streams ?? [], performance.now());
+    if (due.length > 0 && (await this.isActing()) === true) await Promise.all(due.map((step) => this.request(step)));
+  }
+
+  private request(step: Step): ReturnType<typeof callApiLater> {
+    const [call, body] = requestFor(step);
+    this.ports.log("info", "natsBalancing", { ...step });
+    return callApiLater(this.inbox, `${call}.${step.stream}`, body, callTimeoutMs);
+  }
+
   /** Undefined if the leader is not known. */
   private async isActing(): Promise<boolean | undefined> {
     const answer = nodesAnswer.safeParse(await askCluster(this.inbox, "nodes"));
@@ -120,10 +144,9 @@ export class NatsBalancing {
 
   private async carryOut(step: Step): Promise<void> {
     const { log } = this.ports;
-    const [call, body] = requestFor(step);
+    const [call] = requestFor(step);
     this.balancer.started(step, performance.now());
-    log("info", "natsBalancing", { ...step });
-    const answer = await callApiLater(this.inbox, `${call}.${step.stream}`, body, callTimeoutMs);
+    const answer = await this.request(step);
     if (answer.kind === "ok") return;
     const why =
       answer.kind === "error"

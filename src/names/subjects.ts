@@ -34,6 +34,10 @@ export function isLogStream(stream: string): boolean {
   return stream.startsWith("FORESHARD_LOG_");
 }
 
+export function isLedgerStream(stream: string): boolean {
+  return stream.startsWith("FORESHARD_LEDGER_");
+}
+
 export const streams = {
   ledger: (partition: number) => `FORESHARD_LEDGER_${index(partition)}`,
   snapshot: (partition: number) => `FORESHARD_SNAPSHOT_${index(partition)}`,

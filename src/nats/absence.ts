@@ -2,13 +2,16 @@
 // nats-server has no pre-vote. A server that is cut off raises its terms every 4 to 9 s, and on its return deposes each
 // leader with a lower term, which stops that stream for an election of the same length. A transfer raises the term too,
 // but takes only a few round trips.
+// Only logs and ledgers are covered. Requests continue without the lease stream, whose transfer could cost a lease.
 
-import { isLogStream } from "../names/subjects.js";
+import { isLedgerStream, isLogStream } from "../names/subjects.js";
 import type { StreamPlacement } from "./load.js";
 import type { LeaderTransfer } from "./plan.js";
 
 /** Well below the mean election timeout. */
 const termMs = 5000;
+/** Earlier transfers would prolong the failover that follows the first elections. */
+const minAbsenceMs = 11_000;
 /** By then the transfers have cost about as much as the election that they would prevent. */
 const maxAbsenceMs = 300_000;
 /** A transfer must have ended before the next one begins. */
@@ -30,15 +33,16 @@ export class AbsenceWatch {
 
   /** Returns the transfers that are due. */
   observe(streams: readonly StreamPlacement[], nowMs: number): LeaderTransfer[] {
-    const logs = streams.filter(({ name, leader }) => isLogStream(name) && leader !== "");
-    for (const stream of logs) this.count(stream, nowMs);
+    const needed = streams.filter(({ name, leader }) => (isLogStream(name) || isLedgerStream(name)) && leader !== "");
+    for (const stream of needed) this.count(stream, nowMs);
     const isWatched = ({ completeAtMs }: Terms): boolean => completeAtMs < nowMs && nowMs < completeAtMs + maxAbsenceMs;
     this.isActive = [...this.terms.values()].some(isWatched);
-    return logs.flatMap(({ name: stream, leader: from, copies, movingTo }) => {
+    return needed.flatMap(({ name: stream, leader: from, copies, movingTo }) => {
       const terms = this.terms.get(stream);
       const to = copies.find(({ server, isUp, isCurrent }) => server !== from && isUp && isCurrent)?.server;
       if (terms === undefined || !isWatched(terms) || to === undefined || movingTo !== undefined) return [];
-      const isBehind = terms.changes * termMs < nowMs - terms.completeAtMs;
+      const absenceMs = nowMs - terms.completeAtMs;
+      const isBehind = absenceMs >= minAbsenceMs && terms.changes * termMs < absenceMs;
       return isBehind && nowMs >= terms.changedAtMs + minIntervalMs ? { kind: "transfer", stream, from, to } : [];
     });
   }

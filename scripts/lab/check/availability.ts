@@ -8,6 +8,8 @@ import { type Client, connect } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import { openConnection } from "../../../cluster/runtime/connection.js";
 import { leaderElected } from "../../../cluster/runtime/leader-changes.js";
+import { connectNats } from "../../../cluster/runtime/nats-client.js";
+import { isLogStream, streams } from "../../../src/names/subjects.js";
 import { startMachines } from "../hosts/cluster.js";
 import { runInNamespaces } from "../hosts/inside.js";
 import type { Machine } from "../hosts/machine.js";
@@ -62,15 +64,21 @@ interface Trial {
   readonly topology: Topology;
   readonly login: Login;
   readonly steady: SteadyCalls;
-  /** When streams got a new leader. */
-  readonly electionsMs: readonly number[];
+  readonly node: Login;
+  readonly changes: readonly LeaderChange[];
+}
+
+/** An election or a transfer. */
+interface LeaderChange {
+  readonly stream: string;
+  readonly atMs: number;
 }
 
 async function check(cleanup: Cleanup, topology: Topology): Promise<boolean> {
   const { isolation, delay: delayMs } = options;
   const { machines, login, node } = await startMachines(cleanup, topology.lanes, { isolation, delayMs });
   const operator = await clientOf(cleanup, login);
-  const trial = { topology, login, steady: new SteadyCalls(), electionsMs: await watchElections(cleanup, node) };
+  const trial = { topology, login, steady: new SteadyCalls(), node, changes: await watchLeaders(cleanup, node) };
   await trial.steady.prepare(operator);
   printProgress(legend);
   const rows: string[][] = [];
@@ -102,6 +110,7 @@ async function round(cleanup: Cleanup, trial: Trial, fault: FaultName, machine: 
   const clients = await Promise.all(login.servers.map((server) => clientOf(cleanup, { ...login, servers: [server] })));
   const stop = steady.start(clients);
   await sleep(beforeSeconds * 1000);
+  const led = await streamsLedBy(trial.node, machine);
   const begunMs = performance.now();
   await faults[fault](topology, machine, true);
   await sleep(options.seconds * 1000);
@@ -111,7 +120,9 @@ async function round(cleanup: Cleanup, trial: Trial, fault: FaultName, machine: 
   await stop();
   const name = `${machine.name} ${fault}`;
   printTimeline(trial, name, begunMs);
-  const elected = trial.electionsMs.filter((atMs) => atMs >= begunMs && atMs < endedMs).at(-1);
+  const during = trial.changes.filter(({ atMs }) => atMs >= begunMs && atMs < endedMs);
+  const elections = led.flatMap((stream) => during.find((change) => change.stream === stream)?.atMs ?? []);
+  const elected = elections.length === 0 ? undefined : Math.max(...elections);
   const resumedMs = callKinds.map((kind) =>
     disturbedMs(
       steady.calls.filter((call) => call.kind === kind),
@@ -124,11 +135,14 @@ async function round(cleanup: Cleanup, trial: Trial, fault: FaultName, machine: 
   return [name, secondsText(elected && elected - begunMs), ...resumedMs.map(secondsText), slow];
 }
 
-function printTimeline({ topology, steady, electionsMs }: Trial, name: string, begunMs: number): void {
+function printTimeline({ topology, steady, changes }: Trial, name: string, begunMs: number): void {
   const [fromMs, seconds] = [begunMs - beforeSeconds * 1000, beforeSeconds + options.seconds + options.after];
   const print = (label: string, line: string): void => void process.stdout.write(`${label.padEnd(28)}${line}\n`);
   print(`\n${name}`.padEnd(29), " ".repeat(beforeSeconds) + "=".repeat(options.seconds));
-  print("elections", eventLine(electionsMs, "E", fromMs, seconds));
+  for (const isLog of [true, false]) {
+    const timesMs = changes.flatMap(({ stream, atMs }) => (isLogStream(stream) === isLog ? atMs : []));
+    print(isLog ? "log streams" : "other streams", eventLine(timesMs, "E", fromMs, seconds));
+  }
   for (const kind of callKinds)
     for (const [at, lane] of topology.lanes.entries()) {
       const calls = steady.calls.filter((call) => call.kind === kind && call.client === at);
@@ -147,9 +161,18 @@ async function isSettled({ cluster }: Client): Promise<boolean> {
   return listed?.nodes.every(({ state }) => state === "up") === true;
 }
 
+/** Of the streams that requests depend on. */
+async function streamsLedBy(node: Login, machine: Machine): Promise<string[]> {
+  const nats = await connectNats({ ...node, servers: [...node.servers], inboxPrefix: `_INBOX_${node.user}` });
+  const manager = await nats.jetstreamManager({ checkAPI: false });
+  const names = [streams.lease, streams.ledger(0), ...node.servers.map((_, group) => streams.log(group))];
+  const infos = await Promise.all(names.map((name) => manager.streams.info(name))).finally(() => nats.close());
+  return infos.flatMap(({ config, cluster }) => (cluster?.leader?.endsWith(machine.name) ? config.name : []));
+}
+
 /** Listens on every server, because the one that fails passes on nothing. Its late deliveries are ignored. */
-async function watchElections(cleanup: Cleanup, node: Login): Promise<readonly number[]> {
-  const timesMs: number[] = [];
+async function watchLeaders(cleanup: Cleanup, node: Login): Promise<readonly LeaderChange[]> {
+  const changes: LeaderChange[] = [];
   const seen = new Set<string>();
   for (const server of node.servers) {
     const address = { ...node, servers: [server], inboxPrefix: `_INBOX_${node.user}` };
@@ -157,12 +180,12 @@ async function watchElections(cleanup: Cleanup, node: Login): Promise<readonly n
     if (!opened.ok) throw new Error(opened.fault.message);
     cleanup.later(() => opened.value.close());
     opened.value.subscribe(leaderElected, (msg) => {
-      const { id } = msg.json<{ id: string }>();
-      if (!seen.has(id)) timesMs.push(performance.now());
+      const { id, stream } = msg.json<{ id: string; stream: string }>();
+      if (!seen.has(id)) changes.push({ stream, atMs: performance.now() });
       seen.add(id);
     });
   }
-  return timesMs;
+  return changes;
 }
 
 await runInNamespaces(check);

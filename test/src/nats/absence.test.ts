@@ -32,7 +32,17 @@ describe("while a NATS server is absent", () => {
     const random = seededRandom(1);
     const timesMs = transfersUntil(202_000, () => random.next() < 0.7);
     assert.equal(timesMs.length, 40);
-    for (const [at, timeMs] of timesMs.entries()) assert.ok(Math.abs(timeMs - 5000 * (at + 1)) <= 2000, `${timesMs}`);
+    assert.ok(Math.min(...timesMs) > 13_000, "the failover comes first");
+    for (const [at, timeMs] of timesMs.entries()) assert.ok(timeMs <= 5000 * Math.max(4, at + 1), `${timesMs}`);
+  });
+
+  it("ledgers change leaders too, but the lease stream does not", () => {
+    const watch = new AbsenceWatch();
+    const all = (down: string[]) => [streams.lease, streams.ledger(0)].flatMap((name) => placed("s1", down, name));
+    watch.observe(all([]), 0);
+    assert.deepEqual(watch.observe(all(["s3"]), 20_000), [
+      { kind: "transfer", stream: streams.ledger(0), from: "s1", to: "s2" },
+    ]);
   });
 
   it("the transfers end after five minutes", () => {
@@ -42,7 +52,7 @@ describe("while a NATS server is absent", () => {
   it("nothing is transferred without a successor, after the return, or if the server was never seen", () => {
     const watch = new AbsenceWatch();
     const counts = [["s3"], [], ["s2", "s3"], ["s3"], []].map(
-      (down, at) => watch.observe(placed("s1", down), 10_000 * at).length,
+      (down, at) => watch.observe(placed("s1", down), 20_000 * at).length,
     );
     assert.deepEqual([counts, watch.isActive], [[0, 0, 0, 1, 0], false]);
   });
