@@ -62,13 +62,16 @@ export class LogMover {
   private observe(view: ClusterView, sessions: Sessions, groups: readonly number[], nowMs: number): void {
     const homes = homeStreams(groups, view.fragments.values());
     const misplaced = new Map<FragmentId, Misplaced>();
-    for (const { id, primary, group } of view.fragments.values()) {
+    for (const { id, primary, group, replicas } of view.fragments.values()) {
       const home = homes.get(primary) ?? group;
       const lsn = sessions.status(primary, id)?.lsn;
       if (home === group || lsn === undefined) continue;
       const known = this.misplaced.get(id);
       const isSame = known?.primary === primary && known.home === home;
-      misplaced.set(id, isSame ? known : { primary, home, sinceMs: nowMs, lsn });
+      const seen = isSame ? known : { primary, home, sinceMs: nowMs, lsn };
+      // A returning node gets its primaries back, and its NATS server may cause elections that would stall a move.
+      const isComplete = replicas.every(({ node }) => view.nodes.get(node)?.state === "up");
+      misplaced.set(id, isComplete ? seen : { ...seen, sinceMs: nowMs });
     }
     this.misplaced = misplaced;
   }

@@ -193,7 +193,11 @@ export function balance(state: LeaderState, draft: Draft, context: Context): voi
     const node = draft.view.nodes.get(before.id);
     if (node?.state === "up" && (before.state === "down" || before.incarnation !== node.incarnation))
       moves.returnedMs.set(node.id, context.wallMs);
+    if (node?.state === "up" && before.state === "down" && before.incarnation === node.incarnation)
+      moves.reconnectedMs.set(node.id, nowMs);
   }
+  for (const [node, atMs] of moves.reconnectedMs)
+    if (nowMs - atMs >= leaderTuning.reconnectedMs) moves.reconnectedMs.delete(node);
   const waiting = moves.shifts.flatMap(({ id, epoch, to }) => {
     const fragment = draft.view.fragments.get(id);
     return fragment?.epoch === epoch && mayHandOver(state, draft, fragment, to, nowMs) ? { fragment, to } : [];
@@ -232,9 +236,9 @@ function planShifts(state: LeaderState, draft: Draft, { nowMs, wallMs }: Context
   return shifts;
 }
 
-function takesPrimaries({ sessions }: LeaderState, { view }: Draft, node: NodeId, nowMs: number): boolean {
+function takesPrimaries({ sessions, moves }: LeaderState, { view }: Draft, node: NodeId, nowMs: number): boolean {
   const [known, session] = [view.nodes.get(node), sessions.get(node)];
-  if (known?.state !== "up" || known.draining || session === undefined) return false;
+  if (known?.state !== "up" || known.draining || session === undefined || moves.reconnectedMs.has(node)) return false;
   return !session.leaving && !hasDiskTrouble(session) && nowMs - session.sinceMs >= leaderTuning.minUptimeMs;
 }
 

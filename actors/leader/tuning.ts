@@ -34,6 +34,8 @@ export const leaderTuning = {
   balancePauseMs: 1000,
   /** Minimum uptime before a node receives primaries for balance, which excludes flapping nodes. */
   minUptimeMs: 3000,
+  /** The same for a node that was cut off. Its NATS server may cause an election, during which no primary can open. */
+  reconnectedMs: 10_000,
   /** Replica reports and repairs per record. */
   reportsAtOnce: 2000,
   repairsAtOnce: 256,

@@ -34,8 +34,8 @@ export function isLogStream(stream: string): boolean {
   return stream.startsWith("FORESHARD_LOG_");
 }
 
-export function isLedgerStream(stream: string): boolean {
-  return stream.startsWith("FORESHARD_LEDGER_");
+export function isNeededByRequests(stream: string): boolean {
+  return isLogStream(stream) || stream === streams.lease || stream.startsWith("FORESHARD_LEDGER_");
 }
 
 export const streams = {

@@ -2,9 +2,8 @@
 // nats-server has no pre-vote. A server that is cut off raises its terms every 4 to 9 s, and on its return deposes each
 // leader with a lower term, which stops that stream for an election of the same length. A transfer raises the term too,
 // but takes only a few round trips.
-// Only logs and ledgers are covered. Requests continue without the lease stream, whose transfer could cost a lease.
 
-import { isLedgerStream, isLogStream } from "../names/subjects.js";
+import { isNeededByRequests } from "../names/subjects.js";
 import type { StreamPlacement } from "./load.js";
 import type { LeaderTransfer } from "./plan.js";
 
@@ -33,7 +32,7 @@ export class AbsenceWatch {
 
   /** Returns the transfers that are due. */
   observe(streams: readonly StreamPlacement[], nowMs: number): LeaderTransfer[] {
-    const needed = streams.filter(({ name, leader }) => (isLogStream(name) || isLedgerStream(name)) && leader !== "");
+    const needed = streams.filter(({ name, leader }) => isNeededByRequests(name) && leader !== "");
     for (const stream of needed) this.count(stream, nowMs);
     const isWatched = ({ completeAtMs }: Terms): boolean => completeAtMs < nowMs && nowMs < completeAtMs + maxAbsenceMs;
     this.isActive = [...this.terms.values()].some(isWatched);

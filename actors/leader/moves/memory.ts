@@ -39,6 +39,8 @@ export class MovesMemory {
   /** When a join last moved a replica to each node, on the wall clock. */
   readonly filledMs = new Map<NodeId, number>();
   readonly returnedMs = new Map<NodeId, number>();
+  /** When a node that was down came back without a restart, on the monotonic clock. */
+  readonly reconnectedMs = new Map<NodeId, number>();
   lastEndedMove = 0;
   readonly warming = new Map<FragmentId, Warming>();
   /** Warming requests that are sent at the end of the step. */

@@ -88,7 +88,7 @@ async function check(cleanup: Cleanup, topology: Topology): Promise<boolean> {
       rows.push(await withCleanup(cleanup, (own) => round(own, trial, fault, machine)));
     }
   printTable(
-    ["fault", "last election", ...callKinds.map((kind) => `${kind}s resumed`), "slow calls after the return"],
+    ["fault", "new leaders", ...callKinds.map((kind) => `${kind}s resumed`), "slow calls after the return"],
     rows,
   );
   const { calls, errors } = trial.steady;
@@ -132,7 +132,7 @@ async function round(cleanup: Cleanup, trial: Trial, fault: FaultName, machine: 
   );
   const later = steady.calls.filter(({ sentMs }) => sentMs >= endedMs);
   const slow = `${later.filter(({ tookMs }) => tookMs > slowMs).length} of ${later.length}`;
-  return [name, secondsText(elected && elected - begunMs), ...resumedMs.map(secondsText), slow];
+  return [name, elected === undefined ? "none" : secondsText(elected - begunMs), ...resumedMs.map(secondsText), slow];
 }
 
 function printTimeline({ topology, steady, changes }: Trial, name: string, begunMs: number): void {

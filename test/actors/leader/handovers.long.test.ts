@@ -106,7 +106,7 @@ describe("primaries after a restart of all nodes", () => {
 });
 
 describe("a node that lost its lease after moves of the planner", () => {
-  it("gets its share of primaries back", () => {
+  it("gets its share of primaries back, once the elections that its return may cause are over", () => {
     const { sim, run, primaries } = cluster(3, { roundMs: 500 });
     run(8, { work: 100, first: { work: 300, bottleneck: "cpu" } });
     run(32, { work: 1 });
@@ -115,6 +115,8 @@ describe("a node that lost its lease after moves of the planner", () => {
     node.mute = true;
     sim.until("the failover", () => primaries("n3") === 0);
     node.mute = false;
+    run(9, { work: 1 });
+    assert.equal(primaries("n3"), 0);
     run(8, { work: 1 });
     assert.equal(primaries("n3"), 5);
   });

@@ -36,12 +36,12 @@ describe("while a NATS server is absent", () => {
     for (const [at, timeMs] of timesMs.entries()) assert.ok(timeMs <= 5000 * Math.max(4, at + 1), `${timesMs}`);
   });
 
-  it("ledgers change leaders too, but the lease stream does not", () => {
+  it("only the streams that requests need change leaders", () => {
     const watch = new AbsenceWatch();
-    const all = (down: string[]) => [streams.lease, streams.ledger(0)].flatMap((name) => placed("s1", down, name));
+    const all = (down: string[]) => [streams.audit, streams.lease].flatMap((name) => placed("s1", down, name));
     watch.observe(all([]), 0);
     assert.deepEqual(watch.observe(all(["s3"]), 20_000), [
-      { kind: "transfer", stream: streams.ledger(0), from: "s1", to: "s2" },
+      { kind: "transfer", stream: streams.lease, from: "s1", to: "s2" },
     ]);
   });
 
