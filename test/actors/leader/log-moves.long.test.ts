@@ -115,6 +115,30 @@ describe("log moves", () => {
     assert.ok(scene.logBytes < 20 * logRetainBytes, `${scene.logBytes} bytes remain`);
   });
 
+  it("do not start at the moment when a lost primary returns", () => {
+    const scene = new SimulatedCluster(undefined, { logGroups: 3, leaderSettings: () => ({ logMovePace: undefined }) });
+    scene.ok("_cluster", "createTable", { name: "orders", fragments: 3 });
+    const write = (count: number): void => {
+      for (let n = 0; n < count; n++) {
+        scene.ok("orders", "put", { key: `k${n}`, doc: {} });
+        scene.pass(100);
+      }
+    };
+    const events = (): string[] =>
+      scene.world.log
+        .records(streams.ledger(0))
+        .flatMap(({ bytes }) => must(decodeLedgerRecord(bytes)).events.map(({ kind }) => kind));
+    const seat = scene.world.seatsOf("node")[0] ?? assert.fail();
+    write(10);
+    scene.world.restSeat(seat, "by the test");
+    write(150);
+    const before = events().length;
+    scene.world.wakeSeat(seat);
+    write(80);
+    const later = events().slice(before);
+    assert.deepEqual([later.includes("nodeUp"), later.includes("logMoveStarted")], [true, false]);
+  });
+
   it("end at the last segment, where writes, watches, failover, trimming and splits go on", () => {
     const scene = new Scene();
     const watch = (cursor?: unknown) => scene.send("orders", "watch", { cursor, waitMs: 0 })();
