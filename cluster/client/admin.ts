@@ -161,11 +161,11 @@ export class Admin {
   async recover(from: "nodes" | "ledger"): Promise<void> {
     await this.ask("recover", { from });
   }
-  /** @internal Used by `foreshard backup --continuous`. */
+  /** @internal Used by `foreshard backup`. */
   async journalTables(): Promise<JournalTables> {
     return allTables(async (body) => (await this.ask("journalTables", body)) as unknown as JournalTables);
   }
-  /** @internal Used by `foreshard backup --continuous`. */
+  /** @internal Used by `foreshard backup`. */
   async journal(request: JournalOptions): Promise<JournalReply> {
     return (await this.ask("journal", request)) as unknown as JournalReply;
   }

@@ -11,7 +11,7 @@ import type { LeaderTransfer } from "./plan.js";
 const termMs = 5000;
 /** Earlier transfers would prolong the failover that follows the first elections. */
 const minAbsenceMs = 11_000;
-/** By then the transfers have cost about as much as the election that they would prevent. */
+/** Bounds the delays that transfers cause for a server that never returns. */
 const maxAbsenceMs = 300_000;
 /** A transfer must have ended before the next one begins. */
 const minIntervalMs = 1000;
@@ -20,7 +20,7 @@ interface Terms {
   /** When the stream's leader last heard from all its servers. */
   readonly completeAtMs: number;
   leader: string;
-  /** Leader changes since then, whoever caused them, and the time of the last one. */
+  /** Elections and transfers since then, and the time of the last one. */
   changes: number;
   changedAtMs: number;
 }
