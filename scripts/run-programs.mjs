@@ -20,7 +20,7 @@ export const programs = {
     moves: lab("bench/moves", "duration of moves and their effect on latency"),
     "node-counts": lab("bench/node-counts", "predictive scaling and its rivals on a folder of traces"),
     page: lab("bench/page", "cost of the dashboard on a large cluster"),
-    peers: lab("bench/peers", "comparison with PostgreSQL, etcd, JetStream KV and earlier commits"),
+    peers: lab("bench/peers", "comparison with PostgreSQL, MongoDB, etcd, JetStream KV and earlier commits"),
     planner: lab("bench/planner", "planning time on large clusters"),
     policies: lab("bench/policies", "predictive and reactive policies on synthetic loads"),
     record: lab("bench/record", "runs a benchmark or check, and saves its tables"),

@@ -11,7 +11,7 @@ import { provenance } from "../comparison/provenance.js";
 import { reportOf } from "../comparison/report.js";
 import { failedRequests, type Results, type Round, type Settings } from "../comparison/results.js";
 import { prepareSystem, type System } from "../comparison/systems.js";
-import { wholeNumber } from "../live/arguments.js";
+import { integerIn, wholeNumber } from "../live/arguments.js";
 import { type Cleanup, runTrial, withCleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
 import { reportingSteal } from "../live/steal.js";
@@ -32,6 +32,7 @@ Systems:
   foreshard-1        one NATS server, so one durable copy; also foreshard-1-plain
   NAME@COMMIT        one of the above, built from git: foreshard@2d56c26f is release 0.3
   postgres           PostgreSQL with two standbys, one of which must confirm each commit
+  mongodb            a replica set of three members, with majority writes
   etcd               three members
   kv                 a JetStream key-value bucket on three servers`;
 
@@ -46,6 +47,12 @@ const command = new Command("bench peers")
   .option("--idle <seconds>", "length of the measurement of idle CPU", wholeNumber, 0)
   .option("--rates <numbers>", "fixed rates, in requests/s", (text) => text.split(",").map(wholeNumber), [200, 1000])
   .option("--callers <count>", "concurrent callers for the peaks", wholeNumber, 128)
+  .option(
+    "--clients <count>",
+    "separate clients with one caller each, for further peaks; 0 skips them",
+    integerIn(0),
+    64,
+  )
   .option("--rows <count>", "rows in the table", wholeNumber, 10_000)
   .option("--fragments <count>", "fragments of the Foreshard table", wholeNumber, 16)
   .option("--json <file>", "also save every measurement, with the commit and the hardware")

@@ -4,10 +4,9 @@
 // a real MongoDB. Exits with 0 only if all return the same rows in the same order. Rows are rewritten between the queries, so
 // that index maintenance is checked too.
 
-import { spawnSync } from "node:child_process";
 import { inspect, isDeepStrictEqual } from "node:util";
 import { Command } from "commander";
-import { type Collection, MongoClient } from "mongodb";
+import type { Collection } from "mongodb";
 import type { Client, PageOptions, Table } from "../../../cluster/client/index.js";
 import { type Random, seededRandom } from "../../../src/kernel/random.js";
 import { drawFilter, drawListing, drawOrder, indexSets } from "../combined/listings.js";
@@ -18,6 +17,7 @@ import { type Cleanup, runTrial } from "../live/cleanup.js";
 import { printChecked, printProgress } from "../live/figures.js";
 import { forEachOf } from "../live/loops.js";
 import { TrialCluster } from "../live/trial-cluster.js";
+import { connectMongo, mongodArguments, mongoMissing } from "../load/peers/mongodb.js";
 import { startServers } from "../load/peers/server.js";
 import { mongoFilter, mongoSort } from "./mongodb/translate.js";
 
@@ -93,16 +93,10 @@ async function check(cleanup: Cleanup): Promise<boolean> {
 }
 
 async function startMongo(cleanup: Cleanup): Promise<{ mongo: Stores["mongo"]; version: string }> {
-  if (spawnSync("mongod", ["--version"]).status !== 0)
-    throw new Error("mongod is not on the PATH; install conda-forge's mongodb package");
-  const { address } = await startServers(
-    cleanup,
-    "mongod",
-    1,
-    ({ folder, port }) => ["--bind_ip", "127.0.0.1", "--port", String(port), "--nounixsocket", "--dbpath", folder],
-    ({ port }) => `mongodb://127.0.0.1:${port}`,
-  );
-  const client = await MongoClient.connect(address, { directConnection: true });
+  const missing = await mongoMissing();
+  if (missing !== undefined) throw new Error(missing);
+  const { address } = await startServers(cleanup, "mongod", 1, mongodArguments, ({ port }) => port);
+  const client = await connectMongo(address);
   cleanup.later(() => client.close());
   const { version } = await client.db().admin().buildInfo();
   return { mongo: client.db("check").collection("listings"), version };

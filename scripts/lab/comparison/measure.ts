@@ -17,9 +17,16 @@ const warmUpCallers = 16;
 export async function measureRound(cleanup: Cleanup, peer: Peer, settings: Settings, seed: number): Promise<Round> {
   const { rows, valueBytes, seconds } = settings;
   const running = await peer.start(cleanup);
-  const clients = await Clients.start(cleanup, running.address, { rows, documents: valueBytes, seed });
-  await clients.load();
-  const apply = async (workload: Workload, step: Step, warmSeconds = leadInSeconds): Promise<Phase> => {
+  const connect = (connections: number): Promise<Clients> =>
+    Clients.start(cleanup, running.address, { rows, documents: valueBytes, seed, connections });
+  const shared = await connect(1);
+  await shared.load();
+  const apply = async (
+    workload: Workload,
+    step: Step,
+    warmSeconds = leadInSeconds,
+    clients = shared,
+  ): Promise<Phase> => {
     const phase = await measurePhase(running, clients, workload, step, warmSeconds);
     const rounded = (value: number): number => (Number.isFinite(value) ? Number(value.toFixed(4)) : 0);
     return {
@@ -38,7 +45,17 @@ export async function measureRound(cleanup: Cleanup, peer: Peer, settings: Setti
   for (const rate of settings.rates) round[`mixed ${rate}`] = await apply(mixed, { rate, isPaced: true, seconds });
   for (const [name, length] of Object.entries({ settling: settings.settleSeconds, idle: settings.idleSeconds }))
     if (length > 0) round[name] = await apply(gets, { rate: 0, seconds: length }, 0);
-  for (const workload of [gets, puts])
+  const separate = settings.clients > 0 ? await connect(settings.clients) : undefined;
+  for (const workload of [gets, puts]) {
     round[`peak ${workload.name}`] = await apply(workload, { callers: settings.callers, seconds });
+    // A new process needs longer to compile its code.
+    if (separate !== undefined)
+      round[`separate ${workload.name}`] = await apply(
+        workload,
+        { callers: settings.clients, seconds },
+        seconds,
+        separate,
+      );
+  }
   return round;
 }

@@ -1,6 +1,6 @@
 // The names that `--systems` accepts, and the pairs of systems that may be compared.
 
-export const otherStores = ["postgres", "etcd", "kv"] as const;
+export const otherStores = ["postgres", "mongodb", "etcd", "kv"] as const;
 export const defaultSystems: readonly string[] = ["foreshard", "foreshard-plain", ...otherStores];
 
 export interface Variant {

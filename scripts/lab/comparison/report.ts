@@ -9,7 +9,11 @@ type Figure = readonly [label: string, phase: string, field: keyof Phase];
 
 export function reportOf(results: Results): string {
   const { systems, settings } = results;
-  const skipped = [settings.settleSeconds === 0 && "settling", settings.idleSeconds === 0 && "idle"];
+  const skipped = [
+    settings.settleSeconds === 0 && "settling",
+    settings.idleSeconds === 0 && "idle",
+    ...(settings.clients === 0 ? ["separate get", "separate put"] : []),
+  ];
   const figures = figuresOf(settings).filter(([, phase]) => !skipped.includes(phase));
   const setups = systems.map(({ name, setup, syncedCopies, reads }) => [name, setup, String(syncedCopies), reads]);
   const values = figures.map((figure) => [figure[0], ...systems.map((system) => summary(valuesOf(system, figure)))]);
@@ -27,12 +31,12 @@ function caption(results: Results): string {
   return [
     originText(results),
     `${count(rows)} rows of ${count(valueBytes)} bytes. Fixed rates are 80 % gets and 20 % puts;`,
-    `peaks use ${callers} callers in one process.`,
+    `peaks use ${callers} callers on one client.`,
     rounds === 1 ? "One round." : `Medians and ranges of ${rounds} rounds; ratios are computed within each round.`,
   ].join(" ");
 }
 
-function figuresOf({ rates, settleSeconds, idleSeconds }: Settings): readonly Figure[] {
+function figuresOf({ rates, clients, settleSeconds, idleSeconds }: Settings): readonly Figure[] {
   return [
     [`first ${settleSeconds} s after load: server cores`, "settling", "serverCores"],
     [`idle, next ${idleSeconds} s: server cores`, "idle", "serverCores"],
@@ -47,6 +51,9 @@ function figuresOf({ rates, settleSeconds, idleSeconds }: Settings): readonly Fi
     ["peak gets/s", "peak get", "perSecond"],
     ["peak gets: client cores", "peak get", "clientCores"],
     ["peak puts/s", "peak put", "perSecond"],
+    [`${clients} clients: gets/s`, "separate get", "perSecond"],
+    [`${clients} clients: gets: client cores`, "separate get", "clientCores"],
+    [`${clients} clients: puts/s`, "separate put", "perSecond"],
   ];
 }
 

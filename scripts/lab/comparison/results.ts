@@ -14,6 +14,8 @@ const settings = z.object({
   idleSeconds: z.number(),
   rates: z.array(z.number()),
   callers: z.number(),
+  /** Separate clients with one caller each. */
+  clients: z.number().default(0),
   rows: z.number(),
   valueBytes: z.number(),
   fragments: z.number(),
@@ -29,7 +31,7 @@ const phase = z.object({
   failed: z.number(),
 });
 
-/** One round of one system, by phase: `settling`, `idle`, `mixed RATE`, and `single` or `peak` with `get` or `put`. */
+/** One round of one system, by phase: `settling`, `idle`, `mixed RATE`, and `single`, `peak` or `separate` with `get` or `put`. */
 const round = z.record(z.string(), phase);
 
 const system = z.object({

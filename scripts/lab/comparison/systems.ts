@@ -3,6 +3,7 @@
 import { availableCores, planNodeThreads } from "../../../cluster/platform/threads.js";
 import { etcdPeer } from "../load/peers/etcd.js";
 import { foreshardPeer } from "../load/peers/foreshard.js";
+import { mongoPeer } from "../load/peers/mongodb.js";
 import { jetstreamPeer } from "../load/peers/nats.js";
 import type { Peer } from "../load/peers/peer.js";
 import { postgresProgram } from "../load/peers/postgres.js";
@@ -27,6 +28,11 @@ const stores: Readonly<Record<(typeof otherStores)[number], Store>> = {
     peer: postgresPeer("postgres"),
     reads: "from the primary, which does not check that it is still the primary",
     version: async () => `PostgreSQL ${await versionOf(postgresProgram("postgres"))}`,
+  },
+  mongodb: {
+    peer: mongoPeer("mongodb"),
+    reads: "majority-committed, from the primary, which does not check that it is still the primary",
+    version: async () => `MongoDB ${await versionOf("mongod")}`,
   },
   etcd: {
     peer: etcdPeer("etcd"),

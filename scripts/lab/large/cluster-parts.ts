@@ -104,6 +104,7 @@ export async function checkInMemory(cleanup: Cleanup, options: LargeOptions): Pr
   const settings = {
     ...phases,
     callers: 128,
+    clients: 0,
     rows: 10_000,
     valueBytes: 1000,
     fragments: 16,

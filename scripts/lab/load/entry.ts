@@ -4,6 +4,11 @@ import { Generator, type GeneratorOptions, type Step } from "./generator.js";
 import type { Caller, PeerAddress } from "./peers/peer.js";
 import type { Workload } from "./workloads.js";
 
+export interface ClientOptions extends GeneratorOptions {
+  /** Independent clients in each process, which cannot batch each other's requests. Default: 1. */
+  readonly connections?: number;
+}
+
 /** Loads only the driver that is needed. */
 async function open(address: PeerAddress, deadlineMs: number | undefined): Promise<Caller> {
   switch (address.kind) {
@@ -15,6 +20,8 @@ async function open(address: PeerAddress, deadlineMs: number | undefined): Promi
       return (await import("./peers/redis.js")).redisCaller(address);
     case "postgres":
       return (await import("./peers/postgres-client.js")).postgresCaller(address);
+    case "mongodb":
+      return (await import("./peers/mongodb.js")).mongoCaller(address);
     case "etcd":
       return (await import("./peers/etcd.js")).etcdCaller(address);
     case "jetstream":
@@ -27,8 +34,10 @@ async function open(address: PeerAddress, deadlineMs: number | undefined): Promi
 let generator: Generator;
 
 const service = {
-  async connect(address: PeerAddress, options: GeneratorOptions): Promise<void> {
-    generator = new Generator([await open(address, options.deadlineMs)], options);
+  async connect(address: PeerAddress, options: ClientOptions): Promise<void> {
+    const callers: Caller[] = [];
+    while (callers.length < (options.connections ?? 1)) callers.push(await open(address, options.deadlineMs));
+    generator = new Generator(callers, options);
   },
   load: (callers: number, firstRow: number) => generator.load(callers, firstRow),
   run: (workload: Workload, steps: readonly Step[]) => generator.run(workload, ...steps),

@@ -7,8 +7,8 @@ import type { Cleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
 import { observing } from "../live/loops.js";
 import { endChild, type ProcessInfo, processTreeOf } from "../live/processes.js";
-import type { Service } from "./entry.js";
-import type { GeneratorOptions, Pace, ReadBack, Step } from "./generator.js";
+import type { ClientOptions, Service } from "./entry.js";
+import type { Pace, ReadBack, Step } from "./generator.js";
 import type { PeerAddress } from "./peers/peer.js";
 import { mergeRuns, type SecondStats, sum } from "./statistics.js";
 import type { Workload } from "./workloads.js";
@@ -25,7 +25,7 @@ export class Clients {
 
   private constructor(private readonly children: readonly ChildProcess[]) {}
 
-  static async start(cleanup: Cleanup, address: PeerAddress, options: GeneratorOptions, count = 1): Promise<Clients> {
+  static async start(cleanup: Cleanup, address: PeerAddress, options: ClientOptions, count = 1): Promise<Clients> {
     if (options.isVerified && count > 1) throw new Error("verified rows need a single generator process");
     const clients = new Clients(
       Array.from({ length: count }, () =>

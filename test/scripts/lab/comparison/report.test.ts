@@ -20,7 +20,7 @@ function system(name: string, idleCores: readonly number[], syncedCopies = 2): S
 
 function resultsOf(...systems: SystemResult[]): Results {
   const times = { rounds: 3, seconds: 1, warmSeconds: 1, settleSeconds: 15, idleSeconds: 10 };
-  const load = { rates: [200], callers: 8, rows: 10, valueBytes: 1000, fragments: 2 };
+  const load = { rates: [200], callers: 8, clients: 0, rows: 10, valueBytes: 1000, fragments: 2 };
   const origin = { command: "bench", version: "1.0.0", commit: "abc123", date: "2026-01-01", hardware: "2 cores" };
   return { ...origin, settings: { ...times, ...load, isolation: "threads" }, systems };
 }
