@@ -29,19 +29,24 @@ const concurrentCopies = 4;
 const probeName = "FORESHARD_PROBE";
 
 /** The `config` and `state` of every stream. */
-export async function streamsOf(connection: Connection, timeoutMs = callMs): Promise<readonly Fields[]> {
+export function streamsOf(connection: Connection, timeoutMs = callMs): Promise<readonly Fields[]> {
+  return list(connection, "STREAM.LIST", "stream", timeoutMs);
+}
+
+async function list(
+  connection: Connection,
+  api: string,
+  kind: "stream" | "consumer",
+  timeoutMs = callMs,
+): Promise<readonly Fields[]> {
   const infos: Fields[] = [];
   for (;;) {
-    const {
-      streams: page,
-      total,
-      missing,
-    } = await call(connection, "STREAM.LIST", { offset: infos.length }, timeoutMs);
-    if (Array.isArray(missing) && missing.length > 0) throw new Error(`the stream ${missing[0]} has no leader`);
+    const { [`${kind}s`]: page, total, missing } = await call(connection, api, { offset: infos.length }, timeoutMs);
+    if (Array.isArray(missing) && missing.length > 0) throw new Error(`the ${kind} ${missing[0]} has no leader`);
     const listed = Array.isArray(page) ? page.map(fieldsOf) : [];
     infos.push(...listed);
     if (infos.length >= numberOf(total)) return infos;
-    if (listed.length === 0) throw new Error("JetStream did not list all streams");
+    if (listed.length === 0) throw new Error(`JetStream did not list all ${kind}s`);
   }
 }
 
@@ -67,6 +72,16 @@ export async function probeRoom(target: Connection, bytes: number): Promise<void
   const config = { name: probeName, subjects: ["foreshard.probe"], num_replicas: severalServers, max_bytes: bytes };
   await call(target, `STREAM.CREATE.${probeName}`, config);
   await call(target, `STREAM.DELETE.${probeName}`);
+}
+
+/** Lets consumers inherit their stream's replica count, because a copy cannot restore one that asks for several. */
+export async function inheritReplicas(source: Connection): Promise<void> {
+  for (const stream_name of (await streamsOf(source)).map(nameOf))
+    for (const { name, config } of await list(source, `CONSUMER.LIST.${stream_name}`, "consumer")) {
+      if (numberOf(fieldsOf(config).num_replicas) <= 1) continue;
+      const update = { stream_name, action: "update", config: { ...fieldsOf(config), num_replicas: 0 } };
+      await call(source, `CONSUMER.CREATE.${stream_name}.${name}`, update);
+    }
 }
 
 export async function copyStreams(source: Connection, target: Connection, withConsumers: boolean): Promise<void> {

@@ -1,6 +1,6 @@
 // Moves a cluster to the NATS servers of its next layout. They form beside the present ones, on ports that no client
 // knows. Then the hosts are stopped, the streams are copied, and the first server takes over the clients' port.
-// - One write to `foreshard.json` decides which servers hold the cluster. Until then the present ones are only read, and
+// - One write to `foreshard.json` decides which servers hold the cluster. Until then the present ones keep their data, and
 //   before it the copies are verified and synced, so a crash at any point loses nothing.
 
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import { loopback } from "../../nats-server/config.js";
 import { serverFolder } from "../../nats-server/disks.js";
 import { clusterNameOf, type Layout, localServersOf, removeStores, serversOf } from "../../nats-server/layout.js";
 import type { Engine } from "../../nats-server/nats-server.js";
-import { copyStreams, discardCopies, probeRoom } from "../../nats-server/stream-transfer.js";
+import { copyStreams, discardCopies, inheritReplicas, probeRoom } from "../../nats-server/stream-transfer.js";
 import { syncFolder, syncTree } from "../../platform/durable-file.js";
 import { changeFacts } from "../data-dir.js";
 import { optionsIn } from "../options.js";
@@ -60,6 +60,7 @@ export class Switch {
       await probeRoom(to.core, streamBytes(found, "reserved")).catch((error: unknown) => {
         throw new Error(`the new NATS servers cannot take the streams: ${messageOf(error)}`);
       });
+      await inheritReplicas(from.changes);
       return clusterError(found);
     });
   }

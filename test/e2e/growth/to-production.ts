@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { copyFile, mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { AckPolicy, connect as connectNats, type JetStreamManager } from "nats";
 import { type Client, connect } from "../../../cluster/client/index.js";
 import { topologyFor } from "../../../scripts/lab/hosts/networks.js";
 import { bucket, S3Server } from "../../scripts/backup/storage/s3-server.js";
@@ -44,6 +45,15 @@ async function assertLogins(servers?: string): Promise<Client> {
   return login("shop.json", servers);
 }
 
+async function withChanges<T>(machine: Machine, work: (manager: JetStreamManager) => Promise<T>): Promise<T> {
+  const url = new URL((await machine.read("data/connection.json")).natsUrl.split(",")[0]);
+  const nats = await connectNats({ servers: url.host, user: url.username, pass: url.password });
+  return nats
+    .jetstreamManager({ domain: "changes", timeout: 30_000 })
+    .then(work)
+    .finally(() => nats.close());
+}
+
 async function run(): Promise<void> {
   const [east, west, north] = [
     await machineIn("east"),
@@ -64,6 +74,9 @@ async function run(): Promise<void> {
 
   step((await east.succeeds("grow --nats-servers 3")).trim().split("\n").at(-1) ?? "");
   await writer.advances();
+  await east.succeeds("changes publish notes");
+  const mailer = { durable_name: "mailer", ack_policy: AckPolicy.Explicit, num_replicas: 3 };
+  await withChanges(east, ({ consumers }) => consumers.add("CHANGES_notes", mailer));
   await east.succeeds(`grow --machines ${machines.replace("north", "mistaken")} --no-wait`);
   await east.succeeds("grow --cancel");
   assert.match(await east.succeeds(`grow --machines ${machines} --no-wait`), /requests will pause.*data\/join.json/s);
@@ -84,6 +97,8 @@ async function run(): Promise<void> {
   await Promise.all([west.serves(), north.serves()]);
   await writer.advances();
 
+  const copied = await withChanges(east, ({ consumers }) => consumers.info("CHANGES_notes", mailer.durable_name));
+  assert.equal(copied.cluster?.replicas?.length, 2);
   assert.match(await east.succeeds("resize --nodes 2 --machine west"), /added west-n2/);
   await east.kill();
   await writer.advances();
