@@ -1,8 +1,7 @@
 // Starts a cluster in network namespaces from the files that `foreshard machines` generates.
 
 import { execFile } from "node:child_process";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -12,6 +11,7 @@ import { writePrivate } from "../../../cluster/nats-server/credentials.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { printProgress, secondsText } from "../live/figures.js";
 import type { Login } from "../live/query-client.js";
+import { temporaryFolder } from "../live/trial-cluster.js";
 import { Machine, type MachineOptions } from "./machine.js";
 import type { MachineNetwork } from "./networks.js";
 
@@ -45,8 +45,7 @@ export async function startMachines(
   lanes: readonly MachineNetwork[],
   { isolation, delayMs = 0 }: MachinesSpec,
 ): Promise<Machines> {
-  const folder = await mkdtemp(join(tmpdir(), "foreshard-hosts-"));
-  cleanup.later(() => rm(folder, { recursive: true, force: true, maxRetries: 5, retryDelay: 200 }));
+  const folder = await temporaryFolder(cleanup);
   const binary = await findBinary(undefined);
   if (!binary.ok) throw new Error(binary.fault.message);
   const [files, place] = [join(folder, "machines"), join(folder, "disk")];
