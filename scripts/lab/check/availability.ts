@@ -14,11 +14,11 @@ import { startMachines } from "../hosts/cluster.js";
 import { runInNamespaces } from "../hosts/inside.js";
 import type { Machine } from "../hosts/machine.js";
 import { setIsolated, setLink, type Topology } from "../hosts/networks.js";
-import { callKinds, SteadyCalls } from "../hosts/steady-calls.js";
+import { type Application, callKinds, SteadyCalls } from "../hosts/steady-calls.js";
 import { availabilityLine, disturbedMs, eventLine, legend, slowMs } from "../hosts/timeline.js";
 import { type Cleanup, withCleanup } from "../live/cleanup.js";
 import { printChecked, printProgress, printTable, secondsText } from "../live/figures.js";
-import type { Login } from "../live/query-client.js";
+import { type Login, openQueryClient } from "../live/query-client.js";
 
 const faults = {
   frozen: (_, machine, isOn) => machine.setFrozen(isOn),
@@ -107,8 +107,8 @@ async function check(cleanup: Cleanup, topology: Topology): Promise<boolean> {
 /** Each client is told only one server, and learns the others from it. */
 async function round(cleanup: Cleanup, trial: Trial, fault: FaultName, machine: Machine): Promise<string[]> {
   const { topology, login, steady } = trial;
-  const clients = await Promise.all(login.servers.map((server) => clientOf(cleanup, { ...login, servers: [server] })));
-  const stop = steady.start(clients);
+  const logins = login.servers.map((server) => ({ ...login, servers: [server] }));
+  const stop = steady.start(await Promise.all(logins.map((one) => applicationOf(cleanup, one))));
   await sleep(beforeSeconds * 1000);
   const led = await streamsLedBy(trial.node, machine);
   const begunMs = performance.now();
@@ -154,6 +154,12 @@ async function clientOf(cleanup: Cleanup, login: Login): Promise<Client> {
   const client = await connect({ ...login, waitMs: settleTimeoutMs });
   cleanup.later(() => client.close());
   return client;
+}
+
+async function applicationOf(cleanup: Cleanup, login: Login): Promise<Application> {
+  const plain = await openQueryClient(login, { timeout: 1000 });
+  cleanup.later(() => plain.close());
+  return { client: await clientOf(cleanup, login), plain };
 }
 
 async function isSettled({ cluster }: Client): Promise<boolean> {

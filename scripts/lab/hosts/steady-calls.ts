@@ -1,10 +1,13 @@
-// Library calls at a steady rate, whatever their latency. Each write inserts a new row, and a strong read of the latest
-// acknowledged row must find it.
+// Calls at a steady rate, whatever their latency. Each write inserts a new row, and a strong read of the latest
+// acknowledged row must find it. Plain reads go through the routers, and the others through the library.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "../../../cluster/client/index.js";
+import { fieldsOf } from "../../../src/kernel/fields.js";
+import type { QueryClient } from "../live/query-client.js";
 import type { TimedCall } from "./timeline.js";
 
-export const callKinds = ["any read", "strong read", "write"] as const;
+export const callKinds = ["any read", "strong read", "write", "plain read"] as const;
 export type CallKind = (typeof callKinds)[number];
 
 export interface SteadyCall extends TimedCall {
@@ -12,9 +15,17 @@ export interface SteadyCall extends TimedCall {
   readonly client: number;
 }
 
+/** An application's connections to one server. */
+export interface Application {
+  readonly client: Client;
+  readonly plain: QueryClient;
+}
+
 const table = "steady";
 const deadlineMs = 15_000;
 const everyMs = 200;
+/** A plain client must repeat a request that went to a lost router. */
+const attemptMs = 1500;
 /** Reads also cycle through these rows, so that they reach every fragment while no write succeeds. */
 const firstRows = 64;
 
@@ -34,9 +45,9 @@ export class SteadyCalls {
   }
 
   /** Returns a function that stops sending and waits for the replies. */
-  start(clients: readonly Client[]): () => Promise<void> {
+  start(applications: readonly Application[]): () => Promise<void> {
     const timer = setInterval(() => {
-      for (const [at, client] of clients.entries()) for (const kind of callKinds) this.send(kind, client, at);
+      for (const [at, one] of applications.entries()) for (const kind of callKinds) this.send(kind, one, at);
     }, everyMs);
     return async () => {
       clearInterval(timer);
@@ -51,9 +62,9 @@ export class SteadyCalls {
     return { acknowledged: this.acknowledged.length, lost: missing.size };
   }
 
-  private send(kind: CallKind, client: Client, at: number): void {
+  private send(kind: CallKind, application: Application, at: number): void {
     const sentMs = performance.now();
-    const call = (kind === "write" ? this.insert(client) : this.read(kind, client))
+    const call = this.call(kind, application)
       .then(
         () => false,
         (error: unknown) => this.errors.push(`${kind} of client ${at}: ${String(error)}`) > 0,
@@ -63,6 +74,20 @@ export class SteadyCalls {
         this.pending.delete(call);
       });
     this.pending.add(call);
+  }
+
+  private call(kind: CallKind, { client, plain }: Application): Promise<void> {
+    if (kind === "plain read") return this.readPlainly(plain);
+    return kind === "write" ? this.insert(client) : this.read(kind, client);
+  }
+
+  private async readPlainly(plain: QueryClient): Promise<void> {
+    const body = { key: this.acknowledged[Math.floor(Math.random() * firstRows)], deadlineMs: attemptMs };
+    for (const endMs = performance.now() + deadlineMs; performance.now() < endMs; await sleep(everyMs)) {
+      const outcome = await plain.query(table, "get", body, attemptMs);
+      if (outcome.kind === "answer" && fieldsOf(outcome.body).row) return;
+    }
+    throw new Error(`no router returned ${body.key}`);
   }
 
   private async insert(client: Client): Promise<void> {
