@@ -159,7 +159,7 @@ function requestImport(account: string, user: string, subject = queryService) {
 
 function monitor({ keeper }: Credentials) {
   const { user, pass, inboxPrefix } = monitorOf(keeper.pass);
-  const publish = [systemApi.connections, systemApi.jetStream, systemApi.kick("*")];
+  const publish = [systemApi.connections, systemApi.jetStream, systemApi.kick("*"), systemApi.stepDown];
   return { user, password: pass, permissions: { publish, subscribe: [`${inboxPrefix}.>`] } };
 }
 

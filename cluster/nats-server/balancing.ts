@@ -25,6 +25,8 @@ export interface BalancingPorts {
   /** Whether a host runs on this machine. */
   isLocal(host: string): boolean;
   notice(text: string): void;
+  /** Undefined without access to the system account. */
+  readonly transferMetadataLeader?: (() => Promise<void>) | undefined;
 }
 
 const minPollMs = 500;
@@ -122,11 +124,13 @@ export class NatsBalancing {
     return decision;
   }
 
-  /** A transfer that fails stays due. */
+  /** A transfer that fails stays due. The metadata group goes last, because the other transfers need its leader. */
   private async keepTermsAhead(absence: AbsenceWatch): Promise<void> {
     const list = await listStreams(this.inbox, "");
     const due = absence.observe(list?.streams ?? [], performance.now());
-    if (due.length > 0 && (await this.isActing()) === true) await Promise.all(due.map((step) => this.request(step)));
+    if (due.length === 0 || (await this.isActing()) !== true) return;
+    await Promise.all(due.map((step) => this.request(step)));
+    await this.ports.transferMetadataLeader?.();
   }
 
   private request(step: Step): ReturnType<typeof callApiLater> {

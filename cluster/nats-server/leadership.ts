@@ -1,13 +1,15 @@
-// Transfers a server's stream leaderships before a planned stop; a step-down is much shorter than an election.
-// This is best effort: remaining streams elect a leader after the stop, and failures do not abort the restart.
+// Transfers JetStream leaderships; a step-down is much shorter than an election.
+// Before a planned stop this is best effort: remaining streams elect a leader afterwards, and failures do not abort it.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "nats";
-import { tlsOptionsOf } from "../runtime/nats-address.js";
+import { openConnection } from "../runtime/connection.js";
+import { type NatsAddress, tlsOptionsOf } from "../runtime/nats-address.js";
 import { connectNats } from "../runtime/nats-client.js";
 import type { ServerSpec } from "./config.js";
-import type { Credentials } from "./credentials.js";
+import { type Credentials, monitorOf } from "./credentials.js";
 import { fetchMetaLeader } from "./monitor.js";
+import { systemApi } from "./roles.js";
 import { until } from "./until.js";
 
 const limitMs = 8_000;
@@ -18,6 +20,25 @@ export async function transferLeadership(
   credentials: Credentials,
 ): Promise<void> {
   await Promise.race([handOver(spec, servers, credentials).catch(() => undefined), sleep(limitMs, 0, { ref: false })]);
+}
+
+/** Gives JetStream's metadata group another leader. The servers need a generated configuration. Throws on failure. */
+export async function transferMetadataLeader(keeper: NatsAddress): Promise<void> {
+  const address = { ...keeper, ...monitorOf(keeper.pass ?? "") };
+  const opened = await openConnection({
+    address,
+    name: "foreshard-engine",
+    waitOnFirstConnect: false,
+    retryTimeoutsMs: 0,
+  });
+  if (!opened.ok) throw new Error(opened.fault.message);
+  try {
+    const reply = await opened.value.nats.request(systemApi.stepDown, "", { timeout: 1_000 });
+    const { error } = reply.json<{ error?: { description: string } }>();
+    if (error !== undefined) throw new Error(error.description);
+  } finally {
+    await opened.value.close();
+  }
 }
 
 async function handOver(
@@ -33,7 +54,7 @@ async function handOver(
   if ((await fetchMetaLeader(monitorPort)) !== name) return;
   const { sys } = credentials;
   await using(await connectNats({ ...common, user: sys.user, pass: sys.pass }), (system) =>
-    system.request("$JS.API.META.LEADER.STEPDOWN", "", { timeout: 2_000 }),
+    system.request(systemApi.stepDown, "", { timeout: 2_000 }),
   );
 }
 

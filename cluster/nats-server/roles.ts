@@ -28,6 +28,7 @@ export const systemApi = {
   connections: "$SYS.REQ.SERVER.PING.CONNZ",
   jetStream: "$SYS.REQ.SERVER.PING.JSZ",
   kick: (server: string) => `$SYS.REQ.SERVER.${server}.KICK`,
+  stepDown: "$JS.API.META.LEADER.STEPDOWN",
 } as const;
 
 /** Subject prefix of the JetStream API calls that a supervisor checks and forwards (see `changes/gateway.ts`). */

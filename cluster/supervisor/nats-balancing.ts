@@ -2,6 +2,7 @@
 
 import type { EngineAccess } from "../nats-server/access.js";
 import { type BalancingPorts, NatsBalancing } from "../nats-server/balancing.js";
+import { transferMetadataLeader } from "../nats-server/leadership.js";
 import type { StartOptions } from "./options.js";
 import type { Supervisor } from "./processes/supervisor.js";
 
@@ -12,9 +13,12 @@ interface Ports extends Pick<BalancingPorts, "connection" | "log" | "notice"> {
 }
 
 export function natsBalancingOf({ options, access, supervisor, ...ports }: Ports): NatsBalancing {
+  const { keeper } = access.inner;
+  const hasSystemUser = options.machine !== undefined && keeper.pass !== undefined;
   return new NatsBalancing({
     ...ports,
-    addresses: access.source === "external" || options.machine !== undefined ? access.inner.keeper.servers : undefined,
+    transferMetadataLeader: hasSystemUser ? () => transferMetadataLeader(keeper) : undefined,
+    addresses: access.source === "external" || options.machine !== undefined ? keeper.servers : undefined,
     mode: options.natsBalancing,
     sampleIntervalMs: options.sampleInterval,
     isLocal: (host) => supervisor.hosts().some(({ id }) => id === host),

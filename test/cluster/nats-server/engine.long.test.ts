@@ -5,11 +5,13 @@ import { createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { NatsError } from "nats";
 import { findBinary } from "../../../cluster/nats-server/binary.js";
+import { transferMetadataLeader } from "../../../cluster/nats-server/leadership.js";
 import { startNatsServer } from "../../../cluster/nats-server/nats-server.js";
 import { freePorts } from "../../../cluster/nats-server/ports.js";
 import { isNewEnough } from "../../../cluster/nats-server/server-version.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import { silentLog } from "../../../cluster/platform/log.js";
+import { hangMs } from "../../hang.js";
 import { Bench, faultOf, isAlive, unwrap } from "./support.js";
 
 describe("nats-server binary", () => {
@@ -196,6 +198,22 @@ describe("nats-server startup", () => {
 describe("three NATS servers", () => {
   const bench = new Bench();
   after(() => bench.close());
+
+  it("let a supervisor transfer the leader of their metadata", async () => {
+    const engine = await bench.engine({ servers: 3 });
+    const system = await bench.connection(engine, engine.credentials.sys);
+    const announced = system.subscribe("$JS.EVENT.ADVISORY.DOMAIN.LEADER_ELECTED");
+    await system.flush();
+    const keeper = { servers: engine.coreServers, ...engine.credentials.keeper };
+    // The first election may not be over.
+    const transfers = () =>
+      transferMetadataLeader(keeper).then(
+        () => true,
+        () => false,
+      );
+    ok(await until(transfers, hangMs, 500), "the transfer was refused");
+    ok(await until(() => announced.getReceived() > 0, hangMs), "no new leader was announced");
+  }).timeout(3 * hangMs);
 
   it("form a JetStream cluster, survive kill -9 of one and a planned restart of another", async () => {
     const engine = await bench.engine({ servers: 3 });
