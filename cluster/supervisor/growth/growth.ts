@@ -26,6 +26,7 @@ export interface Service {
 }
 
 const retryMs = 5000;
+const handoverMs = 4000;
 /** For the estimate of the pause. */
 const restartMs = 5000;
 const copiedBytesPerMs = 50_000;
@@ -137,7 +138,7 @@ export class Growth {
       );
     // The servers of a cancelled growth may still hold their ports.
     if (!isRepeated) await this.attempt?.ended;
-    const found = await this.survey(access).catch(messageOf);
+    const found = await this.surveyAtRest(access).catch(messageOf);
     if (typeof found === "string") return fail("UNAVAILABLE", `the cluster cannot be inspected: ${found}; try again`);
     const bytes = streamBytes(found, "stored");
     const problem = isRepeated
@@ -240,6 +241,14 @@ export class Growth {
       ? await this.survey(access).then((found) => unspread(found, layout), messageOf)
       : "the hosts are starting";
     return { phase: detail === "" ? "done" : "spreading", detail, ...(this.pausedMs && { pausedMs: this.pausedMs }) };
+  }
+
+  /** A handover closes a fragment for a moment, which is no reason to reject a request. */
+  private async surveyAtRest(access: EngineAccess): Promise<Survey> {
+    for (const endMs = performance.now() + handoverMs; ; await sleep(handoverMs / 20)) {
+      const found = await this.survey(access);
+      if (found.fragments.every(({ serving }) => serving) || performance.now() > endMs) return found;
+    }
   }
 
   private survey(access: EngineAccess): Promise<Survey> {
