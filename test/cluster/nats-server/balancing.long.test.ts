@@ -99,16 +99,24 @@ describe("balancing of NATS servers", () => {
     return nats;
   }
 
-  /** Also creates the log streams that a larger cluster would have, so that there are enough to balance. */
+  async function clusterOn(group: ServerGroup, dataDir: string): Promise<RunningCluster> {
+    return unwrap(await startSmall(bench, { ...options, dataDir, nats: group.url, streamCopies: 3 }));
+  }
+
   async function startOn(group: ServerGroup): Promise<Client> {
-    const db = await clientOf(unwrap(await startSmall(bench, { ...options, nats: group.url, streamCopies: 3 })));
+    const db = await clientOf(await clusterOn(group, await bench.folder()));
+    await addLogs(group);
+    return db;
+  }
+
+  /** Creates the log streams that a larger cluster would have, so that there are enough to balance. */
+  async function addLogs(group: ServerGroup): Promise<void> {
     const manager = await (await operatorOf(group)).jetstreamManager();
     const { config } = await manager.streams.info(streams.log(0));
     for (const [at, name] of logs.entries()) {
       const subject = subjects.logs(at);
       await manager.streams.add({ ...config, name, subjects: [subject], republish: republishOf(subject) });
     }
-    return db;
   }
 
   it("returns stream leaders to a restarted managed server, and shows its load", async () => {
@@ -198,12 +206,17 @@ describe("balancing of NATS servers", () => {
 
   it("balances leaders among the remaining servers after one is lost", async () => {
     const group = await ServerGroup.start(bench);
-    const db = await startOn(group);
+    const dataDir = await bench.folder();
+    const first = await clusterOn(group, dataDir);
+    await addLogs(group);
     const nats = await operatorOf(group);
     const names = await (await nats.jetstreamManager()).streams.names().next();
+    // A supervisor that sees the loss transfers the leaders for five minutes, and balances them only afterwards.
+    await first.stop();
     group.kill("s3");
     // The log streams are not enough: if s2 led all the others, the two servers would already be balanced.
     await gatherLeaders(nats, names);
+    const db = await clientOf(await clusterOn(group, dataDir));
     await loadWhen(db, ({ balancing }) => balancing.startsWith("making s2 the leader"));
     const { servers } = await loadWhen(db, ({ balancing }) => balancing === "NATS server s3 is down");
     assert.deepEqual(
