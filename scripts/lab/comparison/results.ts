@@ -15,7 +15,7 @@ const settings = z.object({
   rates: z.array(z.number()),
   callers: z.number(),
   /** Separate clients with one caller each. */
-  clients: z.number().default(0),
+  clients: z.number(),
   rows: z.number(),
   valueBytes: z.number(),
   fragments: z.number(),
