@@ -31,6 +31,8 @@ export interface Environment {
   readonly thinkMs: number;
   /** Mean pause between two actions of an operator. */
   readonly operatorMs: number;
+  /** The nodes that the operator may drain, if an autoscaler adds and removes others. */
+  readonly permanentNodes?: readonly string[];
   /** Max size of a transaction. */
   readonly batchBytes: number;
   /** Faults may remove log records, so a change feed may end with `TRIMMED`. */

@@ -11,10 +11,10 @@ const polls = { count: 20, share: 0.1 };
 export async function resizeRepeatedly(run: Run): Promise<void> {
   const { db, env } = run;
   const random = run.random.fork("park");
-  const { nodes } = await run.retry(() => db.cluster.nodes());
+  const nodes = env.permanentNodes ?? (await run.retry(() => db.cluster.nodes())).nodes.map(({ id }) => id);
   const first = random.below(nodes.length);
   const count = 1 + random.fork("count").below(Math.max(1, nodes.length - minNodes));
-  const ids = [...nodes, ...nodes].slice(first, first + count).map(({ id }) => id);
+  const ids = [...nodes, ...nodes].slice(first, first + count);
   const tables = run.tables.map(({ name }) => name);
   while (await run.pause(random, env.operatorMs / 2)) {
     const startMs = run.now();

@@ -20,7 +20,7 @@ import { mixed } from "../load/workloads.js";
 import { type Fault, injectFaults } from "./faults.js";
 import { reset } from "./reset.js";
 import { awaitScaleIn, scaleOut, startScaleIn } from "./scaling.js";
-import { steady, type Testbed } from "./testbed.js";
+import { permanentNodes, steady, type Testbed } from "./testbed.js";
 
 export interface RoundResult {
   readonly verdicts: readonly CheckResult[];
@@ -53,7 +53,7 @@ async function runCombined(cleanup: Cleanup, testbed: Testbed, seed: number, loa
   };
   const trace: string[] = [];
   const log: Environment["log"] = (line) => void trace.push(line());
-  const workload = await CombinedWorkload.open({ ...live, connectTenant, log }, seed, allFeatures);
+  const workload = await CombinedWorkload.open({ ...live, connectTenant, log, permanentNodes }, seed, allFeatures);
   workload.start();
   const faults = await disturb(testbed, seed, loadMs);
   await workload.finish(recoveryMs);
