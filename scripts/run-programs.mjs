@@ -16,7 +16,7 @@ export const programs = {
     forecast: lab("bench/forecast", "forecast accuracy on recorded traces"),
     forecaster: lab("bench/forecaster", "CPU and memory use of the forecaster"),
     import: lab("bench/import", "speed of imports"),
-    large: lab("bench/large", "a table that is much larger than memory, beside PostgreSQL"),
+    large: lab("bench/large", "a table that is much larger than memory, beside PostgreSQL and MongoDB"),
     moves: lab("bench/moves", "duration of moves and their effect on latency"),
     "node-counts": lab("bench/node-counts", "predictive scaling and its rivals on a folder of traces"),
     page: lab("bench/page", "cost of the dashboard on a large cluster"),

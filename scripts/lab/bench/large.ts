@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// Measures a table that is much larger than the nodes' memory, on disks with limited reads, beside PostgreSQL. Exits
-// with 0 only if Foreshard meets every requirement of the selected parts.
+// Measures a table that is much larger than the nodes' memory, on disks with limited reads, beside PostgreSQL and
+// MongoDB. Exits with 0 only if Foreshard meets every requirement of the selected parts.
 
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -8,6 +8,7 @@ import { Command, Option } from "commander";
 import { checkHealth, checkInMemory, checkJoin, checkRestart, checkScaleOut } from "../large/cluster-parts.js";
 import { type Foreshard, openForeshard } from "../large/foreshard.js";
 import { loadFindings, loadOnce } from "../large/loading.js";
+import { mongoOrToolsMissing, openMongo } from "../large/mongodb.js";
 import { openPostgres } from "../large/postgres.js";
 import { type LargeOptions, type Open, type Subject, transfer } from "../large/subject.js";
 import { LargeTrial } from "../large/trial.js";
@@ -19,11 +20,26 @@ import { withNodeLimitOptions } from "../live/node-limits.js";
 import { temporaryFolder } from "../live/trial-cluster.js";
 import { postgresMissing } from "../load/peers/postgres.js";
 
+interface Selection {
+  readonly parts: readonly string[];
+  readonly data?: string;
+  readonly postgres: boolean;
+  readonly mongodb: boolean;
+  readonly json?: true;
+}
+
 const partNames = ["load", "gets", "flood", "sum", "index", "backup", "restart", "scale", "join", "memory"];
 
 const limits = { nodeMemory: 768, nodeReads: 3000, nodeBandwidth: 125 };
-const options = withNodeLimitOptions(new Command("bench large"), limits)
-  .description("Measures a table that is much larger than memory, beside PostgreSQL. Needs an otherwise idle machine.")
+const rivals = [
+  { name: "postgres", title: "PostgreSQL", open: openPostgres, missing: postgresMissing },
+  { name: "mongodb", title: "MongoDB", open: openMongo, missing: mongoOrToolsMissing },
+] as const;
+
+const given = withNodeLimitOptions(new Command("bench large"), limits)
+  .description(
+    "Measures a table that is much larger than memory, beside other stores. Needs an otherwise idle machine.",
+  )
   .addOption(new Option("--parts <names...>", "parts to run").choices(partNames).default(partNames, "all"))
   .option("--rows <count>", "rows of 1 kB", wholeNumber, 5_000_000)
   .option("--inserts <count>", "rows inserted singly before and after the bulk load (default: a tenth)", wholeNumber)
@@ -32,10 +48,12 @@ const options = withNodeLimitOptions(new Command("bench large"), limits)
   .option("--seconds <count>", "length of the warm-up and of each phase of reads", wholeNumber, 30)
   .option("--timeout <seconds>", "time limit of each long operation", wholeNumber, 1800)
   .option("--start <options>", 'further options for the cluster, e.g. "--routers 2"', "")
-  .option("--no-postgres", "measure only Foreshard")
+  .option("--no-postgres", "do not measure PostgreSQL")
+  .option("--no-mongodb", "do not measure MongoDB")
   .option("--json", "print the results as JSON")
   .parse()
-  .opts<LargeOptions & { parts: string[]; data?: string; postgres: boolean; json?: true }>();
+  .opts<Omit<LargeOptions, "natsServers"> & Selection>();
+const options = { ...given, natsServers: 3 } as const;
 
 type Parts<System extends Subject> = Record<
   string,
@@ -92,19 +110,25 @@ async function measure<System extends Subject>(
 }
 
 await runTrial(async (cleanup) => {
-  const missing = options.postgres ? await postgresMissing() : undefined;
-  if (missing !== undefined) throw new Error(`${missing}. To run without it, add --no-postgres`);
+  const others = rivals.filter(({ name }) => options[name]);
+  for (const { name, missing } of others) {
+    const problem = await missing();
+    if (problem !== undefined) throw new Error(`${problem}. To run without it, add --no-${name}`);
+  }
   const { findings, rates } = await measure(cleanup, "foreshard", openForeshard, foreshardParts);
   if (options.parts.includes("memory"))
     await findings.collect("memory", () => withCleanup(cleanup, (own) => checkInMemory(own, options)));
-  if (!options.postgres) return findings.print(options.json === true, { options });
-  const other = await measure(cleanup, "postgres", openPostgres, commonParts);
-  await findings.collect("three nodes against one server", async () =>
-    [...rates].map(([what, rate]) => {
-      const theirs = other.rates.get(what);
-      if (theirs === undefined) return requirement(`PostgreSQL's ${what} can be measured`, "see above", false);
-      return target(`${what} beat PostgreSQL's`, `${rate.toFixed(0)}/s against ${theirs.toFixed(0)}/s`, rate > theirs);
-    }),
-  );
-  return findings.print(options.json === true, { options }, { PostgreSQL: other.findings });
+  const beside: Record<string, Findings> = {};
+  for (const { name, title, open } of others) {
+    const other = await measure(cleanup, name, open, commonParts);
+    beside[title] = other.findings;
+    await findings.collect("three nodes against one server", async () =>
+      [...rates].map(([what, rate]) => {
+        const theirs = other.rates.get(what);
+        if (theirs === undefined) return requirement(`${title}'s ${what} can be measured`, "see above", false);
+        return target(`${what} beat ${title}'s`, `${rate.toFixed(0)}/s against ${theirs.toFixed(0)}/s`, rate > theirs);
+      }),
+    );
+  }
+  return findings.print(options.json === true, { options }, beside);
 });

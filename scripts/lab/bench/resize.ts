@@ -20,7 +20,7 @@ const limits = { nodeMemory: 768, nodeReads: 3000, nodeBandwidth: 125 };
 const command = withNodeLimitOptions(new Command("bench resize"), limits)
   .description("Cycles between three and six limited nodes under load. Needs an otherwise idle machine.")
   .option("--rows <counts>", "table sizes to compare, in rows of 1 kB", positiveNumbers, [500_000, 5_000_000])
-  .option("--data <folder>", "keep the loaded tables here and reuse them, as bench large does")
+  .option("--data <folder>", "keep the loaded tables here and reuse them in later runs")
   .option("--cycles <count>", "cycles after the first copy", wholeNumber, 5)
   .option("--changes <count>", "rows that change before each resize; a quarter are deleted", wholeNumber, 20_000)
   .option("--rate <requests>", "requests per second of the steady load, a fifth of them puts", wholeNumber, 300)
@@ -31,12 +31,17 @@ const command = withNodeLimitOptions(new Command("bench resize"), limits)
   .option("--json", "print the results as JSON")
   .parse();
 const options = command.opts<
-  Omit<ResizeOptions, "rows" | "callers"> & { rows: number[]; cycles: number; data?: string; json?: true }
+  Omit<ResizeOptions, "rows" | "callers" | "natsServers"> & {
+    rows: number[];
+    cycles: number;
+    data?: string;
+    json?: true;
+  }
 >();
 if (options.rows.some((rows) => !Number.isInteger(rows) || rows < options.hotRows + options.changes))
   command.error("error: --rows must be integers of at least --hot-rows plus --changes");
 
-const loading = { callers: 256, inserts: 1000 };
+const loading = { callers: 256, inserts: 1000, natsServers: 1 } as const;
 const directions = [
   ["scale-in", nodeCounts.small],
   ["scale-out", nodeCounts.large],
@@ -49,7 +54,7 @@ function meanOf(resizes: readonly Resize[], field: keyof Resize): number {
 
 async function measure(cleanup: Cleanup, findings: Findings, rows: number, cycles: Cycles): Promise<Finding[]> {
   const own = { ...options, ...loading, rows };
-  const folder = resolve(options.data ?? (await temporaryFolder(cleanup)), `foreshard-${rows}`);
+  const folder = resolve(options.data ?? (await temporaryFolder(cleanup)), `resize-${rows}`);
   await loadOnce(cleanup, openForeshard, own, folder);
   const trial = await ResizeTrial.start(cleanup, own, (to) =>
     transfer(options.data ? "copy" : "move", join(folder, "data"), to),

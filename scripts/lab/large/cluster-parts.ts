@@ -1,4 +1,4 @@
-// The parts of the benchmark of large tables that have no counterpart in PostgreSQL.
+// The parts of the benchmark of large tables that have no counterpart in the other stores.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cluster/nats-server/until.js";

@@ -26,6 +26,7 @@ export const openForeshard: Open<Foreshard> = async (cleanup, options, restore) 
   const more = options.start.match(/\S+/g) ?? [];
   const cluster = await TrialCluster.prepare(cleanup, {
     nodes: `${servers}..${servers + 1}`,
+    natsServers: options.natsServers,
     more,
     ...nodeLimitsOf(options),
   });

@@ -19,6 +19,7 @@ export interface LargeOptions extends NodeLimits {
   /** The length of a phase of reads, and the time limit of a long operation, in seconds. */
   readonly seconds: number;
   readonly timeout: number;
+  readonly natsServers: 1 | 3;
   /** Further options for Foreshard. */
   readonly start: string;
 }

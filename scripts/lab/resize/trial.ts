@@ -60,6 +60,7 @@ export class ResizeTrial {
   static async start(cleanup: Cleanup, options: ResizeOptions, restore: Restore): Promise<ResizeTrial> {
     const cluster = await TrialCluster.prepare(cleanup, {
       nodes: `${nodeCounts.small}..${nodeCounts.large}`,
+      natsServers: options.natsServers,
       // The scrubber reads every row whether or not the cluster is resized.
       more: ["--scrub-rate", "0", ...(options.start.match(/\S+/g) ?? [])],
       ...nodeLimitsOf(options),

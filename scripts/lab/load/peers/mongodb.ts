@@ -10,6 +10,7 @@ import { type Caller, type Peer, type PeerAddress, pointwise, type RunningPeer }
 import { type Place, startServers } from "./server.js";
 
 const host = "127.0.0.1";
+export const mongoDatabase = "bench";
 const setName = "bench";
 const electionMs = 60_000;
 
@@ -18,24 +19,32 @@ export function mongoPeer(name: string): Peer {
   return { name, says, offers: pointwise, missing: mongoMissing, start };
 }
 
-export function mongoMissing(): Promise<string | undefined> {
-  return promisify(execFile)("mongod", ["--version"]).then(
-    () => undefined,
-    () => "mongod is not on the PATH; run `micromamba create -y -p DIR -c conda-forge mongodb` and add DIR/bin to it",
-  );
+export async function mongoMissing(programs: readonly string[] = ["mongod"]): Promise<string | undefined> {
+  const install = "micromamba create -y -p DIR -c conda-forge mongodb=7 mongo-tools";
+  for (const program of programs)
+    try {
+      await promisify(execFile)(program, ["--version"]);
+    } catch {
+      return `${program} is not on the PATH; run \`${install}\` and add DIR/bin to it`;
+    }
+  return undefined;
 }
 
-export function mongodArguments({ folder, port }: Place): string[] {
+export function mongodArguments({ folder, port }: Pick<Place, "folder" | "port">): string[] {
   return ["--bind_ip", host, "--port", String(port), "--nounixsocket", "--dbpath", folder];
 }
 
-export function connectMongo(port: number): Promise<MongoClient> {
-  return MongoClient.connect(`mongodb://${host}:${port}`, { directConnection: true });
+export function mongoUrl(port: number): string {
+  return `mongodb://${host}:${port}`;
 }
 
-export async function mongoCaller({ port }: Extract<PeerAddress, { kind: "mongodb" }>): Promise<Caller> {
+export function connectMongo(port: number): Promise<MongoClient> {
+  return MongoClient.connect(mongoUrl(port), { directConnection: true });
+}
+
+export async function mongoCaller({ port, table }: Extract<PeerAddress, { kind: "mongodb" }>): Promise<Caller> {
   const client = await connectMongo(port);
-  const docs = client.db("bench").collection<{ _id: string }>("docs", {
+  const docs = client.db(mongoDatabase).collection<{ _id: string }>(table, {
     readConcern: { level: "majority" },
     writeConcern: { w: "majority", journal: true },
   });
@@ -61,7 +70,7 @@ async function start(cleanup: Cleanup): Promise<RunningPeer> {
     ports.push(place.port);
     return [...mongodArguments(place), "--replSet", setName];
   };
-  const addressOf = ({ port }: Place) => ({ kind: "mongodb", port }) as const;
+  const addressOf = ({ port }: Place) => ({ kind: "mongodb", port, table: "docs" }) as const;
   const running = await startServers(cleanup, "mongod", 3, argumentsFor, addressOf);
   const client = await connectMongo(running.address.port);
   cleanup.later(() => client.close());

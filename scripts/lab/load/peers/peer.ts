@@ -13,7 +13,7 @@ export type PeerAddress =
   /** `replicas`: how many replicas must acknowledge each write. */
   | { readonly kind: "redis"; readonly port: number; readonly replicas?: number }
   | { readonly kind: "postgres"; readonly port: number; readonly password: string; readonly table: string }
-  | { readonly kind: "mongodb"; readonly port: number }
+  | { readonly kind: "mongodb"; readonly port: number; readonly table: string }
   | { readonly kind: "etcd"; readonly port: number }
   | { readonly kind: "jetstream"; readonly url: string }
   | { readonly kind: "echo"; readonly url: string };

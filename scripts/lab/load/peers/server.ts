@@ -27,6 +27,7 @@ export async function startServers<Address = PeerAddress>(
   count: number,
   argumentsFor: (place: Place, all: readonly Place[]) => Promise<readonly string[]> | readonly string[],
   addressOf: (place: Place) => Address,
+  onSpawn?: (pid: number) => void,
 ): Promise<Omit<RunningPeer, "address"> & { readonly address: Address }> {
   const ports = await freePorts(2 * count);
   const undos: (() => Promise<unknown> | unknown)[] = [];
@@ -41,7 +42,10 @@ export async function startServers<Address = PeerAddress>(
   for (const place of places) {
     const child = spawn(command, [...(await argumentsFor(place, places))], { stdio: "ignore", cwd: place.folder });
     undos.push(cleanup.later(() => endChild(child, "SIGTERM")));
-    if (child.pid !== undefined) pids.push(child.pid);
+    if (child.pid !== undefined) {
+      pids.push(child.pid);
+      onSpawn?.(child.pid);
+    }
     const isUp = await until(() => acceptsConnections(place.port), readyMs, 20);
     if (!isUp || child.pid === undefined)
       throw new Error(`${command} did not accept connections within ${readyMs / 1000} s`);
