@@ -1,6 +1,6 @@
 # One image for every machine of a cluster: the hosts, and the official build of nats-server.
 #   docker build -f docs/deploy/Dockerfile -t foreshard .
-ARG NATS_VERSION=2.14.10
+ARG NATS_VERSION=2.15.1
 FROM nats:${NATS_VERSION}-alpine AS nats
 
 FROM node:24-bookworm-slim AS build

@@ -1,7 +1,7 @@
 # Values for the official NATS chart (https://nats-io.github.io/k8s/helm/charts/, 1.x): three servers, JetStream on disks, the accounts of the secret foreshard-nats.
 container:
   image:
-    tag: 2.14.10-alpine
+    tag: 2.15.1-alpine
   patch:
     - op: add
       path: /volumeMounts/-
