@@ -55,6 +55,8 @@ export interface TrialClusterOptions extends NodeLimits {
   readonly startScript?: string;
   /** Node.js command-line options. */
   readonly nodeOptions?: readonly string[];
+  /** Added to NODE_OPTIONS, so that they also apply to the hosts. */
+  readonly inheritedOptions?: readonly string[];
   /** A module that every process of the cluster imports first. */
   readonly preloadedModule?: URL;
 }
@@ -174,11 +176,16 @@ export class TrialCluster {
     const readyFile = join(this.folder, "ready.json");
     await rm(readyFile, { force: true });
     const begunMs = performance.now();
-    const { nodeOptions = [], startScript = ownStartScript, preloadedModule } = this.options;
+    const { nodeOptions = [], inheritedOptions = [], startScript = ownStartScript, preloadedModule } = this.options;
     const launch = await this.limiter?.launchOption(this.folder);
     const threadFiles = new URL(`./thread-files.js?folder=${encodeURIComponent(this.threadsFolder)}`, import.meta.url);
     const imports = [preloadedModule, this.options.exposesThreads && threadFiles].filter(Boolean);
-    const inherited = [process.env.NODE_OPTIONS, launch, ...imports.map((url) => `--import=${url}`)];
+    const inherited = [
+      process.env.NODE_OPTIONS,
+      ...inheritedOptions,
+      launch,
+      ...imports.map((url) => `--import=${url}`),
+    ];
     const child = spawn(process.execPath, [...nodeOptions, startScript, ...this.commandLine(readyFile)], {
       stdio: ["ignore", "pipe", "pipe"],
       detached: true,

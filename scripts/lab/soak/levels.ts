@@ -4,7 +4,14 @@
 
 import { quantile } from "../live/figures.js";
 
-export type Resource = "memory MiB" | "descriptors" | "consumers" | "streams" | "disk MiB" | "history MiB";
+export type Resource =
+  | "memory MiB"
+  | "descriptors"
+  | "connections"
+  | "consumers"
+  | "streams"
+  | "disk MiB"
+  | "history MiB";
 
 export interface Sample {
   /** Time since the start of the run. */
@@ -27,6 +34,7 @@ const allowedShare = 0.1;
 const noise: Readonly<Record<Resource, number | undefined>> = {
   "memory MiB": 8,
   descriptors: 4,
+  connections: 4,
   consumers: 4,
   // The three journals of a continuous backup, with three replicas each, exist for only a part of each round.
   streams: 9,

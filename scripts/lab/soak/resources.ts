@@ -5,44 +5,54 @@ import * as z from "zod";
 import { streams } from "../../../src/names/subjects.js";
 import { filesUnder } from "../live/disk-usage.js";
 import { specOf } from "../live/nats-admin.js";
-import { anonymousBytesOf, descriptorCountOf } from "../live/processes.js";
+import { anonymousBytesOf, descriptorCountOf, type NamedProcess } from "../live/processes.js";
 import type { TrialCluster } from "../live/trial-cluster.js";
+import { sum } from "../load/statistics.js";
 import type { Resource, Sample } from "./levels.js";
 import { processesOf, type Testbed } from "./testbed.js";
 
 type Reading = Omit<Sample, "atMs">;
+type Server = z.infer<typeof serverCounts> & { readonly name: string };
 
 const MiB = 1024 * 1024;
 const historyStreams: readonly string[] = [streams.load, streams.history, streams.audit];
-const jetStreamCounts = z.object({ streams: z.number(), consumers: z.number() });
+const serverCounts = z.object({ connections: z.number(), streams: z.number(), consumers: z.number() });
 
 export async function readResources(testbed: Testbed): Promise<readonly Reading[]> {
   const { cluster } = testbed;
-  return (await Promise.all([readProcesses(testbed), readJetStream(cluster), readDisk(cluster.dataDir)])).flat();
-}
-
-async function readProcesses({ cluster, survivors }: Testbed): Promise<Reading[]> {
-  const all = [cluster.pid, ...(await processesOf(cluster)).map(({ pid }) => pid)];
-  const read = (resource: Resource, of: (pid: number) => number): Reading[] => [
-    ...survivors.map(({ name, pid }) => ({ resource, owner: `${name} (never killed)`, value: of(pid) })),
-    { resource, owner: "whole cluster", value: all.reduce((sum, pid) => sum + of(pid), 0) },
-  ];
-  return [...read("memory MiB", (pid) => anonymousBytesOf(pid) / MiB), ...read("descriptors", descriptorCountOf)];
-}
-
-/** Uses the servers' monitoring ports, which cover all accounts. Each replica counts. */
-async function readJetStream(cluster: TrialCluster): Promise<Reading[]> {
-  const countsOf = async (server: number): Promise<z.infer<typeof jetStreamCounts>> => {
-    const { monitorPort } = await specOf(cluster, `nats-${server}`);
-    const reply = await fetch(`http://127.0.0.1:${monitorPort}/jsz`, { signal: AbortSignal.timeout(3000) });
-    return jetStreamCounts.parse(await reply.json());
-  };
-  const counts = await Promise.all(cluster.ready.natsServers.map((_, at) => countsOf(at))).catch(() => undefined);
-  return (["consumers", "streams"] as const).map((resource) => ({
+  const servers = await Promise.all(cluster.ready.natsServers.map((_, at) => readServer(cluster, `nats-${at}`)));
+  const totals = (["connections", "consumers", "streams"] as const).map((resource) => ({
     resource,
     owner: "all NATS servers",
-    value: counts?.reduce((sum, one) => sum + one[resource], 0) ?? Number.NaN,
+    value: sum(servers.map((server) => server[resource])),
   }));
+  return [...(await readProcesses(testbed, servers)), ...totals, ...(await readDisk(cluster.dataDir))];
+}
+
+async function readProcesses({ cluster, survivors }: Testbed, servers: readonly Server[]): Promise<Reading[]> {
+  const all = [{ name: "supervisor", pid: cluster.pid }, ...(await processesOf(cluster))];
+  const read = (resource: Resource, of: (one: NamedProcess) => number): Reading[] => [
+    ...survivors.map((one) => ({ resource, owner: `${one.name} (never killed)`, value: of(one) })),
+    { resource, owner: "whole cluster", value: sum(all.map(of)) },
+  ];
+  // The clients of killed servers collect on the surviving one, so connections are judged only in total.
+  const connectionsOf = (name: string): number => servers.find((server) => server.name === name)?.connections ?? 0;
+  return [
+    ...read("memory MiB", ({ pid }) => anonymousBytesOf(pid) / MiB),
+    ...read("descriptors", ({ name, pid }) => descriptorCountOf(pid) - connectionsOf(name)),
+  ];
+}
+
+/** Uses the server's monitoring port, which covers all accounts. Each replica counts. */
+async function readServer(cluster: TrialCluster, name: string): Promise<Server> {
+  try {
+    const { monitorPort } = await specOf(cluster, name);
+    const read = async (page: string): Promise<unknown> =>
+      (await fetch(`http://127.0.0.1:${monitorPort}/${page}`, { signal: AbortSignal.timeout(3000) })).json();
+    return { name, ...serverCounts.parse(Object.assign({}, await read("jsz"), await read("varz"))) };
+  } catch {
+    return { name, connections: Number.NaN, consumers: Number.NaN, streams: Number.NaN };
+  }
 }
 
 async function readDisk(dataDir: string): Promise<Reading[]> {

@@ -30,6 +30,9 @@ export async function openTestbed(cleanup: Cleanup): Promise<Testbed> {
     natsServers: 3,
     isolation: "processes",
     more: ["--routers", "2", "--log-groups", String(logGroups)],
+    // V8 resizes a larger young generation by more than the growth that the check allows.
+    inheritedOptions: ["--max-semi-space-size=4"],
+    preloadedModule: new URL("collect-garbage.js", import.meta.url),
   });
   const db = await cluster.client(cleanup);
   const queryClient = await openQueryClient(cluster.login);

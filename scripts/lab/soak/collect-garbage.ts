@@ -1,0 +1,11 @@
+// Preloaded into the processes of a soak run. V8 may otherwise leave garbage in a quiet process for over an hour, which
+// looks like a leak.
+
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+
+const intervalMs = 20_000;
+
+// Node 20 does not accept this flag in NODE_OPTIONS.
+setFlagsFromString("--expose-gc");
+setInterval(runInNewContext("gc"), intervalMs).unref();
