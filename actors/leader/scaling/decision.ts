@@ -117,7 +117,8 @@ function withStorage(inputs: Inputs, answer: ScalingAnswer | undefined): Scaling
 
 /** A scaling decision that is not based on the forecast. */
 function answerOf(inputs: Inputs, nodes: number, why: string): ScalingAnswer {
-  return { wanted: withinBounds(inputs, nodes), next: undefined, why };
+  const wanted = withinBounds(inputs, nodes);
+  return { wanted, next: undefined, why: wanted > nodes ? `${wanted} is the minimum` : why };
 }
 
 function underSaturation(inputs: Inputs, verdict: HealthVerdict): ScalingAnswer {

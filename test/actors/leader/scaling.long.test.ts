@@ -107,6 +107,19 @@ describe("the leader's autoscaling", () => {
     assert.equal(told().nodes, 4);
   });
 
+  it("gives the minimum as its reason for nodes that would not relieve a saturation", () => {
+    const { sim, ask, told, follow } = cluster(2);
+    follow(2, 6);
+    ask(100);
+    sim.pass(slotMs);
+    for (const node of sim.nodes.values()) node.power = saturated(node.id, { bottleneck: "nats" });
+    sim.pass(slotMs);
+    follow(3, 6);
+    sim.pass(slotMs);
+    assert.equal(told().nodes, 3);
+    assert.equal(sim.view().scaling?.why, "3 is the minimum");
+  });
+
   it("drains, releases and removes surplus nodes without losing a replica", () => {
     const { sim, told, live, follow } = cluster(4);
     follow(2, 6);
