@@ -75,6 +75,7 @@ describe("simulation of many seeds", function () {
     "mendNeverAsked",
     "phantomBeforeCommit",
     "tenantLeak",
+    "tenantWatchLeak",
     "tornRestore",
     "deletedRowReturns",
     "catchUpSkipsChange",
