@@ -1,6 +1,7 @@
 // Claims with several owners. A rebuild may find that existing rows have equal values, and then names them all.
 // - The value stays claimed until its last owner has released it.
-// - Only a rebuild adds an owner. Otherwise a row gets the value only if it released it in the same transaction.
+// - Only a rebuild adds an owner. Otherwise a row shares the value only if it released it in the same transaction, and
+//   only with its earlier owners.
 // - The claim's primary applies these rules, so they also hold for routers that know of only one owner.
 
 import { type Bytes, byteText, emptyBytes, sameBytes } from "../kernel/bytes.js";
@@ -56,11 +57,12 @@ function rewrite(step: WriteStep, row: Position, claim: Claim): WriteStep {
     if (act !== "check") claim.owners = act === "delete" ? [] : [row];
     return step;
   }
-  const wasOwner = claim.stored.some((owner) => sameBytes(owner, row));
-  const hasReleased = wasOwner && others.length === claim.owners.length;
+  const isStored = (one: Position): boolean => claim.stored.some((owner) => sameBytes(owner, one));
+  const wasOwner = isStored(row);
+  const mayRetake = wasOwner && others.length === claim.owners.length && others.every(isStored);
   const conflict = { ...step, condition: freeFor(emptyBytes) };
   if (act === "check") return wasOwner ? { act, position, document: emptyBytes } : conflict;
-  if (!(act === "delete" ? wasOwner : hasReleased || isSharing(step))) return conflict;
+  if (!(act === "delete" ? wasOwner : mayRetake || isSharing(step))) return conflict;
   if (act !== "delete") rest.push(row);
   claim.owners = [first, ...rest];
   const document = encodeDocument(valueDocument(first, rest));

@@ -78,6 +78,19 @@ describe("unique values", function () {
       assert.equal(race.filter(({ status }) => status === "fulfilled").length, 1);
     });
 
+    it(`${name}: a row that moves a value into or out of a list keeps it from the rest of its transaction`, async () => {
+      const cases = [false, true].flatMap((wasList) => [false, true].map((isFirst) => ({ wasList, isFirst })));
+      for (const [n, { wasList, isFirst }] of cases.entries()) {
+        const mail = `kept${n}`;
+        await put(`keeper${n}`, { mail: wasList ? [mail] : mail });
+        const steps = [
+          { table: name, op: "put", key: keyOf(`keeper${n}`), doc: { mail: wasList ? mail : [mail] } },
+          { table: name, op: "put", key: keyOf(`taker${n}`), doc: { mail } },
+        ] as const;
+        await assert.rejects(db.transact(isFirst ? [...steps] : steps.toReversed()), exists, `case ${n}`);
+      }
+    });
+
     it(`${name}: only the result of a transaction or batch is checked`, async () => {
       // Row a starts with value x.
       const valid = [
