@@ -13,6 +13,7 @@ import { wholeNumber } from "../live/arguments.js";
 import { type Cleanup, runTrial, withCleanup } from "../live/cleanup.js";
 import { printProgress, printTable } from "../live/figures.js";
 import { processTreeOf } from "../live/processes.js";
+import { evictStores } from "../soak/evict.js";
 import { growthFailures, type Sample, trendsOf } from "../soak/levels.js";
 import { readResources } from "../soak/resources.js";
 import { runRound } from "../soak/round.js";
@@ -105,6 +106,7 @@ class Soak {
       for (; this.elapsedMs < (third * options.duration) / 3 && !this.isAborted; await sleep(sampleIntervalMs)) {
         const atMs = this.elapsedMs;
         for (const reading of await readResources(this.testbed)) this.samples.push({ atMs, ...reading });
+        await evictStores(this.testbed.cluster.dataDir);
       }
       this.printLevels(third);
     }
