@@ -12,7 +12,6 @@ import {
   type CallerOptions,
   fullTransactions,
   isExhausted,
-  isRejectedLogin,
   librarySteps,
   type Request,
   sendStep,
@@ -340,7 +339,6 @@ export class Caller {
   private isAllowed(request: Request, error: FaultError): boolean {
     const { user, kind } = this.options;
     if (error.code === "INTERNAL") return false;
-    if (isRejectedLogin(error)) return request.startMs < this.run.healthySinceMs;
     if (error.code === "FORBIDDEN") return this.writesForbiddenTable(request);
     if (error.code === "TOO_LARGE") return request.action === "bulk";
     if (error.code === "OVERLOADED" && (kind === "plain" || user === "throttled")) return true;

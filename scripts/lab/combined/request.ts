@@ -66,11 +66,6 @@ export function isExhausted({ code, detail }: FaultError): boolean {
   return code === "CONFLICT" && detail.attempts !== undefined;
 }
 
-/** NATS rejects a valid credential like a wrong one while it cannot reach a supervisor. */
-export function isRejectedLogin({ code, message }: FaultError): boolean {
-  return code === "FORBIDDEN" && message.includes("no supervisor answered");
-}
-
 export function tableOf({ tables }: Request, step: Step): TestTable {
   const table = tables.find(({ id }) => id === step.table);
   if (table === undefined) throw new Error(`${step.table} was recreated during a request`);
