@@ -39,8 +39,8 @@ export class ClientCertificateError extends Error {
   }
 }
 
-function isCertificateAlert(error: Error | undefined): boolean {
-  return error !== undefined && /^ERR_SSL_.*ALERT_(.*CERTIFICATE|UNKNOWN_CA)/.test(Reflect.get(error, "code"));
+function isCertificateAlert(error: Error): boolean {
+  return /^ERR_SSL_.*ALERT_(.*CERTIFICATE|UNKNOWN_CA)/.test(Reflect.get(error, "code"));
 }
 
 /** Replaces the library's `connect`. */
@@ -140,7 +140,7 @@ class CheckedProtocol extends ProtocolHandler {
     void socket.closed().then(() => {
       this.connected = false;
       // In TLS 1.3, the server judges the client's certificate after the client has completed the handshake.
-      if (isCertificateAlert(socket.closeError)) login.reject(new ClientCertificateError(socket.closeError));
+      if (socket.certificateAlert !== undefined) login.reject(new ClientCertificateError(socket.certificateAlert));
       return this.isClosed() ? undefined : this.disconnected(socket.closeError ?? this.lastError);
     });
     return login;
@@ -181,6 +181,7 @@ class CheckedProtocol extends ProtocolHandler {
 class SingleSocket extends NodeTransport {
   /** If set, this receives the chunks in place of `iterate`. */
   onChunk: ((chunk: Buffer) => void) | undefined;
+  certificateAlert: Error | undefined;
   private isAbandoned = false;
 
   /** Returns whether the socket has no bytes left to send. The stream takes the remainder, and reports any error. */
@@ -213,6 +214,14 @@ class SingleSocket extends NodeTransport {
     const isMutual = info.tls_required === true && info.tls_verify === true;
     if (isMutual && this.options.tls?.certFile === undefined) throw new ClientCertificateError();
     return info;
+  }
+
+  /** The library keeps only the last error, which is often the reset that follows an alert. */
+  override setupHandlers(): void {
+    super.setupHandlers();
+    this.socket.on("error", (error) => {
+      if (isCertificateAlert(error)) this.certificateAlert = error;
+    });
   }
 
   /** The library calls this after every failed attempt, but acts only if the server has already greeted it. */

@@ -92,11 +92,17 @@ describe("NATS connection", () => {
     const secured = await bench.engine({ tls: { ca, ...server } });
     const address = { servers: secured.coreServers, ...secured.credentials.client };
     const open = (tls: object) =>
-      openConnection({ address: { ...address, tls: { ca, ...tls } }, name: "test", waitOnFirstConnect: false });
+      openConnection({
+        address: { ...address, tls: { ca, ...tls } },
+        name: "test",
+        waitOnFirstConnect: false,
+        retryTimeoutsMs: 0,
+      });
     await unwrap(await open(client)).close();
     assert.match(faultOf(await open({})).message, /requires a client certificate: give one with --tls-cert/);
-    for (const pair of [expired, foreign]) {
-      const { code, message } = faultOf(await open(pair));
+    // About half of the alerts are followed by a reset.
+    for (let n = 0; n < 20; n++) {
+      const { code, message } = faultOf(await open(n % 2 === 0 ? expired : foreign));
       assert.deepEqual([code, /rejected the client certificate/.test(message)], ["CONFIG", true], message);
     }
   });
