@@ -6,7 +6,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { credentialOf } from "../../src/tenant/credential.js";
 import { FaultError } from "../platform/fault-error.js";
-import { openConnection } from "../runtime/connection.js";
+import { loginTimeoutMs, openConnection } from "../runtime/connection.js";
 import type { NatsAddress } from "../runtime/nats-address.js";
 import { registeredProvider, tracingOf } from "../runtime/tracing/tracing.js";
 import { addressOf, type ConnectOptions } from "./address.js";
@@ -213,7 +213,7 @@ export async function connect(options: string | ConnectOptions): Promise<Client>
 function mayBeAdmittedLater({ user = "" }: NatsAddress, begunMs: number): boolean {
   const credential = credentialOf(user);
   if (credential !== undefined) return credential.expiresAtMs > Date.now();
-  return performance.now() - begunMs >= connectTuning.unansweredLoginMs;
+  return performance.now() - begunMs >= loginTimeoutMs;
 }
 
 /** The NATS servers accept connections before the routers are up. */

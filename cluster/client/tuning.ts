@@ -4,8 +4,6 @@ export const connectTuning = {
   retryMs: 100,
   /** Every login of a tenant or an added user costs a supervisor work. */
   loginRetryMs: 500,
-  /** How long a NATS server waits for a supervisor to decide on a login. */
-  unansweredLoginMs: 2000,
   /** Allows a second attempt after a timeout, even without `waitMs`. */
   secondAttemptMs: 5000,
 } as const;

@@ -10,7 +10,7 @@ import { valueOfJson } from "../../src/kernel/json-text.js";
 import { authCallout, type Permissions } from "../nats-server/roles.js";
 import { issuerOf } from "../nats-server/tenant-keys.js";
 import type { Log } from "../platform/log.js";
-import type { Connection } from "../runtime/connection.js";
+import { type Connection, loginTimeoutMs } from "../runtime/connection.js";
 
 export interface Admission extends Permissions {
   readonly account: string;
@@ -29,7 +29,6 @@ export interface Login {
   answer(verdict: Admission | string): Promise<void>;
 }
 
-const serverTimeoutMs = 2000;
 const takeOverMs = 200;
 
 /** Returns a function that stops answering. */
@@ -60,7 +59,7 @@ export function serveCallout(
     await decide({
       user: String(user),
       pass: String(pass),
-      deadlineMs: performance.now() + serverTimeoutMs,
+      deadlineMs: performance.now() + loginTimeoutMs,
       async answer(verdict) {
         const response = await responseTo(String(request.user_nkey), String(fieldsOf(request.server_id).id), verdict);
         if (connection.isUp()) msg.respond(response);
@@ -74,7 +73,7 @@ export function serveCallout(
 
   function noteClaim(reply: string): void {
     claimed.add(reply);
-    setTimeout(() => claimed.delete(reply), serverTimeoutMs).unref();
+    setTimeout(() => claimed.delete(reply), loginTimeoutMs).unref();
   }
 
   function take(msg: Msg): void {

@@ -39,7 +39,10 @@ export interface OpenConnectionOptions extends Pick<ReadOptions, "isDataProofOfL
 
 export interface Connection extends Transport {
   readonly nats: Omit<NatsConnection, "subscribe">;
-  /** Defined if the connection is down because a server rejected the last login. */
+  /**
+   * Defined if the connection is down because a server rejected the last login. The code is FORBIDDEN if the login was
+   * refused repeatedly, and UNAVAILABLE if the server may just have got no answer from a supervisor.
+   */
   rejection(): Fault | undefined;
   /** Resolves when the connection is permanently closed, with the reason if that was unintended. */
   readonly closed: Promise<string | undefined>;
@@ -56,6 +59,8 @@ const connectTimeoutMs = 3000;
 const defaultRetryTimeoutsMs = 30_000;
 /** A server that reloads its configuration rejects the logins that are in progress. */
 export const maxRejectedLogins = 3;
+/** A server rejects a login that no supervisor has answered in this time. */
+export const loginTimeoutMs = 2000;
 /** The server gives the same answer in both cases. */
 const tenantCauses =
   "either it is wrong, expired or revoked, or no supervisor answered in time, as while the cluster starts; get a new credential, or try again (connect does so until waitMs)";
@@ -193,6 +198,9 @@ function watch(nats: NatsConnection, address: NatsAddress, boundary: Boundary, b
   let up = true;
   /** Includes the attempt in progress. */
   let attemptsSinceRejection = Number.POSITIVE_INFINITY;
+  let attemptBegunMs = 0;
+  /** Consecutive rejections that came too early to be the server's timeout. */
+  let earlyRejections = 0;
   /** Rejections and JSON replies repeat their headers. */
   let last = { headers: "", options: headerOptionsOf("") };
   const changes = new Set<(up: boolean) => void>();
@@ -206,11 +214,16 @@ function watch(nats: NatsConnection, address: NatsAddress, boundary: Boundary, b
     if (status.type === Events.Reconnect) {
       backoff.connected();
       attemptsSinceRejection = Number.POSITIVE_INFINITY;
+      earlyRejections = 0;
     }
-    if (status.type === DebugEvents.Reconnecting) attemptsSinceRejection++;
+    if (status.type === DebugEvents.Reconnecting) {
+      attemptsSinceRejection++;
+      attemptBegunMs = performance.now();
+    }
     if (status.type === Events.Error && status.data === ErrorCode.AuthorizationViolation) {
       backoff.refused();
       attemptsSinceRejection = 0;
+      earlyRejections = performance.now() - attemptBegunMs < 0.9 * loginTimeoutMs ? earlyRejections + 1 : 0;
     }
     if (status.type === Events.Disconnect) turn(false);
     else if (status.type === Events.Reconnect) turn(true);
@@ -238,10 +251,11 @@ function watch(nats: NatsConnection, address: NatsAddress, boundary: Boundary, b
     rejections: () => rejectionsOf(nats),
     maxBodyBytes: () => (nats.info?.max_payload ?? 1024 * 1024) - headerRoomBytes,
     isUp: () => up && !nats.isClosed(),
-    rejection: () =>
-      !up && attemptsSinceRejection <= address.servers.length
-        ? rejectedLogin(address, "it was accepted earlier, so check whether it was removed or changed")
-        : undefined,
+    rejection() {
+      if (up || attemptsSinceRejection > address.servers.length) return undefined;
+      const why = rejectedLogin(address, "it was accepted earlier, so check whether it was removed or changed");
+      return earlyRejections >= maxRejectedLogins ? why : fault("UNAVAILABLE", why.message);
+    },
     onChange: (listener) => subscribe(changes, listener),
     onError: (listener) => subscribe(errors, listener),
     closed: nats.closed().then((error) => (error instanceof Error ? messageOf(error) : undefined)),

@@ -2,14 +2,16 @@
 
 import assert from "node:assert/strict";
 import { connect as connectPlain } from "nats";
-import { connect } from "../../../cluster/client/index.js";
+import { connect, type FaultError } from "../../../cluster/client/index.js";
 import { type Login, serveCallout } from "../../../cluster/logins/callout.js";
 import { openSessions } from "../../../cluster/logins/sessions.js";
 import { monitorOf } from "../../../cluster/nats-server/credentials.js";
 import type { Engine } from "../../../cluster/nats-server/nats-server.js";
 import { authCallout } from "../../../cluster/nats-server/roles.js";
+import { until } from "../../../cluster/nats-server/until.js";
 import { seatAccount } from "../../../cluster/runtime/client-subjects.js";
-import { type Connection, openConnection } from "../../../cluster/runtime/connection.js";
+import { type Connection, maxRejectedLogins, openConnection } from "../../../cluster/runtime/connection.js";
+import { tenantUserOf } from "../../../src/tenant/credential.js";
 import { hangMs } from "../../hang.js";
 import { must, refused } from "../../results.js";
 import { Bench } from "../nats-server/support.js";
@@ -53,6 +55,33 @@ describe("the auth callout", function () {
     });
     await assert.rejects(connect(login), { code: "FORBIDDEN", message: /no supervisor runs/ });
     assert.ok(attempts >= 6 && attempts < 12, `${attempts} attempts`);
+  });
+
+  it("gives a tenant a retryable error while no supervisor answers, and FORBIDDEN once one refuses", async () => {
+    const times = { issuedAtMs: 1, expiresAtMs: Date.now() + 3_600_000 };
+    const user = tenantUserOf({ id: "0123456789ab", tenant: "acme", role: "writer", tables: [], ...times });
+    let unanswered = 0;
+    // The server closes this first connection when it expires.
+    let decide = (one: Login) => one.answer({ ...admission, expiresAtMs: Date.now() + 2000 });
+    await supervisor((one) => decide(one));
+    const db = await connect({ servers: engine.coreServers, user, pass: "any" });
+    decide = async () => void unanswered++;
+    const errors: FaultError[] = [];
+    const pingUntil = (isDone: () => boolean) =>
+      until(async () => {
+        await db.cluster.ping({ deadlineMs: 100 }).catch((error: FaultError) => errors.push(error));
+        return isDone();
+      }, hangMs);
+    try {
+      assert.ok(await pingUntil(() => unanswered > maxRejectedLogins));
+      assert.ifError(errors.find(({ retry }) => retry === "no"));
+      assert.equal(errors.at(-1)?.code, "UNAVAILABLE");
+      assert.match(String(errors.at(-1)), /no supervisor answered/);
+      decide = (one) => one.answer("revoked");
+      assert.ok(await pingUntil(() => errors.at(-1)?.code === "FORBIDDEN"));
+    } finally {
+      await db.close();
+    }
   });
 
   it("reports a configuration from an earlier release, which lacks the monitor", async () => {
