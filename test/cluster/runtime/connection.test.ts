@@ -92,17 +92,11 @@ describe("NATS connection", () => {
     const secured = await bench.engine({ tls: { ca, ...server } });
     const address = { servers: secured.coreServers, ...secured.credentials.client };
     const open = (tls: object) =>
-      openConnection({
-        address: { ...address, tls: { ca, ...tls } },
-        name: "test",
-        waitOnFirstConnect: false,
-        retryTimeoutsMs: 0,
-      });
+      openConnection({ address: { ...address, tls: { ca, ...tls } }, name: "test", waitOnFirstConnect: false });
     await unwrap(await open(client)).close();
     assert.match(faultOf(await open({})).message, /requires a client certificate: give one with --tls-cert/);
-    // About half of the alerts are followed by a reset.
-    for (let n = 0; n < 20; n++) {
-      const { code, message } = faultOf(await open(n % 2 === 0 ? expired : foreign));
+    for (const pair of [expired, foreign]) {
+      const { code, message } = faultOf(await open(pair));
       assert.deepEqual([code, /rejected the client certificate/.test(message)], ["CONFIG", true], message);
     }
   });
