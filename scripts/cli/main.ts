@@ -7,7 +7,8 @@ import { program } from "./program.js";
 
 /** Makes all commands throw instead of exiting, so that there is a single exit path. */
 function throwing(command: Command): Command {
-  command.exitOverride().showHelpAfterError("(see --help)");
+  const hint = process.argv[2] === "start" ? "(to start a cluster, run foreshard-start)" : "(see --help)";
+  command.exitOverride().showHelpAfterError(hint);
   for (const inner of command.commands) throwing(inner);
   return command;
 }

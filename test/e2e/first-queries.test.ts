@@ -271,6 +271,7 @@ describe("first queries", () => {
       [["get", "users", "nobody-at-all"], 1, /no row/],
       [["put", "users", "a", "[1]"], 2, /JSON object/],
       [["frobnicate"], 2, /unknown command/],
+      [["start"], 2, /run foreshard-start/],
       [["scan", "users", "--limit", "-4"], 2, /--limit/],
       [["import", "users", "missing.csv", "--key", "id"], 2, /no file/],
       [["table", "drop", "users"], 2, /--yes/],
