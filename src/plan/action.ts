@@ -5,6 +5,8 @@ import type { FragmentId, NodeId } from "../names/subjects.js";
 
 interface Reasoned {
   readonly fragment: FragmentId;
+  /** Which piece of `fragment`, from 1, if the action follows a split of the same plan. */
+  readonly piece?: number;
   /** The node being relieved. */
   readonly from: NodeId;
   /** Bytes copied. */
@@ -38,8 +40,8 @@ export type Action = Reasoned &
     | { readonly kind: "addReplica"; readonly to: NodeId; readonly count: number }
     /** Removes the read replica on `from`. */
     | { readonly kind: "removeReplica"; readonly count: number }
-    /** Splits at the key that halves the load. */
-    | { readonly kind: "split" }
+    /** Cuts the fragment into `pieces` (default: two) of about equal load. */
+    | { readonly kind: "split"; readonly pieces?: number }
     /** Merges with `right`, the next fragment, which was split off earlier. */
     | { readonly kind: "merge"; readonly right: FragmentId }
   );
