@@ -10,8 +10,9 @@ import { type Fields, isFields } from "../kernel/fields.js";
 import type { Document, Value } from "../query/query.js";
 import { canonicalValue, typeOfValue } from "../query/value.js";
 import { costKeyword, expand } from "./expand.js";
+import { formatNames, formatTest } from "./formats.js";
 import { JsonView } from "./json-view.js";
-import { createAjv, standardFormats } from "./libraries.js";
+import { createAjv } from "./libraries.js";
 import { compilePattern, patternsTooLarge } from "./pattern.js";
 import { violationOf } from "./violation.js";
 
@@ -19,10 +20,6 @@ import { violationOf } from "./violation.js";
 const budget = { perDocument: 200_000, perValue: 200, perCharacter: 64, perTest: 4 } as const;
 /** Formats are checked by backtracking expressions, so longer text is invalid. */
 const maxFormatLength = 2048;
-const formats = [
-  ...["date-time", "date", "time", "duration", "email", "hostname"],
-  ...["ipv4", "ipv6", "uri", "uri-reference", "uuid"],
-];
 
 const options: Options = {
   ...{ strictTypes: false, strictTuples: false, logger: false, ownProperties: true },
@@ -51,7 +48,7 @@ export class Validator {
   constructor(schema: Fields) {
     const regExp = Object.assign((pattern: string) => this.matcherOf(pattern), { code: "re2js" });
     const ajv = ajvFor(schema, { ...options, meta: false, validateSchema: false, code: { regExp, optimize: false } });
-    for (const name of formats) ajv.addFormat(name, this.formatOf(name));
+    for (const name of formatNames) ajv.addFormat(name, this.formatOf(name));
     this.addKeywords(ajv);
     this.validate = ajv.compile(expand(schema));
   }
@@ -124,12 +121,11 @@ export class Validator {
   }
 
   private formatOf(name: string): Format {
-    const format = standardFormats()[name];
-    const test: unknown = isFields(format) ? format.validate : format;
+    const test = formatTest(name);
     return (text: string) => {
       if (text.length > maxFormatLength) return false;
       this.charge(text.length * budget.perTest);
-      return test instanceof RegExp ? test.test(text) : typeof test === "function" && test(text) === true;
+      return test(text);
     };
   }
 }
