@@ -2,7 +2,7 @@
 
 /** Repeats package.json, which a bundled application does not have. */
 export function packageVersion(): string {
-  return "0.4.0";
+  return "0.5.0";
 }
 
 const oldestNode = [20, 19] as const;

@@ -26,6 +26,7 @@ const dataFormat = formatOf(protocolVersion);
 const migrations: readonly Migration[] = [
   { from: 1, what: "cluster version 3", run: async (_, content) => content },
   { from: 2, what: "cluster version 4", run: async (_, content) => content },
+  { from: 3, what: "cluster version 5", run: async (_, content) => content },
 ];
 
 function formatOf(clusterVersion: number): number {

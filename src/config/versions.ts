@@ -3,7 +3,7 @@
 // - Processes learn of a raise at different times, so decoders accept every format regardless of the cluster version.
 
 /** The version that this build implements. */
-export const protocolVersion = 4;
+export const protocolVersion = 5;
 
 /** The version of a ledger that records none, as written by releases 0.1 and 0.2. */
 export const baseClusterVersion = 2;
@@ -110,6 +110,14 @@ export const featureVersions = {
   tableSchemas: 4,
   /** The hidden tables that hold the progress of range updates. */
   rangeUpdates: 4,
+  /** Hash tables that may be split inside a partition. */
+  partitionSplits: 5,
+  /** One-off announced events, and factors for one group. */
+  expectedEvents: 5,
+  /** The `rename` change. */
+  renameChange: 5,
+  /** Primaries report where the load and the rows of a fragment lie. */
+  keySurveys: 5,
 } as const;
 export type Feature = keyof typeof featureVersions;
 

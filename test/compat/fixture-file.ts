@@ -11,7 +11,7 @@ import { newsExamples } from "./news-examples.js";
 import { storedExamples } from "./stored-examples.js";
 
 /** The current minor version. Encodings must not change within a minor version. */
-export const writtenVersion = "0.4";
+export const writtenVersion = "0.5";
 
 export const examples: readonly Example[] = [
   ...execExamples,

@@ -138,7 +138,7 @@ describe("cluster version", function () {
     sim.pass(2000);
     assert.equal(sim.view().nodes.get("n2"), undefined);
     const notes = sim.view().incidents.map(({ note }) => note);
-    assert.deepEqual(notes, ["node n2 runs Foreshard 0.2, but the cluster version is 4; upgrade it to 0.4 or newer"]);
+    assert.deepEqual(notes, ["node n2 runs Foreshard 0.2, but the cluster version is 5; upgrade it to 0.5 or newer"]);
   });
 
   it("can be forced while an upgraded node is down", () => {
@@ -190,7 +190,7 @@ describe("cluster version", function () {
 
   it("stops a process that is older than the ledger", () => {
     const sim = cluster(false);
-    appendToLedger(sim, { kind: "clusterVersionRaised", version: 5 }, { kind: "unknown" } as never);
-    assert.throws(() => sim.pass(10), /cluster version is 5; upgrade it to 0.5/);
+    appendToLedger(sim, { kind: "clusterVersionRaised", version: 6 }, { kind: "unknown" } as never);
+    assert.throws(() => sim.pass(10), /cluster version is 6; upgrade it to 0.6/);
   });
 });

@@ -74,7 +74,7 @@ describe("data folder of another format", () => {
   });
 
   it("is rejected unchanged if its format is newer", async () => {
-    const { path, file } = await folderOf(4);
+    const { path, file } = await folderOf(5);
     await writeFile(join(path, "of-the-future"), "kept");
     const before = {
       names: await readdir(path),
@@ -82,8 +82,8 @@ describe("data folder of another format", () => {
       changedMs: (await stat(file)).mtimeMs,
     };
     const refused = faultOf(await openDataDir(unwrap(decodeOptions({ dataDir: path }))));
-    deepStrictEqual([refused.code, refused.detail], ["DATA_DIR", { format: 4 }]);
-    match(refused.message, /has format 4, this version reads format 3: use the newer foreshard that made it/);
+    deepStrictEqual([refused.code, refused.detail], ["DATA_DIR", { format: 5 }]);
+    match(refused.message, /has format 5, this version reads format 4: use the newer foreshard that made it/);
     deepStrictEqual(
       { names: await readdir(path), text: await readFile(file, "utf8"), changedMs: (await stat(file)).mtimeMs },
       before,

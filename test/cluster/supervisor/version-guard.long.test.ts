@@ -113,9 +113,9 @@ describe("version guard", function () {
     unwrap(await checkClusterLayout(inbox, layout));
 
     const config = fieldsOf(unwrap(await streamInfo(inbox, streams.lease))?.config);
-    const newer = { ...config, metadata: { [requiredVersionKey]: "5" } };
+    const newer = { ...config, metadata: { [requiredVersionKey]: "6" } };
     await callApiLater(inbox, `STREAM.UPDATE.${streams.lease}`, newer, timeoutMs);
-    assert.match(faultOf(await openVersionGuard(inbox, dataDir, ignore)).message, /upgrade it to 0.5/);
+    assert.match(faultOf(await openVersionGuard(inbox, dataDir, ignore)).message, /upgrade it to 0.6/);
     await dataDir.release();
   });
 });
