@@ -57,6 +57,8 @@ export interface TableDef {
   /** Default TTL of new rows, in milliseconds. If absent, rows do not expire by default. */
   readonly ttlMs?: number | undefined;
   readonly tenantKey?: TenantKey | undefined;
+  /** A hash table may be split between the sort keys of one partition key. See `split-key.ts`. */
+  readonly partitionSplits?: true | undefined;
   /** The JSON Schema that written documents must satisfy, as JSON text. Clients' views omit it. */
   readonly schema?: string | undefined;
   /** The LSN at which the logs of the table's fragments begin; 1 if absent. See `ledger/first-lsn.ts`. */

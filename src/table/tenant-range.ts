@@ -27,6 +27,32 @@ export function rangeOfTenant(
 }
 
 /**
+ * The ranges, in order, that hold all rows of a tenant: one for each key type and depth of tuples that can name it.
+ * Undefined if the rows are scattered over the table.
+ */
+export function tenantRanges(
+  table: KeyedTable & TenantTable,
+  tenant: string,
+  hash: Hash,
+): readonly PositionRange[] | undefined {
+  const { tenantKey, partitioning } = table;
+  const type = table.key.partition;
+  if (tenantKey === undefined) return [];
+  const hasTuples = type === "tuple" || type === "any";
+  if (partitioning === "hash" && (hasTuples || tenantKey !== "partition")) return undefined;
+  if (hasTuples)
+    return ownStarts(tenantKey, tenant, emptyBytes)
+      .filter((from) => type === "any" || from[0] === tupleCode)
+      .sort(compareBytes)
+      .map((from) => ({ from, to: afterWholeValues(from) }));
+  return leadingValues(tenantKey, tenant).flatMap(
+    (value) =>
+      ifValid(tenantKey === "partition" ? rangeOfPartition(table, value, hash) : rangeOfPrefix(emptyBytes, value)) ??
+      [],
+  );
+}
+
+/**
  * Narrows a range so that its bounds contain no key of another tenant, and can go into the tenant's cursor. The range
  * keeps all rows of the tenant. Its bounds may cross if it has none.
  */
@@ -43,22 +69,34 @@ export function withoutForeignKeys(table: TenantTable, tenant: string, { from, t
   return { from: inward(from, true), to: to && inward(to, false) };
 }
 
-/** The starts and ends, in order, of the tenant's ranges after `head`: one for each key type and depth of tuples. */
+/** The starts and ends, in order, of the tenant's ranges after `head`. */
 function ownEdges({ tenantKey = "partition" }: TenantTable, tenant: string, head: Bytes): readonly Position[] {
-  const separator = separatorOf(tenantKey);
-  const bytes = Uint8Array.from(tenant.slice(2).match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
-  const values: readonly KeyValue[] =
-    separator === undefined ? [tenant, Number(tenant), new Date(tenant), bytes] : [tenant + separator];
-  const edges = values.flatMap((value) => {
+  const starts = ownStarts(tenantKey, tenant, head);
+  return [...starts, ...starts.map(afterWholeValues)].sort(compareBytes);
+}
+
+/** One start for each key type and depth of tuples. */
+function ownStarts(tenantKey: TenantKey, tenant: string, head: Bytes): readonly Position[] {
+  return leadingValues(tenantKey, tenant).flatMap((value) => {
     const writer = keyWriter();
-    if (writeKeyValue(writer, value) !== undefined || tenantOfKey(tenantKey, value) !== tenant) return [];
+    writeKeyValue(writer, value);
     // A prefix lacks the string's terminator.
-    const start = writtenBytes(writer).subarray(0, separator === undefined ? undefined : -1);
+    const start = writtenBytes(writer).subarray(0, tenantKey === "partition" ? undefined : -1);
     return Array.from({ length: limits.keyDepth + 1 }, (_, depth) =>
       joinBytes(head, new Uint8Array(depth).fill(tupleCode), start),
     );
   });
-  return [...edges, ...edges.map(afterWholeValues)].sort(compareBytes);
+}
+
+/** The valid key values that name the tenant, or with a prefix as the tenant key, the text that its keys start with. */
+function leadingValues(tenantKey: TenantKey, tenant: string): readonly KeyValue[] {
+  const separator = separatorOf(tenantKey);
+  const bytes = Uint8Array.from(tenant.slice(2).match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
+  const values: readonly KeyValue[] =
+    separator === undefined ? [tenant, Number(tenant), new Date(tenant), bytes] : [tenant + separator];
+  return values.filter(
+    (value) => writeKeyValue(keyWriter(), value) === undefined && tenantOfKey(tenantKey, value) === tenant,
+  );
 }
 
 function ifValid(range: Result<PositionRange>): PositionRange | undefined {
