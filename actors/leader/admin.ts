@@ -1,10 +1,8 @@
 // Validates an operator's request and turns it into ledger events.
 
-import { limits } from "../../src/config/limits.js";
 import { decodePolicy, defaultPolicy, type Policy } from "../../src/config/policy.js";
 import { choiceIn } from "../../src/config/policy-change.js";
 import { supports } from "../../src/config/versions.js";
-import { everyGroup, overlapOf, type Profile } from "../../src/forecast/profile.js";
 import type { Context } from "../../src/kernel/context.js";
 import { type Fault, fail, ok, type Result } from "../../src/kernel/fault.js";
 import { quoted } from "../../src/kernel/quoted.js";
@@ -24,6 +22,7 @@ import { createIndex, dropIndex } from "./indexes.js";
 import { onCancelCommand, onMoveCommand, onReplicasCommand, onRollbackCommand } from "./moves/commands.js";
 import { policyOf } from "./planner.js";
 import { forgetTrial } from "./policy-trial.js";
+import { putProfile } from "./profiles.js";
 import { createProgressTable } from "./progress-table.js";
 import { removeQuota, setQuota } from "./quotas.js";
 import { mergeFragments, splitFragment } from "./reshape.js";
@@ -89,19 +88,7 @@ const evaluators: Evaluators = {
     return ok([{ kind: "nodeRemoved", node }]);
   },
   releaseNode: (_state, { view }, { node }, { wallMs }) => releaseAbsent(view, node, wallMs),
-  putProfile({ config }, draft, { profile }, { wallMs }) {
-    if (config.partition !== 0)
-      return fail("BAD_REQUEST", "profiles are stored in the first control partition; send the request to its leader");
-    const { profiles } = draft.view;
-    if (!profiles.has(profile.name) && profiles.size >= limits.profiles)
-      return fail("NOT_POSSIBLE", `there are ${limits.profiles} profiles already; remove one first`);
-    for (const other of profiles.values()) {
-      const overlap = other.name === profile.name ? undefined : overlapOf(profile, other, wallMs);
-      if (overlap !== undefined)
-        return fail("BAD_PROFILE", overlapWords(profile, other, overlap), { profile: other.name });
-    }
-    return ok([{ kind: "profilePut", profile }]);
-  },
+  putProfile: (state, { view }, { profile }, { wallMs }) => putProfile(state, view, profile, wallMs),
   removeProfile(_state, draft, { name }) {
     if (draft.view.profiles.has(name)) return ok([{ kind: "profileRemoved", name }]);
     return fail("UNKNOWN_PROFILE", `there is no profile ${quoted(name)}`);
@@ -226,11 +213,6 @@ function scalingMistake({ partitions }: LeaderConfig, view: ClusterView, { scali
   return table === undefined
     ? undefined
     : `scaling.maxNodes is ${scaling.mostNodes}, but table ${table.name} needs ${table.replicas} nodes for its replicas; raise the maximum`;
-}
-
-function overlapWords({ group }: Profile, { name }: Profile, atMs: number): string {
-  const whose = group === everyGroup ? "all groups" : `group ${group}`;
-  return `profile ${name} declares demand of ${whose} on the same table at ${new Date(atMs).toISOString()}; declare it once`;
 }
 
 function unknownNode(node: string): { ok: false; fault: Fault } {

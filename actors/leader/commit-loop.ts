@@ -22,6 +22,7 @@ import { advanceMoves } from "./moves.js";
 import { planAhead } from "./planner.js";
 import { recordChoice } from "./policy-trial.js";
 import { balance, movePrimaries } from "./primaries.js";
+import { removeEndedEvents } from "./profiles.js";
 import { planMoves } from "./rebalance.js";
 import { recordReports, repairReplicas } from "./replicas.js";
 import { recordReshapes } from "./reshape.js";
@@ -60,6 +61,7 @@ export function writeNextRecord(state: LeaderState, context: Context): Effects {
     balance(state, draft, context);
     repairReplicas(state, draft, context);
     recordChoice(state, draft, context);
+    removeEndedEvents(draft, context.wallMs);
     planAhead(state, draft, context);
     sizeFragments(state, draft, context);
     recordSizes(state, draft, context);

@@ -40,7 +40,7 @@ export function importProfile(
   context: Context,
 ): Effects {
   const profile = profileSchema.safeParse(body.profile).data;
-  const problem = profile && scheduleError(profile.schedule, profile.timeZone);
+  const problem = profile && profile.atMs === undefined ? scheduleError(profile.schedule, profile.timeZone) : undefined;
   if (profile === undefined || problem !== undefined)
     return tracker.reject(pending, fault("BAD_PROFILE", problem ?? "this is not an exported profile; use putProfile"));
   const done = (): Effects => tracker.reply(pending, { profile: profile.name });

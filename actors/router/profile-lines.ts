@@ -8,11 +8,14 @@ export interface ProfileLine {
   readonly name: string;
   readonly group: string;
   readonly tables: readonly { readonly table: string; readonly keys: number }[];
+  /** Cron fields; for an event, its start as an ISO 8601 time. */
   readonly schedule: string;
+  /** The start of an event, which occurs once. Absent for a recurring profile. */
+  readonly atMs?: number;
   readonly timeZone: string;
   readonly durationMs: number;
   readonly rates: Readonly<Record<string, number>>;
-  /** The load multiplier of a calendar event; otherwise null. */
+  /** The load multiplier; null if the profile declares rates. */
   readonly factor: number | null;
   readonly expiresMs: number;
   /** Start of the current or next occurrence; null if there is none. */
@@ -27,13 +30,13 @@ export function profileLines(views: readonly ClusterView[], wallMs: number): Pro
 }
 
 function lineOf(profile: Profile, wallMs: number): ProfileLine {
-  const { name, group, targets, schedule, timeZone, durationMs, rates, factor, expiresMs } = profile;
-  const [next] = windowsOf(profile, wallMs, Math.min(expiresMs, wallMs + lookaheadMs), 1);
+  const { name, group, targets, schedule, atMs, timeZone, durationMs, rates, factor, expiresMs } = profile;
+  const [next] = windowsOf(profile, wallMs, Math.min(expiresMs, (atMs ?? wallMs) + lookaheadMs), 1);
   return {
     name,
     group,
     tables: targets.map(({ table, positions }) => ({ table, keys: positions.length })),
-    schedule,
+    ...(atMs === undefined ? { schedule } : { schedule: new Date(atMs).toISOString(), atMs }),
     timeZone,
     durationMs,
     rates,

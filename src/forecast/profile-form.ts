@@ -107,7 +107,8 @@ function demandError(group: string, rates: Readonly<Record<string, number>>, fac
       return 'a profile of all groups is a calendar event: give it a "factor", such as 2 for twice the usual load, and no "rates"';
     return undefined;
   }
-  if (factor !== undefined) return 'a "factor" is for calendar events, whose group is "*"; give a client group "rates"';
+  if (factor !== undefined)
+    return Object.keys(rates).length > 0 ? 'give either "rates" or a "factor", not both' : undefined;
   const stray = Object.keys(rates).find((op) => !loadKinds.some((kind) => kind === op));
   if (stray !== undefined) return `there is no operation ${JSON.stringify(stray)}; ${rateRule}`;
   return Object.values(rates).some((rate) => rate > 0) ? undefined : rateRule;

@@ -1,9 +1,10 @@
 // Defines load profiles (demand declared in advance) and expands their schedules into time windows.
-// A profile for all groups (`everyGroup`) is a calendar event, which multiplies the existing load.
+// A profile either adds rates to the usual load of its group, or multiplies that load. An event has a single window.
 // Schedules are evaluated by croner, which handles time zones and their transitions. Nothing here reads a clock.
 
 import { Cron } from "croner";
 import type { Bytes } from "../kernel/bytes.js";
+import { tenantOfGroup } from "../load/tenant-group.js";
 
 export const everyGroup = "*";
 
@@ -16,14 +17,18 @@ export interface ProfileTarget {
 export interface Profile {
   readonly name: string;
   readonly group: string;
+  /** The tenant that `group` names, if the group name is abbreviated. Read it with `tenantOfProfile`. */
+  readonly tenant?: string | undefined;
   readonly targets: readonly ProfileTarget[];
-  /** When a window begins, in cron's five fields (six with seconds). */
+  /** When a window begins, in cron's five fields (six with seconds). Empty for an event. */
   readonly schedule: string;
+  /** The start of an event's only window, in Unix milliseconds. */
+  readonly atMs?: number | undefined;
   readonly timeZone: string;
   readonly durationMs: number;
   /** Queries per second by operation, summed over all of the profile's tables. */
   readonly rates: Readonly<Record<string, number>>;
-  /** Load multiplier of a calendar event; 0 for other profiles. */
+  /** Multiplies the group's usual load if there are no rates (see `isMultiplier`); otherwise 0. */
   readonly factor: number;
   /** Expiry time in Unix milliseconds. No occurrence starts at or after it. */
   readonly expiresMs: number;
@@ -60,7 +65,9 @@ export function windowsOf(
   toMs: number,
   limit = maxWindows,
 ): readonly ProfileWindow[] {
-  const { schedule, timeZone, durationMs, expiresMs } = profile;
+  const { schedule, atMs, timeZone, durationMs, expiresMs } = profile;
+  if (atMs !== undefined)
+    return atMs < toMs && atMs + durationMs > fromMs && limit > 0 ? [{ fromMs: atMs, toMs: atMs + durationMs }] : [];
   const cron = new Cron(schedule, { timezone: timeZone, mode: "5-or-6-parts", paused: true });
   const windows: ProfileWindow[] = [];
   let next = cron.nextRun(new Date(fromMs - durationMs));
@@ -84,6 +91,26 @@ export function rateOf({ rates }: Profile): number {
   return Object.values(rates).reduce((sum, rate) => sum + rate, 0);
 }
 
+/** Whether the profile multiplies the usual load by `factor`, instead of adding rates. */
+export function isMultiplier(profile: Profile): boolean {
+  return rateOf(profile) === 0;
+}
+
+/** Queries per second that the profile adds to a `usual` load. Negative for a factor below 1. */
+export function addedRate(profile: Profile, usual: number): number {
+  return isMultiplier(profile) ? usual * (profile.factor - 1) : rateOf(profile);
+}
+
+export function tenantOfProfile({ tenant, group }: Profile): string | undefined {
+  return tenant ?? tenantOfGroup(group);
+}
+
+/** Whether releases before 0.5 would misread the profile. */
+export function needsExpectedEvents(profile: Profile): boolean {
+  const isGroupFactor = profile.group !== everyGroup && isMultiplier(profile);
+  return isGroupFactor || profile.atMs !== undefined || profile.tenant !== undefined;
+}
+
 /** Limits of the search for overlaps, in time and in windows. */
 const overlapReachMs = 60 * 86_400_000;
 const overlapWindows = 500;
@@ -102,8 +129,11 @@ export function selfOverlap(profile: Profile, nowMs: number): number | undefined
 export function overlapOf(one: Profile, other: Profile, nowMs: number): number | undefined {
   const tables = new Set(one.targets.map(({ table }) => table));
   if (one.group !== other.group || !other.targets.some(({ table }) => tables.has(table))) return undefined;
+  // An event is compared at its own time, however far ahead that is.
+  const event = [one, other].find(({ atMs }) => atMs !== undefined);
+  const fromMs = Math.max(nowMs, event?.atMs ?? nowMs);
   const [mine, theirs] = [one, other].map((profile) =>
-    windowsOf(profile, nowMs, nowMs + overlapReachMs, overlapWindows),
+    windowsOf(profile, fromMs, fromMs + overlapReachMs, overlapWindows),
   );
   let at = 0;
   for (const window of mine ?? []) {

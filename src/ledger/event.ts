@@ -115,7 +115,9 @@ export const profileSchema = z.object({
   targets: z
     .array(z.object({ table: name, positions: z.array(bytesSchema).max(limits.profileKeys) }))
     .max(limits.profileTables),
+  tenant: z.string().optional(),
   schedule: word,
+  atMs: z.number().optional(),
   timeZone: word,
   durationMs: z.number().positive(),
   rates: z.record(word, z.number().min(0)),

@@ -30,7 +30,9 @@ export function profileWire(profile: Profile): unknown {
   const { name, group, targets, schedule, timeZone, durationMs, rates, factor, expiresMs } = profile;
   const sorted = Object.fromEntries(Object.entries(rates).sort(([a], [b]) => (a < b ? -1 : 1)));
   const tables = targets.map(({ table, positions }) => ({ table, positions }));
-  return { name, group, targets: tables, schedule, timeZone, durationMs, rates: sorted, factor, expiresMs };
+  const { atMs, tenant } = profile;
+  const added = { ...(atMs !== undefined && { atMs }), ...(tenant !== undefined && { tenant }) };
+  return { name, group, targets: tables, schedule, timeZone, durationMs, rates: sorted, factor, expiresMs, ...added };
 }
 
 export function encodeLedgerRecord(value: LedgerRecord): Bytes {

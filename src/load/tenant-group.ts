@@ -28,6 +28,13 @@ export function tenantGroup(tenant: string | undefined): TenantGroup {
   return `${start}~${digest(tenant, 0x01000193)}${digest(tenant, 0x5bd1e995)}`;
 }
 
+/** The inverse of `tenantGroup`. Undefined if the group is no tenant's, or if its name is abbreviated. */
+export function tenantOfGroup(group: string): string | undefined {
+  if (!isTenantGroup(group) || group.includes("~")) return undefined;
+  const tenant = tenantName(group).replace(/(%[0-9A-F]{2})+/g, percentDecoded);
+  return tenantGroup(tenant) === group ? tenant : undefined;
+}
+
 export function isTenantGroup(group: string): boolean {
   return group.startsWith(tag) && group.length <= limits.nameLength && wellFormed.test(group);
 }
@@ -60,6 +67,11 @@ export function tenantOfOp(table: TenantTable, op: Op): TenantGroup {
 
 function percentEncoded(character: string): string {
   return Array.from(utf8.encode(character), (byte) => `%${byte.toString(16).toUpperCase().padStart(2, "0")}`).join("");
+}
+
+function percentDecoded(escapes: string): string {
+  const bytes = Uint8Array.from(escapes.slice(1).split("%"), (pair) => Number.parseInt(pair, 16));
+  return new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
 }
 
 function digest(text: string, multiplier: number): string {

@@ -92,7 +92,7 @@ describe("load profiles", () => {
     ),
     [{ name: "a b" }, "BAD_PROFILE", /name must be a letter/],
     [{ group: "*" }, "BAD_PROFILE", /calendar event/],
-    [{ factor: 2 }, "BAD_PROFILE", /whose group is "\*"/],
+    [{ factor: 2 }, "BAD_PROFILE", /either "rates" or a "factor"/],
     [{ shedule: "x" }, "BAD_PROFILE", /no field shedule; its fields are name, group/],
   ];
   for (const [more, code, words] of wrong) {
