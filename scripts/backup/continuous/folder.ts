@@ -82,14 +82,20 @@ export async function openCatalog(options: FolderOptions, cluster: JournalTables
   const unknown = tables?.find((table) => !known.has(table));
   if (unknown !== undefined) throw new FaultError(unknownTable(unknown));
   if (found !== undefined && isInBucket(folder)) await takeOver(folder, found, fence);
-  await checkSizes(folder, catalog);
+  await checkSizes(folder, catalog).catch(async (error: unknown) => {
+    // A successor may have pruned the file. The write then fails instead.
+    if (isInBucket(folder)) await writeCatalog(folder, catalog, fence);
+    throw error;
+  });
   catalog.tables = tables === undefined ? null : [...tables];
   catalog.retentionMs = retentionMs ?? catalog.retentionMs;
   if (found === undefined) await writeCatalog(folder, catalog, fence);
   const listed = fileNames(catalog);
+  // A bucket may have another writer by the time the list arrives. That one's files have higher numbers.
+  const isOlder = (file: string): boolean => !isInBucket(folder) || Number.parseInt(file, 10) < catalog.nextNumber;
   await removeFiles(
     folder,
-    (await storageOf(folder).list(folder)).filter((file) => isFileName(file) && !listed.has(file)),
+    (await storageOf(folder).list(folder)).filter((file) => isFileName(file) && !listed.has(file) && isOlder(file)),
   );
   return catalog;
 }
