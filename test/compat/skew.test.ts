@@ -55,6 +55,13 @@ describe("version skew", () => {
       );
   });
 
+  it("still writes what version 0.4 wrote, byte for byte", async () => {
+    const written = new Map(examples.map(({ name, encode }) => [name, Buffer.from(encode()).toString("base64")]));
+    const recorded = await readFixture("0.4");
+    assert(recorded.length > 100);
+    for (const { name, base64 } of recorded) assert.equal(written.get(name), base64, name);
+  });
+
   it("ignores later additions in extensible formats, and rejects them elsewhere", () => {
     const tried = { ignored: 0, refused: 0 };
     for (const example of examples) {

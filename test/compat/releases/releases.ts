@@ -8,6 +8,7 @@ import type { Client } from "../../../cluster/index.js";
 import * as program01 from "./program-0.1.js";
 import * as program02 from "./program-0.2.js";
 import * as program03 from "./program-0.3.js";
+import * as program04 from "./program-0.4.js";
 
 export interface Program {
   /** Creates tables and rows. The full backup is taken afterwards. */
@@ -21,11 +22,12 @@ export interface Program {
   verifySettings(db: Client): Promise<void>;
 }
 
-export const allPrograms: readonly Program[] = [program01, program02, program03];
+export const allPrograms: readonly Program[] = [program01, program02, program03, program04];
 export const releases: Readonly<Record<string, readonly Program[]>> = {
   "0.1": [program01],
   "0.2": [program01, program02],
   "0.3": [program01, program02, program03],
+  "0.4": [program01, program02, program03, program04],
 };
 
 export const root = fileURLToPath(new URL("../../../../", import.meta.url));
