@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Upgrades three machines from release 0.3 under the combined workload. Exits with 0 only if every step succeeds,
+// Upgrades three machines from release 0.4 under the combined workload. Exits with 0 only if every step succeeds,
 // every reply agrees with the reference model and no acknowledged write is lost.
 
 import { join } from "node:path";
@@ -24,8 +24,8 @@ import { NatsServers } from "../upgrade/servers.js";
 const recoveryMs = 5000;
 
 const options = new Command("check upgrade")
-  .description("Performs a rolling upgrade from release 0.3 under load, with a rollback and a crash during migration.")
-  .option("--from <folder>", `a built checkout of release 0.3 (default: build ${previousCommit} from git)`)
+  .description("Performs a rolling upgrade from release 0.4 under load, with a rollback and a crash during migration.")
+  .option("--from <folder>", `a built checkout of release 0.4 (default: build ${previousCommit} from git)`)
   .option("--seed <number>", "random seed of the workload", wholeNumber, 1)
   .option("--dwell <seconds>", "how long the workload runs after each step", wholeNumber, 10)
   .option("--json", "print the results as JSON")
@@ -44,7 +44,7 @@ async function upgrade(cleanup: Cleanup, previousBuild: string) {
 
   const cluster = { login, folder, ready: { natsUrl }, addUser: servers.addUser.bind(servers) };
   const environment = await liveEnvironment(cleanup, cluster, false);
-  const deferred = new Set<Deferrable>(["schema", "updateRange"]);
+  const deferred = new Set<Deferrable>();
   const workload = await CombinedWorkload.open({ ...environment, deferred }, options.seed, allFeatures);
   const application = await OldApplication.start(cleanup, previousBuild, natsUrl, seededRandom(options.seed));
   const dwellMs = options.dwell * 1000;

@@ -1,4 +1,4 @@
-// An application that uses the 0.3 client library before, during and after an upgrade. It transfers amounts between
+// An application that uses the 0.4 client library before, during and after an upgrade. It transfers amounts between
 // accounts without pause, so that transactions are open whenever a machine stops. Each transfer also inserts a receipt.
 
 import { join } from "node:path";
@@ -50,7 +50,7 @@ export class OldApplication {
     return application;
   }
 
-  /** Stops the transfers and verifies the data through a new 0.3 client. */
+  /** Stops the transfers and verifies the data through a new 0.4 client. */
   async finish(): Promise<CheckResult> {
     this.isRunning = false;
     await this.transfers;
@@ -81,7 +81,7 @@ export class OldApplication {
     expect("duplicate value", await insert("users", "second", "taken"), "EXISTS");
     expect("new unique value", await insert("users", "third", "free"), "ok");
     expect("insert beyond the quota", await insert("limited", "tenant/extra"), "NOT_POSSIBLE");
-    return { checker: "0.3 client", unit: "transfers", needed: 50, judged: this.acknowledged.length, violations };
+    return { checker: "0.4 client", unit: "transfers", needed: 50, judged: this.acknowledged.length, violations };
   }
 
   private async transfer(db: Client, random: Random): Promise<void> {

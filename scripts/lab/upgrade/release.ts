@@ -11,8 +11,8 @@ import { printProgress } from "../live/figures.js";
 
 export const run = promisify(execFile);
 export const currentBuild = fileURLToPath(new URL("../../../../", import.meta.url));
-/** Release 0.3. */
-export const previousCommit = "2d56c26f";
+/** Release 0.4. */
+export const previousCommit = "d72d2754";
 
 export function scriptOf(build: string, name: "start" | "foreshard"): string {
   return join(build, "dist", "scripts", `${name}.js`);

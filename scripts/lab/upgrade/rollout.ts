@@ -1,9 +1,10 @@
-// The operator's steps in a rolling upgrade of three machines from release 0.3. A step that goes wrong throws.
+// The operator's steps in a rolling upgrade of three machines from release 0.4. A step that goes wrong throws.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "nats";
 import type { Client } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
+import { protocolVersion } from "../../../src/config/versions.js";
 import type { LedgerEvent } from "../../../src/ledger/event.js";
 import { subjects } from "../../../src/names/subjects.js";
 import { printProgress } from "../live/figures.js";
@@ -35,22 +36,22 @@ export class Rollout {
   async run(): Promise<void> {
     const { machines, previousBuild, newcomer } = this.deployment;
     const [east, west, north] = machines;
-    await this.settle("all machines run 0.3");
+    await this.settle("all machines run 0.4");
     await this.replace(east, "SIGKILL", currentBuild);
     await this.replace(west, "SIGTERM", currentBuild);
     await this.replace(north, "SIGTERM", currentBuild);
     await this.expectHeld();
-    // Roll back at the last possible moment, so that 0.3 has to read what a fully upgraded cluster has written.
+    // Roll back at the last possible moment, so that 0.4 has to read what a fully upgraded cluster has written.
     await this.replace(east, "SIGTERM", previousBuild);
     await this.replace(east, "SIGTERM", currentBuild);
     await this.expectHeld();
     await this.raiseAndKill();
     this.deployment.onRaised();
     await west.stop("SIGTERM");
-    await this.expectRejected(west, /format 3/);
-    await this.expectRejected(newcomer, /upgrade it to 0\.4/);
+    await this.expectRejected(west, /has format 4/);
+    await this.expectRejected(newcomer, /upgrade it to 0\.5/);
     await west.start(currentBuild);
-    await this.settle("0.3 is rejected on an upgraded folder and on a new one");
+    await this.settle("0.4 is rejected on an upgraded folder and on a new one");
   }
 
   private async replace(machine: Machine, signal: "SIGTERM" | "SIGKILL", build: string): Promise<void> {
@@ -63,7 +64,8 @@ export class Rollout {
 
   private async expectHeld(): Promise<void> {
     const status = await answerTo("the cluster version", () => this.deployment.db.admin.clusterVersion());
-    if (status.version !== 3 || !status.held) throw new Error(`the version is not held: ${JSON.stringify(status)}`);
+    if (status.version !== protocolVersion - 1 || !status.held)
+      throw new Error(`the version is not held: ${JSON.stringify(status)}`);
   }
 
   /** Kills the leader's machine as soon as it sends the ledger record that raises the version. */
@@ -85,14 +87,14 @@ export class Rollout {
     ledger.unsubscribe();
     await killed;
     await machine.start(currentBuild);
-    await waitFor("cluster version 4", async () => (await db.admin.clusterVersion()).version === 4);
+    await waitFor("the new cluster version", async () => (await db.admin.clusterVersion()).version === protocolVersion);
     await this.settle(`the version is raised although the leader on ${machine.name} was killed`);
   }
 
   private async expectRejected(machine: Machine, message: RegExp): Promise<void> {
     const outcome = await machine.start(this.deployment.previousBuild).then(() => "it started", String);
     await machine.stop("SIGKILL");
-    if (!message.test(outcome)) throw new Error(`0.3 was not rejected with ${message} on ${machine.name}: ${outcome}`);
+    if (!message.test(outcome)) throw new Error(`0.4 was not rejected with ${message} on ${machine.name}: ${outcome}`);
   }
 
   private async settle(step: string): Promise<void> {
@@ -103,7 +105,7 @@ export class Rollout {
     });
     const before = application.acknowledged.length;
     await sleep(dwellMs);
-    await waitFor(`the 0.3 client to commit (${step})`, async () => application.acknowledged.length > before + 5);
+    await waitFor(`the 0.4 client to commit (${step})`, async () => application.acknowledged.length > before + 5);
     this.completed.push(step);
     printProgress(`  ${process.uptime().toFixed(0)} s: ${step}`);
   }

@@ -1,4 +1,4 @@
-// Three NATS servers on loopback addresses, with the configuration that release 0.3 generates for three machines.
+// Three NATS servers on loopback addresses, with the configuration that release 0.4 generates for three machines.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFile, writeFile } from "node:fs/promises";
@@ -86,7 +86,7 @@ export class NatsServers {
     return connect({ servers: [...this.login.servers], user, pass, inboxPrefix });
   }
 
-  /** Release 0.3 cannot manage the users of external servers, so this edits their configuration. */
+  /** Edits the configuration, so that the user can log in whichever release the supervisors run. */
   async addUser({ user, role, tables = ["*"], reads = [] }: AddUserOptions): Promise<Login> {
     const pass = generatePassword();
     const publish = publishOf({ role, tables: [...tables], reads: [...reads] });
