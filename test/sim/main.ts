@@ -13,6 +13,8 @@ import { entryLine } from "../../scripts/lab/consistency/history-file.js";
 import { realCast } from "./actors.js";
 import type { Thrash } from "./check/thrash.js";
 import { runCombined } from "./combined/run.js";
+import { runLaunches } from "./launch/command.js";
+import { type LaunchCase, launchCases } from "./launch/scenario.js";
 import { coverage } from "./move-cells.js";
 import { type Mutant, maxMutantSeeds, mutants, secondsFor, seedsFor } from "./mutants.js";
 import { allFaults, type FaultKind, profileOf } from "./profile.js";
@@ -29,6 +31,9 @@ interface Options {
   readonly calm?: boolean;
   readonly combined?: boolean;
   readonly features?: readonly Feature[];
+  readonly launch?: readonly LaunchCase[] | true;
+  readonly scale?: number;
+  readonly verbose?: boolean;
   readonly cached?: boolean;
   readonly wild?: boolean;
   readonly only?: readonly FaultKind[];
@@ -93,6 +98,9 @@ const program = new Command("simulate")
   .option("--only <kinds>", "inject only these of the seed's faults", listOf(allFaults))
   .option("--combined", "run the combined workload and check it against the reference model")
   .option("--features <names>", "with --combined: these features instead of the seed's", listOf(allFeatures))
+  .option("--launch [cases]", `judge the planner on a tenant's launch: ${launchCases.join(", ")}`, listOf(launchCases))
+  .option("--scale <n>", "with --launch: divide the planner's times by this; default 5", whole)
+  .option("--verbose", "with --launch: print the scenario, each split, merge and move, and each second")
   .option("--history <file>", "write the clients' history as JSON lines")
   .option(
     "--mutants [names]",
@@ -106,7 +114,10 @@ const program = new Command("simulate")
   .option("--share <i/n>", "run only the seeds that equal i modulo n", pair("/"));
 
 const options = program.parse().opts<Options>();
-if (options.minimise === true) await minimise(options);
+if (options.launch !== undefined) {
+  const { launch, seed = 1, seeds = [seed, seed] } = options;
+  await runLaunches({ ...options, seeds, cases: launch === true ? launchCases : launch });
+} else if (options.minimise === true) await minimise(options);
 else if (options.mutants !== undefined) await runMutants(options, options.mutants === true ? mutants : options.mutants);
 else if (options.seeds !== undefined && options.share === undefined) await runMany(options, options.seeds);
 else if (options.seeds !== undefined && options.share !== undefined)
