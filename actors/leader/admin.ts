@@ -133,6 +133,7 @@ const evaluators: Evaluators = {
       : ({ what: "storeReplaced", subtype: "parkedDiscarded", outcome: "healed" } as const);
     return reported(view, { ...kind, atMs, node, fragments: [], note });
   },
+  previewProfile: () => nothing,
   showPlan: () => nothing,
   health: () => nothing,
   setPolicy(state, draft, { change, by }, { nowMs, wallMs }) {

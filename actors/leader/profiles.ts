@@ -14,8 +14,8 @@ import type { LeaderState } from "./state.js";
 const endedEventKeptMs = 8 * 86_400_000;
 
 /** The profiles and events of the whole cluster. */
-export function declaredProfiles({ tail }: LeaderState): readonly Profile[] {
-  return [...tail.view.profiles.values()];
+export function declaredProfiles({ tail, firstTail = tail }: LeaderState): readonly Profile[] {
+  return [...firstTail.view.profiles.values()];
 }
 
 export function putProfile(

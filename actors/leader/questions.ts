@@ -5,6 +5,7 @@ import type { Context } from "../../src/kernel/context.js";
 import { ok, type Result } from "../../src/kernel/fault.js";
 import type { Done } from "../../src/protocol/admin.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
+import { answerPreview } from "./announcement.js";
 import { backupLines } from "./backup-reports.js";
 import { explainRead, indexLines } from "./indexes.js";
 import { leaseLengths } from "./lease-length.js";
@@ -38,6 +39,8 @@ export function answerQuestion(state: LeaderState, request: AdminRequest, contex
       return ok({
         plan: { ...planReport(state, context.wallMs), ...(request.history && { history: loadHistoryReport(state) }) },
       });
+    case "previewProfile":
+      return answerPreview(state, request.profile, context);
     case "verify":
       return under("verify", verifyLines(state, request));
     case "listIndexes":

@@ -18,6 +18,7 @@ import { keyOfPosition } from "../../src/table/key.js";
 import type { IndexDef, KeyValue, RowKey, TableDef } from "../../src/table/table.js";
 import { calendarReply, decodeCalendar } from "./calendar.js";
 import { unknownTable } from "./errors.js";
+import { announceEvent, showOutlook } from "./expect.js";
 import { listHotKeys } from "./hot.js";
 import type { Leaders } from "./leaders.js";
 import { listLocks } from "./locks.js";
@@ -30,6 +31,7 @@ import { listQueries } from "./query-statistics.js";
 import type { PendingRequest } from "./request-tracker.js";
 import { exportRevocations, reportRevocation } from "./revocations.js";
 import type { Services } from "./services.js";
+import type { StartSubrequest } from "./subrequests.js";
 import type { TableChanges } from "./table-changes.js";
 import type { Drains, Drop } from "./transactions/drain.js";
 import { serveView } from "./view-pages.js";
@@ -39,6 +41,7 @@ export interface ClusterServices extends Services {
   readonly tableChanges: TableChanges;
   readonly survey: NodeSurvey;
   readonly drains: Drains;
+  readonly startSubrequest: StartSubrequest;
 }
 
 export type ClusterOps = {
@@ -89,6 +92,8 @@ export const clusterOps: ClusterOps = {
     return leaders.submit({ pending, partition: 0, request, changes: true, done }, context);
   },
   putProfile: onPutProfile,
+  expect: announceEvent,
+  outlook: showOutlook,
   exportPlanning,
   importProfile,
   setQuota: onSetQuota,

@@ -1,6 +1,6 @@
 // Describes load profiles for clients, including their next occurrence.
 
-import { type Profile, windowsOf } from "../../src/forecast/profile.js";
+import { nextWindow, type Profile } from "../../src/forecast/profile.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 
 /** A declared load profile. */
@@ -31,7 +31,6 @@ export function profileLines(views: readonly ClusterView[], wallMs: number): Pro
 
 function lineOf(profile: Profile, wallMs: number): ProfileLine {
   const { name, group, targets, schedule, atMs, timeZone, durationMs, rates, factor, expiresMs } = profile;
-  const [next] = windowsOf(profile, wallMs, Math.min(expiresMs, (atMs ?? wallMs) + lookaheadMs), 1);
   return {
     name,
     group,
@@ -42,8 +41,6 @@ function lineOf(profile: Profile, wallMs: number): ProfileLine {
     rates,
     factor: factor === 0 && Object.keys(rates).length > 0 ? null : factor,
     expiresMs,
-    nextMs: next?.fromMs ?? null,
+    nextMs: nextWindow(profile, wallMs)?.fromMs ?? null,
   };
 }
-
-const lookaheadMs = 366 * 86_400_000;

@@ -26,7 +26,7 @@ import type {
 import type { ClusterVersionInfo } from "./cluster-version.js";
 import { defaultDeadlineOf } from "./default-deadline.js";
 import { optionNames } from "./deprecated.js";
-import type { ProfileOptions } from "./forecasts.js";
+import type { ExpectedLoad, ExpectOptions, ProfileOptions } from "./forecasts.js";
 import type { GrowOptions, GrowthPlan, Resized, ResizeOptions } from "./growth.js";
 import type { JournalOptions, JournalReply, JournalTables } from "./journal.js";
 import { checkOptions, type OptionRule } from "./options.js";
@@ -188,7 +188,11 @@ export class Admin {
   async putProfile(request: ProfileOptions): Promise<void> {
     await this.ask("putProfile", request);
   }
-  /** Removes a profile. Throws `UNKNOWN_PROFILE` if it does not exist. */
+  /** Announces an event, and returns whether its load fits. Throws `BAD_PROFILE` if it is past or overlaps another. */
+  async expect(request: ExpectOptions): Promise<ExpectedLoad> {
+    return (await this.ask("expect", request)) as unknown as ExpectedLoad;
+  }
+  /** Removes a profile, or cancels an event. Throws `UNKNOWN_PROFILE` if it does not exist. */
   async removeProfile(name: string): Promise<void> {
     await this.ask("removeProfile", { name });
   }

@@ -29,7 +29,7 @@ import type {
   VerifyInfo,
 } from "./cluster-types.js";
 import { addCurrentNames, resultNames } from "./deprecated.js";
-import type { ForecastOptions, ForecastResult, ProfileInfo } from "./forecasts.js";
+import type { ExpectedLoad, ForecastOptions, ForecastResult, ProfileInfo } from "./forecasts.js";
 import type { GrowthState } from "./growth.js";
 import { listWarnings } from "./list-sample.js";
 import type { NatsLoad } from "./nats-load.js";
@@ -203,9 +203,14 @@ export class Cluster {
     return (await this.ask<{ calendar: CalendarInfo | null }>("calendar")).calendar;
   }
 
-  /** Lists the profiles and their next occurrences. */
+  /** Lists the profiles and events, and their next occurrences. */
   async profiles(): Promise<readonly ProfileInfo[]> {
     return (await this.ask<{ profiles: readonly ProfileInfo[] }>("profiles")).profiles;
+  }
+
+  /** Returns whether the next load of an event or profile fits. Throws `UNKNOWN_PROFILE`. */
+  outlook(name: string): Promise<ExpectedLoad> {
+    return this.ask<ExpectedLoad>("outlook", { name });
   }
 
   /** Replies from the cluster are not validated. */

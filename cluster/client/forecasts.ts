@@ -51,7 +51,7 @@ export interface SeriesForecastInfo extends ForecastQuantiles {
 /** Demand that a client group declares in advance. */
 export interface ProfileOptions {
   readonly name: string;
-  /** A client group, or `*` for a calendar event that affects all groups. */
+  /** A client group, `tenant:NAME`, or `*` for a `factor` that applies to all groups. */
   readonly group: string;
   readonly tables: readonly (string | { readonly table: string; readonly keys: readonly unknown[] })[];
   /** Five cron fields, or six with seconds first. */
@@ -62,13 +62,41 @@ export interface ProfileOptions {
   readonly duration: string;
   /** Queries per second by operation, all tables together. */
   readonly rates?: Readonly<Record<string, number>>;
-  /** For a calendar event: the load multiplier. */
+  /** Instead of `rates`: a multiple of the group's usual load. */
   readonly factor?: number;
   readonly expires: string;
   readonly deadlineMs?: number;
 }
 
+/** A single event, such as a tenant's launch. It needs either `rate` or `factor`. */
+export interface ExpectOptions {
+  readonly tenant?: string;
+  /** Instead of a tenant: a client group. Without either, `factor` applies to all load. */
+  readonly group?: string;
+  /** The tables that share the load equally. Default: all in which the tenant has rows. */
+  readonly table?: string | readonly string[];
+  /** The start: a date, a time such as `2027-03-01 09:00`, a delay such as `+5m`, or `now`. */
+  readonly at: Date | string;
+  /** The zone of a time without an offset. Default `UTC`. */
+  readonly timeZone?: string;
+  /** How long the event lasts, such as `2h`. */
+  readonly for: string;
+  /** Requests per second, in addition to the usual load. */
+  readonly rate?: number;
+  /** A multiple of the usual load. */
+  readonly factor?: number;
+  /** The share of writes in `rate`, from 0 (default) to 1. */
+  readonly writes?: number;
+  /** Replaces the event or profile of this name. By default, a name is generated. */
+  readonly name?: string;
+  /** Returns the answer without announcing anything. */
+  readonly dryRun?: boolean;
+  readonly deadlineMs?: number;
+}
+
+export type { ExpectedLoad, PreparationStep } from "../../actors/router/expected-load.js";
 export type { ProfileLine as ProfileInfo } from "../../actors/router/profile-lines.js";
+export type { QuotaConflict } from "../../actors/router/quota-conflicts.js";
 
 export interface ForecasterInfo {
   readonly id: string;

@@ -97,12 +97,16 @@ export type {
   UserWish,
 } from "./deprecated.js";
 export type {
+  ExpectedLoad,
+  ExpectOptions,
   ForecastAccuracy,
   ForecasterInfo,
   ForecastOptions,
   ForecastResult,
+  PreparationStep,
   ProfileInfo,
   ProfileOptions,
+  QuotaConflict,
   SeriesForecastInfo,
 } from "./forecasts.js";
 export type { GrowOptions, GrowthPlan, GrowthState, Resized, ResizeOptions } from "./growth.js";

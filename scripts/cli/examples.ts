@@ -106,6 +106,13 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "calendar set": ["foreshard calendar set holidays.ics --time-zone Europe/Oslo"],
   "calendar show": ["foreshard calendar show"],
   "calendar clear": ["foreshard calendar clear"],
+  expect: [
+    "foreshard expect --tenant acme --at '2027-03-01 09:00' --for 2h --rate 600",
+    "foreshard expect --tenant acme --at +5m --for 30m --factor 35 --dry-run",
+  ],
+  "expect list": ["foreshard expect list"],
+  "expect show": ["foreshard expect show launch"],
+  "expect cancel": ["foreshard expect cancel launch"],
   profile: ["foreshard profile put nightly.json"],
   "profile put": ["foreshard profile put nightly.json"],
   "profile list": ["foreshard profile list"],

@@ -27,7 +27,7 @@ export const commandGroups: Readonly<Record<string, readonly string[]>> = {
     ...["moves", "incidents", "ring", "verify"],
   ],
   "Forecasting and planning:": [
-    ...["forecast", "plan", "explain", "advise", "policy", "profile", "calendar", "quota", "backtest"],
+    ...["forecast", "plan", "explain", "advise", "policy", "expect", "profile", "calendar", "quota", "backtest"],
   ],
   "Data placement:": ["move", "drain", "undrain", "remove", "replicas", "split", "merge"],
   "Administration:": [

@@ -1,12 +1,13 @@
 // Implements `foreshard profile put|list|remove`. A profile declares expected demand in advance.
 
 import type { Command } from "commander";
-import type { ProfileInfo, ProfileOptions } from "../../cluster/client/index.js";
+import { type ExpectedLoad, FaultError, type ProfileOptions } from "../../cluster/client/index.js";
 import { readSettings, type Settings } from "../../cluster/platform/settings-file.js";
 import { valueOfJson } from "./arguments.js";
+import { demandText, expectedText } from "./expect.js";
 import { UsageError } from "./failure.js";
 import { commandOf } from "./operation-command.js";
-import { write, writeJson, writeList } from "./output.js";
+import { note, write, writeJson, writeList } from "./output.js";
 import { acting, type CommonOptions, deadlineOf, withClient, withCommon } from "./session.js";
 
 const example = `
@@ -15,6 +16,7 @@ A profile is a JSON file such as
    "duration": "30m", "rates": {"scan": 20, "get": 200}, "expires": "2027-12-31"}
 and a calendar event, for all groups,
   {"name": "sale", "group": "*", "tables": ["orders"], "schedule": "0 8 27 11 *", "duration": "12h", "factor": 3, "expires": "2027-12-31"}
+The group of a tenant is "tenant:NAME". For a single event, use: foreshard expect
 A table may also be {"table": "orders", "keys": [...]}: the demand then applies only to those keys.`;
 
 export function addProfileCommands(program: Command): void {
@@ -30,8 +32,19 @@ async function put(file: string, options: CommonOptions): Promise<void> {
   // The cluster validates the profile.
   const fields = valueOfJson(profile.value, file) as Settings;
   const request = { ...fields, ...deadlineOf(options) } as unknown as ProfileOptions;
-  await withClient(options, (client) => client.admin.putProfile(request));
-  await (options.json === true ? writeJson({ profile: request.name }) : write(`profile ${request.name} is declared\n`));
+  const outlook = await withClient(options, async (client) => {
+    await client.admin.putProfile(request);
+    return client.cluster.outlook(request.name).catch(withoutOutlook);
+  });
+  if (options.json === true) return writeJson({ profile: request.name, ...(outlook && { outlook }) });
+  await write(`profile ${request.name} is declared\n${outlook === undefined ? "" : expectedText(outlook)}`);
+}
+
+/** The profile is stored even if the cluster cannot judge it, for example during an upgrade. */
+function withoutOutlook(error: unknown): ExpectedLoad | undefined {
+  if (!(error instanceof FaultError)) throw error;
+  note(`could not check whether the load fits (${error.code})`);
+  return undefined;
 }
 
 async function list(options: CommonOptions): Promise<void> {
@@ -42,17 +55,10 @@ async function list(options: CommonOptions): Promise<void> {
     TABLES: ({ tables }) => tables.map(({ table, keys }) => (keys === 0 ? table : `${table} (${keys} keys)`)).join(" "),
     SCHEDULE: ({ schedule, timeZone }) => `${schedule} ${timeZone}`,
     LASTS: ({ durationMs }) => `${durationMs / 60_000} min`,
-    DEMAND: demandOf,
+    DEMAND: demandText,
     NEXT: ({ nextMs }) => (nextMs === null ? "never" : new Date(nextMs).toISOString()),
     EXPIRES: ({ expiresMs }) => new Date(expiresMs).toISOString().slice(0, 10),
   });
-}
-
-function demandOf({ rates, factor }: ProfileInfo): string {
-  if (factor !== null) return `times ${factor}`;
-  return Object.entries(rates)
-    .map(([op, rate]) => `${rate} ${op}/s`)
-    .join(" ");
 }
 
 async function remove(name: string, options: CommonOptions): Promise<void> {

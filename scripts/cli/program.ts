@@ -79,6 +79,7 @@ const files: readonly CommandFile[] = [
     commands: ["forecast"],
     load: async () => (await import("./forecast.js")).addForecastCommand,
   },
+  { commands: ["expect"], load: async () => (await import("./expect.js")).addExpectCommands },
   {
     commands: ["profile"],
     load: async () => (await import("./profiles.js")).addProfileCommands,

@@ -80,6 +80,12 @@ export function windowsOf(
   return windows;
 }
 
+/** The current or next window, if there is one. A schedule is searched for a year. */
+export function nextWindow(profile: Profile, wallMs: number): ProfileWindow | undefined {
+  const untilMs = Math.max(wallMs, profile.atMs ?? 0) + 366 * 86_400_000;
+  return windowsOf(profile, wallMs, untilMs, 1)[0];
+}
+
 /** Share of [fromMs, toMs) that lies within the windows, 0 to 1. */
 export function coveredShare(windows: readonly ProfileWindow[], fromMs: number, toMs: number): number {
   let ms = 0;

@@ -18,6 +18,7 @@ import { tenantKeySchema } from "../table/tenant.js";
 import { tableChanges } from "./admin.js";
 import { backupOperations } from "./backup-operations.js";
 import { calendarOperations } from "./calendar-operations.js";
+import { eventOperations } from "./event-operations.js";
 import { count, uniqueScope } from "./fields.js";
 import { growthOperations } from "./growth-operations.js";
 import { journalOperations } from "./journal-operations.js";
@@ -394,6 +395,7 @@ export const operations = {
     toReply: ({ name }) => ({ removed: name }),
     wasDone: ({ code }) => code === "UNKNOWN_PROFILE",
   }),
+  ...eventOperations,
   ...calendarOperations,
   ...backupOperations,
   ...planningOperations,

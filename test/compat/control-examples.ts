@@ -12,7 +12,7 @@ import { aProfile, bytes, verified } from "./parts.js";
 
 /** Version 0.1 has no indexes or quotas, so its leaders reject these. */
 type Newer =
-  | "createProgressTable"
+  | ("createProgressTable" | "previewProfile")
   | ("clusterVersion" | "holdVersion" | "releaseVersion" | "dropDrainedTable" | "streamMoveInterrupted")
   | ("parkedFolderDeleted" | "releaseNode" | "rereadLoadHistory" | "setCalendar" | "importRevocations")
   | ("createIndex" | "dropIndex" | "listIndexes" | "explainRead")

@@ -2,6 +2,7 @@
 
 import type { MeanPrice } from "../../../src/load/demand.js";
 import type { TotalNews } from "../../../src/protocol/forecast.js";
+import type { ScalingConditions } from "../../../src/scaling/conditions.js";
 import type { HistoryFeed } from "../../../src/scaling/history-feed.js";
 import type { SizingReport } from "../../../src/scaling/sizing-report.js";
 import type { NextResize } from "../../../src/scaling/status-text.js";
@@ -35,6 +36,8 @@ export interface ScalingMemory {
   growingAtMs: number;
   answer: ScalingAnswer | undefined;
   feed?: HistoryFeed;
+  /** What the controller was last given. */
+  conditions?: ScalingConditions;
   sizing?: SizingReport | undefined;
   /** The time to fill or drain a node, once a scale-in has been observed. */
   measuredMoveMs?: number;

@@ -59,6 +59,7 @@ export function byController(inputs: Inputs, load: number): ScalingAnswer {
     copyShare: Math.max(...reports.map(({ cpuLimit }) => copyShareAt(policy.prices.copyShare, cpuLimit))),
     overloadBudget: scaling.overloadBudget ?? defaultOverloadBudget * (policy.risk / defaultPolicy().risk),
   };
+  memory.conditions = conditions;
   const decision = controller.decide(conditions, {
     present: before.nodes,
     serving: activeNodes(nodes).length,

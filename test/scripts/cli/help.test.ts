@@ -33,7 +33,16 @@ describe("the command line", () => {
   it("has examples for every command, and none for unknown commands", () => {
     ok(all.length >= 30);
     for (const { path, command } of all) match(helpOf(command), /Examples?:\s+(\$ |\S)/, path);
-    const paths = new Set([...all.map(({ path }) => path), "table", "tenant", "profile", "move", "policy", "upgrade"]);
+    const paths = new Set([
+      ...all.map(({ path }) => path),
+      "expect",
+      "table",
+      "tenant",
+      "profile",
+      "move",
+      "policy",
+      "upgrade",
+    ]);
     deepStrictEqual(
       Object.keys(examples).filter((path) => !paths.has(path)),
       [],

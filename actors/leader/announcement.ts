@@ -1,0 +1,76 @@
+// Answers what this control partition, and the autoscaler, would do for the next window of a profile.
+
+import { daySlots, horizonNames, horizonSteps } from "../../src/forecast/horizons.js";
+import { everyGroup, type Profile } from "../../src/forecast/profile.js";
+import type { Context } from "../../src/kernel/context.js";
+import { ok, type Result } from "../../src/kernel/fault.js";
+import type { ClusterView } from "../../src/ledger/view.js";
+import type { Action } from "../../src/plan/action.js";
+import type { Preview } from "../../src/plan/preview.js";
+import type { Done } from "../../src/protocol/admin.js";
+import type { PreviewReply } from "../../src/protocol/preview.js";
+import { resizeSlots } from "../../src/scaling/conditions.js";
+import { previewProfile } from "./planner/preview.js";
+import { policyOf } from "./planner.js";
+import { putProfile } from "./profiles.js";
+import { quotaLines } from "./quotas.js";
+import type { LeaderState } from "./state.js";
+
+/** Keeps the reply within a NATS message. */
+const maxSteps = 500;
+
+/** The first partition also checks that the profile could be stored, and lists the quotas. */
+export function answerPreview(state: LeaderState, profile: Profile, context: Context): Result<Partial<Done>> {
+  const { view } = state.tail;
+  const isFirst = state.config.partition === 0;
+  const stored = isFirst ? putProfile(state, view, profile, context.wallMs) : undefined;
+  if (stored?.ok === false) return stored;
+  const planned = previewProfile(state, profile, context);
+  const { fromMs: _from, toMs: _to, actions, findings, ...figures } = planned;
+  const growth = growthFor(state, planned, context.wallMs);
+  const preview: PreviewReply = {
+    ...figures,
+    steps: actions.slice(0, maxSteps).map((action) => stepOf(view, action)),
+    findings: findings.map(({ text }) => text),
+    ...(growth && { growth }),
+    usualRate: usualRate(state, profile),
+  };
+  return ok({ preview, ...(isFirst && { quotas: quotaLines(state, context) }) });
+}
+
+function stepOf({ tables, fragments }: ClusterView, action: Action): PreviewReply["steps"][number] {
+  const { kind, fragment, piece, from, bytes, startMs, isLate } = action;
+  const table = tables.get(fragments.get(fragment)?.table ?? -1)?.name ?? "";
+  return {
+    ...{ kind, table, fragment, from, bytes, startMs, isLate },
+    ...(piece !== undefined && { piece }),
+    ...(action.kind === "split" && { pieces: action.pieces ?? 2 }),
+    ...("to" in action && { to: action.to }),
+  };
+}
+
+/** The controller adds nodes just in time while scaling pays, and otherwise a day ahead (`src/scaling/controller.ts`). */
+function growthFor({ tail, scaling: memory }: LeaderState, preview: Preview, wallMs: number): PreviewReply["growth"] {
+  const { mode, scaling } = policyOf(tail.view);
+  const nodes = Math.min(preview.nodesNeeded, scaling?.mostNodes ?? 0);
+  if (scaling === undefined || mode !== "predictive" || nodes <= preview.nodes) return undefined;
+  const slotMs = memory.feed?.controller.slotMs ?? scaling.horizonMs / horizonSteps;
+  const { conditions } = memory;
+  const resizeMs = conditions === undefined ? slotMs : conditions.startMs + conditions.moveMs;
+  const isPlanned = conditions !== undefined && memory.feed?.controller.review?.pays === true;
+  const leadSlots = isPlanned ? resizeSlots(conditions, slotMs, preview.nodes, nodes) + 1 : daySlots;
+  const atMs = Math.max(wallMs, preview.fromMs - leadSlots * slotMs);
+  return { nodes, atMs, readyMs: atMs + resizeMs };
+}
+
+function usualRate({ planner: { forecastCache }, tail }: LeaderState, { group, targets }: Profile): number {
+  const short = horizonNames.indexOf("short");
+  let rate = 0;
+  for (const { news } of forecastCache.of([...tail.view.fragments.keys()], short)) {
+    const name = tail.view.tables.get(news.table)?.name;
+    if ((group !== everyGroup && group !== news.group) || !targets.some(({ table }) => table === name)) continue;
+    const known = news.recent.filter((value) => value >= 0);
+    rate += known.reduce((sum, value) => sum + value, 0) / Math.max(1, known.length);
+  }
+  return rate;
+}
