@@ -84,6 +84,7 @@ function initialState(config: LeaderConfig, { hash, logSpace }: LeaderWiring): L
     hash,
     tickets,
     tail,
+    firstTail: partition === 0 ? undefined : createTail({ partition: 0, tickets, isRelaxed: true }),
     sessions,
     clock: new ReferenceClock(),
     lease: createLease(config, tickets, {
@@ -149,7 +150,12 @@ function handle(state: LeaderState, message: LeaderMessage, context: Context): E
   switch (message.kind) {
     case "start":
       state.nonce = context.random.hex(8);
-      return [...state.tail.start(), ...state.lease.start(context), ...state.upgrade.restart(false)];
+      return [
+        ...state.tail.start(),
+        ...(state.firstTail?.start() ?? none),
+        ...state.lease.start(context),
+        ...state.upgrade.restart(false),
+      ];
     case "stop":
       state.stopped = true;
       return [...leave(state, stopping), ...state.lease.release()];
@@ -232,6 +238,8 @@ function onWorld(state: LeaderState, message: WorldMessage, context: Context): E
   // The lease cannot be claimed until the ledger is loaded, so poll it again at that point.
   if (tail !== undefined)
     return wasLoaded || !state.tail.loaded ? tail.effects : [...tail.effects, ...state.lease.poll()];
+  const first = state.firstTail?.on(message);
+  if (first !== undefined) return first.effects;
   const snapshot = state.snapshots.on(message);
   if (snapshot !== undefined) {
     const { leadership } = state;

@@ -82,6 +82,8 @@ export interface LeaderState {
   readonly tickets: Tickets;
   readonly lease: Lease;
   readonly tail: Tail;
+  /** Follows the first control partition, which stores the profiles. Undefined in that partition. */
+  readonly firstTail: Tail | undefined;
   readonly appender: Appender;
   readonly sessions: Sessions;
   /** Cluster time, which is sent to nodes for row expiry. */

@@ -13,6 +13,7 @@ import { moveOutcomes, movePhases, strategies } from "../ledger/move.js";
 import { revocationSchema } from "../ledger/revocations.js";
 import { tenantKeySchema } from "../table/tenant.js";
 import { count, name, progress, uniqueScope, verified, word } from "./fields.js";
+import { previewReply } from "./preview.js";
 import { recoveryStatus } from "./recovery-status.js";
 
 const keyType = z.enum(["string", "number", "date", "bytes", "tuple", "any"]);
@@ -80,6 +81,7 @@ export const leaderRequests = [
     why: word,
   }),
   z.object({ kind: z.literal("putProfile"), profile: profileSchema }),
+  z.object({ kind: z.literal("previewProfile"), profile: profileSchema }),
   /** Without `calendar`, clears it. */
   z.object({ kind: z.literal("setCalendar"), calendar: calendarSchema.optional() }),
   /** Sent to every leader. `change` holds the policy fields to override. */
@@ -256,6 +258,7 @@ const done = z.object({
   backups: z.array(backupLine).optional(),
   version: versionStatus.optional(),
   recovery: recoveryStatus.optional(),
+  preview: previewReply.optional(),
   /** The planner report of one control partition, as defined in `actors/leader/planner/report.ts`. */
   plan: z.record(z.string(), z.unknown()).optional(),
   /** A `HealthReport`, which routers pass on unchanged. */
