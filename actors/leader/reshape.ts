@@ -19,6 +19,7 @@ import type { NodeId } from "../../src/names/subjects.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import type { ReplicaStatus } from "../../src/protocol/control.js";
 import { decodeBound, positionOfBound } from "../../src/table/key.js";
+import { splitKeyBefore } from "../../src/table/split-key.js";
 import type { Position, TableDef } from "../../src/table/table.js";
 import type { Draft } from "./draft.js";
 import { splitRestriction } from "./indexes.js";
@@ -28,7 +29,6 @@ import type { LeaderState } from "./state.js";
 import { leaderTuning } from "./tuning.js";
 
 type Of<K extends AdminRequest["kind"]> = Extract<AdminRequest, { kind: K }>;
-const hashBytes = 4;
 /** How long a client may retry after a lost reply. */
 const sameSplitMs = 5_000;
 
@@ -144,12 +144,11 @@ function tooMany(view: ClusterView, { id, name }: TableDef): Fault | undefined {
     : capacityFault(view, []);
 }
 
-/** In a hash table the rows of one partition key stay together: only the hash of the key counts. */
 function cutAt({ hash }: LeaderState, table: TableDef, given: unknown): Result<Position> {
   const bound = decodeBound(table, given, "the split key");
   if (!bound.ok) return bound;
   const at = positionOfBound(table, bound.value, hash);
-  return at.ok && table.partitioning === "hash" ? ok(at.value.slice(0, hashBytes)) : at;
+  return at.ok ? ok(splitKeyBefore(table, at.value)) : at;
 }
 
 function isInside({ from, to }: FragmentView, at: Position): boolean {

@@ -5,6 +5,7 @@ import type { Replica } from "../../src/fragment/replica.js";
 import { compareBytes } from "../../src/kernel/bytes.js";
 import { createKeyLoad, halvingCut, isIndivisible, shareFrom } from "../../src/load/keys.js";
 import type { Op } from "../../src/query/exec.js";
+import { splitKeyBefore } from "../../src/table/split-key.js";
 import type { Position } from "../../src/table/table.js";
 import type { ShardState } from "./state.js";
 
@@ -46,13 +47,11 @@ export function splitSample({ config, wiring }: ShardState, child: number, at: P
   if (upper !== undefined) wiring.shared.keys.set(child, upper);
 }
 
-/** The split key just before `position`, or undefined at the fragment's edge. Keeps a hash partition together. */
+/** The split key just before `position`, or undefined at the fragment's edge. */
 export function cutBefore({ config, replica }: ShardState, position: Position): Position | undefined {
-  const at = config.table.partitioning === "hash" ? position.slice(0, hashBytes) : position.slice();
+  const at = splitKeyBefore(config.table, position);
   return isInside(replica, at) ? at : undefined;
 }
-
-export const hashBytes = 4;
 
 export function isInside({ range }: Replica, at: Position): boolean {
   return compareBytes(range.from, at) < 0 && contains(range, at);
