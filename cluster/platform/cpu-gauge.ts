@@ -1,13 +1,13 @@
 // Measures the CPU used by the calling thread, its process, its control group and the machine.
 // Without /proc, the thread's time comes from event loop utilisation and the machine's from `os.cpus()`.
 
-import { readFileSync } from "node:fs";
 import { availableParallelism, cpus, hostname } from "node:os";
 import { performance } from "node:perf_hooks";
 import { isMainThread } from "node:worker_threads";
 import type { CpuPool, CpuUse } from "../../src/load/resources.js";
+import { type ReadText, textOrEmpty } from "./control-groups.js";
 import { allowedCpusOf, includesCpu } from "./cpu-list.js";
-import { type CpuQuota, cpuLimitReader, cpuQuotaReader, type ReadText } from "./cpu-quota.js";
+import { type CpuQuota, cpuLimitReader, cpuQuotaReader } from "./cpu-quota.js";
 import type { ThreadAccount } from "./thread-accounts.js";
 
 export interface CpuGauge {
@@ -35,14 +35,6 @@ interface MachineTimes {
   readonly cores: number;
   readonly idle: number;
   readonly total: number;
-}
-
-export function textOrEmpty(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
 }
 
 export function openCpuGauge(read: ReadText = textOrEmpty, account?: ThreadAccount): CpuGauge {

@@ -1,9 +1,6 @@
 // Reads the CPU quota of this process from cgroup v1 or v2. Both the group and its quota may change at run time.
 
-import { posix } from "node:path";
-
-/** Returns the text of a file, or "" if it cannot be read. */
-export type ReadText = (path: string) => string;
+import { controlGroupReader, type ReadText } from "./control-groups.js";
 
 export interface CpuQuota {
   /** The folder of the group that sets the quota. */
@@ -35,19 +32,11 @@ export function cpuQuotaReader(read: ReadText): () => CpuQuota | undefined {
 
 /** Like `cpuQuotaReader`, but cheaper, because it does not read the use. */
 export function cpuLimitReader(read: ReadText): () => Limit | undefined {
-  const mounts = read("/proc/self/mountinfo").split("\n");
-  const v1 = mounts.find((line) => / - cgroup \S+ \S*\bcpu\b/.test(line));
-  const [, , , root, mount] = (v1 ?? mounts.find((line) => line.includes(" - cgroup2 ")) ?? "").split(" ");
-  const membership = v1 === undefined ? /^0::(.*)$/m : /^\d+:[^:]*\bcpu\b[^:]*:(.*)$/m;
+  const groups = controlGroupReader(read, "cpu");
   return () => {
-    // Without /proc, fall back to the standard mount point, where a container sees its own cgroup.
-    if (root === undefined || mount === undefined)
-      return limitV2(read, "/sys/fs/cgroup") ?? limitV1(read, "/sys/fs/cgroup/cpu");
-    const path = posix.relative(root, membership.exec(read("/proc/self/cgroup"))?.[1] ?? root);
-    const names = path === "" || path.startsWith("..") ? [] : path.split("/");
     let tightest: Limit | undefined;
-    for (let depth = names.length; depth >= 0; depth--) {
-      const limit = (v1 === undefined ? limitV2 : limitV1)(read, posix.join(mount, ...names.slice(0, depth)));
+    for (const { folder, version } of groups()) {
+      const limit = (version === 2 ? limitV2 : limitV1)(read, folder);
       if (limit !== undefined && (tightest === undefined || limit.cores < tightest.cores)) tightest = limit;
     }
     return tightest;

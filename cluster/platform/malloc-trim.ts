@@ -2,7 +2,7 @@
 // a process would stay as large as its worst burst of message buffers.
 
 import { createRequire } from "node:module";
-import { textOrEmpty } from "./cpu-gauge.js";
+import { textOrEmpty } from "./control-groups.js";
 import { memoryLimitMiB } from "./memory.js";
 
 interface Ffi {

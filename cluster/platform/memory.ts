@@ -1,6 +1,7 @@
 // Sizes heaps and buffers from the memory limit that the hosts and NATS servers of one supervisor share.
 
 import { totalmem } from "node:os";
+import { controlGroupReader, type ReadText, textOrEmpty } from "./control-groups.js";
 
 export interface HeapLimits {
   readonly oldMiB: number;
@@ -32,13 +33,26 @@ const shares = { hosts: 0.25, nats: 0.15 };
 /** Memory for the supervisor and control host, and for each node, router and NATS server. */
 const minimum = { baseMiB: 128, eachMiB: 32 };
 
-/** The smallest of FORESHARD_MEMORY_MIB, the control group's limit and physical memory, as far as they are known. */
+/** The smallest of FORESHARD_MEMORY_MIB, the control groups' limits and physical memory, as far as they are known. */
 export function memoryLimitMiB(
-  candidates = [Number(process.env.FORESHARD_MEMORY_MIB), process.constrainedMemory() / MiB, totalmem() / MiB],
+  candidates = [
+    Number(process.env.FORESHARD_MEMORY_MIB),
+    process.constrainedMemory() / MiB,
+    groupLimitMiB(),
+    totalmem() / MiB,
+  ],
 ): number {
   // Depending on the platform, "no limit" is reported as undefined, 0 or nearly 2^63 bytes and more.
   const known = candidates.filter((size) => size >= 1 && size < 2 ** 40);
   return known.length === 0 ? fallbackMiB : Math.floor(Math.min(...known));
+}
+
+/** Infinity without a limit. Node reads only the process's own group, but a slice or container around it limits too. */
+export function groupLimitMiB(read: ReadText = textOrEmpty): number {
+  const files = controlGroupReader(read, "memory")().flatMap(({ folder, version }) =>
+    (version === 2 ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"]).map((name) => `${folder}/${name}`),
+  );
+  return Math.min(...files.map((file) => Number(read(file))).filter((bytes) => bytes > 0)) / MiB;
 }
 
 /** Why the processes cannot run within the limit, if so. */

@@ -1,7 +1,7 @@
 // Chooses the number of threads for nodes, V8 and nats-server from the CPU that they share.
 
 import { availableParallelism } from "node:os";
-import { textOrEmpty } from "./cpu-gauge.js";
+import { textOrEmpty } from "./control-groups.js";
 import { cpuLimitReader } from "./cpu-quota.js";
 
 const nodeDefault = 4;

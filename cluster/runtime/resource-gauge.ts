@@ -2,7 +2,8 @@
 
 import type { Store } from "../../src/fragment/store.js";
 import type { ResourceGauge } from "../../src/load/resources.js";
-import { openCpuGauge, textOrEmpty } from "../platform/cpu-gauge.js";
+import { textOrEmpty } from "../platform/control-groups.js";
+import { openCpuGauge } from "../platform/cpu-gauge.js";
 import type { ThreadAccount } from "../platform/thread-accounts.js";
 import { deviceBytes } from "./gauges.js";
 

@@ -11,7 +11,7 @@ import { MessageChannel } from "node:worker_threads";
 import type { Piscina } from "piscina";
 import { type Fault, fault, isFaultCode } from "../../../src/kernel/fault.js";
 import { closeAddonGate, createAddonGate } from "../../platform/addon-gate.js";
-import { textOrEmpty } from "../../platform/cpu-gauge.js";
+import { textOrEmpty } from "../../platform/control-groups.js";
 import { cpuLimitReader } from "../../platform/cpu-quota.js";
 import type { Snapshot } from "../../store/store.js";
 import type { Task } from "./compute.js";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { memoryError, memoryLimitMiB, planMemory } from "../../../cluster/platform/memory.js";
+import { groupLimitMiB, memoryError, memoryLimitMiB, planMemory } from "../../../cluster/platform/memory.js";
 import { openProcess } from "../../../cluster/supervisor/processes/process-handle.js";
 import { openThread } from "../../../cluster/supervisor/processes/thread-handle.js";
 import { limits } from "../../../src/config/limits.js";
@@ -17,6 +17,28 @@ describe("memory sizing", () => {
     assert.equal(memoryLimitMiB([Number.NaN, 1024, 16_384]), 1024);
     assert.equal(memoryLimitMiB([-1, 0, 16_384]), 16_384);
     assert.equal(memoryLimitMiB([Number.NaN, 2 ** 64 / MiB, 0]), 4096);
+  });
+
+  it("finds the tightest limit of the control group and its ancestors", () => {
+    const limitOf = (files: Readonly<Record<string, string | number>>): number =>
+      groupLimitMiB((path) => `${files[path.replace("/sys/fs/cgroup", "")] ?? ""}\n`);
+    const v2 = {
+      "/proc/self/mountinfo": "30 25 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw",
+      "/proc/self/cgroup": "0::/db.slice/foreshard.service",
+      "/db.slice/foreshard.service/memory.max": "max",
+      "/other.slice/memory.max": MiB,
+    };
+    assert.equal(limitOf(v2), Number.POSITIVE_INFINITY);
+    for (const group of ["", "/db.slice", "/db.slice/foreshard.service"])
+      for (const file of ["memory.max", "memory.high"])
+        assert.equal(limitOf({ ...v2, "/db.slice/memory.max": 4096 * MiB, [`${group}/${file}`]: 2048 * MiB }), 2048);
+    const v1 = {
+      "/proc/self/mountinfo": "31 25 0:27 / /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory",
+      "/proc/self/cgroup": "5:cpu:/other\n4:memory:/pod/app",
+      "/memory/pod/app/memory.limit_in_bytes": "9223372036854771712",
+      "/memory/pod/memory.limit_in_bytes": 512 * MiB,
+    };
+    assert.equal(limitOf(v1), 512);
   });
 
   it("keeps the default sizes if memory is ample, except for routers", () => {
