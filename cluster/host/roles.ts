@@ -1,7 +1,6 @@
 // The actors and endpoints of each role: node, router, control host and forecaster. A role loads only its own code.
 // Actors get the whole configuration of their host, so a new setting needs no change here.
 
-import { statfsSync } from "node:fs";
 import { limits } from "../../src/config/limits.js";
 import { violatedSizeRelations } from "../../src/fragment/message-sizes.js";
 import type { Store } from "../../src/fragment/store.js";
@@ -10,6 +9,7 @@ import type { Hash } from "../../src/kernel/hash.js";
 import type { Gauges } from "../../src/load/gauges.js";
 import type { ResourceGauge } from "../../src/load/resources.js";
 import { queues, subjects } from "../../src/names/subjects.js";
+import { spaceAtSync } from "../platform/file-system-space.js";
 import type { Log } from "../platform/log.js";
 import type { Connection } from "../runtime/connection.js";
 import type { Inbox } from "../runtime/inbox.js";
@@ -116,7 +116,7 @@ async function composeControl(spec: HostSpec, { hash }: RolePorts): Promise<Comp
 /** The free space for each NATS server, assuming that they share a disk. */
 function freeBytesOf({ natsFolders = [] }: HostSpec): number | undefined {
   try {
-    const free = natsFolders.map((folder) => statfsSync(folder)).map(({ bavail, bsize }) => bavail * bsize);
+    const free = natsFolders.map((folder) => spaceAtSync(folder).freeBytes);
     return free.length === 0 ? undefined : Math.min(...free) / free.length;
   } catch {
     return undefined;

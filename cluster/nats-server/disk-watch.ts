@@ -4,7 +4,7 @@
 // - Checks never overlap; `stop` ends them.
 // - Every disk that holds a store is watched.
 
-import { statfs } from "node:fs/promises";
+import { spaceAt } from "../platform/file-system-space.js";
 import type { Log } from "../platform/log.js";
 import { fetchHealth } from "./monitor.js";
 import type { ServerProcess } from "./server-process.js";
@@ -26,8 +26,7 @@ export function watchDisks(disks: readonly WatchedDisk[], log: Log, readyMs: num
   let isChecking = false;
 
   async function check({ folder, servers }: WatchedDisk): Promise<void> {
-    const { bavail, bsize } = await statfs(folder);
-    const freeBytes = bavail * bsize;
+    const { freeBytes } = await spaceAt(folder);
     if (!short.has(folder) && freeBytes < shortBytes) {
       short.add(folder);
       log("error", "diskShort", { dataDir: folder, freeMiB: Math.floor(freeBytes / MiB) });

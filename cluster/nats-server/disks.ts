@@ -1,8 +1,9 @@
 // Finds the disk of each server's store and sets its size limit. A server survives its limit, but not a full disk.
 
-import { mkdir, stat, statfs } from "node:fs/promises";
+import { mkdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { spaceAt } from "../platform/file-system-space.js";
 import { folderBytes } from "./folder.js";
 
 const MiB = 1024 * 1024;
@@ -33,8 +34,7 @@ export async function storeDisks(dataDir: string, servers: number): Promise<Resu
   for (const [index, folder] of folders.entries()) {
     const device = devices[index] ?? 0;
     const sharing = folders.filter((_, other) => devices[other] === device);
-    const { bavail, bsize } = await statfs(folder);
-    const freeBytes = bavail * bsize;
+    const { freeBytes } = await spaceAt(folder);
     if (freeBytes < minFreeBytes) return noRoom(dataDir, folder, freeBytes);
     let heldBytes = 0;
     for (const each of sharing) heldBytes += await folderBytes(each);

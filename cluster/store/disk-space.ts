@@ -1,9 +1,10 @@
 // Measures a store's file and its file system for storage planning, at most once a second.
 
-import { readFileSync, statfsSync, statSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { performance } from "node:perf_hooks";
 import type { StoreSpace } from "../../src/load/store-space.js";
+import { spaceAtSync } from "../platform/file-system-space.js";
 import { memoryLimitMiB } from "../platform/memory.js";
 import type { Writer } from "./writer.js";
 
@@ -21,15 +22,13 @@ export function diskSpaceOf(writer: Writer): () => StoreSpace | undefined {
   function measure(): void {
     readAtMs = performance.now();
     try {
-      const { blocks, bfree, bavail, bsize } = statfsSync(dir);
-      // Like `df`, this leaves out the blocks that are reserved for the superuser.
-      const totalBytes = (blocks - bfree + bavail) * bsize;
+      const { freeBytes, totalBytes } = spaceAtSync(dir);
       if (totalBytes > 0 && Number.isSafeInteger(totalBytes))
         space = {
           volume,
           cacheBytes,
           totalBytes,
-          freeBytes: bavail * bsize,
+          freeBytes,
           fileBytes: writer.disk.file.allocatedBytes(),
         };
     } catch {

@@ -1,8 +1,8 @@
 // Reads the free space of a folder's disk, at most ten times a second.
 
-import { statfsSync } from "node:fs";
 import { constants } from "node:os";
 import { performance } from "node:perf_hooks";
+import { spaceAtSync } from "../platform/file-system-space.js";
 
 const everyMs = 100;
 /** With less free space than this, a node rejects writes. The reserve is for commits that it has already accepted. */
@@ -17,8 +17,7 @@ export function freeSpaceOf(dir: string): () => number {
     if (nowMs - readAtMs < everyMs) return freeBytes;
     readAtMs = nowMs;
     try {
-      const { bavail, bsize } = statfsSync(dir);
-      freeBytes = bavail * bsize;
+      freeBytes = spaceAtSync(dir).freeBytes;
     } catch {
       // The folder is being removed; keep the last value.
     }

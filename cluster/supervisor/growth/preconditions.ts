@@ -1,7 +1,7 @@
 // Derives the layout that a request asks for, and checks that the cluster can grow to it.
 
 import { createHash, X509Certificate } from "node:crypto";
-import { readFile, statfs } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { protocolVersion } from "../../../src/config/versions.js";
 import { fail, ok, type Result } from "../../../src/kernel/fault.js";
@@ -10,6 +10,7 @@ import { serverFolder } from "../../nats-server/disks.js";
 import { type Layout, localServersOf } from "../../nats-server/layout.js";
 import { parseMachines } from "../../nats-server/machines.js";
 import { isLocalAddress, portError } from "../../nats-server/ports.js";
+import { spaceAt } from "../../platform/file-system-space.js";
 import type { DataDir, FolderFacts } from "../data-dir.js";
 import { optionsIn, type StartOptions } from "../options.js";
 import { memoryErrorOf } from "../resource-plan.js";
@@ -63,10 +64,10 @@ export async function machineError(
   if (options.natsAdvertise.length + options.routeAdvertise.length > 0)
     return "natsAdvertise and routeAdvertise describe the present servers: restart without them first";
   const servers = localServersOf(layout);
-  const { bavail, bsize } = await statfs(serverFolder(dataDir.path, 0));
+  const { freeBytes } = await spaceAt(serverFolder(dataDir.path, 0));
   // A restore keeps the snapshot until it has unpacked it.
   const neededMiB = Math.ceil(((servers + 1) * bytes) / mib) + 256;
-  if (bavail * bsize < neededMiB * mib) return `the new servers need ${neededMiB} MiB of free space in ${dataDir.path}`;
+  if (freeBytes < neededMiB * mib) return `the new servers need ${neededMiB} MiB of free space in ${dataDir.path}`;
   const grown = optionsIn(layout, options);
   if (!grown.ok) return `the start options would become invalid: ${grown.fault.message}`;
   return memoryErrorOf(options, servers) ?? (layout.network && networkError(layout.network, options));

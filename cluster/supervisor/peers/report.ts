@@ -1,11 +1,11 @@
 // Describes this machine to the other supervisors: its hosts, disks, NATS servers and clock.
 
-import { statfs } from "node:fs/promises";
 import { setTimeout as pause } from "node:timers/promises";
 import { type HostStatistics, hostStatistics } from "../../monitoring/collector/host-stats.js";
 import { type Inventory, type MachineReport, machineReportSchema } from "../../monitoring/health/machine-status.js";
 import type { EngineAccess } from "../../nats-server/access.js";
 import { serverFolder } from "../../nats-server/disks.js";
+import { spaceAt } from "../../platform/file-system-space.js";
 import { packageVersion } from "../../platform/version.js";
 import { folderOf } from "../plans.js";
 import type { HostStatus, Supervisor } from "../processes/supervisor.js";
@@ -95,8 +95,8 @@ function disksOf({ dataDir, supervisor, access }: ReportPorts): Promise<MachineR
   ];
   return Promise.all(
     folders.map(async ({ id, path }) => {
-      const disk = await statfs(path).catch(() => undefined);
-      return { usedBy: id, freeBytes: disk === undefined ? null : disk.bavail * disk.bsize };
+      const disk = await spaceAt(path).catch(() => undefined);
+      return { usedBy: id, freeBytes: disk?.freeBytes ?? null };
     }),
   );
 }
