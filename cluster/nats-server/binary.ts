@@ -8,7 +8,7 @@ import { delimiter, resolve } from "node:path";
 import { promisify } from "node:util";
 import { fail, ok, type Result } from "../../src/kernel/fault.js";
 import { bundledPackage, bundledPath, bundledPlatform, bundledVersion, hasPinnedChecksum } from "./bundled-server.js";
-import { compareVersions, installAdvice, isNewEnough, isOutdated, tooOld } from "./server-version.js";
+import { compareVersions, installAdvice, installCommand, isNewEnough, isOutdated, tooOld } from "./server-version.js";
 
 export interface NatsBinary {
   readonly path: string;
@@ -23,8 +23,8 @@ export interface BinarySearch {
   readonly platform: string;
 }
 
-/** Also searched, because the PATH of a service or ordinary user often lacks them. Debian installs into /usr/sbin. */
-const systemFolders = ["/usr/local/bin", "/usr/sbin"];
+/** Also searched, because the PATH of a service or ordinary user often lacks them. Debian and Homebrew install there. */
+const systemFolders = ["/usr/local/bin", "/usr/sbin", "/opt/homebrew/bin"];
 const remedy = `${installAdvice}, or specify one with --nats-server PATH`;
 const run = promisify(execFile);
 
@@ -51,7 +51,9 @@ export async function findBinary(
   if (newest !== undefined && !isWorseThanBundled(newest.version)) return ok(newest);
   const bundled = await checkBundled(bundledFile, search.platform);
   if (bundled.ok) return bundled;
-  return newest === undefined ? (installed[0] ?? bundled) : ok(newest);
+  if (newest !== undefined) return ok(newest);
+  const { code, message, detail } = (installed.find((found) => !found.ok) ?? bundled).fault;
+  return fail(code, `${message}. To install it, run:\n  ${installCommand(search.platform)}`, detail);
 }
 
 /**

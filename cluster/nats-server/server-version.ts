@@ -13,6 +13,22 @@ const fixedIn = { current: "2.14.5", previous: "2.12.15" } as const;
 export const recommendedVersion = fixedIn.current;
 export const installAdvice = `install nats-server ${recommendedVersion} or newer on the PATH (https://nats.io/download/)`;
 
+/** The release that the long tests run on. */
+const testedRelease = "v2.15.1";
+/** The names of Node's architectures in the official Linux archives. */
+const archiveNames: Readonly<Record<string, string>> = { x64: "amd64", arm64: "arm64", arm: "arm7" };
+
+/** The shell command that installs an official nats-server where it is found. `platform` is like `linux-x64`. */
+export function installCommand(platform: string): string {
+  const [system, architecture = ""] = platform.split("-");
+  if (system === "darwin") return "brew install nats-server";
+  if (system !== "linux" || archiveNames[architecture] === undefined)
+    return `go install github.com/nats-io/nats-server/v2@${testedRelease}`;
+  const name = `nats-server-${testedRelease}-linux-${archiveNames[architecture]}`;
+  const url = `https://github.com/nats-io/nats-server/releases/download/${testedRelease}/${name}.tar.gz`;
+  return `curl -fsSL ${url} | sudo tar -xz --no-same-owner --strip-components=1 -C /usr/local/bin ${name}/nats-server`;
+}
+
 /** Negative if `a` is older than `b`. A prerelease is older than its release. */
 export function compareVersions(a: string, b: string): number {
   const others = partsOf(b);

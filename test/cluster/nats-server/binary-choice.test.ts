@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
-import { symlink } from "node:fs/promises";
+import { readdir, readFile, symlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { promisify } from "node:util";
 import { type BinarySearch, findBinary } from "../../../cluster/nats-server/binary.js";
 import { bundledPath, bundledPlatform } from "../../../cluster/nats-server/bundled-server.js";
 import { isOutdated } from "../../../cluster/nats-server/server-version.js";
@@ -39,6 +41,29 @@ describe("choice of the nats-server binary", () => {
       const { message } = faultOf(await findBinary(undefined, { ...(await machineWith()), platform }));
       assert.match(message, new RegExp(`found for ${platform}: install`));
     }
+  });
+
+  it("ends its error with the command that installs a server on this platform", async () => {
+    async function commandFor(platform: string, ...versions: string[]): Promise<string | undefined> {
+      const { message } = faultOf(await findBinary(undefined, { ...(await machineWith(...versions)), platform }));
+      return /run:\n {2}(.*)$/.exec(message)?.[1];
+    }
+    assert.equal(await commandFor("darwin-arm64"), "brew install nats-server");
+    assert.equal(await commandFor("darwin-x64", "2.10.27"), "brew install nats-server");
+    assert.match((await commandFor("freebsd-x64")) ?? "", /^go install /);
+
+    // Run the command for Linux, with a download that returns an archive laid out like the official one.
+    const [served, target] = [await bench.folder(), await bench.folder()];
+    const tools = `
+      sudo() { "$@"; }
+      curl() {
+        name=$(basename "$2" .tar.gz); mkdir "$name"; echo "$name" >"$name/nats-server"; : >"$name/LICENSE"
+        tar -cz "$name"
+      }`;
+    const command = (await commandFor("linux-arm64"))?.replace("/usr/local/bin", target);
+    await promisify(execFile)("sh", ["-c", `${tools}\n${command}`], { cwd: served });
+    assert.deepEqual(await readdir(target), ["nats-server"]);
+    assert.match(await readFile(join(target, "nats-server"), "utf8"), /^nats-server-v2\.15\.\d+-linux-arm64$/m);
   });
 
   it("never runs a bundled server with another checksum, even through a link", async () => {
