@@ -84,7 +84,7 @@ async function chosenOptions(flags: Readonly<Record<string, unknown>>): Promise<
   if (remote !== undefined) return fail("CONFIG", remote);
   const file = await readSettings(config, '{"nodes": 5}');
   if (!file.ok) return file;
-  const named = namedAsOptions(file.value);
+  const named = namedAsOptions(file.value, (text) => process.stderr.write(`warning: ${config}: ${text}\n`));
   return named.ok ? decodeOptions({ ...named.value, ...given }) : fail("CONFIG", `${config}: ${named.fault.message}`);
 }
 

@@ -59,13 +59,23 @@ export function describeOption({ help, default: value, defaultText = value?.toSt
 }
 
 /** Normalises the keys of a configuration file: `data-dir`, `dataDir` and `data_dir` are equivalent. */
-export function namedAsOptions({ $schema: _, ...given }: Fields): Result<Fields> {
+export function namedAsOptions({ $schema: _, ...given }: Fields, warn?: (text: string) => void): Result<Fields> {
   const named: Record<string, unknown> = {};
   for (const [spelt, value] of Object.entries(given)) {
     const name = spelt.replace(/^--/, "").replace(/[-_]+([A-Za-z0-9])/g, (_, letter: string) => letter.toUpperCase());
     if (Object.hasOwn(named, name)) return fail("CONFIG", `${name} is specified twice`);
-    // A YAML key without a value selects the default.
+    // A key without a value is accepted for compatibility, although it is often the remains of a failed template.
     if (value !== null) named[name] = value;
+    else warn?.(emptyOptionWarning(name));
   }
   return ok(named);
+}
+
+function emptyOptionWarning(name: string): string {
+  const [, option] = declaredOptions.find(([known]) => known === name) ?? [];
+  if (option === undefined) return `there is no option ${name}; remove it`;
+  const fallback = option.defaultText ?? option.default?.toString();
+  const effect =
+    fallback === undefined ? "so it is not set" : `so its default applies (${fallback.replaceAll("`", "")})`;
+  return `${name} has no value, ${effect}; give it one, or remove it`;
 }

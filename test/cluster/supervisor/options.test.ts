@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import * as fc from "fast-check";
 import { nodeVersionError } from "../../../cluster/platform/version.js";
 import { decodeOptions } from "../../../cluster/supervisor/options.js";
-import { hostSettingsOf, namedAsOptions } from "../../../src/options/derived.js";
+import { declaredOptions, hostSettingsOf, namedAsOptions } from "../../../src/options/derived.js";
 import { faultOf, unwrap } from "../nats-server/support.js";
 
 const bob = { user: "bob", pass: "long enough", publish: ["foreshard.query.>"] };
@@ -41,6 +41,18 @@ describe("start options", () => {
     const values = decodeOptions({ nodes: 5, port: 4333, zones: ["a", "b"], natsServers: 3 });
     deepStrictEqual(words, values);
     deepStrictEqual(unwrap(words).zones, ["a", "b"]);
+  });
+
+  it("warns about every option without a value in a file, and says what applies instead", () => {
+    function warningsOf(file: Readonly<Record<string, unknown>>): string {
+      const warnings: string[] = [];
+      unwrap(namedAsOptions(file, (text) => warnings.push(text)));
+      return warnings.join("\n");
+    }
+    for (const [name] of declaredOptions) match(warningsOf({ [name]: null }), new RegExp(`^${name} has no value, so`));
+    match(warningsOf({ isolation: null }), /its default applies \(threads\); give it one/);
+    match(warningsOf({ "tls-cert": null, isolatoin: null }), /^tlsCert .* \(no TLS\);.*\nthere is no option isolatoin/);
+    deepStrictEqual(warningsOf({ isolation: "threads", port: 0, holdVersion: false }), "");
   });
 
   it("accepts common spellings of names, users and switches", () => {
