@@ -71,8 +71,13 @@ export function readICalendar(
     remedy = "";
     for (const [index, event] of events.entries()) {
       where = `event ${index + 1} (${quoted(textOf(event, "summary"))})`;
+      const known = days.length;
       for (const day of daysOfEvent(source, event, changed))
         if (days.push(day) > maxPeriods) return parseError(`${where}: ${tooManyDays}`);
+      if (days.length > known && rulesOf(event).some(lacksMonth))
+        notice?.(
+          `${where} repeats yearly on a day of the month but names no month, so it falls in every month; for once a year, add BYMONTH to its RRULE`,
+        );
     }
     const observances = events.filter(isObservance).map((event) => quoted(textOf(event, "summary")));
     if (observances.length > 0)
@@ -212,6 +217,11 @@ function rulesOf(component: ICAL.Component): ICAL.Recur[] {
       return property.getFirstValue();
     })
     .filter((rule) => rule instanceof ICAL.Recur);
+}
+
+/** Some programs take the month of such a rule from the event's start, although the standard does not. */
+function lacksMonth({ freq, parts }: ICAL.Recur): boolean {
+  return freq === "YEARLY" && parts.BYMONTHDAY !== undefined && !parts.BYMONTH && !parts.BYYEARDAY;
 }
 
 /** Reads the raw values, because ical.js turns a date that does not exist into another one. */

@@ -173,6 +173,12 @@ describe("an iCalendar file", () => {
     assert.equal(await read(ics(event(...lines, "SUMMARY:x"))), "2027-01-01 x");
   });
 
+  it("warns about a yearly rule with a day of the month but no month", async () => {
+    assert.match(await noticesOf(repeating("FREQ=YEARLY;BYMONTHDAY=5")), /^event 1 .*every month.*add BYMONTH/);
+    for (const rule of ["YEARLY", "YEARLY;BYMONTH=1;BYMONTHDAY=5", "MONTHLY;BYMONTHDAY=5"])
+      assert.equal(await noticesOf(repeating(`FREQ=${rule}`)), "");
+  });
+
   it("has its observances skipped, unless they have a category", async () => {
     const feed = ics(
       event("DTSTART:20260214", "SUMMARY:Valentine", "DESCRIPTION:Observance\\nTo hide observances"),
