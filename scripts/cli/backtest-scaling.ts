@@ -23,6 +23,8 @@ export interface Subject {
   /** The usable share of that capacity. The rest absorbs imbalance and short peaks. */
   readonly fullShare: number;
   readonly unknownShare: number;
+  /** The name of a series that looks like a cumulative counter instead of a load. */
+  readonly counter?: string | undefined;
   readonly calendar: SpecialCalendar | undefined;
   readonly nodes: number;
   readonly replicas: number;

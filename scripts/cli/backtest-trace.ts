@@ -21,6 +21,7 @@ import { intervalOf } from "../../src/forecast/replay.js";
 import { fault } from "../../src/kernel/fault.js";
 import { align } from "../../src/recorded/align.js";
 import { joinPieces } from "../../src/recorded/pieces.js";
+import { isCounter } from "../../src/recorded/trace-builder.js";
 import { formatDuration } from "../../src/text/duration.js";
 import { dayMs } from "../../src/text/time-zone.js";
 import type { Trial } from "../backtest/jobs.js";
@@ -100,7 +101,7 @@ function settingOf(flags: Flags, demand: Demand, shape: RunShape): string {
   ].join("; ");
 }
 
-interface Recorded extends Pick<Subject, "startMs" | "unknownShare" | "calendar" | "notes"> {
+interface Recorded extends Pick<Subject, "startMs" | "unknownShare" | "counter" | "calendar" | "notes"> {
   readonly recorded: readonly Series[];
   readonly demandShape: DemandOptions;
 }
@@ -140,6 +141,7 @@ async function recordedOf(paths: string, flags: Flags): Promise<Recorded> {
     demandShape,
     startMs,
     unknownShare,
+    counter: pieces.find(({ samples }) => isCounter(samples))?.name,
     calendar,
     notes: [...notes, ...more.filter((text) => text !== false)],
   };

@@ -4,7 +4,7 @@
 import { writeFile } from "node:fs/promises";
 import type { Command } from "commander";
 import { predictiveScaler } from "../../actors/backtest/nodes/predictive.js";
-import { recommend } from "../../actors/backtest/nodes/recommendation.js";
+import { type Recommendation, recommend } from "../../actors/backtest/nodes/recommendation.js";
 import { frontiersOf, type ScalerFactory, study } from "../../actors/backtest/nodes/study.js";
 import { dayMs, type Outcome } from "../../actors/backtest/score.js";
 import { compare } from "../backtest/compare.js";
@@ -37,7 +37,8 @@ async function backtest(flags: Flags): Promise<void> {
   const { scenario, targetShare, notes: setupNotes } = scalingSetupOf(subject, flags);
   const predictive: ScalerFactory = (conditions) => predictiveScaler(conditions, subject.calendar);
   const result = study(scenario, predictive, targetShare);
-  const recommendation = recommend(result, subject.unknownShare);
+  const recommendation =
+    subject.counter === undefined ? recommend(result, subject.unknownShare) : noRecommendation(subject);
   const scaling = scalingRowsOf(result, subject.bytes, subject.fullShare);
   const counts: PlotPage = {
     title: "Backtest",
@@ -56,6 +57,11 @@ async function backtest(flags: Flags): Promise<void> {
   const policies = placement?.outcomes.map(({ course: _course, ...rest }) => ({ ...rest, resizes: 0 })) ?? [];
   const notes = [...(placement?.notes ?? []), ...counts.notes];
   await writeJson({ recommendation, setting: subject.setting, policies, notes, scaling });
+}
+
+function noRecommendation({ counter, nodes }: Subject): Recommendation {
+  const text = `No recommendation: the series ${JSON.stringify(counter)} never decreases, so it looks like a cumulative counter instead of a load. Export its rate, such as rate(requests_total[5m]).`;
+  return { kind: "undecided", minNodes: nodes, maxNodes: nodes, text };
 }
 
 async function inputOf(flags: Flags): Promise<{ subject: Subject; trial?: Trial }> {

@@ -16,6 +16,7 @@ const sampleRows = 200;
 const maxRecordChars = 1 << 20;
 /** A Prometheus response is a single line. */
 const maxJsonChars = 64 * 1024 * 1024;
+const jsonStart = /^\s*(?:\[|\{\s*["}])/;
 
 /**
  * Fills the builder. Returns corrected format settings if the file must be reread. Throws a `FaultError` naming `name`.
@@ -26,11 +27,11 @@ export async function fillBook(
   name: string,
   spelling: CellFormat,
 ): Promise<CellFormat | undefined> {
-  const first = (await firstText(texts)).replaceAll(influxAnnotation, "");
+  const first = withoutJsonComments((await firstText(texts)).replaceAll(influxAnnotation, ""));
   if (/^\s*[-+|]{3,}\s*$/m.test(first))
     textOr(parseError("the file is a formatted table; export it as CSV (psql --csv, mysql --batch)"), name);
   const all = isBlankSeparated(first) ? withCommas(andThen(first, texts), name) : andThen(first, texts);
-  const cells = /^\s*(?:\[|\{\s*["}])/.test(first)
+  const cells = jsonStart.test(first)
     ? await fromJson(book, all, name, spelling)
     : await fromCsv(book, all, name, spelling);
   const corrected = cells.corrected();
@@ -160,6 +161,7 @@ async function* documentsOf(texts: AsyncGenerator<string>, name: string): AsyncG
   let line = 0;
   let whole: string[] | undefined;
   let wholeChars = 0;
+  let isFirst = true;
   for await (const lines of linesOf(texts, name, maxJsonChars)) {
     for (const text of lines) {
       line++;
@@ -167,10 +169,11 @@ async function* documentsOf(texts: AsyncGenerator<string>, name: string): AsyncG
         if (text.trim() === "") continue;
         const values = readDocuments(text);
         if (values.ok) {
+          isFirst = false;
           for (const value of values.value) yield { line, value };
           continue;
         }
-        if (line > 1 && !/[[{]\s*$/.test(text)) textOr(parseError(`line ${line}: ${values.why}`), name);
+        if (!isFirst && !/[[{]\s*$/.test(text)) textOr(parseError(`line ${line}: ${values.why}`), name);
         whole = [];
       }
       whole.push(text);
@@ -204,6 +207,13 @@ async function* withCommas(texts: AsyncGenerator<string>, name: string): AsyncGe
 
 /** InfluxDB annotation rows, which precede the header and have the same width. */
 const influxAnnotation = /^#(?:group|datatype|default),.*$/gm;
+
+/** Blanks the comments above a JSON document, and keeps their line breaks for the line numbers of errors. */
+function withoutJsonComments(text: string): string {
+  const [comments = ""] = /^(?:\s*(?:(?:#|\/\/).*|\/\*[\s\S]*?\*\/))*/.exec(text) ?? [];
+  const rest = text.slice(comments.length);
+  return jsonStart.test(rest) ? comments.replace(/[^\n]/g, "") + rest : text;
+}
 
 async function firstText(texts: AsyncGenerator<string>): Promise<string> {
   for (;;) {

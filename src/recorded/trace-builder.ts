@@ -155,7 +155,7 @@ export class TraceBuilder {
 /** Minimum number of increases before a monotonic series is taken for a counter. */
 const minRises = 20;
 
-function isCounter({ values }: Samples): boolean {
+export function isCounter({ values }: Samples): boolean {
   let rises = 0;
   for (let row = 1; row < values.length; row++) {
     const step = (values[row] ?? 0) - (values[row - 1] ?? 0);

@@ -42,6 +42,13 @@ describe("foreshard backtest", function () {
     return JSON.parse((await run(process.execPath, [scriptOf(currentBuild, "foreshard"), ...args])).stdout);
   }
 
+  it("recommends nothing for a cumulative counter", async () => {
+    const rows = Array.from({ length: 288 }, (_, at) => `${1_780_000_000 + 300 * at},total,${1000 * at}\n`);
+    const { recommendation } = await backtest([rows.join("")]);
+    assert.equal(recommendation.kind, "undecided");
+    assert.match(recommendation.text, /^No recommendation: the series "total" .* Export its rate/);
+  });
+
   it("recommends scaling for a daily load in two overlapping files, and plots every rival", async () => {
     const report = join(folder, "report.html");
     const { recommendation, scaling } = await backtest(

@@ -483,6 +483,14 @@ describe("load traces", () => {
     assert.match(notes.join(), /missing timestamps: 7 \(series a\).*add rows with 0/);
   });
 
+  it("read JSON below comments, and count these in the line numbers of errors", async () => {
+    const rows = lines((hour, value) => JSON.stringify({ time: iso(hour), orders: value }));
+    for (const comment of ["# exported, by hand\n", "// a\r\n\r\n// b\r\n", "/* a\n b */\n"])
+      for (const json of [rows, `[${rows.replaceAll("\n", ",\n")}]`])
+        assert.deepEqual(samplesIn(await read(comment + json)), { orders: hourly(orders) }, comment + json);
+    await assert.rejects(read(`# exported\n${rows}\n{"time": x}`), /line 5/);
+  });
+
   it("warn about a cumulative counter", async () => {
     const { notes } = await read(table("time,total", 60, (hour) => String((hour % 40) * 7 + 3)));
     assert.match(notes.join(), /never decrease .*series total.*rate\(/);
