@@ -7,7 +7,11 @@ import { partitionOfFragment } from "../../src/names/subjects.js";
 import type { ExecRequest } from "../../src/query/exec.js";
 import type { NodeState } from "./state.js";
 
-/** A client reacts to this code by refreshing its view. */
+// A client reacts to this code by refreshing its view.
+const behind = fault(
+  "WRONG_FRAGMENT",
+  "this node does not have the client's metadata yet, as happens briefly after a restart or an election",
+);
 const otherHistory = fault(
   "WRONG_FRAGMENT",
   "this node does not know the history of the client's metadata; the cluster may have been restored or rolled back",
@@ -16,9 +20,9 @@ const otherHistory = fault(
 export function historyFault({ partitions }: NodeState, { point, parts }: ExecRequest): Fault | undefined {
   if (point === undefined) return undefined;
   const view = partitions[partitionOfFragment(parts.at(-1)?.fragment ?? 0)]?.tail.view;
-  if (view === undefined) return otherHistory;
+  if (view === undefined) return behind;
   const relation = relationOf(point, view);
+  if (relation !== "ahead") return relation === "included" ? undefined : otherHistory;
   // A node may lag within a history. Behind an election, it cannot tell a lag from a rollback.
-  const onlyLags = relation === "ahead" && point.history === (view.histories.at(-1)?.id ?? "");
-  return relation === "included" || onlyLags ? undefined : otherHistory;
+  return point.history === (view.histories.at(-1)?.id ?? "") ? undefined : behind;
 }
