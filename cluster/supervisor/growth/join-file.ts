@@ -5,8 +5,9 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
 import { fail, ok, type Result } from "../../../src/kernel/fault.js";
-import { valueOfJson } from "../../../src/kernel/json-text.js";
 import { reservedUsers } from "../../../src/names/users.js";
+import { readJson } from "../../../src/text/json.js";
+import { type Parsed, parsed, parseError } from "../../../src/text/parsed.js";
 import { userCredentials } from "../../nats-server/credentials.js";
 import { layoutSchema, networkSchema } from "../../nats-server/layout.js";
 
@@ -29,10 +30,21 @@ export function joinFileIn(dataDir: string): string {
 
 export async function readJoinFile(path: string): Promise<Result<JoinFile>> {
   const text = await readFile(path, "utf8").catch(() => undefined);
-  const found = schema.safeParse(valueOfJson(text ?? ""));
-  if (found.success) return ok(found.data);
-  const why = text === undefined ? "cannot be read" : "is not a join file";
-  return fail("CONFIG", `${path} ${why}: copy join.json from the data folder of a machine of the cluster`);
+  const remedy = "copy join.json from the data folder of a machine of the cluster";
+  if (text === undefined) return fail("CONFIG", `${path} cannot be read: ${remedy}`);
+  const found = decodeJoinFile(text);
+  return found.ok ? ok(found.value) : fail("CONFIG", `${path} is not a join file (${found.why}): ${remedy}`);
+}
+
+/** An error names the place, and never quotes a password. */
+function decodeJoinFile(text: string): Parsed<JoinFile> {
+  const json = readJson(text);
+  if (!json.ok) return json;
+  const found = schema.safeParse(json.value, { reportInput: true });
+  if (found.success) return parsed(found.data);
+  const [issue] = found.error.issues;
+  const place = z.core.toDotPath(issue?.path ?? []) || "its content";
+  return parseError(issue?.input === undefined ? `${place} is missing` : `${place}: ${issue.message}`);
 }
 
 /** Proves access to a data folder. Undefined if it has no credentials, or they cannot be read. */
