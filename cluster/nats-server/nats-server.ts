@@ -28,6 +28,11 @@ export interface EngineOptions {
   /** Absent until the cluster has grown. */
   readonly layout?: Layout | undefined;
   readonly durability: Durability;
+  /**
+   * The first server receives copies of streams, and does not sync each message until `serveOn`. From 2.15,
+   * nats-server restores message by message, and aborts a restore that is that slow.
+   */
+  readonly isReceiving?: boolean;
   /** Path of a nats-server; absent: the newest installed one, else the bundled one. */
   readonly binary?: string;
   /** Server and client certificates; TLS is off without them. */
@@ -63,8 +68,10 @@ export interface Engine {
   servers(): readonly { readonly name: string; readonly pid: number; readonly port: number }[];
   /** Restarts a server gracefully, after transferring its stream leaderships. */
   restartServer(index: number): Promise<Result<void>>;
-  /** Restarts the first server on another client port. */
-  listenOn(port: number): Promise<Result<void>>;
+  /** Stops the first server, so that its files are complete and can be synced. */
+  suspendReceiver(): Promise<void>;
+  /** Starts the first server again, on another client port and with the configured durability. */
+  serveOn(port: number): Promise<Result<void>>;
   stop(): Promise<void>;
 }
 
@@ -146,7 +153,7 @@ async function specsOf(options: EngineOptions, common: Common): Promise<Result<S
       ...(advertise === undefined ? {} : { advertise }),
       ...(count === 1 ? {} : { cluster: clustered }),
       folder: common.stores[i]?.folder ?? "",
-      durability: options.durability,
+      durability: i === 0 && options.isReceiving === true ? "interval" : options.durability,
       maxFileBytes: common.stores[i]?.maxFileBytes ?? 0,
       credentials: common.credentials,
       ...(options.tls === undefined ? {} : { tls: options.tls }),
@@ -205,17 +212,16 @@ function engineOf(
   credentials: Credentials,
   binary: NatsBinary,
   diskWatch: { readonly stop: () => void },
-  { layout, tls }: EngineOptions,
+  { layout, tls, durability }: EngineOptions,
 ): Engine {
   const machines = layout?.network && serversOf(layout.network, layout.network.self);
   const own = () => machines ?? processes.map(({ spec }) => `${loopback}:${spec.port}`);
   const coreServers = () => machines ?? processes.map(({ spec }) => spec.advertise ?? `${loopback}:${spec.port}`);
   const { user, pass } = credentials.client;
-  async function restart(index: number, port?: number): Promise<Result<void>> {
-    const server = processes[index];
-    if (server === undefined) return fail("UNKNOWN_NODE", `there is no nats-server ${index}`);
-    if (server.spec.cluster !== undefined) await transferLeadership(server.spec, own(), credentials);
-    return server.restart(readyMs, port);
+  const [receiver] = processes;
+  const missing = (index: number) => fail("UNKNOWN_NODE", `there is no nats-server ${index}`);
+  async function stepDown({ spec }: ServerProcess): Promise<void> {
+    if (spec.cluster !== undefined) await transferLeadership(spec, own(), credentials);
   }
   return {
     get clientUrl() {
@@ -229,8 +235,18 @@ function engineOf(
     version: binary.version,
     isBundled: binary.isBundled,
     servers: () => processes.map(({ spec, pid }) => ({ name: spec.name, pid, port: spec.port })),
-    restartServer: (index) => restart(index),
-    listenOn: (port) => restart(0, port),
+    async restartServer(index) {
+      const server = processes[index];
+      if (server === undefined) return missing(index);
+      await stepDown(server);
+      return server.restart(readyMs);
+    },
+    async suspendReceiver() {
+      if (receiver === undefined) return;
+      await stepDown(receiver);
+      await receiver.suspend();
+    },
+    serveOn: async (port) => receiver?.restart(readyMs, { port, durability }) ?? missing(0),
     async stop() {
       diskWatch.stop();
       for (const { spec } of processes) if (spec.hasRemotePeers) await transferLeadership(spec, own(), credentials);

@@ -62,15 +62,20 @@ export class ServerProcess {
     await this.end(this.run);
   }
 
-  /** Restarts gracefully, by default on the same ports. A failed start is retried like a crash. */
-  async restart(readyMs: number, port = this.spec.port): Promise<Result<void>> {
-    if (port !== this.spec.port) {
-      this.spec = { ...this.spec, port };
-      await writePrivate(this.configFile, configText(this.spec));
-    }
+  /** Stops gracefully until the next `restart`. */
+  async suspend(): Promise<void> {
     const run = this.run;
     this.run = undefined;
     await this.end(run);
+  }
+
+  /** Restarts gracefully, by default with the same settings. A failed start is retried like a crash. */
+  async restart(readyMs: number, changes?: Pick<ServerSpec, "port" | "durability">): Promise<Result<void>> {
+    if (changes !== undefined) {
+      this.spec = { ...this.spec, ...changes };
+      await writePrivate(this.configFile, configText(this.spec));
+    }
+    await this.suspend();
     if (this.stopping) return ok(undefined);
     const back = await this.launch(readyMs, true);
     if (!back.ok && !this.stopping) void this.revive();

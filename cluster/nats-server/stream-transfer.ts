@@ -23,7 +23,8 @@ const unpackMs = 3_600_000;
 const updateMs = 1500;
 const probeMs = 50;
 const turnMs = 150;
-const chunkBytes = 512 * 1024;
+/** From 2.15, a restore is aborted if one chunk takes 5 s, and a compressed chunk holds many small messages. */
+const chunkBytes = 64 * 1024;
 /** A snapshot has up to 8 MiB in flight, and the server drops a connection with 64 MiB pending. */
 const concurrentCopies = 4;
 const probeName = "FORESHARD_PROBE";

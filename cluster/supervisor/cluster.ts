@@ -82,6 +82,7 @@ export async function startCluster(
       if (again.ok) Object.assign(cluster, again.value);
       return again;
     },
+    startMs: () => cluster.startedInMs,
   });
   const started = await bringUp(site, growth, calendar.value, watcher, closers).catch(startFailure);
   if (!started.ok) return stop().then(() => started);

@@ -2,7 +2,7 @@
 
 import { ok, type Result } from "../../src/kernel/fault.js";
 import { accessToEngine, accessToExternal, accessToFormingCluster, type EngineAccess } from "../nats-server/access.js";
-import { type Engine, startEngine } from "../nats-server/nats-server.js";
+import { type Engine, type EngineOptions, startEngine } from "../nats-server/nats-server.js";
 import { tlsFilesOf } from "../nats-server/tls.js";
 import type { Log } from "../platform/log.js";
 import type { DataDir } from "./data-dir.js";
@@ -39,7 +39,10 @@ export async function openServers(
     const join = options.machine === undefined ? accessToExternal : accessToFormingCluster;
     return join({ url: options.nats, creds: options.creds, tls: tls.value, copies: options.streamCopies, isCancelled });
   }
-  const engine = await startManagedServers(options, dataDir, log, watcher, onBegun);
+  const engine = await startManagedServers(options, dataDir, log, watcher, {
+    // Spawning is much slower from a process with many threads, so the servers go first.
+    onBegun,
+  });
   return engine.ok ? ok(accessToEngine(engine.value)) : engine;
 }
 
@@ -48,7 +51,7 @@ export async function startManagedServers(
   { path, facts, isUpgrading }: DataDir,
   log: Log,
   watcher: ClusterWatcher,
-  onBegun: () => void = () => undefined,
+  more: Pick<EngineOptions, "onBegun" | "isReceiving">,
 ): Promise<Result<Engine>> {
   const tls = await tlsFilesOf(options);
   if (!tls.ok) return tls;
@@ -72,8 +75,7 @@ export async function startManagedServers(
       if (notice !== undefined) watcher.onNotice?.(notice);
     },
     onFailed: (why) => watcher.onFailed?.(why),
-    // Spawning is much slower from a process with many threads, so the servers go first.
-    onBegun,
+    ...more,
   });
 }
 

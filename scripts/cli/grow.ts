@@ -10,6 +10,7 @@ import {
   type GrowthState,
 } from "../../cluster/client/index.js";
 import { folderKeyOf } from "../../cluster/supervisor/growth/join-file.js";
+import { limits } from "../../src/config/limits.js";
 import { fault } from "../../src/kernel/fault.js";
 import { UsageError } from "./failure.js";
 import { commandOf } from "./operation-command.js";
@@ -86,6 +87,9 @@ function announce({ isNeeded, bytes, pauseMs, joinFile, warnings }: GrowthPlan):
   const when = joinFile === undefined ? "once the new servers have started" : "once all machines have joined";
   note(
     `${when}, requests will pause for about ${Math.ceil(pauseMs / 1000)} s while ${Math.ceil(bytes / 2 ** 20)} MiB of streams are copied`,
+  );
+  note(
+    `calls that reach their deadline meanwhile fail (default: ${limits.defaultDeadlineMs / 1000} s); a busy machine pauses for longer, so give applications a deadlineMs of ${limits.deadlineMs}`,
   );
   if (joinFile !== undefined) note("NATS will then listen on all network interfaces of this machine");
   for (const warning of warnings) note(warning);

@@ -16,20 +16,19 @@ import type { Site } from "../site.js";
 import { messageOf, replicateAll, unwrap, withAccounts } from "./accounts.js";
 import { folderKeyOf, type JoinFile, joinFileIn } from "./join-file.js";
 import { clusterError, layoutFor, machineError } from "./preconditions.js";
-import { type Survey, singleCopyWarnings, streamBytes, survey, unspread } from "./survey.js";
+import { estimatedPauseMs, type Survey, singleCopyWarnings, streamBytes, survey, unspread } from "./survey.js";
 import { Switch } from "./switch.js";
 
 /** Everything but the site. */
 export interface Service {
   suspend(): Promise<void>;
   resume(): Promise<Result<unknown>>;
+  /** How long the latest start took. */
+  startMs(): number;
 }
 
 const retryMs = 5000;
 const handoverMs = 4000;
-/** For the estimate of the pause. */
-const restartMs = 5000;
-const copiedBytesPerMs = 50_000;
 
 interface Attempt {
   readonly abort: AbortController;
@@ -150,7 +149,7 @@ export class Growth {
       site.dataDir = await changeFacts(site.dataDir, { nextLayout: layout });
       this.begin();
     }
-    const pauseMs = restartMs + Math.round(bytes / copiedBytesPerMs);
+    const pauseMs = estimatedPauseMs(found, this.service.startMs());
     const warnings = layout.network === undefined ? [] : singleCopyWarnings(found);
     return ok({ isNeeded: true, bytes, pauseMs, warnings, ...joinFile });
   }

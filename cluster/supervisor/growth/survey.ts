@@ -13,6 +13,11 @@ import { numberOf } from "../../runtime/jetstream.js";
 import type { Accounts } from "./accounts.js";
 
 const callMs = 5000;
+/** Stopping the hosts, restarting the receiver and electing the streams' leaders. */
+const switchMs = 4000;
+const copiedBytesPerMs = 50_000;
+/** From 2.15, nats-server restores a stream message by message. */
+const copiedMessagesPerMs = 25;
 
 const nodesReply = z.object({
   nodes: z.array(
@@ -73,6 +78,13 @@ export function streamBytes({ streams }: Survey, kind: "stored" | "reserved"): n
   const bytesOf = ({ config, state }: Fields): number =>
     Math.max(numberOf(fieldsOf(state).bytes), kind === "stored" ? 0 : numberOf(fieldsOf(config).max_bytes));
   return streams.reduce((sum, info) => sum + bytesOf(info), 0);
+}
+
+/** `startMs`, the duration of the cluster's start, accounts for its size and for the speed of the machine. */
+export function estimatedPauseMs(found: Survey, startMs: number): number {
+  const messages = found.streams.reduce((sum, { state }) => sum + numberOf(fieldsOf(state).messages), 0);
+  const copyMs = streamBytes(found, "stored") / copiedBytesPerMs + messages / copiedMessagesPerMs;
+  return Math.round(switchMs + copyMs + startMs);
 }
 
 /** What is not spread over the servers and machines yet; empty if everything is. */

@@ -2,6 +2,7 @@
 // knows. Then the hosts are stopped, the streams are copied, and the first server takes over the clients' port.
 // - One write to `foreshard.json` decides which servers hold the cluster. Until then the present ones keep their data, and
 //   before it the copies are verified and synced, so a crash at any point loses nothing.
+// - Clients reach the first server only after it has restarted with the configured durability.
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -40,7 +41,7 @@ export class Switch {
     await removeStores(dataDir.path, layout.id);
     const next = { ...dataDir, facts: { ...dataDir.facts, layout, natsServers: localServersOf(layout) } };
     const watcher = { onFailed, onNotice: (text: string) => this.site.notice(text) };
-    this.engine = unwrap(await startManagedServers({ ...options, port: 0 }, next, log, watcher));
+    this.engine = unwrap(await startManagedServers({ ...options, port: 0 }, next, log, watcher, { isReceiving: true }));
     for (;;) {
       const why = await this.obstacle().catch(messageOf);
       this.signal.throwIfAborted();
@@ -79,7 +80,8 @@ export class Switch {
       await copyStreams(from.core, to.core, false);
       await copyStreams(from.changes, to.changes, true);
     });
-    // nats-server does not sync what it restores.
+    // The receiver has not synced what it restored.
+    await this.engine?.suspendReceiver();
     const { path } = this.site.dataDir;
     await syncTree(join(serverFolder(path, 0), this.layout.id));
     await syncFolder(serverFolder(path, 0));
@@ -103,7 +105,7 @@ export class Switch {
       await present.stop();
     }
     site.options = unwrap(optionsIn(layout, site.options));
-    unwrap(await engine.listenOn(port));
+    unwrap(await engine.serveOn(port));
     site.access = accessToEngine(engine);
   }
 

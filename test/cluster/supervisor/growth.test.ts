@@ -4,9 +4,10 @@ import { join } from "node:path";
 import { generateCredentials } from "../../../cluster/nats-server/credentials.js";
 import type { Layout } from "../../../cluster/nats-server/layout.js";
 import { type FolderFacts, openDataDir } from "../../../cluster/supervisor/data-dir.js";
+import { readJoinFile } from "../../../cluster/supervisor/growth/join-file.js";
 import { joinCluster } from "../../../cluster/supervisor/growth/joining.js";
 import { clusterError, layoutFor } from "../../../cluster/supervisor/growth/preconditions.js";
-import { type Survey, unspread } from "../../../cluster/supervisor/growth/survey.js";
+import { estimatedPauseMs, type Survey, unspread } from "../../../cluster/supervisor/growth/survey.js";
 import { storeNodeCount, withStoredNodeCount } from "../../../cluster/supervisor/node-count.js";
 import { decodeOptions, optionsIn } from "../../../cluster/supervisor/options.js";
 import { idOf } from "../../../cluster/supervisor/plans.js";
@@ -68,6 +69,13 @@ describe("the layout of a growing cluster", () => {
     assert.match(unspread(surveyOf(["n1", "n2", "north-n1"]), grown), /1 fragments/);
   });
 
+  it("takes longer to reach with more messages of the same total size, and after a slow start", () => {
+    const pauseMs = (messages: number, startMs: number): number =>
+      estimatedPauseMs({ ...surveyOf([]), streams: [{ state: { bytes: 350e6, messages } }] }, startMs);
+    assert.ok(pauseMs(1e6, 2000) > pauseMs(1000, 2000) + 20_000);
+    assert.equal(pauseMs(1000, 20_000), pauseMs(1000, 2000) + 18_000);
+  });
+
   it("is refused during an upgrade, and while another supervisor could write", () => {
     assert.match(clusterError({ ...surveyOf([]), clusterVersion: 3 }) ?? "", /upgrade is not finished/);
     assert.match(clusterError(surveyOf([])) ?? "", /west-n1 was started by another supervisor/);
@@ -112,6 +120,23 @@ describe("a machine's data folder", () => {
     assert.match(await tryJoin(dataDir, "north"), /belongs to the machine west/);
     assert.match(await tryJoin(dataDir, "west", { credentials: {} }), /is not a join file/);
     assert.deepEqual(await contents(), before);
+  });
+
+  it("is told the place at which a join file is damaged", async () => {
+    const dataDir = await bench.folder();
+    const credentials = generateCredentials();
+    const damaged = (changes: object): Promise<string> => tryJoin(dataDir, "west", changes);
+    assert.match(await damaged({ clusterId: undefined }), /\(clusterId is missing\): copy join.json/);
+    assert.match(await damaged({ network: { machines: [{ name: 7 }] } }), /\(network.machines\[0\].name: .*string/);
+    const core = { ...credentials.core, pass: [credentials.core.pass] };
+    const wrongPassword = await damaged({ credentials: { ...credentials, core } });
+    assert.match(wrongPassword, /\(credentials.core.pass: /);
+
+    const path = join(dataDir, "cut.json");
+    await writeFile(path, `{\n"pass": "${credentials.core.pass}" x`);
+    const cut = messageOf(await readJoinFile(path));
+    assert.match(cut, /line 2/);
+    assert.ok(!`${cut}${wrongPassword}`.includes(credentials.core.pass.slice(-6)));
   });
 
   it("cannot join the cluster that it started", async () => {
