@@ -38,6 +38,7 @@ export const programs = {
     disk: lab("check/disk", "disk space returned after a table is dropped"),
     hostile: test("hostile-table", "the guarantees of docs/operate/security.md"),
     hosts: lab("hosts", "partition and loss of machines, in network namespaces"),
+    launch: lab("check/launch", "a tenant that outgrows a node: announced, unannounced and recurring"),
     mongodb: lab("check/mongodb", "10,000 random queries with and without indexes, compared with MongoDB"),
     ordered: lab("check/ordered", "rows examined and latency for the top 20 of a million indexed rows"),
     overload: lab("check/overload", "goodput, fairness and recovery under overload"),

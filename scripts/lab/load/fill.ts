@@ -1,16 +1,16 @@
 // Loads a range table for a benchmark, using concurrent single-fragment batches.
 
-import type { Table } from "../../../cluster/client/index.js";
+import type { Key, Table } from "../../../cluster/client/index.js";
 import { forEachOf } from "../live/loops.js";
 
 const stepsPerBatch = 500;
 const batchBytes = 256 * 1024;
 const deadlineMs = 60_000;
 
-export interface FillOptions<Doc extends object> {
+export interface FillOptions<Doc extends object, RowKey extends Key = string> {
   readonly rows: number;
   readonly fragments: number;
-  keyOf(index: number): string;
+  keyOf(index: number): RowKey;
   docOf(index: number): Doc;
   /** Approximate row size. */
   readonly rowBytes: number;
@@ -19,7 +19,7 @@ export interface FillOptions<Doc extends object> {
 }
 
 /** The first row index of each equally sized fragment, followed by the row count. */
-function startsOf({ rows, fragments }: FillOptions<object>): readonly number[] {
+function startsOf({ rows, fragments }: FillOptions<object, Key>): readonly number[] {
   return Array.from({ length: fragments + 1 }, (_, at) => Math.round((at * rows) / fragments));
 }
 
@@ -29,7 +29,7 @@ export function splitsOf(filling: FillOptions<object>): [string][] {
     .map((at) => [filling.keyOf(at)]);
 }
 
-export async function fill<Doc extends object>(table: Table<Doc>, filling: FillOptions<Doc>): Promise<void> {
+export async function fill<Doc extends object>(table: Table<Doc>, filling: FillOptions<Doc, Key>): Promise<void> {
   const steps = Math.max(1, Math.min(stepsPerBatch, Math.floor(batchBytes / filling.rowBytes)));
   const starts = startsOf(filling);
   const batches = starts.slice(0, -1).flatMap((from, at) => {
