@@ -38,18 +38,12 @@ describe("worked example", function () {
     return stdout + stderr;
   }
 
-  it("in Python appears on its page, and prints the documented output", async function () {
-    const python = (...args: string[]) =>
-      promisify(execFile)("python3", args, { cwd: root, env: { ...process.env, FORESHARD_URL: cluster.url } });
+  // python-example.check.ts runs it.
+  it("in Python appears on its page", async () => {
     const page = await readFile(join(root, "docs", "examples", "python.md"), "utf8");
     const program = await readFile(join(root, "docs", "examples", "client.py"), "utf8");
     const blocks = [...page.matchAll(/^```python\n([\s\S]*?)^```$/gm)].map(([, block = ""]) => program.includes(block));
     assert.deepEqual(blocks, [true, true]);
-    if ((await python("-c", "import nats").catch(() => undefined)) === undefined) {
-      console.warn("\nSkipping the Python example: python3 or its package nats-py is not installed");
-      return this.skip();
-    }
-    assert.equal((await python("docs/examples/client.py")).stdout, /^```text\n([\s\S]*?)^```$/m.exec(page)?.[1]);
   });
 
   for (const name of examples) {

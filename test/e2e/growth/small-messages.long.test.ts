@@ -28,7 +28,7 @@ async function messagesAt(monitorPort: number, stream: string): Promise<number |
   return streams?.find(({ name }) => name === stream)?.state.messages;
 }
 
-describe("growth with many published changes", function () {
+describe(`growth with ${changes} published changes`, function () {
   this.timeout(600_000);
   const bench = new Bench();
   after(() => bench.close());
