@@ -76,9 +76,11 @@ const runners: Readonly<Record<Part, (cleanup: Cleanup) => Promise<string[][]>>>
 async function play(cleanup: Cleanup, title: string, conditions: Conditions, folder?: string): Promise<Run> {
   const running = await startLaunchCluster(cleanup, conditions, folder);
   printProgress(`${title}: ${conditions.seconds} s`);
-  const run = { conditions, observed: await new LaunchTrial(cleanup, running, conditions).run() };
+  const trial = new LaunchTrial(cleanup, running, conditions);
+  const run = { conditions, observed: await trial.run() };
   const oomKills = running.cluster.limiter?.usage().oomKills ?? 0;
-  const lines = [...linesOf(run), ...(oomKills > 0 ? [`${oomKills} nodes ran out of memory`] : [])];
+  const answer = trial.answer === undefined ? [] : [`expect: ${trial.answer.summary}`];
+  const lines = [...answer, ...linesOf(run), ...(oomKills > 0 ? [`${oomKills} nodes ran out of memory`] : [])];
   process.stdout.write(`${[`\n${title}`, ...lines].join("\n  ")}\n`);
   return run;
 }

@@ -1,5 +1,6 @@
 // Sends the load of a launch through the client library, at fixed rates, and records what happens.
 
+import type { ExpectedLoad } from "../../../cluster/client/index.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { observing } from "../live/loops.js";
 import type { Doc } from "../load/dataset.js";
@@ -29,6 +30,8 @@ const pollMs = 1000;
 
 export class LaunchTrial {
   readonly placement: Placement;
+  /** The reply to the announcement, once it has arrived. */
+  answer: ExpectedLoad | undefined;
   private readonly generators: Generator[] = [];
   private recorders = { hot: new Recorder(0), others: new Recorder(0) };
   private beganAtMs = 0;
@@ -84,12 +87,7 @@ export class LaunchTrial {
 
   private async announce({ tenant, atS, seconds, rate }: Burst): Promise<void> {
     const at = new Date(this.beganAtMs + 1000 * atS);
-    await this.running.client.admin.putProfile({
-      ...{ name: "launch", group: `tenant:${tenant}`, tables: [tableName], duration: `${seconds + 1}s` },
-      schedule: `${at.getUTCSeconds()} ${at.getUTCMinutes()} ${at.getUTCHours()} * * *`,
-      rates: { get: rate },
-      expires: new Date(at.getTime() + 3_600_000).toISOString(),
-    });
+    this.answer = await this.running.client.admin.expect({ tenant, at, for: `${seconds}s`, rate });
   }
 
   /** `phase` shifts the tenant's usual requests by a share of their interval, so that tenants do not send together. */

@@ -104,16 +104,12 @@ function prepare(world: World, scenario: Scenario): void {
 
 function announce(world: World, scenario: Scenario, wallMs: number): void {
   const { hotTenant, rows, writeShare, eventAtMs, endAtMs } = scenario;
-  const at = new Date(wallMs);
-  const rate = totalRate(rows, "eventRate");
-  call(world, subjects.cluster("putProfile"), {
-    name: "launch",
-    group: `tenant:${hotTenant}`,
-    tables: [table],
-    schedule: `${at.getUTCSeconds()} ${at.getUTCMinutes()} ${at.getUTCHours()} * * *`,
-    duration: `${(endAtMs - eventAtMs) / 1000}s`,
-    rates: { get: rate * (1 - writeShare), ...(writeShare > 0 && { put: rate * writeShare }) },
-    expires: new Date(wallMs + 3_600_000).toISOString(),
+  call(world, subjects.cluster("expect"), {
+    tenant: hotTenant,
+    at: new Date(wallMs).toISOString(),
+    for: `${(endAtMs - eventAtMs) / 1000}s`,
+    rate: totalRate(rows, "eventRate"),
+    writes: writeShare,
   });
 }
 

@@ -82,7 +82,17 @@ function detailsOf(scenario: Scenario, bound: Bound, outcome: Outcome): string[]
 }
 
 function planText(reply: unknown): string {
-  const omitted = ["policy", "policyBy", "policySinceMs", "choice", "sizing", "stepEndsMs", "doubted", "nodes", "advice"];
+  const omitted = [
+    "policy",
+    "policyBy",
+    "policySinceMs",
+    "choice",
+    "sizing",
+    "stepEndsMs",
+    "doubted",
+    "nodes",
+    "advice",
+  ];
   return JSON.stringify(reply, (name, value: unknown) => {
     if (omitted.includes(name)) return undefined;
     return typeof value === "number" ? Math.round(100 * value) / 100 : value;
