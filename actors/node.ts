@@ -52,6 +52,7 @@ import { answerPause } from "./node/pause.js";
 import { checkDurability, noPositions, onDisk } from "./node/positions.js";
 import { answerQueries } from "./node/queries.js";
 import { onReshaped, reconcile, reopenReplica } from "./node/reconcile.js";
+import { noteReplay } from "./node/replay.js";
 import { createSampling, sampleTimer } from "./node/sampling.js";
 import { createScrubRound, onScrubDone, onScrubRead, scrubTick, scrubTimer } from "./node/scrub.js";
 import { ShedDemandMeter } from "./node/shed-demand.js";
@@ -314,7 +315,9 @@ function leaveIfDrained(state: NodeState): Effects {
   return stopCleanly(state);
 }
 
-function stopCleanly({ partitions }: NodeState): Effects {
+function stopCleanly(state: NodeState): Effects {
+  const { partitions } = state;
+  for (const own of partitions) noteReplay(state, own);
   return [
     { kind: "commit", writes: partitions.flatMap(({ stored }) => stored.close()) },
     { kind: "stop", id: self },

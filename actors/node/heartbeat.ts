@@ -32,6 +32,7 @@ import { discardParked, parkedFragments } from "./parking.js";
 import { resumeTables } from "./pause.js";
 import { reportQuotas } from "./quotas.js";
 import { isFullHeartbeatDue, mayRenew, reportedOf } from "./renewal.js";
+import { noteReplay } from "./replay.js";
 import type { Beat, NodeState, PartitionState } from "./state.js";
 import { takeStatuses } from "./status-report.js";
 
@@ -121,6 +122,7 @@ function beatTo(state: NodeState, partition: number, context: Context, maxInFlig
     .filter(({ fragments: [first] }) => first === undefined || partitionOfFragment(first) === partition)
     .slice(0, incidentsPerBeat);
   const quotas = partition === 0 ? reportQuotas(state, all) : undefined;
+  noteReplay(state, own);
   const body: Heartbeat = {
     kind: "heartbeat",
     node: config.id,

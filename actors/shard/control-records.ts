@@ -1,6 +1,7 @@
 // Appends records without rows, and timestamps a primary's records.
 
 import { supports } from "../../src/config/versions.js";
+import { recordsSince } from "../../src/fragment/lost-versions.js";
 import { encodeRecord, type FragmentRecord, noChanges, type RecordKind } from "../../src/fragment/record.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effects } from "../../src/kernel/effect.js";
@@ -25,6 +26,20 @@ export function nextTimeMs(state: ShardState, { nowMs, wallMs }: Context): numbe
   return supports(state.assignment, "backupReports") ? recordTimeMs(state, nowMs, wallMs) : undefined;
 }
 
+/** The LSN that follows `lsn` unless some are skipped. */
+export function lsnAfter({ config }: ShardState, lsn: number): number {
+  return lsn === 0 ? (config.table.firstLsn ?? 1) : lsn + 1;
+}
+
+/** Appends an epoch's first record after a loss, beyond every LSN that the lost records can have had. */
+export function submitSkip(state: ShardState, epoch: number, expectedSeq: number, context: Context): Effects {
+  const { replica } = state;
+  const lsn = lsnAfter(state, replica.lsn) + recordsSince(replica.stampMs, context.wallMs);
+  return replica.lsn === 0
+    ? submitMark(state, "epoch", epoch, expectedSeq, context, { lsn })
+    : submitMark(state, "rebase", epoch, expectedSeq, context, { lsn, skipsFrom: replica.lsn });
+}
+
 /** Appends a record without rows, which starts an epoch, continues a truncated log, or serves as a checkpoint. */
 export function submitMark(
   state: ShardState,
@@ -38,7 +53,7 @@ export function submitMark(
     kind,
     fragment: state.config.fragment,
     epoch,
-    lsn: state.replica.lsn === 0 ? (state.config.table.firstLsn ?? 1) : state.replica.lsn + 1,
+    lsn: lsnAfter(state, state.replica.lsn),
     stampMs: nextStampMs(state, context),
     timeMs: state.replica.lsn === 0 ? nextTimeMs(state, context) : undefined,
     writer: state.config.writer,

@@ -4,7 +4,7 @@
 //   elsewhere with the same request id.
 
 import { limits } from "../../src/config/limits.js";
-import { decodeRecord, type FragmentRecord } from "../../src/fragment/record.js";
+import { decodeRecord, type FragmentRecord, lsnBefore } from "../../src/fragment/record.js";
 import { classify } from "../../src/fragment/replica.js";
 import type { AppendResult } from "../../src/kernel/appender.js";
 import { sameBytes } from "../../src/kernel/bytes.js";
@@ -15,6 +15,7 @@ import type { SharedAppended } from "../../src/log/shared-writer.js";
 import { streamSeqOf } from "../../src/names/log-segments.js";
 import { notPrimary, refuseAll, report } from "./answer.js";
 import { apply, readRecord } from "./apply.js";
+import { lsnAfter } from "./control-records.js";
 import { resync } from "./follow.js";
 import type { Flight } from "./jobs.js";
 import { transition } from "./lifecycle.js";
@@ -165,7 +166,8 @@ function onStored(state: ShardState, flight: Flight, seq: number): Effects {
 }
 
 function startServing(state: ShardState, marker: FragmentRecord): Effects {
-  state.mode = { kind: "serving", epoch: marker.epoch, markerLsn: marker.lsn };
+  // A skip is left out, so that a replica with records that were given up is beyond this LSN (`isSuperseded`).
+  state.mode = { kind: "serving", epoch: marker.epoch, markerLsn: lsnAfter(state, lsnBefore(marker)) };
   const effects = transition(state, "opened");
   publishStatus(state);
   return [cancel("open"), ...effects, ...prepare(state)];

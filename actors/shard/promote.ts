@@ -7,8 +7,8 @@
 // A partially copied replica can open once it has applied the log, but cannot be copied. If it alone has some records,
 // promotion of another replica waits until it is complete.
 
-import { type FragmentRecord, type RecordKind, zeroHash } from "../../src/fragment/record.js";
-import { classify, isAbandoned, isConsistent, isSparse } from "../../src/fragment/replica.js";
+import { type FragmentRecord, lsnBefore, type RecordKind, zeroHash } from "../../src/fragment/record.js";
+import { classify, isAbandoned, isConsistent, isOvertakenSkip, isSparse } from "../../src/fragment/replica.js";
 import { isSuperseded } from "../../src/fragment/superseded.js";
 import { sameBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
@@ -26,7 +26,7 @@ import {
   startProbe,
   startSearch,
 } from "./catchup.js";
-import { submitMark } from "./control-records.js";
+import { submitMark, submitSkip } from "./control-records.js";
 import { type CopyStep, startCopy } from "./copy.js";
 import { transition } from "./lifecycle.js";
 import { isRedirected, logIsMoving, noteOpeningFence } from "./log-move.js";
@@ -34,6 +34,7 @@ import {
   bestPeer,
   isFreshChild,
   mayHideRecords,
+  mustSkipLsns,
   newestEpoch,
   type Opening,
   sparsePeerBeyond,
@@ -112,7 +113,8 @@ export function onOpenTail(state: ShardState, mode: Opening, outcome: ReadOutcom
     const record = readRecord(state, outcome.record);
     if (record === undefined)
       return stuck(state, mode, "recordCorrupt", `the last record in ${state.log.stream} is damaged`);
-    mode.tail = tailAt(record, outcome.record);
+    const lsn = isOvertakenSkip(state.replica, record) ? lsnBefore(record) : record.lsn;
+    mode.tail = { ...tailAt(record, outcome.record), lsn };
   }
   const { delivered } = mode;
   if (delivered !== undefined && delivered.lsn > mode.tail.lsn) mode.tail = delivered;
@@ -390,5 +392,6 @@ function mark(
     return refuseAll(state, state.writes.take(), logIsMoving(state));
   }
   noteOpeningFence(state, tail.seq);
+  if (mustSkipLsns(state, mode, tail)) return submitSkip(state, mode.epoch, tail.seq, context);
   return submitMark(state, kind, mode.epoch, tail.seq, context);
 }

@@ -1,5 +1,6 @@
 // Encodes a log record: a group-committed batch of one fragment, or a control record.
-// - LSNs are dense per fragment. With `previousHash` they form the chain that replicas verify.
+// - LSNs are dense per fragment, except at `rebase` and `absorb`. With `previousHash` they form the chain that replicas
+//   verify.
 // - The last eight bytes are the XXH64 of the rest, and serve as both hash and checksum.
 // - A record contains effects, not conditions, so replaying the log over newer rows gives the same result.
 // - A tagged record stores its requests as sections (`sections.ts`) and marks changes of lock entries. Control records
@@ -21,11 +22,11 @@ import { SectionReader, sectionsBytes, writeSections } from "./sections.js";
  * - `data`: writes.
  * - `epoch`: a primary's first record.
  * - `checkpoint`: an empty record that lets older ones be trimmed.
- * - `rebase`: the log lost its tail; the chain continues from the replicas' state.
+ * - `rebase`: the log lost its tail; the chain continues from the replicas' state, beyond the LSNs that may be lost.
  * - `verify`: every replica computes its digests at this LSN.
  * - `split`: the upper part of the range becomes a new fragment.
  * - `seal`: the last record before a merge into the left neighbour.
- * - `absorb`: merges the right neighbour. Apart from the first record, the only one whose LSN may jump.
+ * - `absorb`: merges the right neighbour, and continues beyond its LSNs.
  * - `redirect`: the last record of a log segment; the log continues in another stream.
  */
 export type RecordKind = (typeof kinds)[number];
@@ -33,6 +34,8 @@ export type RecordKind = (typeof kinds)[number];
 const kinds = ["data", "epoch", "checkpoint", "rebase", "verify", "split", "seal", "absorb", "redirect"] as const;
 /** The code of a `verify` record with `isQuick`. */
 const quickVerifyCode = 9;
+/** The code of a `rebase` record with `skipsFrom`, which takes the place of a mark. */
+const skippingRebaseCode = 10;
 
 /** A change of one row or lock entry. Without a document it is a deletion. */
 export interface RowChange {
@@ -73,6 +76,8 @@ export interface FragmentRecord {
   readonly continuation?: Continuation | undefined;
   /** Set in a `verify` record that asks for the maintained digests instead of a scan. From cluster version 4. */
   readonly isQuick?: true;
+  /** The LSN of the preceding record, in a `rebase` record that skips LSNs. From cluster version 5. */
+  readonly skipsFrom?: number;
   /** This record's own hash. */
   readonly hash: Bytes;
 }
@@ -89,6 +94,7 @@ const replicaSetFlag = 0x20;
 /** Flags a record that has its `timeMs` before the hash. */
 const timedFlag = 0x10;
 const timeBytes = 8;
+const skipBytes = 8;
 const changeCode = { put: 1, delete: 2, putLock: 3, deleteLock: 4 } as const;
 const hashBytes = 8;
 const headBytes = 4 + 1 + 1 + 2 + 8 + 4 + 8 + 8 + hashBytes + 4 + 8;
@@ -130,13 +136,22 @@ export function versionOf(lsn: number, index: number): number {
 }
 
 /** The LSN of the preceding record; 0 for the first one, which has its table's `firstLsn`. */
-export function lsnBefore({ kind, lsn, mark, previousHash }: RecordBody): number {
+export function lsnBefore({ kind, lsn, mark, skipsFrom, previousHash }: RecordBody): number {
   if (kind === "epoch" && sameBytes(previousHash, zeroHash)) return 0;
-  return mark?.kind === "absorb" ? mark.after : lsn - 1;
+  return mark?.kind === "absorb" ? mark.after : (skipsFrom ?? lsn - 1);
+}
+
+function trailerBytes({ mark, skipsFrom }: RecordBody): number {
+  return skipsFrom === undefined ? markBytes(mark) : skipBytes;
+}
+
+function kindCode({ kind, isQuick, skipsFrom }: RecordBody): number {
+  if (skipsFrom !== undefined) return skippingRebaseCode;
+  return isQuick ? quickVerifyCode : kinds.indexOf(kind);
 }
 
 export function recordSize(record: RecordBody): number {
-  let size = headBytes + record.writer.length + 4 + hashBytes + markBytes(record.mark);
+  let size = headBytes + record.writer.length + 4 + hashBytes + trailerBytes(record);
   size += continuationBytes(record.continuation) + (record.timeMs === undefined ? 0 : timeBytes);
   size += isTagged(record) ? sectionsBytes(record.requests) : markListBytes(record.requests.legacyMarks ?? []);
   for (const change of record.changes) size += changeBytes(change);
@@ -151,7 +166,7 @@ export function encodeRecord(record: RecordBody, hash: Hash): { readonly bytes: 
   const flags =
     continuationFlags(record.continuation) | (tagged ? taggedFlag : 0) | (record.timeMs === undefined ? 0 : timedFlag);
   view.setUint32(0, magic);
-  view.setUint8(4, (record.isQuick ? quickVerifyCode : kinds.indexOf(record.kind)) | flags);
+  view.setUint8(4, kindCode(record) | flags);
   view.setUint8(5, record.writer.length);
   view.setUint16(6, marks.length);
   view.setFloat64(8, record.fragment);
@@ -184,7 +199,8 @@ export function encodeRecord(record: RecordBody, hash: Hash): { readonly bytes: 
     at += continuationBytes(record.continuation);
   }
   if (record.mark !== undefined) writeMark(bytes, at, record.mark);
-  at += markBytes(record.mark);
+  if (record.skipsFrom !== undefined) view.setFloat64(at, record.skipsFrom);
+  at += trailerBytes(record);
   if (record.timeMs !== undefined) {
     view.setFloat64(at, record.timeMs);
     at += timeBytes;
@@ -201,11 +217,11 @@ export function decodeRecord(bytes: Bytes, hash: Hash): Result<FragmentRecord> {
   if (view.getBigUint64(end) !== hash.h64(bytes.subarray(0, end)))
     return fail("UNDECODABLE", "the record's checksum does not match");
   const code = view.getUint8(4) & ~(anchorFlag | taggedFlag | replicaSetFlag | timedFlag);
-  const kind = code === quickVerifyCode ? "verify" : kinds[code];
+  const kind = code === quickVerifyCode ? "verify" : code === skippingRebaseCode ? "rebase" : kinds[code];
   if (kind === undefined)
     return fail("UNDECODABLE", "the record has an unknown type; it may have been written by a newer version");
   try {
-    const record = readBody(bytes, view, kind, end);
+    const record = readBody(bytes, view, kind, end, code === skippingRebaseCode);
     return ok(code === quickVerifyCode ? { ...record, isQuick: true } : record);
   } catch (error) {
     if (error instanceof RangeError) return fail("UNDECODABLE", `the record is malformed: ${error.message}`);
@@ -213,7 +229,7 @@ export function decodeRecord(bytes: Bytes, hash: Hash): Result<FragmentRecord> {
   }
 }
 
-function readBody(bytes: Bytes, view: DataView, kind: RecordKind, end: number): FragmentRecord {
+function readBody(bytes: Bytes, view: DataView, kind: RecordKind, end: number, skips: boolean): FragmentRecord {
   const writerLength = view.getUint8(5);
   const reader = new SectionReader(bytes, headBytes + writerLength);
   let requests = noRequests;
@@ -240,7 +256,8 @@ function readBody(bytes: Bytes, view: DataView, kind: RecordKind, end: number): 
   at += continuationBytes(continuation);
   const mark = kind === "split" || kind === "absorb" ? readMark(kind, bytes.subarray(0, end), at) : undefined;
   const isTimed = (view.getUint8(4) & timedFlag) !== 0;
-  if (at + markBytes(mark) + (isTimed ? timeBytes : 0) !== end) throw new RangeError("wrong length");
+  if (at + (skips ? skipBytes : markBytes(mark)) + (isTimed ? timeBytes : 0) !== end)
+    throw new RangeError("wrong length");
   const record: FragmentRecord = {
     kind,
     fragment: view.getFloat64(8),
@@ -256,6 +273,7 @@ function readBody(bytes: Bytes, view: DataView, kind: RecordKind, end: number): 
     changes,
     hash: copyBytes(bytes, end),
   };
+  if (skips) Object.assign(record, { skipsFrom: view.getFloat64(at) });
   return withRareParts(record, mark, continuation);
 }
 

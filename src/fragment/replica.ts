@@ -172,9 +172,14 @@ export function isAbandoned(
   return !reopens && lsn === replica.lsn && epoch <= replica.epoch && !sameBytes(hash, replica.hash);
 }
 
+/** Whether the record is a delayed skip of an earlier primary. Its LSN derives from a clock, and may be the highest. */
+export function isOvertakenSkip(replica: Replica, { skipsFrom, epoch }: FragmentRecord): boolean {
+  return skipsFrom !== undefined && skipsFrom < replica.lsn && epoch < replica.epoch;
+}
+
 /** Checks whether `record` is the next one for this replica. */
 export function classify(replica: Replica, record: FragmentRecord): RecordStatus {
-  if (record.lsn < replica.lsn) return "old";
+  if (record.lsn < replica.lsn || isOvertakenSkip(replica, record)) return "old";
   if (record.lsn === replica.lsn)
     return sameBytes(record.hash, replica.hash) || isAbandoned(replica, record) ? "old" : "diverged";
   const before = lsnBefore(record);

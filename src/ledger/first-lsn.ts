@@ -43,6 +43,12 @@ export function withDropped({ dropped, seq }: ClusterView, name: string, lastLsn
   return { seq, recent: all.slice(-rememberedNames), olderLsn };
 }
 
+/** Accounts for tables that only lost ledger records knew of, with up to `records` each. */
+export function afterLostTables({ dropped }: ClusterView, records: number): DroppedTables {
+  const { seq = 0, recent = [], olderLsn = 0 } = dropped ?? {};
+  return { seq, recent: recent.map(([name, lsn]) => [name, lsn + records]), olderLsn: olderLsn + records };
+}
+
 /**
  * The `minVersion` for a table restored into another cluster. The original table may have been written since the
  * backup; this assumes at most 1,000 log records per second and fragment.

@@ -29,6 +29,8 @@ export class StoredView {
   /** Null until it is read from the store. */
   private cached: Header | undefined | null = null;
   private isSavedByThisProcess = false;
+  /** An earlier process crashed, and this one has not yet read what the store lost from the log. */
+  private lacksWrites = false;
 
   constructor(
     private readonly store: Pick<Store, "get">,
@@ -44,9 +46,18 @@ export class StoredView {
     return (this.header?.parts ?? 0) > 0;
   }
 
-  /** Whether the last process that acted on the view has lost no buffered writes: it stopped cleanly, or is this one. */
+  /** Whether the store has every write that a process of this node has applied. */
   get isComplete(): boolean {
-    return this.isSavedByThisProcess || this.header?.isClosed === true;
+    return this.isSavedByThisProcess ? !this.lacksWrites : this.header?.isClosed === true;
+  }
+
+  get awaitsReplay(): boolean {
+    return this.lacksWrites;
+  }
+
+  /** Call once all replicas have reached the end of their logs. */
+  replayed(): void {
+    this.lacksWrites = false;
   }
 
   /** `record` is the one that led to this view, if it was not loaded from a snapshot. */
@@ -55,6 +66,7 @@ export class StoredView {
     invariant(standingOf(header?.marks, view) === "member", "a stored view is replaced only by its successor");
     const step = this.isSavedByThisProcess ? view.seq - (header?.marks.point.seq ?? 0) : undefined;
     if (step === 0) return [];
+    if (step === undefined) this.lacksWrites = header?.isClosed === false;
     this.isSavedByThisProcess = true;
     const next = { marks: marksOf(view), isClosed: false };
     if (step === 1 && record !== undefined && header !== undefined && header.records < maxRecords) {
@@ -72,7 +84,8 @@ export class StoredView {
   /** Records a clean stop. This must be the last commit of the process. */
   close(): StoreWrite[] {
     const { header } = this;
-    return header !== undefined && this.isSavedByThisProcess ? [this.setHeader({ ...header, isClosed: true })] : [];
+    if (header === undefined || !this.isSavedByThisProcess || this.lacksWrites) return [];
+    return [this.setHeader({ ...header, isClosed: true })];
   }
 
   erase(): StoreWrite[] {

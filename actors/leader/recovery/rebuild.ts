@@ -1,8 +1,10 @@
 // Builds the view with which a ledger continues after it has lost records.
-// Its sequence, term, epochs and next ids exceed all that the lost records or the replaced ledger can have used.
+// Its sequence, term, epochs, next ids and first LSNs exceed all that the lost records or the replaced ledger can have used.
 
+import { recordsSince, skippedEpochs } from "../../../src/fragment/lost-versions.js";
 import type { Hash } from "../../../src/kernel/hash.js";
 import { invariant } from "../../../src/kernel/invariant.js";
+import { afterLostTables } from "../../../src/ledger/first-lsn.js";
 import { applyEvent } from "../../../src/ledger/fold.js";
 import { beginHistory } from "../../../src/ledger/history.js";
 import { addIncident, type Incident } from "../../../src/ledger/incidents.js";
@@ -13,7 +15,7 @@ import { type NodeReport, nodeLines } from "./assessment.js";
 
 /** Numbers to skip if some of the lost records are unknown, and if all are known. */
 const margins = {
-  unknown: { seq: 1_000_000, epochs: 1000, tables: 1000, fragments: 100_000 },
+  unknown: { seq: 1_000_000, epochs: skippedEpochs, tables: 1000, fragments: 100_000 },
   known: { seq: 1000, epochs: 1, tables: 0, fragments: 0 },
 } as const;
 
@@ -47,6 +49,7 @@ export function rebuiltView({ ledger, source, reports, isForced, incident }: Reb
   if ((ledger.leaseMs ?? 0) > (source.leaseMs ?? 0)) view.leaseMs = ledger.leaseMs;
   view.nextTableId = Math.max(source.nextTableId, ledger.nextTableId) + margin.tables;
   view.nextFragment = Math.max(source.nextFragment, ledger.nextFragment) + margin.fragments;
+  if (isForced) view.dropped = afterLostTables(source, recordsSince(source.createdMs, incident.atMs));
   const states = new Map(nodeLines(source, reports).map(({ node, state }) => [node, state]));
   for (const fragment of view.fragments.values()) {
     fragment.epoch = Math.max(fragment.epoch, ledger.fragments.get(fragment.id)?.epoch ?? 0) + margin.epochs;

@@ -67,7 +67,7 @@ describe("shard: a delayed append with the LSN of a rebase", () => {
     const result = n1.result(
       n1.exec({ op: "changes", afterLsn: 2, afterSeq: 2, waitMs: 0, limit: 9, filter: undefined }),
     );
-    assert.deepEqual(result?.op === "changes" && result.changes.map(({ lsn }) => lsn), [4]);
+    assert.deepEqual(result?.op === "changes" && result.changes.map(({ lsn }) => lsn), [n1.lsn]);
   });
 
   it("does not keep the fragment closed if the rebase has a newer epoch", () => {

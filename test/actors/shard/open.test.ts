@@ -140,7 +140,33 @@ describe("shard: opening", () => {
     assert.deepEqual([n2.sees("a"), n2.sees("b")], [{ n: 1 }, { n: 2 }]);
     n3.tell({ kind: "logShaken" });
     n3.tail();
-    assert.deepEqual([n3.state, n3.lsn, n3.sees("b")], ["following", 4, { n: 2 }]);
+    assert.deepEqual([n3.state, n3.lsn, n3.sees("b")], ["following", n2.lsn, { n: 2 }]);
+  });
+
+  for (const clusterVersion of [4, 5])
+    it(`${clusterVersion < 5 ? "skips no LSN" : "reuses no version of a lost write"} in a rebase at cluster version ${clusterVersion}`, () => {
+      const { log, n1, n2 } = orphaned();
+      for (let n = 0; n < 5; n++) n1.exec(put("lost", n));
+      log.lose(6);
+      n2.assign(2, "n2", [], { clusterVersion });
+      assert.deepEqual([n2.state, n2.incidents], ["serving", ["logRegressed healed"]]);
+      assert.ok(clusterVersion < 5 ? n2.lsn === 4 : Number(n2.lsn) > Number(n1.lsn), `LSN ${n2.lsn}`);
+    });
+
+  it("ignores a delayed skip of an earlier primary whose clock was ahead", () => {
+    const { log, n2, n3 } = orphaned();
+    log.lose(1);
+    n2.pass(60_000);
+    n2.assign(2, "n2", []);
+    const delayed = log.records.at(-1);
+    assert.ok(delayed !== undefined);
+    log.lose(1);
+    n3.assign(3, "n3", []);
+    assert.ok(Number(n3.lsn) < Number(n2.lsn));
+    log.lose(1);
+    assert.equal(log.append(delayed.bytes, delayed.seq - 1).kind, "stored");
+    n3.assign(4, "n3", []);
+    assert.deepEqual([n3.state, n3.sees("b")], ["serving", { n: 2 }]);
   });
 
   it("copies from the most advanced peer if that is ahead of both the log and itself", () => {

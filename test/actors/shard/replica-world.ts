@@ -120,15 +120,19 @@ export class FakeLog {
     return this.kept;
   }
   /** `epoch 1: marker` and the like, oldest first. */
+  /** The LSNs that a rebase has skipped are not counted. */
   get story(): string[] {
-    return this.kept.map(({ bytes }) => storyOf(bytes));
+    const all = this.kept.map(({ bytes }) => must(decodeRecord(bytes, testHash)));
+    const skippedUpTo = (end: number): number =>
+      all.reduce((sum, { lsn, skipsFrom = lsn - 1 }) => sum + (lsn <= end ? lsn - skipsFrom - 1 : 0), 0);
+    return this.kept.map(({ bytes }) => storyOf(bytes, skippedUpTo));
   }
 }
 
-function storyOf(bytes: Uint8Array): string {
+function storyOf(bytes: Uint8Array, skippedUpTo = (_lsn: number): number => 0): string {
   const { kind, lsn, epoch, changes } = must(decodeRecord(bytes, testHash));
   const what = kind === "data" ? `${changes.length} change${changes.length === 1 ? "" : "s"}` : kind;
-  return `lsn ${lsn} epoch ${epoch} ${what}`;
+  return `lsn ${lsn - skippedUpTo(lsn)} epoch ${epoch} ${what}`;
 }
 
 class MapStore implements Store {

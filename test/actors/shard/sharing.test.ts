@@ -125,7 +125,7 @@ describe("shard: shared messages of the log", () => {
   it("recovers from the replica if the shared subject is truncated", () => {
     const { shared, n1 } = sharing();
     shared.lose(1);
-    assert.deepEqual(n1.outcome(n1.exec(put("b", 1))), [6 * 4096]);
+    assert.deepEqual(n1.outcome(n1.exec(put("b", 1))), [Number(n1.lsn) * 4096]);
     assert.deepEqual([n1.sees("a"), n1.incidents], [{ n: 4 }, ["logRegressed noticed", "logRegressed healed"]]);
   });
 
