@@ -118,6 +118,8 @@ export const featureVersions = {
   renameChange: 5,
   /** Primaries report where the load and the rows of a fragment lie. */
   keySurveys: 5,
+  /** A log that continues after a loss skips LSNs, so that no row version is reused. */
+  skippedVersions: 5,
 } as const;
 export type Feature = keyof typeof featureVersions;
 
