@@ -15,6 +15,7 @@ import { rejected } from "../src/kernel/rejected.js";
 import { countingTickets } from "../src/kernel/tickets.js";
 import type { LedgerEvent } from "../src/ledger/event.js";
 import { createTail } from "../src/ledger/tail.js";
+import type { ClusterView } from "../src/ledger/view.js";
 import { streams, subjects } from "../src/names/subjects.js";
 import type { ForecasterAlive } from "../src/protocol/forecast.js";
 import { decodeAlive, decodeNews } from "../src/protocol/forecast-codec.js";
@@ -29,12 +30,12 @@ import { createForecastCache } from "./forecaster/forecast-cache.js";
 import { closeSlots, forgetOld, onReplayed, onSample, reassignSeries, rereadHistory } from "./forecaster/ingest.js";
 import { inheritMerge, inheritSplit } from "./forecaster/inheritance.js";
 import { createMembers } from "./forecaster/members.js";
-import { declare } from "./forecaster/profiles.js";
+import { declare, redeclare } from "./forecaster/profiles.js";
 import { armRollups, isRollupWriter, rollupTimer, startRollups } from "./forecaster/rollups.js";
 import { createSampleQueue } from "./forecaster/sample-queue.js";
 import { refreshCalendar } from "./forecaster/special-days.js";
 import type { ForecasterConfig, ForecasterMessage, ForecasterState } from "./forecaster/state.js";
-import { createTotal, onTotalFitted, refitTotal } from "./forecaster/total.js";
+import { createTotal, onTotalFitted, publishTotal, refitTotal } from "./forecaster/total.js";
 import { fitTuning, memberTuning } from "./forecaster/tuning.js";
 import { armTurn, onTurn, turnTimer } from "./forecaster/work-loop.js";
 
@@ -70,6 +71,7 @@ function initialState(config: ForecasterConfig, hash: Hash): ForecasterState {
   const horizons = horizonsOf(config.sampleIntervalMs);
   return {
     config,
+    hash,
     horizons,
     refitEveryMs: fitTuning.samplesPerFit * config.sampleIntervalMs,
     tickets,
@@ -86,6 +88,7 @@ function initialState(config: ForecasterConfig, hash: Hash): ForecasterState {
     entries: new Map(),
     blocks: new BlockPool(),
     seen: new Map(),
+    declaredShares: new Map(),
     sampleQueue: createSampleQueue(),
     pendingWork: { adoptions: [], corrections: [], slots: [] },
     turnArmed: false,
@@ -243,19 +246,38 @@ function onTail(state: ForecasterState, message: WorldMessage, context: Context)
   for (const tail of state.tails) {
     const step = tail.on(message);
     if (step === undefined) continue;
+    if (step.advanced) state.declaredShares.clear();
     // No series is owned until membership has settled; the replay covers what happened before.
-    if (state.settled) for (const event of step.events) onEvent(state, tail.view.partition, event, context);
+    const followed = state.settled ? step.events.flatMap((event) => onEvent(state, tail.view, event, context)) : none;
     const total = refreshCalendar(state) ? refitTotal(state, context) : none;
     const isImported = state.settled && step.events.some(({ kind }) => kind === "loadHistoryImported");
-    return [...step.effects, ...total, ...(isImported ? rereadHistory(state, context) : none), ...armTurn(state)];
+    return [
+      ...step.effects,
+      ...followed,
+      ...total,
+      ...(isImported ? rereadHistory(state, context) : none),
+      ...armTurn(state),
+    ];
   }
   return none;
 }
 
-function onEvent(state: ForecasterState, partition: number, event: LedgerEvent, context: Context): void {
-  if (event.kind === "fragmentSplit") inheritSplit(state, event, context);
-  if (event.kind === "fragmentsMerged") inheritMerge(state, event.left, event.right, context);
-  if (event.kind === "tableDropped") dropTable(state, partition, event.table, context.nowMs);
+function onEvent(state: ForecasterState, { partition }: ClusterView, event: LedgerEvent, context: Context): Effects {
+  switch (event.kind) {
+    case "fragmentSplit":
+      return inheritSplit(state, event, context);
+    case "fragmentsMerged":
+      return inheritMerge(state, event.left, event.right, context);
+    case "tableDropped":
+      dropTable(state, partition, event.table, context.nowMs);
+      return none;
+    case "profilePut":
+    case "profileRemoved":
+      redeclare(state, "profile" in event ? event.profile : undefined, context.wallMs);
+      return state.replay === undefined ? publishTotal(state, context) : none;
+    default:
+      return none;
+  }
 }
 
 function closeEveryMs({ config }: ForecasterState): number {

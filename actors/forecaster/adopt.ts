@@ -2,24 +2,42 @@
 
 import { limits } from "../../src/config/limits.js";
 import { createReliability } from "../../src/forecast/declared-demand.js";
+import { firstSlot, historyCount } from "../../src/forecast/history.js";
 import { createRanks } from "../../src/forecast/ranks.js";
 import type { Context } from "../../src/kernel/context.js";
 import { numberOf } from "../../src/ledger/fold.js";
 import { partsOfKey, type SeriesKey } from "../../src/load/aggregator.js";
 import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
-import { emptySeries, enqueue } from "./fits.js";
+import { emptySeries, enqueue, undeclaredHistory } from "./fits.js";
+import { publishDeclared } from "./publish.js";
 import { specialDaysFor } from "./special-days.js";
 import type { Adoption, Entry, ForecasterState, Lane } from "./state.js";
 
 /** Creates the entry if needed, and queues a rebuild if its history has been read. */
-export function adoptSeries(state: ForecasterState, { key, table, start }: Adoption, context: Context): void {
+export function adoptSeries(state: ForecasterState, adoption: Adoption, context: Context): void {
+  const { key, table, start, isDeclared } = adoption;
   if (!state.members.owns(key)) return;
   // Samples arrive for some time after a drop or merge. The child of an unfinished split is adopted later.
   if (!state.entries.has(key) && wasRemoved(state, partsOfKey(key).fragment)) return void state.seen.delete(key);
   const entry = state.entries.get(key) ?? adopt(state, key, table, start === "new");
-  if (entry === undefined || start !== "past") return;
-  for (const lane of entry.lanes)
-    if (lane.series === undefined && lane.fit === "none") enqueue(state, "rebuild", entry, lane, context);
+  if (entry === undefined) return;
+  for (const lane of entry.lanes) {
+    if (isDeclared === true) publishDeclared(state, entry, lane, context.wallMs);
+    if (start !== "past") continue;
+    if (lane.lacksHistory) completeHistory(state, entry, lane);
+    const isDue = lane.series === undefined || lane.past !== undefined;
+    if (isDue && lane.fit === "none") enqueue(state, "rebuild", entry, lane, context);
+  }
+}
+
+/** Replaces an heir's short history with the stored one, unless a running replay may still find more. */
+function completeHistory(state: ForecasterState, entry: Entry, lane: Lane): void {
+  if (state.replay !== undefined) return;
+  lane.lacksHistory = false;
+  const stored = undeclaredHistory(state, entry, lane);
+  const known = lane.past?.first ?? (lane.series && firstSlot(lane.series.history)) ?? Number.POSITIVE_INFINITY;
+  const isEmpty = (lane.past?.values.length ?? (lane.series && historyCount(lane.series.history)) ?? 0) === 0;
+  if (stored.values.length > 0 && (isEmpty || stored.first < known)) lane.past = stored;
 }
 
 /** Unlike a removed fragment, one whose ledger record has not arrived yet has a number that is still unused. */
@@ -42,6 +60,9 @@ export function adopt(state: ForecasterState, key: SeriesKey, table: number, isN
       ranks: createRanks(horizon.steps),
       series: undefined,
       past: undefined,
+      record: undefined,
+      lacksHistory: false,
+      mixedUntil: -1,
       waiting: [],
       fit: "none",
       fittedAtMs: Number.NEGATIVE_INFINITY,

@@ -19,7 +19,7 @@ export function heirsOf(reshapes: readonly PastReshape[]): ReadonlyMap<FragmentI
 
 /**
  * The history of the rows that `fragment` has now. `storedOf` returns what was recorded under a fragment's id, and
- * `idle` the history of a series without requests.
+ * `idle` the history of a series without requests. `holds` tells whether a present fragment can hold the series' keys.
  */
 export function inheritedHistory(
   fragment: FragmentId,
@@ -27,6 +27,7 @@ export function inheritedHistory(
   slotMs: number,
   storedOf: (fragment: FragmentId) => PastStretch | undefined,
   idle: () => PastStretch | undefined,
+  holds: (fragment: FragmentId) => boolean = () => true,
 ): PastStretch | undefined {
   // Repeated splits and merges would otherwise double the work each time.
   const known = new Map<string, PastStretch | undefined>();
@@ -39,15 +40,25 @@ export function inheritedHistory(
   const since = (id: FragmentId, at: number): PastStretch | undefined => {
     const reshape = reshapes[at];
     if (reshape === undefined) return storedOf(id);
-    const { kind, other, endedMs, upperLoad = 0.5 } = reshape;
+    const { kind, other, endedMs } = reshape;
     const parents = kind === "split" ? [reshape.fragment] : [reshape.fragment, other];
     const { first, values } = mergeValues(parents.flatMap((parent) => before(parent, at) ?? []));
     if (values.length === 0) return storedOf(id);
-    const share = kind === "merge" ? 1 : id === other ? upperLoad : 1 - upperLoad;
+    const upper = kind === "merge" ? 0 : upperShare(reshape, heirsOf(reshapes.slice(at + 1)), holds);
+    const share = id === other ? upper : 1 - upper;
     const later = mergeValues([storedOf(id) ?? [], idle() ?? []].flat());
     return spliced({ first, values: splitValues(values, share) }, Math.floor(endedMs / slotMs), later);
   };
   return before(fragment, reshapes.length);
+}
+
+function upperShare(
+  { fragment, other, upperLoad = 0.5 }: PastReshape,
+  heirs: ReadonlyMap<FragmentId, readonly FragmentId[]>,
+  holds: (fragment: FragmentId) => boolean,
+): number {
+  const [lower, upper] = [fragment, other].map((side) => (heirs.get(side) ?? [side]).some(holds));
+  return lower === upper ? upperLoad : Number(upper);
 }
 
 function resultsIn({ kind, fragment, other, outcome }: PastReshape, id: FragmentId): boolean {

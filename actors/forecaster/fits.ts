@@ -3,6 +3,7 @@
 // - If a batch fails or times out, its series miss one fit and keep forecasting.
 // - Under overload, series are fitted less often. Each is queued at most once, and the queue length is reported.
 
+import { inheritRecord } from "../../src/forecast/accuracy.js";
 import { createReliability, replayDeclared } from "../../src/forecast/declared-demand.js";
 import { isSeen, lastSlot, valueAt } from "../../src/forecast/history.js";
 import { copyPrior, type PooledPrior } from "../../src/forecast/pooled-prior.js";
@@ -12,6 +13,7 @@ import {
   observe,
   type PackedSeries,
   packSeries,
+  record,
   type SeriesShape,
   unpackSeries,
 } from "../../src/forecast/series.js";
@@ -21,8 +23,8 @@ import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
 import { none } from "../../src/kernel/effect.js";
 import type { PastStretch } from "../../src/load/past.js";
 import { onPooled, priorFor, pumpPools, type TableRef } from "./priors.js";
-import { declaredIn, profilesOf } from "./profiles.js";
-import { publish, publishForecast } from "./publish.js";
+import { declaredIn, profilesOf, undeclaredLoad } from "./profiles.js";
+import { publish, publishDeclared, publishForecast } from "./publish.js";
 import { hasOldCalendar, observedHistory, specialDaysFor, usualValue } from "./special-days.js";
 import type { Entry, FitBatch, FitJob, ForecasterState, Lane } from "./state.js";
 import { storedHistory } from "./stored-history.js";
@@ -88,7 +90,7 @@ export function pump(state: ForecasterState, context: Context): Effects {
   const pooling = pumpPools(state, context);
   if (pooling.length > 0) return pooling;
   const kind = fits.rebuilds.length > 0 ? "rebuild" : "refit";
-  const jobs = take(state, kind);
+  const jobs = take(state, kind).map((job) => ({ ...job, past: job.lane.past }));
   if (jobs.length === 0) return none;
   const ticket = state.tickets.next();
   fits.running.set(ticket, { kind, jobs, sentAtMs: context.nowMs });
@@ -137,14 +139,18 @@ function rebuildInput(state: ForecasterState, jobs: readonly FitJob[]): RebuildI
 
 /** The load to rebuild a series from, without declared demand. */
 function historyOf(state: ForecasterState, entry: Entry, lane: Lane): PastStretch {
-  if (lane.past === undefined && lane.series !== undefined) return observedHistory(lane, lane.series);
-  const stretch = lane.past ?? storedHistory(state, entry, lane);
+  return lane.past ?? (lane.series && observedHistory(lane, lane.series)) ?? undeclaredHistory(state, entry, lane);
+}
+
+/** The replayed history of a series, without declared demand. */
+export function undeclaredHistory(state: ForecasterState, entry: Entry, lane: Lane): PastStretch {
+  const stretch = storedHistory(state, entry, lane);
   const first = stretch?.first ?? 0;
   return { first, values: withoutDeclaredDemand(state, entry, lane, first, stretch?.values ?? new Float32Array(0)) };
 }
 
 /** Subtracts the demand declared in load profiles from a history, and recomputes the reliability of each profile. */
-function withoutDeclaredDemand(
+export function withoutDeclaredDemand(
   state: ForecasterState,
   entry: Entry,
   lane: Lane,
@@ -211,7 +217,7 @@ function giveUp(state: ForecasterState, batch: FitBatch, context: Context): void
 function settle(
   state: ForecasterState,
   kind: FitBatch["kind"],
-  { entry, lane }: FitJob,
+  { entry, lane, past }: FitJob,
   fitted: Fitted | undefined,
   context: Context,
 ): void {
@@ -231,8 +237,11 @@ function settle(
     return;
   }
   lane.failures = 0;
-  if (kind === "rebuild") lane.past = undefined;
+  // A history that arrived during the fit needs another rebuild.
+  if (kind === "rebuild" && lane.past === past) lane.past = undefined;
   const { series, ranks } = fitted;
+  const before = lane.series === undefined ? lane.record : record(lane.series);
+  if (kind === "rebuild" && before !== undefined) inheritRecord(series.accuracy, before);
   // Error correlations from before the season was detected do not apply to later forecasts.
   if (ranks !== undefined || series.past.period(0) !== lane.series?.past.period(0)) {
     if (ranks === undefined) forgetRanks(lane.ranks);
@@ -245,13 +254,16 @@ function settle(
 }
 
 /** Installs a series and feeds it the observations that arrived while it was being built. */
-function begin(state: ForecasterState, entry: Entry, lane: Lane, series: SeriesState, { nowMs }: Context): void {
-  state.blocks.assign(lane, series, nowMs);
+function begin(state: ForecasterState, entry: Entry, lane: Lane, series: SeriesState, context: Context): void {
+  state.blocks.assign(lane, series, context.nowMs);
+  lane.record = undefined;
   for (const { slot, value } of lane.waiting.splice(0)) {
     noteActual(lane.ranks, slot, value);
-    observe(series, slot, usualValue(lane, series, slot, value));
+    const undeclared = slot > lastSlot(series.history) ? undeclaredLoad(state, entry, lane, slot, value) : value;
+    observe(series, slot, usualValue(lane, series, slot, undeclared));
   }
-  publishForecast(state, entry, lane, series);
+  if (profilesOf(state).some(({ group }) => group === entry.group)) publishDeclared(state, entry, lane, context.wallMs);
+  else publishForecast(state, entry, lane, series);
 }
 
 function caughtUp(fitted: SeriesState, present: SeriesState): SeriesState {

@@ -98,7 +98,7 @@ export function rereadHistory(state: ForecasterState, context: Context): Effects
   return reassignSeries(state, context, true);
 }
 
-function readPast(state: ForecasterState, wallMs: number, attempt = 1): Effects {
+export function readPast(state: ForecasterState, wallMs: number, attempt = 1): Effects {
   if (state.replay !== undefined) {
     state.replay.again = true;
     return none;
@@ -106,7 +106,7 @@ function readPast(state: ForecasterState, wallMs: number, attempt = 1): Effects 
   const id = `forecaster/replay/${state.replays++}`;
   state.replay = { id, again: false, attempt };
   const ready = (key: SeriesKey): boolean =>
-    state.entries.get(key)?.lanes.every(({ series }) => series !== undefined) === true;
+    state.entries.get(key)?.lanes.every(({ series, lacksHistory }) => series !== undefined && !lacksHistory) === true;
   const heirsOf = heirKeys(state);
   const wants = (key: SeriesKey): boolean => heirsOf(key).some((heir) => state.members.owns(heir) && !ready(heir));
   const replay = createReplay(id, "forecaster", state.horizons, wants, wallMs);
@@ -157,10 +157,19 @@ export function closeSlots(state: ForecasterState, context: Context): Effects {
     for (const slot of aggregator.close(wallMs)) {
       state.pendingWork.slots.push({ index, slot, entries: state.entries.values() });
       noteTotal(state, index, slot);
+      if (horizonNames[index] === "short") noteLoads(state, slot);
       isFar ||= horizonNames[index] === "long";
       isNear = true;
     }
-  return [...(isNear ? publishDay(state, context) : none), ...(isFar ? publishTotal(state, context) : none)];
+  // Until the total has a history, announced load is added to the current load.
+  const isTotalDue = isFar || (isNear && state.total.means.size === 0);
+  return [...(isNear ? publishDay(state, context) : none), ...(isTotalDue ? publishTotal(state, context) : none)];
+}
+
+function noteLoads({ seen, declaredShares }: ForecasterState, { counts, heardMs }: Slot): void {
+  const spanMs = Math.max(1, ...heardMs.values());
+  for (const [key, series] of seen) series.load = ((counts.get(key) ?? 0) * 1000) / spanMs;
+  declaredShares.clear();
 }
 
 export function forgetOld(state: ForecasterState, { wallMs, nowMs }: Context): void {

@@ -10,11 +10,14 @@ import type { Context } from "../../src/kernel/context.js";
 import { rateIn, type Slot } from "../../src/load/aggregator.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
 import { enqueue } from "./fits.js";
-import { declaredIn, profilesOf } from "./profiles.js";
+import { undeclaredLoad } from "./profiles.js";
 import { publishForecast } from "./publish.js";
 import { usualValue } from "./special-days.js";
 import type { Entry, ForecasterState, Lane, Observation } from "./state.js";
 import { fitTuning } from "./tuning.js";
+
+/** Bounds the gap around a split or merge, in case the clock is set back. */
+const mixedSlots = 6;
 
 /** The next pending observation; late corrections come first. */
 export function nextObservation(state: ForecasterState): Observation | undefined {
@@ -32,22 +35,10 @@ export function nextObservation(state: ForecasterState): Observation | undefined
 }
 
 export function rateOf(state: ForecasterState, entry: Entry, lane: Lane, slot: Slot): number {
+  if (slot.slot <= lane.mixedUntil && slot.slot > lane.mixedUntil - mixedSlots) return Number.NaN;
   const view = state.tails[partitionOfFragment(entry.fragment)]?.view;
   const holders = (view?.fragments.get(entry.fragment)?.replicas ?? []).map(({ node }) => node);
   return rateIn(slot, lane.horizon.slotMs, entry.key, holders);
-}
-
-const takenKept = 64;
-
-/** Returns the observed value minus the demand declared in load profiles. The models are trained on the remainder. */
-export function undeclaredLoad(state: ForecasterState, entry: Entry, lane: Lane, slot: number, value: number): number {
-  if (Number.isNaN(value) || profilesOf(state).length === 0) return value;
-  const usual = lane.usualAt === slot - 1 ? lane.usual : value;
-  const part = lane.reliability.see(declaredIn(state, entry, lane, slot, usual), value, usual);
-  if (part === 0) return value;
-  lane.taken.set(slot, part);
-  if (lane.taken.size > takenKept) lane.taken.delete(lane.taken.keys().next().value ?? 0);
-  return value - part;
 }
 
 export function learn(state: ForecasterState, { entry, lane, slot, value }: Observation, context: Context): void {

@@ -5,7 +5,7 @@ import { isSeen, lastSlot, valueAt } from "../../src/forecast/history.js";
 import { modelNames } from "../../src/forecast/models/registry.js";
 import { medianIndex, quantileCount } from "../../src/forecast/quantiles.js";
 import { cellsOf, noteForecast, pathCount } from "../../src/forecast/ranks.js";
-import { forecast, record } from "../../src/forecast/series.js";
+import { forecast, observe, record } from "../../src/forecast/series.js";
 import type { SeriesState } from "../../src/forecast/series-state.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effect, Effects } from "../../src/kernel/effect.js";
@@ -52,6 +52,15 @@ export function publishForecast(state: ForecasterState, entry: Entry, lane: Lane
     profiles,
     dayAhead: isDayDue ? dayAheadOf(state, entry, lane, series.history) : undefined,
   } satisfies SeriesNews);
+}
+
+/** Publishes the forecast without waiting for the next slot. A series without one starts with a gap. */
+export function publishDeclared(state: ForecasterState, entry: Entry, lane: Lane, wallMs: number): void {
+  const { series, horizon } = lane;
+  if (series === undefined) return;
+  if (lastSlot(series.history) < 0) observe(series, Math.floor(wallMs / horizon.slotMs) - 1, Number.NaN);
+  lane.said = false;
+  publishForecast(state, entry, lane, series);
 }
 
 /** Adds declared demand to the forecast. Returns the profiles that are active within the horizon. */

@@ -5,17 +5,19 @@ import type { CalendarIndex } from "../../src/forecast/calendar.js";
 import type { Reliability } from "../../src/forecast/declared-demand.js";
 import type { Horizon } from "../../src/forecast/horizons.js";
 import type { PooledPrior } from "../../src/forecast/pooled-prior.js";
+import type { Profile } from "../../src/forecast/profile.js";
 import type { RankRing } from "../../src/forecast/ranks.js";
 import type { SeriesState } from "../../src/forecast/series-state.js";
 import type { SpecialDays } from "../../src/forecast/special-days.js";
 import type { Request, Ticket, WorldMessage } from "../../src/kernel/effect.js";
+import type { Hash } from "../../src/kernel/hash.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
 import type { Tail } from "../../src/ledger/tail.js";
 import type { LoadAggregator, SeriesKey, Slot } from "../../src/load/aggregator.js";
 import type { Past, PastStretch } from "../../src/load/past.js";
 import type { FragmentId } from "../../src/names/subjects.js";
 import type { HostSettings } from "../../src/options/derived.js";
-import type { SeriesNews, TotalNews } from "../../src/protocol/forecast.js";
+import type { RecordNews, SeriesNews, TotalNews } from "../../src/protocol/forecast.js";
 import type { BlockPool } from "./block-pool.js";
 import type { Calendar } from "./calendar.js";
 import type { ForecastCache } from "./forecast-cache.js";
@@ -40,8 +42,14 @@ export interface Lane {
   readonly ranks: RankRing;
   /** Undefined until the series has been built, and after it was dropped. `BlockPool` replaces it. */
   series: SeriesState | undefined;
-  /** History inherited through a split or merge, which the load stream does not hold under this series' key. */
+  /** The history for the next rebuild, without declared demand, such as one inherited through a split or merge. */
   past: PastStretch | undefined;
+  /** The inherited accuracy record, until the series has been rebuilt. */
+  record: RecordNews | undefined;
+  /** The series has inherited only its parent's published values, and waits for the stored history. */
+  lacksHistory: boolean;
+  /** The slot of the last split or merge. Values up to it include load of other keys, and count as gaps. */
+  mixedUntil: number;
   /** Observations buffered during a rebuild. */
   readonly waiting: { readonly slot: number; readonly value: number }[];
   fit: "none" | "queued" | "running";
@@ -88,6 +96,8 @@ export interface Adoption {
   readonly key: SeriesKey;
   readonly table: number;
   readonly start: "new" | "wait" | "past";
+  /** Its declared load has changed, so its forecast is published at once. */
+  readonly isDeclared?: boolean;
 }
 
 /** Work that is spread over several iterations of the work loop. */
@@ -102,6 +112,8 @@ export interface FitJob {
   readonly entry: Entry;
   readonly lane: Lane;
   readonly queuedAtMs: number;
+  /** `lane.past` when the job was sent. */
+  readonly past?: PastStretch | undefined;
 }
 
 export interface FitBatch {
@@ -136,6 +148,7 @@ export interface TotalMemory {
 
 export interface ForecasterState {
   readonly config: ForecasterConfig;
+  readonly hash: Hash;
   readonly horizons: readonly Horizon[];
   readonly refitEveryMs: number;
   readonly tickets: Tickets;
@@ -151,8 +164,13 @@ export interface ForecasterState {
   readonly forecastCache: ForecastCache;
   readonly entries: Map<SeriesKey, Entry>;
   readonly blocks: BlockPool;
-  /** Every series in recent samples, whichever forecaster owns it, with the wall-clock time it was last seen. */
-  readonly seen: Map<SeriesKey, { table: number; atMs: number }>;
+  /**
+   * Every series in recent samples, whichever forecaster owns it, with the wall-clock time it was last seen, and its
+   * queries per second in the last short slot.
+   */
+  readonly seen: Map<SeriesKey, { table: number; atMs: number; load?: number }>;
+  /** Caches `sharesOf` until the ledger or the load changes. */
+  readonly declaredShares: Map<Profile, ReadonlyMap<FragmentId, number>>;
   readonly sampleQueue: SampleQueue;
   readonly pendingWork: PendingWork;
   turnArmed: boolean;

@@ -6,6 +6,7 @@ import type { PastStretch } from "../../src/load/past.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
 import { heirsOf, inheritedHistory } from "./ancestry.js";
 import type { Entry, ForecasterState, Lane } from "./state.js";
+import { placesOf } from "./tenant-places.js";
 
 export function storedHistory(state: ForecasterState, { fragment, group }: Entry, lane: Lane): PastStretch | undefined {
   const reshapes = state.tails[partitionOfFragment(fragment)]?.view.pastReshapes ?? [];
@@ -14,11 +15,13 @@ export function storedHistory(state: ForecasterState, { fragment, group }: Entry
     const total = past?.total();
     return total && { first: total.first, values: total.values.map((value) => 0 * value) };
   });
-  return inheritedHistory(fragment, reshapes, lane.horizon.slotMs, (id) => past?.stretch(seriesKey(id, group)), idle);
+  const storedOf = (id: number): PastStretch | undefined => past?.stretch(seriesKey(id, group));
+  return inheritedHistory(fragment, reshapes, lane.horizon.slotMs, storedOf, idle, placesOf(state, group));
 }
 
 /** The present series that have a part of the replayed history. A series is not passed on by earlier splits. */
-export function storedKeys({ tails, pasts, horizons }: ForecasterState): SeriesKey[] {
+export function storedKeys(state: ForecasterState): SeriesKey[] {
+  const { tails, pasts, horizons } = state;
   const reshapes = tails.flatMap(({ view }) => view.pastReshapes);
   const reshaped = heirsOf(reshapes);
   return pasts.flatMap((past, index) =>
@@ -27,7 +30,7 @@ export function storedKeys({ tails, pasts, horizons }: ForecasterState): SeriesK
       if (!reshaped.has(fragment)) return key;
       const firstMs = past.firstSlot(key) * (horizons[index]?.slotMs ?? 0);
       const heirs = heirsOf(reshapes.filter(({ endedMs }) => endedMs > firstMs)).get(fragment);
-      return heirs?.map((heir) => seriesKey(heir, group)) ?? key;
+      return heirs?.filter(placesOf(state, group)).map((heir) => seriesKey(heir, group)) ?? key;
     }),
   );
 }

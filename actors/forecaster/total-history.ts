@@ -2,20 +2,25 @@
 // - A load profile can only raise the expected load.
 
 import { daySlots, horizonNames } from "../../src/forecast/horizons.js";
-import { everyGroup, type Profile, rateOf } from "../../src/forecast/profile.js";
+import { everyGroup, isMultiplier, type Profile, rateOf } from "../../src/forecast/profile.js";
 import { SpecialTotal, type TotalHistory, totalHistorySlots } from "../../src/forecast/total-history.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
-import { profilesOf } from "./profiles.js";
+import { profilesOf, sharesOf } from "./profiles.js";
 import type { ForecasterState } from "./state.js";
 
+const short = horizonNames.indexOf("short");
 const long = horizonNames.indexOf("long");
 
-/** Returns undefined before the first slot with samples. */
-export function totalHistoryOf(state: ForecasterState): TotalHistory | undefined {
+/** Before the first slot with samples, there is a history only if load is declared. It is the current load. */
+export function totalHistoryOf(state: ForecasterState, wallMs: number): TotalHistory | undefined {
   const { total, horizons, specialCalendar: calendar } = state;
   const horizon = horizons[long];
-  if (horizon === undefined || total.means.size === 0) return undefined;
+  if (horizon === undefined) return undefined;
   const { slotMs, historySlots } = horizon;
+  if (total.means.size === 0) {
+    const loads = Float32Array.of([...state.seen.values()].reduce((sum, { load = 0 }) => sum + load, 0));
+    const young = { slotMs, first: Math.floor(wallMs / slotMs) - 1, loads, nodes: Float32Array.of(Number.NaN) };
+    return profilesOf(state).length > 0 ? withDeclaredLoad(state, young, true) : undefined;
+  }
   let [oldest, end] = [Number.POSITIVE_INFINITY, 0];
   for (const slot of total.means.keys()) {
     oldest = Math.min(oldest, slot);
@@ -32,7 +37,7 @@ export function totalHistoryOf(state: ForecasterState): TotalHistory | undefined
   return withDeclaredLoad(state, { slotMs, first, loads, nodes, usual, expected: special?.expected() });
 }
 
-function withDeclaredLoad(state: ForecasterState, history: TotalHistory): TotalHistory {
+function withDeclaredLoad(state: ForecasterState, history: TotalHistory, isYoung = false): TotalHistory {
   const { slotMs, first, loads, usual = loads } = history;
   const effects = profilesOf(state).map((profile) => ({ profile, ...effectOf(state, profile) }));
   if (effects.length === 0) return history;
@@ -42,9 +47,10 @@ function withDeclaredLoad(state: ForecasterState, history: TotalHistory): TotalH
     if (cached !== undefined) return cached;
     let [rate, growth] = [0, 0];
     for (const effect of effects) {
-      const covered = state.calendar.share(effect.profile, slot * slotMs, (slot + 1) * slotMs);
-      rate += covered * effect.rate;
-      growth += covered * effect.growth;
+      // The nodes must serve the whole rate, even if it lasts for only a part of the slot.
+      if (state.calendar.share(effect.profile, slot * slotMs, (slot + 1) * slotMs) === 0) continue;
+      rate += effect.rate;
+      growth += effect.growth;
     }
     known.set(slot, { rate, growth });
     return { rate, growth };
@@ -52,12 +58,14 @@ function withDeclaredLoad(state: ForecasterState, history: TotalHistory): TotalH
   const end = first + loads.length;
   // A recurring profile may or may not be in the history already, so the base is the load outside its windows.
   const baseOf = (slot: number): number => {
-    for (let past = slot - daySlots; past >= Math.max(first, slot - 2 * daySlots); past--) {
+    const dayBefore = slot - daySlots >= first ? slot - daySlots : end - 1;
+    for (let past = dayBefore; past >= Math.max(first, dayBefore - daySlots) && !isYoung; past--) {
       const [{ rate, growth }, load = Number.NaN] = [declaredAt(past), usual[past - first]];
       if (rate + growth === 0 && load >= 0) return load;
     }
-    const { rate, growth } = declaredAt(end - 1);
-    return Math.max(0, (usual.at(-1) ?? 0) - rate) / (1 + growth);
+    const { rate, growth } = declaredAt(isYoung ? end : end - 1);
+    const load = usual.at(-1) ?? 0;
+    return (load >= rate ? load - rate : load) / (1 + growth);
   };
   const expected = Float32Array.from({ length: daySlots }, (_, step) => {
     const special = history.expected?.[step] ?? Number.NaN;
@@ -75,14 +83,25 @@ interface DeclaredEffect {
   readonly growth: number;
 }
 
-function effectOf({ forecastCache, tails }: ForecasterState, profile: Profile): DeclaredEffect {
-  if (profile.group !== everyGroup) return { rate: rateOf(profile), growth: 0 };
+function effectOf(state: ForecasterState, profile: Profile): DeclaredEffect {
+  if (!isMultiplier(profile)) return { rate: rateOf(profile), growth: 0 };
+  const { forecastCache, horizons } = state;
+  const slotMs = horizons[short]?.slotMs ?? 1;
+  const fragments = sharesOf(state, profile);
+  const isForAll = profile.group === everyGroup;
   let [affected, all] = [0, 0];
-  for (const { news } of forecastCache.of(forecastCache.fragments(), long)) {
-    const name = tails[partitionOfFragment(news.fragment)]?.view.tables.get(news.table)?.name;
-    const load = news.recent.reduce((sum, value) => sum + (value || 0), 0);
+  for (const { news } of forecastCache.of(forecastCache.fragments(), short)) {
+    const first = news.origin - news.recent.length + 1;
+    const isAffected = fragments.has(news.fragment) && (isForAll || profile.group === news.group);
+    // Load that the profile has already multiplied is not the usual load.
+    const usual = news.recent.map((value, at) => {
+      const covered = isAffected ? state.calendar.share(profile, (first + at) * slotMs, (first + at + 1) * slotMs) : 0;
+      return value / (1 + covered * (profile.factor - 1));
+    });
+    const known = usual.filter(Number.isFinite);
+    const load = known.reduce((sum, value) => sum + value, 0) / Math.max(1, known.length);
     all += load;
-    if (profile.targets.some(({ table }) => table === name)) affected += load;
+    if (isAffected) affected += load;
   }
-  return { rate: 0, growth: Math.max(0, profile.factor - 1) * (all > 0 ? affected / all : 1) };
+  return { rate: 0, growth: Math.max(0, profile.factor - 1) * (all > 0 ? affected / all : Number(isForAll)) };
 }

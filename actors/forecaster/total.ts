@@ -166,7 +166,7 @@ export function onTotalFitted(
 
 /** Autoscaling needs only the history, which therefore does not wait for a fit. */
 function publishWithHistory(state: ForecasterState, context: Context, total: TotalNews | undefined): Effects {
-  const history = totalHistoryOf(state);
+  const history = totalHistoryOf(state, context.wallMs);
   if (total !== undefined) return publish(state, context, { total: { ...total, history } });
   return history === undefined ? none : publish(state, context, { totalHistory: history });
 }

@@ -15,7 +15,7 @@ import { turnTuning } from "./tuning.js";
 export const turnTimer = "turn";
 
 export function armTurn(state: ForecasterState): Effects {
-  if (state.turnArmed || isIdle(state)) return none;
+  if (state.turnArmed || (isIdle(state) && state.outgoing.length === 0)) return none;
   state.turnArmed = true;
   return [{ kind: "wake", name: turnTimer, afterMs: turnTuning.pauseMs }];
 }

@@ -95,6 +95,25 @@ export function scoreRow(
   sums[at.naiveMass] = (sums[at.naiveMass] ?? 0) * slowKeep + 1;
 }
 
+/** Replaces the record with an earlier one of the same load, if that has scored more forecasts. */
+export function inheritRecord({ sums }: Accuracy, record: Omit<SeriesRecord, "duplicate">): void {
+  if (!(record.matured > (sums[at.matured] ?? 0))) return;
+  const massOf = (keep: number): number => (1 - keep ** record.matured) / (1 - keep);
+  const mass = massOf(slowKeep);
+  const weighted = (first: number, massAt: number, means: readonly number[]): void => {
+    const isKnown = means.every((mean) => mean >= 0);
+    for (const [index, mean] of means.entries()) sums[first + index] = isKnown ? mean * mass : 0;
+    sums[massAt] = isKnown ? mass : 0;
+  };
+  weighted(0, at.mass, record.coverage);
+  weighted(quantileCount, at.maxMass, record.maxCoverage);
+  weighted(at.naive, at.naiveMass, [record.naivePinball]);
+  sums[at.pinball] = (record.pinball || 0) * mass;
+  sums[at.fastMass] = massOf(fastKeep);
+  sums[at.fastInside] = massOf(fastKeep) * (record.isDrifting ? driftShare - 0.1 : 0.9);
+  for (const field of ["matured", "observed", "missing", "late"] as const) sums[at[field]] = record[field];
+}
+
 export function recordOf(accuracy: Accuracy): SeriesRecord {
   const sum = (cell: number): number => accuracy.sums[cell] ?? 0;
   const shares = (first: number, mass: number): number[] =>

@@ -321,7 +321,12 @@ export interface Answer {
     readonly atMs: number;
     readonly steps: number[][];
     readonly recent: (number | null)[];
-    readonly record: { readonly matured: number; readonly observed: number; readonly missing: number };
+    readonly record: {
+      readonly drifting: number;
+      readonly matured: number;
+      readonly observed: number;
+      readonly missing: number;
+    };
     readonly profiles: readonly { readonly name: string; readonly trust: number }[];
   }[];
   readonly forecasters: readonly {
