@@ -9,6 +9,7 @@ import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import { tenantKeyProblem } from "../../src/table/tenant.js";
+import { alteredPartitionSplits } from "./partition-splits.js";
 
 export function alterTable(
   view: ClusterView,
@@ -22,16 +23,19 @@ export function alterTable(
   if (problem !== undefined) return fail("BAD_REQUEST", problem);
   const why = schemaFault(view, table.name, request.schema);
   if (why !== undefined) return { ok: false, fault: why };
+  const splits = alteredPartitionSplits(view, table, request.partitionSplits);
+  if (!splits.ok) return splits;
   const schema = changed(table.schema, request.schema);
   const replicas = request.replicas ?? table.replicas;
   const ttlMs = changed(table.ttlMs, request.ttlMs);
   const tenantKey = changed(table.tenantKey, request.tenantKey);
-  if (replicas === table.replicas && ttlMs === table.ttlMs && tenantKey === table.tenantKey && schema === table.schema)
-    return ok([]);
+  const keepsRules = ttlMs === table.ttlMs && tenantKey === table.tenantKey && schema === table.schema;
+  if (keepsRules && replicas === table.replicas && splits.value === table.partitionSplits) return ok([]);
   const settings = {
     ...(ttlMs !== undefined && { ttlMs }),
     ...(tenantKey !== undefined && { tenantKey }),
     ...(schema !== undefined && { schema }),
+    ...(splits.value && { partitionSplits: splits.value }),
   };
   const hidden = [...view.tables.values()].filter((one) => one.valuesOf === table.name && one.replicas !== replicas);
   return ok([

@@ -93,7 +93,8 @@ export function createIndex(
   const entersLists = supports(view, "documentQueries") && fields.value.some((path) => path.length > 1);
   if (request.unique === undefined) return ok(create({ ...index, ...(entersLists && { entersLists }) }));
   const unique = { ...index, unique: request.unique };
-  if (request.unique === "partition" || isOneFragment(view, table)) return ok(create(unique));
+  const isLocal = request.unique === "partition" ? table.partitionSplits !== true : isOneFragment(view, table);
+  if (isLocal) return ok(create(unique));
   const made = tableOfValues(state, draft, table, index);
   if (!made.ok) return made;
   const { name: values, events } = made.value;

@@ -18,6 +18,7 @@ import { hashRange, splitRange } from "../../src/table/key.js";
 import type { PositionRange, TableDef } from "../../src/table/table.js";
 import { createdGroups } from "./config.js";
 import type { Draft } from "./draft.js";
+import { initialPartitionSplits } from "./partition-splits.js";
 import { ringOf } from "./replicas.js";
 import type { LeaderState } from "./state.js";
 
@@ -38,6 +39,8 @@ export function makeTable(
   const ring = ringOf(state, draft);
   if (ring.nodes.length === 0)
     return fail("UNAVAILABLE", "no node is up to hold the table; try again when one has joined");
+  const partitionSplits = initialPartitionSplits(draft.view, request, request.partitionSplits);
+  if (!partitionSplits.ok) return partitionSplits;
   const firstLsn = firstLsnOf(draft.view, request.name, request.minVersion);
   const { history } = pointOf(draft.view);
   const table: TableDef = {
@@ -49,6 +52,7 @@ export function makeTable(
     ...(request.ttlMs === undefined ? {} : { ttlMs: request.ttlMs }),
     ...(request.tenantKey !== undefined && { tenantKey: request.tenantKey }),
     ...(request.schema !== undefined && { schema: request.schema }),
+    ...(partitionSplits.value && { partitionSplits: true }),
     ...(firstLsn > 1 && { firstLsn }),
     ...(history !== "" && { history }),
     ...(valuesOf !== undefined && { valuesOf }),

@@ -6,6 +6,7 @@ import type { Hash } from "../../src/kernel/hash.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import type { BodyOf } from "../../src/protocol/operations.js";
 import { decodeBound, splitRange } from "../../src/table/key.js";
+import { splitsPartitions } from "../../src/table/split-key.js";
 import type { KeySchema, KeyType, Partitioning, RowKey, TableDef } from "../../src/table/table.js";
 import { tenantKeyProblem } from "../../src/table/tenant.js";
 import { decodeSchema } from "../../src/validation/table-schema.js";
@@ -41,6 +42,7 @@ export function createTableRequest(
     replicas: replicas ?? defaultReplicas,
     ...(ttlMs === undefined ? {} : { ttlMs }),
     ...(tenantKey === undefined ? {} : { tenantKey }),
+    ...(rest.partitionSplits !== undefined && { partitionSplits: rest.partitionSplits }),
     ...(minVersion === undefined ? {} : { minVersion }),
     ...(schema && { schema: schema.value }),
   });
@@ -59,6 +61,7 @@ export function differenceFrom(found: TableDef, request: CreateTable, replicas: 
     ["ttlMs", found.ttlMs ?? "none", request.ttlMs ?? "none"],
     ["tenantKey", found.tenantKey ?? "none", request.tenantKey ?? "none"],
     ["schema", found.schema, request.schema],
+    ["partitionSplits", splitsPartitions(found), request.partitionSplits ?? splitsPartitions(found)],
   ] as const;
   const differing = settings.filter(([, has, wanted]) => has !== wanted);
   if (differing.length === 0) return undefined;

@@ -8,6 +8,7 @@ import { type Fault, fault, ok } from "../../src/kernel/fault.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { schemaFault } from "../../src/ledger/capacity.js";
 import { tableNamed } from "../../src/ledger/lookup.js";
+import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
 import { isOverridden } from "../../src/ledger/table-settings.js";
 import type { ClusterView } from "../../src/ledger/view.js";
 import { isName } from "../../src/names/subjects.js";
@@ -40,7 +41,10 @@ export interface TableChanges {
   viewChanged(): Effects;
 }
 
-const nothingToAlter = fault("BAD_REQUEST", "alterTable needs at least one of ttlMs, replicas, tenantKey and schema");
+const nothingToAlter = fault(
+  "BAD_REQUEST",
+  "alterTable needs at least one of ttlMs, replicas, tenantKey, schema and partitionSplits",
+);
 const viewIsBehind = fault("UNAVAILABLE", "the table was not dropped: this router does not know it yet; try again");
 
 export function createTableChanges(
@@ -70,10 +74,12 @@ export function createTableChanges(
     return locations.views().find((view) => view.partition === partition);
   }
 
-  /** A leader of an earlier release would ignore the schema. */
-  function schemaObstacle(name: string, schema: string | null | undefined): Fault | undefined {
+  /** A leader of an earlier release would ignore these settings. */
+  function obstacleTo(name: string, schema: string | null | undefined, partitionSplits = false): Fault | undefined {
     const view = viewOf(name);
-    return view && schemaFault(view, name, schema);
+    if (view === undefined) return undefined;
+    const unsupported = partitionSplits ? unsupportedByCluster(view, "partitionSplits", "partitionSplits") : undefined;
+    return unsupported?.fault ?? schemaFault(view, name, schema);
   }
 
   /** Adds the first step of `checkSchema` to the reply. */
@@ -125,7 +131,7 @@ export function createTableChanges(
       const request = createTableRequest(body, hash, config.tableReplicas);
       if (!request.ok) return tracker.reject(pending, request.fault);
       const { name } = request.value;
-      const obstacle = schemaObstacle(name, request.value.schema);
+      const obstacle = obstacleTo(name, request.value.schema, body.partitionSplits);
       if (obstacle !== undefined) return tracker.reject(pending, obstacle);
       const ready = (viewSeq: number): object | undefined => {
         const found = locations.table(name);
@@ -143,14 +149,15 @@ export function createTableChanges(
       return submit(name, { pending, request: request.value, maybeDone, wasDone, done }, context);
     },
     alterTable(pending, { schema: given, checkRows = true, ...body }, context) {
-      const { name, replicas, ttlMs, tenantKey } = body;
+      const { name, replicas, ttlMs, tenantKey, partitionSplits } = body;
       const decoded = given === undefined || given === null ? ok(given) : decodeSchema(given);
       if (!decoded.ok) return tracker.reject(pending, decoded.fault);
       const schema = decoded.value;
-      const obstacle = schemaObstacle(name, schema);
+      const obstacle = obstacleTo(name, schema, partitionSplits);
       if (obstacle !== undefined) return tracker.reject(pending, obstacle);
       const concernsNodes = ttlMs !== undefined || tenantKey !== undefined || schema !== undefined;
-      if (!concernsNodes && replicas === undefined) return tracker.reject(pending, nothingToAlter);
+      if (!concernsNodes && replicas === undefined && partitionSplits === undefined)
+        return tracker.reject(pending, nothingToAlter);
       const done: LeaderCall["done"] = ({ viewSeq }, later) =>
         schema != null && checkRows
           ? withViolations(pending, name, viewSeq, later)
@@ -202,11 +209,12 @@ function alteredIn(view: ClusterView | undefined, name: string, viewSeq: number)
   if (view === undefined || view.seq < viewSeq) return undefined;
   const table = tableNamed(view, name);
   if (table === undefined) return { fault: unknownTable(name) };
-  const { id, replicas, ttlMs, tenantKey, schema } = table;
+  const { id, replicas, ttlMs, tenantKey, schema, partitionSplits } = table;
   const fragments = (view.order.get(id) ?? []).flatMap((fragment) => view.fragments.get(fragment) ?? []);
   return {
     ...{ table: name, replicas, ...(ttlMs !== undefined && { ttlMs }), ...(tenantKey !== undefined && { tenantKey }) },
     ...(schema !== undefined && { schema: JSON.parse(schema) }),
+    ...(partitionSplits && { partitionSplits }),
     copies: Math.min(...fragments.map((fragment) => fragment.replicas.filter(({ state }) => state === "ready").length)),
     overridden: fragments.filter((fragment) => isOverridden(fragment, replicas)).map((fragment) => fragment.id),
   };

@@ -69,7 +69,7 @@ export function nextSlice(state: ShardState, def: IndexDef, { cursor, batchSize,
   const countValues = (position: Position, entry: Uint8Array, start: number): number => {
     const document = indexes.extract.from(entry, start);
     if (isRebuild) return needsRecheck(def, document) ? Math.max(1, heldKeys(def, document).length) : 0;
-    const held = storedKeys(def, document, !supports(state.assignment, "nullsNotUnique"));
+    const held = storedKeys(def, document, !supports(state.assignment, "nullsNotUnique"), position);
     if (held.ok) return held.value.length;
     if (expiryOf(entry, start) > nowMs) problem = `row ${boundText(config.table, position)}: ${held.fault.message}`;
     return 1;

@@ -21,6 +21,7 @@ import type { Effects, StoreClear, StoreWrite } from "../../src/kernel/effect.js
 import { invariant } from "../../src/kernel/invariant.js";
 import { requesters } from "../../src/ledger/reshape.js";
 import type { Shape } from "../../src/protocol/peer.js";
+import { partitionSplitRemedy, splitKeyBefore, splitsPartitions } from "../../src/table/split-key.js";
 import type { Position } from "../../src/table/table.js";
 import { hashBytes } from "../../src/table/tenant.js";
 import type { SplitCount } from "./components.js";
@@ -79,12 +80,16 @@ export function prepare(state: ShardState): Effects {
   if (at === "indivisible") {
     refuseSplit(
       state,
-      "nearly all of the fragment's load is on one key or partition, so a split would not spread it; specify a split key to split anyway",
+      `nearly all of the fragment's load is on one key or partition, so a split would not spread it; ${remedyOf(state, "specify a split key to split anyway")}`,
     );
     return [];
   }
   if (at !== undefined && !isInside(replica, at)) {
     refuseSplit(state, "the split key is at the edge of the fragment or outside it; choose a key inside its range");
+    return [];
+  }
+  if (at !== undefined && splitKeyBefore(state.config.table, at).length < at.length) {
+    refuseSplit(state, `the split key lies inside a partition; ${partitionSplitRemedy(state.config.table.name)}`);
     return [];
   }
   const start = at ?? replica.range.from;
@@ -98,6 +103,10 @@ export function prepare(state: ShardState): Effects {
     done: false,
   };
   return again(state);
+}
+
+function remedyOf({ config: { table } }: ShardState, usual: string): string {
+  return splitsPartitions(table) || table.key.sort === undefined ? usual : partitionSplitRemedy(table.name);
 }
 
 function isBySize({ assignment }: ShardState): boolean {
@@ -152,7 +161,7 @@ function counted(state: ShardState, survey: SplitCount): Effects {
   if (survey.at === undefined) {
     const at = config.table.partitioning === "hash" && !isBySize(state) ? middleOfHashes(replica) : undefined;
     if (at === undefined || !isInside(replica, at)) {
-      refuseSplit(state, "the fragment has too few keys to be split; specify a split key");
+      refuseSplit(state, `the fragment has too few keys to be split; ${remedyOf(state, "specify a split key")}`);
       return [];
     }
     Object.assign(survey, { at, cursor: at });

@@ -16,6 +16,8 @@ export interface TableInfo {
   readonly ttlMs?: number;
   /** The part of the partition key that names the tenant, if any. */
   readonly tenantKey?: "partition" | `prefix:${string}`;
+  /** Present if this hash table may be split inside a partition. */
+  readonly partitionSplits?: boolean;
   /** The JSON Schema of the documents, if any. */
   readonly schema?: Readonly<Record<string, unknown>>;
   /** Absent if there are none. `Cluster.indexes` reports build progress. */
@@ -166,9 +168,14 @@ export interface CreateTableOptions extends Deadline {
    * the first `/`. Of an array, only the first element counts. Load is then queued, limited and forecast by tenant.
    */
   readonly tenantKey?: "partition" | `prefix:${string}`;
+  /**
+   * Lets a hash table be split between the sort keys of one partition key, so that a partition can outgrow a node. The
+   * default is true if the table has a sort key and a tenant key.
+   */
+  readonly partitionSplits?: boolean;
   /** A JSON Schema that every written document must satisfy. */
   readonly schema?: object;
-  /** Accepts an existing table with the same settings. `replicas` is compared only if it is given. */
+  /** Accepts an existing table with the same settings. `replicas` and `partitionSplits` count only if given. */
   readonly ifAbsent?: boolean;
   /** All row versions will be at least this large: for a table that replaces one of another cluster. */
   readonly minVersion?: number;
@@ -183,6 +190,8 @@ export interface AlterTableOptions extends Deadline, Pick<CheckSchemaOptions, "s
   readonly replicas?: number;
   /** Null for none. It applies to existing rows too, and so changes which rows a tenant's credentials can access. */
   readonly tenantKey?: "partition" | `prefix:${string}` | null;
+  /** Lets a hash table be split inside a partition. It can be turned off while no partition is split. */
+  readonly partitionSplits?: boolean;
   /** A JSON Schema for documents written from now on; null for none. Existing rows are checked, and kept. */
   readonly schema?: object | null;
   /** False sets the schema without reading the existing rows. */
@@ -191,7 +200,7 @@ export interface AlterTableOptions extends Deadline, Pick<CheckSchemaOptions, "s
 
 /** The settings of a table after `alterTable`, and the result of checking its rows if a schema was set. */
 export interface AlterTableResult
-  extends Pick<TableInfo, "replicas" | "ttlMs" | "tenantKey" | "schema">,
+  extends Pick<TableInfo, "replicas" | "ttlMs" | "tenantKey" | "schema" | "partitionSplits">,
     Partial<RowCheck> {
   readonly table: string;
   /** The fewest complete replicas that any fragment has now. */

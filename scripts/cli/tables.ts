@@ -29,12 +29,15 @@ interface CreateOptions extends CommonOptions {
   readonly split?: string;
   readonly replicas?: number;
   readonly tenantKey?: string;
+  readonly partitionSplits?: boolean;
   readonly ttl?: string;
   readonly schema?: string;
   readonly check?: boolean;
 }
 
 const tenantKeyHelp = "what names the tenant: partition (the partition key), or prefix:/ (its text before /)";
+const splitsHelp = "let a hash table be split between the sort keys of one partition key";
+const noSplitsHelp = "keep each partition of a hash table in one fragment";
 const schemaHelp = "JSON Schema of the documents: a file, or the JSON itself";
 const ttlHelp = "default TTL of new rows, such as 90s, 1h or 30d";
 
@@ -56,6 +59,8 @@ export function addTableCommands(program: Command): void {
       positive("--replicas"),
     )
     .option("--tenant-key <part>", tenantKeyHelp)
+    .option("--partition-splits", `${splitsHelp} (default: with a sort key and a tenant key)`)
+    .option("--no-partition-splits", noSplitsHelp)
     .option("--ttl <duration>", `${ttlHelp} (default: none)`)
     .option("--schema <file>", schemaHelp)
     .action(acting(create));
@@ -63,6 +68,8 @@ export function addTableCommands(program: Command): void {
     .option("--ttl <duration>", `${ttlHelp}, or none; existing rows keep their expiry`)
     .option("--replicas <count>", "replicas per fragment", positive("--replicas"))
     .option("--tenant-key <part>", `${tenantKeyHelp}, or none`)
+    .option("--partition-splits", splitsHelp)
+    .option("--no-partition-splits", noSplitsHelp)
     .option("--schema <file>", `${schemaHelp}, or none; existing rows that violate it are listed`)
     .option("--no-check", "with --schema, do not read the existing rows")
     .action(acting(alter));
@@ -90,6 +97,7 @@ async function create(name: string, options: CreateOptions): Promise<void> {
     ...(options.split === undefined ? {} : { splitAt: splitKeys(options.split) }),
     ...(options.replicas === undefined ? {} : { replicas: options.replicas }),
     ...(options.tenantKey === undefined ? {} : { tenantKey: tenantKeyOf(options.tenantKey) }),
+    ...(options.partitionSplits !== undefined && { partitionSplits: options.partitionSplits }),
     ...(options.ttl === undefined || options.ttl === "none" ? {} : { ttlMs: ttlOf(options.ttl) }),
     ...(options.schema === undefined || options.schema === "none" ? {} : { schema: await schemaOf(options.schema) }),
     ...deadlineOf(options),
@@ -102,16 +110,19 @@ async function create(name: string, options: CreateOptions): Promise<void> {
 }
 
 async function alter(name: string, options: CreateOptions): Promise<void> {
-  const { ttl, replicas, tenantKey, schema, key, range, fragments, split } = options;
+  const { ttl, replicas, tenantKey, partitionSplits, schema, key, range, fragments, split } = options;
   const fixed = { key, partitioning: range, fragments, splitAt: split };
-  if ([ttl, replicas, tenantKey, schema, ...Object.values(fixed)].every((given) => given === undefined))
-    throw new UsageError("give at least one of --ttl, --replicas, --tenant-key and --schema");
+  if (
+    [ttl, replicas, tenantKey, partitionSplits, schema, ...Object.values(fixed)].every((given) => given === undefined)
+  )
+    throw new UsageError("give at least one of --ttl, --replicas, --tenant-key, --schema and --partition-splits");
   const request: AlterTableOptions = {
     name,
     ...fixed,
     ...(ttl !== undefined && { ttlMs: ttl === "none" ? null : ttlOf(ttl) }),
     ...(replicas !== undefined && { replicas }),
     ...(tenantKey !== undefined && { tenantKey: tenantKey === "none" ? null : tenantKeyOf(tenantKey) }),
+    ...(partitionSplits !== undefined && { partitionSplits }),
     ...(schema !== undefined && { schema: schema === "none" ? null : await schemaOf(schema) }),
     ...(options.check === false && { checkRows: false }),
     ...deadlineOf(options),
@@ -192,10 +203,13 @@ function ttlOf(text: string): number {
   throw new UsageError(`--ttl must be none or a duration with a unit, such as 90s or 30d, not ${JSON.stringify(text)}`);
 }
 
-function settingsText(settings: Pick<TableInfo, "tenantKey" | "ttlMs" | "replicas" | "schema">): string {
+function settingsText(
+  settings: Pick<TableInfo, "tenantKey" | "ttlMs" | "replicas" | "schema" | "partitionSplits">,
+): string {
   const { tenantKey, ttlMs, replicas, schema } = settings;
   const tenant = tenantKey === undefined ? "" : `tenant key ${tenantKey}, `;
-  return `${tenant}${schema ? "a schema, " : ""}${ttlMs === undefined ? "" : `TTL ${exactDuration(ttlMs)}, `}${replicas} replicas`;
+  const splits = settings.partitionSplits ? "partition splits, " : "";
+  return `${tenant}${splits}${schema ? "a schema, " : ""}${ttlMs === undefined ? "" : `TTL ${exactDuration(ttlMs)}, `}${replicas} replicas`;
 }
 
 /** Uses the largest unit that needs no rounding. */

@@ -1,4 +1,4 @@
-// Applies a change to a table's default TTL, replica count, tenant key and schema.
+// Applies a change to a table's default TTL, replica count, tenant key, schema and partition splits.
 // An operator's override of a fragment's replica count stays. Replicas that the planner added for reads count towards a
 // higher table setting, and stay in addition to a lower one.
 
@@ -8,14 +8,15 @@ import type { ClusterView, FragmentView } from "./view.js";
 export function alterTable(view: ClusterView, event: Extract<LedgerEvent, { kind: "tableAltered" }>): void {
   const before = view.tables.get(event.table);
   if (before === undefined) return;
-  const { ttlMs: _ttlMs, tenantKey: _tenantKey, schema: _schema, ...kept } = before;
-  const { replicas, ttlMs, tenantKey, schema } = event;
+  const { ttlMs: _ttlMs, tenantKey: _tenantKey, schema: _schema, partitionSplits: _splits, ...kept } = before;
+  const { replicas, ttlMs, tenantKey, schema, partitionSplits } = event;
   view.tables.set(before.id, {
     ...kept,
     replicas,
     ...(ttlMs !== undefined && { ttlMs }),
     ...(tenantKey !== undefined && { tenantKey }),
     ...(schema !== undefined && { schema }),
+    ...(partitionSplits && { partitionSplits }),
   });
   for (const id of view.order.get(before.id) ?? []) {
     const fragment = view.fragments.get(id);

@@ -12,6 +12,7 @@ import { nodeSupports } from "../ledger/node-versions.js";
 import type { AbsorbedFragment, Base } from "../ledger/reshape.js";
 import type { ClusterView, FragmentView, NodeView, ReplicaView } from "../ledger/view.js";
 import { isName } from "../names/subjects.js";
+import { isClaimedByPartition } from "../query/claim-keys.js";
 import type { IndexDef, KeySchema, KeyType, TableDef } from "../table/table.js";
 import { isTenantKey } from "../table/tenant.js";
 import { linesThatFit } from "./reply-page.js";
@@ -145,16 +146,11 @@ function settingsOut({ ttlMs, indexes, valuesOf, tenantKey }: TableDef): readonl
  * The fifth element is always false: libraries of 0.2 read it as `enforced`, and would then look up nulls, which unique
  * indexes no longer contain.
  */
-function indexOut({
-  id,
-  name,
-  fields,
-  values,
-  enforced,
-  caseInsensitive,
-  unicode,
-  entersLists,
-}: IndexDef): readonly unknown[] {
+function indexOut(index: IndexDef): readonly unknown[] {
+  const { id, name, fields, values, enforced, caseInsensitive, unicode, entersLists } = index;
+  // Libraries before 0.5 would look a value up without its partition key. The primaries tell them what to claim.
+  if (isClaimedByPartition(index))
+    return [id, name, fields, null, false, enforced === true, caseInsensitive === true, true, null, false, values];
   if (entersLists) return [id, name, fields, null, false, false, caseInsensitive === true, true, null, true];
   // Libraries of 0.3 fold case differently. If they knew the hidden table, they would miss rows and release valid claims.
   if (caseInsensitive === true)
@@ -288,15 +284,17 @@ function indexFrom(item: readonly unknown[]): IndexDef | undefined {
     unicode,
     values = plain,
     entersLists,
+    partitionValues,
   ] = item;
   const paths = listOf(fields, (path) => (path.every((part) => typeof part === "string") ? path : undefined));
   if (!isCount(id) || typeof name !== "string" || paths === undefined) return undefined;
   const index: IndexDef = { id, name, fields: paths, ...(caseInsensitive === true && { caseInsensitive }) };
-  if (typeof values !== "string") return entersLists === true ? { ...index, entersLists } : index;
+  const hidden = partitionValues ?? values;
+  if (typeof hidden !== "string") return entersLists === true ? { ...index, entersLists } : index;
   return {
     ...index,
-    unique: "table",
-    values,
+    unique: partitionValues === hidden ? "partition" : "table",
+    values: hidden,
     ...(isEnforced === true ? { enforced: isEnforced } : {}),
     ...(unicode === true && { unicode }),
   };

@@ -4,14 +4,17 @@
 // - A stored key tags each field that came from a list. Its plain key has no tags: two rows clash exactly when they
 //   share a plain key, so a row with a list claims both. Routers of 0.2 claim only the stored key.
 // - Keys contain whole values (case-folded if the index ignores case), so a value that is too long is rejected.
+// - An index that is unique within a partition needs the row's `position`; see `partition-claims.ts`.
 
 import { type Bytes, byteText, sameBytes } from "../kernel/bytes.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
+import { invariant } from "../kernel/invariant.js";
 import { nullKeyValue } from "../legacy/null-claims.js";
 import { decodeKey, encodeKey } from "../table/key.js";
-import type { IndexDef, KeyValue } from "../table/table.js";
+import type { IndexDef, KeyValue, Position } from "../table/table.js";
 import { comparedAs } from "./fold-case.js";
 import { type FieldValues, formerSpellings, lastingSpellings } from "./former-spellings.js";
+import { withinPartition } from "./partition-claims.js";
 import { pathText, valueAt } from "./path.js";
 import type { Document, Value } from "./query.js";
 
@@ -39,16 +42,38 @@ export function storedKeys(
   index: IndexDef,
   document: Document | undefined,
   withNulls = false,
+  position?: Position,
 ): Result<readonly Bytes[]> {
   if (document === undefined) return ok([]);
-  const { keys, problem } = encodeKeys(fieldValues(index, document), withNulls);
+  const { keys, problem } = encodeKeys(claimedValues(index, document, position), withNulls);
   return problem === undefined ? ok(withFormerKeys(index, document, keys, withNulls)) : tooLarge(index, problem);
 }
 
 /** The keys of a row that is already stored. A value that is too long for the index has none. */
-export function heldKeys(index: IndexDef, document: Document | undefined, withNulls = false): readonly Bytes[] {
+export function heldKeys(
+  index: IndexDef,
+  document: Document | undefined,
+  withNulls = false,
+  position?: Position,
+): readonly Bytes[] {
   if (document === undefined) return [];
-  return withFormerKeys(index, document, encodeKeys(fieldValues(index, document), withNulls).keys, withNulls);
+  return withFormerKeys(
+    index,
+    document,
+    encodeKeys(claimedValues(index, document, position), withNulls).keys,
+    withNulls,
+  );
+}
+
+function claimedValues(index: IndexDef, document: Document, position: Position | undefined): FieldValues {
+  const values = fieldValues(index, document);
+  if (!isClaimedByPartition(index)) return values;
+  invariant(position !== undefined, "a claim within a partition needs the row's position");
+  return withinPartition(position, values);
+}
+
+export function isClaimedByPartition({ unique, values }: IndexDef): boolean {
+  return unique === "partition" && values !== undefined;
 }
 
 function withFormerKeys(
@@ -57,6 +82,7 @@ function withFormerKeys(
   keys: readonly Bytes[],
   withNulls: boolean,
 ): readonly Bytes[] {
+  if (isClaimedByPartition(index)) return keys;
   const former = index.unicode ? lastingSpellings(index, document) : formerSpellings(index, document);
   const all = [...keys, ...former.flatMap((values) => encodeKeys(values, withNulls).keys)];
   return all.length < 2 ? all : [...new Map(all.map((key) => [byteText(key), key])).values()];

@@ -87,9 +87,9 @@ function rowClaimChanges(
   for (const index of defs) {
     const { name, fields, values } = index;
     if (values === undefined || !(isExpired || fields.some((field) => fieldDiffers(before, after, field)))) continue;
-    const needed = storedKeys(index, after, withNulls);
+    const needed = storedKeys(index, after, withNulls, position);
     if (!needed.ok) return needed;
-    const had = heldKeys(index, before, withNulls);
+    const had = heldKeys(index, before, withNulls, position);
     const released = without(had, needed.value);
     // Before a rebuild, the spelling that the row releases may be the only one that it has claimed.
     const isUncertain = !index.unicode && released.length > 0 && formerSpellings(index, before ?? {}).length > 0;
@@ -107,8 +107,8 @@ export function maxRowWithClaimsBytes(): number {
   return limits.recordBytes * (63 / 64);
 }
 
-export function claimBytesOf(defs: readonly IndexDef[], document: Document | undefined): number {
-  return defs.reduce((sum, index) => sum + keyBytes(index.values ?? "", heldKeys(index, document)), 0);
+export function claimBytesOf(defs: readonly IndexDef[], document: Document | undefined, position?: Position): number {
+  return defs.reduce((sum, index) => sum + keyBytes(index.values ?? "", heldKeys(index, document, false, position)), 0);
 }
 
 function keyBytes(table: string, keys: readonly Bytes[]): number {
@@ -118,11 +118,11 @@ function keyBytes(table: string, keys: readonly Bytes[]): number {
 /** A row that is already over the limit may still replace its values. */
 function sizeFault(
   defs: readonly IndexDef[],
-  { before, after, documentBytes = 0 }: RowStep,
+  { position, before, after, documentBytes = 0 }: RowStep,
 ): Result<never> | undefined {
   const limit = maxRowWithClaimsBytes();
-  const bytes = claimBytesOf(defs, after);
-  if (documentBytes + bytes <= limit || bytes <= claimBytesOf(defs, before)) return undefined;
+  const bytes = claimBytesOf(defs, after, position);
+  if (documentBytes + bytes <= limit || bytes <= claimBytesOf(defs, before, position)) return undefined;
   const note = `a document and its unique values are limited to ${limit} bytes together, and this row would take ${documentBytes + bytes}; use fewer or shorter unique values`;
   return fail("TOO_LARGE", note, { limit });
 }

@@ -24,7 +24,8 @@ export function findByValue(
   context: Context,
 ): Effects | undefined {
   for (const index of filter === undefined ? [] : (def.indexes ?? [])) {
-    const key = index.enforced === true && isGlobalUnique(index) ? valueIn(index, filter) : undefined;
+    const namesOneRow = index.enforced === true && isGlobalUnique(index) && index.unique === "table";
+    const key = namesOneRow ? valueIn(index, filter) : undefined;
     const values = index.values === undefined ? undefined : services.locations.table(index.values);
     const place = key === undefined || values === undefined ? undefined : claimPosition(services, values, key);
     if (values === undefined || place === undefined) continue;

@@ -64,7 +64,7 @@ export function resolveClaimConflict(
     now: Context,
   ): Effects => {
     for (const [at, { owner, wanted }] of claimOwners.entries()) {
-      const taken = wanted.find((step) => hasValue(services, step, rows[at]));
+      const taken = wanted.find((step) => hasValue(services, step, owner, rows[at]));
       if (taken !== undefined) return handlers.taken(taken, owner, now);
     }
     return mapConcurrently(
@@ -116,12 +116,13 @@ function indexOf({ locations }: Services, { table, claimChange }: RowClaimChange
   return locations.table(table.def.name)?.def.indexes?.find(({ values }) => values === claimChange.values);
 }
 
-function hasValue(services: Services, wanted: ClaimStep, row: ReadRow | undefined): boolean {
+function hasValue(services: Services, wanted: ClaimStep, owner: Position, row: ReadRow | undefined): boolean {
   if (row === undefined) return false;
   const index = indexOf(services, wanted);
   // The index was dropped after the attempt had failed on it.
   if (index === undefined) return true;
-  return withPlainKeys(heldKeys(index, row.document, claimsNulls(services))).some((key) => sameBytes(key, wanted.key));
+  const held = heldKeys(index, row.document, claimsNulls(services), owner);
+  return withPlainKeys(held).some((key) => sameBytes(key, wanted.key));
 }
 
 /**

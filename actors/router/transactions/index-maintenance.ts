@@ -138,7 +138,7 @@ class IndexBackfill {
       // The row reads as expired even while a write that extends its TTL is in flight.
       if (row === undefined)
         return then({ check: { act: "check", position, document: emptyBytes, ifVersion: 0 } }, now);
-      const keys = storedKeys(index, row.document, claimsNulls(services));
+      const keys = storedKeys(index, row.document, claimsNulls(services), position);
       if (keys.ok || this.isRebuild) return this.plan(position, row.document, then, now);
       return services.tracker.reply(pending, { clash: `row ${boundText(table.def, position)}: ${keys.fault.message}` });
     };
@@ -148,7 +148,7 @@ class IndexBackfill {
   /** Compares the claims that the row needs with those that it has. */
   private plan(position: Position, document: Document, then: Callback<Work>, context: Context): Effects {
     const { services, pending, index, values } = this;
-    const needed = withPlainKeys(heldKeys(index, document, claimsNulls(services)));
+    const needed = withPlainKeys(heldKeys(index, document, claimsNulls(services), position));
     const keys = [...needed, ...without(this.formerKeys(document), needed)];
     const claims = keys
       .flatMap((key) => claimPosition(services, values, key) ?? [])
@@ -181,7 +181,7 @@ class IndexBackfill {
     const { services, pending, table, index } = this;
     const rivals = work.flatMap((one) => one.rivals ?? []);
     const confirm = ({ key, owner }: Rival, done: Callback<boolean>, now: Context): Effects =>
-      readRow(services, pending, table, owner, (row, later) => done(this.has(row, key), later), now);
+      readRow(services, pending, table, owner, (row, later) => done(this.has(owner, row, key), later), now);
     const onConfirmed: Callback<readonly boolean[]> = (areDuplicates) => {
       // One partner for each value of a row names all rows, and bounds the reply.
       const pairs = new Map(
@@ -202,7 +202,14 @@ class IndexBackfill {
     const { tracker } = services;
     const later = (): Effects => tracker.reject(pending, changedConcurrently);
     const read = (position: Position, then: (row: ReadRow, context: Context) => Effects, now: Context): Effects =>
-      readRow(services, pending, table, position, (row, next) => (this.has(row, key) ? then(row, next) : later()), now);
+      readRow(
+        services,
+        pending,
+        table,
+        position,
+        (row, next) => (this.has(position, row, key) ? then(row, next) : later()),
+        now,
+      );
     return read(
       other,
       (before, first) =>
@@ -220,8 +227,8 @@ class IndexBackfill {
     );
   }
 
-  private has(row: ReadRow | undefined, key: Bytes): row is ReadRow {
-    const held = heldKeys(this.index, row?.document, claimsNulls(this.services));
+  private has(position: Position, row: ReadRow | undefined, key: Bytes): row is ReadRow {
+    const held = heldKeys(this.index, row?.document, claimsNulls(this.services), position);
     return held.some((one) => sameBytes(plainKey(one), plainKey(key)));
   }
 

@@ -34,6 +34,7 @@ export const allFeatures = [
   "credentials",
   "schema",
   "updateRange",
+  "partitionSplits",
 ] as const;
 export type Feature = (typeof allFeatures)[number];
 

@@ -2,7 +2,7 @@
 
 import { until } from "../../../cluster/nats-server/until.js";
 import type { Random } from "../../../src/kernel/random.js";
-import { asFault, type Run } from "./run.js";
+import { asFault, never, type Run } from "./run.js";
 import { pick, type TestTable } from "./scenario.js";
 
 /** Resolves to whether the change was made. */
@@ -17,10 +17,9 @@ const changes: Readonly<Record<"split" | "merge" | "move", Change>> = {
     if (fragments.length >= maxFragments) return false;
     const request = { table: table.name, deadlineMs };
     if (random.next() < 0.3) return succeeds(db.admin.split({ ...request, fragment: pick(random, fragments).id }));
-    const key = table.key(
+    const at = table.key(
       pick(random, random.next() < 0.5 ? pick(random, tenants).keys : tenants.flatMap(({ keys }) => keys)),
     );
-    const at = Array.isArray(key) && table.definition.partitioning !== "range" ? String(key[0]) : key;
     for (const { id } of fragments) if (await succeeds(db.admin.split({ ...request, fragment: id, at }))) return true;
     return false;
   },
@@ -59,6 +58,23 @@ export async function changePlacement(run: Run, kind: keyof typeof changes, tabl
     if ((await changes[kind](run, table, random).catch(asFault)) !== true) continue;
     run.overlaps.record(kind, [table.name], run.since(startMs));
     run.env.log(() => `${kind} in ${table.name}`);
+  }
+}
+
+/**
+ * Allows splits inside the partitions of hash tables, and makes some. The setting is also turned off again, which the
+ * cluster must refuse while a partition is split.
+ */
+export async function splitPartitions(run: Run): Promise<void> {
+  const random = run.random.fork("partitionSplits");
+  const tables = run.tables.filter(({ hasSortKey, definition }) => hasSortKey && definition.partitioning !== "range");
+  for (let meanMs = 1; await run.pause(random, meanMs); meanMs = run.env.operatorMs * 0.2) {
+    const table = pick(random, tables);
+    const [startMs, partitionSplits] = [run.now(), random.next() < 0.8];
+    const isAltered = await succeeds(run.db.admin.alterTable({ name: table.name, partitionSplits, deadlineMs }));
+    if (!isAltered || (await changes.split(run, table, random).catch(asFault)) !== true) continue;
+    if (partitionSplits) run.overlaps.record("partitionSplits", [table.name], { startMs, endMs: never });
+    run.env.log(() => `split in ${table.name}, with partitionSplits ${partitionSplits}`);
   }
 }
 

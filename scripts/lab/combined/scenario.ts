@@ -84,10 +84,11 @@ export function drawTenants(random: Random, features: readonly Feature[], batchB
 
 export function drawTables(random: Random, features: readonly Feature[], tenants: readonly Tenant[]): TestTable[] {
   return tableNames.slice(0, features.includes("drop") ? 3 : 2).map((name, at) => {
-    const hasSortKey = random.next() < 0.3;
+    const hasPartitions = features.includes("partitionSplits") && at < 2;
+    const hasSortKey = random.next() < 0.3 || hasPartitions;
     const cuts = new Set(Array.from({ length: random.below(4) }, () => pick(random, pick(random, tenants).keys)));
     const layout =
-      random.next() < 0.5
+      random.next() < 0.5 || hasPartitions
         ? { fragments: cuts.size + 1 }
         : ({ partitioning: "range", splitAt: [...cuts].sort().map((cut) => keyOf(cut, hasSortKey)) } as const);
     const key = hasSortKey ? ({ partition: "string", sort: "string" } as const) : "string";

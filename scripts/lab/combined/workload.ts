@@ -17,7 +17,7 @@ import { setSchemasRepeatedly } from "./json-schemas.js";
 import { type Interval, type Operation, type Rules, rowId } from "./model.js";
 import { OrderedQueries } from "./ordered.js";
 import { resizeRepeatedly } from "./parking.js";
-import { changePlacement } from "./placement.js";
+import { changePlacement, splitPartitions } from "./placement.js";
 import { PointInTime } from "./point-in-time.js";
 import { checkQueryStatistics } from "./query-statistics.js";
 import { checkQuota, setRowQuota } from "./quotas.js";
@@ -97,6 +97,7 @@ export class CombinedWorkload {
     if (!run.has("faults")) run.healthySinceMs = run.now();
     for (const caller of this.callers) spawn(this.drive(caller));
     for (const kind of ["split", "merge", "move"] as const) if (run.has(kind)) spawn(changePlacement(run, kind));
+    if (run.has("partitionSplits")) spawn(splitPartitions(run));
     if (run.has("park")) spawn(resizeRepeatedly(run));
     for (const table of run.tables) {
       if (run.has("index")) for (const field of ["flag", "n"]) spawn(maintainIndex(run, table, field, false));
