@@ -134,10 +134,11 @@ function fragmentOut(fragment: FragmentView): readonly unknown[] {
 function settingsOut({ ttlMs, indexes, valuesOf, tenantKey }: TableDef): readonly unknown[] {
   if (indexes === undefined && valuesOf === undefined && tenantKey === undefined)
     return ttlMs === undefined ? [] : [ttlMs];
-  const kept = (indexes ?? []).filter((index) => index.caseInsensitive !== true).map(indexOut);
-  // Hidden from libraries of 0.2, which would take the case-folded unique values for stale and release them.
-  const folded = (indexes ?? []).filter((index) => index.caseInsensitive === true).map(indexOut);
-  if (folded.length > 0) return [ttlMs ?? null, kept, valuesOf ?? null, tenantKey ?? null, folded];
+  // Hidden from libraries of 0.2, which would compute other claims, take the real ones for stale and release them.
+  const isLater = (index: IndexDef): boolean => index.caseInsensitive === true || isClaimedByPartition(index);
+  const kept = (indexes ?? []).filter((index) => !isLater(index)).map(indexOut);
+  const later = (indexes ?? []).filter(isLater).map(indexOut);
+  if (later.length > 0) return [ttlMs ?? null, kept, valuesOf ?? null, tenantKey ?? null, later];
   if (tenantKey !== undefined) return [ttlMs ?? null, kept, valuesOf ?? null, tenantKey];
   return valuesOf === undefined ? [ttlMs ?? null, kept] : [ttlMs ?? null, kept, valuesOf];
 }
@@ -301,12 +302,12 @@ function indexFrom(item: readonly unknown[]): IndexDef | undefined {
 }
 
 function tableFrom(item: readonly unknown[]): TableDef | undefined {
-  const [id, name, partitioning, partition, sort, replicas, ttlMs, kept, valuesOf, tenantKey, folded] = item;
+  const [id, name, partitioning, partition, sort, replicas, ttlMs, kept, valuesOf, tenantKey, later] = item;
   if (!isCount(id) || !isName(name) || !isCount(replicas) || !isKeyType(partition)) return undefined;
   if (partitioning !== "hash" && partitioning !== "range") return undefined;
   const key: KeySchema = isKeyType(sort) ? { partition, sort } : { partition };
   const indexes = listOf(kept, indexFrom)
-    ?.concat(listOf(folded, indexFrom) ?? [])
+    ?.concat(listOf(later, indexFrom) ?? [])
     .sort((a, b) => a.id - b.id);
   return {
     ...{ id, name, partitioning, key, replicas },

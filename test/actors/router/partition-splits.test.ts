@@ -176,12 +176,14 @@ describe("partition splits", function () {
     assert.deepEqual([...results, insert([one, 3], `${long}1`)], ["ok", "ok", "ok", "EXISTS"]);
   });
 
-  it("show older libraries a plain index, because they would look a value up without its partition", () => {
+  it("hide the index from 0.2, and its values from 0.3 and 0.4, which would omit the partition key", () => {
     create({ partitionSplits: true });
     createIndex();
     const { view } = ask("view", { partition: 0 });
     const [, , , , tableLines] = view as unknown[][][];
-    const [line = []] = (tableLines?.find((table) => table[1] === name)?.[7] ?? []) as unknown[][];
+    const tableLine = tableLines?.find((table) => table[1] === name) ?? [];
+    const [line = []] = tableLine[10] as unknown[][];
+    assert.deepEqual(tableLine[7], []);
     const decoded = decodeLocations(view);
     const [index] = (decoded.ok && decoded.value.tables.find((table) => table.name === name)?.indexes) || [];
     assert.deepEqual([line[3], line[8], index?.unique, index?.values], [null, null, "partition", `${name}--mail`]);
