@@ -19,7 +19,7 @@ import type { NodeId } from "../../src/names/subjects.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import type { ReplicaStatus } from "../../src/protocol/control.js";
 import { decodeBound, positionOfBound } from "../../src/table/key.js";
-import { splitKeyBefore } from "../../src/table/split-key.js";
+import { partitionSplitRemedy, splitKeyBefore, splitsPartitions } from "../../src/table/split-key.js";
 import type { Position, TableDef } from "../../src/table/table.js";
 import type { Draft } from "./draft.js";
 import { splitRestriction } from "./indexes.js";
@@ -55,7 +55,7 @@ export function splitFragment(
   if (at.value !== undefined && !isInside(fragment, at.value))
     return fail(
       "NOT_POSSIBLE",
-      `the split key lies outside fragment ${id}, or at its edge: both halves must be able to hold keys`,
+      `the split key lies outside fragment ${id}, or at its edge: both halves must be able to hold keys${ignoredSortKey(table, given)}`,
     );
   // The same request again, possibly after a lost reply.
   if (running !== undefined)
@@ -149,6 +149,11 @@ function cutAt({ hash }: LeaderState, table: TableDef, given: unknown): Result<P
   if (!bound.ok) return bound;
   const at = positionOfBound(table, bound.value, hash);
   return at.ok ? ok(splitKeyBefore(table, at.value)) : at;
+}
+
+function ignoredSortKey(table: TableDef, given: unknown): string {
+  const isIgnored = !splitsPartitions(table) && Array.isArray(given) && given.length > 1;
+  return isIgnored ? `. Its sort key was ignored; ${partitionSplitRemedy(table.name)}` : "";
 }
 
 function isInside({ from, to }: FragmentView, at: Position): boolean {

@@ -151,6 +151,7 @@ function tableLine(view: ClusterView, table: TableDef) {
     serving: fragments.filter((fragment) => fragment.activatedEpoch === fragment.epoch).length,
     ...(table.ttlMs === undefined ? {} : { ttlMs: table.ttlMs }),
     ...(table.tenantKey === undefined ? {} : { tenantKey: table.tenantKey }),
+    ...(table.partitionSplits && { partitionSplits: true }),
     ...(table.schema === undefined ? {} : { schema: JSON.parse(table.schema) }),
     ...(table.indexes === undefined ? {} : { indexes: table.indexes.map(indexLine) }),
   };

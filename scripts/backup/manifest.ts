@@ -33,6 +33,7 @@ export const definitionSchema = z.object({
   /** Default TTL of new rows. */
   ttlMs: count.optional(),
   tenantKey: tenantKeySchema.optional(),
+  partitionSplits: z.literal(true).optional(),
   /** A restore sets it last, because rows that are older than the schema may violate it. */
   schema: z.record(z.string(), z.unknown()).optional(),
   /** Definitions only; a restore rebuilds the indexes from the rows. */

@@ -176,5 +176,6 @@ function checkTableLimit(
 
 /** How many of the table's unique indexes span fragments, and so have a hidden table. */
 export function hiddenTables({ entry, options }: Pick<Target, "entry" | "options">): number {
-  return options.fragments === 1 ? 0 : (entry.indexes ?? []).filter(({ unique }) => unique === "table").length;
+  const spans = { table: options.fragments > 1, partition: entry.partitionSplits === true };
+  return (entry.indexes ?? []).filter(({ unique }) => unique !== null && spans[unique]).length;
 }

@@ -101,13 +101,17 @@ async function createTable({ client }: RestoreRun, plan: TablePlan, isRetry: boo
   const options = { ...plan.options, deadlineMs: createDeadlineMs, ...(isRetry && { ifAbsent: true }) };
   // A version that a client read from the original must not match a restored row, in any cluster.
   const minVersion = versionAfterBackup([{ lsn: plan.lastLsn }], Date.now() - plan.lastLsnMs);
-  try {
-    await client.admin.createTable({ ...options, minVersion });
-  } catch (error) {
-    // Routers of version 0.2 refuse the field.
-    if (!(error instanceof FaultError) || error.code !== "BAD_REQUEST") throw error;
-    await client.admin.createTable(options);
-  }
+  // Routers of release 0.4 refuse `partitionSplits`, and those of 0.2 also `minVersion`.
+  const { partitionSplits, ...older } = options;
+  const fallbacks = partitionSplits === true ? [] : [{ ...older, minVersion }, older];
+  const requests = [{ ...options, minVersion }, ...fallbacks];
+  for (const request of requests)
+    try {
+      await client.admin.createTable(request);
+      return;
+    } catch (error) {
+      if (!(error instanceof FaultError) || error.code !== "BAD_REQUEST" || request === requests.at(-1)) throw error;
+    }
 }
 
 async function setSchema({ client }: RestoreRun, name: string, schema: object | null): Promise<void> {

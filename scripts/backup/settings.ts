@@ -29,6 +29,7 @@ export async function definitionOf(client: Client, name: string): Promise<Defini
     ...(ttlMs === undefined ? {} : { ttlMs }),
     ...(tenantKey === undefined ? {} : { tenantKey }),
     ...(schema === undefined ? {} : { schema }),
+    ...(table.partitionSplits && { partitionSplits: true }),
     ...(indexes.length === 0 ? {} : { indexes }),
     splitAt: toBase64(pack(partitioning === "range" ? cutsOf(fragments) : [])),
   };

@@ -18,7 +18,9 @@ export function tableOptionsOf(entry: Definition, name: string, hash: Hash): Tab
   const key = sort === undefined ? { partition } : { partition, sort };
   const settings = { ...(ttlMs !== undefined && { ttlMs }), ...(tenantKey !== undefined && { tenantKey }) };
   const options = { name, partitioning, key, replicas, fragments, ...settings };
-  if (partitioning === "hash") return options;
+  // A table that was saved without the setting must not get the default of new tables.
+  if (partitioning === "hash")
+    return sort === undefined ? options : { ...options, partitionSplits: entry.partitionSplits === true };
   const splitAt = withinOneRequest(splitKeys(options, boundsIn(entry), hash));
   return { ...options, splitAt, fragments: splitAt.length + 1 };
 }

@@ -44,6 +44,7 @@ export const tableSchema = z
     history: historyIdSchema.optional(),
     valuesOf: name.optional(),
     tenantKey: tenantKeySchema.optional(),
+    partitionSplits: z.literal(true).optional(),
     schema: z.string().optional(),
   })
   .transform(({ key: { partition, sort }, ...table }) => ({
@@ -161,13 +162,14 @@ const event = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("nodeRemoved"), node: name }),
   z.object({ kind: z.literal("tableCreated"), table: tableSchema, fragments: z.array(fragment).min(1) }),
   z.object({ kind: z.literal("tableDropped"), table: count, lastLsn: count.optional() }),
-  /** Replaces all four settings. An absent one is removed. */
+  /** Replaces all settings. An absent one is removed. */
   z.object({
     kind: z.literal("tableAltered"),
     table: count,
     replicas: z.int().min(1).max(limits.replicas),
     ttlMs: z.number().positive().optional(),
     tenantKey: tenantKeySchema.optional(),
+    partitionSplits: z.literal(true).optional(),
     schema: z.string().optional(),
   }),
   z.object({ kind: z.literal("indexCreated"), table: count, index: indexSchema }),

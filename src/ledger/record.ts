@@ -22,6 +22,7 @@ export function tableWire(table: TableDef): unknown {
     ...(valuesOf !== undefined && { valuesOf }),
     ...(tenantKey !== undefined && { tenantKey }),
     ...(schema !== undefined && { schema }),
+    ...(table.partitionSplits && { partitionSplits: true }),
   };
 }
 

@@ -25,6 +25,7 @@ export const tableChanges = {
   ttlMs: z.int().min(1).max(limits.ttlMs).nullable().optional(),
   replicas: z.int().min(1).max(limits.replicas).optional(),
   tenantKey: tenantKeySchema.nullable().optional(),
+  partitionSplits: z.boolean().optional(),
 };
 
 export const leaderRequests = [
@@ -48,6 +49,7 @@ export const leaderRequests = [
     /** Default TTL of new rows. If absent, rows do not expire. */
     ttlMs: z.number().positive().max(limits.ttlMs).optional(),
     tenantKey: tenantKeySchema.optional(),
+    partitionSplits: z.boolean().optional(),
     minVersion: count.max(maxFirstVersion).optional(),
     /** JSON text that the router has validated. */
     schema: z.string().optional(),

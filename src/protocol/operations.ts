@@ -109,6 +109,8 @@ export const operations = {
       /** Default TTL of new rows. */
       ttlMs: from1to(limits.ttlMs),
       tenantKey: tenantKeySchema.optional(),
+      /** Lets a hash table be split between the sort keys of one partition key. */
+      partitionSplits: z.boolean().optional(),
       /** A JSON Schema for the documents. */
       schema: anything,
       /** All row versions will be at least this large. */
@@ -120,7 +122,7 @@ export const operations = {
     audited: ["name", "partitioning", "fragments", "replicas", "schema"],
   }),
   alterTable: at("router", {
-    description: "change a table's default TTL, replica count, tenant key or schema, online",
+    description: "change a table's default TTL, replica count, tenant key, schema or partition splits, online",
     command: "table alter",
     body: z.strictObject({ name, ...tableChanges, schema: anything, checkRows: z.boolean().optional() }),
     rejects: {
@@ -131,8 +133,8 @@ export const operations = {
       indexes: "use createIndex and dropIndex",
     },
     answer:
-      "{table, replicas, ttlMs?, tenantKey?, schema?, copies, overridden, examined?, violating?, violations?, cursor?}",
-    audited: ["name", "ttlMs", "replicas", "tenantKey", "schema"],
+      "{table, replicas, ttlMs?, tenantKey?, schema?, partitionSplits?, copies, overridden, examined?, violating?, violations?, cursor?}",
+    audited: ["name", "ttlMs", "replicas", "tenantKey", "schema", "partitionSplits"],
   }),
   dropTable: at("router", {
     description: "drop a table and all its rows",

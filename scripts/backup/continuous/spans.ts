@@ -90,7 +90,7 @@ function isCurrent(definition: Definition, { info }: Source): boolean {
   const isDefined = (name: string): boolean => definition.indexes?.some((index) => index.name === name) === true;
   const listed = info.indexes?.filter(({ name, unique }) => unique === null || isDefined(name)) ?? [];
   const [expected, found] = [listed, definition.indexes ?? []].map((indexes) => indexes.map(({ name }) => name).join());
-  const settings = ["ttlMs", "tenantKey", "replicas", "schema"] as const;
+  const settings = ["ttlMs", "tenantKey", "replicas", "schema", "partitionSplits"] as const;
   return expected === found && settings.every((name) => isDeepStrictEqual(definition[name], info[name]));
 }
 
