@@ -1,9 +1,16 @@
 // Types of the planner's status as reported to clients.
 
+import type { ExpectedOverload } from "../../src/health/report.js";
+import type { AnnouncedEvent, PlannedLoads, ReshapeInfo } from "../../src/protocol/plan-report.js";
+
 export interface PlanAction {
   readonly kind: "handOver" | "moveReplica" | "addReplica" | "removeReplica" | "split" | "merge";
   readonly table: string;
   readonly fragment: number;
+  /** The piece of `fragment`, from 1, if the action follows a split of the same plan. */
+  readonly piece?: number;
+  /** For a split: the number of pieces. Default: 2. */
+  readonly pieces?: number;
   readonly from: string;
   readonly to?: string;
   /** For a merge: the right-hand fragment. */
@@ -12,6 +19,7 @@ export interface PlanAction {
   readonly role?: boolean;
   readonly bytes: number;
   readonly lastsMs: number;
+  /** May be in the future; the action is then planned again in each round. */
   readonly startMs: number;
   /** 0 if there is no deadline. */
   readonly deadlineMs: number;
@@ -37,6 +45,8 @@ export interface ScalingInfo {
   /** @deprecated Use `idleReason`. */
   readonly silence?: string;
   readonly nodes?: number;
+  /** The maximum node count. */
+  readonly most?: number;
   /** Nodes that should be running, including those being drained. */
   readonly running?: number;
   /** `running` without the nodes in `scaling.keep`. */
@@ -102,12 +112,20 @@ export interface PlanInfo {
     /** Result of the last backtest; empty if there has been none. */
     readonly text: string;
   };
+  /** The 20 nearest announced events. This and the next two fields are absent before release 0.5. */
+  readonly events?: readonly AnnouncedEvent[];
+  readonly overloads?: readonly ExpectedOverload[];
+  /** Recent splits and merges, oldest first. */
+  readonly reshapes?: readonly ReshapeInfo[];
   /** Why there is no plan. If set, the following fields are absent. */
   readonly idleReason?: string;
   /** @deprecated Use `idleReason`. */
   readonly silence?: string;
   readonly atMs?: number;
+  /** The ends of the plan's steps, relative to `atMs`. Steps differ in length. */
   readonly stepEndsMs?: readonly number[];
+  /** Absent before release 0.5. */
+  readonly loads?: PlannedLoads;
   readonly nodes?: readonly { readonly id: string; readonly capacity: number; readonly isOpen: boolean }[];
   readonly series?: number;
   /** Some of the series whose forecasts are not trusted. */

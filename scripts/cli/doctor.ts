@@ -51,6 +51,7 @@ export function conclusionOf(checks: readonly Check[], health: Examination["heal
     ...(health?.verdict.symptom === undefined
       ? []
       : ["some recent requests were slow or failed; see whether that lasts"]),
+    ...(checks.some(({ name }) => name === "outlook") ? ["an overload is forecast"] : []),
     ...(skipped.length === 0 ? [] : [`these were not checked: ${skipped.join(", ")}`]),
   ];
   return remarks.length === 0 ? "Nothing is wrong." : `No check failed, but ${remarks.join(". Also, ")}.`;
@@ -103,7 +104,8 @@ async function examine(options: CommonOptions, inspection: Inspection): Promise<
       client.cluster.plan().catch(() => undefined),
     ]);
     const scaling = plans?.find((plan) => plan.scaling !== undefined)?.scaling;
-    const checks = checksOf({ ...findings, verdict: health.verdict, storage: health.storage, scaling });
+    const overloads = plans?.flatMap((plan) => plan.overloads ?? []);
+    const checks = checksOf({ ...findings, verdict: health.verdict, storage: health.storage, scaling, overloads });
     if (plans === undefined) checks.push(notChecked("scaling", "the plan could not be read"));
     return { checks: [...checks, ...publicationChecks(await publications), ...(await backups)], health };
   } catch (error) {

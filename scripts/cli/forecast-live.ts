@@ -7,11 +7,17 @@ import type {
   ForecastResult,
   SeriesForecastInfo,
 } from "../../cluster/client/forecasts.js";
-import { forecastSentences, learningMs } from "../../cluster/monitoring/messages/forecast.js";
+import { FaultError, type PlanInfo } from "../../cluster/client/index.js";
+import {
+  forecastSentences,
+  learningMs,
+  plannedColumn,
+  plannerSentences,
+} from "../../cluster/monitoring/messages/forecast.js";
 import { UsageError } from "./failure.js";
 import { note, write, writeJson, writeTable } from "./output.js";
 import { type CommonOptions, deadlineOf, withClient } from "./session.js";
-import { hasColour } from "./terminal.js";
+import { hasColour, visible } from "./terminal.js";
 
 export interface LiveOptions extends CommonOptions {
   readonly group?: string;
@@ -40,16 +46,35 @@ export async function showForecast(target: string, options: LiveOptions): Promis
     ...(group === undefined ? {} : { group }),
     horizon,
   };
-  const answer = await withClient(options, (client) => client.cluster.forecast(request));
-  if (options.json === true) return writeJson(answer);
+  const [answer, plans] = await withClient(options, ({ cluster }) =>
+    Promise.all([cluster.forecast(request), cluster.plan().catch(withoutPlans)]),
+  );
+  const plan = planFor(answer, plans);
+  // The plan has no figures for single groups.
+  const planned = plan === undefined || group !== undefined ? [] : plannedColumn(answer, plan, request.fragment);
+  if (options.json === true) return writeJson({ ...answer, planned: planned.map((load) => load ?? null) });
+  const remarks = plan === undefined ? [] : plannerSentences(answer, plan, planned, group);
+  const sentences = [...(answer.total.series === 0 ? [] : forecastSentences(answer)), ...remarks];
+  for (const sentence of sentences) await write(`${visible(sentence)}\n`);
   if (answer.total.series === 0)
     return note("no forecast yet: there have been no requests, or no load samples have arrived");
-  for (const sentence of forecastSentences(answer)) await write(`${sentence}\n`);
   await write("\n");
   await plot(answer);
-  await steps(answer);
+  await steps(answer, planned);
   await series(answer);
   await records(answer);
+}
+
+/** Forecasters answer without a leader, and to users who may not read the plan. */
+function withoutPlans(error: unknown): readonly PlanInfo[] {
+  if (error instanceof FaultError) return [];
+  throw error;
+}
+
+/** The plan of the table's control partition, with the events, which the first partition reports. */
+function planFor({ table }: ForecastResult, plans: readonly PlanInfo[]): PlanInfo | undefined {
+  const plan = plans.find(({ loads }) => loads?.tables.some((one) => one.table === table)) ?? plans[0];
+  return plan && { ...plan, events: plans[0]?.events ?? [] };
 }
 
 const plotRows = 12;
@@ -80,12 +105,21 @@ function withoutGaps(recent: readonly (number | null)[]): number[] {
   return known;
 }
 
-async function steps({ total, stepMs, levels }: ForecastResult): Promise<void> {
+async function steps(
+  { total, stepMs, levels }: ForecastResult,
+  planned: readonly (number | undefined)[],
+): Promise<void> {
+  const known = planned.filter((load) => load !== undefined);
+  const last = (cell: string): string[] => (known.length === 0 ? [] : [cell]);
   await writeTable(
-    ["FROM", ...levels.map((level) => `${level * 100} %`)],
+    ["FROM", ...levels.map((level) => `${level * 100} %`), ...last("PLANNER")],
     [
-      ...total.steps.map((row, step) => [timeOf(total.atMs + step * stepMs), ...row.map(short)]),
-      ["highest", ...total.max.map(short)],
+      ...total.steps.map((row, step) => [
+        timeOf(total.atMs + step * stepMs),
+        ...row.map(short),
+        ...last(short(planned[step])),
+      ]),
+      ["highest", ...total.max.map(short), ...last(short(Math.max(...known)))],
     ],
   );
   await write("\n");

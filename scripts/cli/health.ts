@@ -2,7 +2,13 @@
 
 import type { Command } from "commander";
 import { type Client, FaultError, type HealthReport } from "../../cluster/client/index.js";
-import { capacityRange, cpuText, logText, verdictLines } from "../../cluster/monitoring/messages/health.js";
+import {
+  capacityRange,
+  cpuText,
+  logText,
+  overloadLines,
+  verdictLines,
+} from "../../cluster/monitoring/messages/health.js";
 import { delayedVerdict, unknownVerdict } from "../../src/health/verdict.js";
 import { storageSentences } from "../../src/storage/texts.js";
 import { exitCodes } from "./failure.js";
@@ -41,6 +47,7 @@ async function health(options: CommonOptions): Promise<void> {
   if (report.nodes.length === 0) process.exitCode = exitCodes.fault;
   if (options.json === true) return writeJson(report);
   await writeVerdict(report);
+  for (const line of overloadLines(report.overloads)) await write(`${visible(line)}\n`);
   await write("\n");
   await writeList(options, ["nodes", report.nodes], "no node statistics are available", {
     NODE: ({ id }) => id,

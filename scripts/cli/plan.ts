@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import type { HealthReport, MoveInfo, PlanInfo } from "../../cluster/client/index.js";
 import { planSummary } from "../../cluster/monitoring/messages/health.js";
-import { adviceSentences, plannedSteps, timeOfDay } from "../../cluster/monitoring/messages/plan.js";
+import { adviceSentences, eventSentences, plannedSteps, timeOfDay } from "../../cluster/monitoring/messages/plan.js";
 import { isTroubled } from "../../src/health/verdict.js";
 import { storageSentences } from "../../src/storage/texts.js";
 import { formatDuration } from "../../src/text/duration.js";
@@ -83,6 +83,8 @@ function modeOf({ policy, choice }: PlanInfo): string {
 }
 
 const maxRejectedShown = 5;
+/** A plan lists no more untrusted series than this. */
+const maxDoubted = 20;
 
 async function printPlan(one: PlanInfo, health: HealthReport, named: boolean): Promise<void> {
   if (named) await write(`control partition ${one.partition}\n`);
@@ -90,9 +92,10 @@ async function printPlan(one: PlanInfo, health: HealthReport, named: boolean): P
   const { atMs: plannedMs = 0, underWay = [], rejected = [], doubted = [], series = 0 } = one;
   const steps = plannedSteps(one);
   if (steps.length > 0) await write("\nNext:\n");
-  for (const { atMs, what, why, verdict } of steps) {
+  for (const [at, { atMs, what, why, verdict }] of steps.entries()) {
     const when = atMs <= plannedMs ? "now" : `${timeOfDay(atMs)}, in ${formatDuration(atMs - plannedMs)}`;
-    await write(`  ${when}: ${what}${verdict === "" ? "" : ` (${verdict})`}\n    why: ${visible(why)}\n`);
+    await write(`  ${when}: ${what}${verdict === "" ? "" : ` (${verdict})`}\n`);
+    if (why !== steps[at + 1]?.why) await write(`    why: ${visible(why)}\n`);
   }
   if (underWay.length > 0) await write("\nIn progress:\n");
   for (const { move, fragment, from, to, why } of underWay)
@@ -111,7 +114,8 @@ export function unreliableForecasts(doubted: NonNullable<PlanInfo["doubted"]>, s
   const learning = doubted.length - mature.length;
   const others = [...new Set(mature.map(({ why }) => why))].slice(0, 2);
   const reasons = [...(learning > 0 ? [`${learning} are still learning`] : []), ...others];
-  return `${doubted.length} of ${series} forecasts are unreliable, so the current load is used instead: ${reasons.join("; ")}.`;
+  const count = doubted.length >= maxDoubted && doubted.length < series ? `At least ${doubted.length}` : doubted.length;
+  return `${count} of ${series} forecasts are unreliable, so their current and announced load is used instead: ${reasons.join("; ")}.`;
 }
 
 function clock(atMs: number): string {
@@ -153,6 +157,7 @@ async function advise(options: CommonOptions): Promise<void> {
   if (options.json === true)
     return writeJson({
       advice,
+      events: plans.flatMap((one) => one.events ?? []),
       ...(scaling && { scaling }),
       ...(sizing && { sizing }),
       ...(storage && { storage }),
@@ -164,12 +169,13 @@ async function advise(options: CommonOptions): Promise<void> {
   const resizes = (sizing?.schedule ?? []).map(({ atMs, nodes, why }) => [timeOfDay(atMs), nodes, why]);
   if (resizes.length > 0) await writeTable(["FROM", "NODES", "REASON"], resizes);
   // Give no advice under overload: the forecast may predate the overload, and nodes may not be the bottleneck.
-  if (isTroubled(health.verdict)) return;
-  const silent = plans.find(({ silence }) => silence !== undefined);
-  if (advice.length === 0)
-    return note(`no advice: ${silent?.silence ?? "no node has reported its capacity"}; try again later`);
+  const isWithheld = isTroubled(health.verdict);
   for (const one of plans) {
-    if (plans.length > 1) await write(`control partition ${one.partition}\n`);
-    for (const sentence of adviceSentences(one)) await write(`${sentence}\n`);
+    const sentences = isWithheld ? eventSentences(one.events ?? []) : adviceSentences(one);
+    if (plans.length > 1 && sentences.length > 0) await write(`control partition ${one.partition}\n`);
+    for (const sentence of sentences) await write(`${visible(sentence)}\n`);
   }
+  const silent = plans.find(({ silence }) => silence !== undefined);
+  if (advice.length === 0 && !isWithheld)
+    note(`no advice: ${silent?.silence ?? "no node has reported its capacity"}; try again later`);
 }

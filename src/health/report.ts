@@ -107,6 +107,15 @@ export interface StorageOutlook {
   readonly tables: readonly { readonly table: string; readonly bytes: number; readonly bytesPerDay: number }[];
 }
 
+/** An overload that neither the plan nor autoscaling will prevent. Texts have no final full stop. */
+export interface ExpectedOverload {
+  readonly atMs: number;
+  /** The announced event that causes it, if any. */
+  readonly event?: string;
+  readonly summary: string;
+  readonly remedy: string;
+}
+
 export interface HealthReport {
   readonly verdict: HealthVerdict;
   /** The nodes that are up. */
@@ -116,4 +125,6 @@ export interface HealthReport {
   readonly log?: LogCoverage;
   /** Absent until the nodes have reported their disks and replicas. */
   readonly storage?: StorageOutlook;
+  /** What the planner of the first control partition expects. Absent before release 0.5. */
+  readonly overloads?: readonly ExpectedOverload[];
 }

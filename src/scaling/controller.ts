@@ -112,7 +112,8 @@ export class ScalingController {
           ? "the load history is being replayed"
           : "the load history is too short to judge, which takes about three days";
       const announced = withinBounds(conditions, announcedNodes(conditions, expected));
-      if (announced > present) return { wanted: announced, why: `announced load needs ${announced} nodes`, plan: [] };
+      if (announced > present || isForAnnounced(conditions, expected, present))
+        return { wanted: announced, why: `announced load needs ${announced} nodes`, plan: [] };
       return { wanted: present, why: `${cause}; keeping the node count`, plan: [] };
     }
     if (!replay.review.pays) {
@@ -125,7 +126,8 @@ export class ScalingController {
           Math.min(present, floors?.[daySlots - 1] ?? 0),
         ),
       );
-      return { wanted, why, plan: [] };
+      const isAnnounced = wanted > replay.review.heldNodes && isForAnnounced(conditions, expected, wanted);
+      return { wanted, why: isAnnounced ? `announced load needs ${wanted} nodes` : why, plan: [] };
     }
     const origin = regression.length - 1;
     const plan = replay.planner.plan({
@@ -157,6 +159,15 @@ export class ScalingController {
 /** Without a plan, the nodes for announced load are kept from a day before it. */
 function announcedNodes(conditions: ScalingConditions, expected: ArrayLike<number> = []): number {
   return nodesFor(conditions, Math.max(0, ...Array.from(expected).filter(Number.isFinite)));
+}
+
+/** Whether announced load, and not the minimum, calls for exactly `nodes`. */
+function isForAnnounced(
+  conditions: ScalingConditions,
+  expected: ArrayLike<number> | undefined,
+  nodes: number,
+): boolean {
+  return nodes > conditions.least && announcedNodes(conditions, expected) === nodes;
 }
 
 export function resizeReason({ nodes, load, isForStorage }: PlannedResize, { nodeLoad }: ScalingConditions): string {

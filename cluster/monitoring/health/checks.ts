@@ -3,6 +3,7 @@
 
 import { fieldsOf } from "../../../src/kernel/fields.js";
 import type {
+  ExpectedOverload,
   ForecasterInfo,
   FragmentInfo,
   HealthVerdict,
@@ -50,6 +51,7 @@ export interface Findings {
   /** Undefined if autoscaling is off. */
   readonly scaling?: ScalingInfo | undefined;
   readonly storage?: StorageOutlook | undefined;
+  readonly overloads?: readonly ExpectedOverload[] | undefined;
 }
 
 export function checksOf(findings: Findings): Check[] {
@@ -57,6 +59,7 @@ export function checksOf(findings: Findings): Check[] {
     leaders(findings),
     nodesUp(findings),
     load(findings),
+    ...outlook(findings),
     ...numberOfNodes(findings),
     serving(findings),
     copies(findings),
@@ -109,6 +112,13 @@ function nodesUp({ nodes }: Findings): Check {
 function load({ verdict: { state, summary, remedy, evidence } }: Findings): Check {
   const states = { ok: "well", saturated: "warning", unknown: remedy === "" ? "unknown" : "warning" } as const;
   return { ...check("load", states[state], summary, remedy), evidence };
+}
+
+/** An announced overload is a warning. One that is only forecast does not fail the check. */
+function outlook({ overloads = [] }: Findings): Check[] {
+  return overloads.map(({ event, summary, remedy }) =>
+    check("outlook", event === undefined ? "well" : "warning", summary, remedy),
+  );
 }
 
 function numberOfNodes({ scaling }: Findings): Check[] {

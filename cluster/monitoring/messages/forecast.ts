@@ -3,10 +3,12 @@
 import { defaultPolicy } from "../../../src/config/policy.js";
 import { horizonSteps } from "../../../src/forecast/horizons.js";
 import { peakTenantText } from "../../../src/forecast/peak-tenant.js";
+import { everyGroup } from "../../../src/forecast/profile.js";
 import { highIndex, lowIndex, medianIndex } from "../../../src/forecast/quantiles.js";
 import { formatDuration } from "../../../src/text/duration.js";
 import type { ForecastResult } from "../../client/forecasts.js";
-import { timeOfDay } from "./plan.js";
+import type { PlanInfo } from "../../client/index.js";
+import { eventSentences, timeOfDay } from "./plan.js";
 
 /** The median counts as flat if it varies by less than this fraction of its mean. */
 const level = 0.2;
@@ -55,8 +57,59 @@ export function forecastSentences({ table, total, stepMs, series, peakTenant }: 
     `${table} receives ${short(now)} queries/s now. ${expected}`,
     ...(peakTenant === undefined ? [] : [`In ${table}, ${peakTenantText(peakTenant)}.`]),
     leftMs > 0
-      ? `The forecast is still learning: it will be reliable in about ${formatDuration(leftMs)}. Until then the planner uses the current load.`
+      ? `The forecast is still learning: it will be reliable in about ${formatDuration(leftMs)}. Until then the planner uses the current and the announced load.`
       : accuracyText(total.record),
+  ];
+}
+
+/** The planner's load of a table or fragment in each step of a forecast; undefined where the plan does not say. */
+export function plannedColumn(
+  { table, total, stepMs }: ForecastResult,
+  { loads, atMs = 0, stepEndsMs = [] }: PlanInfo,
+  fragment?: number,
+): (number | undefined)[] {
+  const planned =
+    fragment === undefined
+      ? loads?.tables.find((one) => one.table === table)
+      : loads?.fragments.find((one) => one.fragment === fragment);
+  return total.steps.map((_, at) => {
+    const fromMs = total.atMs + at * stepMs - atMs;
+    let [sum, coveredMs] = [0, 0];
+    for (const [step, load] of planned?.mean.entries() ?? []) {
+      const ms = Math.min(fromMs + stepMs, stepEndsMs[step] ?? 0) - Math.max(fromMs, stepEndsMs[step - 1] ?? 0);
+      if (ms > 0) [sum, coveredMs] = [sum + load * ms, coveredMs + ms];
+    }
+    return coveredMs === 0 ? undefined : sum / coveredMs;
+  });
+}
+
+/** Says where the planner departs from a forecast, and why. `column` is from `plannedColumn`. */
+export function plannerSentences(
+  { table, total, stepMs, series }: ForecastResult,
+  { doubted = [], events = [] }: PlanInfo,
+  column: readonly (number | undefined)[],
+  group?: string,
+): string[] {
+  const shown = new Set(series.map((one) => `${one.fragment} ${one.group}`));
+  const untrusted = doubted.filter((one) => shown.has(`${one.fragment} ${one.group}`) && one.isLearning !== true);
+  const [first] = untrusted;
+  const own = events.filter(
+    (event) => event.tables.includes(table) && (group === undefined || [group, everyGroup].includes(event.group)),
+  );
+  const known = column.flatMap((load, at) =>
+    load === undefined ? [] : { load, at, median: total.steps[at]?.[medianIndex] ?? 0 },
+  );
+  const [peak] = [...known].sort((a, b) => b.load - a.load);
+  const forecastPeak = Math.max(0, ...known.map(({ median }) => median));
+  const differs = peak !== undefined && Math.abs(peak.load - forecastPeak) > Math.max(1, level * forecastPeak);
+  return [
+    ...(first === undefined
+      ? []
+      : [`The planner uses the current load for ${untrusted.length} of these series, because ${first.why}.`]),
+    ...(differs
+      ? [`The planner expects a peak of ${short(peak.load)} at ${timeOfDay(total.atMs + peak.at * stepMs)}.`]
+      : []),
+    ...eventSentences(own),
   ];
 }
 

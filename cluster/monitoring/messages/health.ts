@@ -1,6 +1,6 @@
 // Formats the health report for the dashboard and the command line.
 
-import type { HealthVerdict, LogCoverage, NodeHealth } from "../../../src/health/report.js";
+import type { ExpectedOverload, HealthVerdict, LogCoverage, NodeHealth } from "../../../src/health/report.js";
 import { diskText } from "../../../src/health/texts.js";
 import { formatDuration } from "../../../src/text/duration.js";
 import type { PlanInfo } from "../../client/index.js";
@@ -10,16 +10,21 @@ export function verdictLines({ summary, evidence, remedy }: HealthVerdict): stri
   return [`${summary}.`, ...evidence.map((line) => `  ${line}`), ...(remedy === "" ? [] : [`${remedy}.`])];
 }
 
+export function overloadLines(overloads: readonly ExpectedOverload[] = []): string[] {
+  return overloads.flatMap(({ summary, remedy }) => [`Warning: ${summary}.`, `  ${remedy}.`]);
+}
+
 /**
  * Summarises the plan, omitting statements that contradict the health verdict or each other. Contradictions arise
  * because the closing forecast may predate an overload, and because the planner asks for more nodes without knowing the
- * bottleneck.
+ * bottleneck or that autoscaling will add them.
  */
 export function planSummary(plan: PlanInfo, verdict: HealthVerdict): string[] {
   const isSaturated = verdict.state === "saturated";
   const others = (plan.findings ?? []).filter(({ kind }) => kind !== "allOverloaded");
   const isOverloaded = isSaturated || others.length < (plan.findings ?? []).length;
-  const sentences = [...new Set(planSentences(isSaturated ? { ...plan, findings: others } : plan))];
+  const isScaling = plan.events?.some(({ state }) => state === "scaling") === true;
+  const sentences = [...new Set(planSentences(isSaturated || isScaling ? { ...plan, findings: others } : plan))];
   if (isOverloaded && plan.silence === undefined) sentences.pop();
   return isSaturated ? [`${verdict.summary}.`, ...sentences] : sentences;
 }

@@ -2,7 +2,14 @@
 // - Times of day are UTC; the page converts them to local time.
 
 import { formatDuration } from "../../../src/text/duration.js";
-import type { MoveInfo, PlanAction, PlanInfo } from "../../client/index.js";
+import { formatMoment, timeOfDay } from "../../../src/text/moment.js";
+import type { AnnouncedEvent, MoveInfo, PlanAction, PlanInfo } from "../../client/index.js";
+
+export { timeOfDay };
+
+const maxEventsShown = 3;
+/** The states of events that the present nodes are not known to absorb. */
+const unmet: ReadonlySet<AnnouncedEvent["state"]> = new Set(["scaling", "overload", "unknown"]);
 
 export interface Step {
   /** Planned or actual start time. */
@@ -14,49 +21,110 @@ export interface Step {
   readonly fragment: number;
 }
 
-/** Summarises the current plan. */
+/** Summarises the current plan. Its last sentence is the outlook. */
 export function planSentences(one: PlanInfo): string[] {
-  const { scaling, choice, silence, actions = [], findings = [], underWay = [], risks = [], stepEndsMs = [] } = one;
+  const { scaling, choice, silence, findings = [], events = [] } = one;
   const nodes = scaling?.text ?? (scaling?.silence === undefined ? "" : `Number of nodes: ${scaling.silence}`);
   const preamble = [nodes, choice?.text ?? ""].filter((text) => text !== "").map(asSentence);
-  if (silence !== undefined) return [...preamble, asSentence(`Nothing is planned yet: ${silence}`)];
-  const ahead = formatDuration(stepEndsMs.at(-1) ?? 0);
-  const worst = risks.reduce((most, risk) => (highest(risk.after) > highest(most.after) ? risk : most), {
-    node: "",
-    after: [0] as readonly number[],
-  });
-  const risk = highest(worst.after);
-  const rest =
-    worst.node === "" || risk < 0.01
-      ? `no node is expected to exceed its capacity within ${ahead}`
-      : `${worst.node} is the most likely node to exceed its capacity within ${ahead}: ${Math.round(risk * 100)} %`;
-  const begun = underWay.length > 0 ? `${counted(underWay.length, "move")} in progress` : "No action is needed";
-  const now = actions.length === 0 ? begun : `${counted(actions.length, "step")} planned`;
-  return [...preamble, ...new Set(findings.map(({ text }) => asSentence(text))), asSentence(`${now}; ${rest}`)];
+  const announced = eventSentences(events);
+  if (silence !== undefined) return [...preamble, ...announced, asSentence(`Nothing is planned yet: ${silence}`)];
+  const found = new Set(findings.map(({ text }) => asSentence(text)));
+  return [...preamble, ...announced, ...found, asSentence(`${activityOf(one)}; ${outlookOf(one)}`)];
 }
 
+/** Describes the nearest events, and every event that will not fit. */
+export function eventSentences(events: readonly AnnouncedEvent[]): string[] {
+  const shown = events.filter(({ state }, at) => at < maxEventsShown || state === "overload");
+  const more = events.length - shown.length;
+  return [
+    ...shown.map(({ text, remedy }) => (remedy === "" ? text : `${text} ${asSentence(remedy)}`)),
+    ...(more > 0 ? [`Later events are listed by foreshard profile list.`] : []),
+  ];
+}
+
+function activityOf({ actions = [], underWay = [], events = [], overloads = [], scaling }: PlanInfo): string {
+  if (actions.length > 0) return `${counted(actions.length, "step")} planned`;
+  if (underWay.length > 0) return `${counted(underWay.length, "move")} in progress`;
+  const isPending = events.some(({ state }) => state !== "ready" && state !== "running");
+  const isSettled = !isPending && overloads.length === 0 && (scaling?.missing ?? 0) === 0;
+  if (!isSettled) return "No step is planned yet";
+  return events.length === 0 ? "No action is needed" : "No further action is needed";
+}
+
+function outlookOf({ risks = [], stepEndsMs = [], events = [], atMs = 0 }: PlanInfo): string {
+  const horizonMs = stepEndsMs.at(-1) ?? 0;
+  const ahead = formatDuration(horizonMs);
+  const [worst] = risks.map(({ node, after }) => ({ node, risk: highest(after) })).sort((a, b) => b.risk - a.risk);
+  if (worst !== undefined && worst.risk >= 0.01)
+    return `${worst.node} is the most likely node to exceed its capacity within ${ahead}: ${Math.round(worst.risk * 100)} %`;
+  // The last round may predate an announcement.
+  const open = events.find(({ state, fromMs }) => unmet.has(state) && fromMs < atMs + horizonMs);
+  const period = open === undefined ? `within ${ahead}` : `before event ${open.name}`;
+  return `no node is expected to exceed its capacity ${period}`;
+}
+
+/** The planned steps in order of time. The moves of a split's pieces make one step. */
 export function plannedSteps({ actions = [], atMs: plannedMs = 0, policy }: PlanInfo): Step[] {
-  return actions.map((action) => ({
-    atMs: Math.max(action.startMs, plannedMs),
-    what: `${policy.mode === "shadow" ? "(would be done) " : ""}${actionText(action)}`,
-    why: action.why,
-    verdict: action.isLate ? "will finish after its deadline" : "",
-    fragment: action.fragment,
-  }));
+  const groups = new Map<PlanAction | number, [PlanAction, ...PlanAction[]]>();
+  for (const action of actions) {
+    const key = action.piece === undefined ? action : action.fragment;
+    const group = groups.get(key);
+    if (group === undefined) groups.set(key, [action]);
+    else group.push(action);
+  }
+  const steps = [...groups.values()].map((group): Step => {
+    const [first] = group;
+    const text = group.length === 1 ? actionText(first, plannedMs) : piecesText(group, plannedMs);
+    return {
+      atMs: Math.max(Math.min(...group.map(({ startMs }) => startMs)), plannedMs),
+      what: `${policy.mode === "shadow" ? "(would be done) " : ""}${text}`,
+      why: first.why,
+      verdict: group.some(({ isLate }) => isLate) ? "will finish after its deadline" : "",
+      fragment: first.fragment,
+    };
+  });
+  return steps.sort((a, b) => a.atMs - b.atMs);
 }
 
-function actionText({ kind, table, fragment, from, to, right, bytes, deadlineMs, lastsMs }: PlanAction): string {
-  const name = `${table}/${fragment}`;
+export function actionText(action: PlanAction, nowMs: number): string {
+  const { kind, table, fragment, piece, pieces = 2, from, to, right, bytes, deadlineMs, lastsMs } = action;
+  const name = `${piece === undefined ? "" : `piece ${piece} of `}${table}/${fragment}`;
   const what = {
     handOver: `${to} takes over ${name} from ${from}`,
     moveReplica: `${name} moves from ${from} to ${to}`,
     addReplica: `${name} gets another replica`,
     removeReplica: `${name} drops its replica on ${from}`,
-    split: `${name} on ${from} is split`,
+    split: `${name} on ${from} is split${pieces > 2 ? ` into ${pieces} pieces` : ""}`,
     merge: `${name} and ${right} on ${from} are merged`,
   }[kind];
   const effort = bytes === 0 ? "" : ` (${megabytes(bytes)}, about ${formatDuration(lastsMs)})`;
-  return `${what}${effort}${deadlineMs === 0 ? "" : `, to be done by ${timeOfDay(deadlineMs)}`}`;
+  return `${what}${effort}${dueText(deadlineMs, nowMs)}`;
+}
+
+/** Lists the pieces by destination, such as `pieces of t/80 go to n1 (1, 4), n2 (2)`. */
+function piecesText(actions: readonly [PlanAction, ...PlanAction[]], nowMs: number): string {
+  const [{ table, fragment }] = actions;
+  const byNode = new Map<string, Set<number>>();
+  for (const { to, piece = 0 } of actions)
+    if (to !== undefined) byNode.set(to, (byNode.get(to) ?? new Set()).add(piece));
+  const places = [...byNode]
+    .sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true }))
+    .map(([node, pieces]) => `${node} (${[...pieces].sort((a, b) => a - b).join(", ")})`);
+  const copies = actions.filter(({ kind }) => kind !== "handOver");
+  const handovers = actions.length - copies.length;
+  const bytes = copies.reduce((sum, copy) => sum + copy.bytes, 0);
+  const effort = [
+    ...(handovers > 0 ? [counted(handovers, "handover")] : []),
+    ...(copies.length > 0
+      ? [`${copies.length === 1 ? "1 copy" : `${copies.length} copies`} of ${megabytes(bytes)} in all`]
+      : []),
+  ];
+  const deadlineMs = Math.max(...actions.map((action) => action.deadlineMs));
+  return `pieces of ${table}/${fragment} go to ${places.join(", ")}: ${effort.join(" and ")}${dueText(deadlineMs, nowMs)}`;
+}
+
+function dueText(deadlineMs: number, nowMs: number): string {
+  return deadlineMs === 0 ? "" : `, to be done by ${formatMoment(deadlineMs, nowMs)}`;
 }
 
 type Moved = Pick<
@@ -88,32 +156,57 @@ const causes: Readonly<Record<string, string>> = {
   operator: "requested by an operator",
 };
 
-/** How many nodes the load will need: one or two sentences for the whole horizon. */
-export function adviceSentences({ advice = [], policy }: PlanInfo): string[] {
+/** How many nodes the load will need within the horizon, followed by the announced events, however far ahead. */
+export function adviceSentences(plan: PlanInfo): string[] {
+  const { advice = [], events = [], policy, atMs = 0, stepEndsMs = [] } = plan;
   const [first] = advice;
-  if (first === undefined) return [];
-  const most = advice.reduce((high, step) => (step.nodesNeeded > high.nodesNeeded ? step : high), first);
-  const [needed, present] = [Math.max(1, Math.ceil(most.nodesNeeded - 1e-9)), first.nodesThere];
+  if (first === undefined) return eventSentences(events);
+  const untilMs = advice.at(-1)?.atMs ?? 0;
+  // The last round may predate an announcement.
+  const announced = events.flatMap(({ fromMs, nodesNeeded }) =>
+    nodesNeeded === undefined || fromMs > atMs + (stepEndsMs.at(-1) ?? 0) ? [] : { atMs: fromMs, nodesNeeded },
+  );
+  const needs = [...advice, ...announced].sort((a, b) => a.atMs - b.atMs);
+  const most = advice.reduce((high, step) => (step.load > high.load ? step : high), first);
+  const [needed, present] = [nodesFor(needs), first.nodesThere];
   const confidence = `${Math.round((1 - Number(policy.risk)) * 100)} % confidence`;
-  const load = `At most ${Math.round(most.load)} queries/s are expected (${confidence}), at ${timeOfDay(most.atMs)}, and ${present === 1 ? "the node sustains" : `${present} nodes sustain`} ${Math.round(most.capacityThere)}`;
-  const until = timeOfDay(advice.at(-1)?.atMs ?? 0);
-  if (needed <= present) {
-    const fewer =
-      needed < present ? `; ${counted(needed, "node")} would suffice for the load, not counting redundancy` : "";
-    return [
-      `${counted(present, "node")} ${present === 1 ? "is" : "are"} enough until ${until}${fewer}.`,
-      asSentence(load),
-    ];
-  }
-  const short = advice.find(({ nodesNeeded }) => nodesNeeded > present);
+  const load = `At most ${Math.round(most.load)} queries/s are expected (${confidence}), at ${timeOfDay(most.atMs)}, and ${present === 1 ? "the node sustains" : `${present} nodes sustain`} ${Math.round(most.capacityThere)}.`;
+  const shortMs = needs.find(({ nodesNeeded }) => nodesNeeded > present)?.atMs ?? 0;
   return [
-    `${counted(needed - present, "more node")} ${needed - present === 1 ? "is" : "are"} needed from ${timeOfDay(short?.atMs ?? 0)} on: start ${needed - present === 1 ? "it" : "them"} before that.`,
-    asSentence(load),
+    needed > present ? shortageText(plan, needed, present, shortMs) : sufficiencyText(plan, needed, present, untilMs),
+    ...(needed > nodesFor(advice) + 1 ? [] : [load]),
+    ...eventSentences(events),
   ];
 }
 
-export function timeOfDay(atMs: number): string {
-  return `${new Date(atMs).toISOString().slice(11, 16)}Z`;
+function nodesFor(needs: readonly { readonly nodesNeeded?: number }[]): number {
+  return Math.max(1, Math.ceil(highest(needs.map(({ nodesNeeded = 0 }) => nodesNeeded)) - 1e-9));
+}
+
+function shortageText({ scaling, policy, choice }: PlanInfo, needed: number, present: number, fromMs: number): string {
+  const more = needed - present;
+  const isScaled = scaling?.most !== undefined && ["predictive", "reactive"].includes(choice?.mode ?? policy.mode);
+  const remedy = !isScaled
+    ? `start ${more === 1 ? "it" : "them"} before that`
+    : needed <= (scaling.most ?? 0)
+      ? `autoscaling may run up to ${scaling.most}`
+      : `raise scaling.maxNodes to ${needed}`;
+  return `${counted(more, "more node")} ${more === 1 ? "is" : "are"} needed from ${timeOfDay(fromMs)} on: ${remedy}.`;
+}
+
+/** Fewer nodes are not suggested while an event or the autoscaler calls for them. */
+function sufficiencyText({ events = [], scaling }: PlanInfo, needed: number, present: number, untilMs: number): string {
+  const enough = `${counted(present, "node")} ${present === 1 ? "is" : "are"} enough`;
+  const target = scaling?.nodes ?? 0;
+  if (target > present)
+    return `${enough} for the load until ${timeOfDay(untilMs)}, but autoscaling is growing the cluster to ${target} (${scaling?.changedWhy}).`;
+  const isOpen = events.some(({ state }) => state === "unknown");
+  const fewest = Math.max(needed, nodesFor(events));
+  const fewer =
+    fewest < present && !isOpen
+      ? `; ${counted(fewest, "node")} would suffice for the load, not counting redundancy`
+      : "";
+  return `${enough} until ${timeOfDay(untilMs)}${fewer}.`;
 }
 
 function megabytes(bytes: number): string {

@@ -86,7 +86,7 @@ describe("automatic policy choice", () => {
     const sim = cluster();
     tellPast(sim, 2 * daySlots);
     assert.equal(sim.jobs.length, 0);
-    assert.match(told(sim).text, /needs 9 s of load history; 6 s recorded/);
+    assert.match(told(sim).text, /once there are 9 s of load history$/);
     tellPast(sim);
     find(sim, 0, 0);
     tellPast(sim);

@@ -1,0 +1,65 @@
+// Summarises the loads of a planning round for the plan report.
+// - The listed fragments and the rest add up to the total, however many fragments there are.
+
+import type { PlannedLoads, StepLoads } from "../../../src/protocol/plan-report.js";
+import { linesThatFit } from "../../../src/protocol/reply-page.js";
+import type { Round } from "../state.js";
+import type { FragmentLoads } from "./outlook-memory.js";
+
+const maxListed = 64;
+
+/** Each fragment's load in queries per second. The planner's own unit also counts the work of followers. */
+export function fragmentLoads({ input }: Round): FragmentLoads[] {
+  const { loads, fragments, grid } = input;
+  let [own, followed] = [0, 0];
+  for (const [at, { followerShare = 0, places }] of fragments.entries()) {
+    own += loads.now(at);
+    followed += loads.now(at) * followerShare * (places.length - 1);
+  }
+  const scale = own > 0 ? 1 + followed / own : 1;
+  const upper = new Float32Array(grid.endsMs.length);
+  return fragments.map(({ id, table = "", places: [primary = ""] }, at) => {
+    const mean = new Float32Array(grid.endsMs.length);
+    loads.summarise(at, 1, mean, upper);
+    return { id, table, primary, now: scale * loads.now(at), mean: mean.map((load) => scale * load) };
+  });
+}
+
+/** Each of the two lists takes at most `maxBytes`. */
+export function plannedLoads(all: readonly FragmentLoads[], steps: number, maxBytes: number): PlannedLoads {
+  const byTable = new Map<string, FragmentLoads[]>();
+  for (const one of all) {
+    const own = byTable.get(one.table);
+    if (own === undefined) byTable.set(one.table, [one]);
+    else own.push(one);
+  }
+  const sums = [...byTable].map(([table, own]) => ({ table, ...sumOf(own, steps) }));
+  const ranked = byPeak(all);
+  const lineOf = (one: FragmentLoads) => ({ fragment: one.id, ...sumOf([one], steps) });
+  const fragments = linesThatFit(ranked.slice(0, maxListed), lineOf, maxBytes);
+  const rest = ranked.slice(fragments.length);
+  return {
+    ...sumOf(all, steps),
+    tables: linesThatFit(byPeak(sums).slice(0, maxListed), (table) => table, maxBytes),
+    fragments,
+    rest: { count: rest.length, ...sumOf(rest, steps) },
+  };
+}
+
+function byPeak<T extends { readonly now: number; readonly mean: Iterable<number> }>(all: readonly T[]): T[] {
+  return all
+    .map((one) => ({ one, peak: Math.max(one.now, ...one.mean) }))
+    .sort((a, b) => b.peak - a.peak)
+    .map(({ one }) => one);
+}
+
+function sumOf(all: readonly FragmentLoads[], steps: number): StepLoads {
+  const total = (loadOf: (one: FragmentLoads) => number): number => {
+    const sum = all.reduce((before, one) => before + loadOf(one), 0);
+    return sum >= 100 ? Math.round(sum) : Math.round(sum * 10) / 10;
+  };
+  return {
+    now: total(({ now }) => now),
+    mean: Array.from({ length: steps }, (_, step) => total(({ mean }) => mean[step] ?? 0)),
+  };
+}
