@@ -8,6 +8,7 @@ import type { ClusterMonitor } from "../monitoring/collector/monitor.js";
 import type { Boundary } from "../platform/boundary.js";
 import { answers } from "./files.js";
 import { clientsOf, createHealth, dayOf, plannerSummaryOf, utilizationOf } from "./overview.js";
+import { heatOf } from "./plans.js";
 import { eventsOf, loadOf, movesOf, outlookOf, pastOf, shapeOf, sizesOf } from "./topic-data.js";
 import type { Load, Shape, Sizes, Status, TopicName } from "./topics.js";
 import type { Viewers } from "./viewers.js";
@@ -32,7 +33,7 @@ const everyMs = 2_000;
 /** Large clusters are updated less often: the pause is this multiple of the update's duration, up to a limit. */
 const pauseFactor = 50;
 const maxPauseMs = 5_000;
-/** Sizes, health and the timeline change constantly, so they are sent only with every nth update. */
+/** Sizes, the timeline and the heat map change constantly, so they are sent only with every nth update. */
 const sizesEvery = 3;
 /** How long a new page waits for fresh data before it gets cached data; the fresh data follows when ready. */
 const refreshTimeoutMs = 120;
@@ -85,6 +86,7 @@ export function createBroadcaster({ monitor, viewers, hash, boundary, status }: 
       publishChanged("sizes", sizes, newSizes);
       sizes = newSizes;
       publish("day", dayOf(monitor));
+      publish("heat", heatOf(monitor));
     }
     publish("health", health());
     publish("room", utilizationOf(monitor));

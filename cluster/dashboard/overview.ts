@@ -1,10 +1,10 @@
 // Computes the page's overview from the monitor's data: health, node utilisation, planned actions, latency and errors,
 // and the load timeline.
 
+import type { HorizonName } from "../../src/forecast/horizons.js";
 import { highIndex, lowIndex, medianIndex, quantileCount } from "../../src/forecast/quantiles.js";
 import type { PlanInfo } from "../client/index.js";
 import type { ClusterMonitor } from "../monitoring/collector/monitor.js";
-import type { Band } from "../monitoring/collector/node-forecasts.js";
 import { type Check, checksOf, type Findings } from "../monitoring/health/checks.js";
 import type { Measurements } from "../monitoring/health/measurements.js";
 import { natsStatusChecks } from "../monitoring/health/nats-checks.js";
@@ -16,8 +16,10 @@ import { moveStep, plannedSteps, type Step } from "../monitoring/messages/plan.j
 import { resizeSteps } from "../monitoring/messages/sizing.js";
 import { packageVersion } from "../platform/version.js";
 import { busiestOf } from "./busiest.js";
-import { nodeOutlook, withoutStarted } from "./outlook.js";
+import { nodeOutlook } from "./outlook.js";
+import { plansOf } from "./plans.js";
 import { quotaLines } from "./quota-lines.js";
+import { joinedForecast, plannedLine } from "./timeline.js";
 import type {
   Clients,
   Day,
@@ -60,8 +62,9 @@ export function createHealth(monitor: ClusterMonitor): () => Health {
       closedSinceMs === undefined ? nowMs - closedGraceMs : (closedSinceMs.get(id) ?? nowMs);
     closedSinceMs = new Map(findings.fragments.filter(({ serving }) => !serving).map(({ id }) => [id, sinceMs(id)]));
     const { poller } = monitor;
-    // The page is live, so it also warns of a symptom that has not recurred yet.
-    const isDegraded = ({ name }: Check): boolean => name === "load" && findings.verdict.symptom !== undefined;
+    // The page is live, so it also warns of a symptom that has not recurred yet, and of a forecast overload.
+    const isDegraded = ({ name }: Check): boolean =>
+      name === "outlook" || (name === "load" && findings.verdict.symptom !== undefined);
     return healthOf([
       ...checksOf({ ...findings, fragments }).map(
         (one): Check => (isDegraded(one) ? { ...one, state: "warning" } : one),
@@ -94,7 +97,8 @@ function findingsOf(monitor: ClusterMonitor): Findings {
       };
     }),
   );
-  const scaling = planOf(monitor)?.scaling;
+  const plans = plansOf(monitor);
+  const scaling = plans[0]?.scaling;
   const forecasters = nodeForecasts.forecasters(performance.now());
   return {
     nowMs: Date.now(),
@@ -112,6 +116,7 @@ function findingsOf(monitor: ClusterMonitor): Findings {
     ownVersion: packageVersion(),
     measured: measurementsOf(monitor),
     ...(scaling === undefined ? {} : { scaling }),
+    overloads: plans.flatMap(({ overloads = [] }) => overloads),
     storage: poller.storage(),
     held: poller.longLocks(),
   };
@@ -136,18 +141,9 @@ function measurementsOf(monitor: ClusterMonitor): Measurements {
   };
 }
 
-/** The plan comes from this cluster, at the same or an adjacent version; missing fields are skipped. */
-function planOf({ poller }: ClusterMonitor): PlanInfo | undefined {
-  const reply = poller.plan();
-  if (typeof reply !== "object" || reply === null || !("plans" in reply) || !Array.isArray(reply.plans))
-    return undefined;
-  const [plan] = reply.plans;
-  return plan === undefined ? undefined : withoutStarted(plan, [...poller.moves(), ...poller.pastMoves()]);
-}
-
 export function utilizationOf(monitor: ClusterMonitor): Utilization {
   const loads = new Map(monitor.health().nodes.map((node) => [node.id, node]));
-  const plan = planOf(monitor);
+  const [plan] = plansOf(monitor);
   const bands = [monitor.bands("short"), monitor.bands("long")];
   const known = monitor.replicas.nodes();
   const nodes = monitor.poller.nodes().map(({ id, zone, state, draining }) => {
@@ -208,7 +204,7 @@ export function clientsOf(monitor: ClusterMonitor): Clients {
 }
 
 export function plannerSummaryOf(monitor: ClusterMonitor): PlannerSummary {
-  const plan = planOf(monitor);
+  const [plan] = plansOf(monitor);
   const { poller } = monitor;
   const stepOf = (move: Parameters<typeof moveStep>[0]): PlannerStep => ({
     ...moveStep(move),
@@ -235,22 +231,27 @@ function planned(step: Step): PlannerStep {
 
 export function dayOf(monitor: ClusterMonitor, nowMs = Date.now()): Day {
   const hour = hourHistory(monitor);
-  const plan = planOf(monitor);
+  const [plan] = plansOf(monitor);
   const up = monitor.poller.nodes().filter(({ state }) => state === "up");
   const capacities = up.flatMap(({ id }) => monitor.replicas.nodes().get(id)?.power?.capacityQps ?? []);
   const mean = capacities.reduce((sum, each) => sum + each, 0) / Math.max(1, capacities.length);
-  const near = monitor.allNodes("long") ?? monitor.allNodes("short");
+  const isLongKnown = warmUpNote(monitor, "long") === "";
+  const near = joinedForecast(monitor.allNodes("short"), isLongKnown ? monitor.allNodes("long") : undefined);
   return {
     nowMs,
     hour: withCapacities(monitor, hour),
     day: withCapacities(monitor, dayHistory(monitor, hour)),
-    hourAhead: near === undefined ? null : forecastOf(near),
+    hourAhead: near && forecastOf(near),
+    planned: plannedLine(plansOf(monitor)),
     dayAhead: dayForecast(monitor),
     capacity: Math.round(mean * up.length),
     nodes: up.length,
     next: plan?.scaling?.next ?? null,
     marks: marksOf(monitor, plan, nowMs),
-    learning: { hour: warmUpNote(monitor) || unreliableNote(plan), day: learningText(monitor.nodeForecasts.total()) },
+    learning: {
+      hour: warmUpNote(monitor, "short") || unreliableNote(plan),
+      day: learningText(monitor.nodeForecasts.total()),
+    },
   };
 }
 
@@ -259,21 +260,21 @@ function withCapacities({ capacityHistory }: ClusterMonitor, history: LoadHistor
 }
 
 /** Uses the mean over all series, because each series starts at its own first query. */
-function warmUpNote({ nodeForecasts }: ClusterMonitor): string {
-  const records = nodeForecasts.records().filter(({ horizon }) => horizon === "short");
+function warmUpNote({ nodeForecasts }: ClusterMonitor, horizon: HorizonName): string {
+  const records = nodeForecasts.records().filter((record) => record.horizon === horizon);
   const series = records.reduce((sum, record) => sum + record.series, 0);
   if (series === 0) return "There is no forecast yet: it begins a minute after the first query.";
   const matured = records.reduce((sum, record) => sum + record.matured, 0) / series;
-  return learningText({ slotMs: nodeForecasts.slotMs("short"), record: { matured } });
+  return learningText({ slotMs: nodeForecasts.slotMs(horizon), record: { matured } });
 }
 
 function unreliableNote(plan: PlanInfo | undefined): string {
   return (plan?.doubted ?? []).length === 0
     ? ""
-    : "Parts of this forecast are unreliable; the planner uses the current load for them.";
+    : "Parts of this forecast are unreliable; the planner uses their current and announced load.";
 }
 
-function forecastOf({ atMs, stepMs, low, middle, high }: Band): ForecastBand {
+function forecastOf({ atMs, stepMs, low, middle, high }: ForecastBand): ForecastBand {
   return { atMs, stepMs, low: low.map(round), middle: middle.map(round), high: high.map(round) };
 }
 
@@ -347,7 +348,10 @@ function marksOf(monitor: ClusterMonitor, plan: PlanInfo | undefined, nowMs: num
     if (text.startsWith("target node count: ")) return [{ atMs, kind: "nodes", text, isAhead: false }];
     return kind === "notice" ? [{ atMs, kind: "act", text, isAhead: false }] : [];
   });
-  return [...moved, ...planned, ...incidents, ...noted]
+  const announced = (plan?.events ?? []).map(({ name, fromMs }): Mark => {
+    return { atMs: fromMs, kind: "act", text: `event ${name} starts`, isAhead: false };
+  });
+  return [...moved, ...planned, ...announced, ...incidents, ...noted]
     .filter(({ atMs }) => atMs > nowMs - dayMs)
     .sort((a, b) => b.atMs - a.atMs)
     .slice(0, maxMarks);

@@ -13,6 +13,7 @@ export interface Topics {
   readonly plan: Plan;
   readonly health: Health;
   readonly day: Day;
+  readonly heat: Heat;
   readonly room: Utilization;
   readonly clients: Clients;
   readonly told: PlannerSummary;
@@ -204,6 +205,8 @@ export interface Day {
   readonly day: LoadHistory;
   readonly hourAhead: ForecastBand | null;
   readonly dayAhead: ForecastBand | null;
+  /** The load that the planner uses: announced load, and the current load in place of unreliable forecasts. */
+  readonly planned?: readonly { readonly fromMs: number; readonly toMs: number; readonly load: number }[];
   /** Current total capacity, in queries per second. */
   readonly capacity: number;
   readonly nodes: number;
@@ -211,6 +214,44 @@ export interface Day {
   readonly marks: readonly Mark[];
   /** A notice of how long the forecast will remain unreliable; empty once it is reliable. */
   readonly learning: { readonly hour: string; readonly day: string };
+}
+
+/** The load of key ranges over time. */
+export interface Heat {
+  readonly nowMs: number;
+  /** The mean capacity of a node; 0 if it is unknown. */
+  readonly nodeCapacity: number;
+  /** The boundaries of the columns. The first `pastColumns` are measured, and the others planned. */
+  readonly edgesMs: readonly number[];
+  readonly pastColumns: number;
+  readonly rows: readonly HeatRow[];
+  readonly events: readonly { readonly name: string; readonly fromMs: number; readonly toMs: number }[];
+}
+
+/** One fragment, or `count` neighbouring ones. Optional fields are set only for a single fragment. */
+export interface HeatRow {
+  readonly table: string;
+  readonly label: string;
+  readonly count: number;
+  /** When the range was split off the previous one; 0 if that was not recently. */
+  readonly sinceMs: number;
+  readonly fragment?: number;
+  readonly primary?: string;
+  /** The tenant that makes most of the requests. */
+  readonly tenant?: string;
+  readonly split?: { readonly atMs: number; readonly pieces: number };
+  /** Queries per second of the busiest fragment or planned piece in each column; null where there is no plan. */
+  readonly loads: readonly (number | null)[];
+  readonly marks: readonly HeatMark[];
+}
+
+export interface HeatMark {
+  readonly atMs: number;
+  readonly kind: "move" | "split" | "merge";
+  readonly isAhead: boolean;
+  /** The piece of the row's planned split, from 1. */
+  readonly piece?: number;
+  readonly text: string;
 }
 
 /** Utilisation of each node, highest first. */

@@ -44,8 +44,9 @@ export function createOverview(state: State, choose: (id: number) => void): { dr
 
   function draw(): void {
     const { health, room, told, clients, status } = state;
-    if (health !== undefined)
-      part("health", [health, status?.trouble], () => healthPart(health, status?.trouble ?? ""));
+    const shownHealth = health && withOverloadedNodes(health, room?.nodes ?? []);
+    if (shownHealth !== undefined)
+      part("health", [shownHealth, status?.trouble], () => healthPart(shownHealth, status?.trouble ?? ""));
     if (room !== undefined)
       part("room", room, () => {
         const [nodes, more] = collapsible("room", room.nodes, shown.nodes, restOfNodes);
@@ -81,6 +82,16 @@ function natsPart(nats: Utilization["nats"]): readonly Node[] {
   return nats === undefined ? [] : [tableOf(nats), make("p", { class: "muted" }, `NATS: ${nats.balancing}.`)];
 }
 
+/** The checks wait for sustained saturation, but the page must not say "Healthy" beside a node above its capacity. */
+function withOverloadedNodes(health: Health, nodes: readonly NodeUsage[]): Health {
+  const usageOf = (node: NodeUsage): number => node.utilization ?? shareOf(node, node.perSecond);
+  const over = nodes.filter((node) => node.state === "up" && usageOf(node) > 1);
+  if (health.state !== "well" || over.length === 0) return health;
+  const found = over.slice(0, shown.nodes).map((node) => `${node.id} is at ${percent(usageOf(node))} of its capacity`);
+  const check = { name: "load", state: "warning", found: found.join(", "), remedy: "" } as const;
+  return { state: "warning", checks: [check, ...health.checks.filter(({ name }) => name !== "load")] };
+}
+
 function healthPart({ state, checks }: Health, trouble: string): readonly Node[] {
   const found = checks.filter((one) => one.state === "wrong" || one.state === "warning");
   const headline =
@@ -102,7 +113,7 @@ function healthPart({ state, checks }: Health, trouble: string): readonly Node[]
         "p",
         {},
         make("strong", {}, `${name}: `),
-        what,
+        name === "outlook" ? here(what) : what,
         ...(remedy === "" ? [] : [make("span", { class: "muted" }, ` → ${remedy}`)]),
         ...evidence.flatMap((line) => [make("br"), make("span", { class: "muted" }, line)]),
       ),

@@ -26,6 +26,8 @@ const height = 260;
 const quietMs = 900_000;
 /** Capacity above this multiple of the peak load is given only as text, since its line would flatten the others. */
 const maxCapacityRatio = 5;
+/** A smaller relative change in the planner's load does not extend the chart. */
+const minChange = 0.2;
 const signs: Readonly<Record<Mark["kind"], string>> = { move: "▲", nodes: "■", trouble: "✖", act: "●" };
 
 /** `caption` receives the description of the time under the cursor. */
@@ -87,6 +89,7 @@ export function createTimeline(into: HTMLElement, caption: HTMLElement): Timelin
             points: { show: false },
             paths: library.paths.stepped({ align: 1 }),
           },
+          { stroke: colour("--good"), width: 1.5, points: { show: false }, paths: library.paths.stepped({ align: 1 }) },
         ],
         bands: [{ series: [3, 2], fill: colour("--band") }],
         hooks: {
@@ -123,7 +126,7 @@ export function createTimeline(into: HTMLElement, caption: HTMLElement): Timelin
   };
 }
 
-/** Builds the chart's columns: time in seconds, load, the forecast's low, high and median values, and capacity. */
+/** Builds the chart's columns: time in seconds, load, the forecast's low, high and median values, capacity, and the planner's load. */
 function drawingOf(day: Day, view: View): Drawing {
   const history = day[view];
   const ahead = view === "hour" ? day.hourAhead : day.dayAhead;
@@ -131,7 +134,9 @@ function drawingOf(day: Day, view: View): Drawing {
   const future = (ahead?.middle ?? []).map((_, at) => ((ahead?.atMs ?? 0) + (at + 0.5) * (ahead?.stepMs ?? 0)) / 1000);
   // Before the first query there is only the capacity to plot.
   const around = past.length + future.length > 1 ? [] : [-quietMs, quietMs].map((ms) => (day.nowMs + ms) / 1000);
-  const times = [...new Set([...past, ...future, ...around])].sort((a, b) => a - b);
+  const planned = view === "hour" ? plannedPart(day) : [];
+  const edges = planned.flatMap(({ fromMs, toMs }) => [fromMs / 1000, toMs / 1000]);
+  const times = [...new Set([...past, ...future, ...around, ...edges])].sort((a, b) => a - b);
   const was = new Map(past.map((time, at) => [time, at]));
   const futureIndex = new Map(future.map((time, at) => [time, at]));
   const row = (of: readonly (number | null)[] | undefined, places: ReadonlyMap<number, number>): Column =>
@@ -145,7 +150,12 @@ function drawingOf(day: Day, view: View): Drawing {
     const count = nodes[at] ?? null;
     return count === null ? null : count * each;
   });
-  const peak = Math.max(0, ...history.loads.map((load) => load ?? 0), ...(ahead?.high ?? []));
+  const peak = Math.max(
+    0,
+    ...history.loads.map((load) => load ?? 0),
+    ...(ahead?.high ?? []),
+    ...planned.map(({ load }) => load),
+  );
   const isVisible = (capacity: number): boolean => capacity > 0 && (peak === 0 || capacity <= maxCapacityRatio * peak);
   return {
     table: [
@@ -155,6 +165,9 @@ function drawingOf(day: Day, view: View): Drawing {
       spanned(row(ahead?.high, futureIndex)),
       spanned(row(ahead?.middle, futureIndex)),
       capacities.map((capacity) => (isVisible(capacity ?? 0) ? capacity : null)),
+      times.map(
+        (time) => planned.findLast(({ fromMs, toMs }) => fromMs / 1000 <= time && time <= toMs / 1000)?.load ?? null,
+      ),
     ],
     nodes,
     marks: day.marks.filter(({ atMs }) => atMs >= (times[0] ?? 0) * 1000 && atMs <= (times.at(-1) ?? 0) * 1000),
@@ -162,6 +175,14 @@ function drawingOf(day: Day, view: View): Drawing {
     capacities,
     current: day,
   };
+}
+
+/** The planner's steps from now to the end of the forecast, or further while they show a change. */
+function plannedPart({ planned = [], hourAhead, nowMs }: Day): NonNullable<Day["planned"]> {
+  const endMs = hourAhead === null ? nowMs : hourAhead.atMs + hourAhead.stepMs * hourAhead.middle.length;
+  const lastLoad = planned.at(-1)?.load ?? 0;
+  const lastChange = planned.findLastIndex(({ load }) => Math.abs(load - lastLoad) > minChange * Math.max(1, lastLoad));
+  return planned.filter(({ fromMs, toMs }, at) => toMs > nowMs && (fromMs < endMs || at <= lastChange + 1));
 }
 
 function timeLabels(_: unknown, splits: readonly number[]): string[] {
@@ -243,7 +264,7 @@ function drawMarks(plot: uPlot, drawing: Drawing | undefined, colour: (name: str
 
 /** Describes the point at `index`, or the present if there is no cursor (null). */
 function captionAt({ table, nodes, marks, nowMs, capacities, current }: Drawing, index: number | null): string {
-  const [times, load = [], low = [], high = [], middle = []] = table;
+  const [times, load = [], low = [], high = [], middle = [], , planned = []] = table;
   const lastKnown = load.findLastIndex((value) => value !== null);
   const at = index ?? (lastKnown < 0 ? times.length - 1 : lastKnown);
   const timeMs = (times[at] ?? nowMs / 1000) * 1000;
@@ -254,14 +275,14 @@ function captionAt({ table, nodes, marks, nowMs, capacities, current }: Drawing,
     count === null || capacity === 0
       ? ""
       : `; capacity ${rate(capacity)}/s on ${count} ${count === 1 ? "node" : "nodes"}`;
+  const expected = [
+    ...(middle[at] == null
+      ? []
+      : [`${rate(middle[at] ?? 0)}/s expected, likely ${rate(low[at] ?? 0)} to ${rate(high[at] ?? 0)}`]),
+    ...(planned[at] == null || index === null ? [] : [`the planner uses ${rate(planned[at] ?? 0)}/s`]),
+  ].join("; ");
   const loadText =
-    was !== null
-      ? `${rate(was)} queries/s`
-      : middle[at] == null
-        ? lastKnown < 0
-          ? "no requests yet"
-          : "no data"
-        : `${rate(middle[at] ?? 0)}/s expected, likely ${rate(low[at] ?? 0)} to ${rate(high[at] ?? 0)}`;
+    was !== null ? `${rate(was)} queries/s` : expected || (lastKnown < 0 ? "no requests yet" : "no data");
   const halfStepMs = Math.max(
     1000,
     (((times[at + 1] ?? times[at] ?? 0) - (times[at - 1] ?? times[at] ?? 0)) * 1000) / 2,

@@ -20,7 +20,7 @@ export function make<K extends keyof HTMLElementTagNameMap>(
 /** Bidirectional control characters. In a user's key they would also reorder the surrounding text. */
 const bidiControls = /[\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/g;
 
-function readable(text: string): string {
+export function readable(text: string): string {
   return text.replace(bidiControls, (sign) => `\\u${sign.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 

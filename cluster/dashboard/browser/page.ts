@@ -6,6 +6,7 @@ import { createTimeline, type Timeline, type View } from "./day.js";
 import { createDetail } from "./detail.js";
 import { find, setAttribute, setText } from "./dom.js";
 import { createFragmentTable } from "./fragments.js";
+import { createHeatMap } from "./heat.js";
 import { createTabs, tableOf } from "./more.js";
 import { createOperator } from "./orders.js";
 import { createPanels } from "./panels.js";
@@ -19,6 +20,7 @@ const topics: readonly TopicName[] = [
   "told",
   "clients",
   "day",
+  "heat",
   "beside",
   "shape",
   "past",
@@ -56,6 +58,7 @@ const operator = createOperator(state, changed);
 const more = createTabs(state, changed);
 const answers = createOverview(state, detail.open);
 const picture = createTimeline(find("day"), find("day-words"));
+const heatMap = createHeatMap(detail.open);
 /** Undefined selects the day view once more than two hours of history exist. */
 let view: View | undefined;
 const longMs = 2 * 3_600_000;
@@ -64,6 +67,7 @@ function draw(): void {
   answers.draw();
   drawDay();
   drawBeside();
+  heatMap.draw(state.heat);
   // Update visibility first: hidden elements have no size to draw in.
   more.draw();
   const open = more.open();

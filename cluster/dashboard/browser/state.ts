@@ -7,6 +7,7 @@ import type {
   Events,
   Forecasts,
   Health,
+  Heat,
   Load,
   LoadPoint,
   Moves,
@@ -29,6 +30,7 @@ export interface State {
   events: Events | undefined;
   health: Health | undefined;
   day: Day | undefined;
+  heat: Heat | undefined;
   room: Utilization | undefined;
   clients: Clients | undefined;
   told: PlannerSummary | undefined;
@@ -50,6 +52,7 @@ export function createState(): State {
     events: undefined,
     health: undefined,
     day: undefined,
+    heat: undefined,
     room: undefined,
     clients: undefined,
     told: undefined,
@@ -98,6 +101,9 @@ const takers: { readonly [T in TopicName]: (state: State, news: Topics[T]) => vo
   day: (state, news) => {
     state.day = news;
     setClock(news.nowMs, news.isMadeUp === true);
+  },
+  heat: (state, news) => {
+    state.heat = news;
   },
   room: (state, news) => {
     state.room = news;

@@ -65,7 +65,12 @@ export function moment(ms: number): string {
 
 /** Converts the times of day in a message from the cluster to local time. */
 export function here(text: string, nearMs = nowMs()): string {
-  return retimed(text, nearMs, shortClock);
+  return retimed(text, nearMs, (ms, hasDate) => (hasDate ? `${dateOf(ms)} ${shortClock(ms)}` : shortClock(ms)));
+}
+
+function dateOf(ms: number): string {
+  const offsetMs = isMadeUp ? 0 : new Date(ms).getTimezoneOffset() * 60_000;
+  return new Date(ms - offsetMs).toISOString().slice(0, 10);
 }
 
 export function ago(ms: number): string {

@@ -18,6 +18,7 @@ import type { NatsAddress } from "../../runtime/nats-address.js";
 import { collectorTuning } from "../tuning.js";
 import { type CapacityHistory, createCapacityHistory } from "./capacity-history.js";
 import { createEventLog, type EventLog } from "./event-log.js";
+import { createFragmentHistory, type FragmentHistory } from "./fragment-history.js";
 import { type HostStatistics, hostStatistics, type RouterCount, routerCounts } from "./host-stats.js";
 import { type JetStreamPoller, pollJetStream } from "./jetstream-stats.js";
 import { type Band, createNodeForecasts, type Drawn, type NodeForecasts } from "./node-forecasts.js";
@@ -47,6 +48,7 @@ export interface ClusterMonitor {
   readonly engine: JetStreamPoller;
   readonly eventLog: EventLog;
   readonly capacityHistory: CapacityHistory;
+  readonly fragmentHistory: FragmentHistory;
   /** Computed from observed heartbeats, so it is current even if routers are too busy to reply. */
   health(): HealthReport;
   /** Refreshes data older than about a second. Resolves when all requests have completed or failed. */
@@ -92,6 +94,7 @@ function createMonitor(connection: Connection, ports: MonitorPorts): ClusterMoni
     return copies?.some((copy) => copy.node === node) ?? false;
   });
   const capacityHistory = createCapacityHistory();
+  const fragmentHistory = createFragmentHistory();
   const engine = pollJetStream(inbox);
   const leases = new Map<number, number>();
   /** Strategies of the moves in progress; a cluster has few at a time. */
@@ -107,7 +110,7 @@ function createMonitor(connection: Connection, ports: MonitorPorts): ClusterMoni
 
   const subscriptions = openSubscriptions(connection, {
     sample(sample) {
-      traffic.take(sample);
+      if (traffic.take(sample)) fragmentHistory.take(sample);
       capacityHistory.record((sample.interval + 1) * sample.intervalMs, () =>
         health().nodes.reduce((sum, { capacityQps }) => sum + capacityQps, 0),
       );
@@ -194,6 +197,7 @@ function createMonitor(connection: Connection, ports: MonitorPorts): ClusterMoni
     engine,
     eventLog,
     capacityHistory,
+    fragmentHistory,
     health,
     refresh() {
       round ??= run()

@@ -2,6 +2,7 @@
 
 import type { Topics } from "../../../cluster/dashboard/topics.js";
 import { packageVersion } from "../../../cluster/platform/version.js";
+import { syntheticHeat } from "./synthetic-heat.js";
 
 export interface SyntheticCluster {
   readonly nodes: number;
@@ -120,6 +121,7 @@ export function syntheticDay({ nodes, fragments, nowMs, tables }: SyntheticClust
       ],
       learning: { hour: "", day: "" },
     },
+    heat: syntheticHeat({ nodes: present, fragments, nowMs, tables, loadAt, capacity }),
     shape: {
       nodes: present.map((id, at) => ({ id, zone: `zone${(at % 3) + 1}`, state: "up", draining: false })),
       leaders: [{ partition: 0, term: 3, leader: "c1" }],
@@ -161,6 +163,7 @@ export function publishAll(
   page.tell("told", made.told);
   page.tell("clients", made.clients);
   page.tell("day", made.day);
+  page.tell("heat", made.heat);
   page.tell("shape", made.shape);
   page.tell("past", made.past);
   page.tell("load", made.load);
