@@ -107,6 +107,7 @@ function initialState(config: LeaderConfig, { hash, logSpace }: LeaderWiring): L
     sizing: { nextAtMs: 0, fragments: new Map() },
     planner: createPlannerMemory(config),
     scaling: createScalingMemory(),
+    outlook: { events: new Map() },
     trial: createTrialMemory(),
     quotas: noQuotas(),
     leadership: { kind: "standby" },

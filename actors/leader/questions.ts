@@ -11,6 +11,7 @@ import { explainRead, indexLines } from "./indexes.js";
 import { leaseLengths } from "./lease-length.js";
 import { loadHistoryReport } from "./load-history.js";
 import { moveLines } from "./moves/report.js";
+import { eventsOf, overloadsOf } from "./planner/outlook.js";
 import { planReport } from "./planner/report.js";
 import { pendingPropagation } from "./propagation.js";
 import { quotaLines } from "./quotas.js";
@@ -29,15 +30,15 @@ export function answerQuestion(state: LeaderState, request: AdminRequest, contex
     case "health": {
       const [leaseMs, log] = [leaseLengths(state.config, view).grantedMs, state.trimmer.coverage(context.wallMs)];
       const storage = storageOutlook(state, context);
-      return ok({
-        health: { ...clusterHealth(view, state.sessions), leaseMs, ...(log && { log }), ...(storage && { storage }) },
-      });
+      const overloads = overloadsOf(state, eventsOf(state, context));
+      const health = { ...clusterHealth(view, state.sessions), leaseMs, overloads };
+      return ok({ health: { ...health, ...(log && { log }), ...(storage && { storage }) } });
     }
     case "recovery":
       return ok({ recovery: state.recovery.status(context.nowMs) });
     case "showPlan":
       return ok({
-        plan: { ...planReport(state, context.wallMs), ...(request.history && { history: loadHistoryReport(state) }) },
+        plan: { ...planReport(state, context), ...(request.history && { history: loadHistoryReport(state) }) },
       });
     case "previewProfile":
       return answerPreview(state, request.profile, context);

@@ -31,6 +31,7 @@ import type { OpenIncidents } from "./open-incidents.js";
 import type { CpuLimitWatch } from "./planner/cpu-limits.js";
 import type { Demands } from "./planner/demands.js";
 import type { LoadForecast } from "./planner/load-forecast.js";
+import type { OutlookMemory } from "./planner/outlook-memory.js";
 import type { SmallImbalances } from "./planner/small-imbalances.js";
 import type { Recovery } from "./recovery.js";
 import type { ScalingMemory } from "./scaling/memory.js";
@@ -100,6 +101,7 @@ export interface LeaderState {
   readonly sizing: SizingMemory;
   readonly planner: PlannerMemory;
   scaling: ScalingMemory;
+  readonly outlook: OutlookMemory<Round>;
   readonly trial: TrialMemory;
   readonly quotas: QuotaMemory;
   leadership: Leadership;

@@ -21,6 +21,7 @@ import { connectTuning } from "./tuning.js";
 export type {
   Bottleneck,
   DiskHealth,
+  ExpectedOverload,
   HealthReport,
   HealthVerdict,
   LogCoverage,
@@ -30,6 +31,7 @@ export type {
 } from "../../src/health/report.js";
 export type { Fault, FaultCode } from "../../src/kernel/fault.js";
 export type { LoadHistory } from "../../src/load/load-history.js";
+export type { AnnouncedEvent, PlannedLoads, ReshapeInfo, StepLoads } from "../../src/protocol/plan-report.js";
 export { FaultError } from "../platform/fault-error.js";
 export type { ConnectOptions } from "./address.js";
 export { Admin } from "./admin.js";
