@@ -17,8 +17,9 @@ import { fault } from "../../src/kernel/fault.js";
 import { rejected } from "../../src/kernel/rejected.js";
 import { mergeForgotten, otherHistory } from "../../src/ledger/watch-marks.js";
 import { SequenceSearch } from "../../src/log/sequence-search.js";
-import { decodeDocument } from "../../src/query/document.js";
+import { Budget } from "../../src/query/budget.js";
 import type { Change, Op } from "../../src/query/exec.js";
+import { FieldExtract, fieldsOf } from "../../src/query/extract.js";
 import { matches } from "../../src/query/filter.js";
 import { tenantTest } from "../../src/query/tenant-filter.js";
 import { answer, refuse } from "./answer.js";
@@ -28,6 +29,7 @@ import { isWithinRange, withoutHarmfulDeletions } from "./stale-deletions.js";
 import type { ShardState } from "./state.js";
 import { tableKey } from "./table-pause.js";
 import { recordTimeMs } from "./time.js";
+import { wake } from "./timers.js";
 
 const watchersLimit = 1024;
 const answerBytes = 256 * 1024;
@@ -36,6 +38,7 @@ const readingMs = 50;
 /** Each poll first finds its position in the log again. A backup that is catching up must spend little time on that. */
 const journalReadingMs = 250;
 const maxMisses = 8;
+const stepsPerChange = 2;
 
 const stillOpening = fault("UNAVAILABLE", "the primary of this fragment is still opening; try again");
 
@@ -133,10 +136,17 @@ function serveOne(state: ShardState, watcher: Watcher, shared: Shared): Effects 
   const first = recent.findLastIndex(({ record }) => record.lsn <= watcher.afterLsn) + 1;
   for (const { record, seq } of recent.slice(first)) {
     if (contradicts(record, watcher)) return refuseForeign(state, watcher);
-    if (!collect(watcher, record, seq, shared)) return stopBefore(state, watcher, record);
+    const pauseMs = pauseOf(state, watcher);
+    if (pauseMs > 0) return hasFound(watcher) ? finish(state, watcher) : [wake("pausedWatches", pauseMs)];
+    if (!collect(state, watcher, record, seq, shared)) return stopBefore(state, watcher, record);
   }
   // Reply to an expired poll now, because the next timer may be much later.
   return hasFound(watcher) || watcher.untilMs <= state.stepAtMs ? finish(state, watcher) : [];
+}
+
+/** Each watcher applies its own filter to every change. */
+function pauseOf({ wiring, config, stepAtMs }: ShardState, { filter }: Watcher): number {
+  return filter === undefined ? 0 : wiring.shared.pacers.watches.pauseMs(config.table.name, stepAtMs);
 }
 
 function isOutsideLog({ replica, appends }: ShardState, { afterLsn, afterHash }: Watcher): boolean {
@@ -190,9 +200,14 @@ export function dismissWatchers(state: ShardState): Effects {
 }
 
 /** Adds all of the record's changes to the reply. Returns false, adding none, if they must wait for the next poll. */
-function collect(watcher: Watcher, record: FragmentRecord, seq: number, shared: Shared): boolean {
+function collect(state: ShardState, watcher: Watcher, record: FragmentRecord, seq: number, shared: Shared): boolean {
   if (record.mark?.kind === "absorb" && !watcher.ended.includes(record.mark.right)) return false;
-  if (!(watcher.journal?.add(record) ?? addChanges(watcher, record, shared))) return false;
+  const budget = new Budget();
+  const isAdded = watcher.journal?.add(record) ?? addChanges(watcher, changesFor(watcher, record, shared, budget));
+  state.wiring.shared.pacers.watches.charge(state.config.table.name, budget.steps, state.stepAtMs);
+  // A costly watcher goes to the end of the line.
+  if (budget.shouldYield && state.feed.watchers.delete(watcher)) state.feed.watchers.add(watcher);
+  if (!isAdded) return false;
   watcher.afterLsn = record.lsn;
   watcher.afterSeq = seq;
   watcher.afterHash = shortHash(record.hash);
@@ -200,8 +215,7 @@ function collect(watcher: Watcher, record: FragmentRecord, seq: number, shared: 
   return true;
 }
 
-function addChanges(watcher: Watcher, record: FragmentRecord, shared: Shared): boolean {
-  const found = changesFor(watcher, record, shared);
+function addChanges(watcher: Watcher, found: readonly Change[]): boolean {
   const bytes = found.reduce((sum, { document, position }) => sum + (document?.length ?? 0) + position.length, 0);
   const isOver = watcher.found.length + found.length > watcher.limit || watcher.foundBytes + bytes > answerBytes;
   if (watcher.found.length > 0 && isOver) return false;
@@ -210,21 +224,23 @@ function addChanges(watcher: Watcher, record: FragmentRecord, shared: Shared): b
   return true;
 }
 
-function changesFor({ filter, table }: Watcher, record: FragmentRecord, shared: Shared): readonly Change[] {
-  if (filter !== undefined) return changesOf(record, table, filter);
-  const known = shared.get(record) ?? changesOf(record, table, undefined);
-  shared.set(record, known);
-  return known;
-}
-
 /** The record's visible changes that match the filter. A deletion needs to match only its tenant. */
-function changesOf(record: FragmentRecord, table: Watcher["table"], filter: Watcher["filter"]): readonly Change[] {
-  const changes = visibleChanges(record, table);
+function changesFor(
+  { filter, table }: Watcher,
+  record: FragmentRecord,
+  shared: Shared,
+  budget: Budget,
+): readonly Change[] {
+  const changes = shared.get(record) ?? visibleChanges(record, table);
+  shared.set(record, changes);
   if (filter === undefined) return changes;
   const isOwn = tenantTest(table, filter);
+  const extract = new FieldExtract(fieldsOf(filter));
+  budget.charge(stepsPerChange * changes.length);
   return changes.filter(
     ({ position, document }) =>
-      isOwn?.(position) !== false && (document === undefined || matches(filter, decodeDocument(document))),
+      isOwn?.(position) !== false &&
+      (document === undefined || matches(filter, extract.from(document, 0, budget), budget)),
   );
 }
 
@@ -256,7 +272,9 @@ export function onWatcherRead(state: ShardState, ticket: Ticket, outcome: ReadOu
   if (!record?.ok || outcome.kind !== "record" || lsnBefore(record.value) > afterLsn) return onMissing(state, watcher);
   if (contradicts(record.value, watcher)) return refuseForeign(state, watcher);
   watcher.misses = 0;
-  if (!collect(watcher, asApplied(state, watcher, record.value), outcome.record.seq, new Map()))
+  const pauseMs = pauseOf(state, watcher);
+  if (pauseMs > 0) return hasFound(watcher) ? finish(state, watcher) : [wake("pausedWatches", pauseMs)];
+  if (!collect(state, watcher, asApplied(state, watcher, record.value), outcome.record.seq, new Map()))
     return stopBefore(state, watcher, record.value);
   // A long run of records without a match must be answered before the router times out, or its progress is lost.
   const pageMs = watcher.journal === undefined ? readingMs : journalReadingMs;

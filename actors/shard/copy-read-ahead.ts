@@ -14,6 +14,7 @@ import { type Bytes, sameBytes } from "../../src/kernel/bytes.js";
 import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
 import type { ChunkOrigin, CopyRequest, CopySession, ReadAhead, ReadChunk, WaitingRequest } from "./copy-runs.js";
 import { shapeOf } from "./reshape.js";
+import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";
 import { cancel, wake } from "./timers.js";
 import { shardTuning } from "./tuning.js";
@@ -70,6 +71,7 @@ function startJob(state: ShardState, ahead: ReadAhead, { maxBytes, prefix }: Cop
   ahead.job = { ticket, origin: originOf(replica), startedAtMs: state.stepAtMs };
   ahead.dueAtMs = replyDueAtMs(state);
   const { fragment, lsn } = replica;
+  const indexes = indexesOf(state)?.defs;
   const input: ChunksRequest = {
     fragment,
     lsn,
@@ -78,6 +80,7 @@ function startJob(state: ShardState, ahead: ReadAhead, { maxBytes, prefix }: Cop
     count: chunksPerJob,
     prefix: prefix ?? null,
     compresses: supports(state.assignment, "compression"),
+    ...(indexes && { indexes }),
   };
   return [{ kind: "compute", job: chunksJob, input, ticket, onStore: true }, ...armReadAhead(state)];
 }

@@ -27,6 +27,7 @@ import {
 import type { CopyRequest, CopySession, ReadChunk, WaitingRequest } from "./copy-runs.js";
 import { inBackground, startLoad } from "./loading.js";
 import { armLoopLag, hasHeadroom, hasWholeCore, loopLagOf } from "./loop-lag.js";
+import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";
 import { shardTuning } from "./tuning.js";
 
@@ -98,14 +99,15 @@ function awaitsDisk(state: ShardState, session: CopySession, waiting: WaitingReq
 }
 
 function readNow(
-  { replica, wiring, assignment }: ShardState,
+  state: ShardState,
   session: CopySession,
   { maxBytes, held }: CopyRequest,
   cursor: Bytes,
 ): ReturnType<typeof takeAhead> {
+  const { replica, wiring, assignment } = state;
   session.ahead = undefined;
-  const compresses = supports(assignment, "compression");
-  const contents = readChunkAt(wiring.store, replica, cursor, { maxBytes, held, compresses }, wiring.hash);
+  const options = { maxBytes, held, compresses: supports(assignment, "compression"), indexes: indexesOf(state) };
+  const contents = readChunkAt(wiring.store, replica, cursor, options, wiring.hash);
   wiring.shared.rowsRead += contents.rowsRead;
   return { chunk: { ...contents, origin: originOf(replica) }, effects: [] };
 }

@@ -18,12 +18,13 @@ import type { RowChange } from "../../src/fragment/record.js";
 import { isCompleteReplica, metadataWrite } from "../../src/fragment/replica.js";
 import { hasOthers } from "../../src/fragment/reshape.js";
 import { isEmptyRange, type ReadPlan, type Store } from "../../src/fragment/store.js";
-import type { Indexes } from "../../src/indexes/entries.js";
+import { type Indexes, indexingSteps } from "../../src/indexes/entries.js";
 import { entriesOf, indexWrites } from "../../src/indexes/maintenance.js";
 import { OrphanSlice, orphanKeys, orphanMark, orphanWrites } from "../../src/indexes/orphans.js";
 import { type Bytes, byteText, compareBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import { type Effects, none, type StoreClear, type StoreSpan, type StoreWrite } from "../../src/kernel/effect.js";
+import { Budget } from "../../src/query/budget.js";
 import { acquireRun, dropInvalidRun, isCollecting, noteDeletedEntries, ownRun, takeEntries } from "./index-run.js";
 import { afterLoad, inBackground } from "./loading.js";
 import { noteIndexedWrites } from "./ordered-read.js";
@@ -53,7 +54,7 @@ export function maintainIndexes(
     if (written.has(name)) return written.get(name);
     return read.has(name) ? read.get(name) : state.wiring.store.get(key);
   };
-  const entries = indexWrites(indexes, state.replica.prefix, writes, replaced ?? before);
+  const entries = indexWrites(indexes, state.replica.prefix, writes, replaced ?? before, state.wiring.shared.indexWork);
   for (const { key, value } of writes) if (isRowKey(key)) written.set(byteText(key), value);
   if (entries.length > 0) noteIndexedWrites(state, writes);
   noteDeletedEntries(state, entries);
@@ -192,9 +193,16 @@ function* buildPlan(state: ShardState, indexes: Indexes): ReadPlan {
   yield [slice];
   yield* uniquePlan(state, unvalidatedDefs(indexes), () => {
     const rows: RowChange[] = [];
-    walkSlice(state, slice, (position, entry, keyLength) => {
-      rows.push({ position: position.slice(), document: entry.slice(keyLength + documentStart) });
-    });
+    const budget = new Budget();
+    walkSlice(
+      state,
+      slice,
+      (position, entry, keyLength) => {
+        budget.charge(indexingSteps(indexes, entry, keyLength + documentStart));
+        rows.push({ position: position.slice(), document: entry.slice(keyLength + documentStart) });
+      },
+      budget,
+    );
     return rows;
   });
 }
@@ -209,12 +217,21 @@ function readSlice(
   const rows: StoreWrite[] = [];
   const isOpen = unvalidatedDefs(indexes).length > 0;
   const unfinished = { ...indexes, defs: indexes.defs.filter(({ id }) => !isCovered(replica.indexes, id)) };
-  const next = walkSlice(state, unindexedSlice(state), (_position, entry, keyLength) => {
-    const key = entry.slice(0, keyLength);
-    if (isOpen) rows.push({ key, value: entry.slice(keyLength) });
-    entries.push(...entriesOf(unfinished, replica.prefix, key, indexes.extract.from(entry, keyLength + documentStart)));
-    indexing.rows++;
-  });
+  const budget = new Budget();
+  const next = walkSlice(
+    state,
+    unindexedSlice(state),
+    (_position, entry, keyLength) => {
+      const key = entry.slice(0, keyLength);
+      if (isOpen) rows.push({ key, value: entry.slice(keyLength) });
+      entries.push(
+        ...entriesOf(unfinished, replica.prefix, key, indexes.extract.from(entry, keyLength + documentStart)),
+      );
+      budget.charge(indexingSteps(unfinished, entry, keyLength + documentStart));
+      indexing.rows++;
+    },
+    budget,
+  );
   return { entries, rows, next };
 }
 

@@ -15,6 +15,7 @@ import type { SequenceSearch } from "../../src/log/sequence-search.js";
 import type { Grant } from "../../src/log/shared-writer.js";
 import type { FragmentId } from "../../src/names/subjects.js";
 import type { Groups } from "../../src/query/aggregate.js";
+import type { Budget } from "../../src/query/budget.js";
 import type { Change, Op, OpResult, ScanOp } from "../../src/query/exec.js";
 import type { FieldExtract } from "../../src/query/extract.js";
 import type { Projection } from "../../src/query/projection.js";
@@ -144,6 +145,10 @@ export interface SliceJob extends ReadJob {
   rowsSeen: number;
   /** The next batch of rows is being loaded from the disk. */
   isLoading: boolean;
+  /** The work of the current or last batch of rows. */
+  budget: Budget;
+  /** The read waits for the end of its table's pause. */
+  isPaused: boolean;
   /** Batches of rows read so far. */
   slices: number;
   /** Index entries read in the order of a field. */

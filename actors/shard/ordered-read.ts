@@ -166,6 +166,7 @@ function searchIndex(slice: Slice, search: IndexSearch): Progress {
     if (lockedFor(state, position, read.op.read)) continue;
     search.pending.delete(name);
     fetchRow(slice, position);
+    if (slice.job.budget.shouldYield) return "more";
   }
   noteTime(slice);
   noteWalked(read, search);
@@ -206,7 +207,7 @@ function walkEntries(slice: Slice, { walk, pending }: IndexSearch): IndexSearch[
       else bytes += fetchRow(slice, position);
     }
     const hasRoom = rows < limits.sliceRows && bytes < limits.sliceBytes && uncached < maxUncached;
-    return hasRoom && walk.entries - before < entriesPerRow * limits.sliceRows && !isOver();
+    return hasRoom && !job.budget.shouldYield && walk.entries - before < entriesPerRow * limits.sliceRows && !isOver();
   });
   job.entriesSeen += walk.entries - before;
   job.indexesUsed.add(walk.plan.index.name);
@@ -233,7 +234,9 @@ function offer(slice: Slice, position: Position, value: Bytes): boolean {
   const place = placeOf(slice, position, document);
   if (place === undefined || !top.admits(place)) return place !== undefined;
   // Rows are copied, so that they do not retain the store's whole read buffer.
-  const kept = new Uint8Array(projection === undefined ? document : projectBytes(projection, document));
+  const kept = new Uint8Array(
+    projection === undefined ? document : projectBytes(projection, document, slice.job.budget),
+  );
   top.add({ sortKey: place.sortKey, position: copyBytes(position), version, document: kept });
   return true;
 }
@@ -241,12 +244,17 @@ function offer(slice: Slice, position: Position, value: Bytes): boolean {
 /** Returns undefined unless the row matches. */
 function placeOf({ job, read, timeMs }: Slice, position: Position, document: Bytes): Place | undefined {
   if (!matchRow(job, position, document, timeMs)) return undefined;
-  return { sortKey: sortKeyOf(read.order, read.op.reverse, job.extract.from(document)), position };
+  return {
+    sortKey: sortKeyOf(read.order, read.op.reverse, job.extract.from(document, 0, job.budget), job.budget),
+    position,
+  };
 }
 
 /** Whether a locked row belongs in the reply, either as it is or as a transaction would leave it. */
 function mayEnter(slice: Slice, position: Position, frontier: Place | undefined): boolean {
   const { top, op } = slice.read;
+  // Waiting for the lock is always correct.
+  if (slice.job.budget.shouldYield) return true;
   const enters = (document: Bytes | null | undefined): boolean => {
     const place = document ? placeOf(slice, position, document) : undefined;
     if (place === undefined || !top.admits(place)) return false;

@@ -22,7 +22,8 @@ export type Verdict = "skipped" | "matched" | "last";
 /** Whether a scan, ordered or not, may return this stored row. */
 export function matchRow(job: SliceJob, position: Position, document: Bytes, timeMs: number): boolean {
   if (!isLiveRow(document, timeMs) || job.isOwn?.(position) === false) return false;
-  return job.op.filter === undefined || matches(job.op.filter, job.extract.from(document));
+  const { op, extract, budget } = job;
+  return op.filter === undefined || matches(op.filter, extract.from(document, 0, budget), budget);
 }
 
 /** The reads of `readSlice`. */
@@ -62,7 +63,8 @@ export function readSlice(
     if (verdict !== "skipped") matched++;
     examined++;
     examinedBytes += value.length;
-    if (verdict !== "last" && examined < maxRows && examinedBytes < limits.sliceBytes) continue;
+    const hasRoom = examined < maxRows && examinedBytes < limits.sliceBytes && !job.budget.shouldYield;
+    if (verdict !== "last" && hasRoom) continue;
     account();
     // The cursor is computed once per batch, not per row.
     if (reverse) job.to = positionOfRowKey(key).slice();

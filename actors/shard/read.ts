@@ -2,7 +2,7 @@
 // - Strong reads need a serving primary with a lease that has not been fenced by a successor (I7). The check and the
 //   read happen in one step, after any wait for the disk. Without a lease, see `read-confirmation.ts`.
 // - For a bounded read, a follower requests the primary's LSN and catches up to it. Staleness counts from the request.
-// - A scan reads `limits.sliceRows` rows per step, and each row is current as of its step.
+// - A scan reads `limits.sliceRows` rows per step, or fewer if they are costly, and each row is current as of its step.
 // - On a partially copied primary, a read waits for missing rows; see `pull.ts`.
 
 import { limits } from "../../src/config/limits.js";
@@ -20,6 +20,7 @@ import { isNullClaim, obsoleteNullClaim } from "../../src/legacy/null-claims.js"
 import { partitionOfFragment } from "../../src/names/subjects.js";
 import type { PeerAnswer } from "../../src/protocol/peer.js";
 import { createGroups } from "../../src/query/aggregate.js";
+import { Budget } from "../../src/query/budget.js";
 import type { OpResult } from "../../src/query/exec.js";
 import { FieldExtract, fieldsOf } from "../../src/query/extract.js";
 import { termFields } from "../../src/query/grouping.js";
@@ -56,6 +57,7 @@ import { partPlan, progressReport, readPart } from "./scan-slice.js";
 import type { Reader, ShardState } from "./state.js";
 import { isBlocked } from "./status.js";
 import { readTimeMs } from "./time.js";
+import { wake } from "./timers.js";
 import { shardTuning } from "./tuning.js";
 
 const { confirmTimeoutMs, freshnessTimeoutMs, freshnessRetryMs, reportAfterMs, reportShare } = shardTuning.reads;
@@ -212,6 +214,8 @@ function startSlices(state: ShardState, job: ReadJob, op: SliceJob["op"], contex
     isOwn: tenantTest(state.config.table, op.filter),
     rowsSeen: 0,
     slices: 0,
+    budget: new Budget(),
+    isPaused: false,
     isLoading: false,
     entriesSeen: 0,
     indexesUsed: new Set(),
@@ -245,6 +249,13 @@ export function onSlice(state: ShardState, id: number, context: Context): Effect
   return [...runSlice(state, id, context), ...scans.grant()];
 }
 
+/** Continues the paused reads, beginning with those that have had the fewest turns. */
+export function resumeScans({ reads, wiring, config }: ShardState): Effects {
+  const paused = [...reads.scans].filter(([, job]) => job.isPaused).sort(([, a], [, b]) => a.slices - b.slices);
+  for (const [, job] of paused) job.isPaused = false;
+  return paused.flatMap(([id]) => wiring.shared.scans.request(config.self, id));
+}
+
 function runSlice(state: ShardState, id: number, context: Context, isLoaded = false): Effects {
   const job = state.reads.scans.get(id);
   if (job === undefined) return [];
@@ -256,10 +267,18 @@ function runSlice(state: ShardState, id: number, context: Context, isLoaded = fa
   // A split has given away part of the remaining range. An ordered read needs all of it until the end.
   if (!covers(state.replica.range, job.ordered?.op ?? job))
     return end(state, id, [refuse(state, job.slot, wrongFragment(state))]);
+  const pacer = state.wiring.shared.pacers.scans;
+  const { name } = state.config.table;
+  // A read that has proved cheap need not pause.
+  const pauseMs = job.slices === 0 || job.budget.shouldYield ? pacer.pauseMs(name, context.nowMs) : 0;
+  job.isPaused = pauseMs > 0;
+  if (job.isPaused) return [wake("pausedScans", pauseMs)];
   const known = knownPart(state, job);
   const part = known === undefined ? undefined : unlockedPart(state, known, job.op.read, isReverse(job));
   if (!isLoaded && loadSlice(state, id, job, part)) return [];
+  job.budget = new Budget();
   const outcome = readPart(state, job, part);
+  if (job.budget.shouldYield) pacer.charge(name, job.budget.steps, context.nowMs);
   if (outcome !== "blocked") job.slices++;
   const progress = outcome === "more" ? (progressReport(job, context.nowMs) ?? outcome) : outcome;
   if (job.indexed !== undefined) job.indexed.planned = undefined;

@@ -8,6 +8,7 @@
 import { type FragmentRecord, lsnBefore } from "../../src/fragment/record.js";
 import { classify } from "../../src/fragment/replica.js";
 import type { Effect, Effects, LogRecord } from "../../src/kernel/effect.js";
+import { maxSteps } from "../../src/query/budget.js";
 import { apply, readRecord } from "./apply.js";
 import { isReady } from "./reshape.js";
 import type { ShardState } from "./state.js";
@@ -53,7 +54,9 @@ export function applyBuffered(state: ShardState, maxCount: number): Effects {
   const { buffer } = state.replication;
   if (state.replica.copying) return [];
   const effects: Effect[] = [];
-  for (let count = 0; count < maxCount && isNextBuffered(state); count++) {
+  const { indexWork } = state.wiring.shared;
+  const lastStep = indexWork.steps + maxSteps.turn;
+  for (let count = 0; count < maxCount && indexWork.steps < lastStep && isNextBuffered(state); count++) {
     const [next] = buffer.items;
     const record = next === undefined ? undefined : readRecord(state, next.log);
     if (count > 0 && record !== undefined && record.kind !== "data") break;

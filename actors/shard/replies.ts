@@ -6,7 +6,7 @@ import type { Context } from "../../src/kernel/context.js";
 import { type AskOutcome, type Effects, none, type ReadOutcome, type Ticket } from "../../src/kernel/effect.js";
 import type { ReadStep } from "../../src/log/fragment-reader.js";
 import { onAttachAnswer, onAttachTimer } from "./attach.js";
-import { onWatcherRead } from "./changes.js";
+import { onWatcherRead, serveWatchers } from "./changes.js";
 import { claimsPlan, onClaimsAnswer, onClaimsTimer } from "./claims.js";
 import { type CopyStep, onCopyAnswer, onCopyDurable, onCopyTimer } from "./copy.js";
 import type { CopyRun } from "./copy-runs.js";
@@ -26,6 +26,7 @@ import type { Opening } from "./opening-positions.js";
 import { onOwnedRowsTimer, ownedRowsPlan } from "./owned-rows.js";
 import { onOpenCopy, onOpenRead, onOpenTail, onOpenTimer, onPosition } from "./promote.js";
 import { onPullAnswer, onPullRetry, onPullTimer } from "./pull.js";
+import { resumeScans } from "./read.js";
 import { nextRecordPlan } from "./record-plan.js";
 import { onRecountTimer, recountPlan } from "./recount.js";
 import { onScrubRead, onScrubTimer } from "./scrub.js";
@@ -126,6 +127,8 @@ const timerHandlers: Record<Timer, (state: ShardState, context: Context) => Effe
     onReservationsTimer(state);
     return pump(state, context);
   },
+  pausedScans: resumeScans,
+  pausedWatches: serveWatchers,
   scrub: onScrubTimer,
   throttle: pump,
   ttl(state, context) {

@@ -13,6 +13,7 @@ import type { Context } from "../../src/kernel/context.js";
 import type { Effects } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
 import { pack } from "../../src/kernel/msgpack.js";
+import { Budget } from "../../src/query/budget.js";
 import type { OpResult } from "../../src/query/exec.js";
 import { ageOf, encodePhase, type Phase, type TransactionId } from "../../src/query/phase.js";
 import type { WriteStep } from "../../src/query/query.js";
@@ -39,10 +40,14 @@ const superseded = fault("UNAVAILABLE", "the reservation was requested again");
 const tooMany = fault("OVERLOADED", "too many rows of this fragment are reserved; try again", { retryAfterMs: 50 });
 
 /** Undefined if nothing is reserved, which is the usual case. */
-export function reservationCheck(state: ShardState, writer: TransactionId | undefined): ReservationCheck | undefined {
+export function reservationCheck(
+  state: ShardState,
+  writer: TransactionId | undefined,
+  budget?: Budget,
+): ReservationCheck | undefined {
   const { reservations } = state.locks;
   if (reservations.size === 0) return undefined;
-  return (updates) => reservations.blockedRow(state.config.table, updates, writer, state.stepAtMs);
+  return (updates) => reservations.blockedRow(state.config.table, updates, writer, state.stepAtMs, budget);
 }
 
 /** `updatedLocks`: the locks that the record being built has changed so far. */
@@ -144,21 +149,28 @@ function pick(state: ShardState, id: TransactionId, steps: readonly WriteStep[])
     if (untilMs > nowMs) break;
     locks.picked.delete(row);
   }
-  const index = steps.findIndex((step) => isFree(state, id, step));
+  const { plans } = state.wiring.shared.pacers;
+  const { name } = state.config.table;
+  const budget = new Budget();
+  const isPaused = plans.pauseMs(name, nowMs) > 0;
+  const index = steps.findIndex((step) => isFree(state, id, step, isPaused || budget.shouldYield ? undefined : budget));
+  plans.charge(name, budget.steps, nowMs);
   const step = steps[index];
   if (step === undefined) return done;
   locks.picked.set(byteText(step.position), { id, untilMs: nowMs + pickedForMs });
   return { op: "write", versions: [index] };
 }
 
-function isFree(state: ShardState, id: TransactionId, step: WriteStep): boolean {
+/** Without a budget, the step is assumed to succeed. */
+function isFree(state: ShardState, id: TransactionId, step: WriteStep, budget: Budget | undefined): boolean {
   const { locks, replica, wiring, config } = state;
   const { position } = step;
   const row = byteText(position);
   if ((locks.picked.get(row)?.id ?? id) !== id || locks.rows.get(row)?.some(({ writes }) => writes)) return false;
   if (!contains(replica.range, position) || !checkPosition(config.table, position, wiring.hash).ok) return false;
   const value = wiring.store.get(rowKey(replica.prefix, position));
-  return value !== undefined && executeStep(step, readRow(value), rowTime(state, state.stepAtMs)).ok;
+  if (value === undefined || budget === undefined) return value !== undefined;
+  return executeStep(step, readRow(value), { ...rowTime(state, state.stepAtMs), budget }).ok;
 }
 
 function unpick({ locks: { picked } }: ShardState, id: TransactionId): void {

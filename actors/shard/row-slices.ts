@@ -5,6 +5,7 @@ import { positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
 import { spanOf, walk } from "../../src/fragment/store.js";
 import { afterBytes, type Bytes } from "../../src/kernel/bytes.js";
 import type { StoreSpan } from "../../src/kernel/effect.js";
+import type { Budget } from "../../src/query/budget.js";
 import type { Position } from "../../src/table/table.js";
 import type { ShardState } from "./state.js";
 
@@ -22,6 +23,7 @@ export function walkSlice(
   { wiring }: ShardState,
   { from, to, maxEntries, maxBytes }: StoreSpan,
   visit: (position: Position, entry: Bytes, keyLength: number) => void,
+  budget?: Budget,
 ): Position | undefined {
   let rows = 0;
   let bytes = 0;
@@ -30,7 +32,7 @@ export function walkSlice(
     const position = positionOfRowKey(entry.subarray(0, keyLength));
     visit(position, entry, keyLength);
     bytes += entry.length - keyLength;
-    if (++rows >= maxEntries || bytes >= maxBytes) next = afterBytes(position);
+    if (++rows >= maxEntries || bytes >= maxBytes || budget?.shouldYield) next = afterBytes(position);
     return next === undefined;
   });
   return next;

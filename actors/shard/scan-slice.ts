@@ -57,7 +57,7 @@ function scanSlice(state: ShardState, job: SliceJob, op: ScanOp, part: PositionR
     const { version, document } = readRow(value);
     const position = positionOfRowKey(key);
     if (!matchRow(job, position, document, time)) return "skipped";
-    const kept = projection === undefined ? document : projectBytes(projection, document);
+    const kept = projection === undefined ? document : projectBytes(projection, document, job.budget);
     const row = keepsAll
       ? { position, version, document }
       : { position: new Uint8Array(position), version, document: new Uint8Array(kept) };
@@ -70,7 +70,7 @@ function scanSlice(state: ShardState, job: SliceJob, op: ScanOp, part: PositionR
 }
 
 function aggregateSlice(state: ShardState, job: SliceJob, part: PositionRange): Progress {
-  const { groups, op } = job;
+  const { groups, op, budget } = job;
   if (groups === undefined || op.op !== "aggregate")
     return { op: "fault", fault: fault("INTERNAL", "the aggregate has no grouping state") };
   const { from, to } = rowRange(state.replica.prefix, part);
@@ -89,27 +89,36 @@ function aggregateSlice(state: ShardState, job: SliceJob, part: PositionRange): 
     const position = needsPosition ? positionOfRowKey(key ?? bytes.subarray(0, start - documentStart)) : emptyBytes;
     if (job.isOwn?.(position) === false) return;
     job.rowsSeen++;
-    const document = job.extract.from(bytes, start);
-    if (op.filter !== undefined && !matches(op.filter, document)) return;
+    const document = job.extract.from(bytes, start, budget);
+    if (op.filter !== undefined && !matches(op.filter, document, budget)) return;
     slice.fitting++;
     const decoded = needsKey ? keyOfPosition(state.config.table, position) : undefined;
-    const added = decoded?.ok === false ? decoded : addRow(groups, document, decoded?.value);
+    const added = decoded?.ok === false ? decoded : addRow(groups, document, decoded?.value, budget);
     if (!added.ok) slice.fault = added.fault;
   };
   const indexed = indexedRows(state, job, part, false, limits.sliceRows);
   if (indexed !== undefined) {
-    for (const { key, value } of indexed.rows) look(value, documentStart, key);
+    let { next } = indexed;
+    for (const { key, value } of indexed.rows) {
+      look(value, documentStart, key);
+      if (slice.fault === undefined && !budget.shouldYield) continue;
+      next = afterBytes(positionOfRowKey(key));
+      break;
+    }
     state.wiring.shared.work?.examined(job.slot, work, job.rowsSeen - seenBefore);
     if (slice.fault !== undefined) return { op: "fault", fault: slice.fault };
-    if (indexed.next === undefined) return advancePast(job, part) ? "more" : aggregated(job, groups);
-    job.from = indexed.next;
+    if (next === undefined) return advancePast(job, part) ? "more" : aggregated(job, groups);
+    job.from = next;
     return "more";
   }
   let sliceBytes = 0;
+  const isFull = (): boolean =>
+    slice.looked >= limits.sliceRows || sliceBytes >= limits.sliceBytes || budget.shouldYield;
   walk(state.wiring.store, from, to, (entry, keyLength) => {
     look(entry, keyLength + documentStart);
     sliceBytes += entry.length;
-    if (++slice.looked < limits.sliceRows && sliceBytes < limits.sliceBytes) return slice.fault === undefined;
+    slice.looked++;
+    if (!isFull()) return slice.fault === undefined;
     // The cursor is computed once per batch, not per row.
     job.from = afterBytes(positionOfRowKey(entry.subarray(0, keyLength)));
     return false;
@@ -117,7 +126,7 @@ function aggregateSlice(state: ShardState, job: SliceJob, part: PositionRange): 
   state.wiring.shared.work?.examined(job.slot, work, job.rowsSeen - seenBefore);
   if (slice.fault !== undefined) return { op: "fault", fault: slice.fault };
   weighIndex(job, slice.looked, slice.fitting);
-  if (slice.looked >= limits.sliceRows || sliceBytes >= limits.sliceBytes) return "more";
+  if (isFull()) return "more";
   if (advancePast(job, part)) return "more";
   return aggregated(job, groups);
 }

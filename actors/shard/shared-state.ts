@@ -4,7 +4,9 @@ import { RateLimiter } from "../../src/flow/rate-limiter.js";
 import { tablePrefix } from "../../src/fragment/layout.js";
 import type { Indexes } from "../../src/indexes/entries.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
+import { Budget } from "../../src/query/budget.js";
 import { QuotaMeter } from "../../src/quota/meter.js";
+import { createPacers } from "./pacer.js";
 import { ScanScheduler } from "./scan-scheduler.js";
 import type { ShardState, SharedState } from "./state.js";
 
@@ -38,6 +40,8 @@ export function createSharedState(): SharedState {
     quotas: new QuotaMeter(),
     owned: new Map(),
     scans: new ScanScheduler(),
+    pacers: createPacers(),
+    indexWork: new Budget(),
     scrubLimiter: new RateLimiter(),
     backlogs: new Map(),
     rowsRead: 0,

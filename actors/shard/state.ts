@@ -38,6 +38,7 @@ import type { LogLocation } from "../../src/names/log-segments.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import type { ReplicaStatus } from "../../src/protocol/control.js";
 import type { PeerRequest, ReplicaPosition } from "../../src/protocol/peer.js";
+import type { Budget } from "../../src/query/budget.js";
 import type { Op, OpResult } from "../../src/query/exec.js";
 import type { QuotaMeter } from "../../src/quota/meter.js";
 import type { IndexDef, TableDef } from "../../src/table/table.js";
@@ -48,6 +49,7 @@ import type { OwnedRows } from "./growth.js";
 import type { Done, Loaded, LoadRequest, WorkSink } from "./jobs.js";
 import type { LockView } from "./lock-table.js";
 import type { OpeningTurns } from "./opening-turns.js";
+import type { Pacers } from "./pacer.js";
 import type { ScanScheduler } from "./scan-scheduler.js";
 import type { SharedCopyState } from "./shared-copies.js";
 import type { ShardTickets } from "./tickets.js";
@@ -117,6 +119,9 @@ export interface SharedState extends SharedCopyState {
   /** Storage use of local primaries, by client group with a quota. Written by the shards. */
   readonly owned: Map<FragmentId, OwnedRows>;
   readonly scans: ScanScheduler;
+  readonly pacers: Pacers;
+  /** The work of all index maintenance so far. */
+  readonly indexWork: Budget;
   /** Paces the log scrubbing of the node and all its shards. */
   readonly scrubLimiter: RateLimiter;
   /** The last record of each log stream whose delivery is delayed, in host time. Written by the node. */

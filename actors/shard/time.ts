@@ -1,7 +1,10 @@
 // The clock by which rows expire: cluster time, as the node received it from the leader.
 
 import type { RowTime } from "../../src/fragment/step.js";
+import { indexingSteps } from "../../src/indexes/entries.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
+import type { Budget } from "../../src/query/budget.js";
+import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";
 import { shardTuning } from "./tuning.js";
 
@@ -36,4 +39,12 @@ export function rowTime(state: ShardState, nowMs: number): RowTime {
   const { fragment, table } = state.config;
   const pendingJumpMs = state.wiring.shared.clocks[partitionOfFragment(fragment)]?.pendingJumpMs ?? 0;
   return { timeMs: timeMs(state, nowMs), ttlMs: table.ttlMs ?? Number.POSITIVE_INFINITY, pendingJumpMs };
+}
+
+/** Like `rowTime`, for steps whose work is counted. */
+export function countingTime(state: ShardState, nowMs: number, budget: Budget, check?: RowTime["check"]): RowTime {
+  const { timeMs, ttlMs, pendingJumpMs = 0 } = rowTime(state, nowMs);
+  const indexes = indexesOf(state);
+  const steps: RowTime["indexingSteps"] = indexes && ((document) => indexingSteps(indexes, document));
+  return { timeMs, ttlMs, pendingJumpMs, check, budget, indexingSteps: steps };
 }

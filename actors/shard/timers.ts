@@ -15,6 +15,8 @@ export type Timer =
   | "loopLag"
   | "open"
   | "ownedRows"
+  | "pausedScans"
+  | "pausedWatches"
   | "pull"
   | "pullRetry"
   | "readAhead"

@@ -12,9 +12,11 @@ import { isSparse } from "../../src/fragment/replica.js";
 import type { ReadPlan } from "../../src/fragment/store.js";
 import type { Indexes } from "../../src/indexes/entries.js";
 import { createUniqueCheck, type UniqueCheck, type UniqueViolation } from "../../src/indexes/unique.js";
+import { partBytes } from "../../src/indexes/value-key.js";
 import { type Bytes, compareBytes } from "../../src/kernel/bytes.js";
 import type { StoreWrite } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
+import { type Budget, costlyRequest } from "../../src/query/budget.js";
 import { duplicateRows, uniqueViolation } from "../../src/query/claims.js";
 import { pathText } from "../../src/query/path.js";
 import { boundText } from "../../src/table/key.js";
@@ -41,7 +43,7 @@ export function requiresSingleFragment(state: ShardState): boolean {
 }
 
 /** The uniqueness check for a write batch, or undefined if the table has no local unique index. */
-export function uniqueRule(state: ShardState, nowMs: number): RowRule | undefined {
+export function uniqueRule(state: ShardState, nowMs: number, budget?: Budget): RowRule | undefined {
   const indexes = indexesOf(state);
   const defs = indexes?.defs.filter(isLocalUnique) ?? [];
   if (indexes === undefined || defs.length === 0) return undefined;
@@ -54,7 +56,8 @@ export function uniqueRule(state: ShardState, nowMs: number): RowRule | undefine
     for (const { position, document } of changes) {
       if (document === undefined || rowAt(position) !== document) continue;
       if (lost !== undefined) return beingBuilt(lost);
-      const clash = check.findViolation(position, document, rowAt);
+      if (budget?.isExhausted && changes.length > 1) return costlyRequest;
+      const clash = check.findViolation(position, document, rowAt, budget);
       if (clash !== undefined) return duplicateFault(state, clash);
       // Safe even if the write is rejected later, because candidates are checked against the current rows.
       check.note(position, document);
@@ -132,8 +135,13 @@ export function storedAt({ wiring, replica }: ShardState, position: Position): B
   return wiring.store.get(rowKey(replica.prefix, position))?.subarray(documentStart);
 }
 
-function duplicateFault(state: ShardState, { index, other }: UniqueViolation): Fault {
+function duplicateFault(state: ShardState, { index, other, isTooCostly }: UniqueViolation): Fault {
   const on = index.fields.map(pathText).join(", ");
+  if (isTooCostly)
+    return fault(
+      "TOO_LARGE",
+      `checking unique index ${index.name} takes too much work, because many values of ${on} share their first ${partBytes - 1} bytes; write fewer rows in one request, or index a hash of the value`,
+    );
   if (other === undefined)
     return fault(
       "TOO_LARGE",

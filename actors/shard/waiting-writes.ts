@@ -5,6 +5,7 @@ import type { Batch } from "../../src/fragment/batch.js";
 import { isSparse } from "../../src/fragment/replica.js";
 import { replyFull, returnedBytes } from "../../src/fragment/returned-documents.js";
 import { byteText } from "../../src/kernel/bytes.js";
+import type { Budget } from "../../src/query/budget.js";
 import { ignoreNullClaims } from "../../src/query/claims.js";
 import type { OpResult } from "../../src/query/exec.js";
 import { withSharedClaims } from "../../src/query/shared-claims.js";
@@ -13,22 +14,31 @@ import { lacksAny } from "./pull.js";
 import { reservationCheck, reserve } from "./reservations.js";
 import type { ShardState } from "./state.js";
 
-export function addTo(state: ShardState, batch: Batch, job: WriteJob): OpResult | "full" | "held" | "partial" {
+export function addTo(
+  state: ShardState,
+  batch: Batch,
+  job: WriteJob,
+  budget: Budget,
+): OpResult | "full" | "held" | "partial" {
   const { op } = job;
   const { phase } = op;
-  if (phase === undefined) return batch.isBlocked(op) ? "held" : addWrite(state, batch, job);
+  if (phase === undefined) return batch.isBlocked(op) ? "held" : addWrite(state, batch, job, budget);
   if (phase.kind === "reserve") return reserve(state, op.requestId, phase, batch.updatedLocks);
   const ignoresNulls = phase.kind === "prepare" && supports(state.assignment, "nullsNotUnique");
   const steps = ignoresNulls ? ignoreNullClaims(state.config.table, op.steps) : op.steps;
-  return batch.addPhase(phase, withSharedClaims(state.config.table, steps, batch), reservationCheck(state, phase.id));
+  return batch.addPhase(
+    phase,
+    withSharedClaims(state.config.table, steps, batch),
+    reservationCheck(state, phase.id, budget),
+  );
 }
 
 /** The writes of one message share its reply. One whose documents would not fit is sent back without being applied. */
-function addWrite(state: ShardState, batch: Batch, { op, slot }: WriteJob): OpResult | "full" | "held" {
+function addWrite(state: ShardState, batch: Batch, { op, slot }: WriteJob, budget: Budget): OpResult | "full" | "held" {
   const { replyRoom } = state.wiring.shared;
   const roomBytes = op.returnDoc && replyRoom.get(slot.job);
   if (roomBytes === 0) return replyFull;
-  const result = batch.add(op, reservationCheck(state, undefined), roomBytes);
+  const result = batch.add(op, reservationCheck(state, undefined, budget), roomBytes);
   if (roomBytes === undefined || typeof result === "string") return result;
   if (result.op === "write") replyRoom.set(slot.job, roomBytes - returnedBytes(result.documents));
   else if (result === replyFull) replyRoom.set(slot.job, 0);

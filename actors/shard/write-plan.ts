@@ -7,11 +7,12 @@ import { receiptKey } from "../../src/fragment/request-set.js";
 import { executeStep, type Stored } from "../../src/fragment/step.js";
 import type { ReadPlan } from "../../src/fragment/store.js";
 import { byteText } from "../../src/kernel/bytes.js";
+import { Budget } from "../../src/query/budget.js";
 import type { Position } from "../../src/table/table.js";
 import type { WriteJob } from "./jobs.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";
-import { rowTime } from "./time.js";
+import { countingTime } from "./time.js";
 import { isLocalUnique, uniquePlan } from "./unique.js";
 
 type Write = WriteJob["op"];
@@ -37,11 +38,16 @@ function rememberedIds({ requestId, phase }: Write): readonly string[] {
   return "once" in phase && phase.once !== undefined ? [phase.id, phase.once.requestId] : [phase.id];
 }
 
-/** The rows that the write would produce if no other came first. */
+/** The rows that the write would produce if no other came first. Costly ones are left out, and read when needed. */
 function likelyChanges(state: ShardState, { steps }: Write): readonly RowChange[] {
-  const time = rowTime(state, state.stepAtMs);
+  const { plans } = state.wiring.shared.pacers;
+  const { name } = state.config.table;
+  if (plans.pauseMs(name, state.stepAtMs) > 0) return [];
+  const budget = new Budget();
+  const time = countingTime(state, state.stepAtMs, budget);
   const rows = new Map<string, Stored & RowChange>();
   for (const step of steps) {
+    if (budget.shouldYield) break;
     const { position } = step;
     const value = state.wiring.store.get(rowKey(state.replica.prefix, position));
     const before = rows.get(byteText(position)) ?? (value ? readRow(value) : { version: 0, document: undefined });
@@ -49,5 +55,6 @@ function likelyChanges(state: ShardState, { steps }: Write): readonly RowChange[
     if (after.ok && step.act !== "check")
       rows.set(byteText(position), { position, version: before.version, document: after.value });
   }
+  plans.charge(name, budget.steps, state.stepAtMs);
   return [...rows.values()];
 }

@@ -12,6 +12,7 @@ import type { FragmentRecord } from "../../src/fragment/record.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effects } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
+import { Budget } from "../../src/query/budget.js";
 import { checkPosition } from "../../src/table/key.js";
 import { type SchemaCheck, schemaCheckOf } from "../../src/validation/table-schema.js";
 import {
@@ -41,7 +42,7 @@ import { nextMark } from "./reshape.js";
 import { hasNoSuccessor, mustEndAnchor, submitWrites } from "./sharing.js";
 import type { ShardState } from "./state.js";
 import { isPaused } from "./table-pause.js";
-import { rowTime } from "./time.js";
+import { countingTime } from "./time.js";
 import { wake } from "./timers.js";
 import { hasExpiredRows, takeExpired } from "./ttl.js";
 import { shardTuning } from "./tuning.js";
@@ -133,6 +134,8 @@ export function pump(state: ShardState, context: Context): Effects {
     state.appends.wantCheckpoint && (state.writes.length === 0 || state.appends.anchor !== undefined);
   if (wantsCheckpoint || mustEndAnchor(state)) return checkpoint(state, state.mode.epoch, context);
   if (state.writes.length === 0 && !hasExpiredRows(state, context.nowMs)) return [];
+  const pauseMs = state.wiring.shared.pacers.writes.pauseMs(state.config.table.name, context.nowMs);
+  if (pauseMs > 0) return [wake("throttle", pauseMs)];
   const delayMs = state.appends.throttle.delayMs(context.nowMs);
   // Commits and aborts are never delayed, because their locks block reads.
   if (delayMs > 0 && !state.writes.items.some(({ op }) => resolvesTransaction(op)))
@@ -158,8 +161,14 @@ function verify(state: ShardState, epoch: number, context: Context): Effects {
   );
 }
 
-function nextBatch(state: ShardState, { nowMs }: Context, watch: GrowthGuard | undefined, schema?: SchemaCheck): Batch {
-  const time = schema === undefined ? rowTime(state, nowMs) : { ...rowTime(state, nowMs), check: schema.check };
+function nextBatch(
+  state: ShardState,
+  { nowMs }: Context,
+  watch: GrowthGuard | undefined,
+  budget = new Budget(),
+  schema?: SchemaCheck,
+): Batch {
+  const time = countingTime(state, nowMs, budget, schema?.check);
   return createBatch({
     format: supports(state.assignment, "recordSections") ? "tagged" : "legacy",
     refersToChanges: logsHorizon(state),
@@ -168,7 +177,7 @@ function nextBatch(state: ShardState, { nowMs }: Context, watch: GrowthGuard | u
     window: state.window,
     time,
     maxBytes: state.appends.recordBytes,
-    rule: uniqueRule(state, time.timeMs),
+    rule: uniqueRule(state, time.timeMs, budget),
     exchanges: exchangeRule(state),
     watch,
     holds: state.locks.rows,
@@ -178,19 +187,21 @@ function nextBatch(state: ShardState, { nowMs }: Context, watch: GrowthGuard | u
 
 function buildRecord(state: ShardState, epoch: number, context: Context): Effects {
   const growth = growthGuard(state);
-  const schema = schemaCheckOf(state.config.table);
-  const batch = nextBatch(state, context, growth, schema);
+  const budget = new Budget();
+  const schema = schemaCheckOf(state.config.table, budget);
+  const batch = nextBatch(state, context, growth, budget, schema);
   const answers: Done[] = [];
   const jobs: WriteJob[] = [];
   const waiting = createWaiting(state);
   let taken = 0;
   for (const job of state.writes.items) {
-    if (schema?.shouldYield) break;
+    if (budget.shouldYield) break;
+    budget.beginRequest();
     schema?.beginRequest();
     taken++;
     if (job.deadlineAtMs > context.nowMs && waiting.takes(job)) continue;
     const isLate = job.deadlineAtMs <= context.nowMs;
-    const result = isLate ? ({ op: "fault", fault: deadlinePassed() } as const) : addTo(state, batch, job);
+    const result = isLate ? ({ op: "fault", fault: deadlinePassed() } as const) : addTo(state, batch, job, budget);
     if (result === "held") {
       if (job.op.phase === undefined) job.timeoutAtMs ??= context.nowMs + lockTimeoutMs;
       waiting.keep(job);
@@ -209,8 +220,11 @@ function buildRecord(state: ShardState, epoch: number, context: Context): Effect
   }
   state.writes.take(taken);
   state.writes.prepend(waiting.jobs);
+  budget.beginRequest();
   batch.deleteExpired(withoutClaims(state, takeExpired(state, context.nowMs)));
-  const resume = schema?.shouldYield ? [wake("throttle", 1)] : undefined;
+  if (budget.shouldYield)
+    state.wiring.shared.pacers.writes.charge(state.config.table.name, budget.steps, context.nowMs);
+  const resume = budget.shouldYield ? [wake("throttle", 1)] : undefined;
   if (answers.length === 0 && batch.isEmpty) return resume ?? [];
   // Nothing needs logging: all requests were retries, rejected or expired, so their replies depend only on earlier
   // records.

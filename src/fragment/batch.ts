@@ -46,7 +46,7 @@ import type { ReservationCheck } from "./reservations.js";
 import { replyFull, returnedBytes, withUnchangedRows } from "./returned-documents.js";
 import { growthOf, type Replacement } from "./row-growth.js";
 import { conflictingLocks, noRowLocks, type RowLock, type RowLocks } from "./row-locks.js";
-import { executeStep, type RowTime, type Stored } from "./step.js";
+import { chargeIndexing, executeStep, type RowTime, type Stored } from "./step.js";
 import { repeatedReply, replyOf, type WriteRequest } from "./write-reply.js";
 
 export interface Batch {
@@ -256,6 +256,7 @@ class RecordBatch implements Batch, ParticipantState {
     const first = this.changes.length;
     const updates = rows.map((change) => this.updateOf(change));
     for (const update of updates) this.append(update);
+    for (const { before, change } of updates) chargeIndexing(this.time, before, change.document);
     this.rule?.commit(rows);
     for (const { position, document } of entries)
       this.append(
@@ -307,6 +308,8 @@ class RecordBatch implements Batch, ParticipantState {
       if (this.bytes + size > limits.recordBytes || this.changes.length >= limits.recordWrites) return;
       if (update.before === undefined || isLockEntry(update.before) || expiryOf(update.before) > this.time.timeMs)
         continue;
+      if (this.time.budget?.isExhausted) return;
+      chargeIndexing(this.time, update.before);
       this.bytes += size;
       this.options.watch?.count([update]);
       this.append(update);

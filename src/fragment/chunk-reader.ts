@@ -1,11 +1,15 @@
 // Reads the chunks of a copy from a store, either in a shard's step or as a job on a worker thread.
-// A chunk is bounded in bytes and entries. A cursor is a keyspace byte followed by the last key read, without its prefix.
+// A chunk is bounded in bytes, entries and the work of indexing it.
+// A cursor is a keyspace byte followed by the last key read, without its prefix.
 
+import { type Indexes, indexingSteps, prepareIndexes } from "../indexes/entries.js";
 import { afterBytes, type Bytes, emptyBytes, joinBytes } from "../kernel/bytes.js";
 import type { StoreClear } from "../kernel/effect.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
 import type { FragmentId } from "../names/subjects.js";
+import { maxSteps } from "../query/budget.js";
+import type { IndexDef } from "../table/table.js";
 import {
   type ChunkWriter,
   chunkDigest,
@@ -17,7 +21,7 @@ import {
 } from "./chunk.js";
 import { entriesWithin } from "./copy-rate.js";
 import { comparedPerCopied, maxFingerprints, RowMatcher } from "./delta.js";
-import { metadataKey, rowKey, rowRange } from "./layout.js";
+import { documentStart, metadataKey, rowKey, rowRange } from "./layout.js";
 import { maxPageBytes, maxPayloadBytes } from "./message-sizes.js";
 import { contains } from "./range.js";
 import { decodeReplicaMetadata, isCompleteReplica, type Replica } from "./replica.js";
@@ -52,6 +56,7 @@ interface Held {
 export interface ChunkOptions {
   readonly compresses?: boolean | undefined;
   readonly maxBytes: number;
+  readonly indexes?: Indexes | undefined;
   /** The destination's own rows, which are left out (`delta.ts`). */
   readonly held?: Held | undefined;
   /** If set, rows are sealed for a store with this key prefix. */
@@ -65,6 +70,7 @@ export interface ChunksRequest {
   readonly cursor: Bytes;
   readonly maxBytes: number;
   readonly count: number;
+  readonly indexes?: readonly IndexDef[];
   readonly compresses?: boolean;
   /** The destination's key prefix, if it accepts sealed rows. */
   readonly prefix: number | null;
@@ -73,7 +79,7 @@ export interface ChunksRequest {
 /** Reads up to `count` consecutive chunks. UNAVAILABLE if the replica is incomplete or at another LSN. */
 export function readChunks(
   store: Store,
-  { fragment, lsn, cursor, maxBytes, count, prefix, compresses }: ChunksRequest,
+  { fragment, lsn, cursor, maxBytes, count, prefix, compresses, indexes: defs }: ChunksRequest,
   hash: Hash,
   seal: Seal,
 ): Result<{ readonly chunks: readonly ChunkContents[] }> {
@@ -81,7 +87,8 @@ export function readChunks(
   const replica = stored === undefined ? undefined : decodeReplicaMetadata(fragment, stored);
   if (replica === undefined || replica.lsn !== lsn || !isCompleteReplica(replica))
     return fail("UNAVAILABLE", `the local replica of fragment ${fragment} is incomplete or not at LSN ${lsn}`);
-  const options = { maxBytes, compresses, sealing: prefix === null ? undefined : { prefix, seal } };
+  const indexes = defs && prepareIndexes(defs);
+  const options = { maxBytes, compresses, indexes, sealing: prefix === null ? undefined : { prefix, seal } };
   const chunks: ChunkContents[] = [];
   for (let next: Bytes | null = cursor; next !== null && chunks.length < count; ) {
     const chunk = readChunkAt(store, replica, next, options, hash);
@@ -126,13 +133,13 @@ export function readChunkAt(
   store: Store,
   replica: Replica,
   cursor: Bytes,
-  { held, sealing, ...options }: ChunkOptions,
+  { held, sealing, indexes, ...options }: ChunkOptions,
   hash: Hash,
 ): ChunkContents {
   const maxBytes = boundedBytes(options.maxBytes);
   const writer = chunkWriter(held === undefined ? maxBytes + spareBytes : spareBytes);
   const matcher = held === undefined ? undefined : new RowMatcher(held.fingerprints, hash);
-  const reading: Reading = { store, writer, maxBytes, matcher, sealing, rowsRead: 0 };
+  const reading: Reading = { store, writer, maxBytes, matcher, sealing, indexes, steps: 0, rowsRead: 0 };
   const keyspace = cursor[0] ?? rowsPart;
   const after = cursor.subarray(1);
   const inRows = keyspace === rowsPart ? rowsAfter(replica, after, held, reading) : undefined;
@@ -148,6 +155,9 @@ interface Reading {
   readonly maxBytes: number;
   readonly matcher: RowMatcher | undefined;
   readonly sealing: ChunkOptions["sealing"];
+  readonly indexes: Indexes | undefined;
+  /** The work that the destination will have with the index entries of the rows. */
+  steps: number;
   rowsRead: number;
 }
 
@@ -201,10 +211,13 @@ function collectAt(reading: Reading, prefix: number, positions: readonly Bytes[]
 }
 
 /** Returns the next cursor if this row fills the chunk. */
-function addRow({ writer, maxBytes, matcher, sealing }: Reading, entry: Bytes, keyLength: number): Bytes | undefined {
+function addRow(reading: Reading, entry: Bytes, keyLength: number): Bytes | undefined {
+  const { writer, maxBytes, matcher, sealing, indexes } = reading;
   if (matcher?.match(entry.subarray(rowPrefix)) === true) return undefined;
   if (sealing === undefined) writer.add(rowsPart, entry.subarray(rowPrefix, keyLength), entry.subarray(keyLength));
   else writer.addSealed(entry, keyLength, sealing.prefix, sealing.seal);
-  if (writer.bytes < maxBytes && writer.count < entriesWithin(maxBytes)) return undefined;
+  if (indexes !== undefined) reading.steps += indexingSteps(indexes, entry, keyLength + documentStart);
+  if (writer.bytes < maxBytes && writer.count < entriesWithin(maxBytes) && reading.steps < 2 * maxSteps.turn)
+    return undefined;
   return joinBytes(Uint8Array.of(rowsPart), entry.subarray(rowPrefix, keyLength));
 }

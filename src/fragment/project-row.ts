@@ -2,10 +2,13 @@
 
 import type { Bytes } from "../kernel/bytes.js";
 import { pack } from "../kernel/msgpack.js";
+import type { Budget } from "../query/budget.js";
 import { decodeDocument } from "../query/document.js";
+import { decodingSteps } from "../query/extract.js";
 import { type Projection, project } from "../query/projection.js";
 import { expiryOf, withExpiry, withoutExpiry } from "./expiry.js";
 
-export function projectBytes(projection: Projection, stored: Bytes): Bytes {
+export function projectBytes(projection: Projection, stored: Bytes, budget?: Budget): Bytes {
+  budget?.charge(decodingSteps(stored) + projection.picks.size);
   return withExpiry(pack(project(projection, decodeDocument(withoutExpiry(stored)))), expiryOf(stored));
 }

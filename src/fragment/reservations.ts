@@ -6,6 +6,7 @@
 
 import { sameBytes } from "../kernel/bytes.js";
 import { pack } from "../kernel/msgpack.js";
+import { Budget } from "../query/budget.js";
 import { FieldExtract, fieldsOf } from "../query/extract.js";
 import { encodeFilter, matches } from "../query/filter.js";
 import { ageOf, type TransactionId } from "../query/phase.js";
@@ -96,12 +97,13 @@ export class Reservations {
     updates: readonly Replacement[],
     writer: TransactionId | undefined,
     nowMs: number,
+    budget = new Budget(),
   ): Position | undefined {
     const age = writer === undefined ? undefined : ageOf(writer);
     const passed: Reservation[] = [];
     for (const other of this.all.values()) {
       if (nowMs >= other.untilMs) continue;
-      const hit = updates.find((update) => other.ranges.some((range) => affects(table, update, range)));
+      const hit = updates.find((update) => other.ranges.some((range) => affects(table, update, range, budget)));
       if (hit === undefined) continue;
       if (age === undefined || age > ageOf(other.id)) {
         other.hasBlocked = true;
@@ -148,6 +150,8 @@ export class Reservations {
   }
 }
 
+const stepsPerField = 10;
+
 function gapEndOf({ sinceMs, untilMs, hasBlocked }: Reservation): number {
   return hasBlocked ? untilMs + Math.min(maxGapMs, Math.max(1, untilMs - sinceMs)) : untilMs;
 }
@@ -165,12 +169,17 @@ function mayShareRows({ filter: a }: FilteredRange, { filter: b }: FilteredRange
   return a === undefined || b === undefined || sameBytes(pack(encodeFilter(a)), pack(encodeFilter(b)));
 }
 
-/** Whether the row belongs to the range before or after the write. */
-function affects(table: TenantTable, { before, change }: Replacement, range: FilteredRange): boolean {
+/** Whether the row belongs to the range before or after the write. Once the budget is exhausted, it is assumed to. */
+function affects(table: TenantTable, { before, change }: Replacement, range: FilteredRange, budget: Budget): boolean {
   const { filter } = range;
   if (!contains(range, change.position)) return false;
   if (filter === undefined) return true;
   if (tenantTest(table, filter)?.(change.position) === false) return false;
-  const extract = new FieldExtract(fieldsOf(filter));
-  return [before, change.document].some((stored) => stored !== undefined && matches(filter, extract.from(stored)));
+  if (budget.isExhausted) return true;
+  const fields = fieldsOf(filter);
+  budget.charge(stepsPerField * fields.length);
+  const extract = new FieldExtract(fields);
+  return [before, change.document].some(
+    (stored) => stored !== undefined && matches(filter, extract.from(stored, 0, budget), budget),
+  );
 }

@@ -3,8 +3,9 @@
 import type { Bytes } from "../kernel/bytes.js";
 import { type Fault, fault, ok, type Result } from "../kernel/fault.js";
 import { applyFieldChanges } from "../query/apply-change.js";
+import { type Budget, costlyRequest } from "../query/budget.js";
 import { checkDocument, decodeDocument, encodeDocument } from "../query/document.js";
-import { fieldsOf } from "../query/extract.js";
+import { decodingSteps, fieldsOf } from "../query/extract.js";
 import { matches } from "../query/filter.js";
 import { mergePatch } from "../query/patch.js";
 import { pathText, valueAt } from "../query/path.js";
@@ -21,7 +22,7 @@ export interface Stored {
   readonly document: Bytes | undefined;
 }
 
-/** The inputs for checking and setting expiry times, and the check of the table's schema. */
+/** The inputs for checking and setting expiry times, the check of the table's schema, and the count of work. */
 export interface RowTime {
   /** The cluster's time, milliseconds since 1970. */
   readonly timeMs: number;
@@ -30,6 +31,10 @@ export interface RowTime {
   /** New lifetimes count from after this jump of the time, which would otherwise end them early. */
   readonly pendingJumpMs?: number;
   readonly check?: ((document: Document) => Fault | undefined) | undefined;
+  /** Receives the work of the steps. Once it is exhausted, further steps fail. */
+  readonly budget?: Budget | undefined;
+  /** The work of adding or removing the index entries of a document. */
+  readonly indexingSteps?: ((document: Bytes | undefined) => number) | undefined;
 }
 
 interface Row {
@@ -40,16 +45,33 @@ interface Row {
 
 const emptyDocument = Uint8Array.of(0x80);
 const maxReportedValues = 3;
+/** Changing or validating a document takes this many times the work of decoding it. */
+const passesOfChange = 4;
+const readBytesPerStep = 64;
 
 /** Returns the document to store (undefined for a deletion), or the reason why the step fails. */
 export function executeStep(step: WriteStep, before: Stored, time: RowTime): Result<Bytes | undefined> {
+  if (time.budget?.isExhausted) return { ok: false, fault: costlyRequest };
+  time.budget?.charge((before.document?.length ?? 0) / readBytesPerStep);
+  const after = evaluate(step, before, time);
+  if (after.ok && step.act !== "check") chargeIndexing(time, before.document, after.value);
+  return after;
+}
+
+export function chargeIndexing({ budget, indexingSteps }: RowTime, before?: Bytes, after?: Bytes): void {
+  if (indexingSteps !== undefined) budget?.charge(indexingSteps(before) + indexingSteps(after));
+}
+
+function evaluate(step: WriteStep, before: Stored, time: RowTime): Result<Bytes | undefined> {
+  const { budget } = time;
   const row = rowIn(before, time.timeMs);
-  const refused = conditionFault(step, row);
+  const refused = conditionFault(step, row, budget);
   if (refused !== undefined) return { ok: false, fault: refused };
   if (step.act === "delete") return ok(undefined);
   if (step.act === "check") return checked(step, row !== undefined, before.document);
-  const document = documentAfter(step, row?.document);
+  const document = documentAfter(step, row?.document, budget);
   if (!document.ok) return document;
+  if (time.check !== undefined) budget?.charge(passesOfChange * decodingSteps(document.value));
   const violation = time.check?.(decodeDocument(document.value));
   if (violation !== undefined) return { ok: false, fault: violation };
   const expiresMs = expiryAfter(step, row, time);
@@ -76,16 +98,21 @@ function rowIn({ version, document }: Stored, timeMs: number): Row | undefined {
   return expiresMs <= timeMs ? undefined : { version, document: withoutExpiry(document), expiresMs };
 }
 
-function documentAfter({ act, document, change, upsert }: WriteStep, before: Bytes | undefined): Result<Bytes> {
+function documentAfter(
+  { act, document, change, upsert }: WriteStep,
+  before: Bytes | undefined,
+  budget?: Budget,
+): Result<Bytes> {
   if (act === "put" || act === "insert") {
     const checked = checkDocument(document);
     return checked.ok ? ok(document) : checked;
   }
   const held = before ?? (upsert === true ? emptyDocument : undefined);
   if (held === undefined) return missing;
+  budget?.charge(passesOfChange * decodingSteps(held));
   if (act === "update") return patched(held, document);
   if (change === undefined || change.length === 0) return ok(held);
-  const changed = applyFieldChanges(decodeDocument(held), change);
+  const changed = applyFieldChanges(decodeDocument(held), change, budget);
   return changed.ok ? encodeDocument(changed.value) : changed;
 }
 
@@ -97,7 +124,7 @@ function expiryAfter({ act, expiry }: WriteStep, row: Row | undefined, time: Row
   return isNew ? startMs + time.ttlMs : row.expiresMs;
 }
 
-function conditionFault(step: WriteStep, row: Row | undefined): Fault | undefined {
+function conditionFault(step: WriteStep, row: Row | undefined, budget?: Budget): Fault | undefined {
   const version = row?.version ?? 0;
   if (step.ifVersion !== undefined && step.ifVersion !== version) {
     const state = version === uncommittedVersion ? "it has an uncommitted write" : `it is at version ${version}`;
@@ -112,8 +139,9 @@ function conditionFault(step: WriteStep, row: Row | undefined): Fault | undefine
     return fault("EXISTS", `a row with this key already exists, ${state}; use put to replace it`, { held: version });
   }
   if (step.condition === undefined) return undefined;
+  if (row !== undefined) budget?.charge(decodingSteps(row.document));
   const document = row === undefined ? {} : decodeDocument(row.document);
-  return matches(step.condition, document) ? undefined : conditionFailed(step.condition, document, version);
+  return matches(step.condition, document, budget) ? undefined : conditionFailed(step.condition, document, version);
 }
 
 /** Reports a failed condition with the current values of its fields. */

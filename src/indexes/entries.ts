@@ -7,8 +7,9 @@
 import { indexPrefixBytes } from "../fragment/layout.js";
 import { isLockEntry } from "../fragment/lock-entry.js";
 import { type Bytes, byteText, joinBytes } from "../kernel/bytes.js";
+import { Budget } from "../query/budget.js";
 import { FieldExtract } from "../query/extract.js";
-import { comparedAs } from "../query/fold-case.js";
+import { comparedAs, foldSteps } from "../query/fold-case.js";
 import { type FieldValues, formerSpellings } from "../query/former-spellings.js";
 import { valueAt } from "../query/path.js";
 import type { Document, FieldPath, Value } from "../query/query.js";
@@ -32,7 +33,9 @@ export function prepareIndexes(defs: readonly IndexDef[], of = defs): Indexes {
   return {
     defs,
     of,
-    extract: { from: (stored, start) => (isLockEntry(stored, start) ? {} : indexed.from(stored, start)) },
+    extract: {
+      from: (stored, start, budget) => (isLockEntry(stored, start) ? {} : indexed.from(stored, start, budget)),
+    },
   };
 }
 
@@ -40,6 +43,36 @@ export function prepareIndexes(defs: readonly IndexDef[], of = defs): Indexes {
 export function entryValues(index: IndexDef, document: Document): readonly Bytes[] {
   const current = encodeEntries(index.fields.map((field) => comparedAs(index, indexedValue(index, document, field))));
   return index.unicode ? current : withFormerEntries(index, document, current);
+}
+
+/** Steps of `query/budget.ts`. An entry is computed, compared with the row's others, and stored. */
+const steps = { perEntry: 20, perMember: 3 } as const;
+
+/** Estimates the work of adding or removing the entries of a stored document, which every replica has to do. */
+export function indexingSteps({ defs, extract }: Indexes, stored: Bytes | undefined, start = 0): number {
+  if (stored === undefined) return 0;
+  const budget = new Budget();
+  chargeEntries(defs, extract.from(stored, start, budget), budget);
+  return budget.steps;
+}
+
+/** The part of `indexingSteps` that follows the decoding. */
+export function chargeEntries(defs: readonly IndexDef[], document: Document, budget: Budget): void {
+  /** Indexes on the same field share its folded form. */
+  const folded: (Value | undefined)[] = [];
+  for (const index of defs) {
+    let entries = 1;
+    for (const field of index.fields) {
+      const value = indexedValue(index, document, field);
+      const members: readonly (Value | undefined)[] = Array.isArray(value) ? value : [value];
+      entries *= Math.max(1, members.length);
+      budget.charge(members.length * steps.perMember);
+      if (!index.caseInsensitive || folded.includes(value)) continue;
+      folded.push(value);
+      for (const member of members) if (typeof member === "string") budget.charge(foldSteps(member));
+    }
+    budget.charge(Math.min(entries, entriesPerRow) * steps.perEntry);
+  }
 }
 
 export function indexedValue({ entersLists }: IndexDef, document: Document, field: FieldPath): Value | undefined {
@@ -65,10 +98,10 @@ export function withFormerEntries(index: IndexDef, document: Document, entries: 
 }
 
 function encodeEntries([first, ...others]: FieldValues): readonly Bytes[] {
-  let entries = valueKeys(first);
+  let entries = valueKeys(first, entriesPerRow);
   if (entries.length === 0) return entries;
   for (const value of others) {
-    const found = valueKeys(value);
+    const found = valueKeys(value, entriesPerRow);
     const keys = found.length === 0 ? [noValue] : found;
     if (entries.length * keys.length > entriesPerRow) return [anyValue];
     entries = entries.flatMap((entry) => keys.map((key) => joinBytes(entry, key)));

@@ -4,9 +4,10 @@
 import { documentStart, indexKey, isRowKey, positionOfRowKey } from "../fragment/layout.js";
 import { type Bytes, byteText, emptyBytes, sameBytes } from "../kernel/bytes.js";
 import type { StoreWrite } from "../kernel/effect.js";
+import type { Budget } from "../query/budget.js";
 import type { Document } from "../query/query.js";
 import type { IndexDef } from "../table/table.js";
-import { entryValues, type Indexes, indexedValue, withFormerEntries } from "./entries.js";
+import { chargeEntries, entryValues, type Indexes, indexedValue, withFormerEntries } from "./entries.js";
 
 /** `before` returns the stored value for a row key. Omit it if all rows are new. */
 export function indexWrites(
@@ -14,12 +15,14 @@ export function indexWrites(
   prefix: number,
   writes: readonly StoreWrite[],
   before?: (key: Bytes) => Bytes | undefined,
+  budget?: Budget,
 ): StoreWrite[] {
   const entries: StoreWrite[] = [];
   for (const { key, value } of lastOfEach(writes)) {
     const stored = before?.(key);
-    const old = stored === undefined ? undefined : indexes.extract.from(stored, documentStart);
-    const updated = value === undefined ? undefined : indexes.extract.from(value, documentStart);
+    const old = stored === undefined ? undefined : indexes.extract.from(stored, documentStart, budget);
+    const updated = value === undefined ? undefined : indexes.extract.from(value, documentStart, budget);
+    for (const document of [old, updated]) if (budget && document) chargeEntries(indexes.defs, document, budget);
     const position = positionOfRowKey(key);
     for (const def of indexes.defs) {
       if (old !== undefined && updated !== undefined && areSame(def, old, updated)) continue;
@@ -28,11 +31,11 @@ export function indexWrites(
       // Of several spellings, it is unknown which ones have an entry.
       const existing = removed === current ? current : [];
       const added = updated === undefined ? [] : entryValues(def, updated);
+      const [isAdded, exists] = [memberTest(added), memberTest(existing)];
       for (const values of removed)
-        if (!has(added, values)) entries.push({ key: indexKey(prefix, def.id, values, position), value: undefined });
+        if (!isAdded(values)) entries.push({ key: indexKey(prefix, def.id, values, position), value: undefined });
       for (const values of added)
-        if (!has(existing, values))
-          entries.push({ key: indexKey(prefix, def.id, values, position), value: emptyBytes });
+        if (!exists(values)) entries.push({ key: indexKey(prefix, def.id, values, position), value: emptyBytes });
     }
   }
   return entries;
@@ -54,8 +57,10 @@ export function entriesOf(indexes: Indexes, prefix: number, key: Bytes, document
   );
 }
 
-function has(all: readonly Bytes[], one: Bytes): boolean {
-  return all.some((other) => sameBytes(other, one));
+function memberTest(all: readonly Bytes[]): (one: Bytes) => boolean {
+  if (all.length < 8) return (one) => all.some((other) => sameBytes(other, one));
+  const texts = new Set(all.map((other) => byteText(other)));
+  return (one) => texts.has(byteText(one));
 }
 
 /** A commit may change a row several times; only the last change is indexed. */

@@ -15,8 +15,9 @@ import { coalesce, rangeAround } from "../fragment/range.js";
 import { isEmptyRange, type ReadPlan, type Store, salvage, spanOf, walk } from "../fragment/store.js";
 import { afterBytes, type Bytes, compareBytes, emptyBytes, joinBytes, sameBytes } from "../kernel/bytes.js";
 import type { StoreClear, StoreWrite } from "../kernel/effect.js";
+import { Budget } from "../query/budget.js";
 import type { IndexDef, PositionRange } from "../table/table.js";
-import { entryValues, type Indexes, positionStart } from "./entries.js";
+import { chargeEntries, entryValues, type Indexes, positionStart } from "./entries.js";
 
 /** The flag of a release before 0.4, which lists no ranges, has only the counter. */
 const formerFlagBytes = 1;
@@ -68,7 +69,7 @@ interface Candidate {
 /** One step of a sweep over all indexes of a table. */
 export class OrphanSlice {
   /** Undefined after the last entry. */
-  readonly next: Bytes | undefined;
+  next: Bytes | undefined;
   private readonly ofDroppedIndexes: Bytes[] = [];
   private readonly candidates = new Map<PositionRange, Candidate[]>();
 
@@ -94,10 +95,19 @@ export class OrphanSlice {
     for (const key of keys) this.classify(key, cleared);
   }
 
+  /** Ends the slice early, and moves `next` back, if the rows are costly to check. */
   deletions(): StoreWrite[] {
-    const orphans = [...this.candidates].flatMap(([range, found]) =>
-      this.isEmpty(range) ? found : found.filter((one) => !this.matchesRow(one)),
-    );
+    const orphans: Candidate[] = [];
+    const doubtful: Candidate[] = [];
+    for (const [range, found] of this.candidates) (this.isEmpty(range) ? orphans : doubtful).push(...found);
+    const budget = new Budget();
+    for (const one of doubtful.sort((a, b) => compareBytes(a.key, b.key))) {
+      if (budget.shouldYield) {
+        this.next = one.key;
+        break;
+      }
+      if (!this.matchesRow(one, budget)) orphans.push(one);
+    }
     return [...this.ofDroppedIndexes, ...orphans.map(({ key }) => key)].map((key) => ({ key, value: undefined }));
   }
 
@@ -120,11 +130,12 @@ export class OrphanSlice {
   }
 
   /** A damaged row keeps its entries. It may be parked, and then must not stop the node. */
-  private matchesRow({ key, def, row }: Candidate): boolean {
+  private matchesRow({ key, def, row }: Candidate, budget: Budget): boolean {
     const [stored] = salvage(this.store, { from: row, to: afterBytes(row) });
     if (stored === undefined || stored.value.length === 0) return stored !== undefined;
     const values = key.subarray(indexPrefixBytes, positionStart(def, key));
-    const document = this.indexes.extract.from(stored.value, documentStart);
+    const document = this.indexes.extract.from(stored.value, documentStart, budget);
+    chargeEntries([def], document, budget);
     return entryValues(def, document).some((one) => sameBytes(one, values));
   }
 }

@@ -3,16 +3,18 @@
 // without an index.
 
 import { type Bytes, emptyBytes, joinBytes } from "../kernel/bytes.js";
-import { comparedAs } from "../query/fold-case.js";
+import type { Budget } from "../query/budget.js";
+import { comparedAs, foldSteps } from "../query/fold-case.js";
 import { noFirstValue, sortKeyBytes } from "../query/order.js";
 import { valueAt } from "../query/path.js";
 import type { Document, Order, OrderField, Value } from "../query/query.js";
 import { valueKey } from "./value-key.js";
 
-export function sortKeyOf({ fields }: Order, descending: boolean, document: Document): Bytes {
+export function sortKeyOf({ fields }: Order, descending: boolean, document: Document, budget?: Budget): Bytes {
   const maxBytes = Math.floor(sortKeyBytes / fields.length);
   const parts = fields.map((field, at) => {
     const value = valueAt(document, field.path);
+    if (field.caseInsensitive && typeof value === "string") budget?.charge(foldSteps(value));
     const key = isSortable(value) ? valueKey(comparedAs(field, value), false, maxBytes) : undefined;
     if (key !== undefined) return directed(field, key);
     if (at > 0) return noLaterValue(descending);

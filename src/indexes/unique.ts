@@ -10,16 +10,17 @@ import type { RowChange } from "../fragment/record.js";
 import { type ReadPlan, type Store, spanOf } from "../fragment/store.js";
 import { type Bytes, byteText, emptyBytes, joinBytes, sameBytes } from "../kernel/bytes.js";
 import type { StoreSpan } from "../kernel/effect.js";
+import { type Budget, stepsOver } from "../query/budget.js";
 import { combinations, fieldValues, uniqueMembers } from "../query/claim-keys.js";
 import { comparedAs } from "../query/fold-case.js";
 import { formerSpellings } from "../query/former-spellings.js";
 import { valueAt } from "../query/path.js";
 import type { Document, Value } from "../query/query.js";
-import { compareValues } from "../query/value.js";
+import { keyText } from "../query/value.js";
 import type { KeyedTable } from "../table/key.js";
 import type { IndexDef, Position, PositionRange } from "../table/table.js";
 import { afterWholeValues, readKeyValue } from "../table/tuple.js";
-import { entryValues, type Indexes } from "./entries.js";
+import { entryValues, type Indexes, indexingSteps } from "./entries.js";
 import { entryRange } from "./lookup.js";
 import { anyValue, valueKey } from "./value-key.js";
 
@@ -27,6 +28,8 @@ export interface UniqueViolation {
   readonly index: IndexDef;
   /** The conflicting row; undefined if the row's lists are too long to check. */
   readonly other: Position | undefined;
+  /** The check has used up the budget, so its result is unknown. */
+  readonly isTooCostly?: true;
 }
 
 export interface UniqueCheck {
@@ -35,6 +38,7 @@ export interface UniqueCheck {
     position: Position,
     document: Bytes,
     rowAt: (position: Position) => Bytes | undefined,
+    budget?: Budget,
   ): UniqueViolation | undefined;
   /** The reads of `findViolation` for these rows. */
   plan(rows: readonly RowChange[]): ReadPlan;
@@ -52,6 +56,7 @@ interface Search {
 }
 
 const hashBytes = 4;
+const stepsPerLookup = 30;
 /** A unique value has one entry, apart from those of expired rows and truncated values. */
 const plannedEntries = 64;
 
@@ -72,8 +77,8 @@ export function createUniqueCheck(
     for (const { key } of store.range(from, to, false)) yield key.subarray(indexPrefixBytes + values.length);
   }
 
-  function live(stored: Bytes | undefined): Document | undefined {
-    return stored === undefined || expiryOf(stored) <= timeMs ? undefined : indexes.extract.from(stored);
+  function live(stored: Bytes | undefined, budget?: Budget): Document | undefined {
+    return stored === undefined || expiryOf(stored) <= timeMs ? undefined : indexes.extract.from(stored, 0, budget);
   }
 
   /** Earlier releases told some values apart that are now equal. Rows with such values stay writable. */
@@ -110,7 +115,7 @@ export function createUniqueCheck(
         return keys;
       });
     },
-    findViolation(position, document, rowAt) {
+    findViolation(position, document, rowAt, budget) {
       const own = live(document);
       if (own === undefined) return undefined;
       for (const index of defs) {
@@ -118,10 +123,16 @@ export function createUniqueCheck(
         if (!isComplete(fields)) continue;
         if (entryValues(index, own)[0] === anyValue) return { index, other: undefined };
         const scope = scopeOf(index, table, position);
-        for (const values of searchedValues(index, own, fields))
+        const searches = searchedValues(index, own, fields);
+        const stepsPerCandidate = stepsPerLookup + 4 * stepsOver(fields);
+        budget?.charge(searches.length * stepsPerLookup);
+        for (const values of searches)
           for (const other of namedBy(index, values, scope)) {
             if (sameBytes(other, position)) continue;
-            const shared = sharedWith(index, fields, live(rowAt(other)));
+            if (budget?.isExhausted) return { index, other: undefined, isTooCostly: true };
+            const candidate = rowAt(other);
+            budget?.charge(stepsPerCandidate + (index.caseInsensitive ? indexingSteps(indexes, candidate) : 0));
+            const shared = sharedWith(index, fields, live(candidate, budget));
             if (isComplete(shared) && !wasShared(index, shared, [position, other]))
               return { index, other: other.slice() };
           }
@@ -166,8 +177,8 @@ function entriesFor(fields: Members): readonly Bytes[] {
 /** The values in `own` that the other row also has. */
 function sharedWith(index: IndexDef, own: Members, other: Document | undefined): Members {
   return index.fields.map((field, at) => {
-    const theirs = uniqueMembers(comparedAs(index, other && valueAt(other, field)));
-    return (own[at] ?? []).filter((value) => theirs.some((second) => compareValues(value, second) === 0));
+    const theirs = new Set(uniqueMembers(comparedAs(index, other && valueAt(other, field))).map(keyText));
+    return (own[at] ?? []).filter((value) => theirs.has(keyText(value)));
   });
 }
 

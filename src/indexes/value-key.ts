@@ -4,7 +4,7 @@
 // - List members are tagged, because filters distinguish them from scalars.
 // - Objects and nested lists are not indexed.
 
-import { type Bytes, compareBytes } from "../kernel/bytes.js";
+import { type Bytes, byteText, compareBytes } from "../kernel/bytes.js";
 import type { Value } from "../query/query.js";
 import { isFields } from "../query/value.js";
 
@@ -100,21 +100,24 @@ export function endOfValueKey(key: Bytes, at: number): number {
   return limit;
 }
 
-/** The keys of a field: one for a scalar, one per distinct list member, or none if it cannot be indexed. */
-export function valueKeys(value: Value | undefined): readonly Bytes[] {
+/**
+ * The keys of a field: one for a scalar, one per distinct list member, or none if it cannot be indexed. A list is read
+ * only until it has more than `max` keys.
+ */
+export function valueKeys(value: Value | undefined, max = Number.POSITIVE_INFINITY): readonly Bytes[] {
   if (value === undefined || (isFields(value) && !Array.isArray(value))) return [];
   if (!Array.isArray(value)) {
     const key = valueKey(value);
     return key === undefined ? [] : [key];
   }
-  const keys: Bytes[] = [];
+  const seen = new Set<Value>();
+  const keys = new Map<string, Bytes>();
   for (const element of value as readonly Value[]) {
+    if (seen.size === seen.add(element).size) continue;
     const key = valueKey(element, true);
-    if (key !== undefined) keys.push(key);
+    if (key !== undefined && keys.set(byteText(key), key).size > max) break;
   }
-  if (keys.length < 2) return keys;
-  keys.sort(compareBytes);
-  return keys.filter((key, at) => at === 0 || compareBytes(key, keys[at - 1] as Bytes) !== 0);
+  return [...keys.values()].sort(compareBytes);
 }
 
 /** IEEE 754 double, big-endian; the sign bit flipped, and all bits of negatives, so that bytes order like numbers. */

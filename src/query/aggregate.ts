@@ -8,6 +8,7 @@ import type { Bytes } from "../kernel/bytes.js";
 import { type Fault, fail, fault, ok, type Result } from "../kernel/fault.js";
 import { pack, unpack } from "../kernel/msgpack.js";
 import type { RowKey } from "../table/table.js";
+import { Budget, maxSteps, stepsOver } from "./budget.js";
 import {
   addToSum,
   createSum,
@@ -18,10 +19,10 @@ import {
   roundedMean,
   roundedSum,
 } from "./exact-sum.js";
-import { eachPath, type FieldReader, termName, termValue, unwind } from "./grouping.js";
+import { eachPath, type FieldReader, termName, termSteps, termValue, unwind } from "./grouping.js";
 import { valueAt } from "./path.js";
 import type { Aggregate, AggregateFn, Document, FieldPath, GroupTerm, Value } from "./query.js";
-import { canonicalValue, cleanValue, compareValues, isFields, sortedFields, utf8Length } from "./value.js";
+import { canonicalValue, cleanValue, compareValues, isFields, keyText, utf8Length } from "./value.js";
 
 export interface Groups {
   readonly groupBy: readonly GroupTerm[];
@@ -58,33 +59,34 @@ export function createGroups(groupBy: readonly GroupTerm[], aggregates: readonly
 }
 
 /** Adds a row to its group. `rowKey` is needed to group by key. After TOO_MANY_GROUPS, the groups are unusable. */
-export function addRow(groups: Groups, document: Document, rowKey?: RowKey): Result<void> {
+export function addRow(groups: Groups, document: Document, rowKey?: RowKey, budget = new Budget()): Result<void> {
   if (groups.each === undefined) {
-    addValues(groups, (path) => valueAt(document, path), rowKey);
+    addValues(groups, (path) => valueAt(document, path), rowKey, budget);
     return withinLimits(groups);
   }
-  let compared = 0;
+  const stepsBefore = budget.steps;
   for (const read of unwind(document, groups.each)) {
-    compared += addValues(groups, read, rowKey);
-    for (const { fn, field = [] } of groups.aggregates)
-      if (fn === "min" || fn === "max") compared += sizeOf(read(field));
-    const within = compared > maxComparedRows * limits.documentBytes ? repeatsTooMuch : withinLimits(groups);
+    addValues(groups, read, rowKey, budget);
+    const within = budget.steps - stepsBefore > maxSteps.request / 2 ? repeatsTooMuch : withinLimits(groups);
     if (!within.ok) return within;
   }
   return fits;
 }
 
-/** `each` repeats a row's other values for every element. This bounds that work, in rows of the maximum size. */
-const maxComparedRows = 16;
+/** `each` repeats the groups and aggregates for every element. */
 const repeatsTooMuch = fail(
   "TOO_LARGE",
-  "grouping with each would repeat a large value for every element of a long list; use smaller fields in groupBy, min and max",
+  "grouping with each would repeat too much work for every element of a long list; use smaller fields and fewer time zones in groupBy, and smaller fields in min and max",
 );
 
-/** Returns the length of the group's key. Most rows belong to an existing group, so only that key is computed first. */
-function addValues(groups: Groups, read: FieldReader, rowKey: RowKey | undefined): number {
+/** Most rows belong to an existing group, so only its key is computed first. */
+function addValues(groups: Groups, read: FieldReader, rowKey: RowKey | undefined, budget: Budget): void {
   let key = "";
-  for (const term of groups.groupBy) key += keyTextOf(termValue(term, read, rowKey));
+  for (const term of groups.groupBy) {
+    key += keyTextOf(termValue(term, read, rowKey));
+    budget.charge(termSteps(term));
+  }
+  budget.charge(key.length / 2 + groups.aggregates.length);
   const { tallies } =
     groups.byKey.get(key) ??
     groupOf(
@@ -96,9 +98,11 @@ function addValues(groups: Groups, read: FieldReader, rowKey: RowKey | undefined
     const tally = tallies[index++];
     if (tally === undefined) continue;
     const value = field === undefined ? true : read(field);
-    if (value !== undefined && value !== null) groups.bytes += addValue(fn, tally, value);
+    if (value === undefined || value === null) continue;
+    if (fn === "min" || fn === "max") budget.charge(4 * (stepsOver(value) - 1));
+    groups.bytes += addValue(fn, tally, value);
+    if (groups.bytes > limits.groupsBytes + limits.documentBytes) return;
   }
-  return key.length;
 }
 
 /** Encodes a partial result for `mergeGroups` on the router. */
@@ -182,21 +186,6 @@ const groupBytes = 5;
 /** The encoded size of an accumulator's array headers and count. */
 const tallyBytes = 16;
 const numberBytes = 9;
-
-/** A prefix-free string encoding in which equal values are identical. */
-function keyText(value: Value): string {
-  if (typeof value === "string") return `s${value.length}:${value}`;
-  if (typeof value === "number") return `n${value + 0};`;
-  if (value === null) return "0";
-  if (typeof value === "boolean") return value ? "t" : "f";
-  if (value instanceof Date) return `d${value.getTime()};`;
-  if (value instanceof Uint8Array) return `b${value.join()};`;
-  if (isFields(value))
-    return `{${sortedFields(value)
-      .map(([name, field]) => keyText(name) + keyText(field))
-      .join("")}}`;
-  return `[${value.map(keyText).join("")}]`;
-}
 
 /** An upper bound of the value's encoded size. */
 function sizeOf(value: Value | undefined): number {

@@ -2,20 +2,30 @@
 
 import { limits } from "../config/limits.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
+import { Budget, stepsOver } from "./budget.js";
 import { addDecimal } from "./decimal.js";
 import { matches } from "./filter.js";
 import { listOnPath, pathText, valueAt } from "./path.js";
 import type { Document, FieldChange, FieldPath, Operation, Value } from "./query.js";
-import { compareValues, isFields, typeOfValue } from "./value.js";
+import { compareValues, isFields, keyText, typeOfValue } from "./value.js";
 
-/** `each` repeats its changes, so their work is limited before the size of the result is known. */
-interface Budget {
-  left: number;
+const stepsPerOperator = 20;
+
+interface Run {
+  readonly budget: Budget;
+  /** `each` repeats its changes, so they are limited before the size of the result is known. */
+  repeatsLeft: number;
+  /** The objects that this run has made. They are changed in place, so that each is copied only once. */
+  readonly copies: Set<object>;
 }
 
 /** Applies all changes. CONFLICT if a sum is out of bounds; NOT_POSSIBLE if a value does not suit its operator. */
-export function applyFieldChanges(document: Document, changes: readonly FieldChange[]): Result<Document> {
-  const changed = applyAll(document, changes, [], { left: maxRepeats() });
+export function applyFieldChanges(
+  document: Document,
+  changes: readonly FieldChange[],
+  budget = new Budget(),
+): Result<Document> {
+  const changed = applyAll(document, changes, [], { budget, repeatsLeft: maxRepeats(), copies: new Set() });
   return changed.ok ? ok(changed.value as Document) : changed;
 }
 
@@ -24,17 +34,13 @@ function maxRepeats(): number {
 }
 
 /** Changes a document, or the element of a list that `at` names. A result of undefined removes the element. */
-function applyAll(
-  root: Value,
-  changes: readonly FieldChange[],
-  at: FieldPath,
-  budget: Budget,
-): Result<Value | undefined> {
+function applyAll(root: Value, changes: readonly FieldChange[], at: FieldPath, run: Run): Result<Value | undefined> {
   let changed = root;
   for (const { field, operation } of changes) {
-    const worked = applyOperator(valueAt(changed, field), operation, [...at, ...field], budget);
+    run.budget.charge(stepsPerOperator + field.length);
+    const worked = applyOperator(valueAt(changed, field), operation, [...at, ...field], run);
     if (!worked.ok || field.length === 0) return worked;
-    const next = place(changed, field, worked.value);
+    const next = place(changed, field, worked.value, run);
     if (next === undefined) return noParent(changed, field, at);
     changed = next;
   }
@@ -56,7 +62,7 @@ function applyOperator(
   held: Value | undefined,
   operation: Operation,
   field: FieldPath,
-  budget: Budget,
+  run: Run,
 ): Result<Value | undefined> {
   switch (operation.op) {
     case "set":
@@ -77,13 +83,13 @@ function applyOperator(
       return sum(held, operation, field);
     case "append":
     case "remove":
-      return listed(held, operation, field);
+      return listed(held, operation, field, run.budget);
     case "each":
     case "removeWhere":
       if (held === undefined) return ok(undefined);
       if (!Array.isArray(held)) return wrongType(field, held, "array");
-      if (operation.op === "each") return changeEach(held, operation, field, budget);
-      return ok(held.filter((element) => !matches(operation.where, element)));
+      if (operation.op === "each") return changeEach(held, operation, field, run);
+      return ok(held.filter((element) => !matches(operation.where, element, run.budget)));
   }
 }
 
@@ -91,7 +97,7 @@ function changeEach(
   list: readonly Value[],
   { changes, where }: Extract<Operation, { op: "each" }>,
   field: FieldPath,
-  budget: Budget,
+  run: Run,
 ): Result<Value> {
   const cost = changes.reduce(
     (sum, { operation }) => sum + (operation.op === "append" ? operation.values.length : 0),
@@ -99,10 +105,10 @@ function changeEach(
   );
   const after: Value[] = [];
   for (const [index, element] of list.entries()) {
-    const isChosen = where === undefined || matches(where, element);
-    if (isChosen) budget.left -= cost;
-    if (budget.left < 0) return tooManyRepeats(field);
-    const changed = isChosen ? applyAll(element, changes, [...field, String(index)], budget) : ok(element);
+    const isChosen = where === undefined || matches(where, element, run.budget);
+    if (isChosen) run.repeatsLeft -= cost;
+    if (run.repeatsLeft < 0) return tooManyRepeats(field);
+    const changed = isChosen ? applyAll(element, changes, [...field, String(index)], run) : ok(element);
     if (!changed.ok) return changed;
     if (changed.value !== undefined) after.push(changed.value);
   }
@@ -147,30 +153,55 @@ function listed(
   held: Value | undefined,
   operation: Extract<Operation, { op: "append" | "remove" }>,
   field: FieldPath,
+  budget: Budget,
 ): Result<Value | undefined> {
   if (held !== undefined && !Array.isArray(held)) return wrongType(field, held, "array");
   const before = (held ?? []) as readonly Value[];
-  const isIn = (values: readonly Value[], value: Value) => values.some((other) => compareValues(other, value) === 0);
-  if (operation.op === "remove")
-    return ok(held === undefined ? undefined : before.filter((value) => !isIn(operation.values, value)));
-  const after = [...before];
-  for (const value of operation.values) if (!operation.distinct || !isIn(after, value)) after.push(value);
+  if (operation.op === "remove" || operation.distinct) budget.charge(4 * stepsOver(before));
+  if (operation.op === "remove") {
+    const removed = byKey(operation.values);
+    return ok(held === undefined ? undefined : before.filter((value) => !removed.has(keyText(value))));
+  }
+  const after = [...before, ...(operation.distinct ? missingFrom(before, operation.values) : operation.values)];
   return ok(operation.last === undefined ? after : after.slice(-operation.last));
 }
 
+function missingFrom(list: readonly Value[], values: readonly Value[]): readonly Value[] {
+  const present = new Set(list.map(keyText));
+  return [...byKey(values)].filter(([key]) => !present.has(key)).map(([, value]) => value);
+}
+
+/** `each` uses an operand for every element, so its keys are computed only once. */
+const operandKeys = new WeakMap<object, ReadonlyMap<string, Value>>();
+
+/** The distinct values of an operand, in their order. */
+function byKey(values: readonly Value[]): ReadonlyMap<string, Value> {
+  const known = operandKeys.get(values);
+  if (known !== undefined) return known;
+  const keys = new Map<string, Value>();
+  for (const value of values) {
+    const key = keyText(value);
+    if (!keys.has(key)) keys.set(key, value);
+  }
+  operandKeys.set(values, keys);
+  return keys;
+}
+
 /** Sets `value` at the path, creating missing objects. Returns undefined if the path crosses a non-object. */
-function place(parent: Value, [name = "", ...rest]: FieldPath, value: Value | undefined): Value | undefined {
+function place(parent: Value, [name = "", ...rest]: FieldPath, value: Value | undefined, run: Run): Value | undefined {
   if (!isFields(parent)) return value === undefined ? parent : undefined;
   const held = Object.hasOwn(parent, name) ? parent[name] : undefined;
   let inner = value;
   if (rest.length > 0) {
     if (held === undefined && value === undefined) return parent;
-    inner = place(held === undefined ? {} : held, rest, value);
+    inner = place(held === undefined ? {} : held, rest, value, run);
     if (inner === undefined) return undefined;
   }
-  if (inner !== undefined) return { ...parent, [name]: inner };
-  const { [name]: _gone, ...others } = parent;
-  return others;
+  const copy: Record<string, Value> = run.copies.has(parent) ? parent : { ...parent };
+  run.copies.add(copy);
+  if (inner === undefined) delete copy[name];
+  else copy[name] = inner;
+  return copy;
 }
 
 function wrongType(field: FieldPath, held: Value, wanted: string): Result<never> {

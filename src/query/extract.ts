@@ -2,48 +2,65 @@
 // - Values are the same as from `decodeDocument`.
 // - Throws on invalid bytes, because storing them is a bug.
 
-import type { Bytes } from "../kernel/bytes.js";
+import { type Bytes, byteText } from "../kernel/bytes.js";
 import { unpack } from "../kernel/msgpack.js";
+import type { Budget } from "./budget.js";
 import type { Document, FieldPath, Filter, Value } from "./query.js";
 
 const utf8 = new TextEncoder();
 /** Longer strings are decoded faster by msgpackr. */
 const shortText = 24;
+/** More names are looked up instead of compared one by one. */
+const fewNames = 8;
+/** Steps of `budget.ts`. V8 stores an object with many fields as a hash table, which is slower. */
+const steps = { perValue: 1, perField: 2, perFieldOfMany: 10, perObject: 3, perByte: 1 / 32 } as const;
+const manyFields = 128;
 const number = new DataView(new ArrayBuffer(8));
 
 /** Extracts the top-level fields that `paths` refer to. */
 export class FieldExtract {
   private readonly names: readonly { readonly name: string; readonly bytes: Bytes }[];
+  private readonly byText: ReadonlyMap<string, string> | undefined;
 
   constructor(paths: readonly FieldPath[]) {
     const names = new Set(paths.flatMap(([name]) => name ?? []));
     this.names = [...names].map((name) => ({ name, bytes: utf8.encode(name) }));
+    if (names.size > fewNames) this.byText = new Map(this.names.map(({ name, bytes }) => [byteText(bytes), name]));
   }
 
   /** Reads the document at offset `start`. */
-  from(bytes: Bytes, start = 0): Document {
+  from(bytes: Bytes, start = 0, budget?: Budget): Document {
     const found: Record<string, Value> = {};
     const cursor = new Cursor(bytes, start);
     let missing = this.names.length;
     for (let left = cursor.mapSize(); left > 0 && missing > 0; left--) {
-      const name = this.nameAt(cursor);
+      const name = this.nameAt(cursor, bytes);
       if (name === undefined) cursor.skip();
       else {
         found[name] = cursor.value();
         missing--;
       }
     }
+    budget?.charge(cursor.steps + (cursor.at - start) * steps.perByte);
     return found;
   }
 
   /** Consumes a field name and returns it if it is one of the selected fields. */
-  private nameAt(cursor: Cursor): string | undefined {
+  private nameAt(cursor: Cursor, document: Bytes): string | undefined {
     const length = cursor.textLength();
     const start = cursor.at;
     cursor.at += length;
+    if (this.byText !== undefined) return this.byText.get(byteText(document, start, cursor.at));
     for (const { name, bytes } of this.names) if (bytes.length === length && cursor.has(bytes, start)) return name;
     return undefined;
   }
+}
+
+/** The work of decoding a whole document. */
+export function decodingSteps(document: Bytes): number {
+  const cursor = new Cursor(document, 0);
+  cursor.skip();
+  return cursor.steps + cursor.at * steps.perByte;
 }
 
 /** The fields that a filter refers to. */
@@ -63,6 +80,9 @@ export function fieldsOf(filter: Filter): readonly FieldPath[] {
 
 /** Msgpack specification: github.com/msgpack/msgpack/blob/master/spec.md. */
 class Cursor {
+  /** The work of decoding the values that were skipped. */
+  steps = 0;
+
   constructor(
     private readonly bytes: Bytes,
     public at: number,
@@ -113,8 +133,9 @@ class Cursor {
   /** Skips a scalar or a container's header, and returns the number of nested values that follow. */
   private skipOne(): number {
     const type = this.byte();
+    this.steps += steps.perValue;
     if (type < 0x80 || type >= 0xe0) return 0;
-    if (type < 0x90) return (type & 15) * 2;
+    if (type < 0x90) return this.members(type & 15);
     if (type < 0xa0) return type & 15;
     if (type < 0xc0) return this.step(type & 31);
     if (type <= 0xc3) return type === 0xc1 ? broken() : 0;
@@ -126,7 +147,12 @@ class Cursor {
     if (type <= 0xd8) return this.step((1 << (type - 0xd4)) + 1);
     if (type <= 0xdb) return this.step(this.length(1 << (type - 0xd9)));
     if (type <= 0xdd) return this.length(type === 0xdc ? 2 : 4);
-    return this.length(type === 0xde ? 2 : 4) * 2;
+    return this.members(this.length(type === 0xde ? 2 : 4));
+  }
+
+  private members(fields: number): number {
+    this.steps += steps.perObject + fields * (fields > manyFields ? steps.perFieldOfMany : steps.perField);
+    return fields * 2;
   }
 
   private step(bytes: number): number {

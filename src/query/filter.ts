@@ -1,4 +1,4 @@
-// Decodes and evaluates filters. All members of an object must match; {} always matches.
+// Decodes filters, which `match.ts` evaluates. All members of an object must match; {} always matches.
 //   filter    = { path: condition, …, "$and": [filter, …], "$or": [filter, …], "$not": filter }
 //   condition = value (means eq; not an object) | { op: operand, … }
 //   op        = eq ne lt le gt ge (a value) | in (values) | prefix (text) | exists (true or false) | contains (a value)
@@ -7,82 +7,16 @@
 // - Values of different types are unequal, and neither less nor greater: `lt` and the like hold only within one type.
 // - An absent field satisfies only `ne` and `exists: false` (before `$not` is applied). null is a value, not absence.
 // - Only lists satisfy `some` and `every`. An element that is not an object has no fields.
-// - Decoding has bounds; matching visits each value of the document at most once for each condition.
 
 import { limits } from "../config/limits.js";
 import { type Fault, fault, ok, type Result } from "../kernel/fault.js";
 import { quoted } from "../kernel/quoted.js";
-import { foldCase } from "./fold-case.js";
-import { elementPathText, parseElementPath, parsePath, pathText, valueAt } from "./path.js";
-import type { Comparator, FieldPath, Filter, Value } from "./query.js";
-import { cleanValue, compareValues, isFields, typeOfValue } from "./value.js";
+import type { Condition } from "./match.js";
+import { elementPathText, parseElementPath, parsePath, pathText } from "./path.js";
+import type { FieldPath, Filter, Value } from "./query.js";
+import { cleanValue, isFields } from "./value.js";
 
-/** `document` may also be an element of a list. */
-export function matches(filter: Filter, document: Value): boolean {
-  switch (filter.op) {
-    case "and":
-      return filter.all.every((part) => matches(part, document));
-    case "or":
-      return filter.all.some((part) => matches(part, document));
-    case "not":
-      return !matches(filter.of, document);
-    case "tenant":
-      return true;
-    default:
-      return holds(filter, valueAt(document, filter.field));
-  }
-}
-
-type Condition = Exclude<Filter, { op: "and" | "or" | "not" | "tenant" }>;
-
-function holds(condition: Condition, found: Value | undefined): boolean {
-  if (condition.op === "exists") return (found !== undefined) === condition.value;
-  if (found === undefined) return condition.op === "ne";
-  if (condition.op === "in") return condition.values.some((value) => compareValues(found, value) === 0);
-  if (condition.op === "prefix") return typeof found === "string" && found.startsWith(condition.value);
-  if (condition.op === "ieq") return equalsFolded(found, folded(condition));
-  if (condition.op === "iprefix") return typeof found === "string" && foldCase(found).startsWith(folded(condition));
-  if (condition.op === "icontains") return containsFolded(found, folded(condition));
-  if (condition.op === "contains") return contains(found, condition.value);
-  if (condition.op === "some") return Array.isArray(found) && found.some((one) => matches(condition.of, one));
-  if (condition.op === "every") return Array.isArray(found) && found.every((one) => matches(condition.of, one));
-  return compares(condition.op, found, condition.value);
-}
-
-/** An operand may be long, and is compared with every element of every row, so it is folded only once. */
-const foldedOperands = new WeakMap<object, string>();
-
-function folded(condition: { readonly value: string }): string {
-  const known = foldedOperands.get(condition);
-  if (known !== undefined) return known;
-  const text = foldCase(condition.value);
-  foldedOperands.set(condition, text);
-  return text;
-}
-
-function equalsFolded(found: Value, text: string): boolean {
-  return typeof found === "string" && foldCase(found) === text;
-}
-
-function containsFolded(found: Value, text: string): boolean {
-  if (Array.isArray(found)) return found.some((element) => equalsFolded(element, text));
-  return typeof found === "string" && foldCase(found).includes(text);
-}
-
-function contains(found: Value, value: Value): boolean {
-  if (Array.isArray(found)) return found.some((element) => compareValues(element, value) === 0);
-  return typeof found === "string" && typeof value === "string" && found.includes(value);
-}
-
-function compares(op: Comparator, found: Value, value: Value): boolean {
-  if (op === "eq") return compareValues(found, value) === 0;
-  if (op === "ne") return compareValues(found, value) !== 0;
-  if (typeOfValue(found) !== typeOfValue(value)) return false;
-  const order = compareValues(found, value);
-  if (op === "lt") return order < 0;
-  if (op === "le") return order <= 0;
-  return op === "gt" ? order > 0 : order >= 0;
-}
+export { matches } from "./match.js";
 
 export interface FilterOptions {
   /** Accepts an empty `$and`, which matches everything. In a write, it is more likely a mistake. */

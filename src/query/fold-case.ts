@@ -10,9 +10,37 @@ const withoutDotlessI = /[^ı]+/g;
 /** Sorting combining marks takes quadratic time, so a run of this length is compared as it is. */
 const longRunLength = 512;
 const longRun = new RegExp(`((?<!\\p{M})\\p{M}{${longRunLength},})`, "u");
+const rememberedCharacters = 1024 * 1024;
+const entryOverhead = 16;
 const lastCharacter = /\P{M}?\p{M}*$/u;
 
-export function foldCase(text: string): string {
+export const foldCase = remembering(foldWhole);
+
+/** The work of `foldCase`; see `budget.ts`. */
+export function foldSteps(text: string): number {
+  return nonAscii.test(text) ? 10 + 3 * text.length : 1 + (text.length >> 5);
+}
+
+/** Each index of a table folds the same row, before and after a write, so the results for the latest rows are kept. */
+export function remembering(fold: (text: string) => string): (text: string) => string {
+  const known = new Map<string, string>();
+  let size = 0;
+  return (text) => {
+    if (text.length < longRunLength && !nonAscii.test(text)) return fold(text);
+    const found = known.get(text);
+    if (found !== undefined) return found;
+    if (size > rememberedCharacters) {
+      known.clear();
+      size = 0;
+    }
+    size += text.length + entryOverhead;
+    const result = fold(text);
+    known.set(text, result);
+    return result;
+  };
+}
+
+function foldWhole(text: string): string {
   if (!nonAscii.test(text)) return text.toLowerCase();
   if (text.length < longRunLength) return foldCanonically(text);
   return text

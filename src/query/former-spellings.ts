@@ -4,7 +4,7 @@
 // with rows that the rebuild has not reached, and processes of 0.3 still find it.
 
 import type { IndexDef } from "../table/table.js";
-import { foldLetters, mapStrings } from "./fold-case.js";
+import { foldLetters, mapStrings, remembering } from "./fold-case.js";
 import { valueAt } from "./path.js";
 import type { Document, Filter, Value } from "./query.js";
 
@@ -19,11 +19,14 @@ const nonAscii = /[^\p{ASCII}]/u;
 /** Two Greek punctuation marks are canonically equivalent to ASCII characters. */
 const hasEquivalents = /[^\p{ASCII}]|[;`]/u;
 
+const foldAsLibrary = remembering(foldLetters);
+const foldAsPrograms = remembering((text) => foldAsLibrary(text).replaceAll("ı", "i"));
+
 /** Each way in which an earlier release may have indexed the row. Empty for most rows, which all releases index alike. */
 export function formerSpellings(index: IndexDef, document: Document): readonly FieldValues[] {
   const { fields, caseInsensitive } = index;
   if (!hasString(index, document, caseInsensitive ? isNonAscii : losesMark)) return [];
-  const folds = caseInsensitive ? [foldLetters, foldAsPrograms] : [String];
+  const folds = caseInsensitive ? [foldAsLibrary, foldAsPrograms] : [String];
   const decoders = hasString(index, document, losesMark) ? [String, withoutMark] : [String];
   return folds.flatMap((fold) =>
     decoders.map((decode) => fields.map((field) => mapStrings(valueAt(document, field), (text) => fold(decode(text))))),
@@ -32,7 +35,7 @@ export function formerSpellings(index: IndexDef, document: Document): readonly F
 
 /** The spelling that a library of 0.3 looks up while its view predates the upgrade. */
 function librarySpelling({ fields }: IndexDef, document: Document): FieldValues {
-  return fields.map((field) => mapStrings(valueAt(document, field), foldLetters));
+  return fields.map((field) => mapStrings(valueAt(document, field), foldAsLibrary));
 }
 
 /** The former spellings that a row claims even after the rebuild, because libraries of 0.3 may still be connected. */
@@ -55,10 +58,6 @@ export function findsAllBeforeRebuild(index: IndexDef, filter: Filter): boolean 
   const isAffected = (text: string): boolean =>
     !isEquality || isLong(text) || (index.caseInsensitive === true && hasEquivalents.test(text));
   return !hasMarkedName(index) && !someString(filter.op === "in" ? filter.values : filter.value, isAffected);
-}
-
-function foldAsPrograms(text: string): string {
-  return foldLetters(text).replaceAll("ı", "i");
 }
 
 function isNonAscii(text: string): boolean {

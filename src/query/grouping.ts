@@ -70,6 +70,12 @@ export function termValue(term: GroupTerm, read: FieldReader, key: RowKey | unde
   return term.bucket === undefined ? value : bucketOf(value, term.bucket.unit, term.bucket.zone);
 }
 
+/** The work of `termValue`. Looking up the offset of a time zone takes microseconds. */
+export function termSteps(term: GroupTerm): number {
+  if (isFieldPath(term) || term.bucket === undefined) return 1;
+  return term.bucket.zone === utc ? 8 : 100;
+}
+
 function sourceValue(source: GroupSource, read: FieldReader, key: RowKey | undefined): Value | undefined {
   if ("field" in source) return read(source.field);
   return source.key === "tenant" ? tenantOfKey(source.tenantKey, key?.[0]) : key?.[source.key === "sort" ? 1 : 0];

@@ -4,7 +4,7 @@
 // - Types sort null < boolean < number < string < date < bytes < array < object. Text sorts by code point, like keys.
 
 import { limits } from "../config/limits.js";
-import { compareBytes } from "../kernel/bytes.js";
+import { byteText, compareBytes } from "../kernel/bytes.js";
 import { type Fault, fault, ok, type Result } from "../kernel/fault.js";
 import type { Value } from "./query.js";
 
@@ -195,16 +195,14 @@ function compareSame(a: Value, b: Value): number {
   if (typeof a === "boolean" && typeof b === "boolean") return Number(a) - Number(b);
   if (a instanceof Date && b instanceof Date) return a.getTime() - b.getTime();
   if (a instanceof Uint8Array && b instanceof Uint8Array) return compareBytes(a, b);
-  if (Array.isArray(a) && Array.isArray(b)) return compareArrays(a, b);
+  if (Array.isArray(a) && Array.isArray(b)) return compareLists(a, b);
   if (isFields(a) && isFields(b)) return compareFields(a, b);
   return 0;
 }
 
-function compareArrays(a: readonly Value[], b: readonly Value[]): number {
-  for (const [index, left] of a.entries()) {
-    const right = b[index];
-    if (right === undefined) return 1;
-    const difference = compareValues(left, right);
+export function compareLists(a: readonly Value[], b: readonly Value[]): number {
+  for (let index = 0; index < a.length && index < b.length; index++) {
+    const difference = compareValues(a[index] as Value, b[index] as Value);
     if (difference !== 0) return difference;
   }
   return a.length - b.length;
@@ -212,7 +210,20 @@ function compareArrays(a: readonly Value[], b: readonly Value[]): number {
 
 /** Compares fields in name order, so that their order in the document does not matter. */
 function compareFields(a: { readonly [field: string]: Value }, b: { readonly [field: string]: Value }): number {
-  return compareArrays(sortedFields(a).flat(), sortedFields(b).flat());
+  return compareLists(membersOf(a), membersOf(b));
+}
+
+/** One object may be compared with hundreds of others, so it is sorted only once. Values are immutable. */
+const sortedMembers = new WeakMap<object, readonly Value[]>();
+
+/** The names and values, alternating. */
+export function membersOf(fields: { readonly [field: string]: Value }): readonly Value[] {
+  const known = sortedMembers.get(fields);
+  if (known !== undefined) return known;
+  const members: Value[] = [];
+  for (const name of Object.keys(fields).sort(compareText)) members.push(name, fields[name] as Value);
+  sortedMembers.set(fields, members);
+  return members;
 }
 
 export function sortedFields(fields: { readonly [field: string]: Value }): [string, Value][] {
@@ -225,6 +236,17 @@ export function canonicalValue(value: Value): Value {
   if (Array.isArray(value)) return value.map(canonicalValue);
   if (!isFields(value)) return value;
   return Object.fromEntries(sortedFields(value).map(([name, field]) => [name, canonicalValue(field)]));
+}
+
+/** A prefix-free string encoding in which equal values are identical. */
+export function keyText(value: Value): string {
+  if (typeof value === "string") return `s${value.length}:${value}`;
+  if (typeof value === "number") return `n${value + 0};`;
+  if (value === null) return "0";
+  if (typeof value === "boolean") return value ? "t" : "f";
+  if (value instanceof Date) return `d${value.getTime()};`;
+  if (value instanceof Uint8Array) return `b${value.length}:${byteText(value)}`;
+  return isFields(value) ? `{${membersOf(value).map(keyText).join("")}}` : `[${value.map(keyText).join("")}]`;
 }
 
 /** By code point, which is the order of UTF-8 bytes. Code units alone would put U+10000 before U+E000. */

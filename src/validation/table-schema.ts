@@ -3,14 +3,15 @@
 import { limits } from "../config/limits.js";
 import { type Fault, fail, fault, ok, type Result } from "../kernel/fault.js";
 import { type Fields, isFields } from "../kernel/fields.js";
+import { Budget } from "../query/budget.js";
 import type { Document } from "../query/query.js";
 import { canonicalValue, cleanValue } from "../query/value.js";
 import type { TableDef } from "../table/table.js";
 import { JsonView } from "./json-view.js";
 import { checkSyntax, Validator } from "./validator.js";
 
-/** A step takes up to about 0.1 µs. */
-const maxSteps = { request: 4_000_000, turn: 500_000 } as const;
+/** In the steps of `query/budget.ts`. */
+const maxRequestSteps = 4_000_000;
 const utf8 = new TextEncoder();
 const validators = new WeakMap<object, Validator>();
 
@@ -38,7 +39,7 @@ export function decodeSchema(given: unknown): Result<string> {
     checkSyntax(schema);
     if (![schema.type ?? "object"].flat().includes("object")) return invalid('its type must be "object"');
     // Generated code is compiled by its first call.
-    new Validator(schema).check({}, maxSteps.request);
+    new Validator(schema).check({}, maxRequestSteps);
     return ok(text);
   } catch (error) {
     return invalid((error instanceof Error ? error.message : String(error)).replace(/^strict mode: /, ""));
@@ -46,8 +47,8 @@ export function decodeSchema(given: unknown): Result<string> {
 }
 
 /** Returns undefined for a table without a schema. */
-export function schemaCheckOf(table: TableDef): SchemaCheck | undefined {
-  return table.schema === undefined ? undefined : new SchemaCheck(table, table.schema);
+export function schemaCheckOf(table: TableDef, budget?: Budget): SchemaCheck | undefined {
+  return table.schema === undefined ? undefined : new SchemaCheck(table, table.schema, budget);
 }
 
 /** Checks the documents of one turn of the event loop, and counts the work. */
@@ -59,11 +60,12 @@ export class SchemaCheck {
   constructor(
     private readonly owner: object,
     private readonly schema: string,
+    private readonly budget = new Budget(),
   ) {}
 
   /** The caller should let other work run before the next request. */
   get shouldYield(): boolean {
-    return this.steps >= maxSteps.turn;
+    return this.budget.shouldYield;
   }
 
   /** The documents that follow must be checked together, so they share a budget. */
@@ -75,11 +77,12 @@ export class SchemaCheck {
   readonly check = (document: Document): Fault | undefined => {
     const validator = validators.get(this.owner) ?? new Validator(JSON.parse(this.schema));
     validators.set(this.owner, validator);
-    const left = maxSteps.request - (this.steps - this.stepsBeforeRequest);
+    const left = maxRequestSteps - (this.steps - this.stepsBeforeRequest);
     const { steps, isComplete, violation } = validator.check(document, left);
     this.steps += steps;
+    this.budget.charge(steps);
     if (isComplete) return violation;
-    return steps === left && left < maxSteps.request ? costlyRequest : costlyDocument;
+    return steps === left && left < maxRequestSteps ? costlyRequest : costlyDocument;
   };
 }
 

@@ -6,6 +6,7 @@ import type { Context } from "../../../src/kernel/context.js";
 import type { Effects } from "../../../src/kernel/effect.js";
 import { type Fault, fault } from "../../../src/kernel/fault.js";
 import type { Fields } from "../../../src/kernel/fields.js";
+import { Budget } from "../../../src/query/budget.js";
 import { brokenCursor } from "../../../src/query/cursor.js";
 import { encodeDocument } from "../../../src/query/document.js";
 import { readFields, shapes } from "../../../src/query/request.js";
@@ -26,7 +27,7 @@ interface Check {
   readonly range: Fields;
   readonly limit: number;
   readonly cursor: string | undefined;
-  test(row: ScannedRow, schema: SchemaCheck | undefined): Fault | undefined;
+  test(row: ScannedRow, schema: SchemaCheck | undefined, budget: Budget): Fault | undefined;
   /** Further fields of the reply. */
   summary?(passed: number): Fields;
 }
@@ -59,8 +60,8 @@ export function startDryRun(scanner: Scanner, pending: PendingRequest, table: Lo
   const { range, write, cursor } = update;
   return withLatestTable(scanner.services, pending, table, (latest, later) => {
     const time = { timeMs: later.wallMs, ttlMs: Number.POSITIVE_INFINITY };
-    const test: Check["test"] = ({ position, row }, schema) => {
-      const rules = { ...time, check: schema?.check };
+    const test: Check["test"] = ({ position, row }, schema, budget) => {
+      const rules = { ...time, check: schema?.check, budget };
       const before = encodeDocument(row.doc);
       const after = before.ok ? executeStep({ ...write, position }, { ...row, document: before.value }, rules) : before;
       return after.ok ? undefined : after.fault;
@@ -80,13 +81,15 @@ function checkPage(scanner: Scanner, check: Check, context: Context): Effects {
   const body = { ...range, limit, cursor: scanCursor };
   return scanPage(scanner, { pending, table, body, isOnly: true, mayBeShort: true }, context, (page, later) => {
     if (!page.ok) return tracker.reject(pending, page.fault);
-    const schema = schemaCheckOf(table.def);
+    const budget = new Budget();
+    const schema = schemaCheckOf(table.def, budget);
     const violations: Fields[] = [];
     for (const [done, one] of page.value.rows.entries()) {
       // A cursor exists only for the end of a page, so a page that takes too long is read again with fewer rows.
-      if (schema?.shouldYield) return checkPage(scanner, { ...check, limit: done }, later);
+      if (budget.shouldYield) return checkPage(scanner, { ...check, limit: done }, later);
+      budget.beginRequest();
       schema?.beginRequest();
-      const why = check.test(one, schema);
+      const why = check.test(one, schema, budget);
       const field = why?.detail?.field;
       if (why) violations.push({ key: one.row.key, ...(field !== undefined && { field }), message: why.message });
     }

@@ -14,6 +14,7 @@ import type { Context } from "../../../src/kernel/context.js";
 import type { Effects } from "../../../src/kernel/effect.js";
 import { type Fault, fault, ok, type Result } from "../../../src/kernel/fault.js";
 import { fieldsOf } from "../../../src/kernel/fields.js";
+import { Budget } from "../../../src/query/budget.js";
 import { encodeOrderCursor, encodeScanCursor } from "../../../src/query/cursor.js";
 import type { Target } from "../../../src/query/decode-parts.js";
 import { each, positionAt } from "../../../src/query/decode-parts.js";
@@ -160,9 +161,10 @@ function replacesRow({ act, ifVersion, condition }: WriteStep): boolean {
 function evaluate({ def }: Located, steps: readonly WriteStep[], stored: Stored, { wallMs }: Context): Result<Stored> {
   // The primary has just returned the row, so it must not count as expired if this clock is ahead.
   const timeMs = Math.min(wallMs, stored.document === undefined ? wallMs : expiryOf(stored.document) - 1);
+  const budget = new Budget();
   let row = stored;
   for (const step of steps) {
-    const after = executeStep(step, row, { timeMs, ttlMs: def.ttlMs ?? Number.POSITIVE_INFINITY });
+    const after = executeStep(step, row, { timeMs, ttlMs: def.ttlMs ?? Number.POSITIVE_INFINITY, budget });
     if (!after.ok) return after;
     if (step.act !== "check") row = { version: uncommittedVersion, document: after.value };
   }
