@@ -40,7 +40,7 @@ describe("version guard", function () {
       assert.deepEqual([version, held, await format()], [2, true, 1]);
       assert.ok(processes.length > 0 && processes.every((process) => process.version === protocolVersion));
       assert.ok(await until(async () => (await db.admin.releaseVersion()).version === protocolVersion, timeoutMs));
-      assert.equal(await format(), 3);
+      assert.equal(await format(), 4);
     } finally {
       await db.close();
       await cluster.stop();
