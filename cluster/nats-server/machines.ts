@@ -158,7 +158,7 @@ function clusterUnit(options: MachinesOptions, { name }: Machine): string {
     after: "foreshard-nats.service",
     start: `${program} --nats ${serversText(options, name)} --creds ${folder}/creds.json --machine ${name} --control 1 --isolation processes --data-dir ${folder}/data${files}`,
     folder,
-    // SIGTERM goes only to the supervisor, which shuts everything down within 40 s.
+    // SIGTERM goes only to the supervisor, which stops its processes in order, each with a time limit.
     more: ["WorkingDirectory=/opt/foreshard", "TimeoutStopSec=60", "KillMode=mixed"],
   });
 }

@@ -36,6 +36,15 @@ describe("the layout of a growing cluster", () => {
     assert.notEqual(layoutOf(facts, machines.replace(".3", ".4"))?.id, grown.id);
   });
 
+  it("has 3, 5, 7 or 9 machines", () => {
+    const listOf = (count: number) => Array.from({ length: count }, (_, at) => `m${at}=10.0.0.${at + 1}`).join();
+    const counts = Array.from({ length: 12 }, (_, at) => at + 1);
+    assert.deepEqual(
+      counts.filter((count) => layoutFor({ machines: listOf(count) }, facts, 4222).ok),
+      [3, 5, 7, 9],
+    );
+  });
+
   it("is final once there are machines", () => {
     const held = { ...facts, layout: grown };
     assert.equal(layoutOf(held), undefined);
