@@ -9,6 +9,7 @@
 import { supports } from "../../src/config/versions.js";
 import { chunkPlan, readChunkAt } from "../../src/fragment/chunk-reader.js";
 import { isCompleteReplica } from "../../src/fragment/replica.js";
+import { indexingSteps } from "../../src/indexes/entries.js";
 import { type Bytes, emptyBytes } from "../../src/kernel/bytes.js";
 import type { Effect, Effects, ReplyTo, WorldMessage } from "../../src/kernel/effect.js";
 import type { PeerAnswer, PeerRequest } from "../../src/protocol/peer.js";
@@ -106,7 +107,13 @@ function readNow(
 ): ReturnType<typeof takeAhead> {
   const { replica, wiring, assignment } = state;
   session.ahead = undefined;
-  const options = { maxBytes, held, compresses: supports(assignment, "compression"), indexes: indexesOf(state) };
+  const indexes = indexesOf(state);
+  const options = {
+    maxBytes,
+    held,
+    compresses: supports(assignment, "compression"),
+    indexingSteps: indexes && indexingSteps.bind(undefined, indexes),
+  };
   const contents = readChunkAt(wiring.store, replica, cursor, options, wiring.hash);
   wiring.shared.rowsRead += contents.rowsRead;
   return { chunk: { ...contents, origin: originOf(replica) }, effects: [] };

@@ -2,7 +2,6 @@
 // A chunk is bounded in bytes, entries and the work of indexing it.
 // A cursor is a keyspace byte followed by the last key read, without its prefix.
 
-import { type Indexes, indexingSteps, prepareIndexes } from "../indexes/entries.js";
 import { afterBytes, type Bytes, emptyBytes, joinBytes } from "../kernel/bytes.js";
 import type { StoreClear } from "../kernel/effect.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
@@ -53,10 +52,13 @@ interface Held {
   readonly positions?: readonly Bytes[] | undefined;
 }
 
+/** The work of indexing the document at `start`. */
+type IndexingSteps = (entry: Bytes, start: number) => number;
+
 export interface ChunkOptions {
   readonly compresses?: boolean | undefined;
   readonly maxBytes: number;
-  readonly indexes?: Indexes | undefined;
+  readonly indexingSteps?: IndexingSteps | undefined;
   /** The destination's own rows, which are left out (`delta.ts`). */
   readonly held?: Held | undefined;
   /** If set, rows are sealed for a store with this key prefix. */
@@ -79,16 +81,16 @@ export interface ChunksRequest {
 /** Reads up to `count` consecutive chunks. UNAVAILABLE if the replica is incomplete or at another LSN. */
 export function readChunks(
   store: Store,
-  { fragment, lsn, cursor, maxBytes, count, prefix, compresses, indexes: defs }: ChunksRequest,
+  { fragment, lsn, cursor, maxBytes, count, prefix, compresses }: ChunksRequest,
   hash: Hash,
   seal: Seal,
+  indexingSteps?: IndexingSteps,
 ): Result<{ readonly chunks: readonly ChunkContents[] }> {
   const stored = store.get(metadataKey(fragment));
   const replica = stored === undefined ? undefined : decodeReplicaMetadata(fragment, stored);
   if (replica === undefined || replica.lsn !== lsn || !isCompleteReplica(replica))
     return fail("UNAVAILABLE", `the local replica of fragment ${fragment} is incomplete or not at LSN ${lsn}`);
-  const indexes = defs && prepareIndexes(defs);
-  const options = { maxBytes, compresses, indexes, sealing: prefix === null ? undefined : { prefix, seal } };
+  const options = { maxBytes, compresses, indexingSteps, sealing: prefix === null ? undefined : { prefix, seal } };
   const chunks: ChunkContents[] = [];
   for (let next: Bytes | null = cursor; next !== null && chunks.length < count; ) {
     const chunk = readChunkAt(store, replica, next, options, hash);
@@ -133,13 +135,13 @@ export function readChunkAt(
   store: Store,
   replica: Replica,
   cursor: Bytes,
-  { held, sealing, indexes, ...options }: ChunkOptions,
+  { held, sealing, indexingSteps, ...options }: ChunkOptions,
   hash: Hash,
 ): ChunkContents {
   const maxBytes = boundedBytes(options.maxBytes);
   const writer = chunkWriter(held === undefined ? maxBytes + spareBytes : spareBytes);
   const matcher = held === undefined ? undefined : new RowMatcher(held.fingerprints, hash);
-  const reading: Reading = { store, writer, maxBytes, matcher, sealing, indexes, steps: 0, rowsRead: 0 };
+  const reading: Reading = { store, writer, maxBytes, matcher, sealing, indexingSteps, steps: 0, rowsRead: 0 };
   const keyspace = cursor[0] ?? rowsPart;
   const after = cursor.subarray(1);
   const inRows = keyspace === rowsPart ? rowsAfter(replica, after, held, reading) : undefined;
@@ -155,7 +157,7 @@ interface Reading {
   readonly maxBytes: number;
   readonly matcher: RowMatcher | undefined;
   readonly sealing: ChunkOptions["sealing"];
-  readonly indexes: Indexes | undefined;
+  readonly indexingSteps: IndexingSteps | undefined;
   /** The work that the destination will have with the index entries of the rows. */
   steps: number;
   rowsRead: number;
@@ -212,11 +214,11 @@ function collectAt(reading: Reading, prefix: number, positions: readonly Bytes[]
 
 /** Returns the next cursor if this row fills the chunk. */
 function addRow(reading: Reading, entry: Bytes, keyLength: number): Bytes | undefined {
-  const { writer, maxBytes, matcher, sealing, indexes } = reading;
+  const { writer, maxBytes, matcher, sealing, indexingSteps } = reading;
   if (matcher?.match(entry.subarray(rowPrefix)) === true) return undefined;
   if (sealing === undefined) writer.add(rowsPart, entry.subarray(rowPrefix, keyLength), entry.subarray(keyLength));
   else writer.addSealed(entry, keyLength, sealing.prefix, sealing.seal);
-  if (indexes !== undefined) reading.steps += indexingSteps(indexes, entry, keyLength + documentStart);
+  reading.steps += indexingSteps?.(entry, keyLength + documentStart) ?? 0;
   if (writer.bytes < maxBytes && writer.count < entriesWithin(maxBytes) && reading.steps < 2 * maxSteps.turn)
     return undefined;
   return joinBytes(Uint8Array.of(rowsPart), entry.subarray(rowPrefix, keyLength));

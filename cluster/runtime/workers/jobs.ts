@@ -4,6 +4,7 @@
 import { type ChunksRequest, chunksJob, readChunks } from "../../../src/fragment/chunk-reader.js";
 import { type DigestRequest, digestJob, digestTree } from "../../../src/fragment/digest.js";
 import type { Store } from "../../../src/fragment/store.js";
+import { indexingSteps, prepareIndexes } from "../../../src/indexes/entries.js";
 import { fail, ok, type Result } from "../../../src/kernel/fault.js";
 import { isFields } from "../../../src/kernel/fields.js";
 import type { Hash } from "../../../src/kernel/hash.js";
@@ -34,7 +35,8 @@ export const storeJobs: Readonly<Record<string, StoreJob>> = {
 function copyChunks(input: unknown, hash: Hash, store: Store): Result<unknown> {
   if (!isChunksRequest(input))
     return fail("BAD_REQUEST", `${chunksJob} expects {fragment, lsn, cursor, maxBytes, count, prefix}`);
-  const read = readChunks(store, input, hash, writeChecksum);
+  const stepsOf = input.indexes && indexingSteps.bind(undefined, prepareIndexes(input.indexes));
+  const read = readChunks(store, input, hash, writeChecksum, stepsOf);
   // Naming the blocks' buffers has them transferred instead of copied.
   return read.ok ? ok({ ...read.value, buffers: read.value.chunks.map(({ block }) => block.buffer) }) : read;
 }
