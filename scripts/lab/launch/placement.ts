@@ -50,7 +50,8 @@ export function hotNodes(fragments: readonly FragmentInfo[]): number {
   return Math.max(1, new Set(own.map(({ primary }) => primary)).size);
 }
 
-/** Bounds are displayed as `"t05/user…"` in a range table, and as `"t05" 12` in a hash table. */
+/** In a hash table, such a bound is hexadecimal: four bytes of hash, a type code, the tenant and a sort key. */
 function isInsideHotTenant(bound: FragmentInfo["from"]): boolean {
-  return new RegExp(`^"${hotTenant}(/[^"]|" )`).test(String(bound));
+  const hex = Buffer.from(hotTenant).toString("hex");
+  return new RegExp(`^(${hotTenant}/.|0x[0-9a-f]{10}${hex}00.)`).test(String(bound));
 }

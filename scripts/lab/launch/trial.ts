@@ -10,7 +10,7 @@ import { Recorder, type SecondStats } from "../load/statistics.js";
 import type { Workload } from "../load/workloads.js";
 import { type LaunchCluster, tableKey } from "./cluster.js";
 import { type Burst, type Conditions, rowBytes, rowsOf, tableName, tenants } from "./conditions.js";
-import { hotFragments, Placement, type Transfer } from "./placement.js";
+import { hotFragments, hotNodes, Placement, type Transfer } from "./placement.js";
 
 /** Seconds are counted from the beginning of the usual load. */
 export interface Observed {
@@ -20,6 +20,7 @@ export interface Observed {
   readonly transfers: readonly (Transfer & { readonly atS: number })[];
   readonly fragments: number;
   readonly hotFragments: number;
+  readonly hotNodes: number;
   /** The output of `foreshard plan` shortly before the first burst. */
   readonly plan: string;
 }
@@ -74,6 +75,7 @@ export class LaunchTrial {
       transfers: transfers.map((one) => ({ ...one, atS: (one.atMs - this.beganAtMs) / 1000 })),
       fragments: fragments.length,
       hotFragments: hotFragments(fragments),
+      hotNodes: hotNodes(fragments),
     };
   }
 
