@@ -12,6 +12,8 @@ import { hangMs } from "../hang.js";
 import { pageText, root } from "../project/docs/pages.js";
 
 const built = fileURLToPath(new URL("../../", import.meta.url));
+/** The launch alone takes 80 s. */
+const blockTimeoutMs = 140_000;
 
 interface Block {
   /** The heading of the enclosing section. */
@@ -74,7 +76,11 @@ describe("tutorial", () => {
     const said: string[] = [];
     for (const { text } of blocks.filter(({ under, language }) => under === heading && language === "bash")) {
       const env = { ...process.env, FORESHARD_URL: "", npm_config_update_notifier: "false" };
-      const { stdout } = await promisify(execFile)("bash", ["-e", "-c", text], { cwd: folder, env, timeout: 60_000 });
+      const { stdout } = await promisify(execFile)("bash", ["-e", "-c", text], {
+        cwd: folder,
+        env,
+        timeout: blockTimeoutMs,
+      });
       said.push(stdout);
     }
     assert.ok(said.length > 0, `there are commands under ${heading}`);
@@ -111,28 +117,27 @@ describe("tutorial", () => {
     assert.match(said, /^\["oslo","2026-03-01T00:00:00\.000Z"\]\t\d+\t\{.*"value":1\.5\}$/m);
   });
 
-  it("shows a forecast and a plan", async () => {
+  it("moves a fragment", async () => {
     assert.ok(tutorial.some(({ text }) => text === "node load.mjs\n"));
     load = spawn(process.execPath, ["load.mjs"], { cwd: folder, stdio: "ignore" });
-    const hasRange = (text: string): boolean => {
-      const [, low, high] = /between ([\d.]+) and ([\d.]+)/.exec(text) ?? [];
-      return Number(high) > Math.max(20, Number(low));
-    };
-    const client = ["dist/scripts/foreshard.js", "forecast", "people"];
-    const isThere = () =>
-      promisify(execFile)(process.execPath, client, { cwd: folder }).then(({ stdout }) => hasRange(stdout));
-    assert.ok(await until(isThere, hangMs), "a forecast of the load, with a range");
-    const [said = ""] = await follow(tutorial, "Look ahead");
-    assert.match(said, /then 12 steps of 6 s/);
-    assert.match(said, /^Policy: predictive/m);
-  });
-
-  it("moves a fragment", async () => {
+    const scan = ["dist/scripts/foreshard.js", "scan", "people"];
+    const isWriting = () =>
+      promisify(execFile)(process.execPath, scan, { cwd: folder }).then(({ stdout }) => stdout.includes("guest-"));
+    assert.ok(await until(isWriting, hangMs), "the load program writes");
     const [said = ""] = await follow(tutorial, "Move a fragment");
     assert.match(said, promised(tutorial, "Move a fragment"));
     assert.match(said, /^why: to see a move$/m);
     assert.match(said, /from n1 to n4 by log-shipping/);
     assert.equal(load?.exitCode, null, "no write of the load program has failed");
+  });
+
+  it("spreads a tenant before its announced launch, which then fails no request", async function () {
+    this.timeout(2 * blockTimeoutMs);
+    const [loaded = "", said = ""] = await follow(tutorial, "Announce a launch");
+    assert.match(loaded, /2,?000 rows/);
+    assert.match(said, /^tenant:acme on shop: 450 more requests\/s from /m);
+    assert.match(said, promised(tutorial, "Announce a launch"));
+    assert.ok(new Set(said.match(/"acme\/\d+"/g)).size >= 2, said);
   });
 
   it("survives the kill of a node", async () => {
