@@ -1,185 +1,103 @@
 #!/usr/bin/env node
 
-// Replays a synthetic day at high speed on a real cluster, showing scaling and moves ahead of each peak. It then repeats
-// the day with the Kubernetes autoscaler's algorithm and on the smallest fixed cluster, and compares the results.
+// Plays one tenant's launch on two real clusters side by side. One is told in advance, and the other only reacts.
 // - All started processes are stopped on exit.
-// - Exits with 0 only if at least one action preceded its peak.
+// - Exits with 0 only if at least one move preceded the launch.
 
 import { spawn } from "node:child_process";
 import { Command } from "commander";
 import { freeCores, warningsAfter, warningsBefore } from "./demo/busy.js";
-import { type Course, createCourse } from "./demo/course.js";
-import { type Distance, dailyDemand, dayMs, regionNames } from "./demo/day.js";
-import { createDayClock } from "./demo/day-clock.js";
-import { compare, type ShownDay, summaryOf } from "./demo/figures.js";
-import { changeLine, intro, legend, loadLine, moveLine, type Scale } from "./demo/screen.js";
-import { createStage } from "./demo/stage.js";
+import { headLine, loadLine, moveLine, resultRows, type Side } from "./demo/screen.js";
+import { startLaunchCluster } from "./launch/cluster.js";
+import { type Conditions, hotTenant, launchCapacity, launchOf, tenants } from "./launch/conditions.js";
+import { LaunchTrial } from "./launch/trial.js";
 import { type Cleanup, runTrial } from "./live/cleanup.js";
 import { printTable } from "./live/figures.js";
-import { openScriptedDashboard } from "./live/scripted-dashboard.js";
-import { nodeRangeOf, policyAt, refuse, scalingHorizon } from "./replay/options.js";
-import { runPolicy, type TrialResult } from "./replay/trial.js";
+import { observing } from "./live/loops.js";
+import { Meter } from "./replay/meter.js";
+import { nodeRangeOf, refuse } from "./replay/options.js";
 
-const ceiling = { far: 100, near: 50 } as const;
-const fill = { far: 0.45, near: 0.81 } as const;
-/**
- * The scaling controller looks for cycles of 288 slots, and needs over three of them. A slot takes 3 s here, so a day
- * that scales must divide 864 s.
- */
-const periods = { far: { secondsPerDay: 60, pastDays: 7 }, near: { secondsPerDay: 72, pastDays: 60 } } as const;
-/** The fixed cluster moves nothing, so its day can pass this many times faster. */
-const fixedSpeedUp = 4;
-const sampleMs = 100;
-const stayMs = 600_000;
+const notice = 80;
+const secondsPerLine = 5;
+const pollMs = 500;
 
-const command = new Command("demo")
-  .description(
-    "Plays a synthetic day at high speed on a real cluster, which adds nodes before the load rises and removes them afterwards.",
-  )
-  .option("--seconds <count>", "duration of each run (default: one simulated day)")
-  .option("--nodes <count>", "a range such as 2..5 scales with the forecast; a fixed count only moves data", "2..5")
-  .option(
-    "--enough <count>",
-    "stop once this many scale-outs (or moves, with a fixed node count) have preceded their peak",
-  )
+const given = new Command("demo")
+  .description("Plays a tenant's launch on two real clusters. One is told in advance, and the other only reacts.")
+  .option("--seconds <count>", "duration of the launch", "90")
+  .option("--nodes <count>", "nodes of each cluster; a range such as 3..6 also scales it", "6")
+  .option("--enough <count>", "stop once this many moves have preceded the launch; implies --alone")
   .option("--page <port>", "port of the dashboard, or off", "0")
-  .option("--alone", "skip the comparison runs without forecasts")
+  .option("--alone", "skip the cluster that only reacts")
   .allowExcessArguments(false)
-  .parse();
-const given = command.opts<{ seconds?: string; nodes: string; enough?: string; page: string; alone?: true }>();
+  .parse()
+  .opts<{ seconds: string; nodes: string; enough?: string; page: string; alone?: true }>();
 const enough = given.enough === undefined ? Number.POSITIVE_INFINITY : Number(given.enough);
-const { nodes, minNodes } = nodeRangeOf(given.nodes, 2);
-const distance: Distance = minNodes === undefined ? "far" : "near";
-const { secondsPerDay, pastDays } = periods[distance];
-const shownMs = Number(given.seconds ?? secondsPerDay) * 1000;
-if (!(shownMs >= 5000 && shownMs <= 3_600_000))
-  refuse(`--seconds must be a number from 5 to 3600, not ${given.seconds}`);
+const { nodes } = nodeRangeOf(given.nodes, 2);
+const seconds = Math.ceil(Number(given.seconds));
+if (!(seconds >= 5 && seconds <= 3600)) refuse(`--seconds must be a number from 5 to 3600, not ${given.seconds}`);
 const port = given.page === "off" ? undefined : Number(given.page.replace(/^127\.0\.0\.1:|^localhost:/, ""));
 if (port !== undefined && !(Number.isInteger(port) && port >= 0 && port < 65_536))
   refuse(`--page must be a port of this machine or off, not ${given.page}`);
 if (!(enough >= 1)) refuse(`--enough must be at least 1, not ${given.enough}`);
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
-const speed = dayMs / 1000 / secondsPerDay;
-const days = pastDays + 2 + Math.ceil((shownMs * speed) / dayMs);
-const demand = dailyDemand(days, nodes * ceiling[distance] * fill[distance], distance);
-const fullShare = 0.85;
-const pollMs = 1000;
-const pollsPerLine = 2;
-let order: readonly number[] = [];
-const scale: Scale = {
-  ceiling: ceiling[distance],
-  fullShare,
-  hoursPerSecond: speed / 3600,
-  hourAtBegin: 0,
-  regionOf: (fragment) => regionNames[order.indexOf(fragment) % regionNames.length] ?? `fragment ${fragment}`,
-};
-
-const options = {
-  demand,
-  nodes,
-  minNodes,
-  replicas: 1,
-  ceiling: ceiling[distance],
-  writeShare: 0.1,
-  rows: 500,
-  rowBytes: 1000,
-  copyRate: 256,
-  seed: 1,
-  speed,
-  sampleMs,
-  fromMs: (pastDays + 1) * dayMs,
-  pastMs: (pastDays * dayMs) / speed,
-  warmMs: 0,
-  judgedMs: shownMs,
-  policy: {
-    ...policyAt(sampleMs),
-    ...(minNodes === undefined ? {} : { scaling: { horizonMs: scalingHorizon(sampleMs) } }),
-  },
-};
+const launch: Conditions = { ...launchOf({ notice, seconds }, nodes), nodes: given.nodes };
+const reactive: Conditions = { ...launch, isAnnounced: false, policy: { mode: "reactive" } };
 
 interface Shown {
-  readonly result: TrialResult;
-  readonly course: Course;
-  readonly moves: number;
-  /** Number of moves that started before the load peak they prepare for. */
-  readonly ahead: number;
+  readonly title: string;
+  readonly trial: LaunchTrial;
 }
 
 await runTrial(async (cleanup) => {
-  for (const line of [...intro(distance, nodes, secondsPerDay), ...warningsBefore(await freeCores())]) print(line);
-  const page = port === undefined ? undefined : await openScriptedDashboard(cleanup, port);
-  const stage =
-    page &&
-    createStage(page, { speed, shownMs, lookMs: pollMs, ceiling: ceiling[distance], isScaled: minNodes !== undefined });
-  print(`Starting the cluster with ${pastDays} days of synthetic load history to train the forecaster …`);
-  const first = await day("predictive", cleanup, () => {
-    if (page === undefined) return;
-    print(`Dashboard: ${page.url}`);
-    openBrowser(page.url);
-  });
-  const runs: ShownDay[] = [first];
-  const early = first.ahead + first.course.cameEarly();
-  if (early === 0)
-    print("No action preceded its peak: the forecaster had too little time, or the machine was too busy.");
-  if (given.alone !== true && !Number.isFinite(enough)) {
-    const how = minNodes === undefined ? "" : ", as the Kubernetes autoscaler does";
-    print(`\nThe same day again, without forecasts: the cluster only reacts to the current load${how} …`);
-    stage?.turn();
-    const second = await day("reactive", cleanup, () => undefined);
-    const fixed = await fixedDay(cleanup);
-    runs.push(second, fixed);
-    const figures = compare(first, second, fixed, scale.ceiling);
-    stage?.end(figures, summaryOf(figures));
-    print("");
-    printTable(figures.heads, figures.rows);
-    print(summaryOf(figures));
-  }
-  for (const line of warningsAfter(runs.flatMap(({ result }) => result.meter.windows()))) print(line);
-  if (runs.length > 1 && page !== undefined && page.viewers() > 0) await lookedAt(page.url);
-  print("To try your own load: npx foreshard backtest --trace FILE.csv");
-  return early > 0;
+  const rate = launch.bursts[0]?.rate;
+  print(
+    `${given.nodes} nodes serve ${launchCapacity} requests/s each, and ${tenants.length} tenants share ${launch.baseRate}.`,
+  );
+  print(`Tenant ${hotTenant} lives on one node. Its launch will add ${rate} requests/s for ${seconds} s.`);
+  for (const line of warningsBefore(await freeCores())) print(line);
+  const announced = await open(cleanup, "announced", launch, port);
+  const isAlone = given.alone === true || Number.isFinite(enough);
+  const shown = isAlone
+    ? [announced]
+    : [announced, await open(cleanup, "reactive", reactive, port === undefined ? undefined : 0)];
+  print(`\nforeshard expect --tenant ${hotTenant} --at +${notice}s --for ${seconds}s --rate ${rate}\n`);
+  print(headLine(shown.map(({ title }) => title)));
 
-  /** Runs and displays one day. Stops early once `enough` actions have preceded their peaks. */
-  async function day(mode: "predictive" | "reactive", outer: Cleanup, begun: () => void): Promise<Shown> {
-    const seenMoves = new Set<number>();
-    const course = createCourse(scale.ceiling * fullShare);
-    let [ahead, polls] = [0, 0];
-    const result = await runPolicy(mode, options, outer, (snapshot) => {
-      const clock = createDayClock(snapshot.beganAtMs, speed);
-      if (order !== snapshot.fragments) {
-        order = snapshot.fragments;
-        begun();
-        print(legend(scale.ceiling));
-      }
-      for (const move of [...snapshot.moves].sort((a, b) => a.startedMs - b.startedMs)) {
-        if (seenMoves.has(move.move) || move.startedMs < snapshot.beganAtMs) continue;
-        seenMoves.add(move.move);
-        if (move.cause !== "plan") continue;
-        if (move.deadlineMs > move.startedMs) ahead++;
-        // With autoscaling, moves are so frequent that they would hide the node changes.
-        if (minNodes !== undefined) continue;
-        print(moveLine({ ...move, why: clock.text(move.why, move.startedMs) }, snapshot.beganAtMs, scale));
-      }
-      const change = course.look(snapshot);
-      if (change !== undefined)
-        print(changeLine({ ...change, why: clock.text(change.why, change.atMs) }, snapshot.elapsedMs, scale));
-      if (minNodes === undefined || polls++ % pollsPerLine === 0 || change !== undefined)
-        print(loadLine(snapshot, scale));
-      stage?.show(snapshot, course);
-      return (minNodes === undefined ? ahead : course.cameEarly()) < enough;
-    });
-    return { result, course, moves: seenMoves.size, ahead };
-  }
+  const early = () => announced.trial.observed().transfers.filter(({ atS }) => atS >= 0 && atS < notice);
+  let [lines, moves] = [0, 0];
+  const show = (elapsedS: number): void => {
+    for (const move of early().slice(moves)) print(moveLine(move, notice));
+    moves = early().length;
+    // The second must be over, and its replies must have arrived.
+    if (elapsedS >= lines * secondsPerLine + 1.5) print(loadLine(secondsPerLine * lines++, shown.map(sideOf)));
+    if (moves >= enough) announced.trial.stop();
+  };
+  await observing(Promise.all(shown.map(({ trial }) => trial.run())), show, pollMs);
+
+  const sides = shown.map(sideOf);
+  if (moves < enough) printTable(["", ...sides.map(({ title }) => title)], resultRows(sides));
+  if (moves === 0) print(`No move preceded the launch. The cluster's answer was: ${announced.trial.answer?.summary}`);
+  for (const line of warningsAfter(new Meter(() => sideOf(announced).observed.others).windows())) print(line);
+  print("To announce a launch yourself, follow docs/start/tutorial.md");
+  return moves > 0;
 });
 
-async function fixedDay(cleanup: Cleanup): Promise<ShownDay> {
-  const count = minNodes === undefined ? nodes : Math.max(minNodes, Math.ceil(nodes * fill[distance]));
-  const why = minNodes === undefined ? "without any moves" : "the fewest that hold the peak";
-  print(`\nThe same day on ${count} fixed nodes, ${why} …`);
-  const faster = { speed: fixedSpeedUp * speed, judgedMs: shownMs / fixedSpeedUp, pastMs: 0 };
-  const result = await runPolicy("static", { ...options, ...faster, nodes: count, policy: {} }, cleanup, () => true);
-  return { result, course: createCourse(scale.ceiling) };
+function sideOf({ title, trial }: Shown): Side {
+  return { title, conditions: trial.conditions, observed: trial.observed() };
+}
+
+async function open(cleanup: Cleanup, title: string, conditions: Conditions, pagePort?: number): Promise<Shown> {
+  print(`Starting the ${title} cluster …`);
+  const page = pagePort === undefined ? [] : ["--page", `127.0.0.1:${pagePort}`];
+  const running = await startLaunchCluster(cleanup, {
+    ...conditions,
+    startOptions: [...conditions.startOptions, ...page],
+  });
+  const { pageUrl } = running.cluster.ready;
+  if (pageUrl !== undefined) print(`Dashboard: ${pageUrl}`);
+  if (pageUrl !== undefined && conditions.isAnnounced) openBrowser(pageUrl);
+  return { title, trial: new LaunchTrial(cleanup, running, conditions) };
 }
 
 /** Does nothing without a desktop session. */
@@ -189,10 +107,4 @@ function openBrowser(url: string): void {
   spawn("xdg-open", [url], { stdio: "ignore", detached: true })
     .on("error", () => undefined)
     .unref();
-}
-
-/** Keeps serving the results until Ctrl-C, or for ten minutes. */
-function lookedAt(url: string): Promise<void> {
-  print(`The results remain visible at ${url} until Ctrl-C.`);
-  return new Promise((resolve) => setTimeout(resolve, stayMs));
 }

@@ -24,10 +24,9 @@ await runTrial(async (cleanup) => {
     printProgress(
       `${mode}: a fresh cluster of ${choice.minNodes === undefined || mode === "static" ? "" : `${choice.minNodes} to `}${choice.nodes} nodes`,
     );
-    const result = await runPolicy(mode, staged.options, cleanup, (snapshot) => {
-      printProgress(statusLine(mode, snapshot));
-      return true;
-    });
+    const result = await runPolicy(mode, staged.options, cleanup, (snapshot) =>
+      printProgress(statusLine(mode, snapshot)),
+    );
     results.push(result);
     const { violated, judged, moves } = scoreOf(result, staged.options);
     printProgress(`${mode}: ${violated} of ${judged} windows violated, ${moves} moves`);

@@ -1,4 +1,4 @@
-// Runs the demo on a real cluster: it must show a move and its reason before the peak, and clean up.
+// Runs the demo on a real cluster: it must show a move and its reason before the launch, and clean up.
 
 import { strict as assert } from "node:assert";
 import { spawn } from "node:child_process";
@@ -20,20 +20,14 @@ describe("demo", () => {
   });
   after(() => rm(folder, { recursive: true, force: true }));
 
-  it("shows a move before its peak and why, in plain text, and leaves nothing behind", async function () {
-    this.timeout(200_000);
-    const text = await shown("3");
-    assert.match(text, /--> \w+ moves from n\d to n\d .* before it is needed: n\d would exceed/);
+  it("shows a move before the launch and why, in plain text, and leaves nothing behind", async function () {
+    this.timeout(240_000);
+    assert.match(await shown("6"), /--> \d+ s before the launch, fragment \d+ goes from n\d to n\d: \S/);
   });
 
-  it("shows nodes being added before the load rises", async function () {
-    this.timeout(200_000);
-    assert.match(await shown("2..5"), /day \d \d\d:\d\d {2}\+\+\+ \d nodes instead of \d: /);
-  });
-
-  /** Collects the output up to the first action that precedes its peak. */
+  /** Collects the output up to the first move that precedes the launch. */
   async function shown(nodes: string): Promise<string> {
-    const child = spawn(process.execPath, [script, "--nodes", nodes, "--seconds", "150", "--enough", "1"], {
+    const child = spawn(process.execPath, [script, "--nodes", nodes, "--seconds", "5", "--enough", "1"], {
       stdio: ["ignore", "pipe", "pipe"],
       env: { ...process.env, TMPDIR: folder },
     });
@@ -53,10 +47,10 @@ describe("demo", () => {
     const [code] = await once(child, "exit");
     assert.equal(code, 0, text);
     assert.match(text, /Dashboard: http:\/\/127\.0\.0\.1:\d+/);
-    assert.match(text, /day \d \d\d:\d\d {2}n1 \[/);
+    assert.match(text, /\d+ s +120\/s {2}\[#+ *\] +\d+\/s, t05 on /);
     const escapeSign = String.fromCharCode(27);
     assert.ok(!text.includes(escapeSign), "no colours, no cursor");
-    assert.ok(family.length > 4, "its processes were seen");
+    assert.ok(family.length > 2, "its processes were seen");
     const left = () =>
       family.filter((pid) => {
         try {

@@ -1,88 +1,69 @@
-// Formats the demo's output as one plain line per snapshot or move, suitable for terminals, pipes and files.
+// Formats the demo's output as plain lines, suitable for terminals, pipes and files.
 
-import { windowMs } from "../replay/meter.js";
-import type { Snapshot } from "../replay/trial.js";
-import type { NodesChange } from "./course.js";
-import type { Distance } from "./day.js";
+import { count } from "../comparison/markdown.js";
+import { type Conditions, hotTenant } from "../launch/conditions.js";
+import type { Transfer } from "../launch/placement.js";
+import { failedIn, scoreOf } from "../launch/score.js";
+import type { Observed } from "../launch/trial.js";
+import { launchAtS } from "../launch/verdicts.js";
+import { mergeRuns } from "../load/statistics.js";
 
-export interface Scale {
-  readonly ceiling: number;
-  readonly fullShare: number;
-  readonly hoursPerSecond: number;
-  readonly hourAtBegin: number;
-  readonly regionOf: (fragment: number) => string;
+/** One of the clusters that are shown side by side. */
+export interface Side {
+  readonly title: string;
+  readonly conditions: Conditions;
+  readonly observed: Omit<Observed, "plan">;
 }
 
-const barCells = 20;
-/** Index of the short-horizon forecast step that is shown. */
-const stepAhead = 4;
+const barCells = 12;
+const columnWidth = 54;
 
-export function intro(distance: Distance, nodes: number, secondsPerDay: number): readonly string[] {
-  return distance === "far"
-    ? [
-        `A day takes ${secondsPerDay} seconds. Four regions query their own data, and each peaks in its local evening.`,
-        `${nodes} nodes; no fixed placement handles all peaks, so data has to move before each one.`,
-      ]
-    : [
-        `A day takes ${secondsPerDay} seconds. Four neighbouring regions are busy by day and idle at night.`,
-        `Up to ${nodes} nodes. They start before the load rises, because moving data takes time, and stop after it falls.`,
-      ];
+export function headLine(titles: readonly string[]): string {
+  return lineOf("launch in", "asked", titles);
 }
 
-export const legend = (ceiling: number): string =>
-  `each bar is one node, from 0 to its capacity of ${ceiling} queries per second: # current load, | utilisation limit`;
-
-/** Formats one line with the time, each node's load, the total and its forecast. */
-export function loadLine(snapshot: Snapshot, scale: Scale): string {
-  const { loads, meter, elapsedMs } = snapshot;
-  const nodes = [...loads].map(
-    ([node, load]) => `${node} [${bar(load, scale)}]${String(Math.round(load)).padStart(4)}`,
-  );
-  const last = meter.window(Math.max(0, Math.floor(elapsedMs / windowMs) - 2));
-  const violation = last.isViolated
-    ? ` !${last.refused + last.failed > 0 ? ` ${last.refused + last.failed} rejected` : ` p99 ${last.p99Ms.toFixed(0)} ms`}`
-    : "";
-  return `${clock(elapsedMs, scale)}  ${nodes.join("  ")}  all ${Math.round(sum(loads.values()))}/s${forecastText(snapshot, scale)}${violation}`;
+/** Describes one second. Each bar shows which share of its demand was served. */
+export function loadLine(second: number, sides: readonly Side[]): string {
+  const [first] = sides;
+  if (first === undefined) return "";
+  const { baseRate, bursts } = first.conditions;
+  const asked = baseRate + (second >= launchAtS(first) ? (bursts[0]?.rate ?? 0) : 0);
+  const cells = sides.map(({ observed: { hot, others, hotNodes } }) => {
+    const seconds = mergeRuns([hot, others]);
+    const served = seconds[second]?.completed ?? 0;
+    const bar = "#".repeat(Math.min(barCells, Math.round((barCells * served) / asked))).padEnd(barCells);
+    const nodes = `${hotTenant} on ${hotNodes} ${hotNodes === 1 ? "node" : "nodes"}`;
+    return `[${bar}] ${String(served).padStart(4)}/s, ${nodes}, ${count(failedIn(seconds))} failed`;
+  });
+  return lineOf(`${launchAtS(first) - second} s`, `${asked}/s`, cells);
 }
 
-function bar(load: number, { ceiling, fullShare }: Scale): string {
-  const filled = Math.min(barCells, Math.round((load / ceiling) * barCells));
-  const full = Math.round(fullShare * barCells) - 1;
-  return Array.from({ length: barCells }, (_, at) => (at < filled ? "#" : at === full ? "|" : " ")).join("");
+export function moveLine({ atS, fragment, from, to, why }: Transfer & { atS: number }, launchS: number): string {
+  return `  --> ${Math.ceil(launchS - atS)} s before the launch, fragment ${fragment} goes from ${from} to ${to}: ${why}`;
 }
 
-function forecastText({ forecast }: Snapshot, { hoursPerSecond }: Scale): string {
-  const step = forecast?.total.steps[stepAhead];
-  if (forecast === undefined || step === undefined || forecast.total.series === 0) return "";
-  const hours = ((stepAhead + 1) * forecast.stepMs * hoursPerSecond) / 1000;
-  return `, in ${hours.toFixed(1)} h ${Math.round(step[1] ?? 0)} to ${Math.round(step.at(-2) ?? 0)}`;
+/** A column for each side. */
+export function resultRows(sides: readonly Side[]): string[][] {
+  const columns = sides.map((side) => {
+    const { observed, conditions } = side;
+    const { failed, requests, violations, line, moves } = scoreOf(observed, conditions, launchAtS(side));
+    const before = scoreOf(observed, conditions, 0, launchAtS(side));
+    return [
+      `${count(failed)} of ${count(requests)}`,
+      `${violations} of ${line.length}`,
+      `${before.moves}, ${moves}`,
+      `${observed.hotFragments}, ${observed.hotNodes}`,
+    ];
+  });
+  const labels = [
+    "failed requests",
+    "seconds with over 1 % slow or failed",
+    "moves before, during the launch",
+    `fragments, nodes of ${hotTenant} at the end`,
+  ];
+  return labels.map((label, row) => [label, ...columns.map((column) => column[row] ?? "")]);
 }
 
-/** Formats the line that announces a new move. */
-export function moveLine(move: Snapshot["moves"][number], beganAtMs: number, scale: Scale): string {
-  const { fragment, from, to, startedMs, deadlineMs, why, strategy } = move;
-  const early =
-    deadlineMs > startedMs
-      ? `, ${(((deadlineMs - startedMs) * scale.hoursPerSecond) / 1000).toFixed(1)} h before it is needed`
-      : "";
-  return `${clock(startedMs - beganAtMs, scale)}  --> ${scale.regionOf(fragment)} moves from ${from} to ${to} (${strategy})${early}: ${why}`;
-}
-
-/** A change of the number of nodes. */
-export function changeLine({ nodes, before, why }: NodesChange, elapsedMs: number, scale: Scale): string {
-  return `${clock(elapsedMs, scale)}  ${nodes > before ? "+++" : "---"} ${nodes} nodes instead of ${before}: ${why}`;
-}
-
-/** Formats the simulated time. */
-export function clock(elapsedMs: number, { hoursPerSecond, hourAtBegin }: Scale): string {
-  const hours = hourAtBegin + (elapsedMs / 1000) * hoursPerSecond;
-  const minutes = Math.floor((hours % 24) * 60);
-  const two = (value: number): string => String(value).padStart(2, "0");
-  return `day ${Math.floor(hours / 24) + 1} ${two(Math.floor(minutes / 60))}:${two(minutes % 60)}`;
-}
-
-function sum(values: Iterable<number>): number {
-  let all = 0;
-  for (const value of values) all += value;
-  return all;
+function lineOf(time: string, asked: string, cells: readonly string[]): string {
+  return `${time.padStart(9)} ${asked.padStart(7)}  ${cells.map((cell) => cell.padEnd(columnWidth)).join("")}`.trimEnd();
 }

@@ -1,4 +1,4 @@
-// Plays a recorded load against one policy. The replay, the demo and the scaling experiment all run this way.
+// Plays a recorded load against one policy. The replay and the scaling experiment both run this way.
 // - The load samples of the set-up are purged, because they are not demand.
 // - The forecaster gets the preceding part of the trace as its history.
 

@@ -3,14 +3,12 @@
 // - A query belongs to the window in which it was due.
 // - Windows in which the load generator lagged are counted separately and not scored.
 
-import { countSlowerThan, type SecondStats, summarize } from "../load/statistics.js";
+import { type SecondStats, summarize } from "../load/statistics.js";
 
 export interface MeterWindow {
   readonly queries: number;
   readonly refused: number;
   readonly failed: number;
-  /** Queries that failed, were rejected, or took longer than `delayedMs`. */
-  readonly missed: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly isLate: boolean;
@@ -19,8 +17,6 @@ export interface MeterWindow {
 
 export const windowMs = 1000;
 export const limitMs = 50;
-/** A delay that indicates a queue at an overloaded node, even on a slow machine. */
-const delayedMs = 250;
 /** Maximum load generator lag in a scored window. */
 const maxLateMs = 25;
 
@@ -46,6 +42,5 @@ function windowOf(seconds: readonly SecondStats[]): MeterWindow {
   const { p50Ms, p99Ms } = succeeded === 0 ? { p50Ms: 0, p99Ms: 0 } : latencies;
   const [refused, isLate] = [errors.OVERLOADED ?? 0, lagMs > maxLateMs];
   const isViolated = !isLate && (p99Ms > limitMs || failed > 0);
-  const missed = failed + countSlowerThan(seconds, delayedMs);
-  return { queries: succeeded + failed, refused, failed: failed - refused, missed, p50Ms, p99Ms, isLate, isViolated };
+  return { queries: succeeded + failed, refused, failed: failed - refused, p50Ms, p99Ms, isLate, isViolated };
 }

@@ -208,11 +208,6 @@ export function policyAt(sampleMs: number): Readonly<Record<string, unknown>> {
   };
 }
 
-/** The autoscaling horizon: twelve steps at the finest resolution of the cluster-wide forecast. */
-export function scalingHorizon(sampleMs: number): number {
-  return 12 * 30 * sampleMs;
-}
-
 function daysText(ms: number): string {
   return `${(ms / 24 / hourMs).toFixed(1)} days`;
 }

@@ -61,15 +61,11 @@ export interface Snapshot {
   readonly plan: PlanInfo | undefined;
   readonly moves: readonly MoveInfo[];
   readonly forecast: ForecastResult | undefined;
-  /** The long-horizon forecast. */
-  readonly farForecast: ForecastResult | undefined;
   /** Offered queries per second on each node's primaries. */
   readonly loads: ReadonlyMap<string, number>;
   /** Billable nodes, including those that are starting or draining. */
   readonly running: number;
   readonly meter: Meter;
-  /** Fragment ids, in the order of the query streams. */
-  readonly fragments: readonly number[];
 }
 
 export interface TrialResult {
@@ -90,12 +86,12 @@ export interface TrialResult {
 const replayTable = "replay";
 const deadlineMs = 2000;
 
-/** `look` receives a snapshot every second and returns whether to continue. */
+/** `look` receives a snapshot every second. */
 export async function runPolicy(
   mode: PolicyMode,
   options: TrialOptions,
   outer: Cleanup,
-  look: (snapshot: Snapshot) => boolean,
+  look: (snapshot: Snapshot) => void,
 ): Promise<TrialResult> {
   return withCleanup(outer, (cleanup) => run(mode, options, cleanup, look));
 }
@@ -104,22 +100,21 @@ async function run(
   mode: PolicyMode,
   options: TrialOptions,
   cleanup: Cleanup,
-  look: (snapshot: Snapshot) => boolean,
+  look: (snapshot: Snapshot) => void,
 ): Promise<TrialResult> {
   const cluster = await start(mode, options, cleanup);
   const client = await cluster.client(cleanup);
   await client.admin.setPolicy({ mode: "static" });
   const fragments = await prepare(client, cluster, options);
-  const { meter, load, stop } = await openLoad(cleanup, cluster, options);
+  const { meter, load } = await openLoad(cleanup, cluster, options);
   const snapshots: Snapshot[] = [];
   let before = await cpuOf(cluster);
   let atBegin: PlanInfo | undefined;
   async function observe(beganAtMs: number): Promise<void> {
-    const [[plan], moves, forecast, farForecast, placed, { nodes }] = await Promise.all([
+    const [[plan], moves, forecast, placed, { nodes }] = await Promise.all([
       client.cluster.plan().catch(() => []),
       client.cluster.moves(true).catch(() => []),
       client.cluster.forecast({ table: replayTable }).catch(() => undefined),
-      client.cluster.forecast({ table: replayTable, horizon: "long" }).catch(() => undefined),
       client.cluster.fragments(replayTable).catch(() => []),
       client.cluster.nodes().catch(() => ({ nodes: [] })),
     ]);
@@ -127,10 +122,10 @@ async function run(
     const up = nodes.flatMap(({ id, state }) => (state === "up" ? [id] : []));
     const loads = loadsAt(options, up, fragments, placed, elapsedMs);
     const running = up.length || (snapshots.at(-1)?.running ?? options.nodes);
-    const snapshot = { elapsedMs, beganAtMs, plan, moves, forecast, farForecast, loads, running, meter, fragments };
+    const snapshot = { elapsedMs, beganAtMs, plan, moves, forecast, loads, running, meter };
     snapshots.push(snapshot);
     if (elapsedMs <= options.warmMs) [before, atBegin] = [await cpuOf(cluster), plan];
-    if (!look(snapshot)) stop();
+    look(snapshot);
   }
   const schedule = { policy: { ...options.policy, mode }, staticMs: 0, pollMs: windowMs };
   const { beganAtMs } = await playTrace({ ...options, ...schedule, cluster, client, fragments, load, observe });
@@ -164,9 +159,6 @@ async function openLoad(cleanup: Cleanup, cluster: TrialCluster, options: TrialO
     load(): Promise<unknown> {
       recorder = new Recorder(performance.now());
       return Promise.all(sources.map(({ generator, arrivals }) => generator.run(workload, { arrivals, seconds })));
-    },
-    stop(): void {
-      for (const { generator } of sources) generator.stop();
     },
   };
 }

@@ -2,8 +2,6 @@
 
 import { strict as assert } from "node:assert";
 import fc from "fast-check";
-import { dailyDemand, dayMs } from "../../../../scripts/lab/demo/day.js";
-import { clock } from "../../../../scripts/lab/demo/screen.js";
 import { arrivalsOf, poisson } from "../../../../scripts/lab/replay/arrivals.js";
 import { createDemand } from "../../../../scripts/lab/replay/demand.js";
 import { Meter } from "../../../../scripts/lab/replay/meter.js";
@@ -74,31 +72,6 @@ describe("replay: demand", () => {
         streams.reduce((sum, stream) => sum + rate(stream, atMs), 0),
       );
     assert.ok(Math.abs(peak - 300) < 1, `the peak is ${peak}`);
-  });
-
-  it("the demo's load overloads any fixed placement, but not a changing one", () => {
-    const { streams, rate } = dailyDemand(3, 135);
-    const limit = 85;
-    const placements = Array.from({ length: 3 ** streams.length }, (_, at) =>
-      streams.map((_stream, index) => Math.floor(at / 3 ** index) % 3),
-    );
-    const borne = (placement: readonly number[], atMs: number): boolean => {
-      const loads = [0, 0, 0];
-      streams.forEach((stream, index) => {
-        const node = placement[index] ?? 0;
-        loads[node] = (loads[node] ?? 0) + rate(stream, atMs);
-      });
-      return loads.every((load) => load <= limit);
-    };
-    const hours = Array.from({ length: 48 }, (_, at) => dayMs + (at * hourMs) / 2);
-    assert.ok(placements.every((placement) => hours.some((atMs) => !borne(placement, atMs))));
-    assert.ok(hours.every((atMs) => placements.some((placement) => borne(placement, atMs))));
-  });
-
-  it("the demo's clock goes through midnight, before and after the beginning", () => {
-    const scale = { ceiling: 100, fullShare: 0.85, hoursPerSecond: 0.4, hourAtBegin: 0, regionOf: () => "" };
-    assert.equal(clock(0, scale), "day 1 00:00");
-    assert.equal(clock(61_250, scale), "day 2 00:30");
   });
 });
 
