@@ -106,6 +106,25 @@ async function run(): Promise<void> {
   assert.deepEqual(writer.errors, []);
   step("the application has survived the loss of the first machine");
 
+  const [replacement, south] = [await machineIn("replacement"), await machineIn("south")];
+  for (const { folder } of [replacement, south])
+    await copyFile(join(west.folder, "join.json"), join(folder, "join.json"));
+  replacement.start(`--join join.json --machine east ${small}`);
+  south.start("--join join.json --machine south --nodes 1 --routers 0 --control 0 --forecasters 0 --page off");
+  await Promise.all([replacement.serves(), south.serves()]);
+  for (const former of ["n1", "n2", "n3"]) await west.succeeds(`remove ${former}`);
+  const { nodes } = JSON.parse(await west.succeeds("nodes --json"));
+  assert.deepEqual(nodes.map(({ id, state }: Record<string, string>) => `${id} ${state}`).sort(), [
+    "east-n1 up",
+    "north-n1 up",
+    "south-n1 up",
+    "west-n1 up",
+    "west-n2 up",
+  ]);
+  assert.match(await replacement.succeeds("grow --watch"), /the cluster has grown/);
+  await writer.advances();
+  step("the first machine is replaced, and one for data is added");
+
   const lastMs = Date.now();
   const operator = await connect({ servers: (await west.read("data/connection.json")).natsUrl });
   clients.push(operator);
@@ -115,7 +134,7 @@ async function run(): Promise<void> {
     () => `the backup lags: ${west.output}${north.output}`,
     () => isCovered().catch(() => false),
   );
-  await Promise.all([west.kill(), north.kill()]);
+  await Promise.all(all.map((machine) => machine.kill()));
   writer.stop();
   await Promise.all(clients.splice(0).map((client) => client.close()));
   for (const { folder } of all) await rm(folder, { recursive: true, maxRetries: 5 });
