@@ -1,7 +1,7 @@
 // Compares the positions of an opening primary, its peers and the end of its log, for `promote.ts`.
 
 import { supports } from "../../src/config/versions.js";
-import { skippedEpochs } from "../../src/fragment/lost-versions.js";
+import { mayHaveLostWrites } from "../../src/fragment/lost-versions.js";
 import { isConsistent } from "../../src/fragment/replica.js";
 import { sameBytes } from "../../src/kernel/bytes.js";
 import { streamSeqOf } from "../../src/names/log-segments.js";
@@ -46,5 +46,5 @@ export function mayHideRecords(state: ShardState, { seq, hash }: Tail): boolean 
 
 /** Whether writes may have been acknowledged beyond this replica: the log has lost records, or a recovery was forced. */
 export function mustSkipLsns({ assignment, replica }: ShardState, { epoch }: Opening, tail: Tail): boolean {
-  return supports(assignment, "skippedVersions") && (replica.lsn > tail.lsn || epoch - replica.epoch >= skippedEpochs);
+  return supports(assignment, "skippedVersions") && (replica.lsn > tail.lsn || mayHaveLostWrites(replica.epoch, epoch));
 }

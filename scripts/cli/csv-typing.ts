@@ -17,7 +17,7 @@ import { UsageError } from "./failure.js";
 export type CellType = "auto" | "string" | "number" | "boolean" | "date" | "utc" | "json";
 export type Cell = string | number | boolean | Date | object | null | undefined;
 
-const cellTypes: readonly CellType[] = ["auto", "string", "number", "boolean", "date", "utc", "json"];
+export const cellTypes: readonly CellType[] = ["auto", "string", "number", "boolean", "date", "utc", "json"];
 
 /** Parses a list of column types, such as `value:number,when:date`. */
 export function typesArgument(text: string): ReadonlyMap<string, CellType> {

@@ -15,7 +15,6 @@ export function createDuplicateCheck(index: IndexShape, table: TableInfo, file: 
   const rowByValue = new Map<string, number>();
   const valuesByKey = new Map<string, readonly string[]>();
   return (row) => {
-    if (row.expiresAt != null && row.expiresAt.getTime() <= Date.now()) return;
     const found = valuesOf(row);
     if (!found.ok) throw atRow(file, row.number, found.fault);
     const key = byteText(row.position);

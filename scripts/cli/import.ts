@@ -4,21 +4,26 @@
 import type { Command } from "commander";
 import { type Client, FaultError, type TableInfo } from "../../cluster/client/index.js";
 import { loadHash } from "../../cluster/platform/hash.js";
-import { type FaultCode, fault } from "../../src/kernel/fault.js";
+import { fault } from "../../src/kernel/fault.js";
 import type { Hash } from "../../src/kernel/hash.js";
-import { readIndexes } from "../backup/settings.js";
+import { readIndexes, readQuotas } from "../backup/settings.js";
 import { loadFragmentMap } from "../rows/fragment-map.js";
-import { type CheckedRow, createRowCheck, type RowCheck } from "../rows/row-check.js";
+import { PutCharges } from "../rows/quota-check.js";
+import { atRow, type CheckedRow, createRowCheck, type RowCheck } from "../rows/row-check.js";
 import { RowSorter } from "../rows/row-sorter.js";
 import { createRowWriter, type RowWriter } from "../rows/row-writer.js";
 import { createSeenKeys, type SeenKeys } from "../rows/seen-keys.js";
+import { confirmTable, identifyTable, type TableIdentity } from "../rows/table-identity.js";
+import { createTableRule, hasExpired } from "../rows/table-rules.js";
+import type { IndexShape } from "../rows/unique-values.js";
 import { WriteOrder } from "../rows/write-order.js";
 import { listArgument } from "./arguments.js";
 import { counted } from "./counted.js";
 import { openCsvRows } from "./csv-rows.js";
 import { typesArgument } from "./csv-typing.js";
-import { faultOf, UsageError } from "./failure.js";
+import { UsageError } from "./failure.js";
 import { createDuplicateCheck } from "./import-duplicates.js";
+import { UnreachableNames, withNestedFields } from "./import-names.js";
 import { formatOf, openSource, sniffed } from "./import-source.js";
 import { openJsonRows } from "./json-rows.js";
 import { type LongCommand, runLongCommand } from "./long-command.js";
@@ -41,6 +46,7 @@ interface ImportFlags extends CommonOptions {
   readonly key?: string;
   readonly types?: string;
   readonly dropKey?: boolean;
+  readonly nest?: boolean;
   readonly resume?: boolean;
   readonly sort?: boolean;
   readonly inFlight?: number;
@@ -51,6 +57,8 @@ const defaultDeadlineMs = 30_000;
 /** Long enough for a failover (seconds) or a cluster restart (a minute or two). */
 const defaultTimeoutMs = 180_000;
 const saveEveryMs = 500;
+/** The rows of a stream that are checked before any is written. */
+const checkedStreamRows = 1000;
 /** Sorting a smaller file gains little. */
 const minSortedBytes = 16 * 1024 * 1024;
 
@@ -64,6 +72,7 @@ export function addImportCommand(program: Command): void {
       "types of columns, as in value:number,when:date (string, number, boolean, date, utc, json; default: columns of numbers are recognised)",
     )
     .option("--drop-key", "leave the key's columns out of the documents")
+    .option("--nest", "store a column or field such as address.city as a nested object")
     .option("--resume", "resume an interrupted import of this file")
     .option("--sort", "write in key order, using temporary space in TMPDIR (default for files of 16 MiB or more)")
     .option("--no-sort", "write in the order of the file")
@@ -75,10 +84,9 @@ async function importRows(table: string, file: string, flags: ImportFlags): Prom
   const key = flags.key === undefined ? undefined : listArgument(flags.key);
   const named = formatOf(flags.format, file);
   const opened = await openSource(file);
-  const mark = opened.isFile ? await markOf(file, table, key ?? []) : undefined;
-  if (flags.resume === true && mark === undefined)
+  const fileMark = opened.isFile ? await markOf(file, table, key ?? []) : undefined;
+  if (flags.resume === true && fileMark === undefined)
     throw new UsageError("standard input cannot be resumed; import from a file");
-  const earlier = flags.resume === true && mark !== undefined ? await readProgress(file, mark) : { rows: 0 };
   const { source, format } = named === undefined ? await sniffed(opened) : { source: opened, format: named };
   const shape: SourceShape = {
     key,
@@ -87,30 +95,30 @@ async function importRows(table: string, file: string, flags: ImportFlags): Prom
   };
   const startedMs = performance.now();
   const done = await withClient(flags, async (client) => {
-    const info = (await client.cluster.table(table)).table;
+    const { table: info, identity } = await identifyTable(client, table);
+    const options = JSON.stringify([format, [...shape.types].sort(), shape.dropKey, flags.nest === true]);
+    const mark = fileMark && { ...fileMark, identity, options };
+    const earlier = flags.resume === true && mark !== undefined ? await readProgress(file, mark) : { rows: 0 };
     const rows = format === "csv" ? await openCsvRows(source, shape, info) : openJsonRows(source, shape, info);
     return runLongCommand("import", flags.json !== true, (command) => {
       const sorter = new RowSorter(command.signal);
-      return load(client, { info, source, rows, mark, earlier, flags, command }, sorter).finally(() => sorter.close());
+      const job = { info, identity, source, rows, mark, earlier, flags, command };
+      return load(client, job, sorter).finally(() => sorter.close());
     });
   });
   const seconds = (performance.now() - startedMs) / 1000;
-  await printSummary(table, done, earlier.rows, seconds, flags);
+  await printSummary(table, done, seconds, flags);
 }
 
 interface Done {
   readonly rows: number;
   readonly expired: number;
+  /** The rows of an earlier import. */
+  readonly skip: number;
   readonly notes: readonly string[];
 }
 
-async function printSummary(
-  table: string,
-  { rows, expired, notes }: Done,
-  skip: number,
-  seconds: number,
-  flags: ImportFlags,
-) {
+async function printSummary(table: string, { rows, expired, skip, notes }: Done, seconds: number, flags: ImportFlags) {
   const written = rows - skip - expired;
   const perSecond = Math.round(written / Math.max(seconds, 0.001));
   if (flags.json === true)
@@ -129,6 +137,7 @@ async function printSummary(
 
 interface ImportJob {
   readonly info: TableInfo;
+  readonly identity: TableIdentity;
   readonly source: Source;
   readonly rows: SourceRows;
   readonly mark: ImportMark | undefined;
@@ -143,14 +152,26 @@ type Visitor = (row: CheckedRow) => void;
 async function load(client: Client, job: ImportJob, sorter: RowSorter): Promise<Done> {
   const { info, source, rows, mark, earlier, flags, command } = job;
   const hash = await loadHash();
-  const check = createRowCheck(info, hash, source.name);
   const keys = countedKeys(hash);
-  const countKey: Visitor = ({ position }) => keys.add(position);
+  const names = new UnreachableNames();
+  const encode = createRowCheck(info, hash, source.name);
+  const check: RowCheck = (row) => encode(flags.nest === true ? withNestedFields(row, source.name) : row);
+  const checkAndCount: RowCheck = (given) => {
+    const row = flags.nest === true ? withNestedFields(given, source.name) : given;
+    const encoded = encode(row);
+    keys.add(encoded.position);
+    names.add(row.doc);
+    return encoded;
+  };
   const unique = (await readIndexes(client, info)).filter((index) => index.unique !== null);
   const isOrdered = unique.length > 0;
   const order = shouldSort(job, isOrdered) ? new WriteOrder(sorter) : undefined;
-  const visitors = [countKey, ...unique.map((index) => createDuplicateCheck(index, info, source.name))];
-  const total = source.isFile ? await checkAll(checked(rows, check, visitors), order, command) : undefined;
+  const charges = new PutCharges(info, (await readQuotas(client)) ?? []);
+  const inAdvance = advanceCheck(job, unique, charges);
+  const firstPass = checked(rows, checkAndCount);
+  const total = source.isFile ? await checkAll(firstPass, inAdvance, order, command) : undefined;
+  const inFileOrder = source.isFile ? checked(rows, check) : await checkStart(firstPass, inAdvance);
+  await charges.verify(client, encode, "the import");
   if (earlier.rows > 0 && earlier.order !== order?.fingerprint) throw otherImport(source.name);
   const writer = createRowWriter(client.table<object>(info.name), await loadFragmentMap(client, info, hash), {
     inFlightRows: flags.inFlight ?? defaultInFlightRows,
@@ -159,7 +180,6 @@ async function load(client: Client, job: ImportJob, sorter: RowSorter): Promise<
     skipped: earlier.rows,
     isOrdered,
   });
-  const inFileOrder = checked(rows, check, source.isFile ? [] : [countKey]);
   const ordered = { ...job, mark: mark && { ...mark, order: order?.fingerprint } };
   command.onPhase("rows", total && total - earlier.rows);
   await writeRows(ordered, order?.rows(inFileOrder) ?? inFileOrder, writer).catch((error: unknown) => {
@@ -167,10 +187,24 @@ async function load(client: Client, job: ImportJob, sorter: RowSorter): Promise<
     throw withStoredRows(error, order?.fingerprint === undefined ? writer.acknowledged : 0, isOrdered);
   });
   if (mark !== undefined) await forget(source.name);
+  await confirmTable(client, info.name, job.identity);
   const { acknowledged, expired } = writer;
   const empty = acknowledged === 0 ? [`${source.name} has no rows`] : [];
   const skipped = expired === 0 ? [] : [`skipped ${counted(expired, "row")} that had expired`];
-  return { rows: acknowledged, expired, notes: [...rows.notes, ...keys.notes(), ...skipped, ...empty] };
+  const notes = [...rows.notes, ...names.notes, ...keys.notes(), ...skipped, ...empty];
+  return { rows: acknowledged, expired, skip: earlier.rows, notes };
+}
+
+function advanceCheck({ info, source }: ImportJob, unique: readonly IndexShape[], charges: PutCharges): Visitor {
+  const rule = createTableRule(info, unique);
+  const duplicateChecks = unique.map((index) => createDuplicateCheck(index, info, source.name));
+  return (row) => {
+    if (hasExpired(row)) return;
+    const why = rule(row);
+    if (why !== undefined) throw atRow(source.name, row.number, why);
+    for (const check of duplicateChecks) check(row);
+    charges.add(row);
+  };
 }
 
 /** With a unique index, a row may need a value that an earlier row of the file releases. */
@@ -183,12 +217,23 @@ function shouldSort({ mark, earlier, flags }: ImportJob, hasUniqueIndex: boolean
   );
 }
 
-async function* checked(rows: SourceRows, check: RowCheck, visitors: readonly Visitor[]): Blocks {
-  for await (const some of rows.rows()) {
-    const block = some.map(check);
-    for (const row of block) for (const visit of visitors) visit(row);
-    yield block;
+async function* checked(rows: SourceRows, check: RowCheck): AsyncGenerator<readonly CheckedRow[]> {
+  for await (const some of rows.rows()) yield some.map(check);
+}
+
+/** Validates the first rows of a stream, and returns all its rows. */
+async function checkStart(blocks: AsyncGenerator<readonly CheckedRow[]>, visit: Visitor): Promise<Blocks> {
+  let start: readonly CheckedRow[] = [];
+  while (start.length < checkedStreamRows) {
+    const next = await blocks.next();
+    if (next.done === true) break;
+    next.value.forEach(visit);
+    start = start.concat(next.value);
   }
+  return (async function* () {
+    yield start;
+    yield* blocks;
+  })();
 }
 
 async function writeRows(
@@ -211,7 +256,7 @@ async function writeRows(
     await save.end();
   } catch (error) {
     await save.end();
-    if (mark !== undefined) await printResumeHint(source.name, writer.acknowledged, error, flags);
+    if (mark !== undefined) await printResumeHint(source.name, writer.acknowledged, flags);
     throw error;
   }
 }
@@ -227,11 +272,17 @@ function withStoredRows(error: unknown, rowsDone: number, isOrdered: boolean): u
 }
 
 /** Validates all rows without writing, and returns their count. */
-async function checkAll(blocks: Blocks, order: WriteOrder | undefined, command: LongCommand): Promise<number> {
+async function checkAll(
+  blocks: Blocks,
+  visit: Visitor,
+  order: WriteOrder | undefined,
+  command: LongCommand,
+): Promise<number> {
   let count = 0;
   command.onPhase("rows checked");
   for await (const block of blocks) {
     command.signal.throwIfAborted();
+    block.forEach(visit);
     await order?.add(block);
     count += block.length;
     command.onProgress(block.length);
@@ -260,19 +311,8 @@ function countedKeys(hash: Hash): CountedKeys {
   };
 }
 
-/** Faults that require editing the file, after which the import cannot be resumed. */
-const inputFaults: ReadonlySet<FaultCode> = new Set([
-  "BAD_REQUEST",
-  "BAD_DOCUMENT",
-  "BAD_KEY",
-  "KEY_TOO_LARGE",
-  "DOCUMENT_TOO_LARGE",
-  "TOO_DEEP",
-  "TOO_LARGE",
-] as const);
-
-async function printResumeHint(file: string, rows: number, error: unknown, flags: ImportFlags): Promise<void> {
-  if (rows === 0 || inputFaults.has(faultOf(error).code)) return forget(file);
+async function printResumeHint(file: string, rows: number, flags: ImportFlags): Promise<void> {
+  if (rows === 0) return forget(file);
   if (flags.json !== true)
     note(`continue after ${counted(rows, "row")} with --resume (progress is saved in ${resumePath(file)})`);
 }

@@ -7,9 +7,11 @@ import { type Conversion, exactNumber, mapFields } from "./json-conversion.js";
 
 export const attributeTypes: readonly string[] = ["S", "N", "B", "BOOL", "NULL", "M", "L", "SS", "NS", "BS"];
 
-/** Recognises a line of an export, or an item on its own. */
-export function isDynamoItem(fields: Fields): boolean {
-  return hasOnlyAttributes(itemOf(fields));
+/** Recognises a line of an export, or an item on its own. The key suffices, because other attributes may be malformed. */
+export function isDynamoItem(fields: Fields, key: readonly string[] = []): boolean {
+  const item = itemOf(fields);
+  const isKey = (name: string): boolean => (item === fields ? isAttribute(item[name]) : Object.hasOwn(item, name));
+  return hasOnlyAttributes(item) || key.some(isKey) || (item !== fields && Object.values(item).some(isAttribute));
 }
 
 export function isIncrementalExport({ Keys, Metadata }: Fields): boolean {
@@ -26,7 +28,11 @@ function itemOf(fields: Fields): Fields {
 
 function hasOnlyAttributes(item: unknown): boolean {
   const values = isFields(item) ? Object.values(item) : [];
-  return values.length > 0 && values.every((value) => attributeTypes.includes(typeAndValue(value)[0]));
+  return values.length > 0 && values.every(isAttribute);
+}
+
+function isAttribute(value: unknown): boolean {
+  return attributeTypes.includes(typeAndValue(value)[0]);
 }
 
 function typeAndValue(attribute: unknown): readonly [string, unknown] {

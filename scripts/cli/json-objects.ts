@@ -30,7 +30,7 @@ export function createObjectReader({ key, types }: SourceShape, note: (text: str
         throw badRow(`${where}, field ${path}: ${why}`);
       },
     };
-    isDynamo ??= isDynamoItem(fields);
+    isDynamo ??= isDynamoItem(fields, key);
     if (isDynamo && key === undefined) throw badRow(`${where} is DynamoDB JSON: name its key attributes with --key`);
     if (isDynamo) return fromDynamoJson(fields, conversion);
     // The documents of Foreshard's own export are never converted, whatever their fields are called.

@@ -1,12 +1,13 @@
 // The checkpoint of an import, stored next to the input file and removed on completion.
 // - Only acknowledged rows are counted.
 // - The checkpoint is written atomically.
-// - It is valid only for the same file, table and key, and for the same order of writing.
+// - It is valid only for the same file, options and order of writing, and while the table has the earlier rows.
 
 import { readFile, rm, stat } from "node:fs/promises";
 import * as z from "zod";
 import { replaceFile } from "../../cluster/platform/durable-file.js";
 import { valueOfJson } from "../../src/kernel/json-text.js";
+import { lossSince, type TableIdentity, tableIdentitySchema } from "../rows/table-identity.js";
 import { UsageError } from "./failure.js";
 
 const schema = z.object({
@@ -17,6 +18,9 @@ const schema = z.object({
   key: z.array(z.string()),
   sizeBytes: z.number(),
   modifiedMs: z.number(),
+  /** Releases before 0.5 omit these two. */
+  identity: tableIdentitySchema.optional(),
+  options: z.string().optional(),
   rows: z.number().int().min(0),
 });
 
@@ -25,6 +29,9 @@ export interface ImportMark {
   readonly key: readonly string[];
   readonly sizeBytes: number;
   readonly modifiedMs: number;
+  readonly identity?: TableIdentity | undefined;
+  /** The options that shape the documents. */
+  readonly options?: string | undefined;
   /** Identifies the order of writing, unless it is that of the file. */
   readonly order?: number | undefined;
 }
@@ -49,19 +56,23 @@ export async function readProgress(file: string, mark: ImportMark): Promise<Impo
   if (text === undefined) return { rows: 0 };
   const found = schema.safeParse(valueOfJson(text));
   if (!found.success) throw new UsageError(`${resumePath(file)} is damaged; delete it and import from the start`);
-  const { table, key, sizeBytes, modifiedMs, rows, order } = found.data;
+  const { table, key, sizeBytes, modifiedMs, rows, order, identity, options = mark.options } = found.data;
   const same =
     table === mark.table &&
+    options === mark.options &&
     sizeBytes === mark.sizeBytes &&
     modifiedMs === mark.modifiedMs &&
     key.join("\n") === mark.key.join("\n");
   if (!same) throw otherImport(file);
+  const loss = identity && mark.identity && lossSince(identity, mark.identity);
+  if (loss !== undefined)
+    throw new UsageError(`table ${table} ${loss}, so the rows of the earlier import may be missing; omit --resume`);
   return { rows, order };
 }
 
 export function otherImport(file: string): UsageError {
   return new UsageError(
-    `${resumePath(file)} belongs to an import of another file, table or key; delete it, or import without --resume`,
+    `${resumePath(file)} belongs to an import of another file, table or key, or with other options; delete it, or import without --resume`,
   );
 }
 

@@ -3,10 +3,10 @@
 import { type Command, Option } from "commander";
 import { listArgument } from "./arguments.js";
 import { UsageError } from "./failure.js";
+import { issueLogin, type OutOptions } from "./logins.js";
 import { commandOf } from "./operation-command.js";
 import { write, writeJson } from "./output.js";
 import { acting, type CommonOptions, milliseconds, withClient, withCommon } from "./session.js";
-import { type OutOptions, writeLogin } from "./users.js";
 
 interface GrantOptions extends OutOptions {
   readonly role: "reader" | "writer";
@@ -32,8 +32,9 @@ async function grant(tenant: string, options: GrantOptions): Promise<void> {
     ...(tables === undefined ? {} : { tables: listArgument(tables) }),
     ...(ttl === undefined ? {} : { ttlMs: ttl }),
   };
-  const login = await withClient(options, ({ admin }) => admin.addTenantCredential({ tenant, role, ...limited }));
-  await writeLogin(login, options, "the tenant");
+  const login = await issueLogin(options, "the tenant", ({ admin }) =>
+    admin.addTenantCredential({ tenant, role, ...limited }),
+  );
   if (options.json !== true)
     process.stderr.write(`credential ${login.id} expires at ${login.expiresAt.toISOString()}\n`);
 }

@@ -8,7 +8,7 @@ import { documentArgument } from "./arguments.js";
 import { UsageError } from "./failure.js";
 import { countRows, interruptible } from "./long-operation.js";
 import { note, write, writeJson } from "./output.js";
-import { type RangeFlags, rangeOptions, selecting } from "./rows.js";
+import { type RangeFlags, rangeOptions, selecting, warnOfLists } from "./rows.js";
 import { acting, positive, withClient, withCommon } from "./session.js";
 import { writeViolations } from "./tables.js";
 
@@ -50,15 +50,16 @@ async function update(table: string, flags: UpdateFlags): Promise<void> {
   if (!dryRun && flags.id === undefined)
     note(`if this update is interrupted, repeat the command with --id ${requestId}`);
   const { onProgress, clear } = countRows(json !== true, dryRun ? "rows examined" : "rows updated");
-  const result = await withClient(flags, (client) =>
-    interruptible(dryRun ? "nothing was written" : resume, (signal) =>
+  const result = await withClient(flags, async (client) => {
+    await warnOfLists(client, table, range);
+    return interruptible(dryRun ? "nothing was written" : resume, (signal) =>
       client
         .table(table)
         .updateRange({ ...options, signal, onProgress })
         .catch((error: unknown) => Promise.reject(withFlag(error)))
         .finally(clear),
-    ),
-  );
+    );
+  });
   if (result === undefined) return;
   if (json === true) return writeJson(dryRun ? result : { ...result, requestId });
   await write(`${result.updated} rows ${dryRun ? "would be" : "were"} updated\n`);

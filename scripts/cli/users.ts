@@ -1,19 +1,13 @@
 // Implements `foreshard user add|remove|rotate|list` and `foreshard audit`.
-// A password is written either to a file with mode 0600 or to standard output, never to both.
 
-import { resolve } from "node:path";
 import type { Command } from "commander";
-import type { AddUserOptions, UserLogin } from "../../cluster/client/index.js";
-import { writePrivate } from "../../cluster/nats-server/credentials.js";
+import type { AddUserOptions } from "../../cluster/client/index.js";
 import { listArgument } from "./arguments.js";
 import { UsageError } from "./failure.js";
+import { issueLogin, type OutOptions, withNewPassword } from "./logins.js";
 import { commandOf } from "./operation-command.js";
 import { write, writeJson, writeList } from "./output.js";
 import { acting, type CommonOptions, positive, withClient, withCommon } from "./session.js";
-
-export interface OutOptions extends CommonOptions {
-  readonly out?: string;
-}
 
 interface AddOptions extends OutOptions {
   readonly role: string;
@@ -51,8 +45,10 @@ export function addUserCommands(program: Command): void {
 }
 
 async function add(name: string, options: AddOptions): Promise<void> {
-  const login = await withClient(options, (client) => client.admin.addUser(requestOf(name, options)));
-  await writeLogin(login, options);
+  const request = requestOf(name, options);
+  await issueLogin(options, name, ({ admin }) =>
+    withNewPassword(name, (pass) => admin.addUser({ ...request, ...pass })),
+  );
 }
 
 function requestOf(user: string, options: AddOptions): AddUserOptions {
@@ -73,18 +69,7 @@ function requestOf(user: string, options: AddOptions): AddUserOptions {
 }
 
 async function rotate(name: string, options: OutOptions): Promise<void> {
-  const login = await withClient(options, (client) => client.admin.rotateUser(name));
-  await writeLogin(login, options);
-}
-
-export async function writeLogin(login: UserLogin, { out, json }: OutOptions, owner = login.user): Promise<void> {
-  if (out === undefined && json === true) return writeJson(login);
-  const [server = ""] = login.servers;
-  if (out === undefined) return write(`nats://${login.user}:${login.pass}@${server}\n`);
-  const path = resolve(out);
-  await writePrivate(path, `${JSON.stringify(login, null, 2)}\n`);
-  if (json === true) return writeJson({ user: login.user, file: path });
-  await write(`credentials of ${owner} written to ${path}: foreshard … --url nats://${server} --creds ${out}\n`);
+  await issueLogin(options, name, ({ admin }) => withNewPassword(name, (pass) => admin.rotateUser(name, pass)));
 }
 
 async function remove(name: string, session: CommonOptions): Promise<void> {

@@ -9,6 +9,7 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { type BatchStep, FaultError, type Table } from "../../cluster/client/index.js";
 import { limits } from "../../src/config/limits.js";
+import { firstBatchRows, nextBatchRows } from "../../src/kernel/batch-size.js";
 import { fault } from "../../src/kernel/fault.js";
 import type { FragmentMap } from "./fragment-map.js";
 import type { CheckedRow } from "./row-check.js";
@@ -37,7 +38,8 @@ export interface RowWriterOptions {
   readonly skipped: number;
   /**
    * Write consecutive rows, one batch at a time. With a unique index, a row may need a value that any earlier row
-   * releases. After a refusal, exactly the rows before the refused one are stored.
+   * releases. After a refusal, exactly the rows before the refused one are stored. Unique values are costly, so the
+   * batches start small.
    */
   readonly isOrdered?: boolean;
 }
@@ -48,6 +50,8 @@ const minRequests = 2;
 /** A partial batch is flushed once it lags by this multiple of `inFlightRows`, so that `acknowledged` advances. */
 const longestOpen = 4;
 const refreshEveryMs = 2000;
+/** The part of its deadline that an ordered batch should take. */
+const deadlineShare = 0.1;
 
 interface QueuedRow extends CheckedRow {
   /** Counts the rows in the order in which they were added, which differs from `number` after a sort. */
@@ -81,6 +85,7 @@ export function createRowWriter(table: Table<object>, map: FragmentMap, options:
   let pastMs = Number.NEGATIVE_INFINITY;
   // Keep batches well below the size limits, and small enough not to delay other writes.
   let groupRows = Math.ceil(limits.batchOps / 2);
+  let pacedRows = options.isOrdered === true ? firstBatchRows : groupRows;
   const groupBytes = limits.batchBytes / 3;
   let wake: () => void = () => undefined;
 
@@ -127,7 +132,10 @@ export function createRowWriter(table: Table<object>, map: FragmentMap, options:
     acknowledge(all.filter((row) => expiryMs(row) <= pastMs));
     const [first] = rows;
     if (first === undefined) return;
+    const startedMs = performance.now();
     const refusal = await attempt(rows);
+    if (options.isOrdered === true)
+      pacedRows = nextBatchRows(rows.length, performance.now() - startedMs, options.deadlineMs * deadlineShare);
     if (refusal === undefined) return acknowledge(rows);
     if (rows.length > 1) return deliverHalves(rows, refusal);
     if (!isPastExpiry(refusal) || first.expiresAt == null) throw named(refusal, rows);
@@ -212,7 +220,8 @@ export function createRowWriter(table: Table<object>, map: FragmentMap, options:
       const fragment = options.isOrdered === true ? 0 : map.at(row.position);
       const bytes = row.doc.length + row.position.length + 64;
       const before = open.get(fragment);
-      if (before !== undefined && (before.rows.length >= groupRows || before.bytes + bytes > groupBytes))
+      const maxRows = Math.min(groupRows, pacedRows);
+      if (before !== undefined && (before.rows.length >= maxRows || before.bytes + bytes > groupBytes))
         await send(fragment);
       // The batch that was just sent may contain the same key.
       if (keysInFlight.has(id)) await until(() => !keysInFlight.has(id));

@@ -6,17 +6,18 @@ import { loadHash } from "../../cluster/platform/hash.js";
 import { fault } from "../../src/kernel/fault.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { pack } from "../../src/kernel/msgpack.js";
-import { decodeDocument } from "../../src/query/document.js";
-import { SchemaCheck } from "../../src/validation/table-schema.js";
 import { clusterTimeMs } from "../backup/cluster-time.js";
 import { keyId } from "../backup/contents.js";
 import { refusal } from "../backup/faults.js";
 import { onlyTenant, type SavedTable } from "../backup/saved-table.js";
-import { type CurrentQuota, readIndexes, readQuotas } from "../backup/settings.js";
+import { readIndexes, readQuotas } from "../backup/settings.js";
 import { openSnapshot, type SnapshotOptions, tenantNotFound } from "../backup/snapshot.js";
 import { QuotaTally } from "../backup/survey.js";
+import { quotaError } from "../rows/quota-check.js";
 import { withRetries } from "../rows/retry.js";
 import { type CheckedRow, createRowCheck } from "../rows/row-check.js";
+import { identifyTable, type TableIdentity } from "../rows/table-identity.js";
+import { createTableRule } from "../rows/table-rules.js";
 import { uniqueValuesOf } from "../rows/unique-values.js";
 import { hasTenants, type TenantTable, tenantRows } from "./rows.js";
 
@@ -28,6 +29,7 @@ export interface TenantSelection extends SnapshotOptions {
 
 export interface TableDifference {
   readonly table: TenantTable;
+  readonly identity: TableIdentity;
   /** The tenant's rows in the backup. */
   readonly saved: SavedTable;
   /** By `keyId`: rows that only the backup has, rows that differ, and rows that only the live table has. */
@@ -65,13 +67,14 @@ export async function planTenantRestore(client: Client, selection: TenantSelecti
   const tables: TableDifference[] = [];
   for (const pair of await pairTables(planning, saved, notes)) {
     const difference = await compare(planning, pair);
-    await checkSchema(planning, difference);
+    await checkRules(planning, difference);
     await checkUniqueIndexes(planning, difference);
     tables.push(difference);
   }
   if (tables.every(({ added, replaced, kept, expired }) => added.size + replaced.size + kept + expired === 0))
     throw tenantNotFound(selection.folder, selection.tenant, atMs);
-  for (const quota of quotas) checkQuota(planning, quota);
+  const overQuota = quotaError(quotas, planning, "the restore");
+  if (overQuota !== undefined) throw overQuota;
   return { atMs, hash, tables, isCharged: planning.after.usage.size > 0, notes };
 }
 
@@ -110,6 +113,7 @@ async function compare(planning: Planning, { table, saved }: Pair): Promise<Tabl
     planning.before.counter(table.name, table),
     planning.after.counter(table.name, table),
   ];
+  const { identity } = await withRetries(() => identifyTable(client, table.name));
   const digestOf = ({ doc, expiresAt }: Row<object>): bigint => hash.h64(pack([doc, expiresAt ?? null]));
   // The files are verified only at their ends, and damage must not be mistaken for an invalid row.
   for await (const _ of saved.contents());
@@ -121,7 +125,7 @@ async function compare(planning: Planning, { table, saved }: Pair): Promise<Tabl
       chargeBefore(stored);
       if (missingOnly) chargeAfter(stored);
     }
-  const found = { table, saved, added: new Set<string>(), replaced: new Set<string>(), kept: 0, expired: 0 };
+  const found = { table, identity, saved, added: new Set<string>(), replaced: new Set<string>(), kept: 0, expired: 0 };
   const nowMs = await clusterTimeMs(client, table.name);
   let number = 0;
   for await (const block of saved.contents())
@@ -155,18 +159,16 @@ export async function* rowsToWrite({ table, saved, added, replaced }: TableDiffe
     }
 }
 
-/** The live table's schema may be newer than the rows. */
-async function checkSchema({ hash }: Planning, difference: TableDifference): Promise<void> {
-  const { name, schema } = difference.table;
-  if (schema === undefined) return;
-  const validator = new SchemaCheck(schema, JSON.stringify(schema));
-  for await (const { key, doc } of rowsToWrite(difference, hash)) {
-    validator.beginRequest();
-    const why = validator.check(decodeDocument(doc));
+/** The live table's schema and indexes may be newer than the rows. */
+async function checkRules({ client, hash }: Planning, difference: TableDifference): Promise<void> {
+  const { table } = difference;
+  const rule = createTableRule(table, await readIndexes(client, table));
+  for await (const row of rowsToWrite(difference, hash)) {
+    const why = rule(row);
     if (why === undefined) continue;
-    const remedy = `remove the schema during the restore: foreshard table alter ${name} --schema none`;
-    const message = `row ${JSON.stringify(key)} of ${name} cannot be restored, because ${why.message}; ${remedy}`;
-    throw new FaultError({ ...why, message });
+    const remedy = `; remove the schema during the restore: foreshard table alter ${table.name} --schema none`;
+    const cause = `row ${JSON.stringify(row.key)} of ${table.name} cannot be restored, because ${why.message}`;
+    throw new FaultError({ ...why, message: why.code === "BAD_DOCUMENT" ? cause + remedy : cause });
   }
 }
 
@@ -184,8 +186,6 @@ async function checkUniqueIndexes({ client, hash, tenant }: Planning, difference
     for (const { index, of, taken } of rules) {
       const values = of(row);
       const where = `row ${JSON.stringify(row.key)} of ${table.name}`;
-      if (!values.ok && isRestored)
-        throw new FaultError({ ...values.fault, message: `${where}: ${values.fault.message}` });
       const hashes = values.ok ? values.value.map((value) => hash.h64(value)) : [];
       if (hashes.some((value) => taken.has(value))) {
         const remedy = isRestored ? "choose another time" : "change or delete that row";
@@ -203,16 +203,4 @@ async function checkUniqueIndexes({ client, hash, tenant }: Planning, difference
       const id = keyId(row.key);
       if (![added, replaced, deleted].some((ids) => ids.has(id))) visit(check({ ...row, number: 0 }), false);
     }
-}
-
-function checkQuota({ before, after }: Planning, quota: CurrentQuota): void {
-  for (const amount of ["rows", "bytes"] as const) {
-    const [now = 0, then = 0] = [before, after].map(({ usage }) => usage.get(quota.group)?.[amount]);
-    const needed = Math.max(now, quota.used?.[amount] ?? 0) + then - now;
-    const limit = quota[amount];
-    if (limit !== undefined && then > now && needed > limit)
-      throw refusal(
-        `the quota of ${quota.group} allows ${limit} ${amount}, but the restore needs ${needed}: raise it with foreshard quota set ${quota.group} --${amount} N`,
-      );
-  }
 }

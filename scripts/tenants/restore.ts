@@ -3,14 +3,17 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, FaultError, type Key } from "../../cluster/client/index.js";
+import { firstBatchRows, nextBatchRows } from "../../src/kernel/batch-size.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { unpack } from "../../src/kernel/msgpack.js";
 import { loadFragmentMap } from "../rows/fragment-map.js";
 import { withRetries } from "../rows/retry.js";
 import { createRowWriter } from "../rows/row-writer.js";
+import { confirmTable } from "../rows/table-identity.js";
 import { rowsToWrite, type TableDifference, type TenantPlan } from "./restore-plan.js";
 
 const deletesAtOnce = 64;
+const deletesTargetMs = 3000;
 const inFlightRows = 500;
 const deadlineMs = 30_000;
 const stallTimeoutMs = 120_000;
@@ -21,8 +24,7 @@ const quotaDelayMs = 1000;
 export async function restoreTenant(client: Client, { tables, hash, isCharged }: TenantPlan): Promise<void> {
   for (const { table, deleted, replaced } of tables) {
     // A row that is replaced may hold a unique value that another restored row needs.
-    const hasUnique = table.indexes?.some(({ unique }) => unique !== null) === true;
-    await deleteRows(client, table.name, [...deleted, ...(hasUnique ? replaced : [])]);
+    await deleteRows(client, table.name, [...deleted, ...(hasUniqueIndex(table) ? replaced : [])]);
   }
   for (const difference of tables)
     for (let attempt = 1; ; attempt++) {
@@ -35,13 +37,21 @@ export async function restoreTenant(client: Client, { tables, hash, isCharged }:
         await sleep(quotaDelayMs);
       }
     }
+  for (const { table, identity } of tables) await confirmTable(client, table.name, identity);
+}
+
+function hasUniqueIndex({ indexes = [] }: TableDifference["table"]): boolean {
+  return indexes.some(({ unique }) => unique !== null);
 }
 
 async function deleteRows(client: Client, name: string, ids: readonly string[]): Promise<void> {
   const table = client.table(name);
-  for (let at = 0; at < ids.length; at += deletesAtOnce) {
-    const keys = ids.slice(at, at + deletesAtOnce).map(keyOfId);
+  for (let at = 0, count = firstBatchRows; at < ids.length; ) {
+    const keys = ids.slice(at, at + count).map(keyOfId);
+    const startedMs = performance.now();
     await Promise.all(keys.map((key) => withRetries(() => table.delete(key, { deadlineMs }))));
+    at += keys.length;
+    count = Math.min(deletesAtOnce, nextBatchRows(keys.length, performance.now() - startedMs, deletesTargetMs));
   }
 }
 
@@ -54,7 +64,7 @@ function keyOfId(id: string): Key {
 async function writeRows(client: Client, difference: TableDifference, hash: Hash): Promise<void> {
   const { table } = difference;
   const map = await withRetries(() => loadFragmentMap(client, table, hash));
-  const options = { inFlightRows, deadlineMs, stallTimeoutMs, skipped: 0 };
+  const options = { inFlightRows, deadlineMs, stallTimeoutMs, skipped: 0, isOrdered: hasUniqueIndex(table) };
   const writer = createRowWriter(client.table<object>(table.name), map, options);
   try {
     for await (const row of rowsToWrite(difference, hash)) await writer.add(row);

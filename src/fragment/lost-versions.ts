@@ -14,3 +14,8 @@ const maxElapsedMs = 2 ** 34;
 export function recordsSince(sinceMs: number, wallMs: number): number {
   return marginRecords + (Math.max(0, Math.ceil(wallMs - sinceMs)) % maxElapsedMs);
 }
+
+/** Whether a recovery was forced between two epochs of a fragment. */
+export function mayHaveLostWrites(earlierEpoch: number, epoch: number): boolean {
+  return epoch - earlierEpoch >= skippedEpochs;
+}

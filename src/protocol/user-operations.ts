@@ -33,6 +33,12 @@ const newUser = z.strictObject({
     .default({}),
 });
 
+/** Lets a caller know the password even if the reply is lost. */
+const pass = z
+  .string()
+  .regex(/^[\w-]{24}$/, { error: "must be 18 random bytes in URL-safe base 64" })
+  .optional();
+
 const timeMs = z.int().min(0);
 const bytes32 = z.string().regex(/^[\w-]{43}$/, { error: "must be 32 bytes in URL-safe base 64" });
 
@@ -55,7 +61,7 @@ export const userOperations = {
   addUser: at("supervisor", {
     description: "add a user with a role on tables; the password is shown only once",
     command: "user add",
-    body: newUser,
+    body: newUser.extend({ pass }),
     answer: "{user, pass, inboxPrefix, servers}",
     audited: ["user", "role", "tables", "reads"],
   }),
@@ -69,7 +75,7 @@ export const userOperations = {
   rotateUser: at("supervisor", {
     description: "replace a user's password and close connections that use the old one",
     command: "user rotate",
-    body: z.strictObject({ user: z.string() }),
+    body: z.strictObject({ user: z.string(), pass }),
     answer: "{user, pass, inboxPrefix, servers}",
     audited: ["user"],
   }),

@@ -98,8 +98,16 @@ function lookingInside(filter: Filter, value: Value): Rewritten | undefined {
     const inner = inElements(filter.of);
     return inner && { list: [...list, ...inner.list], filter: { ...filter, of: inner.filter } };
   }
-  const of = onElement(filter, list, elements);
-  return of && { list, filter: { op: "some", field: list, of: inElements(of)?.filter ?? of } };
+  // A negative condition is meant to hold for every element.
+  const positive = positiveOf(filter);
+  const of = onElement(positive ?? filter, list, elements);
+  const some: Filter | undefined = of && { op: "some", field: list, of: inElements(of)?.filter ?? of };
+  return some && { list, filter: positive === undefined ? some : { op: "not", of: some } };
+}
+
+function positiveOf(condition: Condition): Condition | undefined {
+  if (condition.op === "ne") return { ...condition, op: "eq" };
+  return condition.op === "exists" && !condition.value ? { ...condition, value: true } : undefined;
 }
 
 /** Undefined if the condition suits a list. */

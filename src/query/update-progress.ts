@@ -16,6 +16,8 @@ const stored = z.object({
   cursor: z.string().nullable(),
   isDone: z.boolean(),
   updated: z.number(),
+  /** The epoch of this row's fragment at the last batch, which reveals a forced recovery. Release 0.4 omits it. */
+  epoch: z.number().optional(),
 });
 
 /** `version` is that of the row when it was read, or 0 if there was none. */

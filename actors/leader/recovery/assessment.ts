@@ -92,7 +92,7 @@ function risksOf(copy: ClusterView, nodes: readonly RecoveryNode[]): string[] {
     [[...closed].sort(), "parts of these tables stay unavailable until a missing node returns"],
     [
       incomplete,
-      "the last writes may be lost, and the last transactions incomplete, because these nodes did not stop cleanly",
+      "the last writes may be lost, and the last transactions and range updates incomplete, because these nodes did not stop cleanly",
     ],
   ] as const;
   return risks.flatMap(([names, risk]) => (names.length === 0 ? [] : `${risk}: ${names.join(", ")}`));

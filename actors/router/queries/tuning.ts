@@ -56,13 +56,14 @@ export const deleteTuning = {
 } as const;
 
 export const updateTuning = {
-  /** The rows of one transaction, which stay locked for a round trip. The number doubles until a batch fails. */
-  initialRows: 32,
+  /** The rows of one transaction, which stay locked for a round trip. The number grows slowly once a batch has failed. */
   maxRows: 256,
+  /** Rows that take each other's unique values must be changed together. A batch of this many is tried once. */
+  jointRows: 32,
   slowGrowth: 1.125,
   /** Each row of a batch carries the filter and the change. Together they may take this much. */
   writeBytes: 128 * 1024,
-  /** A step begins no further batch after this part of its timeout, or after `maxStepMs`. */
+  /** A step begins no further batch after this part of its timeout, or after `maxStepMs`. A batch may take as long. */
   timeoutShare: 0.3,
   maxStepMs: 2000,
   /** The rows in one step of a dry run or schema check. The reply must have room for a violation of each. */

@@ -3,9 +3,12 @@
 // - A batch is one transaction. It changes the rows up to the next cursor, and advances the progress row if that is
 //   unchanged. So neither the caller nor the request window needs to know whether a batch was committed.
 // - Every batch begins by reading the progress row. Any router can therefore continue, even alongside another one.
+// - Batches start with one row, and grow as far as the time allows.
 // - A batch that fails is halved until the row at fault is alone, so an update stops exactly before that row.
 
+import { mayHaveLostWrites } from "../../../src/fragment/lost-versions.js";
 import { digestOf } from "../../../src/fragment/request-digest.js";
+import { batchGrowth, firstBatchRows, nextBatchRows } from "../../../src/kernel/batch-size.js";
 import { emptyBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import type { Effects } from "../../../src/kernel/effect.js";
@@ -51,6 +54,10 @@ const otherUpdate = fault(
   "BAD_REQUEST",
   "this requestId or cursor belongs to an update with another range, filter or change; repeat that one, or use a new requestId",
 );
+const lostBatches = fault(
+  "NOT_POSSIBLE",
+  "a recovery was forced after this update began, and its last batches may be incomplete, so continuing could change a row twice or not at all; use a new requestId, with a range or filter that excludes the rows that are done",
+);
 
 export function startUpdateRange(
   { transactions, leaders }: Updater,
@@ -91,7 +98,8 @@ class Step {
   private readonly position: Position;
   private readonly digest: string;
   private readonly maxRows: number;
-  private batchRows: number;
+  private batchRows = firstBatchRows;
+  private batchBeganMs = 0;
   private hasFailed = false;
   /** Undefined until it has been read. */
   private progress: Progress | undefined;
@@ -110,7 +118,6 @@ class Step {
     this.position = progressPosition(hidden.def, { id, tenant }, transactions.services.hash);
     this.digest = update.fingerprint + digestOf("", [{ ...update.write, position: emptyBytes }]);
     this.maxRows = Math.min(updateTuning.maxRows, Math.ceil(updateTuning.writeBytes / update.writeBytes));
-    this.batchRows = Math.min(updateTuning.initialRows, this.maxRows);
     // A table that is recreated meanwhile has other rows.
     pending.restart = undefined;
     const amend = pending.amendReply ?? ((reply) => reply);
@@ -136,6 +143,8 @@ class Step {
 
   private scan(progress: Progress, context: Context): Effects {
     const { transactions, pending, table, update } = this;
+    if (mayHaveLostWrites(progress.epoch ?? this.epoch, this.epoch)) return this.fail(lostBatches);
+    this.batchBeganMs = context.nowMs;
     const limit = Math.min(this.batchRows, update.limit - this.rows);
     const body = { ...update.range, cursor: progress.cursor, limit, fields: keysOnly };
     return scanPage(transactions, { pending, table, body, isOnly: true, mayBeShort: true }, context, (page, later) =>
@@ -146,7 +155,8 @@ class Step {
   private commit(before: Progress, page: ScannedPage, context: Context): Effects {
     const { transactions, pending, table, hidden, update } = this;
     const { rows, cursor } = page;
-    const after = { ...before, cursor, isDone: cursor === null, updated: before.updated + rows.length };
+    const updated = before.updated + rows.length;
+    const after = { ...before, cursor, isDone: cursor === null, updated, epoch: this.epoch };
     const steps = [
       ...rows.map(({ position }) => ({ table, step: { ...update.write, position } })),
       { table: hidden, step: progressWrite(this.position, after) },
@@ -165,7 +175,7 @@ class Step {
     this.progress = progress;
     this.batches++;
     this.rows += rows;
-    this.batchRows = Math.min(this.maxRows, Math.ceil(this.batchRows * (this.hasFailed ? updateTuning.slowGrowth : 2)));
+    if (rows > 0) this.resize(rows, this.batchRows * (this.hasFailed ? updateTuning.slowGrowth : batchGrowth), context);
     const isOver = progress.isDone || this.rows >= this.update.limit || this.isLate(context);
     return isOver ? this.reply(progress) : this.run(context);
   }
@@ -175,16 +185,32 @@ class Step {
     if (this.pending.inDoubt || why.code === "FORBIDDEN" || why.code === "UNKNOWN_TABLE") return this.fail(why);
     if (why.detail?.table === this.hidden.def.name && why.code === "CONFLICT") return this.run(context);
     if (first === undefined) return this.fail(why);
+    const mayNeedMore = why.code === "EXISTS" && !this.hasFailed && page.rows.length < updateTuning.jointRows;
     this.hasFailed = true;
+    if (mayNeedMore) {
+      this.resize(page.rows.length, updateTuning.jointRows, context);
+      return this.run(context);
+    }
     this.batchRows = Math.ceil(page.rows.length / 2);
     if (second !== undefined) return this.run(context);
     if (isNoMatch(why)) return this.commit(before, { ...page, rows: [] }, context);
     return this.run(context, this.atRow(first.position, why));
   }
 
+  private resize(rows: number, wanted: number, { nowMs }: Context): void {
+    this.batchRows = nextBatchRows(rows, nowMs - this.batchBeganMs, this.stepMs, Math.min(wanted, this.maxRows));
+  }
+
   private isLate({ nowMs }: Context): boolean {
-    const { deadlineMs, timeoutMs } = this.pending;
-    return deadlineMs - nowMs < timeoutMs - Math.min(updateTuning.maxStepMs, timeoutMs * updateTuning.timeoutShare);
+    return this.pending.deadlineMs - nowMs < this.pending.timeoutMs - this.stepMs;
+  }
+
+  private get stepMs(): number {
+    return Math.min(updateTuning.maxStepMs, this.pending.timeoutMs * updateTuning.timeoutShare);
+  }
+
+  private get epoch(): number {
+    return this.transactions.services.locations.fragmentAt(this.hidden, this.position)?.epoch ?? 0;
   }
 
   /** The row is named by `failedKey`, because a unique violation names the other row in `rowKey`. */
@@ -205,13 +231,14 @@ class Step {
   }
 
   private withProgress(why: Fault): Fault {
-    if (why === unknownUpdate || why === otherUpdate) return why;
+    if (why === unknownUpdate || why === otherUpdate || why === lostBatches) return why;
     const { progress, update, id } = this;
     const hasBegun = this.batches > 0 || (progress?.version ?? 0) > 0 || update.cursor !== undefined;
     const [name, value] = hasBegun ? ["cursor", encodeUpdateCursor(id)] : ["requestId", id];
     // Such a code would claim that this request changed nothing.
     const code = this.batches > 0 && retryOf(why.code) === "yes" ? "UNKNOWN_OUTCOME" : why.code;
-    const cause = why.code === "UNKNOWN_OUTCOME" ? "the outcome of the last batch is unknown" : why.message;
+    const advice = this.batches === 0 ? " (if no row advances, allow a longer deadline)" : "";
+    const cause = why.code === "UNKNOWN_OUTCOME" ? `the outcome of the last batch is unknown${advice}` : why.message;
     const count = progress === undefined ? "" : `; rows updated so far: ${progress.updated}`;
     const remedy = `${retryOf(code) === "no" ? "remove the cause, then " : ""}repeat the request with its ${name}`;
     const detail = { ...why.detail, ...(progress && { updated: progress.updated }), [name]: value };

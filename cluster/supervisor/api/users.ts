@@ -79,8 +79,7 @@ function managed(logins: Logins, access: EngineAccess): UserAdmin {
         users: read.value.users.map(({ hash: _hash, seat: _seat, rotatedMs: _rotatedMs, ...info }) => info),
       });
     },
-    async addUser(request, timeoutMs) {
-      const newPass = generatePassword();
+    async addUser({ pass: newPass = generatePassword(), ...request }, timeoutMs) {
       const step: Change["step"] = (directory, given) =>
         withUser(directory, { ...request, hash: hashOf(newPass), sinceMs: given.nowMs, rotatedMs: given.nowMs }, given);
       const stored = await logins.change({ step, timeoutMs, newPass, needsSeats: true });
@@ -92,8 +91,7 @@ function managed(logins: Logins, access: EngineAccess): UserAdmin {
       );
       return stored.ok ? ok({ removed: true }) : stored;
     },
-    async rotateUser({ user }, timeoutMs, by) {
-      const newPass = generatePassword();
+    async rotateUser({ user, pass: newPass = generatePassword() }, timeoutMs, by) {
       const stored = await changeUser(user, by, { timeoutMs, newPass }, (directory, known, nowMs) =>
         withPassword(directory, known, hashOf(newPass), nowMs),
       );

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
 import { limits } from "../../../src/config/limits.js";
 import type { Fields } from "../../../src/kernel/fields.js";
+import { decodeExec } from "../../../src/protocol/exec-codec.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 
 const keys = Array.from({ length: 90 }, (_, n) => `${"abc"[Math.floor(n / 30)]}${String(n).padStart(2, "0")}`);
@@ -70,7 +71,7 @@ describe("updateRange on a router", function () {
     cluster.killRouter();
     cluster.pass(limits.requestWindowMs + 5000);
     cluster.ok(table, "batch", { ops: keys.map((key) => ({ op: "update", key, patch: { other: true } })) });
-    assert.equal(counters().filter((n) => n === 1).length, 37, "recovery has committed the batch");
+    assert.equal(counters().filter((n) => n === 1).length, 6, "recovery has committed the batch");
     const [left, right, last] = cluster.fragments(table);
     admin("split", { table, fragment: last, at: "c70" });
     admin("merge", { table, left, right });
@@ -127,6 +128,51 @@ describe("updateRange on a router", function () {
     while ((admin("indexes", { table }).indexes as Fields[])[0]?.state !== "ready") cluster.pass(200);
     const body = { to: "d", change: { ...change, at: { add: 1000 } } };
     stopsHalfway(body, "EXISTS", /index at/, () => cluster.ok(table, "delete", { key: "d" }));
+  });
+
+  it("stops at a counter's bound", () => {
+    cluster.ok(table, "update", { key: "b50", patch: { n: 5 } });
+    stopsHalfway({ change: { n: { add: 1, max: 5 } } }, "CONFLICT", /5/, () =>
+      cluster.ok(table, "update", { key: "b50", patch: { n: 0 } }),
+    );
+  });
+
+  it("shifts a few consecutive unique values at once, and many in two passes", () => {
+    admin("createIndex", { table, name: "at", fields: ["at"], unique: true });
+    while ((admin("indexes", { table }).indexes as Fields[])[0]?.state !== "ready") cluster.pass(200);
+    const add = (by: number): Fields => ({ change: { at: { add: by } } });
+    assert.deepEqual([finish({ ...add(1), from: "c85" }), faultIn(step(add(1)))?.code], [5, "EXISTS"]);
+    assert.deepEqual([finish(add(1001)), finish(add(-1000))], [90, 90]);
+    assert.equal(cluster.get(table, "a00")?.doc.at, 1);
+  });
+
+  it("advances although only a few rows fit into the deadline", () => {
+    const { network, clock } = cluster.world;
+    const { ask } = network;
+    network.ask = (...args) => {
+      const exec = decodeExec(args[2]);
+      const ops = exec.ok ? exec.value.parts.flatMap((part) => part.ops) : [];
+      const steps = ops.flatMap((op) => (op.op === "write" && op.phase?.kind === "prepare" ? op.steps : []));
+      clock.after(150 * steps.length, () => ask(...args));
+    };
+    try {
+      assert.equal(finish({ deadlineMs: 2800 }), 90);
+    } finally {
+      network.ask = ask;
+    }
+    assert.deepEqual(counters(), once);
+  });
+
+  it("selects rows with each bound, and keeps or sets their expiry", () => {
+    const expiryOf = (key: string): unknown => (cluster.ok(table, "get", { key }).row as Fields).expiresAt;
+    const bounds = [{ partition: "a01" }, { prefix: "b" }, { from: "c80" }, { to: "a05" }];
+    assert.deepEqual(bounds.map(finish), [1, 30, 10, 5]);
+    finish({ prefix: "a", ttlMs: 3_600_000 });
+    finish({ prefix: "b", expiresAt: "2999-01-01T00:00:00Z" });
+    const before = ["a00", "b30", "c60"].map(expiryOf);
+    assert.deepEqual(before.map(Boolean), [true, true, false]);
+    finish({});
+    assert.deepEqual(["a00", "b30", "c60"].map(expiryOf), before);
   });
 
   it("stops at a quota", () => {

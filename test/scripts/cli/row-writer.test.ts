@@ -74,6 +74,16 @@ describe("import: the row writer", () => {
     assert.equal(writer.acknowledged, 4);
   });
 
+  it("starts with one row in a table with a unique index, and then grows", async () => {
+    const { sent, writer } = writing({ isOrdered: true, deadlineMs: 1e9 });
+    const keys = Array.from({ length: 100 }, (_, n) => `a${n}`);
+    const end = addAll(writer, keys).then(() => writer.finish());
+    while (writer.acknowledged < keys.length) await settled().then(() => sent.at(-1)?.done());
+    await end;
+    assert.equal(sent[0]?.keys.length, 1);
+    assert.ok(sent.length < 10, `${sent.length} batches`);
+  });
+
   it("delays a row while an earlier one with the same key is in flight", async () => {
     const { sent, writer } = writing();
     // Two rows of this size do not fit into one batch.

@@ -61,6 +61,27 @@ describe("row versions after a forced recovery", () => {
   });
 });
 
+describe("an unfinished range update", () => {
+  for (const isForced of [false, true])
+    it(isForced ? "is not continued after a forced recovery" : "continues after a recovery without loss", () => {
+      const cluster = new Outage();
+      cluster.fill("orders", 6);
+      const body = { all: true, change: { n: { add: 1 } }, requestId: "raise", limit: 2 };
+      const step = () => cluster.request(subjects.query("orders", "updateRange"), body);
+      assert.equal(step().updated, 2);
+      cluster.pass(2000);
+      cluster.stop("cleanly");
+      cluster.loseNats();
+      if (isForced) recoverWithout(cluster, "n3");
+      else cluster.start();
+      cluster.untilState("intact");
+      cluster.pass(2000);
+      const { updated, fault } = step();
+      if (isForced) assert.match(String(fieldsOf(fault).message), /^a recovery was forced.*new requestId/);
+      else assert.equal(updated, 4);
+    });
+});
+
 describe("a node that is stopped cleanly after a crash", () => {
   for (const hasReplayed of [false, true])
     it(`counts as complete ${hasReplayed ? "once" : "only once"} it has replayed the log`, () => {
