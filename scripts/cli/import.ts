@@ -8,7 +8,6 @@ import { fault } from "../../src/kernel/fault.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { readIndexes, readQuotas } from "../backup/settings.js";
 import { loadFragmentMap } from "../rows/fragment-map.js";
-import { PutCharges } from "../rows/quota-check.js";
 import { atRow, type CheckedRow, createRowCheck, type RowCheck } from "../rows/row-check.js";
 import { RowSorter } from "../rows/row-sorter.js";
 import { createRowWriter, type RowWriter } from "../rows/row-writer.js";
@@ -17,6 +16,7 @@ import { confirmTable, identifyTable, type TableIdentity } from "../rows/table-i
 import { createTableRule, hasExpired } from "../rows/table-rules.js";
 import type { IndexShape } from "../rows/unique-values.js";
 import { WriteOrder } from "../rows/write-order.js";
+import { PutCharges } from "../tenants/quota-check.js";
 import { listArgument } from "./arguments.js";
 import { counted } from "./counted.js";
 import { openCsvRows } from "./csv-rows.js";

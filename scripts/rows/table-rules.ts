@@ -1,5 +1,5 @@
 // Applies the rules of a live table to a row before it is sent, so that a bulk writer can refuse its input as a whole.
-// `row-check.ts` has the rules that every table has, and `quota-check.ts` those that depend on the other rows.
+// `row-check.ts` has the rules that every table has, and `tenants/quota-check.ts` those that depend on the other rows.
 
 import type { TableInfo } from "../../cluster/client/index.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";

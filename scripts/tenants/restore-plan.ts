@@ -13,12 +13,12 @@ import { onlyTenant, type SavedTable } from "../backup/saved-table.js";
 import { readIndexes, readQuotas } from "../backup/settings.js";
 import { openSnapshot, type SnapshotOptions, tenantNotFound } from "../backup/snapshot.js";
 import { QuotaTally } from "../backup/survey.js";
-import { quotaError } from "../rows/quota-check.js";
 import { withRetries } from "../rows/retry.js";
 import { type CheckedRow, createRowCheck } from "../rows/row-check.js";
 import { identifyTable, type TableIdentity } from "../rows/table-identity.js";
 import { createTableRule } from "../rows/table-rules.js";
 import { uniqueValuesOf } from "../rows/unique-values.js";
+import { quotaError } from "./quota-check.js";
 import { hasTenants, type TenantTable, tenantRows } from "./rows.js";
 
 export interface TenantSelection extends SnapshotOptions {

@@ -5,8 +5,8 @@ import { byteText } from "../../src/kernel/bytes.js";
 import { fault } from "../../src/kernel/fault.js";
 import type { CurrentQuota } from "../backup/settings.js";
 import { QuotaTally } from "../backup/survey.js";
-import { withRetries } from "./retry.js";
-import type { CheckedRow, RowCheck } from "./row-check.js";
+import { withRetries } from "../rows/retry.js";
+import type { CheckedRow, RowCheck } from "../rows/row-check.js";
 
 /** What the affected rows are charged now, and afterwards. */
 export interface Charges {
