@@ -231,8 +231,8 @@ export class Admin {
   async unpublishChanges(table: string): Promise<void> {
     await this.ask("unpublishChanges", { table });
   }
-  /** Creates a user. The password is returned only once. */
-  async addUser(request: AddUserOptions): Promise<UserLogin> {
+  /** Creates a user. The password is returned only once. `pass` is as in `rotateUser`. */
+  async addUser(request: AddUserOptions & { readonly pass?: string }): Promise<UserLogin> {
     return (await this.ask("addUser", request)) as unknown as UserLogin;
   }
   /** Issues a login that is limited to one tenant's rows. The password is returned only once. */
@@ -243,9 +243,12 @@ export class Admin {
   async removeUser(user: string): Promise<void> {
     await this.ask("removeUser", { user });
   }
-  /** Generates a new password and closes connections that use the old one. */
-  async rotateUser(user: string): Promise<UserLogin> {
-    return (await this.ask("rotateUser", { user })) as unknown as UserLogin;
+  /**
+   * Generates a new password and closes connections that use the old one. To know the password even if the reply is
+   * lost, give it as `pass`: 18 random bytes in URL-safe base 64.
+   */
+  async rotateUser(user: string, options: { readonly pass?: string } = {}): Promise<UserLogin> {
+    return (await this.ask("rotateUser", { ...options, user })) as unknown as UserLogin;
   }
   /**
    * Revokes the tenant's credential `id`, or without `id` all that were issued so far. Returns once the nodes reject
