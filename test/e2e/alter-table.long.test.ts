@@ -63,6 +63,18 @@ describe("altering a table", function () {
     );
   });
 
+  it("sets partition splits on the command line, and keeps them through a restart", async () => {
+    const layout = ["--key", "string,number", "--tenant-key", "partition", "--fragments", "1"];
+    const isOn = async (table: string) => /, partition splits, /.test(await run("table", "describe", table));
+    await run("table", "create", "usual", ...layout);
+    await run("table", "create", "whole", ...layout, "--no-partition-splits");
+    assert.deepEqual([await isOn("usual"), await isOn("whole")], [true, false]);
+    assert.match(await run("table", "alter", "whole", "--partition-splits"), /was altered: .*partition splits/);
+    assert.match(await run("table", "alter", "usual", "--no-partition-splits"), /was altered/);
+    await guarded.restart({ holdVersion: false });
+    assert.deepEqual([await isOn("usual"), await isOn("whole")], [false, true]);
+  });
+
   it("rejects other changes with the remedy", async () => {
     const request = { name, ttlMs: 1, partitioning: "range" };
     await assert.rejects(guarded.client.admin.alterTable(request), { code: "BAD_REQUEST", message: /another table/ });

@@ -125,6 +125,17 @@ describe("the size of fragments", function () {
     assert.deepEqual([cluster.count("splitStarted"), cluster.count("splitCancelled")], [2, 1]);
   });
 
+  it("halves a single partition that is too large, if its table allows that", () => {
+    cluster = new SizedCluster({ fragments: 1, key: ["string", "number"], partitionSplits: true });
+    cluster.write(
+      times(30, (at) => ["one", at]),
+      5000,
+    );
+    cluster.pass(20_000);
+    const { sizes } = cluster;
+    assert.ok(sizes.length === 2 && sizes.every((bytes) => bytes > 70_000 && bytes < 80_000), `${sizes}`);
+  });
+
   const disabled: Readonly<Record<string, Partial<Shape>>> = {
     "while the cluster version is held": { holdVersion: true },
     "if the limit is off": { leaderSettings: () => ({ fragmentBytes: 0 }) },
