@@ -20,6 +20,7 @@ const lifetimeMs = 8 * 3_600_000;
 await db.admin.createTable({
   name: "sessions",
   key: { partition: "string", sort: "string" },
+  partitionSplits: true,
   fragments: 8,
   ttlMs: lifetimeMs,
 });

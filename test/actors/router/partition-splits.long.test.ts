@@ -4,7 +4,12 @@ import assert from "node:assert/strict";
 import { initialPartitionSplits } from "../../../actors/leader/partition-splits.js";
 import { faultIn } from "../../../actors/router/faults.js";
 import type { Fields } from "../../../src/kernel/fields.js";
+import { sharesOfKeys } from "../../../src/ledger/key-shares.js";
+import { tableNamed } from "../../../src/ledger/lookup.js";
 import { decodeLocations } from "../../../src/protocol/location-codec.js";
+import { positionOfBound } from "../../../src/table/key.js";
+import type { KeyValue } from "../../../src/table/table.js";
+import { hash } from "./scripted-world.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 
 describe("partition splits", function () {
@@ -117,6 +122,17 @@ describe("partition splits", function () {
     assert.equal(cluster.ok(name, "updateRange", { partition: "acme", change: { n: { add: 1 } } }).updated, 6);
     assert.equal(cluster.ok(name, "deleteRange", { partition: "acme" }).deleted, 6);
     assert.equal(keysOf(cluster.ok(name, "scan", {}).rows).length, 6);
+  });
+
+  it("spread the load that a profile declares for a partition key over its fragments", () => {
+    createSplit();
+    const view = cluster.views()[0] ?? assert.fail();
+    const table = tableNamed(view, name) ?? assert.fail();
+    const sharesOf = (...values: KeyValue[]): number[] => {
+      const position = positionOfBound(table, values, hash);
+      return [...sharesOfKeys(view, table.id, [position.ok ? position.value : assert.fail()]).values()];
+    };
+    assert.deepEqual([sharesOf("acme"), sharesOf("acme", 3), sharesOf("other")], [[1 / 3, 1 / 3, 1 / 3], [1], [1]]);
   });
 
   it("keep a batch atomic and applied once, and a watch from before a split complete", () => {
