@@ -13,8 +13,9 @@ import {
   rateOf,
   tenantOfProfile,
 } from "../../src/forecast/profile.js";
-import { fragmentAt, tableNamed } from "../../src/ledger/lookup.js";
-import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
+import { sharesOfKeys } from "../../src/ledger/key-shares.js";
+import { tableNamed } from "../../src/ledger/lookup.js";
+import type { FragmentView } from "../../src/ledger/view.js";
 import { seriesKey } from "../../src/load/aggregator.js";
 import { widthOf } from "../../src/load/inherit.js";
 import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
@@ -80,7 +81,8 @@ export function sharesOf(state: ForecasterState, profile: Profile): ReadonlyMap<
     state.tails.flatMap(({ view }) => {
       const order = view.order.get(tableNamed(view, table)?.id ?? -1) ?? [];
       const fragments = order.flatMap((id) => view.fragments.get(id) ?? []);
-      if (positions.length > 0 && !isMultiplier(profile)) return normalized(byKeys(view, fragments, positions));
+      if (positions.length > 0 && !isMultiplier(profile))
+        return normalized([...sharesOfKeys(view, fragments[0]?.table ?? -1, positions)]);
       const tenant = tenantOfProfile(profile);
       if (tenant === undefined) return normalized(byWidth(fragments));
       return normalized(
@@ -100,11 +102,6 @@ type Weight = readonly [FragmentId, number];
 function normalized(weights: readonly Weight[]): Weight[] {
   const total = weights.reduce((sum, [, weight]) => sum + weight, 0);
   return weights.map(([id, weight]) => [id, weight / total]);
-}
-
-function byKeys(view: ClusterView, fragments: readonly FragmentView[], positions: readonly Uint8Array[]): Weight[] {
-  const holders = positions.flatMap((position) => fragmentAt(view, fragments[0]?.table ?? -1, position)?.id ?? []);
-  return [...new Set(holders)].map((id) => [id, holders.filter((holder) => holder === id).length]);
 }
 
 /** Range widths are uninformative if keys share a long prefix; such fragments get an equal share. */
