@@ -1,4 +1,4 @@
-// Decimal addition of JavaScript numbers, so that amounts such as 0.1 do not accumulate binary rounding errors.
+// Decimal arithmetic on JavaScript numbers, so that amounts such as 0.1 do not accumulate binary rounding errors.
 
 /** Adds the shortest decimal forms of `a` and `b` exactly, and returns the number nearest to that sum. */
 export function addDecimal(a: number, b: number): number {
@@ -7,6 +7,14 @@ export function addDecimal(a: number, b: number): number {
   const scale = Math.min(...terms.map(({ exponent }) => exponent));
   const sum = terms.reduce((total, { digits, exponent }) => total + digits * 10n ** BigInt(exponent - scale), 0n);
   return Number(`${sum}e${scale}`);
+}
+
+/** Whether the shortest decimal form of `value` is an exact multiple of that of `step`, which must not be 0. */
+export function isDecimalMultiple(value: number, step: number): boolean {
+  if (Number.isSafeInteger(value) && Number.isSafeInteger(step)) return value % step === 0;
+  const [a, b] = [toDecimal(value), toDecimal(step)];
+  const shift = 10n ** BigInt(Math.abs(a.exponent - b.exponent));
+  return (a.exponent >= b.exponent ? (a.digits * shift) % b.digits : a.digits % (b.digits * shift)) === 0n;
 }
 
 /** `value` is `digits` × 10^`exponent`. */

@@ -1,19 +1,21 @@
 // A table's optional JSON Schema: validates a new one, and provides the check that writes must pass.
 
 import { limits } from "../config/limits.js";
+import type { Feature } from "../config/versions.js";
 import { type Fault, fail, fault, ok, type Result } from "../kernel/fault.js";
 import { type Fields, isFields } from "../kernel/fields.js";
 import { Budget } from "../query/budget.js";
 import type { Document } from "../query/query.js";
 import { canonicalValue, cleanValue } from "../query/value.js";
 import type { TableDef } from "../table/table.js";
+import { expand } from "./expand.js";
 import { JsonView } from "./json-view.js";
 import { checkSyntax, Validator } from "./validator.js";
 
 /** In the steps of `query/budget.ts`. */
 const maxRequestSteps = 4_000_000;
 const utf8 = new TextEncoder();
-const validators = new WeakMap<object, Validator>();
+const validators = new WeakMap<object, Validator | Fault>();
 
 const costlyDocument = fault(
   "BAD_DOCUMENT",
@@ -42,7 +44,17 @@ export function decodeSchema(given: unknown): Result<string> {
     new Validator(schema).check({}, maxRequestSteps);
     return ok(text);
   } catch (error) {
-    return invalid((error instanceof Error ? error.message : String(error)).replace(/^strict mode: /, ""));
+    return invalid(messageOf(error));
+  }
+}
+
+/** The feature that every node must have to use a stored schema. */
+export function featureOfSchema(text: string): Feature {
+  try {
+    return expand(JSON.parse(text)).isExtended ? "generatedSchemas" : "tableSchemas";
+  } catch {
+    // A router of release 0.4 has accepted it.
+    return "tableSchemas";
   }
 }
 
@@ -75,8 +87,9 @@ export class SchemaCheck {
 
   /** Returns BAD_DOCUMENT with the field and keyword, or TOO_LARGE if the request has used up its budget. */
   readonly check = (document: Document): Fault | undefined => {
-    const validator = validators.get(this.owner) ?? new Validator(JSON.parse(this.schema));
+    const validator = validators.get(this.owner) ?? compileStored(this.schema);
     validators.set(this.owner, validator);
+    if (!(validator instanceof Validator)) return validator;
     const left = maxRequestSteps - (this.steps - this.stepsBeforeRequest);
     const { steps, isComplete, violation } = validator.check(document, left);
     this.steps += steps;
@@ -84,6 +97,19 @@ export class SchemaCheck {
     if (isComplete) return violation;
     return steps === left && left < maxRequestSteps ? costlyRequest : costlyDocument;
   };
+}
+
+/** Release 0.4 ignored a nested `$id`, so it may have accepted a schema without looking at all of its parts. */
+function compileStored(schema: string): Validator | Fault {
+  try {
+    return new Validator(JSON.parse(schema));
+  } catch (error) {
+    return fault("NOT_POSSIBLE", `the table's schema is invalid, so set another with alterTable: ${messageOf(error)}`);
+  }
+}
+
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
 }
 
 function invalid(why: string): Result<never> {

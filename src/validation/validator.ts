@@ -7,17 +7,18 @@ import type { DataValidateFunction } from "ajv/dist/types/index.js";
 import { limits } from "../config/limits.js";
 import type { Fault } from "../kernel/fault.js";
 import { type Fields, isFields } from "../kernel/fields.js";
+import { isDecimalMultiple } from "../query/decimal.js";
 import type { Document, Value } from "../query/query.js";
 import { canonicalValue, typeOfValue } from "../query/value.js";
-import { costKeyword, expand } from "./expand.js";
-import { formatNames, formatTest } from "./formats.js";
+import { costKeyword, type Expansion, expand, mistakeAt } from "./expand.js";
+import { formatNames, formatTest, uuidFormats } from "./formats.js";
 import { JsonView } from "./json-view.js";
 import { createAjv } from "./libraries.js";
 import { compilePattern, patternsTooLarge } from "./pattern.js";
 import { violationOf } from "./violation.js";
 
 /** A step is about one character in one state of a pattern. */
-const budget = { perDocument: 200_000, perValue: 200, perCharacter: 64, perTest: 4 } as const;
+const budget = { perDocument: 200_000, perValue: 200, perCharacter: 64, perTest: 4, perDivision: 40 } as const;
 /** Formats are checked by backtracking expressions, so longer text is invalid. */
 const maxFormatLength = 2048;
 
@@ -25,8 +26,6 @@ const options: Options = {
   ...{ strictTypes: false, strictTuples: false, logger: false, ownProperties: true },
   // Otherwise Ajv would run `patternProperties` on the names in `properties`, with the backtracking engine.
   allowMatchingProperties: true,
-  // In binary, 19.99 is no multiple of 0.01.
-  multipleOfPrecision: 6,
 };
 
 export interface Verdict {
@@ -48,9 +47,27 @@ export class Validator {
   constructor(schema: Fields) {
     const regExp = Object.assign((pattern: string) => this.matcherOf(pattern), { code: "re2js" });
     const ajv = ajvFor(schema, { ...options, meta: false, validateSchema: false, code: { regExp, optimize: false } });
-    for (const name of formatNames) ajv.addFormat(name, this.formatOf(name));
+    for (const name of [...formatNames, ...uuidFormats]) ajv.addFormat(name, this.formatOf(name));
     this.addKeywords(ajv);
-    this.validate = ajv.compile(expand(schema));
+    const expansion = expand(schema, (name) => ajv.RULES.keywords[name] === true);
+    try {
+      this.validate = ajv.compile(expansion.schema);
+    } catch (error) {
+      throw this.locate(ajv, expansion) ?? error;
+    }
+  }
+
+  /** Ajv's errors name no place, so each subschema is compiled alone until one fails. */
+  private locate(ajv: Ajv, { parts }: Expansion): Error | undefined {
+    this.patternStates = 0;
+    for (const [place, part] of parts)
+      try {
+        ajv.compile(part);
+      } catch (error) {
+        const why = error instanceof Error ? error.message : String(error);
+        return mistakeAt(place, why.replace(/^strict mode: (.*)/, "$1; remove the keyword, or add what it needs"));
+      }
+    return undefined;
   }
 
   /** Uses at most `maxSteps`, and less for a small document. */
@@ -99,10 +116,22 @@ export class Validator {
       this.charge(tests * budget.perTest + sizeOf(value));
       return true;
     };
-    for (const keyword of ["const", "enum", "uniqueItems"]) ajv.removeKeyword(keyword);
+    for (const keyword of ["const", "enum", "uniqueItems", "multipleOf"]) ajv.removeKeyword(keyword);
     ajv.addKeyword({ keyword: costKeyword, before: "not", errors: false, validate: chargeFor });
     ajv.addKeyword({ keyword: "const", error: rule("be"), errors: false, compile: (one: Value) => isOneOf([one]) });
     ajv.addKeyword({ keyword: "enum", error: rule("be one of"), errors: false, compile: isOneOf });
+    // In binary, 19.99 is no multiple of 0.01.
+    const isMultiple = (step: number, value: number): boolean => {
+      this.charge(budget.perDivision);
+      return isDecimalMultiple(value, step);
+    };
+    ajv.addKeyword({
+      keyword: "multipleOf",
+      type: "number",
+      error: rule("be multiple of"),
+      errors: false,
+      validate: isMultiple,
+    });
     const unique = { message: "must not have duplicate elements" };
     ajv.addKeyword({ keyword: "uniqueItems", type: "array", error: unique, errors: false, validate: isUnique });
     ajv.addKeyword({ keyword: "storedAs", error: rule("be stored as"), errors: false, compile: isStoredAs });
@@ -112,10 +141,7 @@ export class Validator {
     const program = compilePattern(pattern);
     this.patternStates += program.states;
     if (this.patternStates > limits.patternStates) throw patternsTooLarge(pattern);
-    const test = (text: string): boolean => {
-      this.charge((text.length + budget.perTest) * program.stepsPerCharacter);
-      return program.test(text);
-    };
+    const test = (text: string): boolean => program.test(text, (steps) => this.charge(steps));
     // Ajv shares the matchers whose text is equal.
     return Object.assign({ test }, { toString: () => pattern });
   }
@@ -133,8 +159,15 @@ export class Validator {
 /** Checks a schema against the rules of its dialect. Throws an error that names the mistake. */
 export function checkSyntax({ $schema, ...schema }: Fields): void {
   const ajv = ajvFor({ $schema }, { ...options, validateFormats: false });
-  if (ajv.validateSchema(schema) !== true)
-    throw new Error(ajv.errorsText(ajv.errors?.slice(0, 1), { dataVar: "schema" }));
+  if (ajv.validateSchema(schema) === true) return;
+  // Of the alternatives that failed, the one that got furthest is probably the one that was meant.
+  const errors = ajv.errors ?? [];
+  const error = errors.reduce((best, one) => (one.instancePath.length > best.instancePath.length ? one : best));
+  const allowed: unknown = error.params.allowedValues;
+  throw mistakeAt(
+    `schema${error.instancePath}`,
+    Array.isArray(allowed) ? `it must be one of ${allowed.join(", ")}` : `it ${error.message}`,
+  );
 }
 
 function ajvFor({ $schema }: Fields, given: Options): Ajv {

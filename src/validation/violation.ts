@@ -2,6 +2,7 @@
 
 import type { ErrorObject } from "ajv";
 import { type Fault, fault } from "../kernel/fault.js";
+import { formatHints } from "./formats.js";
 
 const maxTextLength = 160;
 
@@ -25,6 +26,8 @@ function describe({ instancePath, keyword, params, message = "is invalid" }: Err
   if (params.missingProperty !== undefined)
     return { path: [...path, `.${params.missingProperty}`], keyword, problem: "is required" };
   if (extra !== undefined) return { path: [...path, `.${extra}`], keyword, problem: "is not allowed" };
+  const hint = keyword === "format" ? formatHints[params.format] : undefined;
+  if (hint !== undefined) return { path, keyword, problem: `${message}, ${hint}` };
   return { path, keyword, problem: keyword === "false schema" ? "is not allowed" : message };
 }
 

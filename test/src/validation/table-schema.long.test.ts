@@ -99,7 +99,7 @@ describe("a table's schema", function () {
       [{ $async: true }, /not supported/],
       [{ $ref: "#/$defs/0", $defs: { ...doubling, 30: {} } }, /more than 512 subschemas/],
       [{ propertyNames: { pattern: "(a)\\1" } }, /backreferences/],
-      [{ patternProperties: { "(?=a)": true } }, /lookaround/],
+      [{ patternProperties: { "(?<=a)": true } }, /lookbehind/],
       [{ propertyNames: { pattern: ".{1,1000}".repeat(6) } }, /patterns are too large/],
       [{ propertyNames: { pattern: `(${"a.".repeat(500)}){1000}` } }, /patterns are too large/],
       [{ description: "x".repeat(limits.schemaBytes) }, /limited to 32768 bytes/],
