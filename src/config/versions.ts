@@ -116,6 +116,8 @@ export const featureVersions = {
   expectedEvents: 5,
   /** The `rename` change. */
   renameChange: 5,
+  /** Schemas with lookahead, `discriminator`, the formats of generators, or references below a nested `$id`. */
+  generatedSchemas: 5,
   /** Primaries report where the load and the rows of a fragment lie. */
   keySurveys: 5,
   /** A log that continues after a loss skips LSNs, so that no row version is reused. */
