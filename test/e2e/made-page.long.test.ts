@@ -47,6 +47,7 @@ describe("the dashboard of a large cluster", function () {
     page.on("pageerror", (error) => errors.push(String(error)));
     await page.goto(`${told.url}/${at}`);
     await page.locator("#day canvas").waitFor();
+    await page.locator(".heat-label").first().waitFor();
     return page;
   }
 
@@ -84,6 +85,48 @@ describe("the dashboard of a large cluster", function () {
     await page.locator("#day").focus();
     await page.keyboard.press("ArrowRight");
     assert.match(await page.locator("#day-words").innerText(), /\d\d:\d\d: .*expected, likely/);
+    await page.context().close();
+  });
+
+  it("draws the heat map into the future, and describes its cells and planned steps as text", async () => {
+    const page = await opened(390, "light");
+    const caption = page.locator("#heat-words");
+    await caption.getByText(/^Hottest/).waitFor();
+    assert.ok((await page.locator(".heat-label").count()) < 40);
+    assert.ok((await page.locator(".heat-title").allInnerTexts()).includes(hostile));
+    const row = await page.locator(".heat-label", { hasText: "fjord/" }).getAttribute("style");
+    const canvas = page.locator("#heat canvas");
+    const width = (await canvas.boundingBox())?.width ?? 0;
+    /** The map shows an hour on each side of the present. */
+    const at = (minute: number) => ({
+      x: (width * (60 + minute)) / 120,
+      y: Number(/top: (\d+)/.exec(row ?? "")?.[1]) + 4,
+    });
+    const opacity = ({ x, y }: ReturnType<typeof at>): Promise<number> =>
+      page.evaluate(
+        `255 - document.querySelector("#heat canvas").getContext("2d").getImageData(${x}, ${y}, 1, 1).data[0]`,
+      );
+    assert.ok((await opacity(at(38))) > (await opacity(at(55))) + 50, "the launch is darker than the time after it");
+    await canvas.hover({ position: at(38) });
+    assert.match(await caption.innerText(), /^orders, fjord\/ \(fragment 6 on n7\) .* expected on each of 4 pieces\.$/);
+    await canvas.hover({ position: at(22.5) });
+    assert.match(await caption.innerText(), /orders\/6 on n7 is split into 4 pieces/);
+    await page.locator("#heat").focus();
+    await page.keyboard.press("ArrowDown");
+    assert.match(await caption.innerText(), /^orders, globex\/ \(busiest of \d+ fragments\)/);
+    assert.equal(await page.locator("#heat-section img").count(), 0);
+    assert.deepEqual(errors, []);
+    await page.context().close();
+  });
+
+  it("is not healthy beside a node above its capacity", async () => {
+    const { room } = syntheticDay({ ...large, nowMs, tables: ["orders"] });
+    const page = await opened(1280, "light");
+    await page.getByText("✓ Healthy.").waitFor();
+    told.tell("room", { nodes: room.nodes.slice(0, 1).map((node) => ({ ...node, utilization: 1.08 })) });
+    await page.getByText("n1 is at 108 % of its capacity").waitFor();
+    assert.doesNotMatch(await page.locator("#health").innerText(), /Healthy/);
+    told.tell("room", room);
     await page.context().close();
   });
 

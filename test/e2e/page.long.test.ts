@@ -193,6 +193,8 @@ describe("monitoring of a running cluster", () => {
       assert.ok(await until(async () => (await rows()) === 6, limitMs), complaints.join("\n"));
       const table = await page.locator("#fragments tbody").innerText();
       assert.match(table, /kept/);
+      const labelled = async (): Promise<boolean> => (await page.locator("#heat-labels").innerText()).includes(hostile);
+      assert.ok(await until(labelled, limitMs), "the heat map names a range by its first key, as text");
       assert.ok(table.includes(hostile), "a key with a script in it stands there as text");
       assert.equal(await page.locator("#fragments img").count(), 0);
       assert.ok(

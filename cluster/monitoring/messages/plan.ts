@@ -38,7 +38,7 @@ export function eventSentences(events: readonly AnnouncedEvent[]): string[] {
   const more = events.length - shown.length;
   return [
     ...shown.map(({ text, remedy }) => (remedy === "" ? text : `${text} ${asSentence(remedy)}`)),
-    ...(more > 0 ? [`Later events are listed by foreshard profile list.`] : []),
+    ...(more > 0 ? ["More events follow: see foreshard expect list and foreshard profile list."] : []),
   ];
 }
 
@@ -163,9 +163,9 @@ export function adviceSentences(plan: PlanInfo): string[] {
   if (first === undefined) return eventSentences(events);
   const untilMs = advice.at(-1)?.atMs ?? 0;
   // The last round may predate an announcement.
-  const announced = events.flatMap(({ fromMs, nodesNeeded }) =>
-    nodesNeeded === undefined || fromMs > atMs + (stepEndsMs.at(-1) ?? 0) ? [] : { atMs: fromMs, nodesNeeded },
-  );
+  const near = events.filter(({ fromMs }) => fromMs <= atMs + (stepEndsMs.at(-1) ?? 0));
+  if (near.some(({ state }) => state === "unknown")) return eventSentences(events);
+  const announced = near.map(({ fromMs, nodesNeeded = 0 }) => ({ atMs: fromMs, nodesNeeded }));
   const needs = [...advice, ...announced].sort((a, b) => a.atMs - b.atMs);
   const most = advice.reduce((high, step) => (step.load > high.load ? step : high), first);
   const [needed, present] = [nodesFor(needs), first.nodesThere];
