@@ -77,6 +77,8 @@ export class Call implements Flow {
   attempts = 0;
   /** How often a node pushed back. */
   overloads = 0;
+  /** The node that pushed back counts the call as unserved, unless it is sent again by then. */
+  retryByMs = Number.POSITIVE_INFINITY;
   /** Reduced after a message failed because of its size, or of another operation in it. */
   maxBatchOps: number;
   /** Set after a follower rejected the read as too stale. */

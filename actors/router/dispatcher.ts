@@ -15,6 +15,7 @@ import { rejected } from "../../src/kernel/rejected.js";
 import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
 import type { FragmentView } from "../../src/ledger/view.js";
 import { tenantOfOp } from "../../src/load/tenant-group.js";
+import { retryWindowMs } from "../../src/load/unserved.js";
 import { decodeExecReply } from "../../src/protocol/exec-codec.js";
 import type { ExecReply, OpResult } from "../../src/query/exec.js";
 import { requirementOf } from "../../src/query/required-version.js";
@@ -193,6 +194,7 @@ export class Dispatcher {
     const isForGroup = isRateLimit(why) && !(call.tenant && why.detail?.group === call.tenant);
     if (isRateLimit(why)) this.ports.reports.noteRateLimit(isForGroup ? call.group : call.member, nowMs);
     call.overloads++;
+    if (!isRateLimit(why)) call.retryByMs = nowMs + retryWindowMs(retryAfterMsOf(why));
     // The jitter keeps one sender from always being the first to return.
     const pauseMs = Math.max(windowTuning.pollMs, retryAfterMsOf(why)) * (1 + random.next() / 4);
     const window = this.ports.windows.of(call.node, call.operation);

@@ -102,7 +102,7 @@ export class NodeQueues {
       return none;
     }
     call.queuedSinceMs = undefined;
-    (window?.isOvertaking(call) ? this.queueFor(call.node, call.operation, true) : queue).open.push(call);
+    (window?.isOvertaking(call, nowMs) ? this.queueFor(call.node, call.operation, true) : queue).open.push(call);
     return this.armFlush();
   }
 
@@ -119,7 +119,7 @@ export class NodeQueues {
           window.release(call);
           effects.push(...drop(call, window.obstacleOf(call)));
         } else {
-          this.queueFor(call.node, call.operation, window.isOvertaking(call)).open.push(call);
+          this.queueFor(call.node, call.operation, window.isOvertaking(call, nowMs)).open.push(call);
           effects.push(...this.armFlush());
         }
       }
@@ -323,6 +323,7 @@ export class NodeQueues {
       const fragment = call.fragment;
       if (fragment === undefined) continue;
       const part = batchParts.add(call, fragment);
+      if (context.nowMs > call.retryByMs) this.ports.reports.retractCall(call, context.nowMs);
       call.sent = true;
       call.reachedNode = true;
       queuedMs = Math.max(queuedMs, this.ports.reports.queuedMsOf(call, context.nowMs));

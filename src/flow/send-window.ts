@@ -113,6 +113,13 @@ export class SendWindow<T extends Flow> {
     return this.groups.get(group)?.members.get(member) ?? 0;
   }
 
+  /** The slots held by the flows that each hold at least `least`. */
+  heldByFlowsOf(least: number): number {
+    let sum = 0;
+    for (const { members } of this.groups.values()) for (const held of members.values()) if (held >= least) sum += held;
+    return sum;
+  }
+
   /** Whether the flow holds less than its share of the slots. */
   hasRoom({ group, member }: Flow): boolean {
     const own = this.groups.get(group);

@@ -33,6 +33,11 @@ const latest = 4;
 const minRetryWindowMs = 1_000;
 const maxWaiting = 20_000;
 
+/** How long after a rejection the operation counts as unserved. A sender that retries later corrects the count. */
+export function retryWindowMs(retryAfterMs: number): number {
+  return Math.max(minRetryWindowMs, retryAfterMs * latest);
+}
+
 export function createUnservedLoad(): UnservedLoad {
   const waiting = new Map<string, Waiting[]>();
   let count = 0;
@@ -68,7 +73,7 @@ export function createUnservedLoad(): UnservedLoad {
         work: estimatedWork(op),
         cell: again?.cell ?? cell,
         fromMs: op.op === "write" ? nowMs : nowMs + retryAfterMs * earliest,
-        untilMs: nowMs + Math.max(minRetryWindowMs, retryAfterMs * latest),
+        untilMs: nowMs + retryWindowMs(retryAfterMs),
       };
       const queue = waiting.get(name);
       if (queue === undefined) waiting.set(name, [one]);

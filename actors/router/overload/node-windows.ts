@@ -17,6 +17,8 @@ type WindowKind = keyof typeof windowKinds;
 export class NodeWindow extends SendWindow<Call> {
   readonly delaysCalls: boolean;
   private readonly limit: ConcurrencyLimit;
+  /** When a reply last showed a backlog at the node. The limit's own latency lags by a round, which may be a second. */
+  private slowReplyMs = Number.NEGATIVE_INFINITY;
 
   constructor(kind: WindowKind) {
     const size = (bound: keyof LimitRange): number => Math.ceil(windowKinds[kind][bound] * limits.routerRequests);
@@ -40,7 +42,11 @@ export class NodeWindow extends SendWindow<Call> {
   /** Records the reply to a message of `count` operations, or its timeout. Call before releasing them. */
   measure(count: number, sentMs: number, nowMs: number): void {
     this.limit.record(count, this.inFlight, sentMs, nowMs);
-    this.slots = 2 * this.limit.value;
+    const wanted = 2 * this.limit.value;
+    // A window that shrank below what heavy flows still hold would block the light ones too.
+    const heavy = wanted < this.slots ? this.heldByFlowsOf(this.inFlight * windowTuning.heavyShare) : 0;
+    this.slots = Math.max(wanted, Math.min(this.slots, Math.ceil(heavy * windowTuning.slotsPerHeavyCall)));
+    if (nowMs - sentMs >= windowTuning.backlogLatencyMs) this.slowReplyMs = nowMs;
   }
 
   /** Whether the call has waited so long that its reply would probably miss the deadline. */
@@ -50,11 +56,10 @@ export class NodeWindow extends SendWindow<Call> {
   }
 
   /** Whether the flow is light while heavier ones have a backlog, here or at the node. */
-  isOvertaking(flow: Flow): boolean {
-    const hasBacklog = this.waiting.length > 0 || this.limit.latencyMs >= windowTuning.backlogLatencyMs;
-    return (
-      hasBacklog && this.heldBy(flow) < this.inFlight * windowTuning.lightShare && this.waiting.lengthOf(flow) === 0
-    );
+  isOvertaking(flow: Flow, nowMs: number): boolean {
+    const { waiting, inFlight } = this;
+    if (waiting.length === 0 && nowMs - this.slowReplyMs >= windowTuning.backlogHoldMs) return false;
+    return this.heldBy(flow) < (inFlight + waiting.length) * windowTuning.lightShare && waiting.lengthOf(flow) === 0;
   }
 
   /** Whether the flow has enough calls waiting to keep the node busy. */

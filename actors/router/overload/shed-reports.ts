@@ -1,5 +1,6 @@
 // Collects the demand that was shed here, until a message to the node concerned can carry it.
 // - Only operations that no node has seen are reported, because nodes count their own rejections.
+// - A late retry is deducted, because its node has already counted it as unserved, and will count it again.
 // - A report is sent at most once. If its message is lost, so is the report.
 
 import { kindOf } from "../../../src/load/kinds.js";
@@ -57,10 +58,20 @@ export class ShedReports {
       entries.set(key, { table, fragment, kind, group, bySender, count, sinceMs: nowMs });
   }
 
-  addCall({ node, fragment, operation, reachedNode, tenant }: Call, nowMs: number): void {
-    if (fragment === undefined || reachedNode) return;
+  addCall(call: Call, nowMs: number): void {
+    if (!call.reachedNode) this.countCall(call, 1, nowMs);
+  }
+
+  /** Deducts a late retry from the counts that follow. */
+  retractCall(call: Call, nowMs: number): void {
+    call.retryByMs = Number.POSITIVE_INFINITY;
+    this.countCall(call, -1, nowMs);
+  }
+
+  private countCall({ node, fragment, operation, tenant }: Call, count: number, nowMs: number): void {
+    if (fragment === undefined) return;
     const kind = kindOf(operation.opFor(fragment));
-    const target = { node, table: operation.table.def.name, fragment: fragment.id, kind, count: 1 };
+    const target = { node, table: operation.table.def.name, fragment: fragment.id, kind, count };
     this.add(target, operation.group, false, nowMs, tenant);
   }
 
@@ -82,7 +93,7 @@ export class ShedReports {
     for (const [key, entry] of entries) {
       const ageMs = nowMs - entry.sinceMs;
       if (ageMs < minAgeMs || allowance === 0 || taken.length === maxEntriesPerMessage) break;
-      if (ageMs <= maxAgeMs && (table === undefined || table === entry.table)) {
+      if (entry.count > 0 && ageMs <= maxAgeMs && (table === undefined || table === entry.table)) {
         const count = Math.min(allowance, entry.count);
         taken.push({ ...entry, count });
         allowance -= count;

@@ -68,10 +68,15 @@ export const windowKinds = {
 } as const;
 
 export const windowTuning = {
-  /** A flow with less than this share of the calls in flight gets messages apart from the heavy flows... */
+  /** A flow with less than this share of the open calls gets messages apart from the heavy flows... */
   lightShare: 1 / 8,
-  /** ...if calls wait for the window, or replies take this long. */
+  /** ...if calls wait for the window, or a reply has taken this long within `backlogHoldMs`. */
   backlogLatencyMs: 20,
+  backlogHoldMs: 1000,
+  /** A flow with this share of the calls in flight is heavy. */
+  heavyShare: 1 / 4,
+  /** While a window shrinks, it keeps so many slots for each heavy call: too few for more of them, but enough for others. */
+  slotsPerHeavyCall: 1.6,
   /** Under overload, the share of the router's requests that one flow may have waiting in one window. */
   maxWaitingShare: 1 / 8,
   /** How often throttled flows are checked. This is also their shortest pause. */

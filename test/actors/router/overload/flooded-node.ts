@@ -1,4 +1,4 @@
-// A simulated cluster in which one node serves 200 requests/s for several tenants, and one of them can flood it.
+// A simulated cluster whose only node serves 200 requests/s for several tenants, and one of them can flood it.
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../../actors/router/faults.js";
@@ -9,6 +9,7 @@ import { Kernel, type Outward } from "../../../../src/kernel/kernel.js";
 import { pack } from "../../../../src/kernel/msgpack.js";
 import { decodeSample } from "../../../../src/load/sample.js";
 import { subjects } from "../../../../src/names/subjects.js";
+import { decodeHeartbeat } from "../../../../src/protocol/control.js";
 import { type Alarm, epochMs } from "../../../sim/clock.js";
 import { hash } from "../scripted-world.js";
 import { SimulatedCluster } from "../simulated-cluster.js";
@@ -31,10 +32,13 @@ export const quietLoad = quietTenants.length * quietRate;
 export class FloodedNode {
   /** The demand in the nodes' samples, for each second since the start of the load. */
   readonly sampled: number[] = [];
+  /** The sum of the demand in the latest heartbeats, at the end of each second. */
+  readonly reported: number[] = [];
+  private readonly demands = new Map<number, number>();
   readonly quiet = { latenciesMs: [] as number[], failed: 0 };
   readonly flood = { served: 0, failed: 0 };
   readonly cluster = new SimulatedCluster(undefined, {
-    ...{ ceilingQps: 200, sampleIntervalMs: 1000, routerRequests: limits.routerRequests },
+    ...{ nodes: 1, ceilingQps: 200, sampleIntervalMs: 1000, routerRequests: limits.routerRequests },
   });
   private readonly random = this.cluster.world.random.fork("load");
   private readonly send: Send;
@@ -45,10 +49,15 @@ export class FloodedNode {
     const admin = (op: string, body: Fields): Fields => cluster.ok("_cluster", op, body);
     admin("setPolicy", { policy: { mode: "static" } });
     admin("createTable", { name: "t", partitioning: "range", splitAt: ["m"], tenantKey: "prefix:/" });
-    for (const { id, primary } of admin("table", { name: "t" }).fragments as { id: number; primary: string }[])
-      if (primary !== "n1") admin("move", { table: "t", fragment: id, to: "n1" });
     this.send = shape.via === "library" ? library(cluster) : plainNats(cluster);
     cluster.pass(2000 - ((epochMs + clock.nowMs) % 1000));
+    const ask = network.ask.bind(network);
+    network.ask = (from, subject, body, ...rest) => {
+      const heartbeat = from === "n1" ? decodeHeartbeat(body) : undefined;
+      for (const { fragment, demand } of heartbeat?.ok ? heartbeat.value.statuses : [])
+        this.demands.set(fragment, demand?.qps ?? 0);
+      ask(from, subject, body, ...rest);
+    };
     const firstInterval = Math.round((epochMs + clock.nowMs) / 1000);
     for (const { name } of cluster.world.seatsOf("node"))
       network.subscribe(subjects.load(name), "stream", ({ body, from }) => {
@@ -72,6 +81,7 @@ export class FloodedNode {
           quiet.latenciesMs.push(latencyMs);
         });
       this.cluster.pass(1000);
+      this.reported.push(Math.round([...this.demands.values()].reduce((sum, qps) => sum + qps, 0)));
     }
   }
 
