@@ -45,7 +45,7 @@ const command = new Command("check launch")
   .option("--notice <seconds>", "time from the announcement to the launch", integerIn(1), 305)
   .option("--seconds <count>", "duration of the launch; `unannounced` needs over 60", integerIn(1), 120)
   .option("--cycles <count>", "cycles of the recurring bursts", integerIn(2), 8)
-  .option("--rows <count>", "rows of 1 kB of the tenant in `measured`", integerIn(1000), 300_000)
+  .option("--rows <count>", "rows of 1 kB of the tenant in `measured`", integerIn(1000), 220_000)
   .option("--verbose", "also print each move")
   .option("--json <file>", "save the table for `bench tables`, keeping other parts of the same commit and options")
   .parse();

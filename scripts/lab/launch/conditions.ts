@@ -71,7 +71,7 @@ export function launchOf({ notice, seconds }: Times, nodes = 6): Conditions {
  * disks of four nodes. The cluster is told the read limit, as for a provisioned volume, but not its capacity.
  */
 export function measuredLaunchOf(times: Times, hotRows: number): Conditions {
-  const nodeReads = 150;
+  const nodeReads = 200;
   return {
     ...launchOf(times),
     // The scrubber's default rate suits a disk with many times these reads.
