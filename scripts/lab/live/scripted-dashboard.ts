@@ -1,4 +1,4 @@
-// Serves the dashboard with supplied data instead of a cluster's, for screenshots, tests and the demo.
+// Serves the dashboard with supplied data instead of a cluster's, for screenshots and tests.
 
 import { eventsRoute } from "../../../cluster/dashboard/events.js";
 import { fileRoutes } from "../../../cluster/dashboard/files.js";
@@ -11,8 +11,6 @@ import type { Cleanup } from "./cleanup.js";
 export interface ScriptedDashboard {
   readonly url: string;
   tell<T extends TopicName>(topic: T, news: Topics[T]): void;
-  /** Number of connected viewers. */
-  viewers(): number;
 }
 
 export async function openScriptedDashboard(
@@ -42,6 +40,5 @@ export async function openScriptedDashboard(
       topics.set(topic, text);
       viewers.tell(topic, text);
     },
-    viewers: () => viewers.count(),
   };
 }
