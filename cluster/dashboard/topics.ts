@@ -17,7 +17,6 @@ export interface Topics {
   readonly room: Utilization;
   readonly clients: Clients;
   readonly told: PlannerSummary;
-  readonly beside: Beside;
 }
 export type TopicName = keyof Topics;
 
@@ -350,16 +349,6 @@ export interface FragmentDetail {
     readonly ratio: number | null;
   }[];
   readonly moves: readonly MoveRow[];
-}
-
-/** A second timeline of the same day, for comparison. Only the demo sends it. */
-export interface Beside {
-  readonly title: string;
-  readonly otherTitle: string;
-  /** Null until the second run starts. */
-  readonly day: Day | null;
-  /** Summary, sent at the end. */
-  readonly figures: DetailTable | null;
 }
 
 /** A table that is fetched on demand. */

@@ -2,12 +2,12 @@
 
 import type { TopicName, Topics } from "../topics.js";
 import { createOverview } from "./answers.js";
-import { createTimeline, type Timeline, type View } from "./day.js";
+import { createTimeline, type View } from "./day.js";
 import { createDetail } from "./detail.js";
 import { find, setAttribute, setText } from "./dom.js";
 import { createFragmentTable } from "./fragments.js";
 import { createHeatMap } from "./heat.js";
-import { createTabs, tableOf } from "./more.js";
+import { createTabs } from "./more.js";
 import { createOperator } from "./orders.js";
 import { createPanels } from "./panels.js";
 import { createRing } from "./ring.js";
@@ -21,7 +21,6 @@ const topics: readonly TopicName[] = [
   "clients",
   "day",
   "heat",
-  "beside",
   "shape",
   "past",
   "load",
@@ -66,7 +65,6 @@ const longMs = 2 * 3_600_000;
 function draw(): void {
   answers.draw();
   drawDay();
-  drawBeside();
   heatMap.draw(state.heat);
   // Update visibility first: hidden elements have no size to draw in.
   more.draw();
@@ -91,21 +89,6 @@ function drawDay(): void {
   setAttribute(find("see-day"), "aria-pressed", String(seen === "day"));
   setText(find("learning"), day.learning[seen]);
   picture.draw(day, seen);
-}
-/** The comparison timeline; created lazily because most pages have none. */
-let other: Timeline | undefined;
-let drawnBeside: unknown;
-function drawBeside(): void {
-  const { beside } = state;
-  if (beside === undefined || beside === drawnBeside) return;
-  drawnBeside = beside;
-  find("beside").hidden = false;
-  setText(find("day-title"), beside.title);
-  setText(find("beside-title"), beside.otherTitle);
-  other ??= createTimeline(find("beside-day"), find("beside-words"));
-  if (beside.day !== null) other.draw(beside.day, "day");
-  else setText(find("beside-words"), "This run has not started yet.");
-  if (beside.figures !== null) find("beside-figures").replaceChildren(tableOf(beside.figures));
 }
 for (const name of ["hour", "day"] as const)
   find(`see-${name}`).addEventListener("click", () => {
@@ -166,7 +149,6 @@ connect();
 window.addEventListener("resize", () => {
   panels.resize();
   picture.resize();
-  other?.resize();
   changed();
 });
 document.addEventListener("keydown", (event) => {

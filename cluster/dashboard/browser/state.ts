@@ -1,7 +1,6 @@
 // Browser-side state: the latest message of each topic, merged rows of large topics, and an hour of load per node.
 
 import type {
-  Beside,
   Clients,
   Day,
   Events,
@@ -34,7 +33,6 @@ export interface State {
   room: Utilization | undefined;
   clients: Clients | undefined;
   told: PlannerSummary | undefined;
-  beside: Beside | undefined;
   readonly nodeLoad: Map<string, Load["nodes"][string]>;
   readonly rates: Map<number, number>;
   readonly sizes: Map<number, Sizes["fragments"][number]>;
@@ -56,7 +54,6 @@ export function createState(): State {
     room: undefined,
     clients: undefined,
     told: undefined,
-    beside: undefined,
     nodeLoad: new Map(),
     rates: new Map(),
     sizes: new Map(),
@@ -113,11 +110,6 @@ const takers: { readonly [T in TopicName]: (state: State, news: Topics[T]) => vo
   },
   told: (state, news) => {
     state.told = news;
-  },
-  beside: (state, news) => {
-    state.beside = news;
-    // Once the comparison run has started, the page takes its clock from that run's timeline.
-    if (news.day !== null) setClock(news.day.nowMs, true);
   },
 };
 
