@@ -23,7 +23,7 @@ RUN ln -s /opt/foreshard/dist/scripts/start.js /usr/local/bin/foreshard-start \
  && mkdir -p /var/lib/foreshard && chown node:node /var/lib/foreshard
 USER node
 VOLUME /var/lib/foreshard
-# SIGTERM triggers a clean shutdown, which takes at most 40 s.
+# SIGTERM triggers a clean shutdown, which can take about a minute if processes hang.
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["foreshard-start"]
 CMD ["--data-dir", "/var/lib/foreshard/data", "--page", "off"]

@@ -105,7 +105,7 @@ template:
       {{- toYaml . | nindent 6 }}
       {{- end }}
   spec:
-    # SIGTERM triggers a clean shutdown, which takes at most 40 s.
+    # SIGTERM triggers a clean shutdown, which can take about a minute if processes hang.
     terminationGracePeriodSeconds: 60
     automountServiceAccountToken: false
     {{- include "foreshard.podSettings" (dict "root" .root "pod" (include "foreshard.separatedPod" . | fromJson)) | nindent 4 }}
