@@ -5,8 +5,10 @@ import type { TableInfo } from "./cluster-types.js";
 export interface JournalTable extends TableInfo {
   /** Differs between tables that had the same name. */
   readonly id: number;
-  /** For the table of a unique index: the indexed table. */
+  /** For the table of a unique index or of range updates: the table that it belongs to. */
   readonly valuesOf?: string;
+  /** The unique indexes that have a table of their own. Absent before release 0.5. */
+  readonly spanningIndexes?: readonly string[];
 }
 
 export interface JournalTables {

@@ -3,7 +3,16 @@
 // were read. Continuing from the bookmark therefore also proves that those rows were not rolled back.
 
 import * as z from "zod";
-import { bookmarkSchema, type FileEntry, fileSchema, manifestSchema, readChecked, writeChecked } from "./manifest.js";
+import { clusterFileNames } from "./cluster/files.js";
+import {
+  bookmarkSchema,
+  clusterFile,
+  fileSchema,
+  type Manifest,
+  manifestSchema,
+  readChecked,
+  writeChecked,
+} from "./manifest.js";
 import { storageOf } from "./storage/choice.js";
 import { pathIn } from "./storage/location.js";
 import type { Fence } from "./storage/storage.js";
@@ -34,7 +43,7 @@ export type TableCheckpoint = z.output<typeof tableSchema>;
 export type BackupCheckpoint = z.output<typeof schema>;
 
 export function readCheckpoint(folder: string, fence?: Fence): Promise<BackupCheckpoint | undefined> {
-  return readChecked(pathIn(folder, checkpointName), schema, [1], "back up into a new folder", fence);
+  return readChecked(pathIn(folder, checkpointName), schema, [1], "back up into a new folder", { fence });
 }
 
 export async function writeCheckpoint(folder: string, checkpoint: BackupCheckpoint, fence: Fence): Promise<void> {
@@ -46,11 +55,14 @@ export function removeCheckpoint(folder: string): Promise<void> {
   return storageOf(folder).remove(pathIn(folder, checkpointName));
 }
 
-/** Removes the data files that were written after a checkpoint or after the cut. With `table`, only that table's. */
-export async function removeFilesExcept(folder: string, kept: readonly FileEntry[], table?: string): Promise<void> {
-  const names = new Set(kept.map(({ name }) => name));
-  const prefix = table === undefined ? "" : `${table}.`;
+/**
+ * Removes the files that `draft` does not list. Call it once a checkpoint holds the draft: every later run completes the
+ * same one, so it does not matter when the requests arrive.
+ */
+export async function removeUnlisted(folder: string, { tables, cluster }: Manifest): Promise<void> {
+  const kept = new Set([...tables.flatMap(({ files }) => files.map(({ name }) => name)), ...clusterFileNames(cluster)]);
+  const isOwn = (name: string): boolean =>
+    [fileSchema.shape.name, clusterFile].some((one) => one.safeParse(name).success);
   for (const name of await storageOf(folder).list(folder))
-    if (name.startsWith(prefix) && !names.has(name) && fileSchema.shape.name.safeParse(name).success)
-      await storageOf(folder).remove(pathIn(folder, name));
+    if (isOwn(name) && !kept.has(name)) await storageOf(folder).remove(pathIn(folder, name));
 }

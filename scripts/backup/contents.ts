@@ -11,6 +11,7 @@ import { pack } from "../../src/kernel/msgpack.js";
 import { damaged } from "./faults.js";
 import type { Backup, FileEntry, TableEntry } from "./manifest.js";
 import { type BackupRecord, readRecords } from "./record-file.js";
+import { type UpdateReceiver, withoutUpdates } from "./saved-updates.js";
 
 /** Row count and sum of row hashes. */
 export class Digest {
@@ -66,7 +67,7 @@ export interface History {
 const changesPerShare = 2_000_000;
 
 /** Yields the table's rows as of the last part, in blocks. */
-export async function* contentsOf(parts: readonly Part[]): Rows {
+export async function* contentsOf(parts: readonly Part[], onUpdates?: UpdateReceiver): Rows {
   const [first] = parts;
   if (first === undefined) return;
   const files = parts.flatMap(({ folder, entry }) => filesOf(entry, "changes").map((file) => ({ folder, file })));
@@ -78,7 +79,7 @@ export async function* contentsOf(parts: readonly Part[]): Rows {
       for (const { folder, file } of files) yield* readRecords(folder, file);
     },
   };
-  yield* latestRows(history, await loadHash());
+  yield* withoutUpdates(latestRows(history, await loadHash()), onUpdates);
 }
 
 /**

@@ -7,7 +7,7 @@ import { unlessAborted, withRetries } from "../rows/retry.js";
 import { bulkPageRows } from "../rows/row-reader.js";
 import type { FileEntry } from "./manifest.js";
 import type { RateLimiter } from "./rate-limit.js";
-import { RecordWriter } from "./record-file.js";
+import { type FileNumbers, RecordWriter } from "./record-file.js";
 
 export interface RowCopy {
   readonly files: readonly FileEntry[];
@@ -17,6 +17,7 @@ export interface RowCopy {
 
 interface CopyOptions {
   readonly folder: string;
+  readonly numbers?: FileNumbers;
   /** Continues this copy. */
   readonly from?: RowCopy;
   /** Returns after about this many bytes. */
@@ -39,7 +40,7 @@ export async function copyRows(
   pace: RateLimiter,
 ): Promise<RowCopy> {
   const { from, signal, maxBytes = Number.POSITIVE_INFINITY } = options;
-  const writer = new RecordWriter(options.folder, table, "rows", [...(from?.files ?? [])]);
+  const writer = new RecordWriter(options.folder, table, "rows", [...(from?.files ?? [])], options.numbers);
   let cursor = from?.cursor;
   let limit = cursor === undefined ? firstPageRows : bulkPageRows;
   let ahead: Promise<Page<object> | undefined> | undefined;

@@ -7,7 +7,7 @@ import { type Client, FaultError } from "../../cluster/client/index.js";
 import { pause, unlessAborted } from "../rows/retry.js";
 import { emptyCatalog } from "./continuous/catalog.js";
 import { CommitOrder, type PendingWrites, type RowWrite } from "./continuous/commit-order.js";
-import { Journals, minPauseMs } from "./continuous/journals.js";
+import { Journals, minPauseMs, type UpdatedTable } from "./continuous/journals.js";
 import { decodePending, encodePending } from "./continuous/pending.js";
 import { refusal } from "./faults.js";
 import type { Bookmark, Manifest } from "./manifest.js";
@@ -106,6 +106,10 @@ export class JournalFollower {
     throw refusal(
       "open transactions did not finish in time for a consistent snapshot; run foreshard transactions to see their locks, and foreshard doctor to find unavailable fragments",
     );
+  }
+
+  updatedTables(): ReadonlyMap<number, UpdatedTable> {
+    return this.journals.updatedTables();
   }
 
   bookmark(): Bookmark {

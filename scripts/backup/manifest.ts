@@ -11,10 +11,11 @@ import { tenantKeySchema } from "../../src/table/tenant.js";
 import { damaged, refusal } from "./faults.js";
 import { storageOf } from "./storage/choice.js";
 import { absolute, pathIn, resolveBeside } from "./storage/location.js";
-import type { Fence } from "./storage/storage.js";
+import { Fence } from "./storage/storage.js";
 
-export const backupFormat = 1;
-const manifestName = "manifest.json";
+/** Format 2 is written only if the files hold the progress of range updates, which release 0.4 takes for rows. */
+const backupFormats = [1, 2] as const;
+export const manifestName = "manifest.json";
 
 const keyType = z.enum(["string", "number", "date", "bytes", "tuple", "any"]);
 const count = z.number().int().min(0);
@@ -44,6 +45,8 @@ export const definitionSchema = z.object({
         fields: z.array(z.string()),
         unique: z.enum(["table", "partition"]).nullable(),
         caseInsensitive: z.literal(true).exactOptional(),
+        /** The unique values had a table of their own. Before release 0.5, only several fragments showed that. */
+        splittable: z.literal(true).exactOptional(),
       }),
     )
     .optional(),
@@ -76,7 +79,7 @@ export const settingsSchema = z.object({
   quotas: z.array(quota).optional(),
   publications: z.array(publication).optional(),
 });
-const clusterFile = z.string().regex(/^\d{8,}\.cluster$/);
+export const clusterFile = z.string().regex(/^\d{8,}\.cluster$/);
 /** The files that hold what belongs to no table. Each part is absent if the cluster has not supplied it. */
 export const clusterFilesSchema = z.object({
   logins: clusterFile.optional(),
@@ -84,12 +87,16 @@ export const clusterFilesSchema = z.object({
   loadHistory: z
     .object({ files: z.array(clusterFile), position: z.object({ created: z.string(), seq: count }) })
     .optional(),
+  /** The checksum of each file by its name. Release 0.4 recorded none. */
+  sha256: z.record(z.string(), z.string()).optional(),
 });
 /** How far the journal of one table has been read. */
 export const positionSchema = z.object({
   name: z.string(),
   id: z.number(),
   valuesOf: z.string().optional(),
+  /** The table holds the progress of range updates, which is read with the rows of `valuesOf`. */
+  holdsUpdates: z.boolean().optional(),
   source: z.number(),
   cursor: z.string(),
   /** By fragment, the LSN and hash of the last record before the cursor. */
@@ -105,7 +112,7 @@ export const bookmarkSchema = z.object({
   pending: z.string(),
 });
 export const manifestSchema = settingsSchema.extend({
-  format: z.literal(backupFormat),
+  format: z.literal(backupFormats),
   id: z.string(),
   madeBy: z.string(),
   beganMs: count,
@@ -122,6 +129,7 @@ export const manifestSchema = settingsSchema.extend({
 export type Manifest = z.output<typeof manifestSchema>;
 export type Bookmark = z.output<typeof bookmarkSchema>;
 export type Definition = z.output<typeof definitionSchema>;
+export type SavedIndex = NonNullable<Definition["indexes"]>[number];
 export type TableEntry = z.output<typeof table>;
 export type FileEntry = z.output<typeof fileSchema>;
 
@@ -136,8 +144,13 @@ export function writeManifest(folder: string, content: Manifest): Promise<void> 
   return writeChecked(pathIn(folder, manifestName), content, { indent: 1 });
 }
 
+/** Undefined if the folder has no manifest. */
+export function readManifest(folder: string): Promise<Manifest | undefined> {
+  return readChecked(pathIn(folder, manifestName), manifestSchema, backupFormats);
+}
+
 export async function readBackup(folder: string): Promise<Backup> {
-  const content = await readChecked(pathIn(folder, manifestName), manifestSchema, [backupFormat]);
+  const content = await readManifest(folder);
   if (content === undefined)
     throw refusal(`${folder} is not a complete backup: it lacks ${manifestName}, which is written last`);
   return { folder, manifest: content };
@@ -158,13 +171,25 @@ export async function writeChecked(
   await storageOf(path).replace(path, `${text}\n`, fence);
 }
 
+/** Writes a file that is never replaced. Returns the checksum with which it must be listed. */
+export async function createChecked(path: string, content: object): Promise<string> {
+  await writeChecked(path, content, { fence: new Fence() });
+  return checksum(content);
+}
+
+interface ReadOptions {
+  readonly fence?: Fence | undefined;
+  /** The result of `createChecked`. */
+  readonly sha256?: string | undefined;
+}
+
 /** Undefined if the file does not exist. */
 export async function readChecked<T>(
   path: string,
   schema: z.ZodType<T>,
   known: readonly number[],
   remedy?: string,
-  fence?: Fence,
+  { fence, sha256: listed }: ReadOptions = {},
 ): Promise<T | undefined> {
   const text = await storageOf(path).readText(path, fence);
   if (text === undefined) return undefined;
@@ -176,6 +201,7 @@ export async function readChecked<T>(
     );
   const parsed = schema.safeParse(content);
   if (!parsed.success || sha256 !== checksum(content)) throw damaged(path, "its checksum does not match", remedy);
+  if ((listed ?? sha256) !== sha256) throw damaged(path, "it is not the file that the backup lists", remedy);
   return parsed.data;
 }
 

@@ -44,6 +44,22 @@ function wireOf({ key, version, doc, expiresAt, timeMs }: BackupRecord): readonl
   return expiresAt ? [key, version, doc, expiresAt] : [key, version, doc];
 }
 
+const filesPerRun = 1_000_000;
+
+/** Numbers the files of an ordinary backup. No name is used twice, so a late request cannot hit a newer file. */
+export class FileNumbers {
+  private readonly counts = new Map<string, number>();
+
+  /** `run` counts the attempts at this backup, from 1. */
+  constructor(private readonly run: number) {}
+
+  next(series: string): number {
+    const count = (this.counts.get(series) ?? 0) + 1;
+    this.counts.set(series, count);
+    return (this.run - 1) * filesPerRun + count;
+  }
+}
+
 /** Writes one table's rows or changes to a sequence of files. */
 export class RecordWriter {
   private current: OpenFile | undefined;
@@ -54,6 +70,7 @@ export class RecordWriter {
     private readonly kind: "rows" | "changes",
     /** The finished files, beginning with those of an earlier run. */
     readonly files: FileEntry[] = [],
+    private readonly numbers?: FileNumbers,
   ) {}
 
   /** Returns the number of bytes written. */
@@ -85,7 +102,7 @@ export class RecordWriter {
   }
 
   private openNext(): OpenFile {
-    const number = String(this.files.length + 1).padStart(5, "0");
+    const number = String(this.numbers?.next(`${this.table}.${this.kind}`) ?? this.files.length + 1).padStart(5, "0");
     const name = `${this.table}.${this.kind}.${number}.bin`;
     const writer = storageOf(this.folder).create(pathIn(this.folder, name));
     return { name, writer, hash: createHash("sha256"), records: 0, bytes: 0 };

@@ -32,9 +32,9 @@ const maxAttempts = 5;
 /** Throws if one of the files is damaged. Returns undefined for a backup that has only tables. */
 export function checkClusterFiles(folder: string): Promise<ClusterFiles | undefined> {
   return withLatestFiles(folder, async (files) => {
-    if (files?.logins !== undefined) await readClusterFile(folder, files.logins, loginsSchema);
-    if (files?.planning !== undefined) await readClusterFile(folder, files.planning, planningSchema);
-    for (const name of files?.loadHistory?.files ?? []) await readClusterFile(folder, name, rollupsSchema);
+    if (files?.logins !== undefined) await readClusterFile(folder, files.logins, loginsSchema, files);
+    if (files?.planning !== undefined) await readClusterFile(folder, files.planning, planningSchema, files);
+    for (const name of files?.loadHistory?.files ?? []) await readClusterFile(folder, name, rollupsSchema, files);
     return files;
   });
 }
@@ -64,13 +64,12 @@ export function missingParts(files: ClusterFiles): string[] {
 
 export function restoreCluster(client: Client, folder: string, note: Note): Promise<RestoredSettings> {
   return withLatestFiles(folder, async (files = {}) => {
-    const logins = files.logins && (await readClusterFile(folder, files.logins, loginsSchema));
-    const planning = files.planning && (await readClusterFile(folder, files.planning, planningSchema));
+    const logins = files.logins && (await readClusterFile(folder, files.logins, loginsSchema, files));
+    const planning = files.planning && (await readClusterFile(folder, files.planning, planningSchema, files));
     const history = files.loadHistory?.files;
     return {
       ...(planning && (await restorePlanning(client, planning, note))),
-      ...(planning &&
-        history && { loadHistoryHours: await restoreLoadHistory(client, folder, history, planning, note) }),
+      ...(planning && history && { loadHistoryHours: await restoreLoadHistory(client, folder, files, planning, note) }),
       ...(logins && (await restoreLogins(client, logins, note))),
     };
   });
@@ -97,7 +96,7 @@ async function restorePlanning({ admin }: Client, saved: Planning, note: Note): 
 async function restoreLoadHistory(
   client: Client,
   folder: string,
-  files: readonly string[],
+  files: ClusterFiles,
   planning: Planning,
   note: Note,
 ): Promise<number> {
@@ -105,8 +104,8 @@ async function restoreLoadHistory(
   const send = (op: "importLoadHistory" | "rereadLoadHistory", body?: object): Promise<boolean> =>
     accepted("the load history", () => client.admin.planning(op, body), note);
   const hours = new Set<number>();
-  for (const name of files) {
-    const saved = await readClusterFile(folder, name, rollupsSchema);
+  for (const name of files.loadHistory?.files ?? []) {
+    const saved = await readClusterFile(folder, name, rollupsSchema, files);
     while (saved.length > 0) {
       const rollups: string[] = [];
       for (let bytes = 0; saved.length > 0 && bytes < rollupPageBytes && rollups.length < rollupsPerRequest; ) {

@@ -5,6 +5,7 @@ import { createTableRequest } from "../../actors/router/create-table.js";
 import { type Client, FaultError } from "../../cluster/client/index.js";
 import { loadHash } from "../../cluster/platform/hash.js";
 import { limits } from "../../src/config/limits.js";
+import { supports } from "../../src/config/versions.js";
 import { fault } from "../../src/kernel/fault.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { nodeSupports } from "../../src/ledger/node-versions.js";
@@ -12,7 +13,7 @@ import { partitionOfTable } from "../../src/names/subjects.js";
 import { decodeBody } from "../../src/protocol/operations.js";
 import { withRetries } from "../rows/retry.js";
 import { refusal } from "./faults.js";
-import type { Manifest } from "./manifest.js";
+import type { Manifest, SavedIndex } from "./manifest.js";
 import type { QuotaInputs, Usage } from "./quota-plan.js";
 import { onlyTenant, type SavedTable } from "./saved-table.js";
 import { readQuotas } from "./settings.js";
@@ -31,6 +32,8 @@ export interface Selection extends SnapshotOptions {
   onPhase?(what: string, totalRows?: number): void;
   onProgress?(rows: number): void;
 }
+
+type Blocks = ReturnType<SavedTable["contents"]>;
 
 interface Target extends SavedTable {
   readonly options: TableOptions;
@@ -79,13 +82,18 @@ export async function planRestore(
     const { entry, options } = target;
     const counters = [ofSaved.counter(entry.name, options), ofInForce.counter(options.name, options)];
     selection.onPhase?.(`rows of ${entry.name} checked`, target.expected?.rows);
-    const survey = await surveyTable({ ...target, contents: () => withProgress(target, selection) }, hash, (row) => {
-      for (const count of counters) count(row);
-    });
+    const survey = await surveyTable(
+      { ...target, contents: (onUpdates) => withProgress(target.contents(onUpdates), selection) },
+      hash,
+      (row) => {
+        for (const count of counters) count(row);
+      },
+    );
     tables.push({ ...target, ...survey });
   }
   if (selection.tenant !== undefined && tables.every(({ rows }) => rows === 0))
     throw tenantNotFound(selection.folder, selection.tenant, snapshot.atMs);
+  if (client !== undefined) await checkUpdates(client, tables);
   const names = new Map(targets.map(({ entry, options }) => [entry.name, options.name]));
   const isWholeBackup = selection.tables === undefined && selection.tenant === undefined;
   const quotas = { saved, inForce: inForce ?? [], names, existing, usage: ofSaved.usage, isWholeBackup };
@@ -93,8 +101,8 @@ export async function planRestore(
   return { atMs, hash, tables, quotas, charged: ofInForce.usage, publications, notes };
 }
 
-async function* withProgress(table: SavedTable, selection: Selection): ReturnType<SavedTable["contents"]> {
-  for await (const block of table.contents()) {
+async function* withProgress(blocks: Blocks, selection: Selection): Blocks {
+  for await (const block of blocks) {
     selection.signal?.throwIfAborted();
     selection.onProgress?.(block.length);
     yield block;
@@ -158,6 +166,20 @@ async function checkCluster(
   return existing;
 }
 
+/** Without the progress, a repeated update would change rows twice. */
+async function checkUpdates({ admin }: Client, tables: readonly TablePlan[]): Promise<void> {
+  const updated = tables.find(({ hasUpdates }) => hasUpdates);
+  if (updated === undefined || supports(await withRetries(() => admin.journalTables()), "restoredUpdates")) return;
+  throw refusal(
+    `the progress of the range updates of ${updated.entry.name} needs cluster version 5: finish the upgrade first (see: foreshard upgrade status)`,
+  );
+}
+
+/** Whether the index had a hidden table, and would not get one in the restored table by default. */
+export function needsSplittable(target: Pick<Target, "entry" | "options">, index: SavedIndex): boolean {
+  return index.splittable === true && !spansByDefault(target, index);
+}
+
 function checkTableLimit(
   existing: ReadonlySet<string>,
   targets: readonly Target[],
@@ -175,7 +197,11 @@ function checkTableLimit(
 }
 
 /** How many of the table's unique indexes span fragments, and so have a hidden table. */
-export function hiddenTables({ entry, options }: Pick<Target, "entry" | "options">): number {
-  const spans = { table: options.fragments > 1, partition: entry.partitionSplits === true };
-  return (entry.indexes ?? []).filter(({ unique }) => unique !== null && spans[unique]).length;
+export function hiddenTables(target: Pick<Target, "entry" | "options">): number {
+  return (target.entry.indexes ?? []).filter((index) => index.splittable === true || spansByDefault(target, index))
+    .length;
+}
+
+function spansByDefault({ entry, options }: Pick<Target, "entry" | "options">, { unique }: SavedIndex): boolean {
+  return unique !== null && { table: options.fragments > 1, partition: entry.partitionSplits === true }[unique];
 }

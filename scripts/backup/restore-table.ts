@@ -11,12 +11,13 @@ import { withRetries } from "../rows/retry.js";
 import { type CheckedRow, createRowCheck } from "../rows/row-check.js";
 import { bulkPageRows, readPages } from "../rows/row-reader.js";
 import { createRowWriter } from "../rows/row-writer.js";
-import type { IndexShape } from "../rows/unique-values.js";
 import { Digest } from "./contents.js";
+import type { SavedIndex } from "./manifest.js";
 import type { RateLimiter } from "./rate-limit.js";
 import type { RestoreCheckpoint } from "./restore-checkpoint.js";
 import { inRestoreOrder } from "./restore-order.js";
-import { hiddenTables, type TablePlan } from "./restore-plan.js";
+import { hiddenTables, needsSplittable, type TablePlan } from "./restore-plan.js";
+import { updateWriter } from "./saved-updates.js";
 
 export interface RestoreRun {
   readonly client: Client;
@@ -85,9 +86,9 @@ async function createAndFill(run: RestoreRun, plan: TablePlan, written: DigestsB
     // An interrupted run may have set the schema already, and older rows may violate it.
     if (entry.schema && !isNew) await setSchema(run, options.name, null);
     const valid = indexes.filter(({ name }) => !violations.has(name));
-    if (!plan.defersIndexes) for (const index of valid) await createIndex(run, options.name, index);
+    if (!plan.defersIndexes) for (const index of valid) await createIndex(run, plan, index);
     const expired = await writeRows(run, plan, written);
-    if (plan.defersIndexes) for (const index of valid) await createIndex(run, options.name, index);
+    if (plan.defersIndexes) for (const index of valid) await createIndex(run, plan, index);
     for (const index of indexes) if (violations.has(index.name)) await tryViolatedIndex(run, plan, index);
     if (entry.schema) await setSchema(run, options.name, entry.schema);
     return expired;
@@ -118,15 +119,17 @@ async function setSchema({ client }: RestoreRun, name: string, schema: object | 
   await withRetries(() => client.admin.alterTable({ name, schema, checkRows: false }), adminAttempts);
 }
 
-async function createIndex({ client }: RestoreRun, table: string, { unique, ...index }: IndexShape): Promise<void> {
+async function createIndex({ client }: RestoreRun, plan: TablePlan, saved: SavedIndex): Promise<void> {
+  const { unique, splittable: _, ...index } = saved;
+  const form = { table: plan.options.name, ...(needsSplittable(plan, saved) && { splittable: true }) };
   const scope = unique === null ? {} : { unique: unique === "table" ? true : unique };
-  await withRetries(() => client.admin.createIndex({ ...index, table, ...scope }), adminAttempts);
+  await withRetries(() => client.admin.createIndex({ ...index, ...form, ...scope }), adminAttempts);
 }
 
 /** Tries to create a unique index that the backup's rows violated, since the duplicate may have expired by now. */
-async function tryViolatedIndex(run: RestoreRun, plan: TablePlan, index: IndexShape): Promise<void> {
+async function tryViolatedIndex(run: RestoreRun, plan: TablePlan, index: SavedIndex): Promise<void> {
   try {
-    await createIndex(run, plan.options.name, index);
+    await createIndex(run, plan, index);
   } catch (error) {
     if (!(error instanceof FaultError) || error.code !== "NOT_POSSIBLE") throw error;
     run.note(violationNote(plan, index.name));
@@ -177,13 +180,13 @@ async function writeRows(run: RestoreRun, plan: TablePlan, digests: DigestsByExp
 }
 
 async function* checkedRows(
-  { hash, signal }: RestoreRun,
+  { client, hash, signal }: RestoreRun,
   { entry, options, contents }: TablePlan,
   digests: DigestsByExpiry,
 ): AsyncGenerator<readonly CheckedRow[]> {
   const check = createRowCheck(options, hash, `the backup of ${entry.name}`);
   let number = 0;
-  for await (const block of contents()) {
+  for await (const block of contents(updateWriter(client, options.name))) {
     signal?.throwIfAborted();
     for (const row of block) digests.add(row);
     // Without an explicit null, the table's default TTL would apply.

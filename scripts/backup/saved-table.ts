@@ -4,6 +4,7 @@ import type { Row } from "../../cluster/client/index.js";
 import type { TenantKey } from "../../src/table/table.js";
 import { tenantOfKey } from "../../src/table/tenant.js";
 import type { Definition, Manifest } from "./manifest.js";
+import type { UpdateReceiver } from "./saved-updates.js";
 
 export interface SavedTable {
   readonly entry: Definition;
@@ -14,8 +15,8 @@ export interface SavedTable {
   readonly expected?: { readonly rows: number; readonly digest: string } | undefined;
   /** Throws if the table cannot be restored as of the snapshot's time. */
   check?(): void;
-  /** Yields the rows in blocks. Damage may be detected only at the end. */
-  contents(): AsyncIterable<readonly Row<object>[]>;
+  /** Yields the rows in blocks, and passes on the progress of range updates. Damage may be detected only at the end. */
+  contents(onUpdates?: UpdateReceiver): AsyncIterable<readonly Row<object>[]>;
 }
 
 export interface Snapshot extends Pick<Manifest, "quotas" | "publications"> {
@@ -28,8 +29,8 @@ export function onlyTenant(table: SavedTable, tenantKey: TenantKey, tenant: stri
   return {
     ...table,
     expected: undefined,
-    async *contents() {
-      for await (const block of table.contents())
+    async *contents(onUpdates) {
+      for await (const block of table.contents(onUpdates))
         yield block.filter(({ key }) => tenantOfKey(tenantKey, key) === tenant);
     },
   };

@@ -1,6 +1,7 @@
 // Reads what a backup records of tables besides rows: definitions, quotas and publications.
 
 import { type Client, FaultError, type FragmentInfo, type TableInfo } from "../../cluster/client/index.js";
+import type { JournalTable } from "../../cluster/client/journal.js";
 import { pack } from "../../src/kernel/msgpack.js";
 import { toBase64 } from "../../src/query/base64.js";
 import { ownedKeys, type Quota } from "../../src/quota/quota.js";
@@ -15,11 +16,18 @@ export interface CurrentQuota extends Quota {
 /** A cluster serves without its supervisor, so neither backup nor restore waits long for it. */
 export const supervisorAttempts = 3;
 
-export async function definitionOf(client: Client, name: string): Promise<Definition> {
+/** `listed`: the table's entry in a recent list for backups. */
+export async function definitionOf(
+  client: Client,
+  name: string,
+  listed: JournalTable | undefined,
+): Promise<Definition> {
   const { table } = await withRetries(() => client.cluster.table(name));
   const { partitioning, key, replicas, ttlMs, tenantKey, schema } = table;
   const fragments = await withRetries(() => client.cluster.fragments(name));
-  const indexes = await readIndexes(client, table);
+  const indexes = (await readIndexes(client, table)).map((index) =>
+    listed?.spanningIndexes?.includes(index.name) === true ? { ...index, splittable: true as const } : index,
+  );
   return {
     name,
     partitioning,

@@ -10,6 +10,7 @@ import { snapshotAt } from "./continuous/point.js";
 import { refusal } from "./faults.js";
 import { readChain } from "./manifest.js";
 import type { Snapshot } from "./saved-table.js";
+import type { UpdateReceiver } from "./saved-updates.js";
 
 export interface SnapshotOptions {
   readonly folder: string;
@@ -48,7 +49,7 @@ async function ordinarySnapshot(folder: string, atMs: number | undefined): Promi
     lastLsn: Math.max(0, ...entry.marks.map(({ lsn }) => lsn)),
     lastLsnMs: beganMs,
     expected: entry,
-    contents: () => contentsOf(partsOf(chain, entry.name)),
+    contents: (onUpdates?: UpdateReceiver) => contentsOf(partsOf(chain, entry.name), onUpdates),
   }));
   return { tables: saved, quotas, publications };
 }

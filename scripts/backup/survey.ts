@@ -22,6 +22,8 @@ export interface Survey {
   readonly violations: ReadonlyMap<string, string>;
   /** A row has too many unique values to be inserted, so the indexes are built after the rows are written. */
   readonly defersIndexes: boolean;
+  /** The backup holds the progress of range updates. */
+  readonly hasUpdates: boolean;
 }
 
 /** Sums row usage per client group. */
@@ -51,14 +53,20 @@ export async function surveyTable(
   const violations = new Map<string, string>();
   const indexes = (entry.indexes ?? [])
     .filter(({ unique }) => unique !== null)
-    .map((index) => indexCheck(index, options.fragments, hash, violations));
+    .map((index) =>
+      indexCheck(index, index.splittable ? Number.POSITIVE_INFINITY : options.fragments, hash, violations),
+    );
   const digest = new Digest(hash);
   const nowMs = Date.now();
   const isOversized = exceedsClaimLimit(entry.indexes ?? []);
   let defersIndexes = false;
   let expired = 0;
   let invalid: unknown;
-  for await (const block of contents())
+  let hasUpdates = false;
+  const onUpdates = async (): Promise<void> => {
+    hasUpdates = true;
+  };
+  for await (const block of contents(onUpdates))
     for (const record of block) {
       digest.add(record);
       try {
@@ -77,7 +85,7 @@ export async function surveyTable(
       `its files add up to ${digest.rows} rows with digest ${digest.text} instead of ${expected.rows} with ${expected.digest}`,
     );
   if (invalid !== undefined) throw invalid;
-  return { rows: digest.rows, digest: digest.text, expired, violations, defersIndexes };
+  return { rows: digest.rows, digest: digest.text, expired, violations, defersIndexes, hasUpdates };
 }
 
 /** Limit on the values tracked for one unique index; their hashes take 2 GiB. */

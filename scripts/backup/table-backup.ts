@@ -6,21 +6,23 @@ import type { Hash } from "../../src/kernel/hash.js";
 import { watchPlaceOf } from "../../src/query/cursor.js";
 import type { WatchMark } from "../../src/query/query.js";
 import { withRetries } from "../rows/retry.js";
-import { removeFilesExcept, type TableCheckpoint } from "./backup-checkpoint.js";
+import type { TableCheckpoint } from "./backup-checkpoint.js";
 import { ChangeBuffer } from "./change-buffer.js";
 import type { JournalPosition } from "./continuous/catalog.js";
-import { writeDecoder } from "./continuous/change-writer.js";
+import { updateDecoder, writeDecoder } from "./continuous/change-writer.js";
 import type { RowWrite } from "./continuous/commit-order.js";
 import { identifyCluster } from "./continuous/journals.js";
 import { refusal } from "./faults.js";
 import { JournalFollower, tableReplaced } from "./journal-follower.js";
 import type { Bookmark, Definition, Manifest, TableEntry } from "./manifest.js";
-import { type BackupRecord, RecordWriter } from "./record-file.js";
+import { type BackupRecord, type FileNumbers, RecordWriter } from "./record-file.js";
+import { readUpdates } from "./saved-updates.js";
 
 export interface TableBackupOptions {
   readonly client: Client;
   readonly hash: Hash;
   readonly folder: string;
+  readonly numbers: FileNumbers;
   readonly bufferBytes: number;
   readonly signal: AbortSignal;
   onWarning?(text: string): void;
@@ -46,6 +48,7 @@ export function progressAfter({ tables, bookmark }: Manifest): Progress {
 export class TableBackups {
   readonly tables: TableBackup[] = [];
   private readonly bySource = new Map<number, TableBackup>();
+  private follower: JournalFollower | undefined;
 
   constructor(private readonly options: TableBackupOptions) {}
 
@@ -79,7 +82,17 @@ export class TableBackups {
         : "can be checked against a previous backup only if both are of cluster version 4";
       options.onWarning?.(`${name} ${why}, so it is copied in full`);
     }
+    this.follower = follower;
     return follower;
+  }
+
+  /** Copies the progress of range updates whole, because its journal is not continued from an earlier run or backup. */
+  async copyUpdates(signal: AbortSignal): Promise<void> {
+    for (const [source, owner] of this.follower?.updatedTables() ?? [])
+      for await (const records of readUpdates(this.options.client, owner)) {
+        signal.throwIfAborted();
+        await this.bySource.get(source)?.buffer.add(records);
+      }
   }
 
   /** Stores the buffered changes. */
@@ -99,20 +112,22 @@ export class TableBackups {
   }
 
   private async begin(table: string, saved?: TableCheckpoint): Promise<TableBackup> {
-    const { client, folder, bufferBytes, signal } = this.options;
+    const { client, folder, numbers, bufferBytes, signal } = this.options;
     signal.throwIfAborted();
     const recordOf = writeDecoder((await withRetries(() => client.cluster.table(table))).table);
     const { full = true, copy = { files: [] }, changes = [] } = saved ?? {};
-    await removeFilesExcept(folder, [...copy.files, ...changes], table);
-    const buffer = new ChangeBuffer(new RecordWriter(folder, table, "changes", [...changes]), bufferBytes);
+    const buffer = new ChangeBuffer(new RecordWriter(folder, table, "changes", [...changes], numbers), bufferBytes);
     return { state: { table, full, copy }, buffer, recordOf };
   }
 
   /** Ignores the writes of a table whose copy has not begun, because that will contain them. */
   private async receive(writes: readonly RowWrite[]): Promise<void> {
+    const updated = [...((writes.length > 0 && this.follower?.updatedTables()) || [])];
     const adding = [...new Set(writes.map(({ source }) => source))].map((source) => {
-      const table = this.bySource.get(source);
-      return table?.buffer.add(writes.filter((write) => write.source === source).map(table.recordOf));
+      const [tableSource = source, owner] = updated.find(([, { updatesSource }]) => updatesSource === source) ?? [];
+      const table = this.bySource.get(tableSource);
+      const own = writes.filter((write) => write.source === source);
+      return table?.buffer.add(own.map(owner === undefined ? table.recordOf : updateDecoder(owner)));
     });
     await Promise.all(adding);
   }

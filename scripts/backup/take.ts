@@ -9,34 +9,39 @@ import { randomUUID } from "node:crypto";
 import type { Client } from "../../cluster/client/index.js";
 import { loadHash } from "../../cluster/platform/hash.js";
 import { packageVersion } from "../../cluster/platform/version.js";
+import { takeKernelLock } from "../../cluster/supervisor/kernel-lock.js";
 import { withRetries } from "../rows/retry.js";
 import { createRowCheck, type RowCheck, type SourceRow } from "../rows/row-check.js";
 import {
   type BackupCheckpoint,
   readCheckpoint,
   removeCheckpoint,
-  removeFilesExcept,
+  removeUnlisted,
   writeCheckpoint,
 } from "./backup-checkpoint.js";
 import { copyCluster } from "./cluster/copy.js";
 import { contentsOf, Digest, partsOf } from "./contents.js";
+import { identifyCluster } from "./continuous/journals.js";
 import { copyRows } from "./copy-rows.js";
-import { refusal } from "./faults.js";
+import { notEmpty, openDestination } from "./destination.js";
+import { otherWriter, refusal } from "./faults.js";
 import type { JournalFollower } from "./journal-follower.js";
 import {
   type Backup,
-  backupFormat,
   type Definition,
   type FileEntry,
   type Manifest,
+  manifestName,
   readChain,
+  readManifest,
   type TableEntry,
   writeManifest,
 } from "./manifest.js";
 import { createRateLimiter, type RateLimiter } from "./rate-limit.js";
+import { FileNumbers } from "./record-file.js";
 import { definitionOf, settingsOf } from "./settings.js";
-import { storageOf } from "./storage/choice.js";
-import { pathBeside } from "./storage/location.js";
+import { isInBucket, pathBeside } from "./storage/location.js";
+import { probeConditions } from "./storage/s3-probe.js";
 import { Fence } from "./storage/storage.js";
 import { progressAfter, type TableBackup, TableBackups } from "./table-backup.js";
 import { tableOptionsOf } from "./table-options.js";
@@ -69,15 +74,35 @@ const verifyRateFactor = 2;
 export async function takeBackup(client: Client, options: BackupOptions): Promise<Manifest> {
   const { folder } = options;
   const before = options.since === undefined ? [] : await readChain(options.since);
+  const names = await openDestination(folder);
+  // In a bucket, the conditional writes of the checkpoint exclude other runs.
+  const lock = isInBucket(folder) ? undefined : takeKernelLock(folder);
+  if (lock?.state === "busy")
+    throw refusal(`another backup is writing to ${folder}: stop it, or choose another folder`);
+  try {
+    return await writeBackup(client, options, before, names);
+  } finally {
+    if (lock?.state === "held") lock.release();
+  }
+}
+
+/** `names`: what the folder holds. */
+async function writeBackup(
+  client: Client,
+  options: BackupOptions,
+  before: readonly Backup[],
+  names: readonly string[],
+): Promise<Manifest> {
+  const { folder } = options;
   const fence = new Fence();
-  const checkpoint = await openFolder(options, before.at(-1), fence);
+  const checkpoint = checkpointFor(options, before.at(-1), await readCheckpoint(folder, fence), names);
+  if (isInBucket(folder)) await probeConditions(folder);
   await writeCheckpoint(folder, checkpoint, fence);
   const draft = checkpoint.draft ?? (await readTables(client, options, checkpoint, before.at(-1), fence));
   await writeCheckpoint(folder, { ...checkpoint, tables: [], bookmark: undefined, draft }, fence);
-  await removeFilesExcept(
-    folder,
-    draft.tables.flatMap(({ files }) => files),
-  );
+  // A run that has finished has removed its checkpoint, and with it the fence.
+  if (((await readManifest(folder))?.id ?? draft.id) !== draft.id) throw otherWriter(folder);
+  await removeUnlisted(folder, draft);
   const manifest = await withDigests(before, { folder, manifest: draft }, options);
   await writeManifest(folder, manifest);
   await removeCheckpoint(folder);
@@ -85,25 +110,23 @@ export async function takeBackup(client: Client, options: BackupOptions): Promis
 }
 
 /** Returns the checkpoint from which the backup begins or continues. */
-async function openFolder(
+function checkpointFor(
   { folder, tables, resumes }: BackupOptions,
   last: Backup | undefined,
-  fence: Fence,
-): Promise<BackupCheckpoint> {
+  saved: BackupCheckpoint | undefined,
+  names: readonly string[],
+): BackupCheckpoint {
   const selection = JSON.stringify([tables?.toSorted(), last?.manifest.id]);
-  const saved = await readCheckpoint(folder, fence);
+  const runs = saved === undefined ? 1 : (saved.runs ?? 1) + 1;
+  if (names.includes(manifestName) && saved?.draft === undefined) throw notEmpty(folder, manifestName);
+  if (saved === undefined && names[0] !== undefined) throw notEmpty(folder, names[0]);
   // A backup that failed before it had opened its tables has nothing to keep.
-  if (saved !== undefined && (saved.tables.length > 0 || saved.draft !== undefined)) {
-    if (resumes === true && saved.selection === selection) return { ...saved, runs: (saved.runs ?? 1) + 1 };
-    throw refusal(
-      `${folder} holds an unfinished backup: continue it with --resume and the same --tables and --since, or choose a new folder`,
-    );
-  }
-  const storage = storageOf(folder);
-  await storage.makeFolder(folder);
-  if (saved === undefined && (await storage.list(folder)).length > 0)
-    throw refusal(`${folder} is not empty: choose a new folder`);
-  return { format: 1, selection, beganMs: Date.now(), tables: [] };
+  if (saved === undefined || (saved.tables.length === 0 && saved.draft === undefined))
+    return { format: 1, selection, beganMs: Date.now(), runs, tables: [] };
+  if (resumes === true && saved.selection === selection) return { ...saved, runs };
+  throw refusal(
+    `${folder} holds an unfinished backup: continue it with --resume and the same --tables and --since, or choose a new folder`,
+  );
 }
 
 /** Returns the manifest without digests. */
@@ -119,7 +142,8 @@ async function readTables(
   const bufferBytes = stepBytes / 2 / Math.min(maxBufferShares, names.size);
   const ended = new AbortController();
   const signal = AbortSignal.any([ended.signal, options.signal ?? ended.signal]);
-  const backups = new TableBackups({ ...options, client, hash: await loadHash(), bufferBytes, signal });
+  const numbers = new FileNumbers(checkpoint.runs ?? 1);
+  const backups = new TableBackups({ ...options, client, hash: await loadHash(), numbers, bufferBytes, signal });
   try {
     const saved = checkpoint.tables.length > 0 || last === undefined ? checkpoint : progressAfter(last.manifest);
     const follower = await backups.open([...names], saved);
@@ -129,17 +153,19 @@ async function readTables(
       const progress = { tables: await backups.checkpoint(), bookmark: follower.bookmark() };
       const isComplete = await follower.during(async (signal) => {
         await writeCheckpoint(folder, { ...checkpoint, ...progress }, fence);
-        return copyStep(client, backups.tables, { ...options, signal }, pace);
+        return copyStep(client, backups.tables, { ...options, signal, numbers }, pace);
       });
       if (isComplete) break;
       await follower.catchUp();
     }
+    await follower.during((signal) => backups.copyUpdates(signal));
     const since = last === undefined ? null : sinceOf(folder, last);
     const identity = { id: randomUUID(), madeBy: packageVersion(), beganMs: checkpoint.beganMs, since };
     const cut = await cutTables(client, backups, follower, options);
     const warn = (text: string): void => options.onWarning?.(text);
-    const cluster = options.tables === undefined && { cluster: await copyCluster(client, folder, warn) };
-    return { format: backupFormat, ...identity, ...cut, ...cluster };
+    const newName = (): string => `${String(numbers.next("cluster")).padStart(8, "0")}.cluster`;
+    const cluster = options.tables === undefined && { cluster: await copyCluster({ client, folder, newName, warn }) };
+    return { format: follower.updatedTables().size > 0 ? 2 : 1, ...identity, ...cut, ...cluster };
   } finally {
     ended.abort();
     await backups.close();
@@ -150,7 +176,7 @@ async function readTables(
 async function copyStep(
   client: Client,
   tables: readonly TableBackup[],
-  options: BackupOptions,
+  options: BackupOptions & { readonly numbers: FileNumbers },
   pace: RateLimiter,
 ): Promise<boolean> {
   let maxBytes = options.stepBytes ?? defaultStepBytes;
@@ -176,7 +202,9 @@ async function cutTables(
   // The cut fails if a table has been replaced, so definitions and rows belong to the same table.
   const definitions = new Map<TableBackup, Definition>();
   const settings = await follower.during(async () => {
-    for (const table of backups.tables) definitions.set(table, await definitionOf(client, table.state.table));
+    const listed = new Map((await identifyCluster(client)).tables.map((table) => [table.name, table]));
+    for (const table of backups.tables)
+      definitions.set(table, await definitionOf(client, table.state.table, listed.get(table.state.table)));
     return settingsOf(client, options);
   });
   const cut = await follower.cut();

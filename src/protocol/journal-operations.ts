@@ -1,9 +1,13 @@
-// Declares the operations by which a backup reads the journal (`src/fragment/journal.ts`).
+// Declares the operations by which a backup reads the journal (`src/fragment/journal.ts`), and by which it saves and
+// restores the progress of range updates.
 
 import * as z from "zod";
 import { limits } from "../config/limits.js";
 import { journalDetails } from "../fragment/journal.js";
+import { savedUpdateSchema } from "../query/restored-progress.js";
 import { at } from "./operation.js";
+
+export const updatesPerImport = 50;
 
 export const journalOperations = {
   journalTables: at("router", {
@@ -25,5 +29,18 @@ export const journalOperations = {
       hashes: z.boolean().optional(),
     }),
     answer: "{pages, cursor, more}",
+  }),
+  exportUpdates: at("router", {
+    description: "read the progress of a table's range updates for a backup",
+    command: "backup",
+    body: z.strictObject({ table: z.string(), cursor: z.string().optional() }),
+    answer: "{rows, cursor}",
+  }),
+  importUpdates: at("router", {
+    description: "store the progress of range updates from a backup",
+    command: "restore",
+    body: z.strictObject({ table: z.string(), updates: z.array(savedUpdateSchema).min(1).max(updatesPerImport) }),
+    answer: "{done}",
+    audited: ["table"],
   }),
 } as const;

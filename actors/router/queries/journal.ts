@@ -36,6 +36,9 @@ export function listJournalTables(
       ...describe(view, table),
       id: table.id,
       ...(table.valuesOf !== undefined && { valuesOf: table.valuesOf }),
+      ...(table.indexes !== undefined && {
+        spanningIndexes: table.indexes.filter(({ values }) => values !== undefined).map(({ name }) => name),
+      }),
     })),
   );
   return tracker.reply(pending, {

@@ -7,7 +7,7 @@ import { type Client, FaultError } from "../../../cluster/client/index.js";
 import { pause, withRetries } from "../../rows/retry.js";
 import type { ClusterFiles } from "../manifest.js";
 import { supervisorAttempts } from "../settings.js";
-import { type Planning, planningSchema, rollupsSchema, writeClusterFile } from "./files.js";
+import { clusterFileNames, type Planning, planningSchema, rollupsSchema, writeClusterFile } from "./files.js";
 import { readLayout } from "./layout.js";
 
 interface CopyOptions {
@@ -17,7 +17,8 @@ interface CopyOptions {
   warn(text: string): void;
 }
 
-type Part = keyof ClusterFiles;
+type Part = keyof typeof partNames;
+type Written = readonly [name: string, sha256: string];
 
 const partNames = { logins: "logins", planning: "planner settings", loadHistory: "load history" } as const;
 const unsupportedCodes: readonly string[] = ["UNKNOWN_OPERATION", "NOT_POSSIBLE", "FORBIDDEN"];
@@ -47,10 +48,9 @@ const historyPage = z.object({
 });
 
 /** For an ordinary backup. */
-export async function copyCluster(client: Client, folder: string, warn: CopyOptions["warn"]): Promise<ClusterFiles> {
-  let number = 0;
-  const newName = (): string => `${String(++number).padStart(8, "0")}.cluster`;
-  const copy = new ClusterCopy({ client, folder, newName, warn });
+export async function copyCluster(options: CopyOptions): Promise<ClusterFiles> {
+  const { warn } = options;
+  const copy = new ClusterCopy(options);
   await copy.copyPlanning();
   await copy.copyLoadHistory();
   await copy.copyLogins(supervisorAttempts);
@@ -83,8 +83,8 @@ export class ClusterCopy {
       const request = { deadlineMs: loginsDeadlineMs, ...(unless !== undefined && { unless }) };
       const saved = await withRetries(() => options.client.admin.exportLogins(request), attempts);
       if (saved === undefined) return;
-      const logins = await this.write(saved);
-      this.files = { ...this.files, logins };
+      const [logins, sha256] = await this.write(saved);
+      this.list({ logins }, [[logins, sha256]]);
       this.loginsRevision = saved.revision;
     });
   }
@@ -94,8 +94,8 @@ export class ClusterCopy {
       const content = await withRetries(() => readPlanning(this.options.client), supervisorAttempts);
       const text = JSON.stringify(content);
       if (text === this.planningText) return;
-      const planning = await this.write(content);
-      this.files = { ...this.files, planning };
+      const [planning, sha256] = await this.write(content);
+      this.list({ planning }, [[planning, sha256]]);
       this.planningText = text;
     });
   }
@@ -105,17 +105,18 @@ export class ClusterCopy {
       const { admin } = this.options.client;
       const saved = this.files.loadHistory;
       const kept = saved !== undefined && saved.files.length < maxHistoryFiles ? saved : undefined;
-      const files = [...(kept?.files ?? [])];
+      const written: Written[] = [];
       const rollups: string[] = [];
       for (let after = kept?.position; !this.isClosed; ) {
         const reply = await withRetries(() => admin.planning("exportLoadHistory", { after }), supervisorAttempts);
         const { position, more, rollups: page } = historyPage.parse(reply);
         rollups.push(...page);
         const isFull = rollups.reduce((sum, { length }) => sum + length, 0) >= historyFileBytes;
-        if (rollups.length > 0 && (isFull || !more)) files.push(await this.write(rollups.splice(0)));
+        if (rollups.length > 0 && (isFull || !more)) written.push(await this.write(rollups.splice(0)));
         after = position;
         if (more) continue;
-        this.files = { ...this.files, loadHistory: { files, position } };
+        const files = [...(kept?.files ?? []), ...written.map(([name]) => name)];
+        this.list({ loadHistory: { files, position } }, written);
         return;
       }
     });
@@ -134,13 +135,19 @@ export class ClusterCopy {
     await this.writing;
   }
 
-  private async write(content: object): Promise<string> {
+  private list(part: ClusterFiles, written: readonly Written[]): void {
+    const files = { ...this.files, ...part };
+    const names = clusterFileNames(files);
+    const all = [...Object.entries(files.sha256 ?? {}), ...written];
+    this.files = { ...files, sha256: Object.fromEntries(all.filter(([name]) => names.includes(name))) };
+  }
+
+  private async write(content: object): Promise<Written> {
     if (this.isClosed) throw new Error("the backup has ended");
     const name = this.options.newName();
     const written = writeClusterFile(this.options.folder, name, content);
     this.writing = Promise.allSettled([this.writing, written]).then(() => undefined);
-    await written.catch((cause: unknown) => Promise.reject(new WriteError(cause)));
-    return name;
+    return [name, await written.catch((cause: unknown) => Promise.reject(new WriteError(cause)))];
   }
 
   private async attempt(part: Part, copy: () => Promise<void>): Promise<void> {

@@ -6,7 +6,7 @@ import { pack, unpack } from "../../../src/kernel/msgpack.js";
 import { profileSchema } from "../../../src/ledger/event.js";
 import { pastReshape } from "../../../src/ledger/reshape.js";
 import { damaged } from "../faults.js";
-import { type ClusterFiles, readChecked, writeChecked } from "../manifest.js";
+import { type ClusterFiles, createChecked, readChecked } from "../manifest.js";
 import { pathIn } from "../storage/location.js";
 
 export const planningSchema = z.object({
@@ -34,13 +34,19 @@ export function clusterFileNames(files: ClusterFiles | undefined): string[] {
   return [files?.logins ?? [], files?.planning ?? [], files?.loadHistory?.files ?? []].flat();
 }
 
-export function writeClusterFile(folder: string, name: string, content: object): Promise<void> {
-  return writeChecked(pathIn(folder, name), { format: 1, content: Buffer.from(pack(content)).toString("base64") });
+/** Returns the file's checksum. */
+export function writeClusterFile(folder: string, name: string, content: object): Promise<string> {
+  return createChecked(pathIn(folder, name), { format: 1, content: Buffer.from(pack(content)).toString("base64") });
 }
 
-export async function readClusterFile<T>(folder: string, name: string, schema: z.ZodType<T>): Promise<T> {
+export async function readClusterFile<T>(
+  folder: string,
+  name: string,
+  schema: z.ZodType<T>,
+  files?: ClusterFiles,
+): Promise<T> {
   const path = pathIn(folder, name);
-  const file = await readChecked(path, fileSchema, [1]);
+  const file = await readChecked(path, fileSchema, [1], undefined, { sha256: files?.sha256?.[name] });
   if (file === undefined) throw damaged(path, "it is missing");
   const unpacked = unpack(Buffer.from(file.content, "base64"));
   const content = unpacked.ok ? schema.safeParse(unpacked.value).data : undefined;

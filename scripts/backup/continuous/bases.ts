@@ -6,6 +6,8 @@ import { type Client, FaultError } from "../../../cluster/client/index.js";
 import { copyRows } from "../copy-rows.js";
 import type { FileEntry } from "../manifest.js";
 import type { RateLimiter } from "../rate-limit.js";
+import { RecordWriter } from "../record-file.js";
+import { type Owner, readUpdates } from "../saved-updates.js";
 import { storageOf } from "../storage/choice.js";
 import { pathIn } from "../storage/location.js";
 import { type Catalog, newFileName, type Span } from "./catalog.js";
@@ -16,6 +18,9 @@ import { removeFiles } from "./folder.js";
 interface Copy {
   readonly span: Span;
   readonly folder: string;
+  /** Set if range updates have progress to copy. */
+  readonly owner: Owner | undefined;
+  readonly hasUpdates: boolean;
   readonly files: readonly FileEntry[];
 }
 
@@ -40,11 +45,13 @@ export class Bases {
   ) {}
 
   /** Starts copying the tables that need it, unless they are stalled. No changes may be appended during the call. */
-  start(stalled: ReadonlySet<number>): void {
+  start(stalled: ReadonlySet<number>, updated: ReadonlyMap<number, Owner>, hasUpdates: boolean): void {
     if (this.failure !== undefined) throw this.failure;
     const isLate = ({ source, lateFromMs }: Span): boolean => stalled.has(source) || lateFromMs !== undefined;
+    // If the hidden table is older than the reading of its writes, as after an upgrade, only a copy has all its rows.
+    const lacksUpdates = ({ source, bases }: Span): boolean => updated.has(source) && bases.at(-1)?.hasUpdates !== true;
     const due = this.catalog.spans.filter(
-      (span) => !isLate(span) && !this.copied.has(span) && needsBase(span, this.catalog),
+      (span) => !isLate(span) && !this.copied.has(span) && (needsBase(span, this.catalog) || lacksUpdates(span)),
     );
     const urgent = due.filter(({ bases }) => bases.length === 0);
     if (this.running !== undefined) {
@@ -54,7 +61,7 @@ export class Bases {
     this.stop = new AbortController();
     const jobs = (urgent.length > 0 ? urgent : due.slice(0, 1)).map((span) => {
       this.changes.endFile(span);
-      return { span, folder: newFileName(this.catalog, "rows") };
+      return { span, folder: newFileName(this.catalog, "rows"), owner: updated.get(span.source), hasUpdates };
     });
     if (jobs.length === 0) this.problem = undefined;
     this.running = this.copyAll(jobs)
@@ -72,8 +79,8 @@ export class Bases {
     return (latestMs, stalled) => {
       const listed = ready.filter(({ span }) => !stalled.has(span.source));
       this.finished = this.finished.filter((copy) => !listed.includes(copy));
-      for (const { span, folder, files } of listed) {
-        span.bases.push({ fromMs: latestMs + 1, folder, files: [...files] });
+      for (const { span, folder, files, hasUpdates } of listed) {
+        span.bases.push({ fromMs: latestMs + 1, folder, files: [...files], ...(hasUpdates && { hasUpdates }) });
         this.copied.delete(span);
       }
     };
@@ -86,7 +93,8 @@ export class Bases {
 
   private async copyAll(jobs: readonly Omit<Copy, "files">[]): Promise<void> {
     const { signal } = this.stop;
-    for (const { span, folder } of jobs) {
+    for (const job of jobs) {
+      const { span, folder, owner } = job;
       if (span.end !== undefined) continue;
       const path = pathIn(this.root, folder);
       const onFault = ({ message }: Error): void => {
@@ -106,8 +114,12 @@ export class Bases {
           { folder: path, signal, onFault, onProgress },
           this.pace,
         );
+        const writer = new RecordWriter(path, span.table, "rows", [...files]);
+        for await (const records of owner === undefined ? [] : readUpdates(this.client, owner))
+          await writer.write(records);
+        await writer.finish();
         await storageOf(path).syncFolder(path);
-        this.finished.push({ span, folder, files });
+        this.finished.push({ ...job, files: writer.files });
         this.copied.add(span);
         this.problem = undefined;
       } catch (error) {

@@ -19,8 +19,11 @@ import { pathIn } from "../storage/location.js";
 import type { Fence } from "../storage/storage.js";
 
 export const catalogName = "continuous.json";
-/** Format 2 is written only if release 0.3, which ignores unknown fields, would restore wrong rows. */
-const catalogFormats = [1, 2] as const;
+/**
+ * Format 2 is written only if release 0.3, which ignores unknown fields, would restore wrong rows. Format 3 is written
+ * once the files may hold the progress of range updates, which release 0.4 takes for rows.
+ */
+const catalogFormats = [1, 2, 3] as const;
 
 const time = z.number();
 const name = z.string().regex(/^\d{8,}\.(rows|changes|settings|cluster)$/);
@@ -30,6 +33,8 @@ const base = z.object({
   /** The subfolder, or null if the table was empty. Files of changes with a lower number are older than the copy. */
   folder: name.nullable(),
   files: z.array(fileSchema),
+  /** The progress of range updates is complete from this copy on. */
+  hasUpdates: z.boolean().optional(),
 });
 /** Only the first `bytes` count, because more may have been appended since. */
 const changeFile = fileSchema.extend({ name, fromMs: time });
@@ -74,10 +79,12 @@ const catalog = z.object({
   periods: z.array(period).optional(),
   /** Set in a bucket when its writer has stopped, so that the next one need not wait. */
   isReleased: z.boolean().optional(),
+  /** How often the present writer has stored the catalog. */
+  writes: z.number().optional(),
   /** Numbers files and sources. */
   nextNumber: z.number(),
   spans: z.array(span),
-  settings: z.array(z.object({ fromMs: time, name })),
+  settings: z.array(z.object({ fromMs: time, name, sha256: z.string().optional() })),
   /** Only the latest state is kept. Absent in a backup of chosen tables. */
   cluster: clusterFilesSchema.optional(),
   positions: z.array(positionSchema),
@@ -100,18 +107,18 @@ export function emptyCatalog(given: Pick<Catalog, "name" | "clusterCreatedMs" | 
 
 /** Undefined if the folder has no catalog. */
 export function readCatalog(folder: string, fence?: Fence): Promise<Catalog | undefined> {
-  return readChecked(pathIn(folder, catalogName), catalog, catalogFormats, undefined, fence);
+  return readChecked(pathIn(folder, catalogName), catalog, catalogFormats, undefined, { fence });
 }
 
 export function writeCatalog(folder: string, content: Catalog, fence?: Fence): Promise<void> {
   const hasLateTables = content.spans.some(({ lateFromMs, gaps }) => (lateFromMs ?? gaps?.[0]) !== undefined);
-  const format = content.steadyFromMs > 0 || hasLateTables ? 2 : 1;
+  const format = content.format === 3 ? 3 : content.steadyFromMs > 0 || hasLateTables ? 2 : 1;
   return writeChecked(pathIn(folder, catalogName), { ...content, format }, { fence });
 }
 
-export async function readSettings(folder: string, file: string): Promise<Settings> {
-  const path = pathIn(folder, file);
-  const settings = await readChecked(path, settingsSchema, catalogFormats);
+export async function readSettings(folder: string, { name, sha256 }: Catalog["settings"][number]): Promise<Settings> {
+  const path = pathIn(folder, name);
+  const settings = await readChecked(path, settingsSchema, catalogFormats, undefined, { sha256 });
   if (settings === undefined) throw damaged(path, "it is missing");
   return settings;
 }

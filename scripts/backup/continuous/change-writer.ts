@@ -5,11 +5,14 @@ import { createHash, type Hash } from "node:crypto";
 import { changeOf } from "../../../actors/router/rows.js";
 import type { Definition } from "../manifest.js";
 import { type BackupRecord, blocksOf, fileBytes } from "../record-file.js";
+import { type Owner, updateRecord } from "../saved-updates.js";
 import { storageOf } from "../storage/choice.js";
 import { pathIn } from "../storage/location.js";
 import type { FileWriter } from "../storage/storage.js";
 import { type Catalog, type ChangeFile, newFileName, type Span } from "./catalog.js";
 import type { RowWrite, TimedWrite } from "./commit-order.js";
+
+export type Decoder = (write: RowWrite) => BackupRecord;
 
 const blockRows = 1000;
 
@@ -30,13 +33,17 @@ export class ChangeWriter {
   }
 
   /** Resolves once the writes are on disk. */
-  async append(span: Span, writes: readonly TimedWrite[]): Promise<void> {
+  async append(
+    span: Span,
+    writes: readonly TimedWrite[],
+    recordOf = writeDecoder(span.definitions[0]?.definition),
+  ): Promise<void> {
     const { file, hash, writer } = this.current.get(span) ?? this.beginFile(span);
     // The writes of a late table are older than the last checkpoint.
     for (const { timeMs } of writes) file.fromMs = Math.min(file.fromMs, timeMs);
     try {
       for (let at = 0; at < writes.length; at += blockRows)
-        for (const { block, records } of blocksOf(recordsOf(span, writes.slice(at, at + blockRows)))) {
+        for (const { block, records } of blocksOf(recordsOf(writes.slice(at, at + blockRows), recordOf))) {
           await writer.append(block);
           hash.update(block);
           file.records += records;
@@ -63,12 +70,17 @@ export class ChangeWriter {
   }
 }
 
-function recordsOf({ definitions }: Span, writes: readonly TimedWrite[]): BackupRecord[] {
-  const recordOf = writeDecoder(definitions[0]?.definition);
+function recordsOf(writes: readonly TimedWrite[], recordOf: Decoder): BackupRecord[] {
   return writes.map((write) => ({ ...recordOf(write), timeMs: write.timeMs }));
 }
 
-export function writeDecoder(shape?: Pick<Definition, "partitioning" | "key">): (write: RowWrite) => BackupRecord {
+/** For the writes of the hidden table in which the range updates of `owner` record their progress. */
+export function updateDecoder(owner: Owner): Decoder {
+  const recordOf = writeDecoder();
+  return (write) => updateRecord(owner, recordOf(write));
+}
+
+export function writeDecoder(shape?: Pick<Definition, "partitioning" | "key">): Decoder {
   // Decoding a key does not depend on its declared types.
   const key = { partition: "any" as const, ...(shape?.key.sort && { sort: "any" as const }) };
   const table = { id: 0, name: "", partitioning: shape?.partitioning ?? "hash", key, replicas: 0 };

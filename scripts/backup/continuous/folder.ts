@@ -2,7 +2,7 @@
 // cluster.
 
 import { hostname } from "node:os";
-import { join, resolve } from "node:path";
+import { join, resolve, sep } from "node:path";
 import { unknownTable } from "../../../actors/router/errors.js";
 import { FaultError } from "../../../cluster/client/index.js";
 import type { JournalTables } from "../../../cluster/client/journal.js";
@@ -10,20 +10,15 @@ import { lockFolder } from "../../../cluster/supervisor/lock.js";
 import { fault } from "../../../src/kernel/fault.js";
 import { pause } from "../../rows/retry.js";
 import { clusterFileNames } from "../cluster/files.js";
+import { openDestination } from "../destination.js";
 import { damaged, otherWriter, refusal } from "../faults.js";
 import type { FileEntry } from "../manifest.js";
 import { storageOf } from "../storage/choice.js";
 import { absolute, isInBucket, pathIn } from "../storage/location.js";
+import { probeConditions } from "../storage/s3-probe.js";
 import type { Fence } from "../storage/storage.js";
-import {
-  type Catalog,
-  catalogName,
-  emptyCatalog,
-  fileNames,
-  isFileName,
-  readCatalog,
-  writeCatalog,
-} from "./catalog.js";
+import { type Catalog, catalogName, emptyCatalog, fileNames, isFileName, readCatalog } from "./catalog.js";
+import { type CatalogWriter, takeoverMs } from "./catalog-writer.js";
 import { otherCluster } from "./journals.js";
 
 export interface FolderOptions {
@@ -42,24 +37,15 @@ export interface FolderOptions {
 export const defaultRetentionMs = 7 * 86_400_000;
 export const useNewFolder = "continue in a new folder";
 export const maxNameLength = 256;
-/**
- * A backup to a bucket that has written no checkpoint for this long is taken over. That restarts its copies of tables,
- * so the wait must outlast a failover of the cluster.
- */
-const takeoverMs = 20_000;
 const takeoverPollMs = 2000;
 /** More than a running backup can have given to files that its stored catalog does not list. */
 const skippedNumbers = 100_000;
 
 /** Returns a function that releases the lock. In a bucket, `openCatalog` excludes other backups instead. */
 export async function lockBackup(folder: string): Promise<() => Promise<void>> {
-  await storageOf(folder).makeFolder(folder);
-  const names = await storageOf(folder).list(folder);
-  const isForeign = (name: string): boolean => !/^(lock(\.\d+.*)?|lost\+found|continuous\.json\.new)$/.test(name);
-  if (!names.includes(catalogName) && names.some(isFileName)) throw damaged(folder, `it lacks ${catalogName}`);
-  if (!names.includes(catalogName) && names.some(isForeign))
-    throw refusal(`${folder} is neither empty nor a continuous backup: choose a new folder`);
-  if (isInBucket(folder)) return async () => undefined;
+  // A large backup takes long to list, and a standby must be quick.
+  if ((await storageOf(folder).readText(pathIn(folder, catalogName))) === undefined) await checkUnused(folder);
+  if (isInBucket(folder)) return probeConditions(folder).then(() => async () => undefined);
   const lock = await lockFolder(folder);
   if (lock.ok) return lock.value;
   const { code, detail } = lock.fault;
@@ -71,33 +57,54 @@ export async function lockBackup(folder: string): Promise<() => Promise<void>> {
   );
 }
 
-/** The folder must be locked. */
-export async function openCatalog(options: FolderOptions, cluster: JournalTables, fence: Fence): Promise<Catalog> {
+async function checkUnused(folder: string): Promise<void> {
+  const names = await openDestination(folder);
+  if (names.length === 0 || names.includes(catalogName)) return;
+  if (names.some(isFileName)) throw damaged(folder, `it lacks ${catalogName}`);
+  throw refusal(`${folder} is neither empty nor a continuous backup: choose a new folder`);
+}
+
+/** The folder must be locked. In a bucket, `inspectFiles` remains to be called. */
+export async function openCatalog(
+  options: FolderOptions,
+  cluster: JournalTables,
+  writer: CatalogWriter,
+): Promise<Catalog> {
   const { clusterCreatedMs } = cluster;
   const { folder, tables, retentionMs } = options;
-  const found = await awaitTurn(options, clusterCreatedMs, fence);
+  const found = await awaitTurn(options, clusterCreatedMs, writer.fence);
   const name = (isInBucket(folder) ? absolute(folder) : `${hostname()}:${resolve(folder)}`).slice(-maxNameLength);
   const catalog = found ?? emptyCatalog({ name, clusterCreatedMs, tables: null, retentionMs: defaultRetentionMs });
   const known = new Set([...cluster.tables.map((table) => table.name), ...(catalog.tables ?? [])]);
   const unknown = tables?.find((table) => !known.has(table));
   if (unknown !== undefined) throw new FaultError(unknownTable(unknown));
-  if (found !== undefined && isInBucket(folder)) await takeOver(folder, found, fence);
-  await checkSizes(folder, catalog).catch(async (error: unknown) => {
-    // A successor may have pruned the file. The write then fails instead.
-    if (isInBucket(folder)) await writeCatalog(folder, catalog, fence);
-    throw error;
-  });
+  if (found !== undefined && isInBucket(folder)) await takeOver(catalog, writer);
+  if (!isInBucket(folder)) await inspectFiles(folder, catalog, writer, options.signal);
   catalog.tables = tables === undefined ? null : [...tables];
   catalog.retentionMs = retentionMs ?? catalog.retentionMs;
-  if (found === undefined) await writeCatalog(folder, catalog, fence);
-  const listed = fileNames(catalog);
-  // A bucket may have another writer by the time the list arrives. That one's files have higher numbers.
-  const isOlder = (file: string): boolean => !isInBucket(folder) || Number.parseInt(file, 10) < catalog.nextNumber;
-  await removeFiles(
-    folder,
-    (await storageOf(folder).list(folder)).filter((file) => isFileName(file) && !listed.has(file) && isOlder(file)),
-  );
+  if (found === undefined) await writer.write(catalog);
   return catalog;
+}
+
+/**
+ * Throws if a file is missing, and removes those that earlier writers left unlisted. Call it while `catalog` equals
+ * the stored one. The backup may then go on, and even be deposed: whatever is created later has a higher number.
+ */
+export async function inspectFiles(
+  folder: string,
+  catalog: Catalog,
+  writer: CatalogWriter,
+  signal: AbortSignal,
+): Promise<void> {
+  const listed = fileNames(catalog);
+  // A locked folder has no later writer, and its numbers are used again.
+  const firstNew = isInBucket(folder) ? catalog.nextNumber : Number.POSITIVE_INFINITY;
+  await writer.unlessDeposed(checkSizes(folder, catalog));
+  for (const name of await storageOf(folder).list(folder)) {
+    if (signal.aborted && isInBucket(folder)) return;
+    if (isFileName(name) && !listed.has(name) && Number.parseInt(name, 10) < firstNew)
+      await removeFiles(folder, [name]);
+  }
 }
 
 /** Returns the stored catalog, if any, once it has no writer. */
@@ -125,16 +132,10 @@ async function awaitTurn(options: FolderOptions, clusterCreatedMs: number, fence
  * Fails if another backup has written the catalog since it was read. Otherwise that backup can never write it again. It
  * may still create or delete files that the catalog does not list, so their numbers are skipped.
  */
-async function takeOver(folder: string, catalog: Catalog, fence: Fence): Promise<void> {
+async function takeOver(catalog: Catalog, writer: CatalogWriter): Promise<void> {
   catalog.nextNumber += skippedNumbers;
   catalog.isReleased = undefined;
-  await writeCatalog(folder, catalog, fence);
-}
-
-/** Call after the last write. The catalog in memory may be ahead of the files, so the stored one is marked. */
-export async function releaseCatalog(folder: string, fence: Fence): Promise<void> {
-  const stored = isInBucket(folder) ? await readCatalog(folder) : undefined;
-  if (stored !== undefined) await writeCatalog(folder, { ...stored, isReleased: true }, fence);
+  await writer.write(catalog);
 }
 
 /** The files of rows and changes, with their paths in the folder as names. */
@@ -145,7 +146,7 @@ export function recordFiles({ spans }: Catalog): FileEntry[] {
   ]);
 }
 
-/** Throws if a file is missing or truncated. */
+/** Throws if a file is missing or truncated, unless it has been pruned from `catalog` meanwhile. */
 export async function checkSizes(folder: string, catalog: Catalog): Promise<void> {
   const small = [...catalog.settings.map(({ name }) => name), ...clusterFileNames(catalog.cluster)];
   const files = [...recordFiles(catalog), ...small.map((name) => ({ name, bytes: 1 }))];
@@ -153,7 +154,9 @@ export async function checkSizes(folder: string, catalog: Catalog): Promise<void
     folder,
     files.map(({ name }) => name),
   );
+  const kept = fileNames(catalog);
   for (const [at, { name, bytes }] of files.entries()) {
+    if (!kept.has(name.split(sep)[0] ?? "")) continue;
     const [path, size] = [pathIn(folder, name), sizes[at]];
     if (size === undefined || size < bytes)
       throw damaged(path, size === undefined ? "it is missing" : "it is truncated", useNewFolder);

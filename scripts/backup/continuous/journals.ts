@@ -1,5 +1,6 @@
 // Reads the journals of all tables in passes, for `CommitOrder`. Tables that are not backed up, including those of
-// unique indexes, contribute only their locks, which order the transactions of the other tables.
+// unique indexes, contribute only their locks, which order the transactions of the other tables. The hidden table of
+// range updates also contributes its writes, if its owner is backed up.
 // A source is an uninterrupted reading of one table's journal. If records are lost, the table gets a new source.
 
 import { type Client, FaultError } from "../../../cluster/client/index.js";
@@ -7,6 +8,7 @@ import type { JournalReply, JournalTable, JournalTables } from "../../../cluster
 import { featureVersions } from "../../../src/config/versions.js";
 import { decodeJournalPage, type JournalPage } from "../../../src/fragment/journal.js";
 import { withRetries } from "../../rows/retry.js";
+import { holdsUpdates, type Owner } from "../saved-updates.js";
 import type { Catalog, JournalPosition, Span } from "./catalog.js";
 import { ClockTracker } from "./clock-tracker.js";
 import type { CommitOrder } from "./commit-order.js";
@@ -19,6 +21,10 @@ export interface Source extends JournalPosition {
   createdMs?: number;
   /** From the latest list of tables. */
   info?: JournalTable;
+}
+
+export interface UpdatedTable extends Owner {
+  readonly updatesSource: number;
 }
 
 export interface JournalListener {
@@ -47,6 +53,8 @@ export class Journals {
   private pauseMs = maxPauseMs / 4;
   /** Whether the cluster can check record hashes in cursors. */
   private hasHashes = false;
+  /** Whether backups of this cluster hold the progress of range updates. */
+  hasUpdates = false;
   /** Set from the detection of a rollback until a checkpoint has stored the resulting gap. */
   hasUnsavedRollback = false;
   /** Whether the last pass found a table that is about to be dropped. */
@@ -69,6 +77,24 @@ export class Journals {
 
   isBackedUp({ name, valuesOf }: Pick<Source, "name" | "valuesOf">): boolean {
     return valuesOf === undefined && (this.catalog.tables?.includes(name) ?? true);
+  }
+
+  /** The tables that are backed up with the progress of range updates, by their sources. */
+  updatedTables(): ReadonlyMap<number, UpdatedTable> {
+    const all = [...this.sources.values()];
+    const hidden = new Map(
+      all.filter((one) => this.readsUpdates(one)).map(({ valuesOf, source }) => [valuesOf, source]),
+    );
+    return new Map(
+      all.flatMap(({ id, name, source }) => {
+        const updatesSource = hidden.get(name);
+        return updatesSource === undefined ? [] : [[source, { id, name, updatesSource }] as const];
+      }),
+    );
+  }
+
+  private readsUpdates({ holdsUpdates, valuesOf = "" }: JournalPosition): boolean {
+    return holdsUpdates === true && this.isBackedUp({ name: valuesOf });
   }
 
   positions(): JournalPosition[] {
@@ -160,7 +186,7 @@ export class Journals {
     return this.client.admin.journal({
       table,
       id,
-      detail: this.isBackedUp(source) ? "rows" : "locks",
+      detail: this.isBackedUp(source) || this.readsUpdates(source) ? "rows" : "locks",
       from,
       ...(this.hasHashes && { hashes: true }),
       deadlineMs,
@@ -242,9 +268,11 @@ export class Journals {
   }
 
   private async list(): Promise<void> {
-    const { tables, clusterCreatedMs, clusterVersion = 0 } = await this.client.admin.journalTables();
+    const cluster = await this.client.admin.journalTables();
+    const { tables, clusterCreatedMs, clusterVersion = 0 } = cluster;
     if (clusterCreatedMs !== this.catalog.clusterCreatedMs) throw otherCluster();
     this.hasHashes = clusterVersion >= featureVersions.cursorHistories;
+    this.hasUpdates = clusterVersion >= featureVersions.restoredUpdates;
     const listed = new Map(tables.map((table) => [`${table.name} ${table.id}`, table]));
     for (const source of this.sources.values()) {
       const key = `${source.name} ${source.id}`;
@@ -255,6 +283,8 @@ export class Journals {
     }
     const origin = this.order.passMs === 0 ? "start" : "created";
     for (const info of listed.values()) this.begin({ ...info, info }, origin);
+    for (const source of this.sources.values())
+      if (source.info !== undefined && holdsUpdates(source.info, cluster)) source.holdsUpdates = true;
   }
 
   private async checkRollback(): Promise<void> {
@@ -264,12 +294,22 @@ export class Journals {
   }
 
   private begin(
-    { name, id, valuesOf, info }: Pick<Source, "name" | "id" | "valuesOf" | "info">,
+    { name, id, valuesOf, holdsUpdates, info }: Pick<Source, "name" | "id" | "valuesOf" | "holdsUpdates" | "info">,
     origin: Span["origin"],
   ) {
     const source = this.catalog.nextNumber++;
     const cursor = origin === "created" ? "start" : "now";
-    this.sources.set(source, { name, id, valuesOf, source, cursor, heads: {}, origin, ...(info && { info }) });
+    this.sources.set(source, {
+      name,
+      id,
+      valuesOf,
+      holdsUpdates,
+      source,
+      cursor,
+      heads: {},
+      origin,
+      ...(info && { info }),
+    });
   }
 
   private end({ source }: Source): void {

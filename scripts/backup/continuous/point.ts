@@ -8,6 +8,7 @@ import { latestRows } from "../contents.js";
 import { damaged } from "../faults.js";
 import { type BackupRecord, readRecords } from "../record-file.js";
 import type { SavedTable, Snapshot } from "../saved-table.js";
+import { withoutUpdates } from "../saved-updates.js";
 import { pathIn } from "../storage/location.js";
 import { type Base, type Catalog, changesAfter, readCatalog, readSettings, type Span } from "./catalog.js";
 import { backupTimeOf, baseAt, inForceFrom, spansAt } from "./coverage.js";
@@ -24,7 +25,7 @@ export async function snapshotAt(folder: string, read: Catalog, wantedMs: number
   const atMs = backupTimeOf(catalog, wantedMs);
   const tables = spansAt(catalog, atMs).map((span) => tableAt(folder, span, atMs, catalog, hash));
   const [file] = inForceFrom(catalog.settings, atMs);
-  const settings = file === undefined ? {} : await readSettings(folder, file.name);
+  const settings = file === undefined ? {} : await readSettings(folder, file);
   return {
     atMs: clockTimeOf(catalog, atMs),
     tables: tables.sort((a, b) => (a.entry.name < b.entry.name ? -1 : 1)),
@@ -56,7 +57,8 @@ function tableAt(folder: string, span: Span, atMs: number, catalog: Catalog, has
     lastLsn: span.lastLsn,
     lastLsnMs: clockTimeOf(catalog, span.end?.coveredMs ?? span.lateFromMs ?? catalog.coveredMs),
     check: () => void baseAt(catalog, span, atMs),
-    contents: () => contentsAt(folder, span, baseAt(catalog, span, atMs), atMs, hash),
+    contents: (onUpdates) =>
+      withoutUpdates(contentsAt(folder, span, baseAt(catalog, span, atMs), atMs, hash), onUpdates),
   };
 }
 

@@ -4,13 +4,13 @@ import type { Client } from "../../../cluster/client/index.js";
 import type { Hash } from "../../../src/kernel/hash.js";
 import { watchPlaceOf } from "../../../src/query/cursor.js";
 import type { ClusterCopy } from "../cluster/copy.js";
-import { writeChecked } from "../manifest.js";
+import { createChecked } from "../manifest.js";
 import type { RateLimiter } from "../rate-limit.js";
 import { pathIn } from "../storage/location.js";
-import type { Fence } from "../storage/storage.js";
 import { Bases } from "./bases.js";
-import { type Catalog, fileNames, newFileName, type Settings, writeCatalog } from "./catalog.js";
-import { ChangeWriter } from "./change-writer.js";
+import { type Catalog, fileNames, newFileName, type Settings } from "./catalog.js";
+import type { CatalogWriter } from "./catalog-writer.js";
+import { ChangeWriter, updateDecoder } from "./change-writer.js";
 import { CommitOrder, type PendingWrites, type TimedWrite } from "./commit-order.js";
 import { type Coverage, coverageOf, prune } from "./coverage.js";
 import { removeFiles } from "./folder.js";
@@ -26,7 +26,7 @@ export interface RecorderOptions {
   readonly client: Client;
   readonly folder: string;
   readonly catalog: Catalog;
-  readonly fence: Fence;
+  readonly writer: CatalogWriter;
   readonly hash: Hash;
   readonly pace: RateLimiter;
   /** Undefined in a backup of chosen tables. */
@@ -76,7 +76,7 @@ export class Recorder {
 
   /** Starts the copies that are due. Call it directly after a checkpoint. */
   startCopies(): void {
-    this.bases.start(this.stalledSources());
+    this.bases.start(this.stalledSources(), this.journals.updatedTables(), this.journals.hasUpdates);
   }
 
   private stalledSources(): ReadonlySet<number> {
@@ -89,7 +89,7 @@ export class Recorder {
     const listCopies = bases.prepare();
     await journals.pass(signal);
     const sources = [...journals.sources.values()].filter((source) => journals.isBackedUp(source));
-    await this.spans.update(sources, order.passMs);
+    await this.spans.update(sources, order.passMs, journals.hasUpdates);
     listCopies(order.latestMs, this.stalledSources());
   }
 
@@ -115,6 +115,7 @@ export class Recorder {
     await cluster?.copyLogins();
     if (catalog.coveredMs === 0) catalog.oldestMs = untilMs;
     catalog.coveredMs = Math.max(catalog.coveredMs, untilMs);
+    if (journals.updatedTables().size > 0) catalog.format = 3;
     catalog.positions = this.journals.positions();
     catalog.pending = encodePending(this.order.save());
     const before = fileNames(catalog);
@@ -133,9 +134,9 @@ export class Recorder {
 
   /** Reports resume only once the gap of a rollback is on disk, because they remove the evidence for it. */
   private async saveCatalog(): Promise<void> {
-    const { folder, catalog, fence } = this.options;
-    if (!this.journals.hasUnsavedRollback) return writeCatalog(folder, catalog, fence);
-    await writeCatalog(folder, { ...catalog, reportedMs: undefined }, fence);
+    const { catalog, writer } = this.options;
+    if (!this.journals.hasUnsavedRollback) return writer.write(catalog);
+    await writer.write({ ...catalog, reportedMs: undefined });
     catalog.reportedMs = undefined;
     this.journals.hasUnsavedRollback = false;
   }
@@ -146,9 +147,13 @@ export class Recorder {
       if (!bySource.has(write.source)) bySource.set(write.source, []);
       bySource.get(write.source)?.push(write);
     }
+    const updated = this.journals.updatedTables();
     for (const [source, span] of this.spans.open()) {
       const own = bySource.get(source);
       if (own !== undefined) await this.changes.append(span, own);
+      const table = updated.get(source);
+      const progress = table && bySource.get(table.updatesSource);
+      if (table && progress) await this.changes.append(span, progress, updateDecoder(table));
       const place = watchPlaceOf(this.journals.sources.get(source)?.cursor, this.options.hash);
       if (place.ok) span.lastLsn = Math.max(span.lastLsn, ...place.value.marks.map(({ lsn }) => lsn));
     }
@@ -159,8 +164,8 @@ export class Recorder {
     if (newSettings === undefined) return;
     this.newSettings = undefined;
     const name = newFileName(options.catalog, "settings");
-    await writeChecked(pathIn(options.folder, name), newSettings.settings);
-    options.catalog.settings.push({ fromMs: newSettings.fromMs, name });
+    const sha256 = await createChecked(pathIn(options.folder, name), newSettings.settings);
+    options.catalog.settings.push({ fromMs: newSettings.fromMs, name, sha256 });
   }
 }
 

@@ -10,10 +10,11 @@ import { pause } from "../../rows/retry.js";
 import { ClusterCopy } from "../cluster/copy.js";
 import { isOtherWriter, refusal } from "../faults.js";
 import { createRateLimiter } from "../rate-limit.js";
-import { Fence } from "../storage/storage.js";
+import { isInBucket } from "../storage/location.js";
 import { type Catalog, newFileName, readSettings } from "./catalog.js";
+import { CatalogWriter } from "./catalog-writer.js";
 import { type Coverage, coversAllTables } from "./coverage.js";
-import { explainWriteError, type FolderOptions, lockBackup, openCatalog, releaseCatalog } from "./folder.js";
+import { explainWriteError, type FolderOptions, inspectFiles, lockBackup, openCatalog } from "./folder.js";
 import { identifyCluster, minPauseMs } from "./journals.js";
 import { Recorder } from "./recorder.js";
 import { Reporter } from "./reporter.js";
@@ -45,9 +46,9 @@ export async function runContinuousBackup(client: Client, options: ContinuousOpt
       throw refusal("a continuous backup needs cluster version 3: upgrade all hosts, and see foreshard upgrade status");
     const unlock = await lockBackup(options.folder);
     try {
-      const fence = new Fence();
-      const coverage = await record(client, options, await openCatalog(options, cluster, fence), fence);
-      await releaseCatalog(options.folder, fence);
+      const writer = new CatalogWriter(options.folder);
+      const coverage = await record(client, options, await openCatalog(options, cluster, writer), writer);
+      await writer.release();
       return coverage;
     } finally {
       await unlock();
@@ -61,28 +62,40 @@ export function supportsContinuous({ clusterVersion }: JournalTables): boolean {
   return clusterVersion === undefined || clusterVersion >= featureVersions.backupReports;
 }
 
-async function record(client: Client, options: ContinuousOptions, catalog: Catalog, fence: Fence): Promise<Coverage> {
+async function record(
+  client: Client,
+  options: ContinuousOptions,
+  catalog: Catalog,
+  writer: CatalogWriter,
+): Promise<Coverage> {
   const { folder } = options;
   const warn = (text: string): void => options.onWarning?.(text);
   options.onOpened?.();
   const lastSettings = catalog.settings.at(-1);
-  const settings = lastSettings === undefined ? {} : await readSettings(folder, lastSettings.name);
+  const settings = lastSettings === undefined ? {} : await writer.unlessDeposed(readSettings(folder, lastSettings));
   const pace = createRateLimiter(options.rateBytes);
   const newName = (): string => newFileName(catalog, "cluster");
   const copy =
     catalog.tables === null ? new ClusterCopy({ client, folder, newName, warn }, catalog.cluster) : undefined;
-  const recorder = new Recorder({ client, folder, catalog, fence, hash: await loadHash(), pace, cluster: copy, warn });
+  const recorder = new Recorder({ client, folder, catalog, writer, hash: await loadHash(), pace, cluster: copy, warn });
   const reporter = new Reporter(client, catalog, recorder, warn);
   const ending = new AbortController();
   const reporting = reporter.reportRepeatedly(ending.signal);
   void reporter.watchSettings(settings, ending.signal);
   void new Scrubber(folder, options.rateBytes, ending.signal).run((damage) => reporter.setDamage(damage));
-  const loop = new Loop(recorder, reporter, options, catalog);
+  // A writer that cannot read the cluster gives way to one that may.
+  void writer.keepRenewing(() => reporter.problem === undefined, ending.signal);
+  // Listing a large bucket takes longer than the backup may pause.
+  const failed = new AbortController();
+  if (isInBucket(folder)) inspectFiles(folder, catalog, writer, ending.signal).catch((error) => failed.abort(error));
+  const signal = AbortSignal.any([options.signal, failed.signal]);
+  const loop = new Loop(recorder, reporter, { ...options, signal }, catalog);
   let isReplaced = false;
   try {
     await copy?.copyPlanning();
     void copy?.followPlanning(ending.signal);
     await loop.follow();
+    failed.signal.throwIfAborted();
     await recorder.bases.close();
     await loop.catchUp();
     reporter.problem = backupStopped;

@@ -10,6 +10,9 @@ import type { Source } from "./journals.js";
 /** The list of tables does not show that a unique index was refused, so such tables are described again. */
 const describeEveryMs = 60_000;
 
+/** Each definition is part of every catalog, and splits and merges can add them all the time. */
+const maxLayouts = 4;
+
 export class Spans {
   private readonly described = new WeakMap<Source, string>();
 
@@ -23,17 +26,19 @@ export class Spans {
   }
 
   /** Call after a pass that ended at `passMs`, with the sources that are backed up. Changes nothing if it throws. */
-  async update(sources: readonly Source[], passMs: number): Promise<void> {
+  async update(sources: readonly Source[], passMs: number, hasUpdates = false): Promise<void> {
     const changed = new Map<Source, Definition>();
     const open = this.open();
     for (const source of sources) {
       if (source.stalledMs !== undefined && open.has(source.source)) continue;
       if (this.described.get(source) !== summaryOf(source, passMs))
-        changed.set(source, await definitionOf(this.client, source.name));
+        changed.set(source, await definitionOf(this.client, source.name, source.info));
     }
     for (const [source, definition] of changed) {
-      const { definitions } = open.get(source.source) ?? this.begin(source, passMs);
-      if (!isSame(definitions.at(-1)?.definition, definition)) definitions.push({ fromMs: passMs, definition });
+      const { definitions } = open.get(source.source) ?? this.begin(source, passMs, hasUpdates);
+      if (!isDeepStrictEqual(definitions.at(-1)?.definition, definition))
+        definitions.push({ fromMs: passMs, definition });
+      thinLayouts(definitions);
       if (isCurrent(definition, source)) this.described.set(source, summaryOf(source, passMs));
     }
     const current = new Set(sources.map(({ source }) => source));
@@ -53,11 +58,12 @@ export class Spans {
     }
   }
 
-  private begin({ name: table, source, origin, createdMs }: Source, passMs: number): Span {
+  private begin({ name: table, source, origin, createdMs }: Source, passMs: number, hasUpdates: boolean): Span {
     const { coveredMs, spans } = this.catalog;
     const freeMs = spans.findLast((span) => span.table === table)?.end?.atMs ?? 0;
     const beganMs = Math.max(coveredMs, freeMs, origin === "created" ? Math.min(createdMs ?? passMs, passMs) : 0);
-    const bases = origin === "created" ? [{ fromMs: beganMs, folder: null, files: [] }] : [];
+    const bases =
+      origin === "created" ? [{ fromMs: beganMs, folder: null, files: [], ...(hasUpdates && { hasUpdates }) }] : [];
     const span = { table, source, origin, beganMs, lastLsn: 0, definitions: [], bases, changes: [] };
     spans.push(span);
     return span;
@@ -80,7 +86,7 @@ function addGap(span: Span, toMs: number): void {
 
 function summaryOf({ info }: Source, passMs: number): string {
   const hasUnique = info?.indexes?.some(({ unique }) => unique !== null) === true;
-  return JSON.stringify([{ ...info, fragments: 0, serving: 0 }, hasUnique && Math.floor(passMs / describeEveryMs)]);
+  return JSON.stringify([{ ...info, serving: 0 }, hasUnique && Math.floor(passMs / describeEveryMs)]);
 }
 
 /** The list of tables is up to date, but the router that describes one may lag. */
@@ -90,12 +96,24 @@ function isCurrent(definition: Definition, { info }: Source): boolean {
   const isDefined = (name: string): boolean => definition.indexes?.some((index) => index.name === name) === true;
   const listed = info.indexes?.filter(({ name, unique }) => unique === null || isDefined(name)) ?? [];
   const [expected, found] = [listed, definition.indexes ?? []].map((indexes) => indexes.map(({ name }) => name).join());
-  const settings = ["ttlMs", "tenantKey", "replicas", "schema", "partitionSplits"] as const;
+  const settings = ["ttlMs", "tenantKey", "replicas", "schema", "partitionSplits", "fragments"] as const;
   return expected === found && settings.every((name) => isDeepStrictEqual(definition[name], info[name]));
 }
 
-/** Splits and merges alone do not count, because they would add definitions all the time. */
-function isSame(before: Definition | undefined, now: Definition): boolean {
+/** Of the earlier definitions that changed only the layout, removes the one that lasted least if there are too many. */
+function thinLayouts(definitions: Span["definitions"]): void {
+  if (definitions.length <= maxLayouts) return;
+  const layouts = definitions.flatMap(({ fromMs, definition }, at) => {
+    const toMs = definitions[at + 1]?.fromMs;
+    return toMs !== undefined && differOnlyInLayout(definitions[at - 1]?.definition, definition)
+      ? { at, lastedMs: toMs - fromMs }
+      : [];
+  });
+  const [briefest] = layouts.sort((a, b) => a.lastedMs - b.lastedMs);
+  if (briefest !== undefined && layouts.length > maxLayouts) definitions.splice(briefest.at, 1);
+}
+
+function differOnlyInLayout(before: Definition | undefined, now: Definition): boolean {
   const withoutLayout = (definition: Definition | undefined) => ({ ...definition, fragments: 0, splitAt: "" });
   return isDeepStrictEqual(withoutLayout(before), withoutLayout(now));
 }

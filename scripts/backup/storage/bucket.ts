@@ -39,7 +39,9 @@ export const bucketStorage: Storage = {
   syncFolder: async () => undefined,
   async list(folder) {
     const prefix = prefixOf(folder);
-    const names = [...(await segmentsOf(prefix)).keys()].map((path) => path.slice(prefix.length).split("/")[0] ?? "");
+    const names = [...(await segmentsOf(prefix, "/")).keys()].map(
+      (path) => path.slice(prefix.length).split("/")[0] ?? "",
+    );
     // Web consoles represent an empty folder as an object without a name.
     return [...new Set(names)].filter((name) => name !== "");
   },
@@ -81,9 +83,9 @@ class SegmentWriter implements FileWriter {
 }
 
 /** The segments in order, by file, of the objects whose location starts with `prefix`. */
-async function segmentsOf(prefix: string): Promise<Map<string, Segment[]>> {
+async function segmentsOf(prefix: string, delimiter?: "/"): Promise<Map<string, Segment[]>> {
   const files = new Map<string, Segment[]>();
-  for await (const { path, bytes } of listObjects(prefix)) {
+  for await (const { path, bytes } of listObjects(prefix, delimiter)) {
     const [, file = path, offset = 0] = segmentName.exec(path) ?? [];
     if (!files.has(file)) files.set(file, []);
     files.get(file)?.push({ path, offset: Number(offset), bytes });

@@ -1,6 +1,7 @@
 // Encrypts each object of a backup with AES-256-GCM, under a key of its own that HKDF derives from the user's.
 // An encrypted object is: magic (8 bytes), key id (8), salt (32), ciphertext, tag (16).
-// Objects need not be bound to their names, because the manifest or catalog holds the SHA-256 of each data file.
+// The manifest or catalog binds every other object to its name and its backup, by holding its SHA-256. A location is
+// not bound, so that a whole backup can be copied to another bucket.
 
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";
 import { damaged, refusal } from "../faults.js";

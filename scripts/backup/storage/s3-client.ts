@@ -1,22 +1,31 @@
 // The process's connection to S3, configured by the usual AWS settings. Retries requests, and explains their errors.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { S3 } from "@aws-sdk/client-s3";
+import type { S3, S3ClientConfig } from "@aws-sdk/client-s3";
 import { FaultError } from "../../../cluster/client/index.js";
 import { refusal } from "../faults.js";
 import { Encryption, keyVariable } from "./encryption.js";
+import { agentFor } from "./s3-agent.js";
 
 export interface Connection {
   readonly s3: S3;
   readonly encryption: Encryption;
   /** Until then, a network error probably means a wrong address, and gets only the SDK's few retries. */
   hasAnswered: boolean;
+  /** Whether `If-Match` takes an ETag in quotes. Undefined until a write with that condition has succeeded. */
+  quotesTags?: boolean;
 }
 
 const retry = { forMs: 120_000, firstPauseMs: 200, maxPauseMs: 5000 };
 const timeouts = { connectionTimeout: 5000, socketTimeout: 30_000 };
 
 const credentials = "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE";
+const untrusted = [
+  "DEPTH_ZERO_SELF_SIGNED_CERT",
+  "SELF_SIGNED_CERT_IN_CHAIN",
+  "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
+  "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
+];
 const remedies: Readonly<Record<string, string>> = {
   NoSuchBucket: "create the bucket, or correct its name",
   InvalidAccessKeyId: credentials,
@@ -24,6 +33,7 @@ const remedies: Readonly<Record<string, string>> = {
   CredentialsProviderError: credentials,
   AccessDenied: `${credentials}; they must allow s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject`,
   NotImplemented: "use a server that supports conditional writes",
+  ...Object.fromEntries(untrusted.map((code) => [code, "set AWS_CA_BUNDLE to the certificate of the server's CA"])),
 };
 
 let connection: Promise<Connection> | undefined;
@@ -48,6 +58,15 @@ export async function request<T>(path: string, attempt: (connection: Connection)
   }
 }
 
+/** Makes the next request connect with the settings of that time. */
+export function disconnect(): void {
+  void connection?.then(
+    ({ s3 }) => s3.destroy(),
+    () => undefined,
+  );
+  connection = undefined;
+}
+
 export function statusOf(error: unknown): number | undefined {
   return Object(error).$metadata?.httpStatusCode;
 }
@@ -60,15 +79,17 @@ async function connect(): Promise<Connection> {
   const { S3 } = await import("@aws-sdk/client-s3");
   const isCustom = (env.AWS_ENDPOINT_URL_S3 ?? env.AWS_ENDPOINT_URL) !== undefined;
   const region = env.AWS_REGION ?? env.AWS_DEFAULT_REGION ?? (isCustom && !env.AWS_PROFILE ? "us-east-1" : undefined);
-  const s3 = new S3({
+  const settings: S3ClientConfig = {
     ...(region !== undefined && { region }),
-    // Other servers rarely have a host name for each bucket, and not all accept the SDK's optional checksums.
-    forcePathStyle: isCustom,
-    requestChecksumCalculation: "WHEN_REQUIRED",
-    responseChecksumValidation: "WHEN_REQUIRED",
+    // Not all servers accept the SDK's optional checksums. Uploads have a Content-MD5 instead.
+    ...(!env.AWS_REQUEST_CHECKSUM_CALCULATION && { requestChecksumCalculation: "WHEN_REQUIRED" }),
+    ...(!env.AWS_RESPONSE_CHECKSUM_VALIDATION && { responseChecksumValidation: "WHEN_REQUIRED" }),
     followRegionRedirects: true,
-    requestHandler: timeouts,
-  });
+    requestHandler: { ...timeouts, httpsAgent: agentFor(env) },
+  };
+  // Other servers rarely have a host name for each bucket. Only the SDK knows whether a profile names one.
+  const endpoint: unknown = await Object(new S3(settings).config).serviceConfiguredEndpoint?.();
+  const s3 = new S3({ ...settings, forcePathStyle: isCustom || endpoint !== undefined });
   return { s3, encryption, hasAnswered: false };
 }
 
@@ -84,5 +105,7 @@ function explained(path: string, error: Error, wasRetried: boolean): FaultError 
     ? "run the command again when the server has recovered, with --resume for an ordinary backup"
     : "check AWS_REGION, AWS_ENDPOINT_URL and the credentials";
   const cause = `${Object(error).code ?? error.name}: ${error.message}`;
-  return refusal(`${path} cannot be accessed (${cause}): ${remedies[error.name] ?? usual}`);
+  return refusal(
+    `${path} cannot be accessed (${cause}): ${remedies[error.name] ?? remedies[Object(error).code] ?? usual}`,
+  );
 }

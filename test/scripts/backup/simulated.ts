@@ -25,10 +25,14 @@ const shape: Shape = {
   ...{ routerRequests: 60, ceilingQps: undefined },
 };
 
-export async function simulate(test: (site: Site) => Promise<void>, changes: Partial<Shape> = {}): Promise<void> {
+export async function simulate(
+  test: (site: Site) => Promise<void>,
+  changes: Partial<Shape> = {},
+  seed = 1,
+): Promise<void> {
   const hash = await loadHash();
   const world = new World({
-    seed: 1,
+    seed,
     shape: { ...shape, ...changes },
     cast: realCast(hash),
     trace: new Trace(undefined),

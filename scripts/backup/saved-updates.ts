@@ -1,0 +1,74 @@
+// Carries the progress of range updates through a backup, so that a restored table changes no row twice.
+// The progress is committed with the rows, in a hidden table. Its records are therefore kept in the files of those rows,
+// under keys that no row can have, and share their cut, their gaps and their retention.
+
+import * as z from "zod";
+import type { Client, Row } from "../../cluster/client/index.js";
+import type { JournalTable, JournalTables } from "../../cluster/client/journal.js";
+import { supports } from "../../src/config/versions.js";
+import { updatesPerImport } from "../../src/protocol/journal-operations.js";
+import { withRetries } from "../rows/retry.js";
+import type { BackupRecord } from "./record-file.js";
+
+/** The updated table. */
+export type Owner = Pick<JournalTable, "id" | "name">;
+export type UpdateReceiver = (updates: readonly Row<object>[]) => Promise<void>;
+
+const page = z.object({
+  rows: z.array(
+    z.object({ key: z.string(), version: z.number(), doc: z.looseObject({}), expiresAt: z.date().optional() }),
+  ),
+  cursor: z.string().nullable(),
+});
+
+/** Whether this is the hidden table of range updates, in a cluster from which backups take it. */
+export function holdsUpdates({ valuesOf, key }: JournalTable, cluster: JournalTables): boolean {
+  return valuesOf !== undefined && key.partition === "string" && supports(cluster, "restoredUpdates");
+}
+
+/** Converts a row or a change of the hidden table. A row that was itself restored keeps its origin. */
+export function updateRecord({ id, name }: Owner, record: BackupRecord): BackupRecord {
+  const key = [null, record.key] as unknown as BackupRecord["key"];
+  return { ...record, key, doc: record.doc && { origin: { id, name }, ...record.doc } };
+}
+
+function isUpdate({ key }: Pick<BackupRecord, "key">): boolean {
+  return Array.isArray(key) && key[0] === null;
+}
+
+/** Reads the progress strongly, in pages. */
+export async function* readUpdates({ admin }: Client, owner: Owner): AsyncGenerator<readonly BackupRecord[]> {
+  for (let cursor: string | null | undefined; cursor !== null; ) {
+    const body = { table: owner.name, ...(cursor !== undefined && { cursor }) };
+    const reply: z.output<typeof page> = page.parse(await withRetries(() => admin.savedUpdates("exportUpdates", body)));
+    yield reply.rows.map(({ expiresAt, ...row }) => updateRecord(owner, { ...row, ...(expiresAt && { expiresAt }) }));
+    cursor = reply.cursor;
+  }
+}
+
+/** Yields the rows, and passes the progress to `receive`. */
+export async function* withoutUpdates(
+  blocks: AsyncIterable<readonly Row<object>[]>,
+  receive?: UpdateReceiver,
+): AsyncGenerator<readonly Row<object>[]> {
+  for await (const block of blocks) {
+    const updates = block.filter(isUpdate);
+    if (updates.length > 0) await receive?.(updates);
+    yield updates.length === 0 ? block : block.filter((row) => !isUpdate(row));
+  }
+}
+
+/** Writing the same progress again is harmless. */
+export function updateWriter({ admin }: Client, table: string): UpdateReceiver {
+  return async (rows) => {
+    const all = rows.map(({ key, doc, expiresAt }) => ({
+      key: Object(key)[1],
+      doc,
+      ...(expiresAt && { expiresAtMs: expiresAt.getTime() }),
+    }));
+    while (all.length > 0) {
+      const updates = all.splice(0, updatesPerImport);
+      await withRetries(() => admin.savedUpdates("importUpdates", { table, updates }));
+    }
+  };
+}
