@@ -45,6 +45,10 @@ backup:
   retention: 7d
   # An existing secret whose keys become environment variables: AWS_… and FORESHARD_BACKUP_KEY.
   secret: ""
+  # An existing service account for the machines, if the bucket is reached through its role.
+  serviceAccount: ""
+  # An existing secret whose key ca.crt holds the CA of the bucket's server, if that is not a public one.
+  caSecret: ""
 
 # Permanent pods, each with a node, a router, a control process and a forecaster.
 machines:

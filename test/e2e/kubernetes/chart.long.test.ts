@@ -94,6 +94,18 @@ describe("the Helm chart", function () {
     await plane.client("helm", namespace, ["uninstall", "foreshard"]);
   });
 
+  it("gives the machines the service account and the CA of the bucket", async () => {
+    const settings = "backup.location=s3://backups/shop,backup.serviceAccount=backups,backup.caSecret=private-ca";
+    const text = await plane.client("helm", "default", ["template", chart, `--set=${settings}`]);
+    const pods = parseAllDocuments(text).map((document) => document.toJS().spec?.template?.spec);
+    const [pod, ...others] = pods.filter((one) => /"backups"|private-ca/.test(JSON.stringify(one ?? {})));
+    const named = (list: { name: string }[], name: string) => Object(list.find((one) => one.name === name));
+    const [{ env, volumeMounts }] = pod.containers;
+    assert.deepEqual([pod.serviceAccountName, others], ["backups", []]);
+    assert.equal(named(pod.volumes, "bucket-ca").secret.secretName, "private-ca");
+    assert.equal(named(env, "AWS_CA_BUNDLE").value, `${named(volumeMounts, "bucket-ca").mountPath}/ca.crt`);
+  });
+
   it("never schedules two pods in one failure domain, unless that is allowed", async () => {
     const namespace = "scheduled";
     const helm = (verb: string, ...args: string[]) =>

@@ -8,10 +8,10 @@
 {{- $args = append $args "--hold-version" }}
 {{- end }}
 {{- $backup := .Values.backup | default dict }}
-{{- $secret := "" }}
+{{- $bucket := dict }}
 {{- with $backup.location }}
 {{- $args = concat $args (list (printf "--backup=%s" .) (printf "--backup-retention=%s" ($backup.retention | default "7d"))) }}
-{{- $secret = $backup.secret }}
+{{- $bucket = $backup }}
 {{- end }}
 # Each pod runs a node, a router, a control process and a forecaster. The pod's name is the machine name and the zone.
 apiVersion: apps/v1
@@ -23,4 +23,4 @@ metadata:
     app.kubernetes.io/component: machine
 spec:
   replicas: {{ $replicas }}
-  {{- include "foreshard.statefulSetSpec" (dict "root" . "pod" .Values.machines "component" "machine" "args" $args "envSecret" $secret) | nindent 2 }}
+  {{- include "foreshard.statefulSetSpec" (dict "root" . "pod" .Values.machines "component" "machine" "args" $args "backup" $bucket) | nindent 2 }}
