@@ -13,8 +13,8 @@ import { storageOf } from "./storage/choice.js";
 import { absolute, pathIn, resolveBeside } from "./storage/location.js";
 import { Fence } from "./storage/storage.js";
 
-/** Format 2 is written only if the files hold the progress of range updates, which release 0.4 takes for rows. */
-const backupFormats = [1, 2] as const;
+/** Format 3 is written, as for a catalog, only if the files hold the progress of range updates. */
+const backupFormats = [1, 3] as const;
 export const manifestName = "manifest.json";
 
 const keyType = z.enum(["string", "number", "date", "bytes", "tuple", "any"]);
@@ -115,6 +115,8 @@ export const manifestSchema = settingsSchema.extend({
   format: z.literal(backupFormats),
   id: z.string(),
   madeBy: z.string(),
+  /** Where it was written, if in a bucket. Absent before release 0.5. */
+  location: z.string().optional(),
   beganMs: count,
   /** The backup includes every write acknowledged before `fromMs` and none submitted after `toMs`. */
   cut: z.object({ fromMs: count, toMs: count }),

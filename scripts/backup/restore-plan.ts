@@ -17,7 +17,7 @@ import type { Manifest, SavedIndex } from "./manifest.js";
 import type { QuotaInputs, Usage } from "./quota-plan.js";
 import { onlyTenant, type SavedTable } from "./saved-table.js";
 import { readQuotas } from "./settings.js";
-import { openSnapshot, type SnapshotOptions, tenantNotFound } from "./snapshot.js";
+import { locationNotes, openSnapshot, type SnapshotOptions, tenantNotFound } from "./snapshot.js";
 import { QuotaTally, type Survey, surveyTable } from "./survey.js";
 import { type TableOptions, tableOptionsOf } from "./table-options.js";
 
@@ -69,6 +69,7 @@ export async function planRestore(
   const notes = (["quotas", "publications"] as const)
     .filter((what) => snapshot[what] === undefined)
     .map((what) => `this backup does not record ${what}; set them up again if there were any`);
+  notes.push(...(await locationNotes(selection.folder)));
   const created = targets.filter(({ options }) => !continued.includes(options.name));
   const existing = client === undefined ? new Set<string>() : await checkCluster(client, created, hash, notes);
   for (const { options } of targets) existing.delete(options.name);

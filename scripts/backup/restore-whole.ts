@@ -6,6 +6,7 @@ import { refusal } from "./faults.js";
 import { type Restored, type RestoreOptions, restoreBackup } from "./restore.js";
 import { RestoreCheckpoint } from "./restore-checkpoint.js";
 import { checkClusterFiles, missingParts, type RestoredSettings, restoreCluster } from "./restore-cluster.js";
+import { locationNotes } from "./snapshot.js";
 
 type Options = Pick<RestoreOptions, "folder" | "checkpoint" | "onWarning">;
 
@@ -30,6 +31,7 @@ export async function checkWholeRestore(client: Client | undefined, options: Opt
 /** For a cluster whose tables have been restored already. */
 export async function restoreSettingsOnly(client: Client, options: Options): Promise<RestoredSettings> {
   await checkWholeRestore(undefined, options);
+  for (const text of await locationNotes(options.folder)) options.onWarning?.(text);
   return restoreCluster(client, options.folder, (text) => options.onWarning?.(text));
 }
 

@@ -8,9 +8,11 @@ import { readCatalog } from "./continuous/catalog.js";
 import { timeText } from "./continuous/coverage.js";
 import { snapshotAt } from "./continuous/point.js";
 import { refusal } from "./faults.js";
-import { readChain } from "./manifest.js";
+import { readBackup, readChain } from "./manifest.js";
 import type { Snapshot } from "./saved-table.js";
 import type { UpdateReceiver } from "./saved-updates.js";
+import { keyVariable } from "./storage/encryption.js";
+import { absolute, isInBucket } from "./storage/location.js";
 
 export interface SnapshotOptions {
   readonly folder: string;
@@ -32,6 +34,14 @@ export async function openSnapshot({ folder, atMs, tables }: SnapshotOptions, ha
   if (missing !== undefined)
     throw refusal(`${folder} contains no table ${missing}${when}; it contains ${names.join(", ") || "none"}`);
   return { ...whole, tables: whole.tables.filter(({ entry }) => tables?.includes(entry.name) ?? true) };
+}
+
+/** Encryption cannot tell a copied backup from one that has replaced another, so the user must. */
+export async function locationNotes(folder: string): Promise<string[]> {
+  if (!isInBucket(folder) || process.env[keyVariable] === undefined) return [];
+  const written = (await readCatalog(folder))?.name ?? (await readBackup(folder)).manifest.location;
+  if (written === undefined || absolute(folder).endsWith(written)) return [];
+  return [`this backup was written to ${written}; unless you copied it, someone has replaced the backup in ${folder}`];
 }
 
 export function tenantNotFound(folder: string, tenant: string, atMs: number | undefined): FaultError {

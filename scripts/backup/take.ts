@@ -24,7 +24,7 @@ import { contentsOf, Digest, partsOf } from "./contents.js";
 import { identifyCluster } from "./continuous/journals.js";
 import { copyRows } from "./copy-rows.js";
 import { notEmpty, openDestination } from "./destination.js";
-import { otherWriter, refusal } from "./faults.js";
+import { refusal } from "./faults.js";
 import type { JournalFollower } from "./journal-follower.js";
 import {
   type Backup,
@@ -40,7 +40,7 @@ import {
 import { createRateLimiter, type RateLimiter } from "./rate-limit.js";
 import { FileNumbers } from "./record-file.js";
 import { definitionOf, settingsOf } from "./settings.js";
-import { isInBucket, pathBeside } from "./storage/location.js";
+import { absolute, isInBucket, pathBeside } from "./storage/location.js";
 import { probeConditions } from "./storage/s3-probe.js";
 import { Fence } from "./storage/storage.js";
 import { progressAfter, type TableBackup, TableBackups } from "./table-backup.js";
@@ -101,7 +101,7 @@ async function writeBackup(
   const draft = checkpoint.draft ?? (await readTables(client, options, checkpoint, before.at(-1), fence));
   await writeCheckpoint(folder, { ...checkpoint, tables: [], bookmark: undefined, draft }, fence);
   // A run that has finished has removed its checkpoint, and with it the fence.
-  if (((await readManifest(folder))?.id ?? draft.id) !== draft.id) throw otherWriter(folder);
+  if (((await readManifest(folder))?.id ?? draft.id) !== draft.id) throw notEmpty(folder, manifestName);
   await removeUnlisted(folder, draft);
   const manifest = await withDigests(before, { folder, manifest: draft }, options);
   await writeManifest(folder, manifest);
@@ -165,7 +165,13 @@ async function readTables(
     const warn = (text: string): void => options.onWarning?.(text);
     const newName = (): string => `${String(numbers.next("cluster")).padStart(8, "0")}.cluster`;
     const cluster = options.tables === undefined && { cluster: await copyCluster({ client, folder, newName, warn }) };
-    return { format: follower.updatedTables().size > 0 ? 2 : 1, ...identity, ...cut, ...cluster };
+    return {
+      format: follower.updatedTables().size > 0 ? 3 : 1,
+      ...identity,
+      ...(isInBucket(folder) && { location: absolute(folder) }),
+      ...cut,
+      ...cluster,
+    };
   } finally {
     ended.abort();
     await backups.close();

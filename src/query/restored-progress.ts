@@ -2,6 +2,7 @@
 // recorded, so the row names that table as its origin until the update advances again.
 
 import * as z from "zod";
+import { mayHaveLostWrites, skippedEpochs } from "../fragment/lost-versions.js";
 import { ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
 import { positionOf } from "../table/key.js";
@@ -19,6 +20,7 @@ const restored = z.looseObject({
   cursor: z.string().nullable(),
   isDone: z.boolean(),
   updated: z.number(),
+  epoch: z.number().optional(),
   origin: z.object({ id: z.int().min(0), name: z.string() }),
 });
 
@@ -26,14 +28,23 @@ const restored = z.looseObject({
 export const savedUpdateSchema = z.strictObject({ key: z.string(), doc: restored, expiresAtMs: z.int().optional() });
 export type SavedUpdate = z.output<typeof savedUpdateSchema>;
 
+/** An epoch from which every other looks like one after a forced recovery. */
+const lostEpoch = -skippedEpochs;
+
+/** Marks a progress that a forced recovery has made unreliable, because the restored table has other epochs. */
+export function exportedProgress(doc: Document, epoch: number): Document {
+  return typeof doc.epoch === "number" && mayHaveLostWrites(doc.epoch, epoch) ? { ...doc, epoch: lostEpoch } : doc;
+}
+
 export function restoredProgressWrite(
   hidden: TableDef,
+  epoch: number,
   { key, doc, expiresAtMs }: SavedUpdate,
   hash: Hash,
 ): Result<WriteStep> {
   const position = positionOf(hidden, [key], hash);
   if (!position.ok) return position;
-  const document = encodeDocument(doc);
+  const document = encodeDocument({ ...doc, epoch: doc.epoch === lostEpoch ? lostEpoch : epoch });
   if (!document.ok) return document;
   const expiry = expiresAtMs !== undefined && { expiry: { atMs: expiresAtMs } };
   return ok({ act: "put", position: position.value, document: document.value, ...expiry });

@@ -1,15 +1,17 @@
 // Lets a backup read the progress of a table's range updates, and a restore write it to the restored table.
 
 import { digestOf } from "../../../src/fragment/request-digest.js";
+import { emptyBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import type { Effects } from "../../../src/kernel/effect.js";
+import { fieldsOf } from "../../../src/kernel/fields.js";
 import { progressTableOf } from "../../../src/ledger/lookup.js";
 import { unsupportedByCluster } from "../../../src/ledger/node-versions.js";
 import type { BodyOf } from "../../../src/protocol/operations.js";
 import { each } from "../../../src/query/decode-parts.js";
 import { newTransactionId } from "../../../src/query/phase.js";
 import { decodeScanBody } from "../../../src/query/range-check.js";
-import { restoredProgressWrite } from "../../../src/query/restored-progress.js";
+import { exportedProgress, restoredProgressWrite } from "../../../src/query/restored-progress.js";
 import { unknownTable } from "../errors.js";
 import type { Leaders } from "../leaders.js";
 import type { Located } from "../locations.js";
@@ -38,6 +40,13 @@ export function exportUpdates(
     if (hidden === undefined) return tracker.reply(pending, { rows: [], cursor: null });
     const target = { table: hidden.def, hash, cluster: locations.views()[0] };
     const scan = decodeScanBody({ limit: pageRows, cursor }, target);
+    pending.amendReply = (reply) => {
+      const { rows } = fieldsOf(reply);
+      const epoch = epochOf(services, hidden);
+      return Array.isArray(rows)
+        ? { ...reply, rows: rows.map((row) => ({ ...row, doc: exportedProgress(row.doc, epoch) })) }
+        : reply;
+    };
     return scan.ok ? startScan(services, pending, hidden, scan.value, now) : tracker.reject(pending, scan.fault);
   };
   // Only a current view shows that the table has never been updated.
@@ -64,7 +73,9 @@ export function importUpdates(
     const request = { kind: "createProgressTable", table } as const;
     return leaders.submit({ pending, partition, request, changes: false, done: again }, context);
   }
-  const writes = each(updates, "updates", (update) => restoredProgressWrite(hidden.def, update, hash));
+  const writes = each(updates, "updates", (update) =>
+    restoredProgressWrite(hidden.def, epochOf(services, hidden), update, hash),
+  );
   if (!writes.ok) return tracker.reject(pending, writes.fault);
   const steps = writes.value.map((step) => ({ table: hidden, step }));
   const requestId = services.requestId(context);
@@ -75,6 +86,11 @@ export function importUpdates(
     "why" in outcome ? tracker.reject(pending, outcome.why) : tracker.reply(pending, { done: true });
   const spec = { purpose: "steps", pending, steps, once, age, maintenance: createMaintenance() } as const;
   return transactions.execute(spec, done, context);
+}
+
+/** A forced recovery raises the epochs of all fragments alike. */
+function epochOf({ locations }: Services, hidden: Located): number {
+  return locations.fragmentAt(hidden, emptyBytes)?.epoch ?? 0;
 }
 
 function hiddenTableOf({ locations }: Services, table: string): Located | undefined {

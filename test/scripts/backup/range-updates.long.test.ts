@@ -5,6 +5,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "../../../cluster/client/index.js";
 import { readCatalog } from "../../../scripts/backup/continuous/catalog.js";
 import { checkRestore } from "../../../scripts/backup/restore.js";
+import { skippedEpochs } from "../../../src/fragment/lost-versions.js";
+import { exportedProgress } from "../../../src/query/restored-progress.js";
 import { type Site, simulate } from "./simulated.js";
 import { backUp, restore } from "./support.js";
 
@@ -40,6 +42,10 @@ async function assertCompletes(db: Client, table: string): Promise<number> {
   assert.equal((await db.table<object>(table).updateRange(raise)).updated, rows);
   assert.equal(await raisedIn(db, table), rows);
   return before;
+}
+
+async function originOf(db: Client): Promise<object> {
+  return { name: "t", id: (await db.admin.journalTables()).tables.find(({ name }) => name === "t")?.id };
 }
 
 let copies = 0;
@@ -115,6 +121,23 @@ describe("the progress of a range update", () => {
         (await readCatalog(folder))?.spans.map(({ changes }) => changes),
         [[]],
       );
+    }));
+
+  it("stays refused in a copy if a forced recovery has made it unreliable", () =>
+    simulate(async (site) => {
+      const { db, root } = site;
+      await fill(db);
+      await advance(db);
+      const {
+        rows: [{ key, doc }],
+      } = Object(await db.admin.savedUpdates("exportUpdates", { table: "t" }));
+      const lost = exportedProgress(doc, doc.epoch + skippedEpochs);
+      await db.admin.savedUpdates("importUpdates", {
+        table: "t",
+        updates: [{ key, doc: { ...lost, origin: await originOf(db) } }],
+      });
+      const copy = await restoredAs(site, await backUp(db, root));
+      await assert.rejects(db.table<object>(copy).updateRange(raise), /a recovery was forced/);
     }));
 
   it("is added to a continuous backup of release 0.4 by a new copy", () =>

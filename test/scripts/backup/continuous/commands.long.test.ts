@@ -205,9 +205,20 @@ describe("continuous backup and tenants", function () {
       ["tickets", "users", "users"],
     );
 
+    await commands.json("tenant", "export", "acme", "--out", join(root, "acme"));
+    assert.deepEqual((await readdir(join(root, "acme"))).map((name) => name.split(".")[0]).sort(), [
+      "tickets",
+      "users",
+    ]);
+
     const at = new Date(await moment()).toISOString();
     await fails(/--yes/, "tenant", "delete", "acme");
+    await db.admin.setQuota({ group: "acme", rows: 100, keys: "users:acme/*" });
     assert.equal((await commands.json("tenant", "delete", "acme", "--yes")).deleted, 3);
+    assert.deepEqual(
+      (await db.cluster.quotas()).map(({ group }) => group),
+      ["acme"],
+    );
     const undo = ["tenant", "restore", "acme", "--from", folder, "--at", at];
     await fails(/no rows of tenant acme/, ...undo.slice(0, -1), "now");
     await users.put("other/1", { mail: "1@acme" });
@@ -226,6 +237,13 @@ describe("continuous backup and tenants", function () {
     await users.put("acme/3", {});
     const fromOrdinary = ["tenant", "restore", "acme", "--from", ordinary];
     await fails(/replaces 2 and deletes 1/, ...fromOrdinary);
+    const changed = await everything();
+    await db.table("tickets").delete(["acme", 1]);
+    const incomplete = await everything();
+    await commands.json(...fromOrdinary, "--check");
+    assert.deepEqual(await everything(), incomplete);
+    await commands.json(...fromOrdinary, "--missing-only");
+    assert.deepEqual(await everything(), changed);
     await commands.json(...fromOrdinary, "--yes");
     assert.deepEqual(await everything(), original);
     assert.equal((await users.get("acme2/1"))?.version, version);
