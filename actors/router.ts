@@ -94,12 +94,10 @@ export function createRouter(config: RouterConfig, { hash }: RouterPorts): Route
   const barrier = new ViewBarrier(config, source, tickets);
   const services: Services = { config, dispatcher, tracker, locations, hash, requestId, telling, barrier };
   const drains = createDrains(services, survey);
-  const clusterRequests = createClusterRequests(
-    { ...services, leaders, tableChanges, survey, drains, startSubrequest },
-    tickets,
-  );
-  const subrequests = new Subrequests();
   const transactions = new Transactions(services, startSubrequest);
+  const clusterServices = { ...services, leaders, tableChanges, survey, drains, startSubrequest, transactions };
+  const clusterRequests = createClusterRequests(clusterServices, tickets);
+  const subrequests = new Subrequests();
   const rangeDeletes = new RangeDeletes(tracker, startSubrequest);
   const forwardedSteps = new ForwardedSteps(tracker, tickets);
   const executors = { clusterRequests, transactions, rangeDeletes, forwardedSteps };

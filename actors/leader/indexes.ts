@@ -1,6 +1,6 @@
 // Creates, drops and lists indexes. The leader only records their definitions; nodes build them (`index-builds.ts`).
-// - A table-wide unique index on a single fragment prevents splits. With several fragments, its values are stored in a
-//   hidden table that is created and dropped with the index.
+// - A table-wide unique index on a single fragment prevents splits. With several fragments, or if it is `splittable`,
+//   its values are stored in a hidden table that is created and dropped with the index.
 
 import { limits } from "../../src/config/limits.js";
 import { supports } from "../../src/config/versions.js";
@@ -94,7 +94,9 @@ export function createIndex(
   if (request.unique === undefined) return ok(create({ ...index, ...(entersLists && { entersLists }) }));
   const unique = { ...index, unique: request.unique };
   const isLocal = request.unique === "partition" ? table.partitionSplits !== true : isOneFragment(view, table);
-  if (isLocal) return ok(create(unique));
+  if (isLocal && request.splittable !== true) return ok(create(unique));
+  const tooNew = request.unique === "partition" && unsupportedByCluster(view, "partitionSplits", "a splittable index");
+  if (tooNew) return tooNew;
   const made = tableOfValues(state, draft, table, index);
   if (!made.ok) return made;
   const { name: values, events } = made.value;

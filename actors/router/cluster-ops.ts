@@ -27,12 +27,14 @@ import { requestPause } from "./pause.js";
 import { exportPlanning, importProfile } from "./planning.js";
 import { profileLines } from "./profile-lines.js";
 import { listJournalTables, readJournal } from "./queries/journal.js";
+import { exportUpdates, importUpdates } from "./queries/saved-updates.js";
 import { listQueries } from "./query-statistics.js";
 import type { PendingRequest } from "./request-tracker.js";
 import { exportRevocations, reportRevocation } from "./revocations.js";
 import type { Services } from "./services.js";
 import type { StartSubrequest } from "./subrequests.js";
 import type { TableChanges } from "./table-changes.js";
+import type { Transactions } from "./transactions/coordinator.js";
 import type { Drains, Drop } from "./transactions/drain.js";
 import { serveView } from "./view-pages.js";
 
@@ -42,6 +44,7 @@ export interface ClusterServices extends Services {
   readonly survey: NodeSurvey;
   readonly drains: Drains;
   readonly startSubrequest: StartSubrequest;
+  readonly transactions: Transactions;
 }
 
 export type ClusterOps = {
@@ -72,6 +75,8 @@ export const clusterOps: ClusterOps = {
   pauseTransactions: requestPause,
   journalTables: (services, pending, { after }) => listJournalTables(services, pending, tableLine, after),
   journal: readJournal,
+  exportUpdates,
+  importUpdates,
   createTable: ({ tableChanges }, pending, body, context) => tableChanges.createTable(pending, body, context),
   alterTable: ({ tableChanges }, pending, body, context) => tableChanges.alterTable(pending, body, context),
   dropTable({ tableChanges, drains }, pending, body, context) {

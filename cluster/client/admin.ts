@@ -169,6 +169,10 @@ export class Admin {
   async journal(request: JournalOptions): Promise<JournalReply> {
     return (await this.ask("journal", request)) as unknown as JournalReply;
   }
+  /** @internal Used by backups and restores. */
+  savedUpdates(op: "exportUpdates" | "importUpdates", body: object): Promise<unknown> {
+    return this.ask(op, body);
+  }
   /** @internal Used by backups and restores, which validate the reply. */
   planning(
     op: "exportPlanning" | "importProfile" | "exportLoadHistory" | "importLoadHistory" | "rereadLoadHistory",

@@ -218,6 +218,8 @@ export interface CreateIndexOptions extends Deadline {
   readonly unique?: boolean | "partition";
   /** Strings that differ only in case count as equal, for example in a unique index of e-mail addresses. */
   readonly caseInsensitive?: boolean;
+  /** A unique index on a table with one fragment prevents splits, unless this is set. Its writes are then slower. */
+  readonly splittable?: boolean;
   /** Cancels the build by dropping the index, unless it existed before the call. The call throws the signal's reason. */
   readonly signal?: AbortSignal;
 }

@@ -122,6 +122,10 @@ export const featureVersions = {
   keySurveys: 5,
   /** A log that continues after a loss skips LSNs, so that no row version is reused. */
   skippedVersions: 5,
+  /** Backups hold the progress of range updates. */
+  restoredUpdates: 5,
+  /** A unique index can get a hidden table although its table has one fragment. */
+  splittableIndexes: 5,
 } as const;
 export type Feature = keyof typeof featureVersions;
 

@@ -112,6 +112,7 @@ export const leaderRequests = [
     fields: z.array(z.string()),
     unique: uniqueScope.optional(),
     caseInsensitive: z.literal(true).optional(),
+    splittable: z.literal(true).optional(),
   }),
   z.object({ kind: z.literal("listIndexes"), table: z.string() }),
   z.object({

@@ -153,16 +153,19 @@ export const operations = {
       unique: z.union([z.boolean(), uniqueScope]).optional(),
       /** Strings that differ only in case count as equal. */
       caseInsensitive: z.boolean().optional(),
+      /** A unique index on a single fragment does not prevent splits. */
+      splittable: z.boolean().optional(),
     }),
     answer: "{index}",
-    audited: ["table", "name", "fields", "unique", "caseInsensitive"],
+    audited: ["table", "name", "fields", "unique", "caseInsensitive", "splittable"],
     leaders: "table",
-    fieldsRequire: { caseInsensitive: "caseInsensitiveIndexes" },
-    asks: ({ table, name, fields, unique, caseInsensitive }) => ({
+    fieldsRequire: { caseInsensitive: "caseInsensitiveIndexes", splittable: "splittableIndexes" },
+    asks: ({ table, name, fields, unique, caseInsensitive, splittable }) => ({
       kind: "createIndex",
       ...{ table, name, fields: typeof fields === "string" ? [fields] : fields },
       ...(unique === undefined || unique === false ? {} : { unique: unique === true ? "table" : unique }),
       ...(caseInsensitive === true && { caseInsensitive }),
+      ...(splittable === true && { splittable }),
     }),
     toReply: ({ name }) => ({ index: name }),
   }),

@@ -16,6 +16,7 @@ import { type Fault, fault, ok, retryOf } from "../../../src/kernel/fault.js";
 import { progressTableOf } from "../../../src/ledger/lookup.js";
 import { unsupportedByCluster } from "../../../src/ledger/node-versions.js";
 import { newTransactionId } from "../../../src/query/phase.js";
+import { rebound } from "../../../src/query/restored-progress.js";
 import {
   notBegun,
   type Progress,
@@ -130,8 +131,10 @@ class Step {
   /** `failure` is reported unless another request has advanced the update, which may be its cause. */
   run(context: Context, failure?: Fault): Effects {
     const { transactions, pending, hidden, position, update } = this;
+    const { hash, locations } = transactions.services;
+    const target = { table: this.table.def, hash, cluster: locations.views()[0] };
     const onRow = (row: ReadRow | undefined, later: Context): Effects => {
-      const progress = row === undefined ? notBegun(this.digest) : progressIn(row);
+      const progress = row === undefined ? notBegun(this.digest) : progressIn(rebound(row, update, target));
       if (row === undefined && update.cursor !== undefined) return this.fail(unknownUpdate);
       if (progress.digest !== this.digest) return this.fail(otherUpdate);
       if (failure !== undefined && progress.version === this.progress?.version) return this.fail(failure);

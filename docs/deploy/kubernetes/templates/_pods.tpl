@@ -75,10 +75,11 @@ A pod is one node, and a node holds at most one replica of a fragment, so separa
 {{- end }}
 
 {{/*
-The spec of a StatefulSet, without `replicas`. Takes `root`, `pod`, `component`, `args` and optionally `envSecret`.
+The spec of a StatefulSet, without `replicas`. Takes `root`, `pod`, `component`, `args` and optionally `backup`.
 The selector, the service name and the claim cannot change in an upgrade.
 */}}
 {{- define "foreshard.statefulSetSpec" -}}
+{{- $backup := .backup | default dict -}}
 serviceName: foreshard
 podManagementPolicy: Parallel
 updateStrategy:
@@ -108,6 +109,9 @@ template:
     # SIGTERM triggers a clean shutdown, which can take about a minute if processes hang.
     terminationGracePeriodSeconds: 60
     automountServiceAccountToken: false
+    {{- with $backup.serviceAccount }}
+    serviceAccountName: {{ . | quote }}
+    {{- end }}
     {{- include "foreshard.podSettings" (dict "root" .root "pod" (include "foreshard.separatedPod" . | fromJson)) | nindent 4 }}
     # Also excludes hosts without this label, which the anti-affinity would let the pods share.
     topologySpreadConstraints:
@@ -125,7 +129,7 @@ template:
           - --config=/etc/foreshard/options/options.json
           - --machine=$(POD_NAME)
           {{- toYaml .args | nindent 10 }}
-        {{- with .envSecret }}
+        {{- with $backup.secret }}
         envFrom:
           - secretRef:
               name: {{ . | quote }}
@@ -140,6 +144,10 @@ template:
               secretKeyRef:
                 name: {{ .root.Values.page.tokenSecret | default "foreshard-page" | quote }}
                 key: token
+          {{- if $backup.caSecret }}
+          - name: AWS_CA_BUNDLE
+            value: /etc/foreshard/bucket-ca/ca.crt
+          {{- end }}
         ports:
           - name: page
             containerPort: 8220
@@ -174,7 +182,17 @@ template:
             mountPath: /etc/foreshard/options
             readOnly: true
           {{- include "foreshard.secretMounts" .root | nindent 10 }}
+          {{- if $backup.caSecret }}
+          - name: bucket-ca
+            mountPath: /etc/foreshard/bucket-ca
+            readOnly: true
+          {{- end }}
     volumes:
+      {{- with $backup.caSecret }}
+      - name: bucket-ca
+        secret:
+          secretName: {{ . | quote }}
+      {{- end }}
       - name: options
         configMap:
           name: foreshard-options
