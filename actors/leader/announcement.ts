@@ -25,7 +25,8 @@ export function answerPreview(state: LeaderState, profile: Profile, context: Con
   const isFirst = state.config.partition === 0;
   const stored = isFirst ? putProfile(state, view, profile, context.wallMs) : undefined;
   if (stored?.ok === false) return stored;
-  const planned = previewProfile(state, profile, context);
+  const exact = previewProfile(state, profile, context);
+  const planned = { ...exact, nodesNeeded: Math.ceil(exact.nodesNeeded - 1e-9) };
   const { fromMs: _from, toMs: _to, actions, findings, ...figures } = planned;
   const growth = growthFor(state, planned, context.wallMs);
   const preview: PreviewReply = {

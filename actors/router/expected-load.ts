@@ -96,17 +96,17 @@ function verdictOf(
   const fitting = (text: string) => ({ fits: true, summary: `The load fits: ${text}.` });
   const exceeding = (text: string) => ({ fits: false, summary: `The load does not fit: ${text}.` });
   const short = `it needs ${needed} nodes, and the cluster has ${nodes}`;
+  if (previews.every(({ fits }) => fits)) {
+    const hasSteps = previews.some(({ steps }) => steps.length > 0);
+    const without = hasSteps ? `, instead of ${busiest("busiestBefore")} without the planned steps` : "";
+    return fitting(`the busiest of ${nodes} nodes will be at ${busiest("busiestAfter")} of its capacity${without}`);
+  }
   if (scaling !== null && scaling.nodes < needed)
     return exceeding(`${short}; autoscaling stops at ${scaling.nodes}, so raise scaling.maxNodes`);
   if (scaling !== null)
     return scaling.readyMs <= window.fromMs
       ? fitting(`it needs ${needed} nodes, and autoscaling will add ${needed - nodes} in time`)
       : exceeding(`${short}; autoscaling adds them at once, but they may be ready too late`);
-  if (previews.every(({ fits }) => fits)) {
-    const hasSteps = previews.some(({ steps }) => steps.length > 0);
-    const without = hasSteps ? `, instead of ${busiest("busiestBefore")} without the planned steps` : "";
-    return fitting(`the busiest of ${nodes} nodes will be at ${busiest("busiestAfter")} of its capacity${without}`);
-  }
   return needed > nodes
     ? exceeding(`${short}; add ${needed - nodes} before it begins`)
     : exceeding(`there are enough nodes, but the busiest would be at ${busiest("busiestAfter")} of its capacity`);

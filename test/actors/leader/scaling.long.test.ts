@@ -46,14 +46,21 @@ function cluster(nodes: number, copies = 2, nameOf = (at: number): string => `n$
   /** Publishes a history. `load` takes the slot since the start of the test. */
   const say = (
     load: (slot: number) => number,
-    { ageSlots = 0, days = 3.25, announced = Number.NaN, guess = "" } = {},
+    { ageSlots = 0, days = 3.25, announced = Number.NaN, guess = "", slotsPerStep = 1 } = {},
   ): void => {
     const [first, end] = [firstSlot - days * daySlots, slotNow() - ageSlots];
     const loads = Float32Array.from({ length: end - first }, (_, at) => load(first + at - firstSlot));
     const expected = new Float32Array(daySlots).fill(announced);
     const history = { slotMs, first, loads, nodes: loads.map(() => nodes), expected };
     const steps = new Float32Array(horizonSteps * quantileCount);
-    const total = { slotMs, origin: end - 1, steps, record: goodRecord, history, ...(guess && { guess }) };
+    const total = {
+      slotMs: slotMs * slotsPerStep,
+      origin: end - 1,
+      steps,
+      record: goodRecord,
+      history,
+      ...(guess && { guess }),
+    };
     const news = { forecaster, slotMs: [1000, 5000], models: [], series: [], total };
     sim.request(subjects.forecasts, encodeNews(news), () => undefined);
   };
@@ -172,6 +179,38 @@ describe("the leader's autoscaling", () => {
     ask(430);
     sim.pass(5 * slotMs);
     assert.ok(told().nodes > 4, told().text);
+  });
+
+  it("removes no node soon after saturation, unexplained rejections or a change of leader", () => {
+    for (const cause of ["saturation", "rejections", "election"]) {
+      const { sim, told, say, ask, follow } = cluster(4);
+      const pass = (ms: number, report: () => void): void => {
+        for (let passed = 0; passed < ms; passed += 500) {
+          report();
+          say(() => 50, { slotsPerStep: 6 });
+          sim.pass(500);
+        }
+      };
+      sim.startMember("c2");
+      follow(4, 6);
+      pass(10_000, () => ask(50));
+      if (cause === "election") {
+        sim.kill("c1");
+        sim.until("another leader", () => sim.elected().length > 1);
+      } else
+        pass(1000, () => {
+          for (const node of sim.nodes.values())
+            if (cause === "rejections") node.signals = { intervalMs: 1000, unexplainedShedQps: 50 };
+            else node.power = { ...saturated(node.id, { bottleneck: "nats" }), qps: 12 };
+        });
+      for (const node of sim.nodes.values()) node.signals = { intervalMs: 1000 };
+      follow(2, 6);
+      pass(5 * slotMs, () => ask(50));
+      assert.equal(told().nodes, 4);
+      assert.match(told().text, cause === "election" ? /leader changed recently/ : /saturated recently/);
+      pass(6 * slotMs, () => ask(50));
+      assert.equal(told().nodes, 2, told().text);
+    }
   });
 
   it("removes no node while the scale command has not delivered", () => {

@@ -104,6 +104,10 @@ describe("load profiles", () => {
     });
   }
 
+  it("may multiply the load of one tenant", () => {
+    strictEqual(profile({ group: "tenant:acme", rates: undefined, factor: 35 }).factor, 35);
+  });
+
   it("must be objects", () => {
     for (const body of [null, 7, "x", [], undefined])
       strictEqual(decodeProfile(body, () => orders, testHash, nowMs).ok, false);

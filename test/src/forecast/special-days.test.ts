@@ -45,6 +45,11 @@ describe("forecasts with a calendar", () => {
     assert.ok(series.midday(31).median > 900);
   });
 
+  it("start a launch from the usual forecast, although there are holidays to borrow from", () => {
+    const days = [15, 22, 29].map((day) => [day, day === 29 ? "launch" : "holiday"] as const);
+    assert.ok(new Hourly(office({ 15: 150, 22: 150 }), days).midday(29).median > 900);
+  });
+
   it("keep even a majority of special Mondays out of the weekly pattern", () => {
     const load = office({ 14: 100, 21: 100, 28: 100 });
     assert.ok(new Hourly(load, undefined).midday(35).median < 500);

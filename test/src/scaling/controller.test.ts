@@ -99,6 +99,23 @@ describe("the scaling controller", () => {
     assert.match(cluster.decide().why, /overloaded recently/);
   });
 
+  it("removes no node if a quarter of the last day is missing, or for 30 minutes after an overload", () => {
+    const withGap = (slots: number): ScaledCluster => {
+      const load = noisy(wave);
+      const isMissing = (slot: number): boolean => slot >= 4.2 * daySlots && slot < 4.2 * daySlots + slots;
+      return new ScaledCluster((slot) => (isMissing(slot) ? Number.NaN : load(slot)), 5);
+    };
+    const { wanted, why } = withGap(daySlots / 4 + 2).decide();
+    assert.deepEqual([wanted, why], [12, "the load history has a gap; keeping the node count"]);
+    const cluster = withGap(daySlots / 4 - 2);
+    assert.ok(cluster.decide().wanted < 12);
+    cluster.decide({ load: 13 });
+    for (let minutes = 5; minutes <= 30; minutes += 5) {
+      cluster.controller.observe(wave(0));
+      assert.equal(cluster.decide().wanted < 12, minutes === 30, `after ${minutes} minutes`);
+    }
+  });
+
   it("plans for the maximum if the load exceeds it", () => {
     assert.equal(new ScaledCluster(noisy(shift), 4.55, { most: 8 }).decide({ present: 8, load: 0 }).wanted, 8);
   });
