@@ -255,6 +255,8 @@ describe("a malformed calendar", () => {
     ["a time without an end", ics(event("DTSTART:20260105T090000")), /no length; add a DTEND/],
     ["a lunar rule", repeating("RSCALE=CHINESE;FREQ=YEARLY"), /"RSCALE", which is not supported/],
     ["a rule for exceptions", ics(event("DTSTART:20260105", "EXRULE:FREQ=YEARLY")), /EXRULE and RANGE are not/],
+    ["a changed range", ics(event("DTSTART:20260105", "RECURRENCE-ID;RANGE=THISANDFUTURE:20260105")), /and RANGE are/],
+    ["an endless weekly rule", repeating("FREQ=WEEKLY"), /without an end; add UNTIL or COUNT/],
     ["a window that is no number", "ds,upper_window\n2026-01-05,1.5", /line 2: "1.5" is not a valid number of days/],
     ["only ordinary days", "date,is_holiday\n2026-01-05,0", /every row is marked/],
     ["a week number", repeating("FREQ=YEARLY;BYWEEKNO=20;BYDAY=MO"), /not supported; list the dates/],
