@@ -112,7 +112,7 @@ export interface PlanInfo {
     /** Result of the last backtest; empty if there has been none. */
     readonly text: string;
   };
-  /** The 20 nearest announced events. This and the next two fields are absent before release 0.5. */
+  /** The 20 nearest announced events for its tables. This and the next two fields are absent before release 0.5. */
   readonly events?: readonly AnnouncedEvent[];
   readonly overloads?: readonly ExpectedOverload[];
   /** Recent splits and merges, oldest first. */

@@ -12,7 +12,7 @@ import { publicationChecks } from "../monitoring/health/publications.js";
 import { learningText } from "../monitoring/messages/forecast.js";
 import { nodeDetails, planSummary } from "../monitoring/messages/health.js";
 import { natsCells, natsHeads } from "../monitoring/messages/nats-load.js";
-import { moveStep, plannedSteps, type Step } from "../monitoring/messages/plan.js";
+import { eventSentences, moveStep, plannedSteps, type Step } from "../monitoring/messages/plan.js";
 import { resizeSteps } from "../monitoring/messages/sizing.js";
 import { packageVersion } from "../platform/version.js";
 import { busiestOf } from "./busiest.js";
@@ -204,7 +204,7 @@ export function clientsOf(monitor: ClusterMonitor): Clients {
 }
 
 export function plannerSummaryOf(monitor: ClusterMonitor): PlannerSummary {
-  const [plan] = plansOf(monitor);
+  const [plan, ...others] = plansOf(monitor);
   const { poller } = monitor;
   const stepOf = (move: Parameters<typeof moveStep>[0]): PlannerStep => ({
     ...moveStep(move),
@@ -218,7 +218,11 @@ export function plannerSummaryOf(monitor: ClusterMonitor): PlannerSummary {
     now:
       plan === undefined
         ? ["No leader has reported a plan yet."]
-        : [...planSummary(plan, monitor.health().verdict), ...(plan.sizing?.summary ?? [])],
+        : [
+            ...others.flatMap(({ events = [] }) => eventSentences(events)),
+            ...planSummary(plan, monitor.health().verdict),
+            ...(plan.sizing?.summary ?? []),
+          ],
     next: plan === undefined ? [] : [...plannedSteps(plan).slice(0, maxSteps), ...resizeSteps(plan)].map(planned),
     underWay: moves(poller.moves()).slice(0, maxSteps),
     done: moves(poller.pastMoves().slice(-maxSteps)).reverse(),

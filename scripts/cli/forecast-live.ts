@@ -71,10 +71,10 @@ function withoutPlans(error: unknown): readonly PlanInfo[] {
   throw error;
 }
 
-/** The plan of the table's control partition, with the events, which the first partition reports. */
+/** The plan of the table's control partition, with the events of all partitions. */
 function planFor({ table }: ForecastResult, plans: readonly PlanInfo[]): PlanInfo | undefined {
   const plan = plans.find(({ loads }) => loads?.tables.some((one) => one.table === table)) ?? plans[0];
-  return plan && { ...plan, events: plans[0]?.events ?? [] };
+  return plan && { ...plan, events: plans.flatMap(({ events = [] }) => events) };
 }
 
 const plotRows = 12;

@@ -7,6 +7,7 @@ import { adviceSentences, eventSentences, plannedSteps, timeOfDay } from "../../
 import { isTroubled } from "../../src/health/verdict.js";
 import { storageSentences } from "../../src/storage/texts.js";
 import { formatDuration } from "../../src/text/duration.js";
+import { formatMoment } from "../../src/text/moment.js";
 import { UsageError } from "./failure.js";
 import { fetchHealth, writeVerdict } from "./health.js";
 import { moveArgument } from "./move-lines.js";
@@ -93,7 +94,7 @@ async function printPlan(one: PlanInfo, health: HealthReport, named: boolean): P
   const steps = plannedSteps(one);
   if (steps.length > 0) await write("\nNext:\n");
   for (const [at, { atMs, what, why, verdict }] of steps.entries()) {
-    const when = atMs <= plannedMs ? "now" : `${timeOfDay(atMs)}, in ${formatDuration(atMs - plannedMs)}`;
+    const when = atMs <= plannedMs ? "now" : `${formatMoment(atMs, plannedMs)}, in ${formatDuration(atMs - plannedMs)}`;
     await write(`  ${when}: ${what}${verdict === "" ? "" : ` (${verdict})`}\n`);
     if (why !== steps[at + 1]?.why) await write(`    why: ${visible(why)}\n`);
   }

@@ -12,6 +12,7 @@ import type { AnnouncedEvent, PlannedLoads } from "../../../src/protocol/plan-re
 import { timeOfDay } from "../../../src/text/moment.js";
 import { adviceOf } from "../planner.js";
 import { effectivePolicy } from "../policy-trial.js";
+import { declaredProfiles } from "../profiles.js";
 import type { LeaderState, Round } from "../state.js";
 import { type Announcement, announcedEvent } from "./announced.js";
 import type { KnownEvent, RoundSummary } from "./outlook-memory.js";
@@ -60,8 +61,13 @@ export function eventsOf(state: LeaderState, context: Context): AnnouncedEvent[]
   });
 }
 
-function nextWindows({ outlook, tail }: LeaderState, wallMs: number): { known: KnownEvent; window: ProfileWindow }[] {
-  const { profiles } = tail.view;
+/** Only the profiles for this control partition's tables count, because a preview covers no others. */
+function nextWindows(state: LeaderState, wallMs: number): { known: KnownEvent; window: ProfileWindow }[] {
+  const { outlook, tail } = state;
+  const own = declaredProfiles(state).filter(({ targets }) =>
+    targets.some(({ table }) => tail.view.tableIds.has(table)),
+  );
+  const profiles = new Map(own.map((profile) => [profile.name, profile]));
   for (const name of outlook.events.keys()) if (!profiles.has(name)) outlook.events.delete(name);
   for (const [name, profile] of profiles) {
     const known = outlook.events.get(name);
@@ -80,8 +86,10 @@ function refreshPreviews(state: LeaderState, events: readonly KnownEvent[], cont
   const { last } = state.planner;
   const summary = last && summaryOf(state, last);
   const budget = Math.min(previewBudget.count, Math.ceil(previewBudget.fragments / state.tail.view.fragments.size));
+  // Rounds follow each other quickly while a plan is carried out.
+  const freshMs = last && Math.min(last.plan.atMs, context.wallMs - last.policy.roundMs / 2);
   const stale = events
-    .filter(({ previewedMs }) => last === undefined || previewedMs < last.plan.atMs)
+    .filter(({ previewedMs }) => freshMs === undefined || previewedMs < freshMs)
     .sort((a, b) => a.previewedMs - b.previewedMs);
   for (const event of stale.slice(0, budget)) {
     if (summary !== undefined && event.preview !== undefined && summary.previews++ >= budget) return;

@@ -10,6 +10,8 @@ const start = new Uint8Array(0);
 
 export function rangeLabel(table: TableDef, from: Position, to: Position | undefined): string {
   if (from.length === 0 && to === undefined) return "all keys";
+  if (table.partitioning === "range" && from.length === 0 && to !== undefined)
+    return `before ${keyLabel(table, to)}`.slice(0, maxLength);
   if (table.partitioning === "range" || from.length > hashBytes) return keyLabel(table, from).slice(0, maxLength);
   const digits = Math.min(4, Math.max(0, Math.ceil(-Math.log10(100 * widthOf(from, to)))));
   const percent = (bound: Position | undefined): number => Number((100 * widthOf(start, bound)).toFixed(digits));

@@ -105,7 +105,7 @@ export function plannerSentences(
   return [
     ...(first === undefined
       ? []
-      : [`The planner uses the current load for ${untrusted.length} of these series, because ${first.why}.`]),
+      : [`The planner uses the current load for ${untrusted.length} of these series. For example, ${first.why}.`]),
     ...(differs
       ? [`The planner expects a peak of ${short(peak.load)} at ${timeOfDay(total.atMs + peak.at * stepMs)}.`]
       : []),

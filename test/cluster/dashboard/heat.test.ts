@@ -124,6 +124,7 @@ describe("the heat map", () => {
     const hashed: TableDef = { ...sorted, partitioning: "hash" };
     const quarter = Uint8Array.of(0x40, 0, 0, 0);
     assert.equal(rangeLabel(sorted, keyOf("acme"), undefined), "acme");
+    assert.equal(rangeLabel(sorted, new Uint8Array(0), keyOf("acme")), "before acme");
     assert.equal(rangeLabel(sorted, keyOf("acme", 500), undefined), "acme 500");
     assert.equal(rangeLabel(hashed, quarter, undefined), "25–100 % of hashes");
     assert.equal(rangeLabel(hashed, joinBytes(quarter, keyOf("acme", 500)), undefined), "acme 500");

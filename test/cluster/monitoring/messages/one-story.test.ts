@@ -148,7 +148,7 @@ describe("the planner's loads", () => {
     const column = plannedColumn(forecast, plan);
     assert.deepEqual(column, [225, 400, undefined]);
     assert.deepEqual(plannerSentences(forecast, plan, column), [
-      "The planner uses the current load for 1 of these series, because the load pattern has changed.",
+      "The planner uses the current load for 1 of these series. For example, the load pattern has changed.",
       "The planner expects a peak of 400 at 15:43Z.",
       eventOf(fitting).text,
     ]);
